@@ -152,9 +152,32 @@ static bool shortest_by_integers(double f, struct decimal *d)
     return false;
 }
 
+/* Most measured values have few decimals. If f x 10^6 is an integer n of at most 15 digits, and n / 10^6 is f again, then
+ * no other decimal of that length reads back as f. The division rounds as strtod() does. */
+static bool shortest_of_few_decimals(double f, struct decimal *d)
+{
+    const double a = fabs(f);
+    if (!(a < 1e9))
+        return false;
+    uint64_t n = (uint64_t)(int64_t)(a * 1e6 + 0.5);
+    if ((double)(int64_t)n / 1e6 != a)
+        return false;
+    d->negative = signbit(f);
+    if (n == 0) {
+        d->digits[0] = '0';
+        d->n = d->point = 1;
+        return true;
+    }
+    int decimals = 6;
+    for (; decimals > 0 && n % 1000 == 0; decimals -= 3)
+        n /= 1000;
+    set_digits(n, decimals, d);
+    return true;
+}
+
 static void shortest(double f, struct decimal *d)
 {
-    if (shortest_by_integers(f, d))
+    if (shortest_of_few_decimals(f, d) || shortest_by_integers(f, d))
         return;
     const int first = fabs(f) < DBL_MIN ? 1 : 15; /* any 15 digits survive a normal double */
     for (int count = first; count < DIGITS_MAX; count++) {
@@ -168,19 +191,20 @@ static void shortest(double f, struct decimal *d)
     trim_zeros(d);
 }
 
-static void add_plain(struct kap_buf *b, const struct decimal *d, int precision)
+static void add_plain(struct kap_buf *b, const struct decimal *d)
 {
-    if (d->point <= 0)
-        kap_buf_addc(b, '0');
-    for (int i = 0; i < d->point; i++)
-        kap_buf_addc(b, i < d->n ? d->digits[i] : '0');
-    const int decimals = precision >= 0 ? precision : KAP_MAX(d->n - d->point, 0);
-    if (decimals > 0)
-        kap_buf_addc(b, '.');
-    for (int i = 0; i < decimals; i++) {
-        const int at = d->point + i;
-        kap_buf_addc(b, at >= 0 && at < d->n ? d->digits[at] : '0');
+    const int whole = KAP_MAX(d->point, 1), decimals = KAP_MAX(d->n - d->point, 0);
+    const size_t n = (size_t)(whole + (decimals > 0) + decimals);
+    char *to = kap_buf_reserve(b, n);
+    if (!to)
+        return;
+    for (int at = d->point - whole; at < d->point + decimals; at++) {
+        if (at == d->point)
+            *to++ = '.';
+        *to++ = at >= 0 && at < d->n ? d->digits[at] : '0';
     }
+    *to = '\0';
+    b->n += n;
 }
 
 static void add_exponent(struct kap_buf *b, const struct decimal *d, char e, int digits, int least)
@@ -217,7 +241,7 @@ void kap_number_json(struct kap_buf *b, double f)
     if (f != 0 && (fabs(f) < 1e-6 || fabs(f) >= 1e21))
         add_exponent(b, &d, 'e', d.n, 1);
     else
-        add_plain(b, &d, -1);
+        add_plain(b, &d);
 }
 
 /* %g as strconv has it: the exponent form from 1e6 on in the shortest form (from 10^precision else), below 1e-4. */
@@ -239,7 +263,7 @@ static void format_general(struct kap_buf *b, double f, struct decimal *d, char 
     if (exponent < -4 || exponent >= limit)
         add_exponent(b, d, e, d->n, 2);
     else
-        add_plain(b, d, -1);
+        add_plain(b, d);
 }
 
 void kap_number_format(struct kap_buf *b, double f, char verb, int precision)
@@ -267,7 +291,7 @@ void kap_number_format(struct kap_buf *b, double f, char verb, int precision)
         shortest(f, &d);
         if (d.negative)
             kap_buf_addc(b, '-');
-        add_plain(b, &d, -1);
+        add_plain(b, &d);
         return;
     default: format_general(b, f, &d, verb == 'G' ? 'E' : 'e', precision > 700 ? 700 : precision);
     }

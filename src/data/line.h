@@ -92,11 +92,10 @@ void kap_line_begin_pieces(struct kap_line_parser *lp, struct kap_series_cache *
 void kap_line_piece(struct kap_line_parser *lp, struct kap_str text);
 enum kap_status kap_line_end_pieces(struct kap_line_parser *lp, struct kap_error *err);
 
-/* A measurement, a tag's key or value, a field's key. What the format has no form for is written as Telegraf does: a newline
- * as \n, without backslashes at the end, which would hide what follows. */
-void kap_line_write_name(struct kap_buf *b, struct kap_str s, const char *special);
-/* The same for the key of a field, where a backslash in front of an escaped character has no form either. */
-void kap_line_write_key(struct kap_buf *b, struct kap_str s);
+enum kap_line_place { KAP_LINE_MEASUREMENT = 1, KAP_LINE_TAG = 2 /* key or value */, KAP_LINE_FIELD_KEY = 4 };
+/* Writes a name, escaped for its place in a line. What the format cannot express is written as Telegraf does: a newline
+ * becomes \n. Backslashes at the end are left out, and in a field key also those before an escaped character. */
+void kap_line_write_name(struct kap_buf *b, struct kap_str s, enum kap_line_place place);
 bool kap_line_has_name(struct kap_str s); /* something would be written */
 /* Writes a point as a line with its newline: tags and fields in the point's order, escaped, time in units.
  * Null fields are left out; a point without any other field writes nothing. Floats as influxdb writes them

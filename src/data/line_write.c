@@ -5,41 +5,80 @@
 
 #include <math.h>
 
-static void write_escaped(struct kap_buf *b, struct kap_str s, const char *special)
+enum { IN_STRING = 8, IN_NAMES = KAP_LINE_MEASUREMENT | KAP_LINE_TAG | KAP_LINE_FIELD_KEY };
+
+/* For each character, the places in a line where it cannot be written as it is. */
+static const uint8_t special_in[256] = {
+    [','] = IN_NAMES,
+    [' '] = IN_NAMES,
+    ['\n'] = IN_NAMES,
+    ['\\'] = IN_NAMES | IN_STRING,
+    ['='] = KAP_LINE_TAG | KAP_LINE_FIELD_KEY,
+    ['"'] = KAP_LINE_FIELD_KEY | IN_STRING,
+};
+
+static inline bool is_special(char c, unsigned place)
 {
-    for (size_t i = 0; i < s.n; i++) {
-        if (strchr(special, s.p[i]) && s.p[i])
+    return special_in[(unsigned char)c] & place;
+}
+
+static inline bool is_plain(struct kap_str s, unsigned place)
+{
+    unsigned places = 0;
+    for (size_t i = 0; i < s.n; i++)
+        places |= special_in[(unsigned char)s.p[i]];
+    return !(places & place);
+}
+
+/* Backslashes are kept, except where they would escape what follows them. */
+static void write_backslashes(struct kap_buf *b, struct kap_str run, struct kap_str rest, enum kap_line_place place)
+{
+    const bool escapes = rest.n == 0 ||
+                         (place == KAP_LINE_FIELD_KEY && rest.p[0] != '\n' && is_special(rest.p[0], place));
+    if (!escapes)
+        kap_buf_add(b, run);
+}
+
+static void write_escaped_name(struct kap_buf *b, struct kap_str s, enum kap_line_place place)
+{
+    for (size_t i = 0; i < s.n;) {
+        size_t end = i;
+        while (end < s.n && s.p[end] == '\\')
+            end++;
+        if (end > i) {
+            write_backslashes(b, kap_strn(s.p + i, end - i), kap_strn(s.p + end, s.n - end), place);
+            i = end;
+            continue;
+        }
+        const char c = s.p[i++];
+        if (is_special(c, place))
             kap_buf_addc(b, '\\');
-        kap_buf_addc(b, s.p[i]);
+        kap_buf_addc(b, c == '\n' ? 'n' : c);
     }
 }
 
-void kap_line_write_name(struct kap_buf *b, struct kap_str s, const char *special)
+void kap_line_write_name(struct kap_buf *b, struct kap_str s, enum kap_line_place place)
 {
-    while (s.n > 0 && s.p[s.n - 1] == '\\')
-        s.n--;
-    for (const char *feed; (feed = s.n ? memchr(s.p, '\n', s.n) : NULL) != NULL;) {
-        const size_t n = (size_t)(feed - s.p);
-        write_escaped(b, kap_strn(s.p, n), special);
-        kap_buf_adds(b, "\\n");
-        s = kap_strn(feed + 1, s.n - n - 1);
-    }
-    write_escaped(b, s, special);
+    if (is_plain(s, place))
+        kap_buf_add(b, s);
+    else
+        write_escaped_name(b, s, place);
 }
 
-void kap_line_write_key(struct kap_buf *b, struct kap_str s)
+static void write_string(struct kap_buf *b, struct kap_str s)
 {
-    static const char special[] = ",= \"";
-    KAP_AUTO_BUF struct kap_buf plain = { 0 };
+    size_t written = 0;
+    kap_buf_addc(b, '"');
     for (size_t i = 0; i < s.n; i++) {
-        size_t k = i;
-        while (k < s.n && s.p[k] == '\\')
-            k++;
-        if (k > i && k < s.n && memchr(special, s.p[k], sizeof special - 1))
-            i = k;
-        kap_buf_addc(&plain, s.p[i]);
+        if (!is_special(s.p[i], IN_STRING))
+            continue;
+        kap_buf_addn(b, s.p + written, i - written);
+        kap_buf_addc(b, '\\');
+        written = i;
     }
-    kap_line_write_name(b, kap_buf_str(&plain), special);
+    if (written < s.n)
+        kap_buf_addn(b, s.p + written, s.n - written);
+    kap_buf_addc(b, '"');
 }
 
 bool kap_line_has_name(struct kap_str s)
@@ -61,11 +100,7 @@ static void write_value(struct kap_buf *b, const struct kap_value *v)
         kap_buf_addc(b, 'i');
         break;
     case KAP_BOOL: kap_buf_adds(b, v->b ? "true" : "false"); break;
-    case KAP_STRING:
-        kap_buf_addc(b, '"');
-        write_escaped(b, v->s, "\"\\");
-        kap_buf_addc(b, '"');
-        break;
+    case KAP_STRING: write_string(b, v->s); break;
     case KAP_REGEX:
     case KAP_MISSING: break;
     }
@@ -79,19 +114,19 @@ static bool writable(const struct kap_value *v)
 void kap_line_write(struct kap_buf *b, const struct kap_point *p, int64_t unit_ns)
 {
     bool any = false;
-    for (uint32_t i = 0; i < p->nfields; i++)
-        any = any || writable(&p->fields[i].v);
+    for (uint32_t i = 0; i < p->nfields && !any; i++)
+        any = writable(&p->fields[i].v);
     if (!any)
         return;
-    kap_line_write_name(b, kap_sym_str(p->name), ", ");
+    kap_line_write_name(b, kap_sym_str(p->name), KAP_LINE_MEASUREMENT);
     for (uint32_t i = 0; i < p->tags->n; i++) {
         const struct kap_tag *t = &p->tags->v[i];
         if (!kap_line_has_name(t->val) || !kap_line_has_name(kap_sym_str(t->key)))
             continue;
         kap_buf_addc(b, ',');
-        kap_line_write_name(b, kap_sym_str(t->key), ",= ");
+        kap_line_write_name(b, kap_sym_str(t->key), KAP_LINE_TAG);
         kap_buf_addc(b, '=');
-        kap_line_write_name(b, t->val, ",= ");
+        kap_line_write_name(b, t->val, KAP_LINE_TAG);
     }
     char before = ' ';
     for (uint32_t i = 0; i < p->nfields; i++) {
@@ -99,11 +134,7 @@ void kap_line_write(struct kap_buf *b, const struct kap_point *p, int64_t unit_n
             continue;
         kap_buf_addc(b, before);
         before = ',';
-        const struct kap_str key = kap_sym_str(p->fields[i].key);
-        if (memchr(key.p, '\\', key.n))
-            kap_line_write_key(b, key);
-        else
-            kap_line_write_name(b, key, ",= \"");
+        kap_line_write_name(b, kap_sym_str(p->fields[i].key), KAP_LINE_FIELD_KEY);
         kap_buf_addc(b, '=');
         write_value(b, &p->fields[i].v);
     }

@@ -97,17 +97,6 @@ static inline bool next_sample(struct kap_pb_message *series, double *value, str
 
 /* --- as line protocol has it --- */
 
-static void add_name(struct kap_buf *key, struct kap_str s, const char *special)
-{
-    static const bool unusual[256] = { [','] = true, ['='] = true, [' '] = true, ['\\'] = true, ['\n'] = true };
-    for (size_t i = 0; i < s.n; i++)
-        if (unusual[(unsigned char)s.p[i]]) {
-            kap_line_write_name(key, s, special);
-            return;
-        }
-    kap_buf_add(key, s);
-}
-
 /* The measurement and tags of a series, and a space. False: it has no name. */
 static bool write_key(struct kap_pb_message *series, struct kap_buf *key)
 {
@@ -121,14 +110,14 @@ static bool write_key(struct kap_pb_message *series, struct kap_buf *key)
         }
     if (!kap_line_has_name(l.value))
         return false;
-    add_name(key, l.value, ", ");
+    kap_line_write_name(key, l.value, KAP_LINE_MEASUREMENT);
     for (labels = *series; next_label(&labels, &l);) {
         if (kap_str_eq(l.name, KAP_STR("__name__")) || !kap_line_has_name(l.name) || !kap_line_has_name(l.value))
             continue;
         kap_buf_addc(key, ',');
-        add_name(key, l.name, ",= ");
+        kap_line_write_name(key, l.name, KAP_LINE_TAG);
         kap_buf_addc(key, '=');
-        add_name(key, l.value, ",= ");
+        kap_line_write_name(key, l.value, KAP_LINE_TAG);
     }
     kap_buf_addc(key, ' ');
     series->broken = labels.broken;

@@ -3,8 +3,6 @@
 #include "base/number.h"
 #include "data/line.h"
 
-#define NAMES ",= "
-
 static bool is_there(const struct kap_reading_tag *t)
 {
     return kap_line_has_name(t->key) && kap_line_has_name(t->value);
@@ -22,8 +20,8 @@ static bool same_name(struct kap_str a, struct kap_str b)
         return kap_str_eq(a, b);
     KAP_AUTO_BUF struct kap_buf x = { 0 };
     KAP_AUTO_BUF struct kap_buf y = { 0 };
-    kap_line_write_name(&x, a, NAMES);
-    kap_line_write_name(&y, b, NAMES);
+    kap_line_write_name(&x, a, KAP_LINE_TAG);
+    kap_line_write_name(&y, b, KAP_LINE_TAG);
     return kap_str_eq(kap_buf_str(&x), kap_buf_str(&y));
 }
 
@@ -48,17 +46,17 @@ void kap_reading_write(struct kap_buf *lines, const struct kap_reading *r)
 {
     if (is_blank(r->name) || !kap_line_has_name(r->field))
         return;
-    kap_line_write_name(lines, r->name, NAMES);
+    kap_line_write_name(lines, r->name, KAP_LINE_TAG);
     for (size_t i = 0; i < r->ntags; i++) {
         if (!counts(r, i))
             continue;
         kap_buf_addc(lines, ',');
-        kap_line_write_name(lines, r->tags[i].key, NAMES);
+        kap_line_write_name(lines, r->tags[i].key, KAP_LINE_TAG);
         kap_buf_addc(lines, '=');
-        kap_line_write_name(lines, r->tags[i].value, NAMES);
+        kap_line_write_name(lines, r->tags[i].value, KAP_LINE_TAG);
     }
     kap_buf_addc(lines, ' ');
-    kap_line_write_key(lines, r->field);
+    kap_line_write_name(lines, r->field, KAP_LINE_FIELD_KEY);
     kap_buf_addc(lines, '=');
     kap_number_format(lines, r->value, 'g', -1);
     kap_buf_addc(lines, ' ');

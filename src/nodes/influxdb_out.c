@@ -33,6 +33,11 @@ struct target {
     int64_t handed; /* points of the same request */
 };
 
+struct column {
+    const struct kap_sym *key;
+    uint32_t index; /* in the fields of a point */
+};
+
 struct state {
     const struct config *cfg;
     const struct kap_sym *db, *rp, *name; /* NULL: the point's */
@@ -41,7 +46,9 @@ struct state {
     size_t ntargets, cap;
     bool timer, keep_timer;
     struct kap_tag_buf tags;
-    struct kap_field_buf fields;
+    struct kap_field_buf fields; /* of the latest point, sorted by key */
+    struct column *columns;      /* one for each of them */
+    size_t columns_cap;
     struct outlet *outlet;
 };
 
@@ -165,6 +172,7 @@ static void close_out(struct kap_node *n, void *state)
     kap_free(s->targets);
     kap_tag_buf_done(&s->tags);
     kap_field_buf_done(&s->fields);
+    kap_free(s->columns);
 }
 
 static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
@@ -190,15 +198,36 @@ static struct target *target_of(struct state *s, const struct kap_sym *db, const
 
 static int by_key(const void *a, const void *b)
 {
-    const struct kap_field *x = a, *y = b;
+    const struct column *x = a, *y = b;
     return kap_sym_cmp(x->key, y->key);
+}
+
+static bool has_same_keys(const struct state *s, const struct kap_point *p)
+{
+    bool same = s->fields.n == p->nfields;
+    for (uint32_t i = 0; i < p->nfields && same; i++)
+        same = p->fields[s->columns[i].index].key == s->columns[i].key;
+    return same;
+}
+
+/* Sets s->fields to the fields of the point in the order of their keys. Most points have the keys of the one before. */
+static void sort_fields(struct state *s, const struct kap_point *p)
+{
+    if (!has_same_keys(s, p)) {
+        KAP_GROW(s->columns, s->columns_cap, p->nfields);
+        for (uint32_t i = 0; i < p->nfields; i++)
+            s->columns[i] = (struct column){ p->fields[i].key, i };
+        if (p->nfields > 1)
+            qsort(s->columns, p->nfields, sizeof *s->columns, by_key);
+        kap_field_buf_copy(&s->fields, p->fields, p->nfields);
+    }
+    for (uint32_t i = 0; i < p->nfields; i++)
+        s->fields.v[i] = p->fields[s->columns[i].index];
 }
 
 static struct target *write_point(struct kap_node *n, struct state *s, const struct kap_point *p)
 {
-    kap_field_buf_copy(&s->fields, p->fields, p->nfields);
-    if (s->fields.n > 1)
-        qsort(s->fields.v, s->fields.n, sizeof *s->fields.v, by_key);
+    sort_fields(s, p);
     struct kap_point q = kap_point_with(p, &s->fields);
     struct target *t = target_of(s, s->db ? s->db : p->db, s->rp ? s->rp : p->rp);
     q.name = s->name ? s->name : p->name;
@@ -207,12 +236,11 @@ static struct target *write_point(struct kap_node *n, struct state *s, const str
         for (size_t i = 0; i < s->cfg->tags.n; i++)
             kap_tag_buf_set(&s->tags, s->cfg->tags.v[i].key, s->cfg->tags.v[i].v.s);
         q.tags = kap_tag_buf_tags(&s->tags);
-    } else {
-        q.tags = kap_tags_ref(p->tags);
     }
     const size_t before = t->lines.n;
     kap_line_write(&t->lines, &q, s->unit_ns);
-    kap_tags_unref(q.tags);
+    if (s->cfg->tags.n)
+        kap_tags_unref(q.tags);
     kap_node_charge(n, (int64_t)(t->lines.n - before));
     if (t->lines.n > before) { /* a point of nothing but nulls has no line */
         t->first_ns = t->n ? KAP_MIN(t->first_ns, p->time_ns) : p->time_ns;
