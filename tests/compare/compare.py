@@ -20,7 +20,7 @@ import time
 from typing import Any
 
 from cases import Maker
-from differences import Difference, close, compare, first, meant
+from differences import Difference, Reason, close, compare, first, meant
 from scripts import S, Case, line, script
 from servers import Server, stamp
 from shrink import smaller
@@ -133,8 +133,8 @@ class Run:
         if "httpOut('last')" in self.script:
             ours, theirs = await self.both('GET', f'/tasks/{self.name}/last')
             rows = [sorted(a[1].get('series') or [], key=str) if a[0] == 200 else a[0] for a in (ours, theirs)]
-            if not close(rows[0], rows[1]):
-                return Difference('httpOut', 'last', *rows)
+            if not close(rows[0], rows[1]):  # a node may have passed on more since the outputs were compared
+                return await self.outputs() or Difference('httpOut', 'last', *rows)
         ours, theirs = await self.both('GET', f'/tasks/{self.name}?fields=executing&fields=error')
         running = [(a[1].get('executing'), bool(a[1].get('error'))) for a in (ours, theirs)]
         return None if running[0] == running[1] else Difference('executing', '', ours[1], theirs[1])
@@ -173,28 +173,38 @@ class Comparison:
         self.runs += 1
         return await Run(self.servers, case, f'case{self.runs}x', patience).run()
 
-    def reason(self, case: Case, d: Difference | None) -> str:
-        """Why a difference is none to look at, or ''."""
+    def reason(self, case: Case, d: Difference | None) -> Reason | None:
+        """Why a difference is none to look at."""
         if not d or d.kind == 'refused':
-            return 'refused by both' if d else 'equal'
+            return Reason('refused by both' if d else 'equal')
         return meant(case, script(case)[0], d)
 
-    async def judge(self, label: str, case: Case) -> None:
-        """Runs a case, and again if it differs: what chance decides is no difference."""
-        d = await self.run(case)
-        if d and d.kind.startswith('end of') and self.options.jobs > 1:
-            self.suspects.append((label, case))  # or it was another one
-            return
+    async def steady_reason(self, case: Case, d: Difference | None) -> Reason | None:
+        """Runs a case again if it differs without a reason: what chance decides is no difference."""
         reason = self.reason(case, d)
         for _ in range(0 if reason or not d or d.kind.startswith('end of') else 2):
             again = await self.run(case, 8)
             if not again or not d or again.sink != d.sink or not close(again.theirs, d.theirs):
-                reason = self.reason(case, again) or 'differs from run to run'
+                return self.reason(case, again) or Reason('differs from run to run')
+        return reason
+
+    async def judge(self, label: str, case: Case) -> None:
+        """Runs a case, and the controls of its reasons."""
+        tried, reasons = case, []
+        while True:
+            d = await self.run(tried)
+            if d and d.kind.startswith('end of') and self.options.jobs > 1:
+                self.suspects.append((label, case))  # or it was another one
+                return
+            reason = await self.steady_reason(tried, d)
+            if d and (not reason or self.options.all and not reasons):
+                self.found.append((label, tried, d))
+                self.write(label, tried, d, reason.text if reason else '')
+            reasons.append(reason.text if reason else 'DIFFERENT')
+            if not reason or not reason.control:
                 break
-        self.tally[reason or 'DIFFERENT'] += 1
-        if d and (not reason or self.options.all):
-            self.found.append((label, case, d))
-            self.write(label, case, d, reason)
+            tried = reason.control(tried)
+        self.tally[reasons[0] if reason else 'DIFFERENT'] += 1
         if self.tally.total() % 500 == 0:
             print(f'... {self.tally.total()} cases in {time.monotonic() - self.begun:.0f} s, {len(self.found)} differ', flush=True)
 

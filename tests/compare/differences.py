@@ -4,6 +4,7 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from controls import Control, first_points, ids_of_groups, in_time_order, without
 from expressions import NOT_FINITE
 from scripts import Case
 
@@ -182,8 +183,8 @@ def without_minus_zero(messages: list[Any]) -> list[str]:
     return [NUMBER.sub(short, text(m)).replace('=-0', '=0') for m in messages]
 
 
-def meant(case: Case, script: str, d: Difference) -> str:
-    """The reason of a difference that is meant, or ''."""
+def seen_in_outputs(case: Case, script: str, d: Difference) -> str:
+    """The reason of an intended difference that the two outputs show, or ''."""
     a, b, live = d.ours, d.theirs, case['mode'] == 'stream'
     lists = isinstance(a, list) and isinstance(b, list)
     said = text(b)
@@ -196,28 +197,16 @@ def meant(case: Case, script: str, d: Difference) -> str:
     if lists and len(a) > len(b) and '|combine(' in script and (
             goes_on(a, b, True) or re.search(r'\b(spread|sigma|count)\(', script)):  # which go on from one message to the next
         return 'combine: the reference misses a combination if an expression takes the only point of a later one'
-    if d.kind == 'httpOut' and HOLDS.search(script):
-        return 'time goes on though a side is silent'
     if 'flatten' in script and '"columns": ["time"]' in said:
         return 'flatten of points without the tag: the reference returns points without fields'
-    if '"duration": -' in said or str(2**63 - 1) in said:
+    if '"duration": -' in said or str(2**63 - 1) in re.findall(r'"duration": (\d+)', said):
         return 'the reference counts the duration of an alert from a later or unknown event'
     if '|flatten(' in script and re.search(r'"([^".]+)\1\.', said):
         return 'flatten: the reference begins the name of a field with a tag of the point before'
-    if lists and '|union(' in script and BATCHES_GROUPED.search(script) and measurements(script) > 1:
-        return 'groupBy of a union of batches: the reference writes points of one measurement under the name of the other'
-    if '|deadman(' in script and 'groupByMeasurement' in script:
-        return 'deadman of groupByMeasurement: the reference calls the groups of all measurements "stats"'
     if '|flatten(' in script and '|groupBy(' in script and 'state_duration' in said and NEGATIVE.search(said):
         return 'late points make no negative times'
-    if case['late'] and re.search('state_?duration|statecount|elapsed|duration', script, re.I):
-        return 'late points make no negative times, and end no state'
     if d.kind == 'other' and re.search('[|](top|bottom)\\(', script) and without_names(a) == without_names(b):
         return 'top and bottom: of equal values at one time the reference takes any'
-    if case['late'] and '.nonNegative' in script:
-        return 'derivative().nonNegative() drops late points'
-    if '|window' in script and (case['late'] or re.search(r'(?s)[|]flatten\(.*[|]groupBy\(', script)):
-        return 'late points in a window: the ring buffer of the reference loses some'
     if re.search('holtWinters|@', script) and d.kind == 'other' and without_minus_zero(a) == without_minus_zero(b):
         return '-0 of holtWinters, or that went through a user defined function, is 0'
     if d.sink == 'looped' and d.kind == 'more' and NOT_FINITE.search(script):
@@ -229,16 +218,49 @@ def meant(case: Case, script: str, d: Difference) -> str:
         return 'messages of different groups that have the same tags, without an order'
     if '"name": "barrier"' in said:
         return 'the reference calls a group whose first message is a barrier "barrier"'
-    if re.search('[|](percentile|mode)', script) and d.kind == 'other' and len(case['data']) > 12:
-        return 'percentile of equal values: the reference takes any of more than 12'
-    if d.sink.startswith('topic') and '.noRecoveries()' in script and 'changed()' in str(case['handlers']):
-        return 'changed() after a recovery that noRecoveries() left out: the reference loses the event'
     if d.sink.startswith('alert') and d.kind == 'more' and 'null' in text(a):
         return 'alerts with NaN or Inf: the reference loses the event'
-    if '|alert(' in script and has_own_ids(script):
-        return 'each event ID of a group has a state: the reference has one for the group, which begins with that of the ID'
-    if '.flapping(' in script:
-        return 'after flapping the present level is sent: the reference compares with the point before'
     if d.kind == 'end of theirs':
         return f'the reference ended: {a.splitlines()[0]}'
     return ''
+
+
+class Reason(NamedTuple):
+    text: str
+    control: Control | None = None  # makes the case in which the difference must be gone
+
+
+def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
+    """The reason of an intended difference that only the script or the data show."""
+    if not isinstance(d.ours, list) or not isinstance(d.theirs, list):
+        return None
+    if '|union(' in script and '|groupBy(' in script and BATCHES_GROUPED.search(script) and measurements(script) > 1:
+        return Reason('groupBy of a union of batches: the reference writes points of one measurement under the name of the other',
+                      without('|groupBy('))
+    if '|deadman(' in script and 'groupByMeasurement' in script and d.sink == 'tick':
+        return Reason('deadman of groupByMeasurement: the reference calls the groups of all measurements "stats"',
+                      without('.groupByMeasurement('))
+    if case['late'] and re.search('state_?duration|statecount|elapsed|duration', script, re.I):
+        return Reason('late points make no negative times, and end no state', in_time_order)
+    if case['late'] and '.nonNegative' in script:
+        return Reason('derivative().nonNegative() drops late points', in_time_order)
+    if '|window' in script and (case['late'] or re.search(r'(?s)[|]flatten\(.*[|]groupBy\(', script)):
+        return Reason('late points in a window: the ring buffer of the reference loses some',
+                      in_time_order if case['late'] else without('|groupBy('))
+    if re.search('[|](percentile|mode)', script) and d.kind == 'other' and len(case['data']) > 12:
+        return Reason('percentile of equal values: the reference takes any of more than 12', first_points(12))
+    if d.sink.startswith('topic') and '.noRecoveries()' in script and 'changed()' in str(case['handlers']):
+        return Reason('changed() after a recovery that noRecoveries() left out: the reference loses the event',
+                      without('.noRecoveries('))
+    if '|alert(' in script and has_own_ids(script):
+        return Reason('each event ID of a group has a state: the reference has one for the group, which begins with that of the ID',
+                      ids_of_groups)
+    if '.flapping(' in script:
+        return Reason('after flapping the present level is sent: the reference compares with the point before', without('.flapping('))
+    return None
+
+
+def meant(case: Case, script: str, d: Difference) -> Reason | None:
+    """Why a difference is intended."""
+    seen = seen_in_outputs(case, script, d)
+    return Reason(seen) if seen else seen_in_case(case, script, d)
