@@ -155,6 +155,11 @@ FN(fn_duration)
 
 /* --- math: Go's special cases where C's differ --- */
 
+static double go_j1(double x)
+{
+    return x == 0 || isinf(x) ? 0 : j1(x); /* never -0 */
+}
+
 static double go_y0(double x)
 {
     return x < 0 ? NAN : y0(x);
@@ -405,7 +410,7 @@ const struct kap_lambda_fn kap_lambda_fns[] = {
     MATH1("gamma", go_gamma, "Gamma function."),
     { "hypot", MATH, "ff:f", "sqrt(x*x + y*y).", fn_hypot, NULL, 0, hypot },
     MATH1("j0", j0, "Bessel function of the first kind, order 0."),
-    MATH1("j1", j1, "Bessel function of the first kind, order 1."),
+    MATH1("j1", go_j1, "Bessel function of the first kind, order 1."),
     { "jn", MATH, "if:f", "Bessel function of the first kind, order n.", fn_jn, NULL, 0 },
     MATH1("log", log, "Natural logarithm."),
     MATH1("log10", log10, "Decimal logarithm."),

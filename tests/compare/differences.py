@@ -1,6 +1,7 @@
 """What differs between the outputs of both servers, and which differences are meant."""
 import json
 import re
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
@@ -158,6 +159,11 @@ def goes_on(ours: list[Any], theirs: list[Any], between: bool) -> bool:
     return all(m in rest.get(k, ()) for k, v in by_series(theirs).items() for m in v)
 
 
+def has_all(ours: list[Any], theirs: list[Any]) -> bool:
+    """We have each message of the reference, in any order."""
+    return not Counter(NUMBER.sub(short, text(m)) for m in theirs) - Counter(NUMBER.sub(short, text(m)) for m in ours)
+
+
 def unordered(messages: list[Any]) -> list[Any]:
     """With the points of each message sorted."""
     def one(message: Any) -> Any:
@@ -192,6 +198,8 @@ def seen_in_outputs(case: Case, script: str, d: Difference) -> str:
         return 'the reference loses the last batch of groupBy at the end of the data'
     if lists and BATCHES_GROUPED.search(script) and but_last(unordered(a), unordered(b)):
         return 'groupBy sorts batches: in the reference points of one time have any order'
+    if lists and not live and BATCHES_GROUPED.search(script) and d.sink.startswith('influx') and has_all(a, b):
+        return 'groupBy sorts batches, and the reference loses the last one: it writes fewer lines, those of one time in any order'
     if lists and len(a) > len(b) and HOLDS.search(script) and goes_on(a, b, '|union(' in script):
         return 'time goes on though a side is silent'
     if lists and len(a) > len(b) and '|combine(' in script and (
@@ -249,6 +257,8 @@ def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
                       in_time_order if case['late'] else without('|groupBy('))
     if re.search('[|](percentile|mode)', script) and d.kind == 'other' and len(case['data']) > 12:
         return Reason('percentile of equal values: the reference takes any of more than 12', first_points(12))
+    if re.search(r"(?s)[|](query|window)\(.*[|]default\(\)[^|]*\.tag\(.*[|](min|max|first|last|percentile)\(", script):
+        return Reason('a selector keeps the group of its batch: the reference groups the point by its own tags', without('.tag('))
     if d.sink.startswith('topic') and '.noRecoveries()' in script and 'changed()' in str(case['handlers']):
         return Reason('changed() after a recovery that noRecoveries() left out: the reference loses the event',
                       without('.noRecoveries('))
