@@ -10,13 +10,8 @@
 #include "store/alert_db.h"
 #include <pthread.h>
 
-#define ON_THE_WAY_MAX 128         /* most events queued for the loop, which processes them within milliseconds */
-#define HELD_LOOK_NS (50 * KAP_MS) /* interval of checks whether blocked tasks can continue */
-#define BUNDLE 128                 /* events that a worker passes on at a time */
-/* The maximum number of pending events that exist only in the memory of this member. Events that are delivered within
- * milliseconds are never stored, so with fast handlers this limits how far tasks are ahead of them. With slow handlers
- * tasks wait until the events are stored. */
-#define AT_RISK_MAX 256
+#define ON_THE_WAY_MAX 128 /* most events queued for the loop, which processes them within milliseconds */
+#define BUNDLE 128         /* events that a worker passes on at a time */
 
 static void settle(void *arg);
 static void read_inbox(void *arg);
@@ -290,7 +285,7 @@ static void queue_events(struct kap_alerts *a, struct events *from, bool may_wai
 {
     pthread_mutex_lock(&a->lock);
     struct events *to = &a->inbox.events;
-    while (may_wait && (to->n >= ON_THE_WAY_MAX || a->held || a->ahead) && !a->closed)
+    while (may_wait && (to->n >= ON_THE_WAY_MAX || a->blocks_tasks) && !a->closed)
         pthread_cond_wait(&a->room, &a->lock);
     if (to->n)
         to->last->next = from->first;
@@ -405,36 +400,6 @@ static void finish_drain(struct kap_alerts *a)
     kap_loop_post(a->opts.loop, drained, a->drained_ctx);
 }
 
-/* Blocks tasks while events cannot be stored, or not fast enough. The loop itself must not block, as the other members
- * would then regard this one as failed. */
-static void block_or_release(struct kap_alerts *a)
-{
-    const bool hold = a->db && !a->drained && kap_alert_db_fill(a->db) > (a->held ? 0.45 : 0.5);
-    if (hold == a->held)
-        return;
-    const bool fails = hold && kap_alert_db_failing(a->db);
-    kap_log(fails ? KAP_LOG_ERROR : KAP_LOG_INFO, "alert",
-            fails  ? "tasks are blocked: 128 MiB of alert events are neither delivered nor stored"
-            : hold ? "tasks are blocked: alert events are raised faster than they can be stored"
-                   : "tasks continue: alert events can be stored again");
-    pthread_mutex_lock(&a->lock);
-    a->held = hold;
-    pthread_cond_broadcast(&a->room);
-    pthread_mutex_unlock(&a->lock);
-}
-
-static void limit_pending(struct kap_alerts *a)
-{
-    const size_t at_risk = a->drained ? 0 : kap_delivery_stats(a->delivery).at_risk;
-    const bool ahead = at_risk >= (a->ahead ? AT_RISK_MAX / 2 : AT_RISK_MAX);
-    if (ahead == a->ahead)
-        return;
-    pthread_mutex_lock(&a->lock);
-    a->ahead = ahead;
-    pthread_cond_broadcast(&a->room);
-    pthread_mutex_unlock(&a->lock);
-}
-
 static void set_owners(struct kap_alerts *a)
 {
     struct kap_str ids[KAP_DELIVERY_MEMBERS];
@@ -472,14 +437,12 @@ static void settle(void *arg)
     finish_topics(a);
     const int64_t later = alerts_send_later(a, now);
     alerts_dispatch_all(a);
-    block_or_release(a);
-    limit_pending(a);
+    const int64_t released = alerts_limit_tasks(a, now);
     set_owners(a);
     if (a->drained && kap_delivery_stats(a->delivery).busy == 0)
         finish_drain(a);
     int64_t deadline = KAP_MIN(kap_delivery_deadline(a->delivery), KAP_MIN(kap_topics_next(a->topics), later));
-    if (a->held)
-        deadline = KAP_MIN(deadline, now + HELD_LOOK_NS);
+    deadline = KAP_MIN(deadline, released);
     if (deadline == INT64_MAX) {
         uv_timer_stop(&a->timer);
         return;

@@ -81,8 +81,12 @@ struct kap_alerts {
     pthread_mutex_t lock; /* guards the inbox */
     pthread_cond_t room;
     struct inbox inbox;
-    bool held;  /* the outbox is full: no more events are accepted */
-    bool ahead; /* no more events are accepted while too many wait for replication or storage */
+    bool blocks_tasks; /* the inbox takes no events of tasks */
+    struct backpressure {
+        bool outbox_is_full, is_at_risk, has_backlog;
+        int64_t period_ends_ns;
+        uint64_t submitted; /* events until the period began */
+    } backpressure;
 };
 
 /* Announces the event to the dispatcher, for the handlers that matched. */
@@ -92,6 +96,9 @@ void alerts_dispatch_all(struct kap_alerts *a);
 bool alerts_state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret);
 void alerts_state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
 void alerts_topic_drop(void *ctx, struct kap_str topic);
+
+/* alerts_backpressure.c: blocks or releases the tasks that raise events. Returns when to check again. */
+int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns);
 
 /* alerts_board.c */
 struct kap_board *alerts_board_new(struct kap_alerts *a);

@@ -1,7 +1,7 @@
 module_sources = files(
     'alerts.c',
     'alerts_api.c',
-    'alerts_board.c',
+    'alerts_backpressure.c', 'alerts_board.c',
     'alerts_delivery.c', 'alerts_escalation.c',
     'alerts_links.c',
     'alerts_recall.c', 'alerts_removed.c', 'alerts_later.c',

@@ -289,6 +289,7 @@ void kap_delivery_detach(struct kap_delivery *d)
 {
     enter(d);
     lead_end(d);
+    d->lacks_from = d->oldest ? d->oldest->index : d->lacks_from;
     while (d->oldest) /* the others have them in the log */
         pending_drop(d, d->oldest);
 }
@@ -359,6 +360,7 @@ struct kap_delivery_stats kap_delivery_stats(const struct kap_delivery *d)
     for (size_t i = 0; i < d->npeers; i++)
         s.link_bytes += d->peers[i].link.waits;
     s.at_risk = d->nview > 1 ? 0 : d->nunstored;
+    s.backlog = d->nview < 2 ? 0 : d->role == LEADS ? s.pending : s.proposals;
     s.busy = d->under_way + (d->leaving && (!d->left || link_is_busy(d)));
     s.leads = d->role == LEADS;
     s.view = d->number;

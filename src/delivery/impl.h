@@ -74,8 +74,9 @@ struct link {
     uint64_t stream, number;       /* of this process; a new stream drops the packets of the old one */
     uint64_t in_stream, in_number; /* of the other process: the last packet that was read */
     int64_t resent_at, sent_at;
-    bool has_gap; /* a packet from the other process is missing */
-    bool due;     /* a message is to be sent, if only its header */
+    int64_t packet_sent_at; /* the latest message that had a packet */
+    bool has_gap;           /* a packet from the other process is missing */
+    bool due;               /* a message is to be sent, if only its header */
 };
 
 /* sends a member the changes that it lacks: the leader to a joining member, and a joining member to the leader */
@@ -112,6 +113,7 @@ struct peer {
     uint64_t agreed;   /* ..and the entry up to which its log was the same as ours; its disk may lack some of these */
     uint64_t joined;   /* the log entry that added it to the view, until it has that; 0: it has */
     bool kept_running; /* it joins without a restart: an event that is not pending there was delivered */
+    bool stored_all;   /* it was restarted, and its disk had all undelivered events up to its last log entry */
     bool incomplete;   /* an event that is not pending there may not have been delivered: see struct kap_delivery */
     bool has_unknown_events; /* while it joins: some events were accepted and delivered there, and not here */
     uint64_t round;          /* number of its latest request to join */
@@ -467,6 +469,7 @@ struct chain *chain_find(const struct kap_delivery *d, struct kap_str topic, str
 struct chain *chain_of(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
 uint64_t chain_hash(struct kap_str topic, struct kap_str id);
 void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int64_t time_ns);
+void store_position(struct kap_delivery *d);
 void store_tick(struct kap_delivery *d);
 int64_t store_deadline(const struct kap_delivery *d);
 

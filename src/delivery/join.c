@@ -61,9 +61,10 @@ void join_ask(struct kap_delivery *d, struct peer *leader)
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, d->last);
     put_terms(d, &b);
-    put_number(&b, !d->restarted);
+    put_number(&b, !d->restarted && !d->lacks_from);
     put_number(&b, 1); /* Kapacitor 0.1.0 sends log entries before the member is in the view only if this is 1 */
     put_number(&b, ++d->round);
+    put_number(&b, d->restarted && d->config.persist_states);
     d->asked = leader->process;
     d->asked_at = d->now;
     d->incoming_open = false;
@@ -105,6 +106,9 @@ static void on_welcome(struct kap_delivery *d, struct reader *r)
     /* the leader may have received offers of earlier proposals meanwhile, which must not be accepted again */
     delivery_new_replica(d);
     lead_keep_late(d);
+    d->incomplete = true;
+    if (d->config.persist_states)
+        store_position(d); /* the disk must not show that the events are delivered */
     while (d->oldest)
         pending_drop(d, d->oldest);
     log_trim(d, UINT64_MAX);
@@ -114,7 +118,7 @@ static void on_welcome(struct kap_delivery *d, struct reader *r)
     d->nincoming = n;
     d->last = last;
     d->lacks_from = 0;
-    d->incoming_open = d->incomplete = true;
+    d->incoming_open = true;
     d->asked_at = d->now;
 }
 
@@ -181,6 +185,7 @@ void join_on_request(struct kap_delivery *d, struct peer *from, struct reader *r
     from->kept_running = get_number(r) != 0;
     get_number(r); /* always 1, see join_ask() */
     from->round = get_number(r);
+    from->stored_all = r->in.n > 0 && get_number(r); /* Kapacitor 0.1.0 does not send it */
     from->incomplete = from->status.incomplete;
     from->has_unknown_events = false;
     from->sync.step = SYNC_NONE;
@@ -245,6 +250,12 @@ bool join_is_receiving(const struct kap_delivery *d)
     return false;
 }
 
+/* An accepted event that is not pending there was delivered. The disk of Kapacitor 0.1.0 may lack such events. */
+static bool knows_deliveries(const struct peer *p)
+{
+    return p->kept_running || p->stored_all;
+}
+
 /* The last event before the first pending one there may be the same event, unless its level differs. */
 static void settle_delivered(struct kap_delivery *d, struct peer *from, struct pending *e, uint64_t since)
 {
@@ -254,7 +265,7 @@ static void settle_delivered(struct kap_delivery *d, struct peer *from, struct p
         return;
     }
     const bool pending_there = from->pending_there && kap_map_get(from->pending_there, key_text(&e->ev.key));
-    if (pending_there || (e->index <= since && !from->kept_running))
+    if (pending_there || (e->index <= since && !knows_deliveries(from)))
         return;
     if (e->index <= since) {
         lead_settled(d, e, NULL, 0);
@@ -328,7 +339,7 @@ static void merge_record(struct kap_delivery *d, struct peer *from, struct reade
 {
     struct record theirs;
     struct source *s = get_record(d, r, &theirs);
-    if (s && from->kept_running) /* a disk may have a later record than its events */
+    if (s && knows_deliveries(from))
         progress_of(from, s->key)->record = theirs;
     const bool is_behind = s && record_knows_less(&s->record, &theirs);
     if (!s || (!is_behind && theirs.total <= s->record.total))

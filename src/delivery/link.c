@@ -110,6 +110,8 @@ static void transmit_by(struct kap_delivery *d, struct peer *p, const struct pac
     if (packet)
         kap_buf_addn(&d->text, packet->bytes, packet->n);
     p->link.sent_at = d->now;
+    if (packet)
+        p->link.packet_sent_at = d->now;
     p->link.due = false;
     relay_send(d, p, kap_buf_str(&d->text), was_sent);
 }
@@ -264,7 +266,9 @@ static void acknowledged(struct kap_delivery *d, struct peer *p, const struct he
         drop_packet(l);
     if (some)
         l->resent_at = d->now;
-    else if (l->in_flight && h->flags & HAS_GAP && d->now - l->resent_at >= KAP_MAX(p->late_ns, RESEND_NS))
+    const bool has_later_message = (int64_t)h->echo > l->packet_sent_at + RESEND_NS; /* as after a new connection */
+    const bool has_gap = !some && h->flags & HAS_GAP && d->now - l->resent_at >= KAP_MAX(p->late_ns, RESEND_NS);
+    if (l->in_flight && (has_later_message || has_gap))
         resend(d, p);
 }
 

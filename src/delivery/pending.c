@@ -277,6 +277,16 @@ static uint64_t stored_until(const struct kap_delivery *d)
     return d->lacks_from ? KAP_MIN(last, d->lacks_from - 1) : last;
 }
 
+void store_position(struct kap_delivery *d)
+{
+    KAP_AUTO_BUF struct kap_buf position = { 0 };
+    put_number(&position, stored_until(d));
+    put_terms(d, &position);
+    put_number(&position, d->incomplete);
+    const struct kap_delivery_store op = { .kind = KAP_DELIVERY_STORE_POSITION, .blob = kap_buf_str(&position) };
+    d->io.store(d->io.ctx, &op);
+}
+
 static void store_states(struct kap_delivery *d)
 {
     for (size_t i = 0; i < d->ndirty; i++) {
@@ -297,12 +307,7 @@ static void store_states(struct kap_delivery *d)
         kap_free((void *)KAP_STEAL(d->dirty));
         d->dirty_cap = 0;
     }
-    KAP_AUTO_BUF struct kap_buf position = { 0 };
-    put_number(&position, stored_until(d));
-    put_terms(d, &position);
-    put_number(&position, d->incomplete);
-    const struct kap_delivery_store op = { .kind = KAP_DELIVERY_STORE_POSITION, .blob = kap_buf_str(&position) };
-    d->io.store(d->io.ctx, &op);
+    store_position(d);
     d->save_at = INT64_MAX;
 }
 

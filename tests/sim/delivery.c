@@ -313,6 +313,53 @@ static void stopped_with_events_to_deliver(struct members *m)
 }
 
 /* A member that has just joined has heard only the leader. It leaves the lead to the next member of the view. */
+/* One member is suspended with events to deliver. The leader delivers them, and restarts as that member continues. */
+static void leader_restarts_as_one_resumes(struct members *m, bool learns_of_new_view)
+{
+    const int leader = members_leader(m), next = (leader + 1) % 3, other = (leader + 2) % 3;
+    members_freeze(m, other, true);
+    members_refuse(m, true);
+    members_run(m, 7 * KAP_S);
+    members_freeze(m, next, true);
+    members_break(m, leader, next, !learns_of_new_view);
+    members_refuse(m, false);
+    members_run(m, 12 * KAP_S);
+    members_deafen(m, leader, true); /* it loses no event with its process */
+    members_run(m, 300 * KAP_MS);
+    members_kill(m, leader);
+    members_deafen(m, leader, false);
+    members_break(m, leader, next, false);
+    members_freeze(m, next, false);
+    members_run(m, 1500 * KAP_MS);
+    members_start(m, leader);
+    members_run(m, 8 * KAP_S);
+    members_kill(m, other);
+    members_start(m, other);
+}
+
+static void resumes_and_leads(struct members *m)
+{
+    leader_restarts_as_one_resumes(m, false);
+}
+
+static void resumes_and_follows(struct members *m)
+{
+    leader_restarts_as_one_resumes(m, true);
+}
+
+/* A removed member drops its pending events. That does not mean that it has delivered them. */
+static void removed_and_added_again(struct members *m)
+{
+    const int follower = (members_leader(m) + 1) % 3;
+    members_refuse(m, true);
+    members_run(m, 3 * KAP_S);
+    members_remove(m, follower);
+    members_run(m, 3 * KAP_S);
+    members_add(m, follower);
+    members_run(m, 3 * KAP_S);
+    members_refuse(m, false);
+}
+
 static void killed_as_another_joins(struct members *m)
 {
     const int leader = members_leader(m), next = (leader + 1) % 3, other = (leader + 2) % 3;
@@ -537,6 +584,9 @@ static const struct scenario scenarios[] = {
     { "a host's clock is corrected", after_a_wrong_date, 2 * KAP_S, .options = { .ahead_ns = 5 * KAP_MINUTE } },
     { "all are killed at once", power_cut, 8 * KAP_S },
     { "all stopped with events to deliver", stopped_with_events_to_deliver, 10 * KAP_S },
+    { "resumes, and leads the restarted leader", resumes_and_leads, 8 * KAP_S },
+    { "resumes, and follows the restarted leader", resumes_and_follows, 8 * KAP_S },
+    { "removed and added again", removed_and_added_again, 8 * KAP_S },
     { "killed as another member joins", killed_as_another_joins, 2 * KAP_S },
     { "a large state, and a lost disk", returns_without_its_disk, 300 * KAP_MS, .options = { .state_bytes = 2000 } },
     { "the leader is back as another one takes over", leader_returns, 8 * KAP_S, RULE(ONE_LEADER) },
