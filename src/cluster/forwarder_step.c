@@ -429,7 +429,7 @@ static void learn(struct kap_forwarder *f, struct forwarder_peer *p, const struc
     p->alone = status->alone;
     p->in_step_ns = status->in_step_ns;
     forwarder_sign(f, p);
-    if (f->state == CUT_OFF)
+    if (f->state == CUT_OFF && !is_cut_off(f, now_ns)) /* not if only a member on the same side was heard */
         forwarder_enter(f, ASKING, now_ns);
     const bool behind = status->behind && status->your_step >= f->step;
     const bool both = behind && p->behind && (f->state == IN_STEP || f->state == ASKING);

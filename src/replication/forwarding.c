@@ -221,7 +221,7 @@ static bool may_be_forwarded(void *ctx, struct kap_str database)
 static bool is_ready(void *ctx)
 {
     const struct kap_forwarding *f = ctx;
-    return atomic_load(&f->ready) && !is_too_early(f);
+    return atomic_load(&f->ready) && !is_too_early(f) && !kap_handover_awaits_members(f->handover);
 }
 
 bool kap_forwarding_in_step(void *forwarding)

@@ -474,6 +474,7 @@ void kap_handover_hold(struct kap_handover *h)
         atomic_store(&h->state_ns, 0);
     handover_take_arrived(h);
     kap_free(handover_all_seekers(h, &n));
+    atomic_store(&h->awaits_members, n > 0);
 }
 
 enum kap_status kap_handover_start(struct kap_handover *h, struct kap_error *err)

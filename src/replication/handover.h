@@ -83,6 +83,10 @@ void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_n
  * refused. Any thread. */
 void kap_handover_was_away(struct kap_handover *h);
 bool kap_handover_is_away(const struct kap_handover *h);
+/* This member has just started, no member that it reaches runs its tasks, and others may be starting too. Forwarded
+ * writes are refused meanwhile: a member that starts later would get those of each other member in turn, not in their
+ * order. Any thread. */
+bool kap_handover_awaits_members(const struct kap_handover *h);
 /* Members, or how they live, changed. Any thread. */
 void kap_handover_members_changed(struct kap_handover *h);
 /* This member takes no tasks any more; returns when others have what it runs, or out of time. Any thread but the loop's. */

@@ -41,8 +41,8 @@ static struct presence presence_for(struct kap_handover *h, const Kap__Rpc__Task
 {
     const struct kap_task_here here = kap_tasks_here(h->tasks, kap_pb_str(ask->id));
     const bool same = here.run_ns == ask->run_ns &&
-                      (ask->graph == 0 || here.graph == ask->graph || here.presence == KAP_TASK_SEEKING);
-    return same ? (struct presence){ here.presence, here.blank, here.fills } : (struct presence){ 0 };
+                      (ask->graph == 0 || here.graph == ask->graph || here.presence == KAP_TASK_SEEKING || here.starts);
+    return same ? (struct presence){ here.presence, here.blank, here.fills, here.starts } : (struct presence){ 0 };
 }
 
 static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
@@ -60,6 +60,7 @@ static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerC
         tell->presence = (uint32_t)has.presence;
         tell->blank = has.blank;
         tell->fills = has.fills;
+        tell->starts = has.starts;
         answer->tasks[answer->n_tasks++] = tell;
     }
     return KAP_OK;

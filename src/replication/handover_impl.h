@@ -25,7 +25,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     struct kap_holding *held; /* NULL: the task cannot start anyway */
     uint32_t since;           /* the mark at which it began to seek */
     kap_uuid donor;           /* "": none yet */
-    bool yields;              /* another member that seeks it as well has a newer state on its disk */
+    bool yields;              /* another member is starting it, or seeks it too and has a newer state on its disk */
     bool awaits_fill;         /* another member reads its past, or does so first */
     int64_t awaited_ns;       /* when that was so for the last time; 0: never */
     bool has_state;           /* taken from the donor */
@@ -89,6 +89,7 @@ struct kap_handover {
     int64_t leaving_until_ns;
     int64_t refuses_until_ns;                /* clients, as it is being removed; 0: it does not */
     _Atomic bool away;                       /* it was, and its tasks do not seek yet */
+    _Atomic bool awaits_members;             /* see kap_handover_awaits_members() */
     struct sample samples[HANDOVER_SAMPLES]; /* a ring */
     size_t nsamples;
     struct transfer *outgoing, *incoming;
@@ -103,8 +104,8 @@ static inline int64_t handover_now(const struct kap_handover *h)
 
 struct presence {
     enum kap_task_presence presence;
-    bool blank, fills;
-    int64_t state_ns; /* see struct kap_handover */
+    bool blank, fills, starts; /* see struct kap_task_here */
+    int64_t state_ns;          /* see struct kap_handover */
 };
 
 /* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */

@@ -27,7 +27,7 @@ static void read_presences(const Kap__Rpc__PeerAnswer *answer, struct seeker *co
         const Kap__Rpc__TaskTell *tell = i < answer->n_tasks ? answer->tasks[i] : NULL;
         if (tell && kap_str_is(kap_pb_str(tell->id), tasks[i]->id) && tell->presence <= KAP_TASK_LEAVING)
             presences[i] = (struct presence){ (enum kap_task_presence)tell->presence, tell->blank, tell->fills,
-                                              answer->state_ns };
+                                              tell->starts, answer->state_ns };
     }
 }
 
@@ -341,7 +341,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
         ++*nheard;
         const bool behind = h->opts.feed.is_behind(h->opts.feed.ctx, peers[p].id);
         for (size_t i = 0; i < n; i++) {
-            tasks[i]->yields = tasks[i]->yields || has_newer_state(h, &presences[i]);
+            tasks[i]->yields = tasks[i]->yields || presences[i].starts || has_newer_state(h, &presences[i]);
             tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
             if (presences[i].presence < KAP_TASK_PRESENT || presences[i].blank)
                 continue; /* there is nothing to take */
@@ -408,6 +408,11 @@ static bool is_alone(struct kap_handover *h, const struct seeker *s, bool all_he
            !h->opts.feed.others_live(h->opts.feed.ctx);
 }
 
+bool kap_handover_awaits_members(const struct kap_handover *h)
+{
+    return atomic_load(&h->awaits_members);
+}
+
 void handover_seek(struct kap_handover *h)
 {
     const struct kap_handover_feed *feed = &h->opts.feed;
@@ -417,6 +422,7 @@ void handover_seek(struct kap_handover *h)
         feed->announce(feed->ctx);
     const bool all_heard = n > 0 && handover_find_donors(h, v, n, &nheard), in_step = feed->in_step(feed->ctx);
     struct seeker *some[AT_A_TIME];
+    bool runs_nowhere = false;
     for (size_t i = 0; i < n; i++) {
         if (!v[i]->asked_ns)
             v[i]->asked_ns = handover_now(h);
@@ -425,8 +431,12 @@ void handover_seek(struct kap_handover *h)
                 some[ntake++] = v[i];
         } else if (is_alone(h, v[i], all_heard, nheard)) {
             begin_alone(h, v[i]);
+        } else {
+            runs_nowhere = true;
         }
     }
+    if (all_heard || !runs_nowhere)
+        atomic_store(&h->awaits_members, false);
     if (ntake > 0)
         take_some(h, some, ntake);
     kap_free(v);

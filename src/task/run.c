@@ -98,11 +98,18 @@ static enum kap_task_presence presence_of(struct kap_tasks *t, struct kap_str id
     return r->leaving ? KAP_TASK_LEAVING : KAP_TASK_PRESENT;
 }
 
+static bool has_failed(struct kap_tasks *t, struct kap_str id)
+{
+    KAP_AUTO_FREE char *error = kap_tasks_error(t, id);
+    return error != NULL;
+}
+
 struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id)
 {
     const struct kap_running r = kap_tasks_running(t, id);
     struct kap_task_here here = { .presence = presence_of(t, id, &r), .run_ns = r.run_ns, .graph = r.graph };
     here.fills = here.presence == KAP_TASK_SEEKING && kap_fills_has(t->fills, id);
+    here.starts = here.presence == KAP_TASK_ABSENT && r.run_ns != 0 && !has_failed(t, id);
     here.blank = here.presence >= KAP_TASK_PRESENT && r.empty && has_seen_nothing(t, id);
     return here;
 }

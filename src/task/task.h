@@ -88,6 +88,7 @@ struct kap_task_here {
     uint64_t graph; /* fingerprint of what its state means something to */
     bool blank;     /* present, started without any state, and without input since */
     bool fills;     /* seeking: its state is being read from InfluxDB */
+    bool starts;    /* absent: it has its state, and is present in a moment */
 };
 struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id);
 

@@ -184,6 +184,21 @@ static void one_of_two_is_cut_off(void **state)
     assert_int_equal(broken, 0);
 }
 
+/* Two of five members reach only each other. They refuse clients, so their tasks never see data with gaps. */
+static void the_smaller_side(void **state)
+{
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct feed *f = feed_new(seed, 5, FEED_BALANCER);
+        feed_run(f, 3 * KAP_S);
+        feed_split(f, 2);
+        feed_run(f, 20 * KAP_S);
+        feed_heal(f, 0);
+        feed_heal(f, 1);
+        feed_run(f, 5 * KAP_S);
+        judge(f, "two of five are parted", 8 * KAP_S);
+    }
+}
+
 /* In different parts of the world. */
 static void far_apart(void **state)
 {
@@ -309,6 +324,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(cuts),
         cmocka_unit_test(two_apart),
         cmocka_unit_test(one_of_two_is_cut_off),
+        cmocka_unit_test(the_smaller_side),
         cmocka_unit_test(one_after_the_other),
         cmocka_unit_test(one_is_slow),
         cmocka_unit_test(ten_minutes),
