@@ -1,5 +1,5 @@
 #include "alert/event.h"
-#include "alert/binary.h"
+#include "data/binary.h"
 #include "alert/details.h"
 #include "alert/event_pool.h"
 #include <stdatomic.h>

@@ -1,6 +1,6 @@
 #include "alert/packed_alert.h"
 
-#include "alert/binary.h"
+#include "data/binary.h"
 #include "base/mem.h"
 #include "base/small.h"
 

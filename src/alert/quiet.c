@@ -1,7 +1,7 @@
 /* Compresses the states of event IDs that do not change. Events of a topic are often equal except for their ID and
  * time. So a state is stored as its difference from a pattern of the topic, with the ID and the time inserted. States
  * that have been OK for a long time are deleted, as their hosts or pods may no longer exist. */
-#include "alert/binary.h"
+#include "data/binary.h"
 #include "alert/topics_internal.h"
 
 #include "base/duration.h"

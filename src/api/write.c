@@ -6,7 +6,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config.h"
-#include "data/remote_write.h"
 
 #define FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS | KAP_ROUTE_LARGE)
 
@@ -98,32 +97,22 @@ static void on_forwarded(void *ctx, bool taken)
     kap_request_later(f->pending.rq, taken ? submit_here : refuse_here);
 }
 
-/* Other members get line protocol that each version takes whole. Members of version 0.1.0 refuse a write for one bad line, and know
- * neither unsigned integers nor times of several units. */
-static void set_lines(struct kap_write *w, const struct pending *p)
-{
-    KAP_AUTO_BUF struct kap_buf lines = { 0 };
-    const bool is_auto = kap_str_is(w->precision, "auto");
-    if (p->bad_lines || is_auto || kap_input_has_unsigned(p->input))
-        kap_engine_rewrite(p->engine, w, &lines);
-    else if (!w->remote_write || kap_remote_write_lines(w->body, &lines, NULL) != KAP_OK) /* it was read before */
-        return;
-    w->body = kap_arena_str(kap_request_arena(p->rq), kap_buf_str(&lines)); /* a forwarded write outlives this call */
-    w->precision = is_auto ? KAP_STR("n") : w->precision;
-}
-
-static void forward(const struct kap_api *api, const struct pending *now, const struct kap_write *w)
+static void forward(const struct kap_api *api, const struct pending *now, const struct kap_write *w, size_t bytes)
 {
     struct kap_request *rq = now->rq;
-    struct kap_write lines = *w;
-    set_lines(&lines, now);
-    if (lines.body.n > FORWARDED_BYTES) {
+    struct kap_write packed = { .db = w->db, .rp = w->rp, .packed = true };
+    if (!kap_input_pack(now->input, &packed.body)) { /* forwarding was enabled while the body was received */
+        kap_input_free(now->input);
+        now->answers.refused(api, rq, w, 503, "writes to this database go to other members from now on: try again");
+        return;
+    }
+    if (KAP_MAX(bytes, packed.body.n) > FORWARDED_BYTES) {
         kap_input_free(now->input);
         kap_reply_text(rq, 413, "a write to a database that is forwarded may have %d bytes at most", FORWARDED_BYTES);
         return;
     }
     struct forwarded *f = KAP_ARENA_NEW(kap_request_arena(rq), struct forwarded);
-    *f = (struct forwarded){ *now, lines, api };
+    *f = (struct forwarded){ *now, packed, api };
     kap_request_set_data(rq, f);
     kap_request_suspend(rq);
     api->forwarding->send(api->forwarding->ctx, &f->write, on_forwarded, f);
@@ -162,7 +151,8 @@ void *kap_write_intake(const struct kap_api *api, struct kap_request *rq, const 
     if (is_traced(api)) /* the log needs the whole text */
         return NULL;
     w.rp = w.rp.n ? w.rp : api->default_rp;
-    if (w.db.n == 0 || is_forwarded(api, w.db) || !kap_request_may_write(rq, w.db))
+    w.is_forwarded = is_forwarded(api, w.db);
+    if (w.db.n == 0 || !kap_request_may_write(rq, w.db))
         return NULL;
     const char *length = kap_request_header(rq, "Content-Length");
     int64_t n;
@@ -221,9 +211,11 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     w.body = kap_strn(w.body.p + mark, w.body.n - mark);
     w.rp = w.rp.n ? w.rp : api->default_rp;
     w.now_ns = kap_clock_wall(api->clock);
+    w.is_forwarded = is_forwarded(api, w.db);
     struct intake *intake = kap_request_intake(rq);
     st->write_requests++;
-    st->write_bytes += intake ? intake->bytes : w.body.n;
+    const size_t bytes = intake ? intake->bytes : w.body.n;
+    st->write_bytes += bytes;
     if (!kap_request_may_write(rq, w.db)) {
         answers->refused(api, rq, &w, 401,
                          kap_arena_printf(kap_request_arena(rq),
@@ -262,17 +254,14 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     } else if (w.db.n == 0) {
         kap_input_free(input);
         answers->refused(api, rq, &w, 400, "database is required");
-    } else if (points > 0 && is_forwarded(api, w.db) && !api->forwarding->ready(api->forwarding->ctx)) {
+    } else if (points > 0 && w.is_forwarded && !api->forwarding->ready(api->forwarding->ctx)) {
         kap_input_free(input);
         answers->refused(api, rq, &w, 503, NOT_IN_STEP);
-    } else if (points > 0 && is_forwarded(api, w.db) && intake) { /* since it began, and its text is gone */
-        kap_input_free(input);
-        answers->refused(api, rq, &w, 503, "writes to this database go to other members from now on: try again");
     } else {
         const char *bad_lines = parsed == KAP_OK ? NULL : kap_arena_strdup(kap_request_arena(rq), err.msg);
         const struct pending p = { api->engine, input, rq, points, bad_lines, *answers };
-        if (points > 0 && is_forwarded(api, w.db))
-            forward(api, &p, &w);
+        if (points > 0 && w.is_forwarded)
+            forward(api, &p, &w, bytes);
         else
             submit(&p);
     }

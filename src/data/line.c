@@ -20,7 +20,6 @@ void kap_line_batch_clear(struct kap_line_batch *b)
         kap_series_unpin(b->cache, b->pin);
     b->pin = NULL;
     b->n = b->ncells = 0;
-    b->has_unsigned = false;
     b->capped = NULL;
     if (b->arena)
         kap_arena_reset(b->arena);

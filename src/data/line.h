@@ -37,7 +37,6 @@ struct kap_line_point {
 
 /* A worker reads on one processor what was parsed on another, so points take little room. */
 struct kap_line_batch {
-    bool has_unsigned;            /* some values were unsigned integers */
     const struct kap_sym *capped; /* a field whose unsigned value was above the range of integers; NULL: none was */
     struct kap_line_point *points;
     size_t n, cap;

@@ -338,7 +338,6 @@ static struct kap_value to_unsigned(struct kap_line_batch *b, const struct kap_s
     int64_t v = 0;
     bool capped = false;
     (void)kap_number_unsigned(digits, &v, &capped);
-    b->has_unsigned = true;
     if (capped)
         b->capped = key;
     return kap_value_i(v);

@@ -1,4 +1,4 @@
-/* Between line.c, line_usual.c, line_careful.c and remote_write.c. */
+/* Between line.c, line_usual.c, line_careful.c, packed.c and remote_write.c. */
 #ifndef KAP_DATA_LINE_PRIVATE_H
 #define KAP_DATA_LINE_PRIVATE_H
 

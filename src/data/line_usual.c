@@ -212,10 +212,7 @@ static const char *other_value(struct kap_line_parser *lp, uint32_t number, cons
     switch (*p) {
     case '0' ... '9':
     case '-':
-    case '.':
-        p = kap_line_number(p, lp->end, &v);
-        lp->out->has_unsigned |= p && p[-1] == 'u';
-        break;
+    case '.': p = kap_line_number(p, lp->end, &v); break;
     case '"': p = string(lp, p, &v); break;
     case 't':
     case 'T':

@@ -140,30 +140,6 @@ static enum kap_status end(const struct kap_pb_message *request, struct kap_erro
     return request->broken ? kap_fail(err, KAP_EINVAL, "the body is no WriteRequest of Prometheus") : KAP_OK;
 }
 
-enum kap_status kap_remote_write_lines(struct kap_str body, struct kap_buf *out, struct kap_error *err)
-{
-    struct kap_pb_message request = { body.p, body.p + body.n, false };
-    KAP_AUTO_BUF struct kap_buf key = { 0 };
-    struct kap_pb_field f = { 0 };
-    double value;
-    struct stamp time = { .ms = 0 };
-    while (kap_pb_next(&request, &f)) {
-        if (f.key != REQUEST_SERIES)
-            continue;
-        if (write_key(&f.bytes, &key))
-            while (next_sample(&f.bytes, &value, &time)) {
-                kap_buf_add(out, kap_buf_str(&key));
-                kap_buf_adds(out, "value=");
-                kap_number_format(out, value, 'f', -1);
-                kap_buf_addc(out, ' ');
-                kap_number_i64(out, time.ms);
-                kap_buf_addc(out, '\n');
-            }
-        request.broken = f.bytes.broken;
-    }
-    return end(&request, err);
-}
-
 /* --- the usual series: all parts are short, its labels are those of the series that was guessed --- */
 
 /* Skips a label if its name is `name`, in a message below 128 bytes. */

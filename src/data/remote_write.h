@@ -12,8 +12,6 @@ enum kap_status kap_remote_write_parse(struct kap_line_parser *lp, struct kap_se
                                        const struct kap_source *source, struct kap_str body,
                                        const struct kap_line_options *opts, struct kap_line_batch *out,
                                        struct kap_error *err);
-/* The same points as line protocol with times in milliseconds. */
-enum kap_status kap_remote_write_lines(struct kap_str body, struct kap_buf *out, struct kap_error *err);
 /* How many native histograms an unpacked body has. They have no place in line protocol, and are left out. */
 uint64_t kap_remote_write_histograms(struct kap_str body);
 

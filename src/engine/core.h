@@ -61,8 +61,10 @@ struct kap_input {
     bool loop;    /* counts against loop_bytes */
     /* While received points are noted (numbering.c): */
     uint64_t first; /* number of the first one; 0: they are not noted */
-    uint64_t *hashes;
-    size_t cap_hashes;
+    struct kap_arrival *arrivals;
+    size_t cap_arrivals;
+    bool from_member;
+    struct kap_buf packed; /* see kap_input_pack() */
     struct kap_repeats repeats;
     _Atomic unsigned refs;
     struct kap_input *next;      /* pool */

@@ -144,6 +144,9 @@ struct kap_write {
     int64_t now_ns;           /* for lines without a time; 0: the clock's */
     bool is_own;              /* made by this server: no sign that data come */
     bool remote_write;        /* the body is no line protocol, but one of Prometheus (data/remote_write.h) */
+    bool packed;              /* the body is no line protocol, but points of another member (data/packed.h) */
+    bool is_forwarded;        /* its fields are needed also if no task of this member reads them */
+    bool from_member;         /* another member has forwarded it */
     bool all_or_nothing;      /* a bad line refuses the others as well */
     /* See struct kap_line_options. */
     void (*bad_line)(void *ctx, size_t number, struct kap_str line, const char *why);
@@ -156,11 +159,11 @@ struct kap_write {
 enum kap_status kap_engine_parse(struct kap_engine *e, const struct kap_write *w, struct kap_input **ret, size_t *n,
                                  struct kap_error *err);
 void kap_input_free(struct kap_input *in); /* NULL is fine */
-/* The same points for members of any version, with w->precision: good lines alone, without unsigned integers; with "auto" times
- * become nanoseconds. */
+/* Its points as data/packed.h has them; borrowed from `in`. False: their fields were not kept. */
+bool kap_input_pack(struct kap_input *in, struct kap_str *ret);
+/* Appends the points of a write as line protocol, with times in nanoseconds. */
 void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct kap_buf *ret);
-bool kap_input_has_unsigned(const struct kap_input *in);
-/* The same for line protocol that is still being received: w->body is not looked at. NULL: too many databases. */
+/* kap_engine_parse() for line protocol that is still being received: w->body is not looked at. NULL: too many databases. */
 struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap_write *w);
 void kap_input_piece(struct kap_input *in, struct kap_str text);
 size_t kap_input_held(const struct kap_input *in); /* bytes of memory */

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "data/packed.h"
 #include "data/remote_write.h"
 
 #include <stdatomic.h>
@@ -10,6 +11,7 @@
 
 /* Kept for the next request; few when all is quiet. */
 enum { POOLED_INPUTS = 16, POOLED_QUIET = 1 };
+enum { FORWARDED_QUEUES = 8 }; /* see full() */
 #define POOLED_BYTES (8u << 20)
 
 /* ---- ingress_dbs ---- */
@@ -239,7 +241,8 @@ void kap_input_done(struct kap_input *in)
         return;
     kap_line_batch_done(&in->batch);
     kap_line_parser_free(in->parser);
-    kap_free(in->hashes);
+    kap_free(in->arrivals);
+    kap_buf_done(&in->packed);
     kap_free(in->repeats.v);
     kap_free(in);
 }
@@ -250,7 +253,8 @@ void kap_input_free(struct kap_input *in)
         return;
     struct kap_engine *e = in->engine;
     kap_line_batch_clear(&in->batch);
-    const bool keep = kap_line_batch_bytes(&in->batch) + in->cap_hashes * sizeof *in->hashes <= POOLED_BYTES;
+    const bool keep = kap_line_batch_bytes(&in->batch) + in->cap_arrivals * sizeof *in->arrivals + in->packed.cap <=
+                      POOLED_BYTES;
     pthread_mutex_lock(&e->pool_lock);
     if (keep && e->npool < POOLED_INPUTS) {
         in->next = e->pool;
@@ -332,8 +336,9 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     struct kap_input *in = input_new(e);
     in->db = en;
     in->loop = false;
+    in->from_member = w->from_member;
     in->began_ns = kap_clock_wall(e->clock);
-    in->discard = atomic_load(&en->workers) == 0;
+    in->discard = atomic_load(&en->workers) == 0 && !w->is_forwarded;
     age_series(e, in->began_ns);
     *ret_opts = (struct kap_line_options){
         .unit_ns = unit_of(w->precision),
@@ -382,6 +387,8 @@ static enum kap_status parse(struct kap_input *in, const struct kap_write *w, co
 {
     struct kap_series_cache *cache = in->engine->cache;
     const struct kap_source *source = &in->db->source;
+    if (w->packed)
+        return kap_packed_parse(in->parser, cache, source, w->body, opts, &in->batch, err);
     return w->remote_write ? kap_remote_write_parse(in->parser, cache, source, w->body, opts, &in->batch, err)
                            : kap_line_parse(in->parser, cache, source, w->body, opts, &in->batch, err);
 }
@@ -403,7 +410,6 @@ void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct 
     struct kap_input *in = begin(e, w, &opts, NULL);
     if (!in)
         return;
-    const int64_t unit_ns = KAP_MAX(opts.unit_ns, 1);
     opts.discard = false;
     opts.bad_line = NULL;
     (void)parse(in, w, &opts, NULL);
@@ -411,14 +417,17 @@ void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct 
         struct kap_line_room room;
         struct kap_point p;
         kap_line_batch_point(&in->batch, i, &room, &p);
-        kap_line_write(ret, &p, unit_ns);
+        kap_line_write(ret, &p, 1);
     }
     kap_input_free(in);
 }
 
-bool kap_input_has_unsigned(const struct kap_input *in)
+bool kap_input_pack(struct kap_input *in, struct kap_str *ret)
 {
-    return in->batch.has_unsigned;
+    kap_buf_reset(&in->packed);
+    kap_packed_write(&in->batch, &in->packed);
+    *ret = kap_buf_str(&in->packed);
+    return !in->discard;
 }
 
 struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap_write *w)
@@ -447,12 +456,16 @@ enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error
     return parsed(*in, st, &from_outside, in, n);
 }
 
-static bool full(const struct kap_engine *e, uint64_t workers)
+/* A write of another member may exceed the limit. That member makes its clients wait when its own queue is full, and would
+ * continue without this one if it had to wait here too. */
+static bool full(const struct kap_input *in, uint64_t workers)
 {
+    const struct kap_engine *e = in->engine;
+    const size_t limit = e->limits.queue_bytes * (in->from_member ? FORWARDED_QUEUES : 1);
     if (e->brake && atomic_load_explicit(e->brake, memory_order_relaxed))
         return true;
     for (unsigned i = 0; i < e->nworkers; i++)
-        if (workers >> i & 1 && atomic_load(&e->workers[i].queued_bytes) >= e->limits.queue_bytes)
+        if (workers >> i & 1 && atomic_load(&e->workers[i].queued_bytes) >= limit)
             return true;
     return false;
 }
@@ -487,8 +500,9 @@ void kap_engine_room(struct kap_engine *e)
 
 /* Registers first and looks again after, so that room made in between is not missed. False: there is room
  * now. */
-static bool wait_for_room(struct kap_engine *e, uint64_t workers, void (*wake)(void *ctx), void *ctx)
+static bool wait_for_room(const struct kap_input *in, uint64_t workers, void (*wake)(void *ctx), void *ctx)
 {
+    struct kap_engine *e = in->engine;
     if (!wake)
         return true;
     struct kap_waiter *waiter = KAP_NEW(struct kap_waiter);
@@ -497,7 +511,7 @@ static bool wait_for_room(struct kap_engine *e, uint64_t workers, void (*wake)(v
     waiter->next = e->waiters;
     e->waiters = waiter;
     atomic_fetch_add(&e->nwaiters, 1);
-    const bool waits = full(e, workers);
+    const bool waits = full(in, workers);
     if (!waits) {
         e->waiters = waiter->next;
         atomic_fetch_sub(&e->nwaiters, 1);
@@ -535,9 +549,9 @@ bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(
         kap_input_free(in);
         return true;
     }
-    if (full(e, workers)) {
+    if (full(in, workers)) {
         atomic_fetch_add(&e->waits, 1);
-        if (wait_for_room(e, workers, wake, ctx))
+        if (wait_for_room(in, workers, wake, ctx))
             return false;
     }
     send(in, workers);

@@ -22,30 +22,94 @@ static uint64_t value_bits(const struct kap_value *v)
     }
 }
 
+static uint64_t family_hash(const struct kap_sym *db, const struct kap_sym *rp, const struct kap_sym *name)
+{
+    return mix(mix(db->hash, rp->hash), name->hash);
+}
+
+static uint64_t field_hash(const struct kap_field *f)
+{
+    return mix(f->key->hash, f->v.type);
+}
+
+static uint64_t point_hash(uint64_t series, int64_t time_ns, uint64_t fields)
+{
+    const uint64_t hash = mix(mix(series, (uint64_t)time_ns), fields);
+    return (hash & ~UINT64_C(1)) ? hash & ~UINT64_C(1) : 2;
+}
+
+static uint64_t fields_hash(const struct kap_field *fields, uint32_t n)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < n; i++)
+        if (fields[i].v.type != KAP_MISSING)
+            sum += mix(field_hash(&fields[i]), value_bits(&fields[i].v));
+    return sum;
+}
+
 /* The same on every member; the order of fields does not count. Even and not 0. */
 uint64_t kap_point_hash(const struct kap_point *p)
 {
-    uint64_t fields = 0;
-    for (uint32_t i = 0; i < p->nfields; i++)
-        if (p->fields[i].v.type != KAP_MISSING)
-            fields += mix(mix(p->fields[i].key->hash, p->fields[i].v.type), value_bits(&p->fields[i].v));
-    uint64_t hash = mix(mix(p->db->hash, p->rp->hash), p->name->hash);
-    hash = mix(mix(mix(hash, p->tags->hash), (uint64_t)p->time_ns), fields);
-    return (hash & ~UINT64_C(1)) ? hash & ~UINT64_C(1) : 2;
+    return point_hash(mix(family_hash(p->db, p->rp, p->name), p->tags->hash), p->time_ns,
+                      fields_hash(p->fields, p->nfields));
+}
+
+/* The part of the hashes that points with the same shape and family have in common. */
+struct shape_hashes {
+    const struct kap_line_shape *shape;
+    const struct kap_family *family;
+    uint64_t of_family, of_names, of_fields[KAP_LINE_FIELDS];
+    bool only_numbers; /* and their values are in cells */
+};
+
+static void hash_shape(struct shape_hashes *h, const struct kap_line_shape *shape, const struct kap_family *family)
+{
+    h->shape = shape;
+    h->family = family;
+    h->of_family = family_hash(family->source->db, family->source->rp, family->name);
+    h->of_names = 0;
+    h->only_numbers = !shape->whole;
+    for (uint32_t k = 0; k < shape->n; k++) {
+        const enum kap_type type = shape->fields[k].v.type;
+        h->of_names += type == KAP_MISSING ? 0 : shape->fields[k].key->hash;
+        h->only_numbers &= type == KAP_FLOAT || type == KAP_INT;
+        if (h->only_numbers)
+            h->of_fields[k] = field_hash(&shape->fields[k]);
+    }
+}
+
+static uint64_t fields_hash_at(const struct kap_line_batch *b, size_t i, const struct shape_hashes *h)
+{
+    if (!h->only_numbers) {
+        struct kap_line_room room;
+        struct kap_point p;
+        kap_line_batch_point(b, i, &room, &p);
+        return fields_hash(p.fields, p.nfields);
+    }
+    const union kap_cell *cells = b->cells + b->points[i].first;
+    uint64_t sum = 0;
+    for (uint32_t k = 0; k < h->shape->n; k++)
+        sum += mix(h->of_fields[k], (uint64_t)cells[k].i);
+    return sum;
 }
 
 static void hash_points(struct kap_input *in)
 {
-    if (in->cap_hashes < in->batch.n) {
-        kap_free(in->hashes);
-        in->cap_hashes = in->batch.cap;
-        in->hashes = KAP_ARRAY(uint64_t, in->cap_hashes);
+    const struct kap_line_batch *b = &in->batch;
+    struct shape_hashes h = { 0 };
+    if (in->cap_arrivals < b->n) {
+        kap_free(in->arrivals);
+        in->cap_arrivals = b->cap;
+        in->arrivals = kap_alloc(in->cap_arrivals * sizeof *in->arrivals);
     }
-    for (size_t i = 0; i < in->batch.n; i++) {
-        struct kap_line_room room;
-        struct kap_point p;
-        kap_line_batch_point(&in->batch, i, &room, &p);
-        in->hashes[i] = kap_point_hash(&p);
+    for (size_t i = 0; i < b->n; i++) {
+        const struct kap_line_point *p = &b->points[i];
+        if (i == 0 || p->shape != h.shape || p->series->family != h.family)
+            hash_shape(&h, p->shape, p->series->family);
+        const uint64_t series = mix(h.of_family, kap_series_tags(p->series)->hash);
+        in->arrivals[i] = (struct kap_arrival){ .hash = point_hash(series, p->time_ns, fields_hash_at(b, i, &h)),
+                                                .time_ns = p->time_ns,
+                                                .stream = (uint32_t)((series + h.of_names) >> 32) | 1 };
     }
 }
 
@@ -59,7 +123,7 @@ bool kap_numbering_begin(struct kap_input *in)
     hash_points(in);
     const int64_t now_ns = kap_clock_mono(e->clock);
     pthread_mutex_lock(&e->order_lock);
-    in->first = kap_received_add(e->received, in->hashes, in->batch.n, now_ns, &in->repeats);
+    in->first = kap_received_add(e->received, in->arrivals, in->batch.n, now_ns, &in->repeats);
     return true;
 }
 

@@ -2,15 +2,23 @@
 
 #include "base/mem.h"
 #include "base/random.h"
+#include "engine/newest.h"
 
 #include <string.h>
 
 enum { RECORDS = 4095, HISTORIES_MAX = 8, IN_A_BUCKET = 4, PARTS = 64, SLOTS_MIN = 16, FETCH_AHEAD = 8 };
 
+struct times { /* a range of data times; empty if min_ns > max_ns */
+    int64_t min_ns, max_ns;
+};
+static const struct times no_times = { INT64_MAX, INT64_MIN };
+
 struct records { /* a piece of the own ones */
     uint64_t first;
     int64_t latest_ns;
+    struct times times; /* of its points */
     uint32_t n;
+    uint32_t indexed; /* the first so many are in the index */
     uint64_t hash[RECORDS];
 };
 
@@ -49,6 +57,8 @@ struct kap_received {
     size_t npieces, pieces_cap;
     struct part index[PARTS];  /* of the own records, by their hash */
     struct history *histories; /* the newest first */
+    struct kap_newest newest;
+    uint64_t loaded; /* records up to this number are from before the start: their times are not known */
     uint32_t last_id;
 };
 
@@ -154,11 +164,30 @@ static void free_slot(struct part *p, size_t hole)
         resize_part(p, p->slots / 2);
 }
 
+static void index_piece(struct kap_received *r, struct records *p)
+{
+    for (; p->indexed < p->n; p->indexed++) {
+        if (p->indexed + FETCH_AHEAD < p->n)
+            fetch_slot(r, p->hash[p->indexed + FETCH_AHEAD]);
+        (void)index_put(r, p->hash[p->indexed], p->first + p->indexed);
+    }
+}
+
+/* Indexes the last piece, and all that may have points of these times. */
+static void index_times(struct kap_received *r, struct times t)
+{
+    for (size_t i = 0; i < r->npieces; i++) {
+        struct records *p = r->pieces[i];
+        if (i + 1 == r->npieces || (p->times.min_ns <= t.max_ns && t.min_ns <= p->times.max_ns))
+            index_piece(r, p);
+    }
+}
+
 static void drop_piece(struct kap_received *r)
 {
     struct records *old = r->pieces[0];
-    for (uint32_t i = 0; i < old->n; i++) {
-        if (i + FETCH_AHEAD < old->n)
+    for (uint32_t i = 0; i < old->indexed; i++) {
+        if (i + FETCH_AHEAD < old->indexed)
             fetch_slot(r, old->hash[i + FETCH_AHEAD]);
         struct part *p = part_of(r, old->hash[i]);
         const struct slot *s = old->hash[i] ? slot_of(r, old->hash[i]) : NULL;
@@ -200,6 +229,7 @@ void kap_received_free(struct kap_received *r)
         history_free(h);
     }
     kap_free(r->pieces);
+    kap_newest_done(&r->newest);
     for (size_t i = 0; i < PARTS; i++)
         kap_free(r->index[i].v);
     kap_free(r);
@@ -207,7 +237,7 @@ void kap_received_free(struct kap_received *r)
 
 size_t kap_received_bytes(const struct kap_received *r)
 {
-    size_t bytes = r->npieces * sizeof **r->pieces;
+    size_t bytes = r->npieces * sizeof **r->pieces + r->newest.slots * sizeof *r->newest.v;
     for (size_t i = 0; i < PARTS; i++)
         bytes += r->index[i].slots * sizeof *r->index[i].v;
     for (const struct history *h = r->histories; h; h = h->next)
@@ -225,6 +255,13 @@ static const struct entry *find(const struct history *h, uint64_t hash)
         if (h->v[i].hash == hash)
             return &h->v[i];
     return NULL;
+}
+
+/* For find() of two later points: where the bucket of the further one starts, and the bucket of the nearer one. */
+static inline void fetch_bucket(const struct history *h, uint64_t further, uint64_t nearer)
+{
+    __builtin_prefetch(&h->starts[further >> h->shift]);
+    __builtin_prefetch(&h->v[h->starts[nearer >> h->shift]]);
 }
 
 /* Others are not in any state here unless they came here. */
@@ -264,23 +301,74 @@ static void drop_old(struct kap_received *r, int64_t now_ns)
 
 /* ---- arriving points ---- */
 
-/* Returns the number of its previous arrival; 0: none. */
-static uint64_t record(struct kap_received *r, uint64_t hash, int64_t now_ns)
+/* The piece that has room for the next record. */
+static struct records *last_piece(struct kap_received *r, int64_t now_ns)
 {
     struct records *last = r->npieces ? r->pieces[r->npieces - 1] : NULL;
     if (!last || last->n == RECORDS) {
         drop_old(r, now_ns);
         last = kap_alloc(sizeof *last);
         last->first = r->next;
-        last->n = 0;
+        last->times = no_times;
+        last->n = last->indexed = 0;
         KAP_GROW(r->pieces, r->pieces_cap, r->npieces + 1);
         r->pieces[r->npieces++] = last;
     }
-    const uint64_t before = hash ? index_put(r, hash, r->next) : 0;
     last->latest_ns = now_ns;
+    return last;
+}
+
+/* Appends and indexes a record; the last piece is indexed. Returns the number of its previous arrival; 0: none. */
+static uint64_t record(struct kap_received *r, uint64_t hash, int64_t now_ns)
+{
+    struct records *last = last_piece(r, now_ns);
+    const uint64_t before = hash ? index_put(r, hash, r->next) : 0;
     last->hash[last->n++] = hash;
+    last->indexed++;
     r->next++;
     return before;
+}
+
+static struct times including(struct times t, int64_t time_ns)
+{
+    return (struct times){ KAP_MIN(t.min_ns, time_ns), KAP_MAX(t.max_ns, time_ns) };
+}
+
+/* Appends records of points that are certainly new. */
+static void append(struct kap_received *r, const struct kap_arrival *points, size_t n, int64_t now_ns)
+{
+    while (n > 0) {
+        struct records *last = last_piece(r, now_ns);
+        const uint32_t some = (uint32_t)KAP_MIN(n, (size_t)(RECORDS - last->n));
+        struct times times = last->times;
+        for (uint32_t i = 0; i < some; i++) {
+            last->hash[last->n + i] = points[i].hash;
+            times = including(times, points[i].time_ns);
+        }
+        last->times = times;
+        last->n += some;
+        r->next += some;
+        points += some;
+        n -= some;
+    }
+}
+
+/* The times of those points that may have arrived before. */
+static struct times late_times(struct kap_received *r, const struct kap_arrival *points, size_t n)
+{
+    enum { AT_A_TIME = 1024 }; /* so that the table grows with the streams, not with the points */
+    const uint64_t oldest = r->npieces ? r->pieces[0]->first : r->next;
+    struct times late = no_times;
+    for (size_t i = 0; i < n; i++) {
+        if (i % AT_A_TIME == 0)
+            kap_newest_reserve(&r->newest, KAP_MIN(n - i, (size_t)AT_A_TIME), (uint32_t)oldest);
+        if (i + FETCH_AHEAD < n)
+            __builtin_prefetch(&r->newest.v[kap_newest_home(&r->newest, points[i + FETCH_AHEAD].stream)], 1);
+        if (!kap_newest_advance(&r->newest, points[i].stream, (uint32_t)(r->next + i), points[i].time_ns) ||
+            oldest <= r->loaded)
+            late = including(late, points[i].time_ns);
+    }
+    return late;
 }
 
 static void add_repeat(struct kap_repeats *repeats, size_t i, uint32_t history, uint64_t number)
@@ -289,21 +377,38 @@ static void add_repeat(struct kap_repeats *repeats, size_t i, uint32_t history, 
     repeats->v[repeats->n++] = (struct kap_repeat){ (uint32_t)i, history, number };
 }
 
-uint64_t kap_received_add(struct kap_received *r, const uint64_t *hashes, size_t n, int64_t now_ns,
+/* Appends and indexes the record of a point that may be known. Returns the number of its previous arrival; 0: none. */
+static uint64_t record_late(struct kap_received *r, const struct kap_arrival *point, int64_t now_ns)
+{
+    const uint64_t before = record(r, point->hash, now_ns);
+    struct records *last = r->pieces[r->npieces - 1];
+    last->times = including(last->times, point->time_ns);
+    return before;
+}
+
+uint64_t kap_received_add(struct kap_received *r, const struct kap_arrival *points, size_t n, int64_t now_ns,
                           struct kap_repeats *repeats)
 {
     const uint64_t first = r->next;
     repeats->n = 0;
     if (r->histories)
         drop_old(r, now_ns);
-    for (size_t i = 0; i < n; i++) {
-        if (i + FETCH_AHEAD < n)
-            fetch_slot(r, hashes[i + FETCH_AHEAD]);
-        const uint64_t before = record(r, hashes[i], now_ns);
+    const struct times late = late_times(r, points, n);
+    const bool some_are_late = late.min_ns <= late.max_ns;
+    if (some_are_late)
+        index_times(r, late);
+    else
+        append(r, points, n, now_ns);
+    for (size_t i = 0; i < n && (some_are_late || r->histories); i++) {
+        if (some_are_late && i + FETCH_AHEAD < n)
+            fetch_slot(r, points[i + FETCH_AHEAD].hash);
+        const uint64_t before = some_are_late ? record_late(r, &points[i], now_ns) : 0;
         if (before)
             add_repeat(repeats, i, 0, before);
         for (const struct history *h = r->histories; h; h = h->next) {
-            const struct entry *e = find(h, hashes[i]);
+            if (i + FETCH_AHEAD < n)
+                fetch_bucket(h, points[i + FETCH_AHEAD].hash, points[i + FETCH_AHEAD / 2].hash);
+            const struct entry *e = find(h, points[i].hash);
             if (e)
                 add_repeat(repeats, i, h->id.id, e->number);
         }
@@ -331,6 +436,7 @@ static bool in_newer(const struct kap_received *r, const struct history *h, uint
     return false;
 }
 
+/* False also for records that are not indexed. */
 static bool came_here(const struct kap_received *r, uint64_t hash)
 {
     const struct slot *s = slot_of(r, hash);
@@ -532,6 +638,7 @@ static bool load_records(struct kap_received *r, struct kap_str s, int64_t now_n
         while (n-- > 0 && read_u64(&s, &hash))
             (void)record(r, hash & ~UINT64_C(1), now_ns - (int64_t)age_ns);
     }
+    r->loaded = r->next - 1;
     return true;
 }
 

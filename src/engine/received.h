@@ -6,7 +6,11 @@
  * takes these records: the *history* of the state. The state contains the points of the history up to that number.
  *
  * Equal points are one point: the same database, policy, measurement, tags, time and fields. A task skips a point
- * that its state contains. Ownership: as described at the functions. Threads: one at a time, except for
+ * that its state contains.
+ *
+ * A point that is the newest of its series is only appended. Records are indexed when a late point may be among them.
+ *
+ * Ownership: as described at the functions. Threads: one at a time, except for
  * kap_received_adopt(). Limits: bytes of records, and their age. */
 #ifndef KAP_ENGINE_RECEIVED_H
 #define KAP_ENGINE_RECEIVED_H
@@ -16,7 +20,7 @@
 
 #include <pthread.h>
 
-#define KAP_RECEIVED_BYTES (32u << 20)                  /* of own records, 8 a point; their index has 11 to 22 more */
+#define KAP_RECEIVED_BYTES (32u << 20)                  /* of own records, 8 a point; an index has 11 to 22 more */
 #define KAP_RECEIVED_NS (INT64_C(900) * 1000 * 1000000) /* for which a point is remembered */
 
 struct kap_received;
@@ -58,8 +62,13 @@ static inline bool kap_contains(const struct kap_contains *c, const struct kap_r
 struct kap_received *kap_received_new(size_t max_bytes);
 void kap_received_free(struct kap_received *r); /* NULL is fine */
 
+struct kap_arrival {
+    uint64_t hash; /* of the whole point; not 0 */
+    int64_t time_ns;
+    uint32_t stream; /* see engine/newest.h; equal for equal points */
+};
 /* Records points that come now. Returns the number of the first one; `repeats` gets those that are known. */
-uint64_t kap_received_add(struct kap_received *r, const uint64_t *hashes, size_t n, int64_t now_ns,
+uint64_t kap_received_add(struct kap_received *r, const struct kap_arrival *points, size_t n, int64_t now_ns,
                           struct kap_repeats *repeats);
 
 /* Appends the records, as bytes for kap_received_adopt() on another member. `origin` and `last`: what an earlier call

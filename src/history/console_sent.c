@@ -1,6 +1,6 @@
 #include "history/console_sent.h"
 
-#include "alert/binary.h"
+#include "data/binary.h"
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/log.h"

@@ -3,7 +3,7 @@
  * entries refer to these by their number in the chapter. */
 #include "history/history.h"
 
-#include "alert/binary.h"
+#include "data/binary.h"
 #include "base/duration.h"
 #include "base/mem.h"
 

@@ -1,6 +1,6 @@
 #include "incidents/incidents_impl.h"
 
-#include "alert/binary.h"
+#include "data/binary.h"
 #include "base/mem.h"
 
 /* LOOK_BACK: problems of one alert that are searched. */

@@ -43,7 +43,10 @@ typedef void (*kap_peers_answer_fn)(void *ctx, enum kap_status status, const Kap
 void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
                           kap_peers_answer_fn fn, void *ctx);
 
-/* The same where no answer is waited for. */
+/* The protocol version in use with a member; 0: not known. The loop's thread. */
+unsigned kap_peers_protocol(const struct kap_peers *p, const char *member);
+
+/* A call from the loop whose answer is not waited for. */
 void kap_peers_send(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns);
 
 /* Waits until there is a connection to each member that gossip sees, where one may be expected, for example right

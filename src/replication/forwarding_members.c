@@ -129,7 +129,12 @@ static void send_write(void *ctx, const char *member, const struct kap_forward_h
     w.policy = kap_pb(from->rp);
     w.precision = kap_pb(from->precision);
     w.now_ns = from->now_ns;
-    w.lines = kap_pb(head->empty ? KAP_STR("") : from->body);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const bool needs_text = from->packed && kap_peers_protocol(f->opts.peers, member) < KAP_RPC_PROTOCOL_PACKED;
+    if (needs_text && !head->empty)
+        kap_engine_rewrite(f->opts.engine, from, &text);
+    w.packed = from->packed && !needs_text;
+    w.lines = kap_pb(needs_text || head->empty ? kap_buf_str(&text) : from->body);
     kap_peers_call_later(f->opts.peers, member, &call, CALL_NS, on_written, attempt(f, member, head->number));
 }
 
@@ -239,7 +244,9 @@ static struct body *body_of(Kap__Rpc__PeerCall *call)
                                    .rp = kap_pb_str(w->policy),
                                    .precision = kap_pb_str(w->precision),
                                    .body = kap_pb_str(w->lines),
-                                   .now_ns = w->now_ns },
+                                   .now_ns = w->now_ns,
+                                   .packed = w->packed,
+                                   .from_member = true },
                         .call = call };
     return b;
 }
@@ -320,7 +327,7 @@ static struct body *copy(const struct kap_write *w, size_t *bytes)
     *bytes = sizeof(struct body) + w->db.n + w->rp.n + w->precision.n + w->body.n;
     struct body *b = kap_alloc(*bytes);
     char *at = b->text;
-    *b = (struct body){ .refs = 1, .write.now_ns = w->now_ns };
+    *b = (struct body){ .refs = 1, .write = { .now_ns = w->now_ns, .packed = w->packed } };
     b->write.db = put_text(&at, w->db);
     b->write.rp = put_text(&at, w->rp);
     b->write.precision = put_text(&at, w->precision);

@@ -188,17 +188,29 @@ static void seal_stream(struct conn *c, struct kap_str plain)
         kap_rpc_conn_close(c, false, err.msg);
 }
 
+/* Only the beginning of the body is copied behind the header, so that a short frame is one TLS record. */
+static void seal_frame(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
+                       struct kap_str body)
+{
+    char first[4096];
+    const size_t n = KAP_MIN(body.n, sizeof first - KAP_RPC_HEADER_BYTES);
+    kap_rpc_header_put(first, type, channel, id, body.n);
+    if (n)
+        memcpy(first + KAP_RPC_HEADER_BYTES, body.p, n);
+    seal_stream(c, kap_strn(first, KAP_RPC_HEADER_BYTES + n));
+    if (n < body.n && !c->closing)
+        seal_stream(c, kap_strn(body.p + n, body.n - n));
+}
+
 void kap_rpc_conn_send(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                        struct kap_str body)
 {
-    KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (c->closing)
         return;
-    kap_rpc_frame_put(&b, type, channel, id, body);
     if (c->secure)
-        seal_stream(c, kap_buf_str(&b));
+        seal_frame(c, type, channel, id, body);
     else
-        kap_buf_add(&c->waiting, kap_buf_str(&b));
+        kap_rpc_frame_put(&c->waiting, type, channel, id, body);
     if (too_much_unread(c))
         kap_rpc_conn_close(c, false, "it does not read what it asked for");
     conn_flush(c);

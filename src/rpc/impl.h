@@ -54,6 +54,7 @@ struct peer {
     struct kap_buf key;
     struct conn *link, *dialling;
     int64_t dial_at, pause_ns;
+    int64_t nudged_ns; /* the latest kap_rpc_net_nudge() that had an effect */
     bool listed;
     struct kap_rpc_version version; /* max 0: it has not connected yet */
 };

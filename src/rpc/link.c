@@ -370,9 +370,11 @@ void kap_rpc_net_nudge(struct kap_rpc_net *net, struct kap_str member)
     struct peer *p = kap_rpc_peer_find(net, member);
     if (!p || p->link)
         return;
-    if (p->dialling && (p->dialling->open || kap_rpc_now_ns() - p->dialling->opened_ns < DIAL_ANEW_NS))
+    const int64_t now_ns = kap_rpc_now_ns();
+    if (p->dialling && (p->dialling->open || now_ns - p->nudged_ns < DIAL_ANEW_NS))
         return;
-    if (p->dialling)
+    p->nudged_ns = now_ns;
+    if (p->dialling) /* its first packet may be lost, and the system sends the next one only after a second */
         kap_rpc_conn_close(p->dialling, false, "it is tried anew");
     p->dial_at = 0;
     p->pause_ns = KAP_RPC_DIAL_MIN_NS;

@@ -20,15 +20,21 @@ static uint64_t get_be(const char *p, size_t n)
     return v;
 }
 
-void kap_rpc_frame_put(struct kap_buf *out, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
-                       struct kap_str body)
+void kap_rpc_header_put(char header[KAP_RPC_HEADER_BYTES], enum kap_rpc_type type, enum kap_rpc_channel channel,
+                        uint64_t id, size_t body_bytes)
 {
-    char header[KAP_RPC_HEADER_BYTES];
-    put_be(header, body.n, 4);
+    put_be(header, body_bytes, 4);
     header[4] = KAP_RPC_VERSION;
     header[5] = (char)type;
     put_be(header + 6, channel, 2);
     put_be(header + 8, id, 8);
+}
+
+void kap_rpc_frame_put(struct kap_buf *out, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
+                       struct kap_str body)
+{
+    char header[KAP_RPC_HEADER_BYTES];
+    kap_rpc_header_put(header, type, channel, id, body.n);
     kap_buf_addn(out, header, sizeof header);
     kap_buf_add(out, body);
 }

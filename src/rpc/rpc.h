@@ -25,8 +25,9 @@ enum { KAP_IP_BYTES = 46 }; /* an IP address as text, and its end */
  * returns the version of a member.
  *   1  the first builds of Kapacitor 0.1.0: not supported any more
  *   2  Kapacitor 0.1.0
- *   3  Kapacitor 0.2.0 */
-enum { KAP_RPC_PROTOCOL_MIN = 2, KAP_RPC_PROTOCOL_MAX = 3 };
+ *   3  the first builds of Kapacitor 0.2.0
+ *   4  Kapacitor 0.2.0: forwarded writes are packed (data/packed.h) */
+enum { KAP_RPC_PROTOCOL_MIN = 2, KAP_RPC_PROTOCOL_PACKED = 4, KAP_RPC_PROTOCOL_MAX = 4 };
 /* The format of frames. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };
 enum { KAP_RPC_PROGRAM_BYTES = 32 };
@@ -68,6 +69,8 @@ struct kap_rpc_frame {
     struct kap_str body;
 };
 
+void kap_rpc_header_put(char header[KAP_RPC_HEADER_BYTES], enum kap_rpc_type type, enum kap_rpc_channel channel,
+                        uint64_t id, size_t body_bytes);
 void kap_rpc_frame_put(struct kap_buf *out, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
                        struct kap_str body);
 /* Takes the first frame off `in`. Returns its whole size, 0 when it is not complete yet, -1 when it cannot

@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
@@ -21,7 +22,8 @@ struct kap_tls {
 
 struct kap_tls_stream {
     SSL *ssl;
-    BIO *in, *out; /* owned by ssl */
+    struct kap_str received; /* during a call: what OpenSSL has not read yet.. */
+    struct kap_buf *wire;    /* ..and where it appends what is to be sent */
     bool own_keys, ready;
     char peer_key[KAP_KEY_BYTES];
     size_t peer_key_n;
@@ -194,6 +196,7 @@ static struct kap_tls *new_tls(struct kap_error *err)
         fail_ssl(err, KAP_EINTERNAL, "cannot set up TLS");
         return NULL;
     }
+    (void)SSL_CTX_set_ciphersuites(ctx, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
     SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_mode(ctx,
                      SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER | SSL_MODE_RELEASE_BUFFERS);
@@ -272,16 +275,59 @@ struct kap_str kap_tls_key(const struct kap_tls *tls)
 
 /* ---- streams ---- */
 
+/* OpenSSL reads and writes the caller's buffers. Its own memory BIO would copy and clear all data once more. */
+static int read_received(BIO *bio, char *to, size_t most, size_t *ret_n)
+{
+    struct kap_tls_stream *s = BIO_get_data(bio);
+    const size_t n = *ret_n = KAP_MIN(most, s->received.n);
+    BIO_clear_retry_flags(bio);
+    if (n == 0) {
+        BIO_set_retry_read(bio);
+        return 0;
+    }
+    memcpy(to, s->received.p, n);
+    s->received = kap_strn(s->received.p + n, s->received.n - n);
+    return 1;
+}
+
+static int write_wire(BIO *bio, const char *bytes, size_t n, size_t *ret_n)
+{
+    const struct kap_tls_stream *s = BIO_get_data(bio);
+    kap_buf_addn(s->wire, bytes, n);
+    *ret_n = n;
+    return 1;
+}
+
+static long control(BIO *bio, int command, long number, void *pointer)
+{
+    return command == BIO_CTRL_FLUSH;
+}
+
+static BIO_METHOD *buffers_method;
+
+static void make_buffers_method(void)
+{
+    buffers_method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "buffers");
+    if (!buffers_method)
+        abort(); /* out of memory, as kap_alloc() */
+    BIO_meth_set_read_ex(buffers_method, read_received);
+    BIO_meth_set_write_ex(buffers_method, write_wire);
+    BIO_meth_set_ctrl(buffers_method, control);
+}
+
 struct kap_tls_stream *kap_tls_stream_new(struct kap_tls *tls, bool dialled)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, make_buffers_method);
     struct kap_tls_stream *s = KAP_NEW(struct kap_tls_stream);
     s->own_keys = tls->key_n > 0;
     s->ssl = SSL_new(tls->ctx);
-    s->in = BIO_new(BIO_s_mem());
-    s->out = BIO_new(BIO_s_mem());
-    if (!s->ssl || !s->in || !s->out)
+    BIO *bio = BIO_new(buffers_method);
+    if (!s->ssl || !bio)
         abort(); /* out of memory, as kap_alloc() */
-    SSL_set_bio(s->ssl, s->in, s->out);
+    BIO_set_data(bio, s);
+    BIO_set_init(bio, 1);
+    SSL_set_bio(s->ssl, bio, bio);
     if (dialled)
         SSL_set_connect_state(s->ssl);
     else
@@ -295,16 +341,6 @@ void kap_tls_stream_free(struct kap_tls_stream *s)
         return;
     SSL_free(s->ssl);
     kap_free(s);
-}
-
-/* What OpenSSL wants to send. */
-static void drain(struct kap_tls_stream *s, struct kap_buf *wire)
-{
-    char *p;
-    const long n = BIO_get_mem_data(s->out, &p);
-    if (n > 0)
-        kap_buf_addn(wire, p, (size_t)n);
-    (void)BIO_reset(s->out);
 }
 
 static enum kap_status fail_stream(struct kap_tls_stream *s, struct kap_error *err)
@@ -325,7 +361,6 @@ static enum kap_status fail_stream(struct kap_tls_stream *s, struct kap_error *e
 
 static enum kap_status shake_hands(struct kap_tls_stream *s, struct kap_error *err)
 {
-    ERR_clear_error();
     const int done = SSL_do_handshake(s->ssl);
     if (done != 1)
         return SSL_get_error(s->ssl, done) == SSL_ERROR_WANT_READ ? KAP_OK : fail_stream(s, err);
@@ -340,13 +375,15 @@ static enum kap_status shake_hands(struct kap_tls_stream *s, struct kap_error *e
 
 static enum kap_status read_plain(struct kap_tls_stream *s, struct kap_buf *plain, struct kap_error *err)
 {
-    char bytes[RECORD_BYTES];
     for (;;) {
         size_t n;
-        ERR_clear_error();
-        const int ok = SSL_read_ex(s->ssl, bytes, sizeof bytes, &n);
+        char *to = kap_buf_reserve(plain, RECORD_BYTES);
+        if (!to)
+            return kap_fail(err, KAP_ELIMIT, "too much was received");
+        const int ok = SSL_read_ex(s->ssl, to, RECORD_BYTES, &n);
         if (ok == 1) {
-            kap_buf_addn(plain, bytes, n);
+            plain->n += n;
+            plain->p[plain->n] = '\0';
             continue;
         }
         switch (SSL_get_error(s->ssl, ok)) {
@@ -360,20 +397,13 @@ static enum kap_status read_plain(struct kap_tls_stream *s, struct kap_buf *plai
 enum kap_status kap_tls_stream_open(struct kap_tls_stream *s, struct kap_str bytes, struct kap_buf *plain,
                                     struct kap_buf *wire, struct kap_error *err)
 {
-    enum kap_status status = KAP_OK;
-    for (size_t at = 0; at < bytes.n || bytes.n == 0;) {
-        const size_t n = KAP_MIN(bytes.n - at, (size_t)RECORD_BYTES);
-        if (n && BIO_write(s->in, bytes.p + at, (int)n) != (int)n)
-            abort(); /* out of memory */
-        at += n;
-        if (!s->ready)
-            status = shake_hands(s, err);
-        if (status == KAP_OK && s->ready)
-            status = read_plain(s, plain, err);
-        if (status != KAP_OK || n == 0)
-            break;
-    }
-    drain(s, wire);
+    s->received = bytes;
+    s->wire = wire;
+    ERR_clear_error();
+    enum kap_status status = s->ready ? KAP_OK : shake_hands(s, err);
+    if (status == KAP_OK && s->ready)
+        status = read_plain(s, plain, err);
+    s->received = KAP_STR("");
     return status;
 }
 
@@ -390,13 +420,13 @@ struct kap_str kap_tls_stream_peer_key(const struct kap_tls_stream *s)
 enum kap_status kap_tls_stream_seal(struct kap_tls_stream *s, struct kap_str plain, struct kap_buf *wire,
                                     struct kap_error *err)
 {
+    s->wire = wire;
+    ERR_clear_error();
     for (size_t at = 0; at < plain.n;) {
         size_t n = 0;
-        ERR_clear_error();
         if (SSL_write_ex(s->ssl, plain.p + at, KAP_MIN(plain.n - at, (size_t)RECORD_BYTES), &n) != 1)
             return fail_stream(s, err);
         at += n;
-        drain(s, wire);
     }
     return KAP_OK;
 }

@@ -241,7 +241,7 @@ class Cluster:
     """Members below one temporary folder, as a context manager that stops them and removes the folder."""
 
     def __init__(self, build, names=('serverA', 'serverB', 'serverC'), config=''):
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix='kapacitor-e2e-'))
+        self.build, self.folder = build, pathlib.Path(tempfile.mkdtemp(prefix='kapacitor-e2e-'))
         self.members = [Member(build, self.folder, name, config) for name in names]
 
     def __enter__(self):

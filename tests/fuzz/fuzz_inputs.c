@@ -64,8 +64,12 @@ static void take_samples(struct kap_str body, struct kap_buf *lines)
     const enum kap_status st = kap_remote_write_parse(parser, cache, &source, body, &options, &batch, NULL);
     const size_t n = batch.n; /* the second time its series are known */
     assert(kap_remote_write_parse(parser, cache, &source, body, &options, &batch, NULL) == st && batch.n == n);
-    if (st == KAP_OK && kap_remote_write_lines(body, lines, NULL) != KAP_OK)
-        abort();
+    for (size_t i = 0; i < batch.n; i++) {
+        struct kap_line_room room;
+        struct kap_point p;
+        kap_line_batch_point(&batch, i, &room, &p);
+        kap_line_write(lines, &p, 1);
+    }
     kap_line_batch_done(&batch);
     kap_line_parser_free(parser);
     kap_series_cache_free(cache);

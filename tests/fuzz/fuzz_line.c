@@ -1,7 +1,7 @@
 /* Line protocol. Whatever the body, all parsers give the same points or the same error, and points that are written
  * as lines and read again are the same points. */
 #include "base/mem.h"
-#include "data/line.h"
+#include "data/packed.h"
 
 #include <stdint.h>
 #include <stdlib.h>
@@ -73,6 +73,24 @@ static void write_and_read(struct kap_line_parser *lp, struct kap_series_cache *
     }
 }
 
+/* Packed points are the same points. Any bytes, and any part of packed points, are read or refused. */
+static void pack_and_read(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
+                          const struct kap_line_batch *b, struct kap_str any)
+{
+    const struct kap_line_options opts = { .unit_ns = 1 };
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    struct kap_line_batch again = { 0 };
+    kap_packed_write(b, &packed);
+    check(kap_packed_parse(lp, cache, source, kap_buf_str(&packed), &opts, &again, NULL) == KAP_OK);
+    same_batch(b, &again);
+    (void)kap_packed_parse(lp, cache, source, any, &opts, &again, NULL);
+    if (packed.n > 0) {
+        packed.p[kap_str_hash(any) % packed.n] ^= any.p[any.n - 1];
+        (void)kap_packed_parse(lp, cache, source, kap_buf_str(&packed), &opts, &again, NULL);
+    }
+    kap_line_batch_done(&again);
+}
+
 static enum kap_status parse_pieces(struct kap_line_parser *lp, struct kap_series_cache *cache,
                                     const struct kap_source *source, struct kap_str body,
                                     const struct kap_line_options *opts, struct kap_line_batch *out,
@@ -111,6 +129,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             same_batch(&batches[i], &batches[CAREFUL]);
     }
     write_and_read(lp, cache, &source, &batches[CAREFUL]);
+    pack_and_read(lp, cache, &source, &batches[CAREFUL], body);
+    pack_and_read(lp, cache, &source, &batches[1], body);
     for (int i = 0; i < TIMES; i++)
         kap_line_batch_done(&batches[i]);
     kap_line_parser_free(lp);

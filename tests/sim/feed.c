@@ -236,11 +236,12 @@ static void count(struct member *m, int point)
 static void take_in(struct member *m, const struct body *b)
 {
     struct kap_repeats repeats = { 0 };
-    uint64_t *hashes = KAP_ARRAY(uint64_t, b->n + 1);
+    struct kap_arrival *arrivals = KAP_ARRAY(struct kap_arrival, b->n + 1);
     for (int i = 0; i < b->n; i++)
-        hashes[i] = hash_of(b->points[i]);
+        arrivals[i] = (struct kap_arrival){ hash_of(b->points[i]), b->points[i],
+                                            (uint32_t)m->feed->points[b->points[i]].id + 1 };
     m->came += b->n;
-    const uint64_t first = kap_received_add(m->received, hashes, (size_t)b->n, m->feed->now_ns, &repeats);
+    const uint64_t first = kap_received_add(m->received, arrivals, (size_t)b->n, m->feed->now_ns, &repeats);
     for (int i = 0; i < b->n; i++) {
         bool had = false;
         uint64_t before = 0;
@@ -257,7 +258,7 @@ static void take_in(struct member *m, const struct body *b)
         }
     }
     kap_free(repeats.v);
-    kap_free(hashes);
+    kap_free(arrivals);
 }
 
 static void start_task(struct member *m, struct kap_contains contains)
@@ -876,6 +877,15 @@ void feed_part(struct feed *f, int member)
 {
     trace(f, "member %d is parted from the others", member);
     cut(f, member, true);
+}
+
+void feed_split(struct feed *f, int n)
+{
+    for (int i = 0; i < n; i++)
+        feed_part(f, i);
+    for (int i = 0; i < n; i++)
+        for (int k = 0; k < n; k++)
+            f->pipe[i][k].cut = false;
 }
 
 void feed_heal(struct feed *f, int member)

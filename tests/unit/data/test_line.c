@@ -496,12 +496,11 @@ static void test_unsigned(void **state)
     same("m v=9223372036854775807u,w=9223372036854775808u,x=18446744073709551615u 1", "n",
          "m|v:int=9223372036854775807|w:int=9223372036854775807|x:int=9223372036854775807|1\n");
     OK(kap_line_parse(parser, cache, &source, KAP_STR("m v=9223372036854775807u 1"), &opts, &b, &err), &err);
-    assert_true(b.has_unsigned && !b.capped);
+    assert_true(!b.capped);
     OK(kap_line_parse(parser, cache, &source, KAP_STR("m v=1i,w=9223372036854775808u 1"), &opts, &b, &err), &err);
-    assert_true(b.has_unsigned);
     assert_string_equal(b.capped->s, "w");
     OK(kap_line_parse(parser, cache, &source, KAP_STR("m v=1i 1"), &opts, &b, &err), &err);
-    assert_true(!b.has_unsigned && !b.capped);
+    assert_true(!b.capped);
     kap_line_batch_done(&b);
 }
 

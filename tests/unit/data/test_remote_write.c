@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/number.h"
 #include "base/random.h"
+#include "data/packed.h"
 #include "data/remote_write.h"
 
 #include <math.h>
@@ -59,14 +60,16 @@ static enum kap_status both_ways(struct kap_str body, struct kap_buf *direct, st
     struct kap_series_cache *cache = kap_series_cache_new(1000, NULL);
     struct kap_line_parser *parser = kap_line_parser_new();
     struct kap_line_batch batch = { 0 };
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct kap_error err;
     enum kap_status st = KAP_OK;
     for (int i = 0; st == KAP_OK && i < 3; i++) /* series are expected in the order of last time */
         st = kap_remote_write_parse(parser, cache, &source, body, &opts, &batch, &err);
     show(&batch, direct);
-    if (st == KAP_OK)
-        OK(kap_remote_write_lines(body, &lines, &err), &err);
+    kap_packed_write(&batch, &packed);
+    OK(kap_packed_parse(parser, cache, &source, kap_buf_str(&packed), &opts, &batch, &err), &err);
+    show(&batch, &lines);
     if (kap_line_parse(parser, cache, &source, kap_buf_str(&lines), &opts, &batch, &err) == KAP_OK)
         show(&batch, written);
     kap_line_batch_done(&batch);
@@ -151,8 +154,9 @@ static enum kap_status lines_of_2(const struct kap_buf *body, size_t max, struct
     KAP_AUTO_BUF struct kap_buf old = { .max = max };
     struct kap_error err;
     const enum kap_status st = kap_remote_write_2(kap_buf_str(body), &old, counts, &err);
+    KAP_AUTO_BUF struct kap_buf direct = { 0 };
     if (st == KAP_OK)
-        OK(kap_remote_write_lines(kap_buf_str(&old), lines, &err), &err);
+        assert_int_equal(both_ways(kap_buf_str(&old), &direct, lines), KAP_OK);
     return st;
 }
 

@@ -1,6 +1,7 @@
 /* Points that come several times, and states that have them. */
 #include "base/mem.h"
 #include "base/random.h"
+#include "base/random.h"
 #include "engine/received.h"
 
 #include "test.h"
@@ -11,7 +12,8 @@
 static uint64_t add(struct kap_received *r, uint64_t hash, int64_t now_ns, struct kap_repeat *ret)
 {
     struct kap_repeats repeats = { 0 };
-    const uint64_t number = kap_received_add(r, &hash, 1, now_ns, &repeats);
+    const uint64_t number = kap_received_add(r, &(struct kap_arrival){ hash, (int64_t)(hash % 1000003), 1 }, 1, now_ns,
+                                             &repeats);
     *ret = repeats.n ? repeats.v[0] : (struct kap_repeat){ 0 };
     kap_free(repeats.v);
     return number;
@@ -135,6 +137,44 @@ TEST(a_restart_forgets_nothing)
     kap_received_free(there);
 }
 
+/* Whichever records are indexed, the result is that of a search among all. Most points are in the order of their streams. */
+TEST(late_and_repeated_points_are_found_among_those_that_were_only_appended)
+{
+    enum { STREAMS = 300, TIMES = 400, VALUES = 2 };
+    static uint64_t numbers[STREAMS][TIMES][VALUES]; /* of the latest arrival */
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct kap_received *r = kap_received_new(32 << 20);
+        struct kap_repeats repeats = { 0 };
+        struct kap_random random;
+        kap_random_seed(&random, seed);
+        memset(numbers, 0, sizeof numbers);
+        for (uint64_t now = 0, next = 1; now < TIMES; now++) {
+            struct kap_arrival points[STREAMS];
+            uint64_t before[STREAMS];
+            const bool has_late = kap_random_below(&random, 4 * seed) == 0;
+            for (uint32_t i = 0; i < STREAMS; i++, next++) {
+                const bool is_late = has_late && kap_random_below(&random, 100) == 0;
+                const uint64_t stream = is_late ? kap_random_below(&random, STREAMS) : i;
+                const uint64_t time = is_late ? kap_random_below(&random, now + 1) : now;
+                const uint64_t value = kap_random_below(&random, VALUES), id = (stream * TIMES + time) * VALUES + value;
+                points[i] = (struct kap_arrival){ 2 * (id + 1) * UINT64_C(0x9e3779b97f4a7c15), (int64_t)time,
+                                                  (uint32_t)(stream + 1) * UINT32_C(0x9e3779b1) };
+                before[i] = numbers[stream][time][value];
+                numbers[stream][time][value] = next;
+            }
+            (void)kap_received_add(r, points, STREAMS, NOW_NS, &repeats);
+            for (size_t k = 0; k < repeats.n; k++) {
+                assert_int_equal(repeats.v[k].number, before[repeats.v[k].point]);
+                before[repeats.v[k].point] = 0;
+            }
+            for (size_t i = 0; i < STREAMS; i++)
+                assert_int_equal(before[i], 0);
+        }
+        kap_free(repeats.v);
+        kap_received_free(r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +183,7 @@ int main(void)
         cmocka_unit_test(what_came_before_a_state_was_taken_may_be_missing_in_it),
         cmocka_unit_test(points_are_known_until_they_are_too_old_or_too_many),
         cmocka_unit_test(a_restart_forgets_nothing),
+        cmocka_unit_test(late_and_repeated_points_are_found_among_those_that_were_only_appended),
     };
     return RUN_TESTS(tests);
 }

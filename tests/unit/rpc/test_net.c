@@ -368,12 +368,15 @@ static void test_who_was_seen_is_dialled_anew(void **state)
     kap_rpc_net_peers(a.net, &p, 1);
     for (int i = 0; i < PATIENCE_MS && kap_rpc_net_stats(a.net).reconnects < 1; i++)
         run_for(1);
-    kap_rpc_net_nudge(a.net, kap_str(ids[1])); /* that one is fresh */
-    run_for(300);
-    assert_int_equal(kap_rpc_net_stats(a.net).reconnects, 1);
     kap_rpc_net_nudge(a.net, kap_str(ids[1]));
     run_for(20);
     assert_int_equal(kap_rpc_net_stats(a.net).reconnects, 2);
+    kap_rpc_net_nudge(a.net, kap_str(ids[1])); /* that attempt has had no time yet */
+    run_for(300);
+    assert_int_equal(kap_rpc_net_stats(a.net).reconnects, 2);
+    kap_rpc_net_nudge(a.net, kap_str(ids[1]));
+    run_for(20);
+    assert_int_equal(kap_rpc_net_stats(a.net).reconnects, 3);
     kap_rpc_net_close(a.net);
     close(first);
     close(silent);
@@ -573,11 +576,11 @@ static void test_other_versions_are_understood_or_refused_clearly(void **state)
         { 1, 7, KAP_RPC_PROTOCOL_MAX, NULL },
         { 8, 9, 0,
           "no common protocol version: Kapacitor 0.1.0 supports 8 to 9, Kapacitor " KAP_VERSION
-          " supports 2 to 3; see \"Upgrading\" in docs/repair.md" },
+          " supports 2 to 4; see \"Upgrading\" in docs/repair.md" },
         { 3, 2, 0, "hello has a bad identity" },
         { 1, 1, 0,
           "no common protocol version: Kapacitor 0.1.0 supports 1 to 1, Kapacitor " KAP_VERSION
-          " supports 2 to 3; see \"Upgrading\" in docs/repair.md" },
+          " supports 2 to 4; see \"Upgrading\" in docs/repair.md" },
     };
     const char *const told = cases[2].refusal; /* for the log */
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {

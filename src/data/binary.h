@@ -1,8 +1,8 @@
-/* Building blocks of the binary forms of events and alerts: unsigned LEB128 numbers (zigzag if signed), length-prefixed
+/* Building blocks of the binary forms of points, events and alerts: unsigned LEB128 numbers (zigzag if signed), length-prefixed
  * bytes, and values with their type. Writers reserve the space before they write. Readers check all input; after the
  * first error every read fails. */
-#ifndef KAP_ALERT_BINARY_H
-#define KAP_ALERT_BINARY_H
+#ifndef KAP_DATA_BINARY_H
+#define KAP_DATA_BINARY_H
 
 #include "base/arena.h"
 #include "data/value.h"
@@ -121,6 +121,18 @@ static inline int64_t kap_get_i64(struct kap_reader *r, const char *what)
     return (int64_t)(u >> 1) ^ -(int64_t)(u & 1);
 }
 
+static inline double kap_get_f64(struct kap_reader *r, const char *what)
+{
+    double f = 0;
+    if (r->in.n < sizeof f) {
+        kap_reader_fail(r, what);
+        return f;
+    }
+    memcpy(&f, r->in.p, sizeof f);
+    r->in = kap_strn(r->in.p + sizeof f, r->in.n - sizeof f);
+    return f;
+}
+
 /* The number of items that follow, each of at least one byte. */
 static inline size_t kap_get_count(struct kap_reader *r, const char *what)
 {
@@ -154,15 +166,7 @@ static inline struct kap_value kap_get_value(struct kap_reader *r, struct kap_ar
     struct kap_value v = { .type = (enum kap_type)kap_get_byte(r, "value") };
     switch (v.type) {
     case KAP_MISSING: break;
-    case KAP_FLOAT:
-        if (r->in.n < sizeof v.f) {
-            kap_reader_fail(r, "value");
-            break;
-        }
-        memcpy(&v.f, r->in.p, sizeof v.f);
-        r->in.p += sizeof v.f;
-        r->in.n -= sizeof v.f;
-        break;
+    case KAP_FLOAT: v.f = kap_get_f64(r, "value"); break;
     case KAP_INT:
     case KAP_TIME:
     case KAP_DURATION: v.i = kap_get_i64(r, "value"); break;
