@@ -239,7 +239,7 @@ static void take_in(struct member *m, const struct body *b)
     struct kap_arrival *arrivals = KAP_ARRAY(struct kap_arrival, b->n + 1);
     for (int i = 0; i < b->n; i++)
         arrivals[i] = (struct kap_arrival){ hash_of(b->points[i]), b->points[i],
-                                            (uint32_t)m->feed->points[b->points[i]].id + 1 };
+                                            (uint32_t)m->feed->point[b->points[i]].id + 1 };
     m->came += b->n;
     const uint64_t first = kap_received_add(m->received, arrivals, (size_t)b->n, m->feed->now_ns, &repeats);
     for (int i = 0; i < b->n; i++) {
