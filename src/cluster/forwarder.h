@@ -3,7 +3,7 @@
  * these.
  *
  * A client is answered when all members that need its write have it. A member that does not accept it within
- * WAIT_NS, or is gone, is *behind* from then on. The others continue without it, but only when all of them know
+ * KAP_WRITE_WAIT_NS, or is gone, is *behind* from then on. The others continue without it, but only when all of them know
  * that. It learns this from the next message of any member. Then it
  *  1. holds back the input of its tasks, and refuses clients (fall_behind, until kap_forwarder_held());
  *  2. announces its next *step* to all others, a number that distinguishes new messages about it from old ones.
@@ -13,7 +13,7 @@
  * A process that starts is in 2. Writes from a member that is behind are refused: its clients may have sent them to
  * others.
  *
- * When most others fall silent at once, this member is probably cut off: it refuses clients for CUT_OFF_NS. If both
+ * When most others fall silent at once, this member is probably cut off: it refuses clients for KAP_CUT_OFF_NS. If both
  * sides of a partition continued, the smaller one is behind, or the one that was in step for a shorter time.
  *
  * A client without an answer sends its write once more, to any member. Its points count once: engine/received.h.

@@ -4,17 +4,13 @@
 #define KAP_CLUSTER_FORWARDER_IMPL_H
 
 #include "base/mem.h"
+#include "base/timeouts.h"
 #include "cluster/forwarder.h"
 
-#define WAIT_NS (800 * KAP_MS)    /* for which a client waits for a member */
-#define START_NS (3 * KAP_S)      /* for which a member that comes waits for others */
-#define CUT_OFF_NS (60 * KAP_S)   /* after that others are taken for dead */
 #define SETTLED_NS (200 * KAP_MS) /* until an answer has reached its client */
 #define TOGETHER_NS (3 * KAP_S)   /* who fell silent within this time did so at once */
 #define NEAR_NS (200 * KAP_MS)    /* an answer within this time shows the difference of clocks precisely enough */
 #define STALE_NS (500 * KAP_MS)   /* in which requests are worked off that waited while this process was suspended */
-#define PAUSE_NS (800 * KAP_MS)   /* without a tick: this process was suspended */
-#define SILENT_NS KAP_S           /* clients that wrote nothing for so long did not reach this member, or had nothing */
 #define KEEP_NS (600 * KAP_S)     /* less than points are remembered: engine/received.h */
 
 enum state {

@@ -19,11 +19,11 @@ bool kap_forwarder_in_step(const struct kap_forwarder *f)
 bool kap_forwarder_others_live(const struct kap_forwarder *f, int64_t now_ns)
 {
     /* It has just reported that it is behind, or was there before this process was suspended. */
-    bool live = (f->state == FALLEN && now_ns - f->since_ns < START_NS) ||
-                (f->paused_ns && now_ns - f->paused_ns < START_NS);
+    bool live = (f->state == FALLEN && now_ns - f->since_ns < KAP_START_NS) ||
+                (f->paused_ns && now_ns - f->paused_ns < KAP_START_NS);
     for (int i = 0; i < f->nfellows; i++) {
         const struct forwarder_peer *p = &f->peers[i];
-        live = live || (p->listed && (p->linked || (p->silent && now_ns - p->lost_ns < CUT_OFF_NS)));
+        live = live || (p->listed && (p->linked || (p->silent && now_ns - p->lost_ns < KAP_CUT_OFF_NS)));
     }
     return live;
 }
@@ -39,7 +39,7 @@ static void doubt(struct kap_forwarder *f)
 static void refuse_doubtful(struct kap_forwarder *f, int64_t now_ns)
 {
     for (struct own *w = f->first; w; w = w->next)
-        if (w->since_ns + (w->doubtful ? 1 : 2) * WAIT_NS < now_ns)
+        if (w->since_ns + (w->doubtful ? 1 : 2) * KAP_WRITE_WAIT_NS < now_ns)
             forwarder_answer(f, w, false, now_ns);
 }
 
@@ -115,7 +115,7 @@ void forwarder_time(struct kap_forwarder *f, int64_t now_ns)
 {
     const int64_t pause_ns = now_ns - f->ticked_ns;
     f->ticked_ns = now_ns;
-    if (pause_ns > PAUSE_NS) {
+    if (pause_ns > KAP_WRITE_WAIT_NS) {
         f->paused_ns = now_ns;
         kap_forwarder_suspended(f, now_ns);
     }
@@ -185,9 +185,10 @@ static void see_who_is_mute(struct kap_forwarder *f, int64_t now_ns)
     for (int i = 0; i < f->nfellows; i++) {
         struct forwarder_peer *p = &f->peers[i];
         const bool mute = p->silent ||
-                          (p->linked && (is_late(f, p, WAIT_NS, now_ns) ||
-                                         (p->asked && p->probe &&
-                                          now_ns - p->asked_ns > NEAR_NS + (p->trip_ns < WAIT_NS ? p->trip_ns : 0))));
+                          (p->linked &&
+                           (is_late(f, p, KAP_WRITE_WAIT_NS, now_ns) ||
+                            (p->asked && p->probe &&
+                             now_ns - p->asked_ns > NEAR_NS + (p->trip_ns < KAP_WRITE_WAIT_NS ? p->trip_ns : 0))));
         if (p->listed && mute && !p->mute_ns)
             p->mute_ns = now_ns;
     }
@@ -196,14 +197,14 @@ static void see_who_is_mute(struct kap_forwarder *f, int64_t now_ns)
 static void wait_for_sign(struct kap_forwarder *f, int64_t now_ns)
 {
     f->waited_in_vain = true;
-    f->waits_until_ns = now_ns + START_NS;
+    f->waits_until_ns = now_ns + KAP_START_NS;
 }
 
 /* Clients write again after a pause, and no other member has said since whether it continued without this one: it may have
  * been cut off from all. So it waits for an answer before it accepts a write, but not again before it has heard one. */
 void forwarder_resume(struct kap_forwarder *f, int64_t now_ns)
 {
-    const bool resumes = now_ns - f->written_ns > SILENT_NS;
+    const bool resumes = now_ns - f->written_ns > KAP_SILENCE_NS;
     bool any = false;
     f->written_ns = now_ns;
     if (!resumes || f->state != IN_STEP || f->waited_in_vain)
@@ -237,10 +238,10 @@ static bool is_cut_off(const struct kap_forwarder *f, int64_t now_ns)
         mute += p->listed && p->mute_ns && p->mute_ns > latest_ns - TOGETHER_NS;
         well += p->listed && p->linked && !p->mute_ns;
     }
-    return mute > 1 && mute > well + 1 && now_ns - latest_ns < CUT_OFF_NS;
+    return mute > 1 && mute > well + 1 && now_ns - latest_ns < KAP_CUT_OFF_NS;
 }
 
-/* A member that is too slow again and again is waited for ever more rarely: each time costs clients WAIT_NS. */
+/* A member that is too slow again and again is waited for ever more rarely: each time costs clients KAP_WRITE_WAIT_NS. */
 static void note_slow(struct forwarder_peer *p, int64_t now_ns)
 {
     p->slow = now_ns - p->slow_ns < SLOW_NS ? p->slow + 1 : 1;
@@ -256,8 +257,8 @@ static void see_to_late(struct kap_forwarder *f, int64_t now_ns)
 {
     bool late = false, soon = false;
     for (int i = 0; i < f->nfellows; i++) {
-        late = late || is_late(f, &f->peers[i], WAIT_NS, now_ns);
-        soon = soon || is_late(f, &f->peers[i], WAIT_NS / 2, now_ns);
+        late = late || is_late(f, &f->peers[i], KAP_WRITE_WAIT_NS, now_ns);
+        soon = soon || is_late(f, &f->peers[i], KAP_WRITE_WAIT_NS / 2, now_ns);
     }
     for (int i = 0; i < f->nfellows && soon; i++)
         f->peers[i].probe = true;
@@ -276,7 +277,7 @@ static void see_to_late(struct kap_forwarder *f, int64_t now_ns)
     }
     for (int i = 0; i < f->nfellows; i++) {
         struct forwarder_peer *p = &f->peers[i];
-        if (!is_late(f, p, WAIT_NS, now_ns))
+        if (!is_late(f, p, KAP_WRITE_WAIT_NS, now_ns))
             continue;
         if (p->linked)
             note_slow(p, now_ns);
@@ -287,20 +288,21 @@ static void see_to_late(struct kap_forwarder *f, int64_t now_ns)
 /* All that may be there wait for this member. */
 static bool all_agreed(const struct kap_forwarder *f, int64_t now_ns)
 {
-    const bool in_time = now_ns - f->since_ns < START_NS;
+    const bool in_time = now_ns - f->since_ns < KAP_START_NS;
     if (f->paused_ns && now_ns - f->paused_ns < STALE_NS)
         return false;
     for (int i = 0; i < f->nfellows; i++) {
         const struct forwarder_peer *p = &f->peers[i];
         if (in_time && p->linked && p->first && !p->first->what->client && p->first->what->since_ns < f->since_ns)
             return false; /* what was answered here has to be in the states that are taken */
-        if (in_time && p->linked && p->lost > p->settled_there && !(p->asked && now_ns - p->asked_ns > WAIT_NS))
+        if (in_time && p->linked && p->lost > p->settled_there &&
+            !(p->asked && now_ns - p->asked_ns > KAP_WRITE_WAIT_NS))
             return false; /* and so has what came here: until its client is answered, others may not have it */
         if (in_time && f->state == ASKING && p->linked && p->behind && p->learned_ns < f->since_ns)
             return false; /* it may say the same of this member */
         if (!p->listed || p->behind || p->agreed == f->step || (p->gone && !p->linked))
             continue;
-        if (in_time || (p->linked && !p->asked) || (p->asked && now_ns - p->asked_ns < WAIT_NS))
+        if (in_time || (p->linked && !p->asked) || (p->asked && now_ns - p->asked_ns < KAP_WRITE_WAIT_NS))
             return false;
     }
     return true;

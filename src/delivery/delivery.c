@@ -1,6 +1,6 @@
 #include "delivery/impl.h"
 
-#include "base/small.h"
+#define HEARD_AGAIN_NS (3 * KAP_S) /* in which members are heard after a network is back */
 
 void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
                      const char *text)
@@ -8,54 +8,6 @@ void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind,
     const struct kap_delivery_notice n = { .kind = kind, .member = member, .text = text };
     d->stats.bad_messages += kind == KAP_DELIVERY_BAD_MESSAGE;
     d->io.notice(d->io.ctx, &n);
-}
-
-uint16_t replica_number(struct kap_delivery *d, uint64_t replica)
-{
-    for (uint16_t i = d->nreplicas; i-- > 0;)
-        if (d->replicas[i] == replica)
-            return i;
-    if (d->nreplicas == UINT16_MAX)
-        return 0;
-    if ((d->nreplicas & (d->nreplicas - 1)) == 0)
-        d->replicas = kap_realloc(d->replicas, 2 * (d->nreplicas + 1) * sizeof *d->replicas);
-    d->replicas[d->nreplicas] = replica;
-    return d->nreplicas++;
-}
-
-struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key)
-{
-    struct source *s;
-    size_t at = 0;
-    while ((s = kap_table_match(&d->sources, key.lo, &at)) && memcmp(&s->key, &key, sizeof key) != 0)
-        continue;
-    if (!s) {
-        s = kap_small_calloc(sizeof *s);
-        s->key = key;
-        kap_table_add(&d->sources, key.lo, s);
-    }
-    s->record.used = d->forgets;
-    return s;
-}
-
-enum { FORGETS = 16 }; /* checks, within the time after which a source is forgotten */
-
-/* Sources without events, such as removed hosts. Those whose last level is not OK stay. */
-void sources_forget(struct kap_delivery *d)
-{
-    if (d->now < d->forget_at || d->config.forget_ns <= 0 || sync_is_under_way(d))
-        return;
-    d->forget_at = d->now + d->config.forget_ns / FORGETS;
-    d->forgets++;
-    size_t i = 0;
-    for (struct source *s; (s = kap_table_next(&d->sources, &i));) {
-        if (s->first || s->record.level != 0 || (uint8_t)(d->forgets - s->record.used) <= FORGETS)
-            continue;
-        kap_table_remove(&d->sources, s->key.lo, s);
-        kap_small_free(s);
-    }
-    kap_table_fit(&d->sources);
-    kap_table_fit(&d->chains);
 }
 
 const char *handler_name(struct kap_delivery *d, struct kap_str name)
@@ -70,10 +22,15 @@ const char *handler_name(struct kap_delivery *d, struct kap_str name)
     return d->latest_handler = known;
 }
 
-/* Each input begins here. */
-static void enter(struct kap_delivery *d)
+void delivery_enter(struct kap_delivery *d)
 {
     d->now = kap_clock_mono(d->config.clock);
+}
+
+static void commit(struct kap_delivery *d)
+{
+    d->unseen = false;
+    lead_commit(d);
 }
 
 /* ---- messages ---- */
@@ -88,7 +45,7 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
         const uint64_t serial = get_number(&r);
         const struct kap_delivery_key source = get_key(&r);
         /* From a former leader the answer means nothing: its log with the event was not received here. */
-        if (d->role == FOLLOWS && d->leader == from->process && !r.bad)
+        if (d->view.role == FOLLOWS && d->view.leader == from->contact.process && !r.bad)
             proposals_answered(d, source_of(d, source), serial);
         break;
     }
@@ -110,7 +67,7 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
 
 void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct kap_str bytes)
 {
-    enter(d);
+    delivery_enter(d);
     struct peer *p = peer_named(d, member);
     if (!p || !p->listed || bytes.n == 0)
         return;
@@ -118,9 +75,9 @@ void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct 
         relay_receive(d, bytes);
     else
         delivery_receive(d, p, bytes, true);
-    if (d->role == LEADS && !view_has(d, p->process))
+    if (d->view.role == LEADS && !view_has(d, p->contact.process))
         view_look_for_rivals(d);
-    lead_commit(d);
+    commit(d);
 }
 
 /* ---- events ---- */
@@ -128,7 +85,7 @@ void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct 
 enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_delivery_event *given,
                                     struct kap_error *err)
 {
-    enter(d);
+    delivery_enter(d);
     struct kap_delivery_event ev = *given;
     if (d->stats.pending + d->stats.proposals >= d->config.max_pending) {
         d->io.release(d->io.ctx, ev.form);
@@ -152,7 +109,7 @@ enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_del
 
 void kap_delivery_send_latest(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
 {
-    enter(d);
+    delivery_enter(d);
     d->unseen = true;
     lead_send_latest(d, chain_of(d, topic, id));
 }
@@ -160,7 +117,7 @@ void kap_delivery_send_latest(struct kap_delivery *d, struct kap_str topic, stru
 bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, struct kap_str handler,
                           enum kap_delivery_verdict verdict)
 {
-    enter(d);
+    delivery_enter(d);
     d->unseen = true;
     if (verdict == KAP_DELIVERY_SENT)
         isolation_note_sent(d);
@@ -170,15 +127,13 @@ bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, s
 void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
 {
     struct chain *c = chain_find(d, topic, id);
-    if (!c || c->queues || c->dirty || lead_is_due(d) || sync_is_under_way(d))
-        return;
-    kap_table_remove(&d->chains, chain_hash(topic, id), c);
-    kap_small_free(c);
+    if (c && !c->queues && !c->dirty && !lead_is_due(d) && !sync_is_under_way(d))
+        chain_free(d, c);
 }
 
 void kap_delivery_drop_topic(struct kap_delivery *d, struct kap_str topic)
 {
-    enter(d);
+    delivery_enter(d);
     lead_drop_topic(d, topic);
 }
 
@@ -208,14 +163,14 @@ static struct peer *list_peer(struct kap_delivery *d, struct kap_str id)
     if (p && !p->listed) {
         p->listed = true;
         p->listed_at = d->now;
-        p->link.due = true;
+        link_greet(p);
     }
     return p;
 }
 
 void kap_delivery_members(struct kap_delivery *d, const struct kap_delivery_member *members, size_t n)
 {
-    enter(d);
+    delivery_enter(d);
     bool still[KAP_DELIVERY_MEMBERS] = { false };
     bool is_defined = true;
     d->nlisted = 0;
@@ -239,7 +194,7 @@ void kap_delivery_members(struct kap_delivery *d, const struct kap_delivery_memb
         d->peers[i].listed = still[i];
     d->defined = d->defined || is_defined;
     view_tick(d);
-    lead_commit(d);
+    commit(d);
 }
 
 void kap_delivery_set_redundancy(struct kap_delivery *d, size_t redundancy)
@@ -249,13 +204,9 @@ void kap_delivery_set_redundancy(struct kap_delivery *d, size_t redundancy)
 
 void kap_delivery_leave(struct kap_delivery *d)
 {
-    enter(d);
-    d->leaving = true;
-    d->left = false;
-    d->leaving_at = d->now;
-    if (d->role == LEADS)
-        lead_pause(d);
-    d->proposals_at = d->now;
+    delivery_enter(d);
+    view_begin_leaving(d);
+    proposals_hurry(d);
     proposals_tick(d);
     view_tick(d);
 }
@@ -268,9 +219,9 @@ void delivery_new_replica(struct kap_delivery *d)
 
 void kap_delivery_renewed(struct kap_delivery *d)
 {
-    enter(d);
+    delivery_enter(d);
     size_t i = 0;
-    for (struct source *s; has_rule(d, KAP_DELIVERY_NEW_REPLICA) && (s = kap_table_next(&d->sources, &i));) {
+    for (struct source *s; has_rule(d, KAP_DELIVERY_NEW_REPLICA) && (s = kap_table_next(&d->sources.by_key, &i));) {
         s->own = (struct pace){ 0 };
         s->record.reached = false;
     }
@@ -279,30 +230,26 @@ void kap_delivery_renewed(struct kap_delivery *d)
 
 void kap_delivery_stay(struct kap_delivery *d)
 {
-    enter(d);
-    d->leaving = d->left = false;
-    if (d->role == LEADS)
-        lead_begin(d);
+    delivery_enter(d);
+    view_stay(d);
 }
 
 void kap_delivery_detach(struct kap_delivery *d)
 {
-    enter(d);
+    delivery_enter(d);
     lead_end(d);
-    d->lacks_from = d->oldest ? d->oldest->index : d->lacks_from;
-    while (d->oldest) /* the others have them in the log */
-        pending_drop(d, d->oldest);
+    log_drop_pending(d);
 }
 
 /* ---- time ---- */
 
 void kap_delivery_tick(struct kap_delivery *d)
 {
-    enter(d);
+    delivery_enter(d);
     link_tick(d);
     view_tick(d);
     proposals_tick(d);
-    lead_commit(d);
+    commit(d);
     store_tick(d);
     sources_forget(d);
     transfer_tick(d);
@@ -316,7 +263,7 @@ int64_t kap_delivery_deadline(const struct kap_delivery *d)
 {
     const int64_t times[] = { link_deadline(d), view_deadline(d), proposals_deadline(d), store_deadline(d),
                               sync_deadline(d), lead_deadline(d), transfer_deadline(d) };
-    int64_t at = d->unseen ? d->now : d->config.forget_ns > 0 ? d->forget_at : INT64_MAX;
+    int64_t at = d->unseen ? d->now : d->config.forget_ns > 0 ? d->sources.forget_at : INT64_MAX;
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         at = KAP_MIN(at, times[i]);
     return at;
@@ -325,45 +272,45 @@ int64_t kap_delivery_deadline(const struct kap_delivery *d)
 static int64_t lease_end(const struct kap_delivery *d)
 {
     int64_t until = INT64_MAX;
-    if (d->role == FOLLOWS) /* for deliveries that the leader asks this member for */
+    if (d->view.role == FOLLOWS) /* for deliveries that the leader asks this member for */
         for (size_t i = 0; i < d->npeers; i++)
-            if (d->peers[i].process == d->leader)
-                return d->peers[i].answered_at + LEASE_NS;
-    if (d->role != LEADS || view_wait_ns(d) == INT64_MAX)
+            if (d->peers[i].contact.process == d->view.leader)
+                return d->peers[i].contact.answered_at + KAP_LEASE_NS;
+    if (d->view.role != LEADS || view_wait_ns(d) == INT64_MAX)
         return 0;
     for (size_t i = 0; i < d->npeers; i++)
-        if (view_has(d, d->peers[i].process))
+        if (view_has(d, d->peers[i].contact.process))
             until = KAP_MIN(until, view_trusts_until(d, &d->peers[i]));
     return until;
 }
 
 struct kap_delivery_lease kap_delivery_lease(const struct kap_delivery *d)
 {
-    const int64_t careful_ns = view_is_cut_off(d) ? CUT_OFF_NS : 0;
+    const int64_t careful_ns = view_is_cut_off(d) ? HEARD_AGAIN_NS : 0;
     const int64_t until_ns = has_rule(d, KAP_DELIVERY_LEASE) ? lease_end(d) : INT64_MAX;
-    return (struct kap_delivery_lease){ until_ns, careful_ns, careful_ns ? d->changed_at : 0 };
+    return (struct kap_delivery_lease){ until_ns, careful_ns, careful_ns ? d->view.changed_at : 0 };
 }
 
 size_t kap_delivery_view(const struct kap_delivery *d, struct kap_str *ret, size_t max)
 {
-    const size_t n = KAP_MIN(d->nview, max);
+    const size_t n = KAP_MIN(d->view.n, max);
     for (size_t i = 0; i < n; i++)
-        ret[i] = kap_str(d->view[i].id);
+        ret[i] = kap_str(d->view.members[i].id);
     return n;
 }
 
 struct kap_delivery_stats kap_delivery_stats(const struct kap_delivery *d)
 {
     struct kap_delivery_stats s = d->stats;
-    s.records = d->sources.n;
-    s.states = d->chains.n;
+    s.records = d->sources.by_key.n;
+    s.states = d->pending.chains.n;
     for (size_t i = 0; i < d->npeers; i++)
         s.link_bytes += d->peers[i].link.waits;
-    s.at_risk = d->nview > 1 ? 0 : d->nunstored;
-    s.backlog = d->nview < 2 ? 0 : d->role == LEADS ? s.pending : s.proposals;
-    s.busy = d->under_way + (d->leaving && (!d->left || link_is_busy(d)));
-    s.leads = d->role == LEADS;
-    s.view = d->number;
+    s.at_risk = d->view.n > 1 ? 0 : d->pending.nunstored;
+    s.backlog = d->view.n < 2 ? 0 : d->view.role == LEADS ? s.pending : s.proposals;
+    s.busy = d->pending.under_way + (d->view.leaving && (!d->view.left || link_is_busy(d)));
+    s.leads = d->view.role == LEADS;
+    s.view = d->view.number;
     return s;
 }
 
@@ -381,13 +328,13 @@ struct kap_delivery *kap_delivery_new(const struct kap_delivery_config *config, 
     kap_random_seed(&d->random, config->seed);
     d->process = kap_random_u64(&d->random) | 1;
     delivery_new_replica(d);
-    enter(d);
-    d->started_at = d->changed_at = d->ticked_at = d->now;
-    d->save_at = INT64_MAX;
-    d->last_log_entry = &d->log_entries;
+    delivery_enter(d);
+    d->started_at = d->ticked_at = d->now;
     d->named.d = d;
-    replica_number(d, 0);
-    d->forget_at = d->now + d->config.forget_ns / 16;
+    view_init(d);
+    log_init(d);
+    pending_init(d);
+    sources_init(d);
     d->handlers = kap_map_new();
     d->routes = kap_map_new();
     return d;
@@ -402,43 +349,23 @@ static void free_all(struct kap_map *m)
     kap_map_free(m);
 }
 
-static void free_things(struct kap_table *t)
-{
-    void *thing;
-    for (size_t i = 0; (thing = kap_table_next(t, &i));)
-        kap_small_free(thing);
-    kap_table_done(t);
-}
-
 void kap_delivery_free(struct kap_delivery *d)
 {
     if (!d)
         return;
-    while (d->first_proposal)
-        proposal_free(d, d->first_proposal);
-    while (d->oldest)
-        pending_free(d, d->oldest);
-    log_trim(d, UINT64_MAX);
+    while (d->proposals.first)
+        proposal_free(d, d->proposals.first);
+    pending_done(d);
+    log_done(d);
     for (size_t i = 0; i < d->npeers; i++) {
         join_forget(&d->peers[i]);
         link_free(&d->peers[i].link);
     }
-    for (size_t i = 0; i < d->ndropped; i++)
-        kap_free(d->dropped[i].name);
-    kap_free(d->dropped);
-    kap_free(d->due.v);
-    kap_free(d->next.v);
-    kap_free(d->backlog.v);
-    kap_free(d->late);
+    lead_done(d);
+    sources_done(d);
     kap_free((void *)d->named.v);
-    kap_spares_free(&d->spares);
-    kap_table_done(&d->pending); /* it is empty */
-    free_things(&d->sources);
-    free_things(&d->chains);
-    kap_free(d->replicas);
     free_all(d->handlers);
     free_all(d->routes);
-    kap_free((void *)d->dirty);
     kap_buf_done(&d->blob);
     kap_buf_done(&d->text);
     kap_free(d);
@@ -452,13 +379,12 @@ void kap_delivery_load_position(struct kap_delivery *d, struct kap_str blob)
     const size_t n = get_terms(&r, terms);
     if (r.bad)
         return;
-    d->last = last;
-    d->nterms = n;
-    d->restarted = true;
+    const bool incomplete = r.in.n > 0 && get_number(&r) > 0; /* Kapacitor 0.1.0 does not store it */
+    log_restart_at(d, last);
+    log_set_terms(d, terms, n, incomplete);
+    log_note_restart(d);
     isolation_restarted(d);
-    memcpy(d->terms, terms, n * sizeof *terms);
-    d->number = n ? terms[n - 1].number : 0;
-    d->incomplete = r.in.n > 0 && get_number(&r) > 0; /* Kapacitor 0.1.0 does not store it */
+    view_restore(d, n ? terms[n - 1].number : 0);
 }
 
 /* Data that members received while others were down are sent to those again after a restart. If all members were
@@ -466,7 +392,7 @@ void kap_delivery_load_position(struct kap_delivery *d, struct kap_str blob)
  * accepted again. */
 static void recall_record(struct kap_delivery *d, const struct kap_delivery_event *latest, uint64_t index)
 {
-    if (latest->derived || d->nterms == 0 || index == 0 || index > d->last)
+    if (latest->derived || d->log.nterms == 0 || index == 0 || index > d->log.last)
         return;
     struct source *s = source_of(d, latest->source);
     const struct place at = { latest->time_ns, 1 };
@@ -483,9 +409,9 @@ void kap_delivery_load_state(struct kap_delivery *d, const struct kap_delivery_e
 {
     struct chain *c = chain_of(d, latest->topic, latest->id);
     recall_record(d, latest, index);
-    d->restarted = true;
+    log_note_restart(d);
     d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
-    c->index = d->nterms ? KAP_MIN(index, d->last + 1) : 0; /* earlier formats have no positions in a log */
+    c->index = d->log.nterms ? KAP_MIN(index, d->log.last + 1) : 0; /* earlier formats have no positions in a log */
     c->time_ns = latest->time_ns;
 }
 
@@ -493,8 +419,8 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
                              const struct kap_str *handlers, size_t nhandlers)
 {
     struct reader r = { .in = meta };
-    uint64_t index = d->last;
-    d->restarted = true;
+    uint64_t index = d->log.last;
+    log_note_restart(d);
     struct report report = { .at = { ev->time_ns, ev->nth + 1 },
                              .level = ev->level,
                              .previous = ev->previous,

@@ -11,7 +11,11 @@
  *   transfer   events that are part of a transferred task state and are not accepted yet
  *   isolation  members that were cut off, and late data
  *   link       numbered messages between two processes
- *   relay      messages by way of a third member */
+ *   relay      messages by way of a third member
+ *   sources    the records of all series
+ *
+ * Each part of struct kap_delivery and of struct peer is written by the file of its name alone, `contact` by link.c, and
+ * what belongs to no part by delivery.c. scripts/check-layers enforces this. */
 #ifndef KAP_DELIVERY_IMPL_H
 #define KAP_DELIVERY_IMPL_H
 
@@ -22,19 +26,11 @@
 #include "base/spares.h"
 #include "base/sym.h"
 #include "base/table.h"
+#include "base/timeouts.h"
 #include "delivery/record.h"
 #include "delivery/wire.h"
 #include <stdio.h>
 
-#define HEARTBEAT_NS (500 * KAP_MS)
-/* after the last answer of a member: events may be sent until then, and it takes over later than that */
-#define LEASE_NS (1500 * KAP_MS)
-/* members that were not heard for this long are removed from the view; the lease has ended by then */
-#define SILENT_NS (4 * KAP_S)
-#define SEEK_NS (100 * KAP_MS)               /* heartbeat to members that are missed */
-#define SETTLE_NS (5 * KAP_S)                /* after our start: other members may still appear */
-#define ANSWER_NS (3 * KAP_S)                /* without an answer another member is asked */
-#define CUT_OFF_NS (3 * KAP_S)               /* in which members are heard after a network is back */
 #define OFFER_AFTER_NS (50 * KAP_MS)         /* the leader's replica has usually raised the event by then */
 #define STORE_AFTER_NS (5 * KAP_MS)          /* an event that is delivered sooner is not written to the disk.. */
 #define STORE_SHARED_AFTER_NS (200 * KAP_MS) /* ..and this long if another member has it too */
@@ -88,48 +84,69 @@ struct sync {
     size_t place, rebuilt;       /* position in a table, and how often the table had been rebuilt then */
 };
 
-struct peer {
-    char id[KAP_DELIVERY_ID];
-    bool listed;
-    bool gone, refuses; /* by the membership: silent or down; certainly down */
-    int64_t listed_at, gone_at;
+struct contact {                 /* what the messages of a member show */
     int64_t heard_at, direct_at; /* by any path; without a relay */
     int64_t answered_at;         /* our time in the latest header that it answered */
-    int64_t fits_at;             /* the last time that it was heard as a member of our view */
-    int64_t slow_at;             /* since when its answers are slow; 0: they are not */
     int64_t trip_ns, late_ns;    /* duration of its fastest answer, 0: none yet; and of the latest one */
-    int64_t stalled_at;          /* when its connection seemed to stall; 0: never */
     uint64_t clock;              /* of its latest header, to be returned in the answer */
     uint64_t process, former;    /* 0: never heard */
-    unsigned __int128 hears;     /* the peers that it hears, one bit each, by their position in peers[] */
     struct status {              /* in the header of its latest message */
         enum role role;
         uint64_t number, leader, index, replica;
         size_t size; /* members of its view that the leader hears */
         bool leaves, incomplete;
     } status;
-    bool left_well;    /* it left its view before its restart, and has delivered nothing since */
-    uint64_t since;    /* while it joins: the last log entry that we have in common.. */
-    uint64_t agreed;   /* ..and the entry up to which its log was the same as ours; its disk may lack some of these */
-    uint64_t joined;   /* the log entry that added it to the view, until it has that; 0: it has */
-    bool kept_running; /* it joins without a restart: an event that is not pending there was delivered */
-    bool stored_all;   /* it was restarted, and its disk had all undelivered events up to its last log entry */
-    bool incomplete;   /* an event that is not pending there may not have been delivered: see struct kap_delivery */
-    bool has_unknown_events; /* while it joins: some events were accepted and delivered there, and not here */
-    uint64_t round;          /* number of its latest request to join */
-    struct sync sync;
-    struct kap_map *progress;      /* while it joins: the progress of each source there */
-    struct kap_map *pending_there; /* likewise: keys of events that are pending there too */
+    bool left_well; /* it left its view before its restart, and has delivered nothing since */
+};
+
+struct peer_relay {
+    unsigned __int128 hears; /* the peers that it hears, one bit each, by their position in peers[] */
+    int64_t stalled_at;      /* when its connection seemed to stall; 0: never */
+};
+
+struct peer_view {
+    int64_t fits_at;               /* the last time that it was heard as a member of our view */
+    int64_t slow_at;               /* since when its answers are slow; 0: they are not */
     uint64_t claimed;              /* the number of the view for which it was asked for its end of the log */
     uint64_t claim, claim_last;    /* the claim that it answered, and its last log entry then */
     uint64_t claims, claims_after; /* the view that it claims, until it is answered, and its last log entry */
-    /* Transferred task states, see transfer.c. */
+};
+
+struct peer_join {     /* on the leader, while the member joins */
+    uint64_t round;    /* number of its latest request */
+    uint64_t since;    /* the last log entry that we have in common.. */
+    uint64_t agreed;   /* ..and the entry up to which its log was the same as ours; its disk may lack some of these */
+    uint64_t admitted; /* the log entry that added it to the view, until it has that; 0: it has */
+    bool kept_running; /* it was not restarted: an event that is not pending there was delivered */
+    bool stored_all;   /* it was restarted, and its disk had all undelivered events up to its last log entry */
+    bool incomplete;   /* an event that is not pending there may not have been delivered: see struct log */
+    bool has_unknown_events;       /* some events were accepted and delivered there, and not here */
+    struct kap_map *progress;      /* of each source there */
+    struct kap_map *pending_there; /* keys of events that are pending there too */
+};
+
+struct peer_transfer { /* of task states */
     /* taken from it: the number of the latest transfer, and of the latest one whose events are all accepted */
-    uint64_t states_taken, states_confirmed;
-    int64_t state_taken_at;
+    uint64_t taken, confirmed;
+    int64_t taken_at;
     /* taken by it: the number of its latest transfer until it is answered, and our latest proposal at that time */
-    uint64_t transfer_asked, transfer_upto;
+    uint64_t asked, upto;
+};
+
+struct peer { /* another member */
+    /* as the membership reports it */
+    char id[KAP_DELIVERY_ID];
+    bool listed;
+    bool gone, refuses; /* silent or down; certainly down */
+    int64_t listed_at, gone_at;
+
     struct link link;
+    struct contact contact;
+    struct peer_relay relay;
+    struct peer_view view;
+    struct peer_join join;
+    struct sync sync;
+    struct peer_transfer transfer;
 };
 
 struct view_member { /* of the view */
@@ -257,84 +274,120 @@ struct dropped_topic {
     uint64_t index;
 };
 
-struct kap_delivery {
-    struct kap_delivery_config config;
-    struct kap_delivery_io io;
-    struct kap_random random;
-    int64_t now, ticked_at, started_at;
-    bool defined;   /* the definitions of handlers are known */
-    bool restarted; /* this member was in no view since its start: all that it knows is from the disk */
-    /* See isolation.c. */
-    int64_t heard_at;          /* the latest message of another member */
-    int64_t fed_at, fed_since; /* the latest event of our replicas, and since when they have come without a gap */
-    int64_t sent_at;           /* the first successful delivery while no other member was heard */
-    int64_t catches_up_until, late_until;
-    bool leaving, left;
-    int64_t leaving_at;
-    uint64_t lacks_from; /* the first log entry whose event was dropped when this member left; 0: none was */
-    struct kap_delivery_stats stats;
-    /* members */
-    struct peer peers[KAP_DELIVERY_MEMBERS];
-    size_t npeers, nlisted; /* other members */
-    /* `replica` identifies this member's replicas of tasks. It is replaced when the member was left out of a view */
-    uint64_t process, replica;
+/* ---- the state of a member ---- */
+
+struct view {
     enum role role;
-    struct view_member view[KAP_DELIVERY_MEMBERS];
-    size_t nview;
-    uint64_t number, leader; /* of the view; outside: of the latest one */
+    struct view_member members[KAP_DELIVERY_MEMBERS];
+    size_t n;
+    uint64_t number, leader; /* outside: the number of the latest view */
     uint64_t leads_from;     /* the view with which this member began to lead */
-    uint64_t follows; /* the leader whose view was received. A member that only claims the lead accepts no offers */
-    uint64_t asked;   /* process that was asked to let us join */
-    uint64_t round;   /* number of these requests */
-    /* Some events may be missing here: joining was interrupted, or others continued when this member stopped. */
-    bool incomplete;
-    int64_t asked_at;
+    uint64_t follows;   /* the leader whose view was received. A member that only claims the lead accepts no offers */
     int64_t changed_at; /* the view, or which other members are heard */
     int64_t rival_at;   /* since when a member of another view is heard; 0: none is heard */
     int64_t better_at;  /* since when there is a stronger view; 0: there is none */
+    bool leaving, left;
+    int64_t leaving_at;
+};
+
+struct log {
+    struct log_entry *entries, **end; /* those that not all members have */
+    uint64_t last;
     struct term terms[TERMS_MAX];
     size_t nterms;
-    /* the log */
-    struct log_entry *log_entries, **last_log_entry;
-    uint64_t last, stable, committed;
-    struct due_queue due, next; /* deliveries of new events; and those that follow a delivery that has ended */
-    struct due_queue backlog;   /* events of the former leader: new events do not wait for all of them */
+    bool restarted; /* this member was in no view since its start: all that it knows is from the disk */
+    /* Some events may be missing here: joining was interrupted, or others continued when this member stopped. */
+    bool incomplete;
+    uint64_t lacks_from; /* the first entry whose event was dropped when this member left; 0: none was */
     struct dropped_topic *dropped;
     size_t ndropped, dropped_cap;
-    /* events */
-    struct kap_table sources, chains, pending;
-    int64_t forget_at;  /* when sources without events are looked for next */
-    uint8_t forgets;    /* how often that was done */
-    uint64_t *replicas; /* replicas that are primary for sources, by their number in struct record */
-    uint16_t nreplicas;
-    struct kap_map *handlers, *routes;
-    const char *latest_handler; /* the latest one that was looked up: the next one is often the same */
-    struct pending *oldest, *newest, *unstored;
-    size_t nunstored;
-    struct kap_spares spares; /* for struct pending */
-    bool unseen;              /* there were inputs since lead_commit() */
-    struct proposal *first_proposal, *last_proposal;
-    uint64_t proposed; /* number of the latest proposal */
-    uint64_t serial;
-    uint32_t pass;        /* through all proposals */
-    struct chain **dirty; /* chains whose states are to be stored */
-    size_t ndirty, dirty_cap;
-    int64_t save_at, proposals_at;
-    struct kap_delivery_handlers named;
-    struct kap_buf blob, text;
-    char self[KAP_DELIVERY_ID];
-    bool incoming_open;              /* a leader is sending what it has, and we join */
-    struct term incoming[TERMS_MAX]; /* the terms of its log, which are ours when all of it has arrived */
-    size_t nincoming;
-    size_t nforms;    /* of pending events */
-    size_t under_way; /* deliveries that the driver has */
-    struct late {     /* deliveries that ended after this member had stopped leading, and that no leader knows of yet */
+};
+
+struct lead {
+    uint64_t stable, committed; /* all members have the log up to here; as many as an event needs before it is sent */
+    struct due_queue due, next; /* deliveries of new events; and those that follow a delivery that has ended */
+    struct due_queue backlog;   /* events of the former leader: new events do not wait for all of them */
+    struct late { /* deliveries that ended after this member had stopped leading, and that no leader knows of yet */
         struct kap_delivery_key key;
         const char *handler;
     } * late;
     size_t nlate, late_cap;
-    const char **only; /* handlers that the event being accepted may be delivered to; NULL: all */
+    const char *const *only; /* handlers that the event being accepted may be delivered to; NULL: all */
     size_t nonly;
+};
+
+struct join {       /* of this member */
+    uint64_t asked; /* the process that was asked to let it join */
+    uint64_t round; /* number of these requests */
+    int64_t asked_at;
+    bool is_welcomed;             /* that leader is sending what it has */
+    struct term terms[TERMS_MAX]; /* of its log, which are ours when all of it has arrived */
+    size_t nterms;
+};
+
+struct isolation {
+    int64_t heard_at;          /* the latest message of another member */
+    int64_t fed_at, fed_since; /* the latest event of our replicas, and since when they have come without a gap */
+    int64_t sent_at;           /* the first successful delivery while no other member was heard */
+    int64_t catches_up_until, late_until;
+};
+
+struct proposals {
+    struct proposal *first, *last;
+    uint64_t number; /* of the latest one */
+    uint64_t serial; /* of the latest offer */
+    uint32_t pass;   /* through all of them */
+    int64_t due_at;  /* of the next pass */
+};
+
+struct pending_events {
+    struct kap_table by_key, chains;
+    struct pending *oldest, *newest, *unstored;
+    size_t nunstored;
+    size_t nforms;    /* events that are decoded */
+    size_t under_way; /* deliveries that the driver or another member has */
+    struct kap_spares spares;
+    struct chain **dirty; /* chains whose states are to be stored */
+    size_t ndirty, dirty_cap;
+    int64_t save_at;
+};
+
+struct sources {
+    struct kap_table by_key;
+    int64_t forget_at;  /* when sources without events are looked for next */
+    uint8_t forgets;    /* how often that was done */
+    uint64_t *replicas; /* replicas that are primary for sources, by their number in struct record */
+    uint16_t nreplicas;
+};
+
+struct kap_delivery {
+    struct kap_delivery_config config;
+    struct kap_delivery_io io;
+    char self[KAP_DELIVERY_ID];
+    /* `replica` identifies this member's replicas of tasks. It is replaced when the member was left out of a view */
+    uint64_t process, replica;
+    int64_t now, ticked_at, started_at;
+    bool defined; /* the definitions of handlers are known */
+    bool unseen;  /* there were inputs since the last tick */
+    struct peer peers[KAP_DELIVERY_MEMBERS];
+    size_t npeers, nlisted;
+    struct kap_map *handlers, *routes;
+    const char *latest_handler; /* the latest one that was looked up: the next one is often the same */
+
+    struct view view;
+    struct log log;
+    struct lead lead;
+    struct join join;
+    struct isolation isolation;
+    struct proposals proposals;
+    struct pending_events pending;
+    struct sources sources;
+
+    /* for all files */
+    struct kap_delivery_stats stats;
+    struct kap_random random;
+    struct kap_delivery_handlers named;
+    struct kap_buf blob, text;
 };
 
 static inline bool has_rule(const struct kap_delivery *d, enum kap_delivery_rule rule)
@@ -375,6 +428,12 @@ enum log_kind { LOG_EVENT = 1, LOG_DELIVERED, LOG_VIEW, LOG_TOPIC, LOG_STATE, LO
 void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
                      const char *text);
 void delivery_new_replica(struct kap_delivery *d);
+void delivery_enter(struct kap_delivery *d); /* each input begins here */
+const char *handler_name(struct kap_delivery *d, struct kap_str name);
+
+/* sources.c */
+void sources_init(struct kap_delivery *d);
+void sources_done(struct kap_delivery *d);
 struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key);
 void sources_forget(struct kap_delivery *d);
 /* The number of a replica that is primary for a source. 0 when there are no more numbers: then no replica is
@@ -382,9 +441,8 @@ void sources_forget(struct kap_delivery *d);
 uint16_t replica_number(struct kap_delivery *d, uint64_t replica);
 static inline uint64_t primary_of(const struct kap_delivery *d, const struct source *s)
 {
-    return d->replicas[s->record.primary];
+    return d->sources.replicas[s->record.primary];
 }
-const char *handler_name(struct kap_delivery *d, struct kap_str name);
 
 /* invariants.c */
 void delivery_check(const struct kap_delivery *d);
@@ -395,6 +453,7 @@ struct peer *peer_of_process(struct kap_delivery *d, uint64_t process); /* NULL:
 void link_part(struct peer *p, enum part part, struct kap_str bytes);
 void link_reset(struct link *l); /* drops all packets */
 void link_free(struct link *l);
+void link_greet(struct peer *p); /* a message is sent at the next tick */
 void link_flush(struct kap_delivery *d);
 void link_tick(struct kap_delivery *d);
 bool link_has_room(const struct peer *p);
@@ -409,6 +468,7 @@ void relay_send(struct kap_delivery *d, struct peer *to, struct kap_str bytes, b
 void relay_put_hears(const struct kap_delivery *d, struct kap_buf *b);
 void relay_get_hears(struct kap_delivery *d, struct peer *p, struct reader *r);
 void relay_receive(struct kap_delivery *d, struct kap_str bytes);
+void relay_note_stall(struct kap_delivery *d, struct peer *p);
 
 /* view.c */
 bool view_has(const struct kap_delivery *d, uint64_t process);
@@ -436,11 +496,26 @@ void view_append(struct kap_delivery *d, const struct view_member *members, size
 void view_set(struct kap_delivery *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index);
 void view_on_claim(struct kap_delivery *d, struct peer *from, struct reader *r);
 void view_on_tail(struct kap_delivery *d, struct peer *from, struct reader *r);
-void view_add_term(struct term *terms, size_t *n, struct term term);
-void put_terms(const struct kap_delivery *d, struct kap_buf *b);
-size_t get_terms(struct reader *r, struct term *ret);
+void view_init(struct kap_delivery *d);
+void view_restore(struct kap_delivery *d, uint64_t number); /* of the latest view before the start */
+void view_begin_leaving(struct kap_delivery *d);
+void view_stay(struct kap_delivery *d);
+void view_confirm(struct kap_delivery *d, struct peer *p); /* it is a member of this view, as of now */
+void view_forget(struct peer *p);                          /* it was restarted */
 
 /* log.c */
+void log_init(struct kap_delivery *d);
+void log_done(struct kap_delivery *d);
+void log_skip(struct kap_delivery *d);                      /* an entry that no other member reads */
+void log_restart_at(struct kap_delivery *d, uint64_t last); /* an empty log after this entry, without terms */
+void log_set_terms(struct kap_delivery *d, const struct term *terms, size_t n, bool incomplete);
+void log_set_incomplete(struct kap_delivery *d, bool incomplete);
+void log_begin_term(struct kap_delivery *d, struct term term);
+void log_note_restart(struct kap_delivery *d);
+void log_drop_pending(struct kap_delivery *d); /* the other members have these events, and deliver them */
+void terms_add(struct term *terms, size_t *n, struct term term);
+void put_terms(const struct kap_delivery *d, struct kap_buf *b);
+size_t get_terms(struct reader *r, struct term *ret);
 /* as the leader: writes and sends the entry, does not apply it */
 void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body);
 void log_send_after(struct kap_delivery *d, struct peer *to, enum part part, uint64_t index);
@@ -453,6 +528,11 @@ void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *r
 void topic_forget(struct kap_delivery *d, struct kap_str topic, uint64_t index, bool is_ours);
 
 /* pending.c */
+void pending_init(struct kap_delivery *d);
+void pending_done(struct kap_delivery *d);
+bool pending_decode(struct kap_delivery *d, struct pending *e);           /* false: it cannot be read */
+void target_start(struct kap_delivery *d, struct target *t, uint64_t by); /* `by`: see struct target */
+void target_stop(struct kap_delivery *d, struct target *t);               /* it waits again */
 struct pending *pending_new(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
                             uint64_t index, const char *const *handlers, size_t nhandlers);
 /* The same for an event that is certainly new, in its chain. */
@@ -467,13 +547,19 @@ void pending_drop(struct kap_delivery *d, struct pending *e); /* also from the d
 /* NULL: there is none */
 struct chain *chain_find(const struct kap_delivery *d, struct kap_str topic, struct kap_str id);
 struct chain *chain_of(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
-uint64_t chain_hash(struct kap_str topic, struct kap_str id);
+void chain_free(struct kap_delivery *d, struct chain *c);
+void chains_fit(struct kap_delivery *d); /* returns the memory of freed ones */
 void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int64_t time_ns);
 void store_position(struct kap_delivery *d);
+void store_soon(struct kap_delivery *d); /* states and position, at the next tick */
 void store_tick(struct kap_delivery *d);
 int64_t store_deadline(const struct kap_delivery *d);
 
 /* lead.c */
+void lead_done(struct kap_delivery *d);
+/* An event of a joining member, which is delivered to these handlers at most. */
+void lead_accept_for(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev,
+                     const struct report *report, const char *const *handlers, size_t n);
 void lead_accept(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev, const struct report *report,
                  uint64_t replica, uint64_t from, uint64_t serial);
 /* Sets report.corrects, before the event is judged. */
@@ -524,6 +610,7 @@ void proposals_settle(struct kap_delivery *d, struct source *s); /* after a chan
 void proposals_accept_earlier(struct kap_delivery *d, struct source *s, const struct report *report);
 void proposals_again(struct kap_delivery *d); /* after a change of the leader */
 void proposals_tick(struct kap_delivery *d);
+void proposals_hurry(struct kap_delivery *d); /* the next tick looks at all of them */
 int64_t proposals_deadline(const struct kap_delivery *d);
 void proposals_answered(struct kap_delivery *d, const struct source *s, uint64_t serial);
 void proposal_free(struct kap_delivery *d, struct proposal *p);
@@ -535,6 +622,7 @@ void proposals_compare(struct source *s);
 /* sync.c */
 void sync_begin(struct kap_delivery *d, struct peer *to, uint64_t since); /* the changes since that log entry */
 void sync_tick(struct kap_delivery *d);
+void sync_cancel(struct peer *p);
 int64_t sync_deadline(const struct kap_delivery *d);
 uint64_t sync_apart_from(const struct kap_delivery *d, uint64_t since);
 bool sync_is_under_way(const struct kap_delivery *d); /* a sync is running: nothing may be forgotten meanwhile */
@@ -547,6 +635,7 @@ bool transfer_is_ahead(const struct kap_delivery *d); /* our replicas took a sta
 void transfer_on_taken(struct kap_delivery *d, struct peer *from, struct reader *r);
 void transfer_on_confirmed(struct kap_delivery *d, struct peer *from, struct reader *r);
 void transfer_tick(struct kap_delivery *d);
+void transfer_forget(struct peer *p); /* it was restarted */
 int64_t transfer_deadline(const struct kap_delivery *d);
 
 /* isolation.c */
@@ -566,6 +655,9 @@ bool join_may_follow(struct kap_delivery *d, uint64_t number, const struct view_
                      uint64_t index);
 void join_admit(struct kap_delivery *d, struct peer *to); /* it has received all changes */
 void join_ask(struct kap_delivery *d, struct peer *leader);
+void join_cancel(struct kap_delivery *d);
+void join_note_progress(struct kap_delivery *d);      /* the request need not be repeated yet */
+void join_note_index(struct peer *p, uint64_t index); /* the last log entry that it has */
 void join_on_request(struct kap_delivery *d, struct peer *from, struct reader *r);
 void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct reader *r);
 void put_record(const struct kap_delivery *d, struct kap_buf *b, const struct source *s);

@@ -8,29 +8,29 @@ enum { MANY = 500 }; /* pending events: checking all of them would slow down lon
 
 static void check_view(const struct kap_delivery *d)
 {
-    const bool is_first = d->nview > 0 && d->view[0].process == d->process;
-    switch (d->role) {
-    case OUTSIDE: assert(d->nview == 0 && d->leader == 0); break;
-    case FOLLOWS: assert(view_has(d, d->process) && d->leader != d->process); break;
-    case CLAIMS: assert(view_has(d, d->process) && d->leader == d->process); break;
-    case LEADS: assert(is_first && d->leader == d->process); break;
+    const bool is_first = d->view.n > 0 && d->view.members[0].process == d->process;
+    switch (d->view.role) {
+    case OUTSIDE: assert(d->view.n == 0 && d->view.leader == 0); break;
+    case FOLLOWS: assert(view_has(d, d->process) && d->view.leader != d->process); break;
+    case CLAIMS: assert(view_has(d, d->process) && d->view.leader == d->process); break;
+    case LEADS: assert(is_first && d->view.leader == d->process); break;
     }
 }
 
 /* Two logs with the same term have the same entries in it, so terms must never go backwards. */
 static void check_log(const struct kap_delivery *d)
 {
-    for (size_t i = 1; i < d->nterms; i++)
-        assert(d->terms[i].from >= d->terms[i - 1].from);
-    if (d->role == LEADS)
-        assert(d->committed <= d->last && d->stable <= d->last);
+    for (size_t i = 1; i < d->log.nterms; i++)
+        assert(d->log.terms[i].from >= d->log.terms[i - 1].from);
+    if (d->view.role == LEADS)
+        assert(d->lead.committed <= d->log.last && d->lead.stable <= d->log.last);
 }
 
 /* Every pending event has at least one delivery that has not ended. */
 static void check_pending(const struct kap_delivery *d)
 {
     size_t n = 0, under_way = 0;
-    for (const struct pending *e = d->oldest; e; e = e->next) {
+    for (const struct pending *e = d->pending.oldest; e; e = e->next) {
         size_t left = 0;
         for (size_t i = 0; i < e->ntargets; i++) {
             left += e->targets[i].state != DONE;
@@ -40,7 +40,7 @@ static void check_pending(const struct kap_delivery *d)
         assert(e->chain->queues && e->chain->queues->npending > 0);
         n++;
     }
-    assert(n == d->stats.pending && under_way == d->under_way);
+    assert(n == d->stats.pending && under_way == d->pending.under_way);
 }
 #endif
 

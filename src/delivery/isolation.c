@@ -10,8 +10,6 @@
  * A member whose data never stopped was not cut off: the others were, or are down. */
 #include "delivery/impl.h"
 
-#define SILENCE_NS KAP_S          /* two heartbeats */
-#define GONE_NS (10 * KAP_MINUTE) /* a member that was silent for this long is down */
 #define GAP_NS (250 * KAP_MS)     /* between two events of our replicas */
 #define REACHED_NS (4 * KAP_S)    /* after data arrive again, the others are heard within this time */
 #define CATCH_UP_NS KAP_S         /* after this time the others' events are in the log */
@@ -21,7 +19,7 @@ static bool others_may_live(const struct kap_delivery *d, const struct peer *exc
 {
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (p != except && p->listed && p->process && !view_is_down(p) && !p->status.leaves)
+        if (p != except && p->listed && p->contact.process && !view_is_down(p) && !p->contact.status.leaves)
             return true;
     }
     return false;
@@ -30,60 +28,61 @@ static bool others_may_live(const struct kap_delivery *d, const struct peer *exc
 /* The other members are silent, and not all of them are known to be down. `except` is ignored; may be NULL. */
 static bool is_silent(const struct kap_delivery *d, const struct peer *except)
 {
-    const int64_t silence_ns = d->now - d->heard_at;
-    return d->heard_at && silence_ns > SILENCE_NS && silence_ns < GONE_NS && has_rule(d, KAP_DELIVERY_LATE_DATA) &&
-           others_may_live(d, except);
+    const int64_t silence_ns = d->now - d->isolation.heard_at;
+    return d->isolation.heard_at && silence_ns > KAP_SILENCE_NS && silence_ns < KAP_DOWN_NS &&
+           has_rule(d, KAP_DELIVERY_LATE_DATA) && others_may_live(d, except);
 }
 
 /* Events wait once after data arrive again. Later events do not extend the wait, or each of them would delay all. */
 void isolation_note_event(struct kap_delivery *d)
 {
-    const bool continues = d->fed_since > d->heard_at + SILENCE_NS && d->now - d->fed_at < REACHED_NS;
-    if (d->now - d->fed_at > GAP_NS && !continues)
-        d->fed_since = d->now;
-    d->fed_at = d->now;
+    const bool continues = d->isolation.fed_since > d->isolation.heard_at + KAP_SILENCE_NS &&
+                           d->now - d->isolation.fed_at < REACHED_NS;
+    if (d->now - d->isolation.fed_at > GAP_NS && !continues)
+        d->isolation.fed_since = d->now;
+    d->isolation.fed_at = d->now;
 }
 
 void isolation_note_sent(struct kap_delivery *d)
 {
-    if (d->sent_at <= d->heard_at && is_silent(d, NULL))
-        d->sent_at = d->now;
+    if (d->isolation.sent_at <= d->isolation.heard_at && is_silent(d, NULL))
+        d->isolation.sent_at = d->now;
 }
 
 /* This member reached an endpoint, and heard no other member for long enough after that: the others are down. */
 static bool is_connected(const struct kap_delivery *d)
 {
-    return d->sent_at > d->heard_at && d->now - d->sent_at >= REACHED_NS;
+    return d->isolation.sent_at > d->isolation.heard_at && d->now - d->isolation.sent_at >= REACHED_NS;
 }
 
 void isolation_heard(struct kap_delivery *d, const struct peer *restarted)
 {
     const bool was_silent = is_silent(d, restarted),
-               has_gap = d->fed_since > d->heard_at || d->now - d->fed_at > GAP_NS;
-    d->heard_at = d->now;
+               has_gap = d->isolation.fed_since > d->isolation.heard_at || d->now - d->isolation.fed_at > GAP_NS;
+    d->isolation.heard_at = d->now;
     if (was_silent && has_gap) {
         delivery_new_replica(d);
-        d->late_until = d->now + LATE_DATA_NS;
-        d->catches_up_until = d->now + CATCH_UP_NS;
+        d->isolation.late_until = d->now + LATE_DATA_NS;
+        d->isolation.catches_up_until = d->now + CATCH_UP_NS;
     } else if (was_silent) {
-        d->late_until = 0; /* the others have late data */
+        d->isolation.late_until = 0; /* the others have late data */
     }
 }
 
 void isolation_restarted(struct kap_delivery *d)
 {
-    d->catches_up_until = kap_clock_mono(d->config.clock) + CATCH_UP_NS;
+    d->isolation.catches_up_until = kap_clock_mono(d->config.clock) + CATCH_UP_NS;
 }
 
 void isolation_view_changed(struct kap_delivery *d)
 {
     if (isolation_has_late_data(d))
-        d->catches_up_until = d->now + CATCH_UP_NS;
+        d->isolation.catches_up_until = d->now + CATCH_UP_NS;
 }
 
 bool isolation_has_late_data(const struct kap_delivery *d)
 {
-    return d->now < d->late_until;
+    return d->now < d->isolation.late_until;
 }
 
 /* Members of two views that hear each other: one of the views ends soon. */
@@ -94,7 +93,8 @@ static bool is_between_views(const struct kap_delivery *d)
 
 bool isolation_is_unsure(const struct kap_delivery *d)
 {
-    const bool begins = d->fed_since > d->heard_at && d->now - d->fed_since < REACHED_NS && !is_connected(d);
-    return d->now < d->catches_up_until || (begins && is_silent(d, NULL)) || is_between_views(d) ||
+    const bool begins = d->isolation.fed_since > d->isolation.heard_at &&
+                        d->now - d->isolation.fed_since < REACHED_NS && !is_connected(d);
+    return d->now < d->isolation.catches_up_until || (begins && is_silent(d, NULL)) || is_between_views(d) ||
            (isolation_has_late_data(d) && join_is_receiving(d));
 }

@@ -12,10 +12,10 @@ static uint64_t end_of(const struct term *v, size_t n, size_t i, uint64_t last)
 
 static uint64_t in_common(const struct kap_delivery *d, const struct term *v, size_t n, uint64_t last)
 {
-    for (size_t i = d->nterms; i-- > 0;)
+    for (size_t i = d->log.nterms; i-- > 0;)
         for (size_t k = n; k-- > 0;)
-            if (d->terms[i].number == v[k].number && d->terms[i].leader == v[k].leader)
-                return KAP_MIN(end_of(d->terms, d->nterms, i, d->last), end_of(v, n, k, last));
+            if (d->log.terms[i].number == v[k].number && d->log.terms[i].leader == v[k].leader)
+                return KAP_MIN(end_of(d->log.terms, d->log.nterms, i, d->log.last), end_of(v, n, k, last));
     return 0;
 }
 
@@ -59,25 +59,35 @@ struct source *get_record(struct kap_delivery *d, struct reader *r, struct recor
 void join_ask(struct kap_delivery *d, struct peer *leader)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_number(&b, d->last);
+    put_number(&b, d->log.last);
     put_terms(d, &b);
-    put_number(&b, !d->restarted && !d->lacks_from);
+    put_number(&b, !d->log.restarted && !d->log.lacks_from);
     put_number(&b, 1); /* Kapacitor 0.1.0 sends log entries before the member is in the view only if this is 1 */
-    put_number(&b, ++d->round);
-    put_number(&b, d->restarted && d->config.persist_states);
-    d->asked = leader->process;
-    d->asked_at = d->now;
-    d->incoming_open = false;
-    leader->sync.step = SYNC_NONE;
+    put_number(&b, ++d->join.round);
+    put_number(&b, d->log.restarted && d->config.persist_states);
+    d->join.asked = leader->contact.process;
+    d->join.asked_at = d->now;
+    d->join.is_welcomed = false;
+    sync_cancel(leader);
     link_part(leader, PART_JOIN, kap_buf_str(&b));
+}
+
+void join_cancel(struct kap_delivery *d)
+{
+    d->join.asked = 0;
+}
+
+void join_note_progress(struct kap_delivery *d)
+{
+    d->join.asked_at = d->now;
 }
 
 void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct reader *r)
 {
     const uint64_t since = get_number(r);
-    if (get_number(r) != d->round || r->bad || d->role != OUTSIDE || d->asked != from->process)
+    if (get_number(r) != d->join.round || r->bad || d->view.role != OUTSIDE || d->join.asked != from->contact.process)
         return;
-    d->asked_at = d->now;
+    d->join.asked_at = d->now;
     sync_begin(d, from, since);
 }
 
@@ -85,13 +95,13 @@ void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct read
 static void forget_places(struct kap_delivery *d, uint64_t last)
 {
     size_t i = 0;
-    for (struct chain *c; (c = kap_table_next(&d->chains, &i));) {
+    for (struct chain *c; (c = kap_table_next(&d->pending.chains, &i));) {
         c->delivered = 0;
         c->index = KAP_MIN(c->index, last);
     }
     i = 0;
-    for (struct source *s; (s = kap_table_next(&d->sources, &i));) {
-        s->record.index = (uint32_t)KAP_MIN(record_index(&s->record, d->last), last);
+    for (struct source *s; (s = kap_table_next(&d->sources.by_key, &i));) {
+        s->record.index = (uint32_t)KAP_MIN(record_index(&s->record, d->log.last), last);
     }
 }
 
@@ -101,41 +111,37 @@ static void on_welcome(struct kap_delivery *d, struct reader *r)
     struct term terms[TERMS_MAX];
     const uint64_t last = get_number(r);
     const size_t n = get_terms(r, terms);
-    if (get_number(r) != d->round || r->bad)
+    if (get_number(r) != d->join.round || r->bad)
         return;
     /* the leader may have received offers of earlier proposals meanwhile, which must not be accepted again */
     delivery_new_replica(d);
     lead_keep_late(d);
-    d->incomplete = true;
+    log_set_incomplete(d, true);
     if (d->config.persist_states)
         store_position(d); /* the disk must not show that the events are delivered */
-    while (d->oldest)
-        pending_drop(d, d->oldest);
-    log_trim(d, UINT64_MAX);
+    while (d->pending.oldest)
+        pending_drop(d, d->pending.oldest);
     forget_places(d, last);
-    d->nterms = 0; /* until all of it has arrived, nothing is known to be in common with others */
-    memcpy(d->incoming, terms, n * sizeof *terms);
-    d->nincoming = n;
-    d->last = last;
-    d->lacks_from = 0;
-    d->incoming_open = true;
-    d->asked_at = d->now;
+    log_restart_at(d, last); /* until all of it has arrived, nothing is known to be in common with others */
+    memcpy(d->join.terms, terms, n * sizeof *terms);
+    d->join.nterms = n;
+    d->join.is_welcomed = true;
+    d->join.asked_at = d->now;
 }
 
 bool join_may_follow(struct kap_delivery *d, uint64_t number, const struct view_member *members, size_t n,
                      uint64_t index)
 {
-    if (d->role != OUTSIDE || !d->incoming_open)
+    if (d->view.role != OUTSIDE || !d->join.is_welcomed)
         return true;
     for (size_t i = 0; i < n; i++) {
         if (members[i].process != d->process)
             continue;
-        memcpy(d->terms, d->incoming, d->nincoming * sizeof *d->incoming);
-        d->nterms = d->nincoming;
-        d->incoming_open = d->incomplete = false;
+        log_set_terms(d, d->join.terms, d->join.nterms, false);
+        d->join.is_welcomed = false;
         return true;
     }
-    view_add_term(d->incoming, &d->nincoming, (struct term){ number, members[0].process, index });
+    terms_add(d->join.terms, &d->join.nterms, (struct term){ number, members[0].process, index });
     return false;
 }
 
@@ -158,7 +164,7 @@ static void take_record(struct kap_delivery *d, struct reader *r)
     if (!s)
         return;
     taken.used = s->record.used;
-    taken.index = (uint32_t)d->last;
+    taken.index = (uint32_t)d->log.last;
     s->record = taken;
     proposals_compare(s);
 }
@@ -172,7 +178,7 @@ static void take_state(struct kap_delivery *d, struct reader *r)
         return;
     struct chain *c = chain_of(d, topic, id);
     d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
-    chain_changed(d, c, d->last, time_ns);
+    chain_changed(d, c, d->log.last, time_ns);
 }
 
 /* ---- the leader ---- */
@@ -182,20 +188,20 @@ void join_on_request(struct kap_delivery *d, struct peer *from, struct reader *r
     struct term terms[TERMS_MAX];
     const uint64_t last = get_number(r);
     const size_t n = get_terms(r, terms);
-    from->kept_running = get_number(r) != 0;
+    from->join.kept_running = get_number(r) != 0;
     get_number(r); /* always 1, see join_ask() */
-    from->round = get_number(r);
-    from->stored_all = r->in.n > 0 && get_number(r); /* Kapacitor 0.1.0 does not send it */
-    from->incomplete = from->status.incomplete;
-    from->has_unknown_events = false;
-    from->sync.step = SYNC_NONE;
-    if (r->bad || d->role != LEADS || (d->leaving && d->nview > 1))
+    from->join.round = get_number(r);
+    from->join.stored_all = r->in.n > 0 && get_number(r); /* Kapacitor 0.1.0 does not send it */
+    from->join.incomplete = from->contact.status.incomplete;
+    from->join.has_unknown_events = false;
+    sync_cancel(from);
+    if (r->bad || d->view.role != LEADS || (d->view.leaving && d->view.n > 1))
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    from->since = in_common(d, terms, n, last);
-    from->agreed = in_common(d, terms, n, UINT64_MAX);
-    put_number(&b, from->since);
-    put_number(&b, from->round);
+    from->join.since = in_common(d, terms, n, last);
+    from->join.agreed = in_common(d, terms, n, UINT64_MAX);
+    put_number(&b, from->join.since);
+    put_number(&b, from->join.round);
     link_part(from, PART_SEND_CHANGES, kap_buf_str(&b));
 }
 
@@ -210,41 +216,41 @@ struct progress {
 
 static struct progress *progress_of(struct peer *from, struct kap_delivery_key source)
 {
-    if (!from->progress)
-        from->progress = kap_map_new();
-    struct progress *g = kap_map_get(from->progress, key_text(&source));
+    if (!from->join.progress)
+        from->join.progress = kap_map_new();
+    struct progress *g = kap_map_get(from->join.progress, key_text(&source));
     if (!g) {
         g = KAP_NEW(struct progress);
-        kap_map_put(from->progress, key_text(&source), g);
+        kap_map_put(from->join.progress, key_text(&source), g);
     }
     return g;
 }
 
 static void note_waits(struct peer *from, struct kap_delivery_key key)
 {
-    if (!from->pending_there)
-        from->pending_there = kap_map_new();
-    kap_map_put(from->pending_there, key_text(&key), from);
+    if (!from->join.pending_there)
+        from->join.pending_there = kap_map_new();
+    kap_map_put(from->join.pending_there, key_text(&key), from);
 }
 
 void join_forget(struct peer *p)
 {
     size_t i = 0;
     void *place;
-    while (p->progress && kap_map_next(p->progress, &i, NULL, &place))
+    while (p->join.progress && kap_map_next(p->join.progress, &i, NULL, &place))
         kap_free(place);
-    kap_map_free(p->progress);
-    p->progress = NULL;
-    kap_map_free(p->pending_there);
-    p->pending_there = NULL;
-    p->sync.step = SYNC_NONE;
+    kap_map_free(p->join.progress);
+    p->join.progress = NULL;
+    kap_map_free(p->join.pending_there);
+    p->join.pending_there = NULL;
+    sync_cancel(p);
 }
 
 bool join_is_receiving(const struct kap_delivery *d)
 {
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if ((p->progress || p->pending_there) && d->now - p->heard_at < SILENT_NS)
+        if ((p->join.progress || p->join.pending_there) && d->now - p->contact.heard_at < KAP_TAKEOVER_NS)
             return true;
     }
     return false;
@@ -253,7 +259,7 @@ bool join_is_receiving(const struct kap_delivery *d)
 /* An accepted event that is not pending there was delivered. The disk of Kapacitor 0.1.0 may lack such events. */
 static bool knows_deliveries(const struct peer *p)
 {
-    return p->kept_running || p->stored_all;
+    return p->join.kept_running || p->join.stored_all;
 }
 
 /* The last event before the first pending one there may be the same event, unless its level differs. */
@@ -264,7 +270,7 @@ static void settle_delivered(struct kap_delivery *d, struct peer *from, struct p
         lead_settled(d, e, NULL, 0);
         return;
     }
-    const bool pending_there = from->pending_there && kap_map_get(from->pending_there, key_text(&e->ev.key));
+    const bool pending_there = from->join.pending_there && kap_map_get(from->join.pending_there, key_text(&e->ev.key));
     if (pending_there || (e->index <= since && !knows_deliveries(from)))
         return;
     if (e->index <= since) {
@@ -286,8 +292,9 @@ static void settle_delivered(struct kap_delivery *d, struct peer *from, struct p
 
 static void drop_delivered(struct kap_delivery *d, struct peer *from, uint64_t since)
 {
-    for (struct pending *e = has_rule(d, KAP_DELIVERY_SETTLED) && !from->incomplete ? d->oldest : NULL, *next; e;
-         e = next) {
+    for (struct pending *e = has_rule(d, KAP_DELIVERY_SETTLED) && !from->join.incomplete ? d->pending.oldest : NULL,
+                        *next;
+         e; e = next) {
         next = e->next;
         settle_delivered(d, from, e, since);
     }
@@ -326,10 +333,7 @@ static void merge_event(struct kap_delivery *d, struct peer *from, struct reader
             g->waits = report;
         return;
     }
-    d->only = handlers; /* the deliveries to the other handlers have ended */
-    d->nonly = n;
-    lead_accept(d, s, &ev, &report, 0, 0, 0);
-    d->only = NULL;
+    lead_accept_for(d, s, &ev, &report, handlers, n); /* the deliveries to the other handlers have ended */
     if ((known = pending_find(d, ev.key)))
         note_waits(from, known->ev.key);
     proposals_settle(d, s);
@@ -345,7 +349,7 @@ static void merge_record(struct kap_delivery *d, struct peer *from, struct reade
     if (!s || (!is_behind && theirs.total <= s->record.total))
         return;
     if (is_behind) {
-        from->has_unknown_events = true;
+        from->join.has_unknown_events = true;
         theirs.used = s->record.used;
         theirs.primary = 0;
         s->record = theirs;
@@ -356,7 +360,7 @@ static void merge_record(struct kap_delivery *d, struct peer *from, struct reade
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_record(d, &b, s);
     log_append(d, LOG_RECORD, kap_buf_str(&b));
-    s->record.index = (uint32_t)d->last;
+    s->record.index = (uint32_t)d->log.last;
     proposals_settle(d, s);
 }
 
@@ -387,22 +391,22 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
     struct chain *c = chain_of(d, topic, id);
     if (held_back)
         note_held_back(from, c, time_ns);
-    c->both_delivered |= was_delivered && c->delivered >= sync_apart_from(d, from->since) &&
+    c->both_delivered |= was_delivered && c->delivered >= sync_apart_from(d, from->join.since) &&
                          c->delivered_key != delivered_key;
-    if (c->index &&
-        (index <= from->agreed || time_ns <= c->time_ns || (from->kept_running && !from->has_unknown_events)))
+    if (c->index && (index <= from->join.agreed || time_ns <= c->time_ns ||
+                     (from->join.kept_running && !from->join.has_unknown_events)))
         return;
     if (was_delivered)
         c->delivered_key = delivered_key;
     log_append(d, LOG_STATE, body);
     d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
-    chain_changed(d, c, d->last, time_ns);
+    chain_changed(d, c, d->log.last, time_ns);
 }
 
 static void send_newest_again(struct kap_delivery *d)
 {
     size_t i = 0;
-    for (struct chain *c; (c = kap_table_next(&d->chains, &i));) {
+    for (struct chain *c; (c = kap_table_next(&d->pending.chains, &i));) {
         if (c->both_delivered && has_rule(d, KAP_DELIVERY_NEWEST_AGAIN))
             lead_repeat(d, c);
         c->both_delivered = false;
@@ -413,19 +417,19 @@ static void send_newest_again(struct kap_delivery *d)
 static void welcome(struct kap_delivery *d, struct peer *to, struct reader *r)
 {
     const uint64_t since = get_number(r);
-    if (get_number(r) != to->round || r->bad)
+    if (get_number(r) != to->join.round || r->bad)
         return;
     drop_delivered(d, to, since);
     send_newest_again(d);
     join_forget(to);
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_number(&b, d->last);
+    put_number(&b, d->log.last);
     put_terms(d, &b);
-    put_number(&b, to->round);
+    put_number(&b, to->join.round);
     link_part(to, PART_WELCOME, kap_buf_str(&b));
-    for (size_t i = 0; i < d->ndropped; i++)
-        if (d->dropped[i].index > since)
-            link_part(to, PART_TOPIC, kap_str(d->dropped[i].name));
+    for (size_t i = 0; i < d->log.ndropped; i++)
+        if (d->log.dropped[i].index > since)
+            link_part(to, PART_TOPIC, kap_str(d->log.dropped[i].name));
     sync_begin(d, to, since);
 }
 
@@ -433,43 +437,49 @@ void join_admit(struct kap_delivery *d, struct peer *to)
 {
     struct view_member members[KAP_DELIVERY_MEMBERS];
     size_t n = 0;
-    for (size_t i = 0; i < d->nview; i++)
-        if (strcmp(d->view[i].id, to->id) != 0)
-            members[n++] = d->view[i];
+    for (size_t i = 0; i < d->view.n; i++)
+        if (strcmp(d->view.members[i].id, to->id) != 0)
+            members[n++] = d->view.members[i];
     if (n == KAP_COUNT(members))
         return;
-    members[n].process = to->process;
+    members[n].process = to->contact.process;
     snprintf(members[n].id, sizeof members[n].id, "%s", to->id);
-    to->fits_at = d->now;
+    view_confirm(d, to);
     d->stats.joins++;
     view_append(d, members, n + 1);
-    to->joined = d->last;
+    to->join.admitted = d->log.last;
     route_member_joined(d, to);
+}
+
+void join_note_index(struct peer *p, uint64_t index)
+{
+    if (index >= p->join.admitted)
+        p->join.admitted = 0;
 }
 
 void join_on_item(struct kap_delivery *d, struct peer *from, enum part part, struct reader *r)
 {
-    const bool is_joining = d->role == OUTSIDE && d->asked == from->process;
+    const bool is_joining = d->view.role == OUTSIDE && d->join.asked == from->contact.process;
     if (is_joining)
-        d->asked_at = d->now;
+        d->join.asked_at = d->now;
     if (is_joining && part == PART_WELCOME)
         on_welcome(d, r);
-    else if (is_joining && d->incoming_open && part == PART_EVENT)
+    else if (is_joining && d->join.is_welcomed && part == PART_EVENT)
         take_event(d, r);
-    else if (is_joining && d->incoming_open && part == PART_RECORD)
+    else if (is_joining && d->join.is_welcomed && part == PART_RECORD)
         take_record(d, r);
-    else if (is_joining && d->incoming_open && part == PART_STATE)
+    else if (is_joining && d->join.is_welcomed && part == PART_STATE)
         take_state(d, r);
-    else if (is_joining && d->incoming_open && part == PART_TOPIC)
-        topic_forget(d, r->in, d->last, false);
-    else if (d->role == LEADS && part == PART_PENDING)
+    else if (is_joining && d->join.is_welcomed && part == PART_TOPIC)
+        topic_forget(d, r->in, d->log.last, false);
+    else if (d->view.role == LEADS && part == PART_PENDING)
         merge_pending(from, r);
-    else if (d->role == LEADS && part == PART_EVENT)
+    else if (d->view.role == LEADS && part == PART_EVENT)
         merge_event(d, from, r);
-    else if (d->role == LEADS && part == PART_RECORD)
+    else if (d->view.role == LEADS && part == PART_RECORD)
         merge_record(d, from, r);
-    else if (d->role == LEADS && part == PART_STATE)
+    else if (d->view.role == LEADS && part == PART_STATE)
         merge_state(d, from, r);
-    else if (d->role == LEADS && part == PART_CHANGES_SENT)
+    else if (d->view.role == LEADS && part == PART_CHANGES_SENT)
         welcome(d, from, r);
 }

@@ -40,15 +40,9 @@ static void add_due(struct due_queue *q, struct chain *c, uint64_t index, int64_
 bool lead_deliver(struct kap_delivery *d, struct target *t)
 {
     struct kap_delivery_event *ev = &t->pending->ev;
-    if (!ev->form) {
-        ev->form = d->io.decode(d->io.ctx, ev);
-        d->nforms += ev->form != NULL;
-    }
-    if (!ev->form)
+    if (!pending_decode(d, t->pending))
         return false;
-    t->state = UNDER_WAY;
-    t->by = 0;
-    d->under_way++;
+    target_start(d, t, 0);
     ev->since_ns = t->pending->since;
     ev->failed = t->failed;
     d->io.deliver(d->io.ctx, ev, kap_str(t->handler));
@@ -64,9 +58,9 @@ static void end_pending_delivery(struct kap_delivery *d, struct pending *e, cons
         put_text(&b, kap_str(handler));
     }
     log_append(d, LOG_DELIVERED, kap_buf_str(&b));
-    pending_delivered(d, e, handler, d->last);
+    pending_delivered(d, e, handler, d->log.last);
     if (c->queues) /* the next one has waited for missing members as long as this one */
-        add_due(&d->next, c, d->last, d->now);
+        add_due(&d->lead.next, c, d->log.last, d->now);
 }
 
 static void end_delivery(struct kap_delivery *d, struct kap_delivery_key key, const char *handler)
@@ -81,10 +75,10 @@ static void end_delivery(struct kap_delivery *d, struct kap_delivery_key key, co
 static void begin_attempts(struct kap_delivery *d, struct chain *c, int64_t wait_for_others_ns)
 {
     bool is_early = false; /* members are missed since a moment ago */
-    for (size_t i = 0; c->queues && i < c->queues->n && !d->leaving; i++) {
+    for (size_t i = 0; c->queues && i < c->queues->n && !d->view.leaving; i++) {
         struct target *t = c->queues->v[i].first;
-        if (!t || t->state != WAITS || (t->pending->index > d->committed && has_rule(d, KAP_DELIVERY_COMMIT)) ||
-            (c->delivered > d->committed && has_rule(d, KAP_DELIVERY_IN_ORDER)))
+        if (!t || t->state != WAITS || (t->pending->index > d->lead.committed && has_rule(d, KAP_DELIVERY_COMMIT)) ||
+            (c->delivered > d->lead.committed && has_rule(d, KAP_DELIVERY_IN_ORDER)))
             continue;
         if (d->now - t->since < wait_for_others_ns) {
             is_early = true;
@@ -98,39 +92,37 @@ static void begin_attempts(struct kap_delivery *d, struct chain *c, int64_t wait
             lead_deliver(d, t);
     }
     if (is_early)
-        add_due(&d->due, c, d->last, d->now);
+        add_due(&d->lead.due, c, d->log.last, d->now);
 }
 
 /* The last log entry that a member has. */
 static uint64_t index_of(const struct kap_delivery *d, struct peer *p)
 {
-    const uint64_t index = p->status.leader == d->process ? p->status.index : 0;
-    if (index >= p->joined)
-        p->joined = 0;
+    const uint64_t index = p->contact.status.leader == d->process ? p->contact.status.index : 0;
+    join_note_index(p, index);
     return index;
 }
 
-/* `stable`: all members have the log up to this entry. `committed`: as many as an event needs before it is sent. A
- * member that has just joined and is still busy with its start, or that lags, is not waited for. */
+/* A member that has just joined and is still busy with its start, or that lags, is not waited for. */
 static void look_how_far(struct kap_delivery *d)
 {
-    const size_t most = d->config.redundancy ? d->config.redundancy : d->nview;
-    d->stable = d->committed = d->last;
-    for (size_t i = 0; i < d->nview; i++) {
-        struct peer *p = peer_of_process(d, d->view[i].process);
+    const size_t most = d->config.redundancy ? d->config.redundancy : d->view.n;
+    d->lead.stable = d->lead.committed = d->log.last;
+    for (size_t i = 0; i < d->view.n; i++) {
+        struct peer *p = peer_of_process(d, d->view.members[i].process);
         if (!p)
             continue;
         const uint64_t index = index_of(d, p);
-        d->stable = KAP_MIN(d->stable, index);
-        if (i < most && !p->joined && !view_lags(d, p))
-            d->committed = KAP_MIN(d->committed, index);
+        d->lead.stable = KAP_MIN(d->lead.stable, index);
+        if (i < most && !p->join.admitted && !view_lags(d, p))
+            d->lead.committed = KAP_MIN(d->lead.committed, index);
     }
 }
 
 static void begin_due(struct kap_delivery *d, struct due_queue *q, enum kap_delivery_rule rule,
                       int64_t wait_for_others_ns, int64_t wait, size_t most)
 {
-    for (size_t n = 0; n < most && q->at < q->n && (q->v[q->at].index <= d->committed || !has_rule(d, rule)) &&
+    for (size_t n = 0; n < most && q->at < q->n && (q->v[q->at].index <= d->lead.committed || !has_rule(d, rule)) &&
                        d->now - q->v[q->at].since >= wait;
          n++)
         begin_attempts(d, q->v[q->at++].chain, wait_for_others_ns);
@@ -143,12 +135,12 @@ static bool has_due(const struct due_queue *q)
 
 bool lead_is_due(const struct kap_delivery *d)
 {
-    return has_due(&d->due) || has_due(&d->next) || has_due(&d->backlog);
+    return has_due(&d->lead.due) || has_due(&d->lead.next) || has_due(&d->lead.backlog);
 }
 
 static void nothing_is_due(struct kap_delivery *d)
 {
-    struct due_queue *const all[] = { &d->due, &d->next, &d->backlog };
+    struct due_queue *const all[] = { &d->lead.due, &d->lead.next, &d->lead.backlog };
     for (size_t i = 0; i < KAP_COUNT(all); i++)
         all[i]->at = all[i]->n = 0;
 }
@@ -156,66 +148,63 @@ static void nothing_is_due(struct kap_delivery *d)
 int64_t lead_deadline(const struct kap_delivery *d)
 {
     const int64_t wait_for_others_ns = view_wait_ns(d);
-    if (d->role != LEADS || !has_due(&d->backlog) || wait_for_others_ns == INT64_MAX)
+    if (d->view.role != LEADS || !has_due(&d->lead.backlog) || wait_for_others_ns == INT64_MAX)
         return INT64_MAX;
-    const struct due *first = &d->backlog.v[d->backlog.at];
-    return first->index <= d->committed ? first->since + wait_for_others_ns : INT64_MAX;
+    const struct due *first = &d->lead.backlog.v[d->lead.backlog.at];
+    return first->index <= d->lead.committed ? first->since + wait_for_others_ns : INT64_MAX;
 }
 
 void lead_commit(struct kap_delivery *d)
 {
-    d->unseen = false;
-    if (d->role != LEADS)
+    if (d->view.role != LEADS)
         return;
     look_how_far(d);
-    log_trim(d, sync_needs_after(d, d->stable));
+    log_trim(d, sync_needs_after(d, d->lead.stable));
     if (!lead_is_due(d))
         return;
     const int64_t wait_for_others_ns = view_wait_ns(d);
     if (wait_for_others_ns == INT64_MAX)
         return;
-    begin_due(d, &d->next, KAP_DELIVERY_IN_ORDER, wait_for_others_ns, 0, SIZE_MAX);
-    begin_due(d, &d->due, KAP_DELIVERY_COMMIT, wait_for_others_ns, wait_for_others_ns, SIZE_MAX);
-    begin_due(d, &d->backlog, KAP_DELIVERY_COMMIT, wait_for_others_ns, wait_for_others_ns, BACKLOG_PART);
+    begin_due(d, &d->lead.next, KAP_DELIVERY_IN_ORDER, wait_for_others_ns, 0, SIZE_MAX);
+    begin_due(d, &d->lead.due, KAP_DELIVERY_COMMIT, wait_for_others_ns, wait_for_others_ns, SIZE_MAX);
+    begin_due(d, &d->lead.backlog, KAP_DELIVERY_COMMIT, wait_for_others_ns, wait_for_others_ns, BACKLOG_PART);
 }
 
 static bool is_elsewhere(const struct kap_delivery *d, const struct target *t)
 {
-    return t->by && d->role == LEADS;
+    return t->by && d->view.role == LEADS;
 }
 
 bool lead_withdraw(struct kap_delivery *d, struct target *t)
 {
     if (t->state != UNDER_WAY || is_elsewhere(d, t) || !d->io.withdraw(d->io.ctx, &t->pending->ev, kap_str(t->handler)))
         return false;
-    t->state = WAITS;
-    d->under_way--;
+    target_stop(d, t);
     return true;
 }
 
 void lead_take_back(struct kap_delivery *d, struct target *t)
 {
-    t->state = WAITS;
+    target_stop(d, t);
     t->by = 0;
     t->since = d->now;
-    d->under_way--;
-    add_due(&d->due, t->pending->chain, d->last, d->now);
+    add_due(&d->lead.due, t->pending->chain, d->log.last, d->now);
 }
 
 void lead_pause(struct kap_delivery *d)
 {
-    for (struct pending *e = d->oldest; e; e = e->next)
+    for (struct pending *e = d->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ntargets; i++)
             lead_withdraw(d, &e->targets[i]);
 }
 
 void lead_split(struct kap_delivery *d)
 {
-    for (struct pending *e = d->under_way ? d->oldest : NULL; e; e = e->next)
+    for (struct pending *e = d->pending.under_way ? d->pending.oldest : NULL; e; e = e->next)
         for (size_t i = 0; i < e->ntargets; i++) {
             struct target *t = &e->targets[i];
             if (lead_withdraw(d, t))
-                add_due(&d->backlog, e->chain, d->last, d->now);
+                add_due(&d->lead.backlog, e->chain, d->log.last, d->now);
             else
                 t->left_before = t->state == UNDER_WAY;
         }
@@ -224,39 +213,38 @@ void lead_split(struct kap_delivery *d)
 void lead_end(struct kap_delivery *d)
 {
     lead_pause(d);
-    for (struct pending *e = d->oldest; e; e = e->next)
+    for (struct pending *e = d->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ntargets; i++)
             if (e->targets[i].state == UNDER_WAY)
-                e->targets[i].state = WAITS; /* the next leader learns its outcome */
-    d->under_way = 0;
+                target_stop(d, &e->targets[i]); /* the next leader learns its outcome */
     nothing_is_due(d);
 }
 
 static void note_late(struct kap_delivery *d, struct kap_delivery_key key, const char *handler)
 {
-    KAP_GROW(d->late, d->late_cap, d->nlate + 1);
-    d->late[d->nlate++] = (struct late){ key, handler };
+    KAP_GROW(d->lead.late, d->lead.late_cap, d->lead.nlate + 1);
+    d->lead.late[d->lead.nlate++] = (struct late){ key, handler };
 }
 
 void lead_begin(struct kap_delivery *d)
 {
     d->stats.take_overs += d->stats.pending;
     nothing_is_due(d);
-    for (struct pending *e = d->oldest; e; e = e->next) {
+    for (struct pending *e = d->pending.oldest; e; e = e->next) {
         /* after a start, events on the disk may be ahead of the stored position */
-        e->index = KAP_MIN(e->index, d->last);
-        e->chain->delivered = KAP_MIN(e->chain->delivered, d->last);
+        e->index = KAP_MIN(e->index, d->log.last);
+        e->chain->delivered = KAP_MIN(e->chain->delivered, d->log.last);
         for (size_t i = 0; i < e->ntargets; i++) {
             e->targets[i].since = d->now;
             e->targets[i].by = 0; /* a delivery that the former leader asked this member for is now its own */
         }
-        add_due(&d->backlog, e->chain, d->last, d->now);
+        add_due(&d->lead.backlog, e->chain, d->log.last, d->now);
     }
     proposals_again(d);
     lead_keep_late(d);
-    for (size_t i = 0; i < d->nlate; i++)
-        end_delivery(d, d->late[i].key, d->late[i].handler);
-    d->nlate = 0;
+    for (size_t i = 0; i < d->lead.nlate; i++)
+        end_delivery(d, d->lead.late[i].key, d->lead.late[i].handler);
+    d->lead.nlate = 0;
 }
 
 /* A delivery ended after this member had stopped leading: the leader must know. */
@@ -277,7 +265,7 @@ static void report_later(struct kap_delivery *d, struct kap_delivery_key key, co
 
 void lead_keep_late(struct kap_delivery *d)
 {
-    for (struct pending *e = d->oldest; e; e = e->next)
+    for (struct pending *e = d->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ntargets; i++)
             if (e->targets[i].ended)
                 note_late(d, e->ev.key, e->targets[i].handler);
@@ -286,10 +274,10 @@ void lead_keep_late(struct kap_delivery *d)
 void lead_report_late(struct kap_delivery *d)
 {
     lead_keep_late(d);
-    const size_t n = d->nlate;
-    d->nlate = 0;
+    const size_t n = d->lead.nlate;
+    d->lead.nlate = 0;
     for (size_t i = 0; i < n; i++)
-        report_later(d, d->late[i].key, d->late[i].handler);
+        report_later(d, d->lead.late[i].key, d->lead.late[i].handler);
 }
 
 void lead_on_delivered(struct kap_delivery *d, const struct peer *from, struct reader *r)
@@ -297,7 +285,7 @@ void lead_on_delivered(struct kap_delivery *d, const struct peer *from, struct r
     const struct kap_delivery_key key = get_key(r);
     const char *handler = handler_name(d, get_text(r));
     struct target *t = target_find(d, key, handler);
-    if (r->bad || !t || d->role != LEADS)
+    if (r->bad || !t || d->view.role != LEADS)
         return;
     route_succeeded(d, from, t);
     if (t->state == WAITS || is_elsewhere(d, t) || lead_withdraw(d, t))
@@ -379,16 +367,16 @@ static void failed(struct kap_delivery *d, struct target *t)
     struct chain *c = t->pending->chain;
     const char *handler = t->handler;
     t->failed++;
-    if (d->role == LEADS && !d->leaving && !t->settled)
+    if (d->view.role == LEADS && !d->view.leaving && !t->settled)
         keep_newest(d, c, handler);
     if (first_target(c, handler) != t)
         return; /* it was dropped */
-    if (d->role != LEADS)
+    if (d->view.role != LEADS)
         route_give_back(d, t);
-    else if (!d->leaving && !t->settled)
+    else if (!d->view.leaving && !t->settled)
         route_failed(d, t);
     else if (lead_withdraw(d, t))
-        add_due(&d->due, t->pending->chain, d->last, d->now);
+        add_due(&d->lead.due, t->pending->chain, d->log.last, d->now);
 }
 
 bool lead_outcome(struct kap_delivery *d, struct kap_delivery_key key, const char *handler,
@@ -403,10 +391,10 @@ bool lead_outcome(struct kap_delivery *d, struct kap_delivery_key key, const cha
             failed(d, t);
         return t != NULL;
     }
-    if (t && d->role == LEADS)
+    if (t && d->view.role == LEADS)
         route_worked(d, t);
     *(verdict == KAP_DELIVERY_SENT ? &d->stats.delivered : &d->stats.gave_up) += 1;
-    if (t && d->role == LEADS) {
+    if (t && d->view.role == LEADS) {
         end_pending_delivery(d, t->pending, handler);
     } else {
         if (t)
@@ -430,7 +418,7 @@ static void write_event(struct kap_delivery *d, const struct kap_delivery_event 
                         uint64_t replica, uint64_t from, uint64_t serial)
 {
     if (!log_is_read(d)) {
-        d->last++;
+        log_skip(d);
         return;
     }
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -449,7 +437,7 @@ static void keep_only(struct kap_delivery *d)
 {
     size_t n = 0;
     for (size_t i = 0; i < d->named.n; i++)
-        if (is_one_of(d->named.v[i], d->only, d->nonly))
+        if (is_one_of(d->named.v[i], d->lead.only, d->lead.nonly))
             d->named.v[n++] = d->named.v[i];
     d->named.n = n;
 }
@@ -482,26 +470,35 @@ void lead_accept(struct kap_delivery *d, struct source *s, struct kap_delivery_e
         d->io.encode(d->io.ctx, ev, &d->blob);
         ev->blob = kap_buf_str(&d->blob);
     }
-    ev->index = d->last + 1;
+    ev->index = d->log.last + 1;
     decide(d, ev);
-    if (d->only)
+    if (d->lead.only)
         keep_only(d);
     ev->topic = chain_topic(c); /* the form may have been replaced */
     ev->id = chain_id(c);
     write_event(d, ev, &accepted, replica, from, serial);
-    record_accept(&s->record, &accepted, replica_number(d, replica), d->last);
+    record_accept(&s->record, &accepted, replica_number(d, replica), d->log.last);
     if (replica == d->replica)
         s->record.reached = true;
     else
         proposals_compare(s);
-    chain_changed(d, c, d->last, ev->time_ns);
+    chain_changed(d, c, d->log.last, ev->time_ns);
     c->held_back = ev->held_back;
     const bool has_earlier = c->queues;
-    if (pending_add(d, c, ev, &accepted, d->last, d->named.v, d->named.n))
-        add_due(&d->due, c, d->last, d->now);
+    if (pending_add(d, c, ev, &accepted, d->log.last, d->named.v, d->named.n))
+        add_due(&d->lead.due, c, d->log.last, d->now);
     for (size_t i = 0; i < d->named.n && has_earlier; i++)
         keep_newest(d, c, d->named.v[i]);
     d->stats.counted++;
+}
+
+void lead_accept_for(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev,
+                     const struct report *report, const char *const *handlers, size_t n)
+{
+    d->lead.only = handlers;
+    d->lead.nonly = n;
+    lead_accept(d, s, ev, report, 0, 0, 0);
+    d->lead.only = NULL;
 }
 
 /* Whether the handler is going to be sent the state of the chain, or a later event. */
@@ -537,11 +534,11 @@ static void send_latest(struct kap_delivery *d, struct chain *c, bool also_behin
     d->named.n = n;
     if (n > 0 || ev.held_back) {
         write_event(d, &ev, &report, 0, 0, 0);
-        chain_changed(d, c, d->last, c->time_ns);
+        chain_changed(d, c, d->log.last, c->time_ns);
         c->held_back = ev.held_back;
     }
-    if (pending_new(d, &ev, &report, d->last, d->named.v, n))
-        add_due(&d->due, c, d->last, d->now);
+    if (pending_new(d, &ev, &report, d->log.last, d->named.v, n))
+        add_due(&d->lead.due, c, d->log.last, d->now);
     d->stats.repeated += n > 0;
 }
 
@@ -554,7 +551,7 @@ void lead_repeat(struct kap_delivery *d, struct chain *c)
 
 void lead_send_latest(struct kap_delivery *d, struct chain *c)
 {
-    if (d->role == LEADS)
+    if (d->view.role == LEADS)
         send_latest(d, c, true);
 }
 
@@ -566,12 +563,12 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
     get_event(r, &ev, &report);
     const uint64_t view = get_number(r);
     const uint32_t after = (uint32_t)get_number(r);
-    if (r->bad || d->role != LEADS || report.at.n == 0)
+    if (r->bad || d->view.role != LEADS || report.at.n == 0)
         return;
-    if (view < d->leads_from)
+    if (view < d->view.leads_from)
         return; /* this member did not lead then: all events are offered again, in their order */
     struct source *s = source_of(d, ev.source);
-    const uint64_t replica = from->status.replica;
+    const uint64_t replica = from->contact.status.replica;
     report.corrects = lead_corrects(d, s, &report);
     const bool is_old = primary_of(d, s) != replica && record_is_old(&s->record, &report);
     const bool goes_on = after && after == s->record.latest; /* data times went backwards */
@@ -586,7 +583,7 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
     }
     if (!goes_on)
         proposals_accept_earlier(d, s, &report);
-    lead_accept(d, s, &ev, &report, replica, from->process, serial);
+    lead_accept(d, s, &ev, &report, replica, from->contact.process, serial);
     proposals_settle(d, s);
 }
 
@@ -594,10 +591,10 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
 
 void lead_on_drop(struct kap_delivery *d, struct kap_str topic)
 {
-    if (d->role != LEADS)
+    if (d->view.role != LEADS)
         return;
     log_append(d, LOG_TOPIC, topic);
-    topic_forget(d, topic, d->last, false);
+    topic_forget(d, topic, d->log.last, false);
 }
 
 void lead_drop_topic(struct kap_delivery *d, struct kap_str topic)
@@ -605,7 +602,15 @@ void lead_drop_topic(struct kap_delivery *d, struct kap_str topic)
     struct peer *leader = view_leader(d);
     if (leader)
         link_part(leader, PART_DROP, topic);
-    if (d->role == LEADS)
+    if (d->view.role == LEADS)
         log_append(d, LOG_TOPIC, topic);
-    topic_forget(d, topic, d->last, true);
+    topic_forget(d, topic, d->log.last, true);
+}
+
+void lead_done(struct kap_delivery *d)
+{
+    kap_free(d->lead.due.v);
+    kap_free(d->lead.next.v);
+    kap_free(d->lead.backlog.v);
+    kap_free(d->lead.late);
 }

@@ -22,7 +22,7 @@ struct peer *peer_named(struct kap_delivery *d, struct kap_str id)
 struct peer *peer_of_process(struct kap_delivery *d, uint64_t process)
 {
     for (size_t i = 0; i < d->npeers && process; i++)
-        if (d->peers[i].process == process)
+        if (d->peers[i].contact.process == process)
             return &d->peers[i];
     return NULL;
 }
@@ -85,21 +85,22 @@ static void put_head(const struct kap_delivery *d, const struct peer *p, uint64_
 {
     kap_buf_addc(b, MESSAGE_DIRECT);
     put_word(b, d->process);
-    put_word(b, p->process);
+    put_word(b, p->contact.process);
     put_number(b, p->link.stream);
     put_number(b, number);
     put_number(b, p->link.in_stream);
     put_number(b, p->link.in_number);
-    put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_may_go(d) ? LEAVES : 0) | (d->incomplete ? INCOMPLETE : 0));
-    put_number(b, d->role);
-    put_number(b, d->number);
-    put_word(b, d->leader);
+    put_number(b,
+               (p->link.has_gap ? HAS_GAP : 0) | (view_may_go(d) ? LEAVES : 0) | (d->log.incomplete ? INCOMPLETE : 0));
+    put_number(b, d->view.role);
+    put_number(b, d->view.number);
+    put_word(b, d->view.leader);
     put_word(b, d->replica);
-    put_number(b, d->last);
-    put_number(b, d->stable);
+    put_number(b, d->log.last);
+    put_number(b, d->lead.stable);
     put_number(b, view_size(d));
     put_number(b, (uint64_t)d->now);
-    put_number(b, p->clock);
+    put_number(b, p->contact.clock);
     relay_put_hears(d, b);
 }
 
@@ -123,8 +124,9 @@ static void transmit(struct kap_delivery *d, struct peer *p, const struct packet
 
 static int64_t stalls_at(const struct peer *p)
 {
-    return p->link.in_flight ? KAP_MAX(p->link.resent_at + 2 * p->trip_ns + STALL_NS, p->stalled_at + OVERDUE_NS)
-                             : INT64_MAX;
+    return p->link.in_flight
+               ? KAP_MAX(p->link.resent_at + 2 * p->contact.trip_ns + STALL_NS, p->relay.stalled_at + OVERDUE_NS)
+               : INT64_MAX;
 }
 
 /* A connection that loses packets stalls until the system has sent them again. Meanwhile the messages go through a
@@ -132,7 +134,7 @@ static int64_t stalls_at(const struct peer *p)
 static void go_around(struct kap_delivery *d, struct peer *p)
 {
     size_t bytes = 0;
-    p->stalled_at = d->now;
+    relay_note_stall(d, p);
     for (const struct packet *packet = p->link.first; packet != p->link.unsent && bytes < PACKET_BYTES;
          packet = packet->next) {
         transmit_by(d, p, packet, true);
@@ -151,11 +153,11 @@ static void resend(struct kap_delivery *d, struct peer *p)
 static void flush_one(struct kap_delivery *d, struct peer *p)
 {
     struct link *l = &p->link;
-    if (l->out.n && p->process)
+    if (l->out.n && p->contact.process)
         seal(l);
     if (!l->in_flight)
         l->resent_at = d->now;
-    while (l->unsent && p->process && l->in_flight < WINDOW_BYTES) {
+    while (l->unsent && p->contact.process && l->in_flight < WINDOW_BYTES) {
         const struct packet *packet = l->unsent;
         l->unsent = packet->next;
         l->in_flight += packet->n;
@@ -163,6 +165,11 @@ static void flush_one(struct kap_delivery *d, struct peer *p)
     }
     if (l->due)
         transmit(d, p, NULL);
+}
+
+void link_greet(struct peer *p)
+{
+    p->link.due = true;
 }
 
 void link_flush(struct kap_delivery *d)
@@ -175,15 +182,15 @@ void link_flush(struct kap_delivery *d)
 /* The longest time without a message to it. */
 static int64_t pace_of(const struct kap_delivery *d, const struct peer *p)
 {
-    return d->role == OUTSIDE || view_misses(d, p) ? SEEK_NS : HEARTBEAT_NS;
+    return d->view.role == OUTSIDE || view_misses(d, p) ? KAP_SEEK_NS : KAP_HEARTBEAT_NS;
 }
 
 void link_tick(struct kap_delivery *d)
 {
     for (size_t i = 0; i < d->npeers; i++) {
         struct peer *p = &d->peers[i];
-        if (p->link.in_flight && d->now - p->link.resent_at >= KAP_MAX(p->late_ns, OVERDUE_NS) &&
-            p->heard_at > p->link.resent_at)
+        if (p->link.in_flight && d->now - p->link.resent_at >= KAP_MAX(p->contact.late_ns, OVERDUE_NS) &&
+            p->contact.heard_at > p->link.resent_at)
             resend(d, p);
         else if (d->now >= stalls_at(p))
             go_around(d, p);
@@ -194,7 +201,8 @@ void link_tick(struct kap_delivery *d)
 
 static bool has_to_send(const struct peer *p)
 {
-    return p->link.due || (p->process && (p->link.out.n || (p->link.unsent && p->link.in_flight < WINDOW_BYTES)));
+    return p->link.due ||
+           (p->contact.process && (p->link.out.n || (p->link.unsent && p->link.in_flight < WINDOW_BYTES)));
 }
 
 bool link_has_room(const struct peer *p)
@@ -206,7 +214,7 @@ bool link_is_busy(const struct kap_delivery *d)
 {
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (p->listed && p->process && d->now - p->heard_at < KAP_S && (p->link.first || p->link.out.n))
+        if (p->listed && p->contact.process && d->now - p->contact.heard_at < KAP_S && (p->link.first || p->link.out.n))
             return true;
     }
     return false;
@@ -267,7 +275,7 @@ static void acknowledged(struct kap_delivery *d, struct peer *p, const struct he
     if (some)
         l->resent_at = d->now;
     const bool has_later_message = (int64_t)h->echo > l->packet_sent_at + RESEND_NS; /* as after a new connection */
-    const bool has_gap = !some && h->flags & HAS_GAP && d->now - l->resent_at >= KAP_MAX(p->late_ns, RESEND_NS);
+    const bool has_gap = !some && h->flags & HAS_GAP && d->now - l->resent_at >= KAP_MAX(p->contact.late_ns, RESEND_NS);
     if (l->in_flight && (has_later_message || has_gap))
         resend(d, p);
 }
@@ -289,8 +297,8 @@ static bool is_next(struct link *l, const struct head *h)
 
 static void read_parts(struct kap_delivery *d, struct peer *p, struct reader *r)
 {
-    const uint64_t process = p->process;
-    while (r->in.n && !r->bad && p->process == process) {
+    const uint64_t process = p->contact.process;
+    while (r->in.n && !r->bad && p->contact.process == process) {
         const struct kap_str part = get_bytes(r, 1);
         const struct kap_str bytes = get_text(r);
         if (!r->bad)
@@ -303,12 +311,14 @@ static void read_parts(struct kap_delivery *d, struct peer *p, struct reader *r)
 static void is_another_process(struct peer *p, uint64_t process)
 {
     join_forget(p);
-    p->left_well = p->status.leaves;
-    p->former = p->process;
-    p->process = process;
-    p->status = (struct status){ 0 };
-    p->clock = p->claim = p->claimed = p->claims = p->states_taken = p->states_confirmed = p->transfer_asked = 0;
-    p->answered_at = p->fits_at = 0;
+    p->contact.left_well = p->contact.status.leaves;
+    p->contact.former = p->contact.process;
+    p->contact.process = process;
+    p->contact.status = (struct status){ 0 };
+    p->contact.clock = 0;
+    p->contact.answered_at = 0;
+    view_forget(p);
+    transfer_forget(p);
     link_reset(&p->link);
     p->link.in_stream = p->link.in_number = 0;
     p->link.has_gap = false;
@@ -317,28 +327,29 @@ static void is_another_process(struct peer *p, uint64_t process)
 
 static void note_heard(struct kap_delivery *d, struct peer *p, const struct head *h, bool direct)
 {
-    p->heard_at = d->now;
+    p->contact.heard_at = d->now;
     if (direct)
-        p->direct_at = d->now;
-    p->clock = KAP_MAX(p->clock, h->clock);
+        p->contact.direct_at = d->now;
+    p->contact.clock = KAP_MAX(p->contact.clock, h->clock);
 }
 
 /* For headers that are addressed to this process and not to one before its restart. */
 static void note_status(struct kap_delivery *d, struct peer *p, const struct head *h)
 {
-    p->status = h->status;
+    p->contact.status = h->status;
     if (h->echo && (int64_t)h->echo <= d->now) {
-        p->late_ns = d->now - (int64_t)h->echo;
-        p->trip_ns = p->trip_ns ? KAP_MIN(p->trip_ns, p->late_ns) : p->late_ns;
+        p->contact.late_ns = d->now - (int64_t)h->echo;
+        p->contact.trip_ns = p->contact.trip_ns ? KAP_MIN(p->contact.trip_ns, p->contact.late_ns) : p->contact.late_ns;
     }
-    p->left_well &= h->status.role == OUTSIDE;
-    const bool is_with_us = h->status.leader == d->leader && h->status.role != OUTSIDE;
-    if (is_with_us || p->joined || sync_takes_log(p)) /* a joining member goes nowhere else as long as it hears us */
-        p->answered_at = KAP_MAX(p->answered_at, KAP_MIN((int64_t)h->echo, d->now));
-    if (is_with_us && h->status.number == d->number)
-        p->fits_at = d->now;
+    p->contact.left_well &= h->status.role == OUTSIDE;
+    const bool is_with_us = h->status.leader == d->view.leader && h->status.role != OUTSIDE;
+    if (is_with_us || p->join.admitted ||
+        sync_takes_log(p)) /* a joining member goes nowhere else as long as it hears us */
+        p->contact.answered_at = KAP_MAX(p->contact.answered_at, KAP_MIN((int64_t)h->echo, d->now));
+    if (is_with_us && h->status.number == d->view.number)
+        view_confirm(d, p);
     acknowledged(d, p, h);
-    if (d->role == FOLLOWS && d->leader == h->from && h->status.number == d->number)
+    if (d->view.role == FOLLOWS && d->view.leader == h->from && h->status.number == d->view.number)
         log_trim(d, h->stable);
 }
 
@@ -350,9 +361,9 @@ void delivery_receive(struct kap_delivery *d, struct peer *p, struct kap_str byt
         delivery_notice(d, KAP_DELIVERY_BAD_MESSAGE, kap_str(p->id), "a message cannot be read");
         return;
     }
-    if (h.from == p->former)
+    if (h.from == p->contact.former)
         return; /* from before its restart */
-    const bool is_new = h.from != p->process;
+    const bool is_new = h.from != p->contact.process;
     if (is_new)
         is_another_process(p, h.from);
     isolation_heard(d, is_new ? p : NULL);

@@ -3,6 +3,73 @@
  * leader may have to send it. */
 #include "delivery/impl.h"
 
+/* ---- the terms of the log ---- */
+
+void terms_add(struct term *terms, size_t *n, struct term term)
+{
+    if (*n == TERMS_MAX)
+        memmove(terms, terms + 1, --*n * sizeof *terms);
+    terms[(*n)++] = term;
+}
+
+void put_terms(const struct kap_delivery *d, struct kap_buf *b)
+{
+    put_number(b, d->log.nterms);
+    for (size_t i = 0; i < d->log.nterms; i++) {
+        put_number(b, d->log.terms[i].number);
+        put_word(b, d->log.terms[i].leader);
+        put_number(b, d->log.terms[i].from);
+    }
+}
+
+size_t get_terms(struct reader *r, struct term *ret)
+{
+    const uint64_t n = get_number(r);
+    size_t have = 0;
+    for (uint64_t i = 0; i < n && !r->bad; i++) {
+        const uint64_t number = get_number(r), leader = get_word(r);
+        const struct term term = { number, leader, get_number(r) };
+        if (have < TERMS_MAX)
+            ret[have++] = term;
+    }
+    return have;
+}
+
+void log_begin_term(struct kap_delivery *d, struct term term)
+{
+    terms_add(d->log.terms, &d->log.nterms, term);
+    d->log.restarted = false;
+    if (d->view.n > 1 && view_has(d, d->process))
+        d->log.lacks_from = 0;
+}
+
+void log_set_terms(struct kap_delivery *d, const struct term *terms, size_t n, bool incomplete)
+{
+    memcpy(d->log.terms, terms, n * sizeof *terms);
+    d->log.nterms = n;
+    d->log.incomplete = incomplete;
+}
+
+/* ---- what this member may lack ---- */
+
+void log_set_incomplete(struct kap_delivery *d, bool incomplete)
+{
+    d->log.incomplete = incomplete;
+}
+
+void log_note_restart(struct kap_delivery *d)
+{
+    d->log.restarted = true;
+}
+
+void log_drop_pending(struct kap_delivery *d)
+{
+    if (d->pending.oldest)
+        d->log.lacks_from = d->pending.oldest->index;
+    while (d->pending.oldest)
+        pending_drop(d, d->pending.oldest);
+}
+
 /* ---- entries ---- */
 
 static void keep(struct kap_delivery *d, uint64_t index, struct kap_str bytes)
@@ -10,45 +77,58 @@ static void keep(struct kap_delivery *d, uint64_t index, struct kap_str bytes)
     struct log_entry *l = kap_alloc(sizeof *l + bytes.n);
     *l = (struct log_entry){ .index = index, .n = bytes.n };
     memcpy(l->bytes, bytes.p, bytes.n);
-    *d->last_log_entry = l;
-    d->last_log_entry = &l->next;
+    *d->log.end = l;
+    d->log.end = &l->next;
 }
 
 void log_trim(struct kap_delivery *d, uint64_t upto)
 {
-    while (d->log_entries && d->log_entries->index <= upto) {
-        struct log_entry *l = d->log_entries;
-        d->log_entries = l->next;
-        if (!d->log_entries)
-            d->last_log_entry = &d->log_entries;
+    while (d->log.entries && d->log.entries->index <= upto) {
+        struct log_entry *l = d->log.entries;
+        d->log.entries = l->next;
+        if (!d->log.entries)
+            d->log.end = &d->log.entries;
         kap_free(l);
     }
 }
 
+void log_restart_at(struct kap_delivery *d, uint64_t last)
+{
+    log_trim(d, UINT64_MAX);
+    d->log.last = last;
+    d->log.nterms = 0;
+    d->log.lacks_from = 0;
+}
+
+void log_skip(struct kap_delivery *d)
+{
+    d->log.last++;
+}
+
 void log_send_after(struct kap_delivery *d, struct peer *to, enum part part, uint64_t index)
 {
-    for (const struct log_entry *l = d->log_entries; l; l = l->next)
+    for (const struct log_entry *l = d->log.entries; l; l = l->next)
         if (l->index > index)
             link_part(to, part, kap_strn(l->bytes, l->n));
 }
 
 bool log_is_read(const struct kap_delivery *d)
 {
-    return d->nview > 1 || sync_is_under_way(d);
+    return d->view.n > 1 || sync_is_under_way(d);
 }
 
 void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body)
 {
-    d->last++;
+    d->log.last++;
     if (!log_is_read(d))
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_number(&b, d->last);
+    put_number(&b, d->log.last);
     kap_buf_addc(&b, (char)kind);
     kap_buf_add(&b, body);
-    keep(d, d->last, kap_buf_str(&b));
+    keep(d, d->log.last, kap_buf_str(&b));
     for (size_t i = 0; i < d->npeers; i++)
-        if (view_has(d, d->peers[i].process) || sync_takes_log(&d->peers[i]))
+        if (view_has(d, d->peers[i].contact.process) || sync_takes_log(&d->peers[i]))
             link_part(&d->peers[i], PART_LOG_ENTRY, kap_buf_str(&b));
 }
 
@@ -201,13 +281,13 @@ void topic_forget(struct kap_delivery *d, struct kap_str topic, uint64_t index, 
 {
     const struct kap_delivery_store op = { .kind = KAP_DELIVERY_STORE_TOPIC, .topic = topic, .index = index };
     size_t i = 0;
-    while (i < d->ndropped && !kap_str_is(topic, d->dropped[i].name))
+    while (i < d->log.ndropped && !kap_str_is(topic, d->log.dropped[i].name))
         i++;
-    if (i == d->ndropped) {
-        KAP_GROW(d->dropped, d->dropped_cap, i + 1);
-        d->dropped[d->ndropped++].name = kap_strndup(topic.p, topic.n);
+    if (i == d->log.ndropped) {
+        KAP_GROW(d->log.dropped, d->log.dropped_cap, i + 1);
+        d->log.dropped[d->log.ndropped++].name = kap_strndup(topic.p, topic.n);
     }
-    d->dropped[i].index = index;
+    d->log.dropped[i].index = index;
     if (!is_ours)
         d->io.topic_drop(d->io.ctx, topic);
     d->io.store(d->io.ctx, &op);
@@ -218,13 +298,13 @@ static void log_take(struct kap_delivery *d, struct kap_str bytes)
     struct reader r = { .in = bytes };
     const uint64_t index = get_number(&r);
     const struct kap_str kind = get_bytes(&r, 1);
-    if (r.bad || index <= d->last)
+    if (r.bad || index <= d->log.last)
         return; /* known: a member that claims the lead receives the same entries from several others */
-    if (index != d->last + 1) {
-        view_leave(d, "lines of the log are missing");
+    if (index != d->log.last + 1) {
+        view_leave(d, "log entries are missing");
         return;
     }
-    d->last = index;
+    d->log.last = index;
     keep(d, index, bytes);
     switch ((enum log_kind)kind.p[0]) {
     case LOG_EVENT: take_event(d, &r, index); break;
@@ -236,15 +316,30 @@ static void log_take(struct kap_delivery *d, struct kap_str bytes)
     default: r.bad = true;
     }
     if (r.bad)
-        delivery_notice(d, KAP_DELIVERY_BAD_MESSAGE, KAP_STR(""), "a line of the log cannot be read");
+        delivery_notice(d, KAP_DELIVERY_BAD_MESSAGE, KAP_STR(""), "a log entry cannot be read");
 }
 
 void log_on_entry(struct kap_delivery *d, const struct peer *from, struct kap_str log_entry)
 {
-    const bool is_joining = d->role == OUTSIDE && d->incoming_open && d->asked == from->process;
+    const bool is_joining = d->view.role == OUTSIDE && d->join.is_welcomed && d->join.asked == from->contact.process;
     if (is_joining)
-        d->asked_at = d->now;
-    if (is_joining || (d->role == FOLLOWS && d->leader == from->process) ||
-        (d->role == CLAIMS && view_has(d, from->process)))
+        join_note_progress(d);
+    if (is_joining || (d->view.role == FOLLOWS && d->view.leader == from->contact.process) ||
+        (d->view.role == CLAIMS && view_has(d, from->contact.process)))
         log_take(d, log_entry);
+}
+
+/* ---- life ---- */
+
+void log_init(struct kap_delivery *d)
+{
+    d->log.end = &d->log.entries;
+}
+
+void log_done(struct kap_delivery *d)
+{
+    log_trim(d, UINT64_MAX);
+    for (size_t i = 0; i < d->log.ndropped; i++)
+        kap_free(d->log.dropped[i].name);
+    kap_free(d->log.dropped);
 }

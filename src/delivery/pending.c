@@ -6,7 +6,7 @@
 struct pending *pending_find(const struct kap_delivery *d, struct kap_delivery_key key)
 {
     struct pending *e;
-    for (size_t at = 0; (e = kap_table_match(&d->pending, key.lo, &at));)
+    for (size_t at = 0; (e = kap_table_match(&d->pending.by_key, key.lo, &at));)
         if (e->ev.key.lo == key.lo && e->ev.key.hi == key.hi)
             return e;
     return NULL;
@@ -97,7 +97,7 @@ struct pending *pending_add(struct kap_delivery *d, struct chain *c, const struc
             d->io.release(d->io.ctx, ev->form);
         return NULL;
     }
-    struct pending *e = kap_spares_take(&d->spares, bytes_of(nhandlers, ev->blob));
+    struct pending *e = kap_spares_take(&d->pending.spares, bytes_of(nhandlers, ev->blob));
     char *blob = (char *)&e->targets[nhandlers];
     *e = (struct pending){
         .ev = *ev, .index = index, .report = *report, .since = d->now, .ntargets = nhandlers, .left = nhandlers
@@ -108,29 +108,51 @@ struct pending *pending_add(struct kap_delivery *d, struct chain *c, const struc
     e->chain = c;
     e->ev.topic = chain_topic(e->chain);
     e->ev.id = chain_id(e->chain);
-    if (d->role != LEADS || d->nforms >= FORMS_MAX)
+    if (d->view.role != LEADS || d->pending.nforms >= FORMS_MAX)
         release_form(d, e);
-    d->nforms += e->ev.form != NULL;
+    d->pending.nforms += e->ev.form != NULL;
     for (size_t i = 0; i < nhandlers; i++) {
         e->targets[i] = (struct target){ .pending = e, .handler = handlers[i], .since = d->now };
         enqueue(e->chain, &e->targets[i]);
     }
     e->chain->queues->npending++;
-    e->prev = d->newest;
-    *(d->newest ? &d->newest->next : &d->oldest) = e;
-    d->newest = e;
-    if (!d->unstored)
-        d->unstored = e;
-    d->nunstored++;
-    kap_table_add(&d->pending, e->ev.key.lo, e);
+    e->prev = d->pending.newest;
+    *(d->pending.newest ? &d->pending.newest->next : &d->pending.oldest) = e;
+    d->pending.newest = e;
+    if (!d->pending.unstored)
+        d->pending.unstored = e;
+    d->pending.nunstored++;
+    kap_table_add(&d->pending.by_key, e->ev.key.lo, e);
     d->stats.pending++;
     d->stats.pending_bytes += ev->blob.n;
     return e;
 }
 
+bool pending_decode(struct kap_delivery *d, struct pending *e)
+{
+    if (!e->ev.form) {
+        e->ev.form = d->io.decode(d->io.ctx, &e->ev);
+        d->pending.nforms += e->ev.form != NULL;
+    }
+    return e->ev.form != NULL;
+}
+
+void target_start(struct kap_delivery *d, struct target *t, uint64_t by)
+{
+    t->state = UNDER_WAY;
+    t->by = by;
+    d->pending.under_way++;
+}
+
+void target_stop(struct kap_delivery *d, struct target *t)
+{
+    t->state = WAITS;
+    d->pending.under_way--;
+}
+
 void pending_is_stored(struct kap_delivery *d, struct pending *e)
 {
-    d->nunstored -= !e->stored;
+    d->pending.nunstored -= !e->stored;
     e->stored = true;
 }
 
@@ -144,18 +166,18 @@ void pending_free(struct kap_delivery *d, struct pending *e)
         kap_small_free(c->queues);
         c->queues = NULL;
     }
-    if (d->unstored == e)
-        d->unstored = e->next;
-    d->nunstored -= !e->stored;
+    if (d->pending.unstored == e)
+        d->pending.unstored = e->next;
+    d->pending.nunstored -= !e->stored;
     sync_skip(d, e);
-    *(e->prev ? &e->prev->next : &d->oldest) = e->next;
-    *(e->next ? &e->next->prev : &d->newest) = e->prev;
-    kap_table_remove(&d->pending, e->ev.key.lo, e);
+    *(e->prev ? &e->prev->next : &d->pending.oldest) = e->next;
+    *(e->next ? &e->next->prev : &d->pending.newest) = e->prev;
+    kap_table_remove(&d->pending.by_key, e->ev.key.lo, e);
     d->stats.pending--;
     d->stats.pending_bytes -= e->ev.blob.n;
-    d->nforms -= e->ev.form != NULL;
+    d->pending.nforms -= e->ev.form != NULL;
     release_form(d, e);
-    kap_spares_give(&d->spares, e, bytes_of(e->ntargets, e->ev.blob));
+    kap_spares_give(&d->pending.spares, e, bytes_of(e->ntargets, e->ev.blob));
 }
 
 void pending_drop(struct kap_delivery *d, struct pending *e)
@@ -175,10 +197,10 @@ void pending_delivered(struct kap_delivery *d, struct pending *e, const char *ha
     if (!t)
         return;
     if (t->state == UNDER_WAY)
-        d->under_way--;
+        d->pending.under_way--;
     dequeue(e->chain, t);
     t->state = DONE;
-    const uint64_t view_from = d->nterms ? d->terms[d->nterms - 1].from : 0;
+    const uint64_t view_from = d->log.nterms ? d->log.terms[d->log.nterms - 1].from : 0;
     e->chain->delivered_before = t->left_before && (e->chain->delivered_before || e->chain->delivered < view_from);
     e->chain->delivered = index;
     if (!e->ev.again) /* else it is the same event as before */
@@ -196,7 +218,7 @@ void pending_delivered(struct kap_delivery *d, struct pending *e, const char *ha
 
 /* ---- event IDs ---- */
 
-uint64_t chain_hash(struct kap_str topic, struct kap_str id)
+static uint64_t chain_hash(struct kap_str topic, struct kap_str id)
 {
     return kap_str_hash(id) ^ kap_str_hash(topic) << 1;
 }
@@ -204,7 +226,7 @@ uint64_t chain_hash(struct kap_str topic, struct kap_str id)
 static struct chain *find(const struct kap_delivery *d, uint64_t hash, struct kap_str topic, struct kap_str id)
 {
     struct chain *c;
-    for (size_t at = 0; (c = kap_table_match(&d->chains, hash, &at));)
+    for (size_t at = 0; (c = kap_table_match(&d->pending.chains, hash, &at));)
         if (kap_str_eq(chain_id(c), id) && kap_str_eq(chain_topic(c), topic))
             return c;
     return NULL;
@@ -224,8 +246,19 @@ struct chain *chain_of(struct kap_delivery *d, struct kap_str topic, struct kap_
     c = kap_small_alloc(KAP_MAX(sizeof *c, offsetof(struct chain, id) + id.n));
     *c = (struct chain){ .topic = kap_sym(topic)->id, .id_n = (uint32_t)id.n };
     memcpy(c->id, id.p, id.n);
-    kap_table_add(&d->chains, hash, c);
+    kap_table_add(&d->pending.chains, hash, c);
     return c;
+}
+
+void chain_free(struct kap_delivery *d, struct chain *c)
+{
+    kap_table_remove(&d->pending.chains, chain_hash(chain_topic(c), chain_id(c)), c);
+    kap_small_free(c);
+}
+
+void chains_fit(struct kap_delivery *d)
+{
+    kap_table_fit(&d->pending.chains);
 }
 
 void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int64_t time_ns)
@@ -236,10 +269,10 @@ void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int6
     if (c->dirty || !d->config.persist_states)
         return;
     c->dirty = true;
-    KAP_GROW(d->dirty, d->dirty_cap, d->ndirty + 1);
-    d->dirty[d->ndirty++] = c;
-    if (d->save_at == INT64_MAX)
-        d->save_at = d->now + SAVE_EVERY_NS;
+    KAP_GROW(d->pending.dirty, d->pending.dirty_cap, d->pending.ndirty + 1);
+    d->pending.dirty[d->pending.ndirty++] = c;
+    if (d->pending.save_at == INT64_MAX)
+        d->pending.save_at = d->now + SAVE_EVERY_NS;
 }
 
 /* ---- the disk ---- */
@@ -273,8 +306,8 @@ enum { DIRTY_KEPT = 1024 }; /* the array keeps room for this many */
  * events that follow it. */
 static uint64_t stored_until(const struct kap_delivery *d)
 {
-    const uint64_t last = d->unstored ? KAP_MIN(d->last, d->unstored->index - 1) : d->last;
-    return d->lacks_from ? KAP_MIN(last, d->lacks_from - 1) : last;
+    const uint64_t last = d->pending.unstored ? KAP_MIN(d->log.last, d->pending.unstored->index - 1) : d->log.last;
+    return d->log.lacks_from ? KAP_MIN(last, d->log.lacks_from - 1) : last;
 }
 
 void store_position(struct kap_delivery *d)
@@ -282,15 +315,15 @@ void store_position(struct kap_delivery *d)
     KAP_AUTO_BUF struct kap_buf position = { 0 };
     put_number(&position, stored_until(d));
     put_terms(d, &position);
-    put_number(&position, d->incomplete);
+    put_number(&position, d->log.incomplete);
     const struct kap_delivery_store op = { .kind = KAP_DELIVERY_STORE_POSITION, .blob = kap_buf_str(&position) };
     d->io.store(d->io.ctx, &op);
 }
 
 static void store_states(struct kap_delivery *d)
 {
-    for (size_t i = 0; i < d->ndirty; i++) {
-        struct chain *c = d->dirty[i];
+    for (size_t i = 0; i < d->pending.ndirty; i++) {
+        struct chain *c = d->pending.dirty[i];
         c->dirty = false;
         kap_buf_reset(&d->blob);
         if (!d->io.state_get(d->io.ctx, chain_topic(c), chain_id(c), &d->blob))
@@ -302,41 +335,68 @@ static void store_states(struct kap_delivery *d)
                                                .blob = kap_buf_str(&d->blob) };
         d->io.store(d->io.ctx, &op);
     }
-    d->ndirty = 0;
-    if (d->dirty_cap > DIRTY_KEPT) {
-        kap_free((void *)KAP_STEAL(d->dirty));
-        d->dirty_cap = 0;
+    d->pending.ndirty = 0;
+    if (d->pending.dirty_cap > DIRTY_KEPT) {
+        kap_free((void *)KAP_STEAL(d->pending.dirty));
+        d->pending.dirty_cap = 0;
     }
     store_position(d);
-    d->save_at = INT64_MAX;
+    d->pending.save_at = INT64_MAX;
 }
 
 void kap_delivery_save(struct kap_delivery *d)
 {
-    for (; d->unstored; d->unstored = d->unstored->next)
-        if (!d->unstored->stored)
-            store_event(d, d->unstored);
+    for (; d->pending.unstored; d->pending.unstored = d->pending.unstored->next)
+        if (!d->pending.unstored->stored)
+            store_event(d, d->pending.unstored);
     store_states(d);
 }
 
 static int64_t store_at(const struct kap_delivery *d, const struct pending *e)
 {
-    const bool is_shared = d->role == FOLLOWS || (d->role == LEADS && d->nview > 1 && e->index <= d->committed);
+    const bool is_shared = d->view.role == FOLLOWS ||
+                           (d->view.role == LEADS && d->view.n > 1 && e->index <= d->lead.committed);
     return e->since + (is_shared ? STORE_SHARED_AFTER_NS : STORE_AFTER_NS);
+}
+
+void store_soon(struct kap_delivery *d)
+{
+    if (d->config.persist_states)
+        d->pending.save_at = d->now;
 }
 
 void store_tick(struct kap_delivery *d)
 {
-    while (d->unstored && (d->unstored->stored || d->now >= store_at(d, d->unstored))) {
-        if (!d->unstored->stored)
-            store_event(d, d->unstored);
-        d->unstored = d->unstored->next;
+    while (d->pending.unstored && (d->pending.unstored->stored || d->now >= store_at(d, d->pending.unstored))) {
+        if (!d->pending.unstored->stored)
+            store_event(d, d->pending.unstored);
+        d->pending.unstored = d->pending.unstored->next;
     }
-    if (d->save_at <= d->now)
+    if (d->pending.save_at <= d->now)
         store_states(d);
 }
 
 int64_t store_deadline(const struct kap_delivery *d)
 {
-    return KAP_MIN(d->save_at, d->unstored ? store_at(d, d->unstored) : INT64_MAX);
+    return KAP_MIN(d->pending.save_at, d->pending.unstored ? store_at(d, d->pending.unstored) : INT64_MAX);
+}
+
+/* ---- life ---- */
+
+void pending_init(struct kap_delivery *d)
+{
+    d->pending.save_at = INT64_MAX;
+}
+
+void pending_done(struct kap_delivery *d)
+{
+    while (d->pending.oldest)
+        pending_free(d, d->pending.oldest);
+    struct chain *c;
+    for (size_t i = 0; (c = kap_table_next(&d->pending.chains, &i));)
+        kap_small_free(c);
+    kap_table_done(&d->pending.chains);
+    kap_table_done(&d->pending.by_key);
+    kap_spares_free(&d->pending.spares);
+    kap_free((void *)d->pending.dirty);
 }

@@ -18,8 +18,8 @@ void proposal_free(struct kap_delivery *d, struct proposal *p)
         if (!p->next)
             s->first->last = before;
     }
-    *(p->older ? &p->older->newer : &d->first_proposal) = p->newer;
-    *(p->newer ? &p->newer->older : &d->last_proposal) = p->older;
+    *(p->older ? &p->older->newer : &d->proposals.first) = p->newer;
+    *(p->newer ? &p->newer->older : &d->proposals.last) = p->older;
     if (p->ev.form)
         d->io.release(d->io.ctx, p->ev.form);
     d->stats.proposals--;
@@ -33,7 +33,7 @@ static bool is_alone(const struct kap_delivery *d)
 
 static bool is_primary(const struct kap_delivery *d, const struct source *s)
 {
-    return (primary_of(d, s) == d->replica && !isolation_is_unsure(d)) || (is_alone(d) && d->role == LEADS);
+    return (primary_of(d, s) == d->replica && !isolation_is_unsure(d)) || (is_alone(d) && d->view.role == LEADS);
 }
 
 static int64_t wait_for_primary_ns(const struct kap_delivery *d, const struct source *s, const struct proposal *p,
@@ -71,16 +71,16 @@ static bool is_up_to_date(const struct kap_delivery *d)
 /* Has it waited long enough for the primary? */
 static bool is_due(const struct kap_delivery *d, const struct source *s, const struct proposal *p)
 {
-    const bool others_first = isolation_has_late_data(d) && d->nview > 1;
+    const bool others_first = isolation_has_late_data(d) && d->view.n > 1;
     const bool lives = view_has_replica(d, primary_of(d, s)) || others_first;
-    if (p->report.derived && d->role == FOLLOWS)
+    if (p->report.derived && d->view.role == FOLLOWS)
         return false;
-    if (d->leaving)
+    if (d->view.leaving)
         return true;
     if (has_to_wait(d) || (lives && goes_on(s, p) && record_has(&s->record, &p->report)))
         return false; /* data times went backwards: for the leader it is old as long as the primary runs */
     const int64_t wait_ns = wait_for_primary_ns(d, s, p, lives) + (others_first ? 3 * OFFER_AFTER_NS : 0);
-    const int64_t least = d->role == LEADS ? 0 : OFFER_AFTER_NS;
+    const int64_t least = d->view.role == LEADS ? 0 : OFFER_AFTER_NS;
     if (d->now - p->since < KAP_MAX(wait_ns, least))
         return false;
     return !lives || !record_repeats(&s->record, &p->report) || (p->next && d->now - p->next->since >= wait_ns);
@@ -91,7 +91,7 @@ static void offer(struct kap_delivery *d, struct proposal *p)
     struct peer *leader = view_leader(d);
     if (!leader)
         return;
-    p->serial = ++d->serial;
+    p->serial = ++d->proposals.serial;
     kap_buf_reset(&d->blob);
     d->io.encode(d->io.ctx, &p->ev, &d->blob);
     struct kap_delivery_event ev = p->ev;
@@ -99,7 +99,7 @@ static void offer(struct kap_delivery *d, struct proposal *p)
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, p->serial);
     put_event(&b, &ev, &p->report);
-    put_number(&b, d->number);
+    put_number(&b, d->view.number);
     put_number(&b, goes_on(p->source, p) ? p->source->record.latest : 0);
     link_part(leader, PART_OFFER, kap_buf_str(&b));
     d->stats.offered++;
@@ -129,7 +129,7 @@ static bool corrects(const struct kap_delivery *d, const struct source *s, const
 {
     if (lead_corrects(d, s, &p->report))
         return true;
-    return d->role != LEADS &&
+    return d->view.role != LEADS &&
            (record_may_be_ahead(&s->record, &p->report) || (p != s->first && s->first->report.corrects));
 }
 
@@ -138,24 +138,24 @@ static bool settle(struct kap_delivery *d, struct proposal *p)
 {
     struct source *s = p->source;
     p->report.corrects = corrects(d, s, p);
-    if (d->role == LEADS && goes_on(s, p) && is_up_to_date(d) && !view_has_replica(d, primary_of(d, s)))
+    if (d->view.role == LEADS && goes_on(s, p) && is_up_to_date(d) && !view_has_replica(d, primary_of(d, s)))
         s->record.primary = replica_number(d, d->replica);
     if (!is_primary(d, s) && is_old(d, s, p)) {
         if (record_is_latest(&s->record, &p->report)) {
             mark_earlier(s, p);
             s->record.reached = true;
-            if (d->role == LEADS && is_up_to_date(d))
+            if (d->view.role == LEADS && is_up_to_date(d))
                 s->record.primary = replica_number(d, d->replica);
         }
         d->stats.old++;
         proposal_free(d, p);
         return true;
     }
-    if (d->role != LEADS && (p->serial || !view_leader(d)))
+    if (d->view.role != LEADS && (p->serial || !view_leader(d)))
         return true;
     if (!is_primary(d, s) && !is_due(d, s, p))
         return false;
-    if (d->role == LEADS)
+    if (d->view.role == LEADS)
         accept(d, p);
     else
         offer(d, p);
@@ -190,53 +190,61 @@ void proposals_accept_earlier(struct kap_delivery *d, struct source *s, const st
 void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_delivery_event *ev,
                   const struct report *report)
 {
-    if (!s->first && d->role == LEADS && is_primary(d, s)) { /* the usual case: it is accepted without waiting */
+    if (!s->first && d->view.role == LEADS && is_primary(d, s)) { /* the usual case: it is accepted without waiting */
         struct kap_delivery_event accepted = *ev;
         lead_accept(d, s, &accepted, report, d->replica, 0, 0);
         return;
     }
     struct proposal *p = KAP_NEW(struct proposal);
-    *p = (struct proposal){
-        .source = s, .ev = *ev, .report = *report, .since = d->now, .number = ++d->proposed, .older = d->last_proposal
-    };
+    *p = (struct proposal){ .source = s,
+                            .ev = *ev,
+                            .report = *report,
+                            .since = d->now,
+                            .number = ++d->proposals.number,
+                            .older = d->proposals.last };
     p->ev.key = event_key(ev);
     if (s->first)
         s->first->last->next = p;
     else
         s->first = p;
     s->first->last = p;
-    *(d->last_proposal ? &d->last_proposal->newer : &d->first_proposal) = p;
-    d->last_proposal = p;
+    *(d->proposals.last ? &d->proposals.last->newer : &d->proposals.first) = p;
+    d->proposals.last = p;
     d->stats.proposals++;
     proposals_settle(d, s);
 }
 
+void proposals_hurry(struct kap_delivery *d)
+{
+    d->proposals.due_at = d->now;
+}
+
 void proposals_again(struct kap_delivery *d)
 {
-    for (struct proposal *p = d->first_proposal; p; p = p->newer)
+    for (struct proposal *p = d->proposals.first; p; p = p->newer)
         p->serial = 0;
-    d->proposals_at = d->now;
+    proposals_hurry(d);
     proposals_tick(d);
 }
 
 void proposals_tick(struct kap_delivery *d)
 {
-    if (d->now < d->proposals_at || !d->first_proposal)
+    if (d->now < d->proposals.due_at || !d->proposals.first)
         return;
-    d->proposals_at = d->now + OFFER_AFTER_NS;
+    d->proposals.due_at = d->now + OFFER_AFTER_NS;
     /* In the order in which they were raised: several sources may share an event ID. */
-    d->pass++;
-    for (struct proposal *p = d->first_proposal, *next; p; p = next) {
+    d->proposals.pass++;
+    for (struct proposal *p = d->proposals.first, *next; p; p = next) {
         struct source *s = p->source;
         next = p->newer;
-        if (s->first->waits != d->pass && !settle(d, p))
-            s->first->waits = d->pass;
+        if (s->first->waits != d->proposals.pass && !settle(d, p))
+            s->first->waits = d->proposals.pass;
     }
 }
 
 int64_t proposals_deadline(const struct kap_delivery *d)
 {
-    return d->first_proposal ? KAP_MAX(d->proposals_at, d->first_proposal->since + OFFER_AFTER_NS) : INT64_MAX;
+    return d->proposals.first ? KAP_MAX(d->proposals.due_at, d->proposals.first->since + OFFER_AFTER_NS) : INT64_MAX;
 }
 
 void proposals_answered(struct kap_delivery *d, const struct source *s, uint64_t serial)

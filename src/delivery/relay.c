@@ -5,12 +5,12 @@
 
 static bool reaches(const struct kap_delivery *d, const struct peer *p)
 {
-    return p->direct_at && d->now - p->direct_at < REACHED_NS;
+    return p->contact.direct_at && d->now - p->contact.direct_at < REACHED_NS;
 }
 
 static bool stalls(const struct kap_delivery *d, const struct peer *p)
 {
-    return p->stalled_at && d->now - p->stalled_at < STALLS_NS;
+    return p->relay.stalled_at && d->now - p->relay.stalled_at < STALLS_NS;
 }
 
 static size_t place_of(const struct kap_delivery *d, const struct peer *p)
@@ -25,7 +25,7 @@ static struct peer *between(struct kap_delivery *d, const struct peer *to)
         return NULL;
     for (size_t i = 0; i < d->npeers; i++) {
         struct peer *p = &d->peers[i];
-        if (p != to && p->listed && reaches(d, p) && p->hears >> place_of(d, to) & 1)
+        if (p != to && p->listed && reaches(d, p) && p->relay.hears >> place_of(d, to) & 1)
             return p;
     }
     return NULL;
@@ -47,6 +47,11 @@ void relay_send(struct kap_delivery *d, struct peer *to, struct kap_str bytes, b
     d->io.send(d->io.ctx, kap_str(via->id), kap_buf_str(&b));
 }
 
+void relay_note_stall(struct kap_delivery *d, struct peer *p)
+{
+    p->relay.stalled_at = d->now;
+}
+
 void relay_receive(struct kap_delivery *d, struct kap_str bytes)
 {
     struct reader r = { .in = kap_strn(bytes.p + 1, bytes.n - 1) };
@@ -56,7 +61,7 @@ void relay_receive(struct kap_delivery *d, struct kap_str bytes)
     if (r.bad || !p || !p->listed)
         return;
     if (is_ours) {
-        p->stalled_at = d->now; /* the answer uses both paths too */
+        relay_note_stall(d, p); /* the answer uses both paths too */
         delivery_receive(d, p, r.in, false);
     } else if (reaches(d, p))
         d->io.send(d->io.ctx, to, bytes);
@@ -70,15 +75,15 @@ void relay_put_hears(const struct kap_delivery *d, struct kap_buf *b)
     put_number(b, n);
     for (size_t i = 0; i < d->npeers; i++)
         if (reaches(d, &d->peers[i]))
-            put_word(b, d->peers[i].process);
+            put_word(b, d->peers[i].contact.process);
 }
 
 void relay_get_hears(struct kap_delivery *d, struct peer *p, struct reader *r)
 {
-    p->hears = 0;
+    p->relay.hears = 0;
     for (uint64_t n = get_number(r); n > 0 && !r->bad; n--) {
         const struct peer *heard = peer_of_process(d, get_word(r));
         if (heard)
-            p->hears |= (unsigned __int128)1 << place_of(d, heard);
+            p->relay.hears |= (unsigned __int128)1 << place_of(d, heard);
     }
 }

@@ -41,9 +41,7 @@ static void send_key(struct peer *to, enum part part, const struct target *t)
 
 static void ask_to_deliver(struct kap_delivery *d, struct peer *p, struct target *t)
 {
-    t->state = UNDER_WAY;
-    t->by = p->process;
-    d->under_way++;
+    target_start(d, t, p->contact.process);
     send_key(p, PART_TRY, t);
 }
 
@@ -59,7 +57,7 @@ bool route_elsewhere(struct kap_delivery *d, struct target *t)
     if (!route || !route->member)
         return false;
     struct peer *p = peer_of_process(d, route->member);
-    if (p && view_has(d, p->process))
+    if (p && view_has(d, p->contact.process))
         ask_to_deliver(d, p, t);
     else
         ask_all_again(route);
@@ -68,9 +66,9 @@ bool route_elsewhere(struct kap_delivery *d, struct target *t)
 
 static struct peer *next_member(struct kap_delivery *d, struct route *route)
 {
-    while (route->next < d->nview) {
-        struct peer *p = peer_of_process(d, d->view[route->next++].process);
-        if (p && !p->status.leaves)
+    while (route->next < d->view.n) {
+        struct peer *p = peer_of_process(d, d->view.members[route->next++].process);
+        if (p && !p->contact.status.leaves)
             return p;
     }
     route->next = 1;
@@ -84,7 +82,7 @@ void route_failed(struct kap_delivery *d, struct target *t)
     route->failures++;
     struct peer *p = peer_of_process(d, route->member);
     if (!p && has_rule(d, KAP_DELIVERY_OTHER_ROUTE) && route->failures >= FAILURES && d->now >= route->rest_until &&
-        d->nview > 1)
+        d->view.n > 1)
         p = next_member(d, route);
     if (p && lead_withdraw(d, t))
         ask_to_deliver(d, p, t);
@@ -102,9 +100,11 @@ void route_on_try(struct kap_delivery *d, struct peer *from, struct reader *r)
 {
     const struct kap_delivery_key key = get_key(r);
     const struct kap_str handler = get_text(r);
-    struct target *t = r->bad || d->leader != from->process ? NULL : target_find(d, key, handler_name(d, handler));
-    if (t && t->state == WAITS && !t->ended && !d->leaving && lead_deliver(d, t)) {
-        t->by = from->process;
+    struct target *t = r->bad || d->view.leader != from->contact.process
+                           ? NULL
+                           : target_find(d, key, handler_name(d, handler));
+    if (t && t->state == WAITS && !t->ended && !d->view.leaving && lead_deliver(d, t)) {
+        t->by = from->contact.process;
         return;
     }
     if (t && t->ended) { /* the leader did not receive the result */
@@ -132,26 +132,26 @@ void route_on_failed(struct kap_delivery *d, const struct peer *from, struct rea
 {
     const struct kap_delivery_key key = get_key(r);
     struct target *t = target_find(d, key, handler_name(d, get_text(r)));
-    if (r->bad || !t || t->state != UNDER_WAY || t->by != from->process || d->role != LEADS)
+    if (r->bad || !t || t->state != UNDER_WAY || t->by != from->contact.process || d->view.role != LEADS)
         return;
     struct route *route = route_of(d, t, true);
-    if (route->member == from->process)
+    if (route->member == from->contact.process)
         ask_all_again(route);
     lead_take_back(d, t);
 }
 
 void route_succeeded(struct kap_delivery *d, const struct peer *from, const struct target *t)
 {
-    if (t->state == UNDER_WAY && t->by == from->process)
-        route_of(d, t, true)->member = from->process;
+    if (t->state == UNDER_WAY && t->by == from->contact.process)
+        route_of(d, t, true)->member = from->contact.process;
 }
 
 static void take_back(struct kap_delivery *d, uint64_t process)
 {
-    for (struct pending *e = d->under_way ? d->oldest : NULL; e; e = e->next)
+    for (struct pending *e = d->pending.under_way ? d->pending.oldest : NULL; e; e = e->next)
         for (size_t i = 0; i < e->ntargets; i++) {
             struct target *t = &e->targets[i];
-            if (t->state == UNDER_WAY && t->by && d->role == LEADS && (t->by == process || !view_has(d, t->by)))
+            if (t->state == UNDER_WAY && t->by && d->view.role == LEADS && (t->by == process || !view_has(d, t->by)))
                 lead_take_back(d, t);
         }
 }
@@ -165,5 +165,5 @@ void route_members_changed(struct kap_delivery *d)
 /* It has forgotten what it was asked before it left the view. */
 void route_member_joined(struct kap_delivery *d, const struct peer *p)
 {
-    take_back(d, p->process);
+    take_back(d, p->contact.process);
 }

@@ -38,9 +38,9 @@ static void send_record(const struct kap_delivery *d, struct peer *to, const str
  * arrived before all later ones of other members. */
 uint64_t sync_apart_from(const struct kap_delivery *d, uint64_t since)
 {
-    for (size_t i = 0; i < d->nterms; i++)
-        if (d->terms[i].from > since)
-            return d->terms[i].from;
+    for (size_t i = 0; i < d->log.nterms; i++)
+        if (d->log.terms[i].from > since)
+            return d->log.terms[i].from;
     return UINT64_MAX;
 }
 
@@ -49,7 +49,7 @@ static void send_state(struct kap_delivery *d, struct peer *to, const struct cha
     const uint64_t since = to->sync.since, apart = sync_apart_from(d, since);
     /* Deliveries before a restart are not known: any event of this ID may have been delivered. */
     const bool was_delivered = (c->delivered >= apart && !c->delivered_before) ||
-                               (d->restarted && c->index >= apart && c->index <= d->last);
+                               (d->log.restarted && c->index >= apart && c->index <= d->log.last);
     if (c->index <= since && !was_delivered && since > 0)
         return;
     kap_buf_reset(&d->blob);
@@ -111,14 +111,14 @@ static void next_record(struct kap_delivery *d, struct peer *p)
 {
     struct sync *g = &p->sync;
     const uint64_t since = g->admits ? 0 : g->since; /* a restarted member has none */
-    const struct source *s = next_item(&d->sources, g);
-    if (s && s->record.known && (since == 0 || record_index(&s->record, d->last) > since))
+    const struct source *s = next_item(&d->sources.by_key, g);
+    if (s && s->record.known && (since == 0 || record_index(&s->record, d->log.last) > since))
         send_record(d, p, s);
 }
 
 static void next_state(struct kap_delivery *d, struct peer *p)
 {
-    const struct chain *c = next_item(&d->chains, &p->sync);
+    const struct chain *c = next_item(&d->pending.chains, &p->sync);
     if (c)
         send_state(d, p, c);
 }
@@ -132,7 +132,7 @@ static void end(struct kap_delivery *d, struct peer *p)
     }
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_number(&b, p->sync.since);
-    put_number(&b, d->round);
+    put_number(&b, d->join.round);
     link_part(p, PART_CHANGES_SENT, kap_buf_str(&b));
 }
 
@@ -151,18 +151,25 @@ static void send_next(struct kap_delivery *d, struct peer *p)
 
 void sync_begin(struct kap_delivery *d, struct peer *to, uint64_t since)
 {
-    to->sync = (struct sync){
-        .step = SYNC_EVENTS, .admits = d->role == LEADS, .since = since, .upto = d->last, .event = d->oldest
-    };
+    to->sync = (struct sync){ .step = SYNC_EVENTS,
+                              .admits = d->view.role == LEADS,
+                              .since = since,
+                              .upto = d->log.last,
+                              .event = d->pending.oldest };
+}
+
+void sync_cancel(struct peer *p)
+{
+    p->sync.step = SYNC_NONE;
 }
 
 static bool is_wanted(const struct kap_delivery *d, const struct peer *p)
 {
-    if (!p->listed || d->now - p->heard_at > SILENT_NS)
+    if (!p->listed || d->now - p->contact.heard_at > KAP_TAKEOVER_NS)
         return false;
     if (p->sync.admits)
-        return d->role == LEADS && !(d->leaving && d->nview > 1);
-    return d->role == OUTSIDE && d->asked == p->process;
+        return d->view.role == LEADS && !(d->view.leaving && d->view.n > 1);
+    return d->view.role == OUTSIDE && d->join.asked == p->contact.process;
 }
 
 void sync_tick(struct kap_delivery *d)
@@ -176,7 +183,7 @@ void sync_tick(struct kap_delivery *d)
             continue;
         }
         if (!p->sync.admits)
-            d->asked_at = d->now; /* the other side has not received everything yet, so it cannot answer */
+            join_note_progress(d); /* the other side has not received everything yet, so it cannot answer */
         const size_t enough = p->link.waits + PACKET_BYTES;
         for (int n = 0; n < PLACES && p->sync.step && link_has_room(p) && p->link.waits + p->link.out.n < enough; n++)
             send_next(d, p);
@@ -216,7 +223,7 @@ uint64_t sync_needs_after(const struct kap_delivery *d, uint64_t index)
 
 void sync_skip(struct kap_delivery *d, const struct pending *e)
 {
-    for (size_t i = 0; i < d->npeers; i++)
-        if (d->peers[i].sync.event == e)
-            d->peers[i].sync.event = e->next;
+    for (struct peer *p = d->peers; p < d->peers + d->npeers; p++)
+        if (p->sync.event == e)
+            p->sync.event = e->next;
 }

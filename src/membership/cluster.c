@@ -1,13 +1,13 @@
 #include "membership/cluster_impl.h"
 #include "base/mem.h"
+#include "base/timeouts.h"
 #include "cluster/keyring.h"
 #include <stdio.h>
 #include <unistd.h>
 #include <limits.h>
 
 #define MEMBER_CALL_NS (10 * INT64_C(1000000000))
-#define LINK_NS (5 * INT64_C(1000000000))    /* a connection to a member that gossips may be missing that long */
-#define SILENT_NS (10 * INT64_C(1000000000)) /* after the start: members that were not heard by then are absent */
+#define LINK_NS (5 * INT64_C(1000000000)) /* a connection to a member that gossips may be missing that long */
 
 static void settle(void *arg);
 
@@ -531,7 +531,7 @@ static void show_list(struct kap_cluster *c)
     for (size_t i = 0; i < n; i++)
         lives[i] = (struct kap_member_life){ .id = kap_str(kap_members_at(c->members, i)->id),
                                              .life = i == 0 ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN };
-    c->silent_at_ns = kap_clock_mono(c->opts.clock) + SILENT_NS;
+    c->silent_at_ns = kap_clock_mono(c->opts.clock) + KAP_START_ABSENT_NS;
     show_lives(c, lives, n);
 }
 

@@ -2,6 +2,7 @@
 #ifndef KAP_REPLICATION_HANDOVER_IMPL_H
 #define KAP_REPLICATION_HANDOVER_IMPL_H
 
+#include "base/timeouts.h"
 #include "replication/handover.h"
 #include "engine/holdings.h"
 #include "task/task.h"

@@ -8,8 +8,9 @@
 #include "base/mem.h"
 
 #define SAMPLE_NS (1000 * HANDOVER_MS)
-#define UNNOTICED_NS (6500 * HANDOVER_MS) /* silence, before a connection is given up */
-enum { FEW = 10 };                        /* so few points have no meaning */
+#define UNNOTICED_NS \
+    (KAP_LINK_DOWN_NS + 500 * KAP_MS) /* silence, before this thread sees that a connection is closed */
+enum { FEW = 10 };                    /* so few points have no meaning */
 
 void kap_handover_was_away(struct kap_handover *h)
 {

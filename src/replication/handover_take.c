@@ -6,10 +6,7 @@
 #include "cluster/rendezvous.h"
 #include "rpc/wire.h"
 
-#define SKEW_NS (400 * HANDOVER_MS)   /* data written to all members reaches all within this time */
-#define GRACE_NS (3000 * HANDOVER_MS) /* for members that are listed but not heard */
-/* For members that continued when this one was stopped: their state is newer. All of them may be starting. */
-#define OUTLIVED_NS (10000 * HANDOVER_MS)
+#define SKEW_NS (400 * HANDOVER_MS)     /* data written to all members reaches all within this time */
 #define NEWER_NS (100 * HANDOVER_MS)    /* states that were saved at the same time are as good */
 #define FILLED_NS (35000 * HANDOVER_MS) /* for a member that reads a task's past */
 #define KNOWN_NS (500 * HANDOVER_MS)    /* after which it is known who does */
@@ -398,13 +395,13 @@ struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n)
 static bool is_alone(struct kap_handover *h, const struct seeker *s, bool all_heard, size_t nheard)
 {
     const int64_t waits_ns = handover_now(h) - s->since_ns;
-    if ((s->yields && waits_ns < OUTLIVED_NS) || (s->awaits_fill && waits_ns < FILLED_NS) ||
+    if ((s->yields && waits_ns < KAP_START_ABSENT_NS) || (s->awaits_fill && waits_ns < FILLED_NS) ||
         (kap_tasks_fill(h->tasks) && waits_ns < KNOWN_NS) ||
         (s->awaited_ns && handover_now(h) - s->awaited_ns < BEGINS_NS))
         return false;
     if (all_heard && nheard > 0)
         return true;
-    return (all_heard || waits_ns > (h->outlived ? OUTLIVED_NS : GRACE_NS)) &&
+    return (all_heard || waits_ns > (h->outlived ? KAP_START_ABSENT_NS : KAP_START_NS)) &&
            !h->opts.feed.others_live(h->opts.feed.ctx);
 }
 

@@ -2,12 +2,12 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/timeouts.h"
 #include "base/thread.h"
 #include "cluster/claims.h"
 #include "replication/once_results.h"
 
-#define CALL_NS (4 * KAP_S + 500 * KAP_MS) /* a longer pause counts as a failure of the member */
-#define SILENT_NS (10 * KAP_S)             /* a member that gave no answer is not asked for so long */
+#define SILENT_NS (10 * KAP_S) /* a member that gave no answer is not asked for so long */
 #define LOOK_NS (250 * KAP_MS) /* the coordinator is asked again, in case the replica that does the work is gone */
 enum { PIECE_BYTES = 1 << 20 };
 #define UNSHARED UINT64_MAX /* size of data that is too large to share */
@@ -141,7 +141,7 @@ static enum kap_claim ask_member(const struct work *w, const char *member, struc
     claim.most_ms = (uint64_t)(w->w->most_ns / KAP_MS);
     call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
     call.claim = &claim;
-    const enum kap_status st = kap_peers_call(w->s->opts.peers, member, &call, CALL_NS, &answer, &err);
+    const enum kap_status st = kap_peers_call(w->s->opts.peers, member, &call, KAP_ONCE_CALL_NS, &answer, &err);
     enum kap_claim claimed = KAP_CLAIM_TAKEN; /* no answer: the next member is asked */
     if (st == KAP_OK && answer->claim && answer->claim->answer <= KAP_CLAIM_DONE) {
         claimed = answer->claim->answer;
@@ -202,7 +202,7 @@ static void report_members(void *arg)
     for (size_t i = 0; i < kap_placement_copies(&t->placement); i++) {
         const char *member = t->placement.members[order[i]];
         if (!is_self(s, member) && is_reached(s, member))
-            kap_peers_send(s->opts.peers, member, &call, CALL_NS);
+            kap_peers_send(s->opts.peers, member, &call, KAP_ONCE_CALL_NS);
     }
     kap_free(t->task);
     kap_free(t);
@@ -273,7 +273,7 @@ static bool read_piece(const struct work *w, const char *owner, struct kap_buf *
     claim.offset = out->n;
     call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
     call.claim = &claim;
-    if (kap_peers_call(w->s->opts.peers, owner, &call, CALL_NS, &answer, &err) != KAP_OK)
+    if (kap_peers_call(w->s->opts.peers, owner, &call, KAP_ONCE_CALL_NS, &answer, &err) != KAP_OK)
         return false;
     if (answer->claim)
         kap_buf_addn(out, answer->claim->data.data, answer->claim->data.len);

@@ -1,6 +1,7 @@
 #include "rpc/impl.h"
 
 #include "base/random.h"
+#include "base/timeouts.h"
 #include "base/version.h"
 #include "rpc/tls.h"
 
@@ -34,7 +35,7 @@ static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
         kap_rpc_conn_part(c, "not needed any more");
     } else if (c->dialling && c->heard_hello && !c->link && now - c->opened_ns > NOT_ADMITTED_NS) {
         kap_rpc_conn_part(c, "not admitted as a member");
-    } else if (c->link && now - c->heard_ns > 3 * keep) {
+    } else if (c->link && now - c->heard_ns > KAP_LINK_DOWN_NS / KAP_KEEP_ALIVE_NS * keep) {
         kap_rpc_conn_close(c, false, "no sign of life");
     } else if (c->link && now - c->heard_ns > keep && now - c->pinged_ns > keep) {
         c->pinged_ns = now;
@@ -196,7 +197,7 @@ enum kap_status kap_rpc_net_new(const struct kap_rpc_net_config *config, const s
     net->config = *config;
     net->io = *io;
     if (!net->config.keep_alive_ns)
-        net->config.keep_alive_ns = 2 * KAP_S;
+        net->config.keep_alive_ns = KAP_KEEP_ALIVE_NS;
     if (!net->config.connect_ns)
         net->config.connect_ns = 2 * KAP_S;
     net->hello.version_min = KAP_RPC_PROTOCOL_MIN;
