@@ -462,7 +462,7 @@ const struct kap_node_type kap_node_combine = {
     .name = "combine",
     .kind = "combine",
     .doc = "Combines the points of one time and group with each other. Each expression must be true for one point of a "
-           "combination.",
+           "combination. Points are taken in the order of their measurements and tags, whichever arrives first.",
     .signature = "(expressions ...lambda)",
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_STREAM,

@@ -4,11 +4,16 @@ Some intended differences cannot be recognised in the outputs, only in the scrip
 other fault in that case. So the case is run again without the feature, and must then be equal or have another reason.
 """
 import copy
+import json
+import re
 from collections.abc import Callable
 
+from expressions import INEXACT
 from scripts import Case
 
 Control = Callable[[Case], Case]
+COMBINES_ALL = '|combine(lambda: TRUE, lambda: TRUE)'
+INEXACT_CALL = re.compile(rf"\b({'|'.join(INEXACT)})\(")
 
 
 def in_time_order(case: Case) -> Case:
@@ -38,3 +43,26 @@ def ids_of_groups(case: Case) -> Case:
     for node in (n for s in new['statements'] for n in s['nodes'] if n[0][0].startswith(('|alert(', '|deadman('))):
         node.insert(1, [".id('{{ .Group }}')"])
     return new
+
+
+def with_property(head: str, text: str) -> Control:
+    """Adds a property to the nodes that begin with `head`."""
+    def control(case: Case) -> Case:
+        new = copy.deepcopy(case)
+        for node in (n for s in new['statements'] for n in s['nodes'] if n[0][0].startswith(head)):
+            node.append([text])
+        return new
+    return control
+
+
+def combining_all(case: Case) -> Case:
+    """The expressions of combine() are true for all points."""
+    new = copy.deepcopy(case)
+    for node in (n for s in new['statements'] for n in s['nodes'] if n[0][0].startswith('|combine(')):
+        node[0] = [COMBINES_ALL]
+    return new
+
+
+def exact_functions(case: Case) -> Case:
+    """abs() in place of each function whose last digit depends on the library."""
+    return {**case, 'statements': json.loads(INEXACT_CALL.sub('abs(', json.dumps(case['statements'])))}

@@ -5,7 +5,8 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from controls import Control, first_points, ids_of_groups, in_time_order, without
+from controls import (COMBINES_ALL, INEXACT_CALL, Control, combining_all, exact_functions, first_points, ids_of_groups, in_time_order,
+                      with_property, without)
 from expressions import NOT_FINITE
 from scripts import Case
 
@@ -202,9 +203,6 @@ def seen_in_outputs(case: Case, script: str, d: Difference) -> str:
         return 'groupBy sorts batches, and the reference loses the last one: it writes fewer lines, those of one time in any order'
     if lists and len(a) > len(b) and HOLDS.search(script) and goes_on(a, b, '|union(' in script):
         return 'time goes on though a side is silent'
-    if lists and len(a) > len(b) and '|combine(' in script and (
-            goes_on(a, b, True) or re.search(r'\b(spread|sigma|count)\(', script)):  # which go on from one message to the next
-        return 'combine: the reference misses a combination if an expression takes the only point of a later one'
     if 'flatten' in script and '"columns": ["time"]' in said:
         return 'flatten of points without the tag: the reference returns points without fields'
     if '"duration": -' in said or str(2**63 - 1) in re.findall(r'"duration": (\d+)', said):
@@ -262,11 +260,18 @@ def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
     if d.sink.startswith('topic') and '.noRecoveries()' in script and 'changed()' in str(case['handlers']):
         return Reason('changed() after a recovery that noRecoveries() left out: the reference loses the event',
                       without('.noRecoveries('))
+    if script.count('|combine(') > script.count(COMBINES_ALL):
+        return Reason('combine: the reference misses a combination if an expression takes the only point of a later one', combining_all)
+    if re.search(r'(?s)[.]fill\(.*[|]combine\(', script) and '.streamName(' not in script:
+        return Reason('combine orders points by measurement and tags: the reference by their arrival',
+                      with_property('|join(', ".streamName('j')"))
     if '|alert(' in script and has_own_ids(script):
         return Reason('each event ID of a group has a state: the reference has one for the group, which begins with that of the ID',
                       ids_of_groups)
     if '.flapping(' in script:
         return Reason('after flapping the present level is sent: the reference compares with the point before', without('.flapping('))
+    if INEXACT_CALL.search(script) and re.search(r'(derivative|difference|spread|stddev|sigma)\(| - ', script):
+        return Reason('a subtraction magnifies the last digit of a mathematical function', exact_functions)
     return None
 
 
