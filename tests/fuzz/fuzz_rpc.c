@@ -289,7 +289,7 @@ static void say(struct kap_delivery *core, uint64_t number, enum role role, stru
         put_number(&b, stream[i]);
     put_word(&b, PROCESS); /* who leads */
     put_word(&b, PROCESS);
-    const uint64_t rest[] = { core->last, 0, 2, 1, (uint64_t)core->now, 0 };
+    const uint64_t rest[] = { core->log.last, 0, 2, 1, (uint64_t)core->now, 0 };
     for (size_t i = 0; i < KAP_COUNT(rest); i++)
         put_number(&b, rest[i]);
     kap_buf_add(&b, parts);

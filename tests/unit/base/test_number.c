@@ -93,6 +93,7 @@ TEST(the_fast_way_finds_the_digits_that_the_slow_one_finds)
         const double f = (unit + 1e-9) * pow(10, scale);
         expect_shortest(f);
         expect_shortest(sqrt(f));
+        expect_shortest(floor(unit * pow(10, i % 16) + 1) / 1e6);
         expect_shortest(floor(unit * 1e6) / 100);
         expect_shortest(nextafter(pow(10, scale), i % 2 ? 0 : INFINITY));
         expect_shortest(ldexp(1 + (i % 3) * 0x1p-52, scale * 2));
