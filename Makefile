@@ -41,7 +41,6 @@ test: debug
 # Objects in the cache serve each clone of the sources, whatever its folder.
 check: export CCACHE_NOHASHDIR = 1
 check: setup-check debug build
-	@ninja -C $(RELEASE) --quiet for-check
 	@scripts/run-tests check $(DEBUG) $(RELEASE)
 soak: setup-check debug build
 	@ninja -C $(RELEASE) --quiet for-check

@@ -87,7 +87,7 @@ static enum kap_status read_flag(const char *key, const json_t *v, bool *ret, st
 
 static enum kap_status read_end(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
-    bool always;
+    bool always = false;
     KAP_TRY(read_flag("always-end", v, &always, err));
     r->end = always ? KAP_END_ALWAYS : KAP_END_BY_MATCH;
     return KAP_OK;

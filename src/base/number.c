@@ -194,7 +194,7 @@ static void shortest(double f, struct decimal *d)
 static void add_plain(struct kap_buf *b, const struct decimal *d)
 {
     const int whole = KAP_MAX(d->point, 1), decimals = KAP_MAX(d->n - d->point, 0);
-    const size_t n = (size_t)(whole + (decimals > 0) + decimals);
+    const size_t n = (size_t)whole + (decimals > 0) + (size_t)decimals;
     char *to = kap_buf_reserve(b, n);
     if (!to)
         return;

@@ -133,7 +133,8 @@ static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
 void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
 {
     struct writer w = { 0 };
-    for (const struct kap_line_point *p = b->points; p < b->points + b->n; p++) {
+    for (size_t i = 0; i < b->n; i++) {
+        const struct kap_line_point *p = &b->points[i];
         const unsigned flags = (p->shape != w.shape ? HAS_SHAPE : 0) | (p->time_ns != w.time_ns ? HAS_TIME : 0);
         if (flags & HAS_SHAPE)
             use_shape(&w, p->shape);
@@ -214,8 +215,6 @@ static struct read_shape get_new_shape(struct reader *r)
 {
     const size_t n = kap_get_count(&r->in, "fields");
     struct read_shape new = { .shape = kap_line_shape_new(r->lp->out, n) };
-    if (n == 0)
-        kap_reader_fail(&r->in, "fields");
     for (size_t k = 0; k < n && !r->in.bad; k++) {
         const struct kap_str name = kap_get_bytes(&r->in, "field");
         const enum kap_type type = (enum kap_type)kap_get_byte(&r->in, "type");
