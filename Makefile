@@ -1,6 +1,6 @@
 # The front door. `make run` and `make check` do all set-up on a fresh Debian 12 machine.
 #   run      install what is missing, build, walk through the clustering guide on live data
-#   check    install what is missing, build with sanitizers, run all that proves the project (about 20 minutes)
+#   check    install what is missing, build with sanitizers, run all that proves the project (under 15 minutes)
 #   test     the everyday subset (under 2 minutes)      soak    the long forms (up to an hour)
 #   build    the release build in build/release         bench   the benchmarks
 #   bench-check   instruction counts of fixed work against the committed ones

@@ -104,10 +104,11 @@ static char *name_sources(const struct kap_graph *g)
     return b.n ? kap_strndup(b.p, b.n) : NULL;
 }
 
-static int64_t checkpoint_age(const struct kap_tasks *t, struct kap_str id)
+/* This process has just written the checkpoint, so it lacks nothing. */
+static bool is_reloaded(const struct kap_tasks *t, struct kap_str id)
 {
     const int64_t at_ns = t->opt.checkpoints ? kap_checkpoint_time(t->opt.checkpoints, id) : 0;
-    return at_ns ? kap_clock_wall(t->opt.clock) - at_ns : INT64_MAX;
+    return at_ns > t->fills->began_ns && kap_clock_wall(t->opt.clock) - at_ns <= RECENT_NS;
 }
 
 static bool needs_past(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph,
@@ -118,7 +119,7 @@ static bool needs_past(const struct kap_tasks *t, const struct kap_definition *d
     if (reach.unlimited)
         kap_log(KAP_LOG_INFO, "task_store", "task is not filled from InfluxDB: a node needs all points that ever came",
                 kap_kv_n("task", def->id), kap_kv_s("node", reach.unlimited->name));
-    return reach.ns > 0 && !reach.unlimited && checkpoint_age(t, def->id) > RECENT_NS;
+    return reach.ns > 0 && !reach.unlimited && !is_reloaded(t, def->id);
 }
 
 bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct kap_graph *graph,

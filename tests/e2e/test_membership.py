@@ -165,8 +165,8 @@ class Calls(unittest.TestCase):
     def test_a_member_of_later_versions_only_is_refused_and_both_are_told_why(self):
         member = self.start(('serverA',), lambda text: text.replace('[rpc]', '[rpc]\n  plain-text = true')).members[0]
         identity = str(uuid.uuid4()).encode()
-        hello = (b'\x0a\x24' + identity + b'\x12\x24' + identity + b'\x18\x04'  # supports versions 4..
-                 b'\x20\x05')  # ..to 5
+        hello = (b'\x0a\x24' + identity + b'\x12\x24' + identity + b'\x18\x62'  # supports versions 98..
+                 b'\x20\x63')  # ..to 99
         why = 'no common protocol version: '
         with socket.create_connection(('127.0.0.1', member.rpc), 10) as s:
             s.sendall(struct.pack('>IBBHQ', len(hello), 4, 1, 0, 0) + hello)

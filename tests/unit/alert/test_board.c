@@ -307,6 +307,8 @@ TEST(ended_alerts_use_little_memory)
         char id[24];
         snprintf(id, sizeof id, "cpu:host=pod-%05d", i);
         raise_and_end(b, id);
+        if (i % 100 == 0) /* waits for the board's thread: its queue would grow on a busy machine */
+            assert_int_equal(size_of(b), i + 1);
         kap_buf_reset(&h.text);
     }
     now_ns += 5 * KAP_S;

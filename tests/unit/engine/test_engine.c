@@ -328,7 +328,7 @@ TEST(test_errors_and_counters)
     kap_engine_free(e);
 }
 
-/* For members that know neither unsigned integers nor bad lines nor times of several units. */
+/* For members that know neither packed points nor unsigned integers nor bad lines nor times of several units. */
 TEST(test_rewrite)
 {
     struct kap_engine *e = make(1, (struct kap_engine_limits){ 0 });
@@ -340,7 +340,20 @@ TEST(test_rewrite)
                            .body = KAP_STR(
                                "m,b=1,a=x\\ y v=7u 1\nbad\nm v=0.1,s=\"a \\\" b\",t=T\nm v=18446744073709551615u 2") };
     kap_engine_rewrite(e, &w, &text);
-    STR_EQ(kap_buf_str(&text), "m,a=x\\ y,b=1 v=7i 1\nm v=0.1,s=\"a \\\" b\",t=true 5\nm v=9223372036854775807i 2\n");
+    static const char lines[] = "m,a=x\\ y,b=1 v=7i 1000000000\nm v=0.1,s=\"a \\\" b\",t=true 5000000000\n"
+                                "m v=9223372036854775807i 2000000000\n";
+    STR_EQ(kap_buf_str(&text), lines);
+
+    struct kap_input *input;
+    struct kap_write packed = { .db = w.db, .rp = w.rp, .packed = true };
+    size_t n;
+    w.is_forwarded = true; /* no task reads the database */
+    assert_int_equal(kap_engine_parse(e, &w, &input, &n, NULL), KAP_EINVAL);
+    assert_true(kap_input_pack(input, &packed.body));
+    kap_buf_reset(&text);
+    kap_engine_rewrite(e, &packed, &text);
+    kap_input_free(input);
+    STR_EQ(kap_buf_str(&text), lines);
     kap_buf_reset(&text);
     w.precision = KAP_STR("auto");
     w.body = KAP_STR("m v=1 1700000000\nm v=2 1700000000000\n");
