@@ -102,6 +102,8 @@ static inline uint8_t kap_get_byte(struct kap_reader *r, const char *what)
 
 static inline uint64_t kap_get_u64(struct kap_reader *r, const char *what)
 {
+    if (r->in.n > 0 && (uint8_t)*r->in.p < 0x80)
+        return kap_get_byte(r, what);
     uint64_t u = 0;
     for (unsigned shift = 0; shift < 64; shift += 7) {
         const uint8_t c = kap_get_byte(r, what);

@@ -5,7 +5,8 @@
 #include "data/cell.h"
 #include "data/line_private.h"
 
-enum { HAS_TIME = 1, HAS_SHAPE = 2, SERIES_SHIFT = 2 };
+enum { HAS_TIME = 1, HAS_SHAPE = 2, SERIES_SHIFT = 2, NEXT_SERIES = 1 << SERIES_SHIFT };
+enum { USUAL_AT_A_TIME = 256 };
 
 /* ---- writing ---- */
 
@@ -130,6 +131,15 @@ static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
     }
 }
 
+static char *put_values(char *to, const struct kap_line_batch *b, const struct kap_line_point *p)
+{
+    const struct kap_field *fields = p->shape->fields;
+    const union kap_cell *cells = p->shape->whole || !b->cells ? NULL : b->cells + p->first;
+    for (uint32_t k = 0, n = p->shape->n; k < n; k++)
+        to = put_cell(to, fields[k].v.type, cells ? cells[k] : cell_of(b, p, k));
+    return to;
+}
+
 void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
 {
     struct writer w = { 0 };
@@ -148,8 +158,7 @@ void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
         if (flags & HAS_TIME)
             to = kap_put_i64(to, (int64_t)((uint64_t)p->time_ns - (uint64_t)w.time_ns));
         w.time_ns = p->time_ns;
-        for (uint32_t k = 0; k < p->shape->n; k++)
-            to = put_cell(to, p->shape->fields[k].v.type, cell_of(b, p, k));
+        to = put_values(to, b, p);
         *to = '\0';
         out->n = (size_t)(to - out->p);
     }
@@ -161,7 +170,7 @@ void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
 
 struct read_shape {
     struct kap_line_shape *shape;
-    bool is_used;
+    bool is_used, only_numbers;
     bool is_refused; /* a name is beyond the limit */
 };
 
@@ -214,12 +223,13 @@ static struct kap_series *get_series(struct reader *r, uint64_t number)
 static struct read_shape get_new_shape(struct reader *r)
 {
     const size_t n = kap_get_count(&r->in, "fields");
-    struct read_shape new = { .shape = kap_line_shape_new(r->lp->out, n) };
+    struct read_shape new = { .shape = kap_line_shape_new(r->lp->out, n), .only_numbers = true };
     for (size_t k = 0; k < n && !r->in.bad; k++) {
         const struct kap_str name = kap_get_bytes(&r->in, "field");
         const enum kap_type type = (enum kap_type)kap_get_byte(&r->in, "type");
         if (type != KAP_FLOAT && type != KAP_INT && type != KAP_BOOL && type != KAP_STRING)
             kap_reader_fail(&r->in, "type");
+        new.only_numbers &= type == KAP_FLOAT || type == KAP_INT;
         const struct kap_sym *key = r->in.bad ? NULL : kap_series_name(r->lp->cache, name);
         new.shape->fields[k] = (struct kap_field){ key, { .type = type } };
         if (!key && !r->in.bad && !new.is_refused) {
@@ -301,6 +311,41 @@ static void get_point(struct reader *r)
     b->ncells += shape->n;
 }
 
+/* The usual points: each is of the series after the previous one's, with the same time and shape, and its values are
+ * numbers. Stops at the first other one. */
+static void get_usual_points(struct reader *r)
+{
+    const struct read_shape *read = &r->shapes[r->shape];
+    const struct kap_line_shape *shape = read->shape;
+    struct kap_line_batch *b = r->lp->out;
+    const uint32_t nfields = shape->n;
+    const size_t most = KAP_MIN(r->nseries - r->next_series, r->in.in.n / (1 + (size_t)nfields * KAP_U64_BYTES));
+    if (most == 0 || r->in.in.p[0] != NEXT_SERIES || !read->only_numbers || !shape->family)
+        return;
+    const size_t some = KAP_MIN(most, (size_t)USUAL_AT_A_TIME);
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + some * nfields);
+    KAP_GROW(b->points, b->cap, b->n + some);
+    struct kap_reader in = r->in; /* copies of what the compiler could not keep in registers */
+    struct kap_series *const *series = r->series + r->next_series;
+    struct kap_line_point *points = b->points + b->n;
+    union kap_cell *cells = b->cells;
+    const int64_t time_ns = r->time_ns;
+    size_t n = 0, ncells = b->ncells;
+    for (; n < some && in.in.p[0] == NEXT_SERIES && series[n] && series[n]->family == shape->family && !in.bad; n++) {
+        in.in = kap_strn(in.in.p + 1, in.in.n - 1);
+        points[n] = (struct kap_line_point){ series[n], time_ns, shape, (uint32_t)ncells, series[n]->id };
+        for (uint32_t k = 0; k < nfields; k++, ncells++)
+            if (shape->fields[k].v.type == KAP_FLOAT)
+                cells[ncells].f = kap_get_f64(&in, "value");
+            else
+                cells[ncells].i = kap_get_i64(&in, "value");
+    }
+    r->in = in;
+    r->next_series += n;
+    b->n += n;
+    b->ncells = ncells;
+}
+
 enum kap_status kap_packed_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,
                                  const struct kap_source *source, struct kap_str body,
                                  const struct kap_line_options *opts, struct kap_line_batch *out, struct kap_error *err)
@@ -308,8 +353,11 @@ enum kap_status kap_packed_parse(struct kap_line_parser *lp, struct kap_series_c
     struct reader r = { .lp = lp, .in = { .in = body } };
     kap_line_begin(lp, cache, source, opts, out);
     lp->failures.err = err;
-    while (r.in.in.n > 0)
+    while (r.in.in.n > 0) {
         get_point(&r);
+        if (!r.in.bad)
+            get_usual_points(&r);
+    }
     const enum kap_status st = kap_line_done(lp);
     kap_free((void *)r.series);
     kap_free(r.shapes);

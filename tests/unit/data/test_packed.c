@@ -75,6 +75,8 @@ TEST(another_member_gets_the_same_points)
         KAP_AUTO_BUF struct kap_buf received = { 0 };
         for (uint64_t n = 1 + kap_random_below(&r, 1000); n > 0; n--)
             add_random_line(&r, &lines);
+        for (int i = 0; i < 900; i++) /* as an agent writes: the same series again and again */
+            kap_buf_addf(&lines, "m%d,host=h%d f=%d.5,n=%di %d\n", i % 300 > 280, i % 300, i, i * i * 999, i / 300);
         pack(&here, kap_buf_str(&lines), &packed);
         assert_int_equal(unpack(&there, kap_buf_str(&packed), &received), KAP_OK);
         assert_string_equal(received.p, lines.p);
