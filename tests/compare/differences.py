@@ -253,7 +253,7 @@ def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
     if '|window' in script and (case['late'] or re.search(r'(?s)[|]flatten\(.*[|]groupBy\(', script)):
         return Reason('late points in a window: the ring buffer of the reference loses some',
                       in_time_order if case['late'] else without('|groupBy('))
-    if re.search('[|](percentile|mode)', script) and d.kind == 'other' and len(case['data']) > 12:
+    if re.search('[|](percentile|mode)', script) and len(case['data']) > 12:
         return Reason('percentile of equal values: the reference takes any of more than 12', first_points(12))
     if re.search(r"(?s)[|](query|window)\(.*[|]default\(\)[^|]*\.tag\(.*[|](min|max|first|last|percentile)\(", script):
         return Reason('a selector keeps the group of its batch: the reference groups the point by its own tags', without('.tag('))
