@@ -290,7 +290,7 @@ class Unavailable:
         for member in self.down, self.slow:
             wait_for(f'{member.hostname}: all tasks run', lambda m=member: all(task['executing'] for task in m.get('/tasks')['tasks']),
                      max(35 - (time.time() - self.begin), 1), 0.2)
-            lines = log_lines(member, NOT_FILLED)
+            lines = wait_for('a line in the log', lambda m=member: log_lines(m, NOT_FILLED), 35)
             expect(f'{member.hostname}: one line', len(lines), 1)
             expect(f'{member.hostname}: after 30 s', 29 < float(re.search(r'after=([0-9.]+)s', lines[0])[1]) < 32, True)
 

@@ -72,7 +72,7 @@ class Case:
             |alert().id('{{{{ index .Tags "id" }}}}').topic('{self.name}').category('{self.name}')
             .warn(lambda: "v" == 2).crit(lambda: "v" == 3){options}""")
         self.define(f'power-{self.name}', f"""stream|from().measurement('power-{self.name}')
-            |alert().id('power').category('power').crit(lambda: "v" == 3).inhibit('{self.name}')""")
+            |alert().id('power').category('power').crit(lambda: "v" == 3).inhibit('{self.name}').topic('power-{self.name}')""")
         self.handler()
 
     def define(self, name, script):
@@ -115,6 +115,8 @@ class Case:
             member.write(f'{task},id={thing},group={group} v={VALUES[level]} {self.time}000000000\n')
         for member, n in zip(self.members, before):
             wait_for('the point', lambda m=member, n=n: self.collected(m, task) > n)
+            if thing == 'power':
+                wait_for('the inhibitor', lambda m=member: LEVELS[m.get(f'/alerts/topics/{task}')['level']] == level)
 
     def alerts(self):
         return [{'topic': self.name, 'id': 'a'}]
@@ -133,7 +135,7 @@ class Case:
             first.request('DELETE', f'/kapacitor/v1/alerts/silences/{self.silence}')
             time.sleep(0.6)
         elif what in ('take', 'release'):
-            first.post(f'/alerts/{what}', {'alerts': self.alerts(), 'by': 'ann'})
+            wait_for('an open alert', lambda: first.post(f'/alerts/{what}', {'alerts': self.alerts(), 'by': 'ann'}) or True)
             time.sleep(0.6)
         elif what in ('away', 'refuse', 'accept', 'back'):
             if what == 'away':

@@ -223,11 +223,12 @@ class Operators(Members):
         self.assertIn('Security: RPC keys, gossip cluster\n', text)
         a.post('/tasks', {'id': 'cpu', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled',
                           'script': "stream|from().measurement('m')"})
-        owners = json.loads(self.ctl(a, '-json', 'topic', 'owners', 'any'))['topics'][0]
-        self.assertEqual((owners['topic'], len(owners['owners'])), ('any', 2))
-        for m in (b, c):
-            wait_for('the same order everywhere',
-                     lambda m=m: json.loads(self.ctl(m, '-json', 'topic', 'owners', 'any'))['topics'][0] == owners)
+
+        def owners(member):
+            return json.loads(self.ctl(member, '-json', 'topic', 'owners', 'any'))['topics'][0]
+        wait_for('two owners', lambda: len(owners(a)['owners']) == 2)
+        self.assertEqual(owners(a)['topic'], 'any')
+        wait_for('the same order everywhere', lambda: owners(a) == owners(b) == owners(c))
         self.assertRegex(self.ctl(a, 'task', 'placement'), r'Task +Members\ncpu +server\S+ server\S+ server\S+\n')
         self.assertEqual(self.ctl(a, 'task', 'placement', 'none', code=3), 'Error: no task exists\n')
         shown = self.ctl(a, 'gossip-key', 'show')
