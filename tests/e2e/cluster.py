@@ -206,6 +206,14 @@ data_dir = "{self.folder}/data"
         """The values of one row of /debug/vars."""
         return next(s['values'] for s in self.get('/debug/vars')['kapacitor'].values() if s['name'] == name)
 
+    def running(self):
+        """IDs of the tasks that run on this member itself. For other tasks GET /tasks has the answer of another member."""
+        try:
+            stats = self.get('/debug/vars')['kapacitor']
+        except (OSError, Failed):
+            return set()
+        return {s['tags']['task'] for s in stats.values() if s['name'] == 'nodes'}
+
     def cluster(self):
         return self.get('/cluster')
 

@@ -38,7 +38,7 @@ class Scaling(WithServer):
         self.member.post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
                                     f"stream|from().measurement('m').groupBy('app')|{node}|httpOut('out')"})
         for member in self.cluster.members:
-            wait_for('the task runs', lambda m=member: m.get('/tasks/t')['executing'])
+            wait_for('the task runs', lambda m=member: 't' in m.running())
 
     def load(self, at, load, app='web'):
         for member in self.cluster.members:

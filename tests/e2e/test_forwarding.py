@@ -75,16 +75,8 @@ class Forwarding(unittest.TestCase):
         self.members[0].post('/tasks', {'id': task, 'dbrps': [{'db': db, 'rp': 'r'}], 'status': 'enabled', 'script': script})
         wait_for(f'{copies} copies run', lambda: self.copies(task) == copies)
 
-    def runs(self, member, task):
-        """This member itself: for a task that runs elsewhere, any member returns the answer of that one."""
-        try:
-            stats = member.get('/debug/vars')['kapacitor']
-        except (OSError, Failed):
-            return False
-        return any(s['name'] == 'nodes' and s['tags'].get('task') == task for s in stats.values())
-
     def copies(self, task):
-        return sum(self.runs(m, task) for m in self.members)
+        return sum(task in m.running() for m in self.members)
 
     def sum_at(self, member, task='sum'):
         status, body = member.request('GET', f'/kapacitor/v1/tasks/{task}/out')
@@ -193,7 +185,7 @@ class Forwarding(unittest.TestCase):
         for i in range(30):
             (a, b, c)[i % 3].write(f'm v={i}\n', 'd', 'r', 's')
             time.sleep(0.01)
-        holder = next(m for m in (a, b, c) if self.runs(m, 'sum'))
+        holder = next(m for m in (a, b, c) if 'sum' in m.running())
         time.sleep(1.1)
         a.write('m v=0\n', 'd', 'r', 's')
         time.sleep(1.1)

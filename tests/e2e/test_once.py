@@ -64,11 +64,7 @@ class Once(unittest.TestCase):
 
     def define(self, script, kind='stream'):
         self.members[0].post('/tasks', {'id': 'task', 'type': kind, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
-        wait_for('all run it', lambda: all(map(self.runs, self.members)))
-
-    def runs(self, member):
-        stats = member.get('/debug/vars')['kapacitor']
-        return any(s['name'] == 'nodes' and s['tags'].get('task') == 'task' for s in stats.values())
+        wait_for('all run it', lambda: all('task' in m.running() for m in self.members))
 
     def write(self, n):
         for member in self.members:

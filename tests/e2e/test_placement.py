@@ -105,17 +105,9 @@ class Placement(unittest.TestCase):
                 member.post('/tasks', {'id': task, 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled',
                                        'script': SCRIPTS[task[:-1]] + "|httpOut('out')"})
 
-    def running(self, member):
-        """This member itself: for tasks that run elsewhere, any member returns the answer of that one."""
-        try:
-            stats = member.get('/debug/vars')['kapacitor']
-        except (OSError, Failed):
-            return set()
-        return {s['tags']['task'] for s in stats.values() if s['name'] == 'nodes'}
-
     def settled(self, members, copies=1):
         """Every task runs as often as it should; who runs what."""
-        where = {m.hostname: self.running(m) for m in members}
+        where = {m.hostname: m.running() for m in members}
         counts = {t: sum(t in w for w in where.values()) for t in self.tasks}
         return where if all(n == copies for n in counts.values()) else None
 
@@ -129,7 +121,7 @@ class Placement(unittest.TestCase):
     def check_equal(self, members):
         """What each task says where it runs is what the steady daemon says."""
         def differing():
-            where = {m.hostname: self.running(m) for m in members}
+            where = {m.hostname: m.running() for m in members}
             return [(m.hostname, t) for m in members for t in where[m.hostname]
                     if self.output(m, t) != self.output(self.steady, t)]
         try:
@@ -148,7 +140,7 @@ class Placement(unittest.TestCase):
         flow = Flow([a, b, c, self.steady], 0)
         time.sleep(1)
         a.client('kapacitor-ctl', 'member', 'add', c.rpc_address)
-        wait_for('the new one runs some', lambda: self.running(c), 20)
+        wait_for('the new one runs some', lambda: c.running(), 20)
         after = self.wait_settled((a, b, c))
         time.sleep(1)
         at = flow.stop()
@@ -172,7 +164,7 @@ class Placement(unittest.TestCase):
         flow.stop()
         b.start()
         flow = Flow([a, b, self.steady], flow.at)
-        wait_for('it runs some again', lambda: self.running(b), 20)
+        wait_for('it runs some again', lambda: b.running(), 20)
         self.wait_settled((a, b))
         time.sleep(0.5)
         at = flow.stop()
@@ -195,7 +187,7 @@ class Placement(unittest.TestCase):
         for member in (a, self.steady):
             member.write(lines(at, at + 90), precision='s')
         self.check_equal((a,))
-        wait_for('the removed one runs nothing', lambda: not self.running(b))
+        wait_for('the removed one runs nothing', lambda: not b.running())
 
     def test_after_a_crash_the_next_goes_on_from_the_checkpoint(self):
         cluster = self.make(('serverA', 'serverB', 'serverC'), interval='300ms')
