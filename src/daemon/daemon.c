@@ -127,6 +127,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                                        .peers = d->peers,
                                                                        .clock = &kap_clock_system });
     d->services.once = kap_once_service_api(d->once);
+    const struct kap_config_task *task = kap_config_section(d->config, "task");
     struct kap_handover_options handover = { .self = d->identity.server_id,
                                              .loop = d->loop,
                                              .cluster = d->cluster,
@@ -134,6 +135,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                              .engine = d->engine,
                                              .clock = &kap_clock_system,
                                              .data_dir = d->data_dir,
+                                             .checkpoint_interval_ns = task->snapshot_interval_ns,
                                              .feed = { .ctx = d->forwarding,
                                                        .announce = kap_forwarding_announce,
                                                        .held = kap_forwarding_held,
@@ -158,7 +160,6 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                        .id = deadman->id,
                                        .message = deadman->message,
                                        .global = deadman->global };
-    const struct kap_config_task *task = kap_config_section(d->config, "task");
     d->checkpoints = kap_asprintf("%s/checkpoints", d->data_dir);
     struct kap_tasks_options tasks = { .definitions = kap_audit_definitions(d->audit),
                                        .engine = d->engine,

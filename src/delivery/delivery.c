@@ -250,6 +250,7 @@ void kap_delivery_tick(struct kap_delivery *d)
     view_tick(d);
     proposals_tick(d);
     commit(d);
+    log_tick(d);
     store_tick(d);
     sources_forget(d);
     transfer_tick(d);
@@ -379,7 +380,8 @@ void kap_delivery_load_position(struct kap_delivery *d, struct kap_str blob)
     const size_t n = get_terms(&r, terms);
     if (r.bad)
         return;
-    const bool incomplete = r.in.n > 0 && get_number(&r) > 0; /* Kapacitor 0.1.0 does not store it */
+    const bool incomplete = r.in.n > 0 && get_number(&r) > 0; /* Kapacitor 0.1.0 stores neither this nor the time */
+    log_note_stop(d, r.in.n > 0 ? get_signed(&r) : 0);
     log_restart_at(d, last);
     log_set_terms(d, terms, n, incomplete);
     log_note_restart(d);

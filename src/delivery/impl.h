@@ -38,6 +38,7 @@
 
 enum {
     TERMS_MAX = 64,
+    LOG_SAMPLES = 64,         /* one a second */
     FORMS_MAX = 16384,        /* pending events that stay decoded; the others are decoded when they are sent */
     HANDLERS_MAX = 256,       /* of one event */
     META_VERSION = 0xd1 - 256 /* earlier versions stored a protobuf message, which never begins with this byte */
@@ -117,6 +118,7 @@ struct peer_join {     /* on the leader, while the member joins */
     uint64_t since;    /* the last log entry that we have in common.. */
     uint64_t agreed;   /* ..and the entry up to which its log was the same as ours; its disk may lack some of these */
     uint64_t admitted; /* the log entry that added it to the view, until it has that; 0: it has */
+    uint64_t overlaps; /* deliveries that ended here after this entry arrived after all of its deliveries */
     bool kept_running; /* it was not restarted: an event that is not pending there was delivered */
     bool stored_all;   /* it was restarted, and its disk had all undelivered events up to its last log entry */
     bool incomplete;   /* an event that is not pending there may not have been delivered: see struct log */
@@ -299,6 +301,12 @@ struct log {
     /* Some events may be missing here: joining was interrupted, or others continued when this member stopped. */
     bool incomplete;
     uint64_t lacks_from; /* the first entry whose event was dropped when this member left; 0: none was */
+    int64_t stopped_ns;  /* restarted: when its position was stored last, by the wall clock; 0: not known */
+    struct log_sample {  /* a ring: the last entry at some times */
+        int64_t at;
+        uint64_t last;
+    } samples[LOG_SAMPLES];
+    size_t nsamples;
     struct dropped_topic *dropped;
     size_t ndropped, dropped_cap;
 };
@@ -512,6 +520,10 @@ void log_set_terms(struct kap_delivery *d, const struct term *terms, size_t n, b
 void log_set_incomplete(struct kap_delivery *d, bool incomplete);
 void log_begin_term(struct kap_delivery *d, struct term term);
 void log_note_restart(struct kap_delivery *d);
+void log_note_stop(struct kap_delivery *d, int64_t wall_ns);
+void log_tick(struct kap_delivery *d);
+/* Entries after this one were written after that time. UINT64_MAX: that is known of none. */
+uint64_t log_last_at(const struct kap_delivery *d, int64_t at);
 void log_drop_pending(struct kap_delivery *d); /* the other members have these events, and deliver them */
 void terms_add(struct term *terms, size_t *n, struct term term);
 void put_terms(const struct kap_delivery *d, struct kap_buf *b);

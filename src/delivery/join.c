@@ -3,6 +3,8 @@
  * leader sends its own. */
 #include "delivery/impl.h"
 
+#define IN_FLIGHT_NS (3 * KAP_S) /* what a member has sent arrives within this time after its stop */
+
 /* ---- the last log entry in common ---- */
 
 static uint64_t end_of(const struct term *v, size_t n, size_t i, uint64_t last)
@@ -56,6 +58,13 @@ struct source *get_record(struct kap_delivery *d, struct reader *r, struct recor
  * A member that gets no answer in time asks again, so two answers may arrive. Both sides use only the latest
  * request; its number is in all messages that follow from it. */
 
+/* For how long this member has delivered nothing, as it was down; 0: that is not known. */
+static uint64_t down_ms(const struct kap_delivery *d)
+{
+    const int64_t down_ns = kap_clock_wall(d->config.clock) - d->log.stopped_ns;
+    return d->log.restarted && d->log.stopped_ns && down_ns > 0 ? (uint64_t)(down_ns / KAP_MS) : 0;
+}
+
 void join_ask(struct kap_delivery *d, struct peer *leader)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
@@ -65,6 +74,7 @@ void join_ask(struct kap_delivery *d, struct peer *leader)
     put_number(&b, 1); /* Kapacitor 0.1.0 sends log entries before the member is in the view only if this is 1 */
     put_number(&b, ++d->join.round);
     put_number(&b, d->log.restarted && d->config.persist_states);
+    put_number(&b, down_ms(d));
     d->join.asked = leader->contact.process;
     d->join.asked_at = d->now;
     d->join.is_welcomed = false;
@@ -191,7 +201,9 @@ void join_on_request(struct kap_delivery *d, struct peer *from, struct reader *r
     from->join.kept_running = get_number(r) != 0;
     get_number(r); /* always 1, see join_ask() */
     from->join.round = get_number(r);
-    from->join.stored_all = r->in.n > 0 && get_number(r); /* Kapacitor 0.1.0 does not send it */
+    from->join.stored_all = r->in.n > 0 && get_number(r); /* Kapacitor 0.1.0 sends neither this nor the next number */
+    const int64_t down_ns = r->in.n > 0 ? (int64_t)(uint32_t)get_number(r) * KAP_MS : 0;
+    from->join.overlaps = log_last_at(d, d->now - down_ns + IN_FLIGHT_NS);
     from->join.incomplete = from->contact.status.incomplete;
     from->join.has_unknown_events = false;
     sync_cancel(from);
@@ -391,7 +403,8 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
     struct chain *c = chain_of(d, topic, id);
     if (held_back)
         note_held_back(from, c, time_ns);
-    c->both_delivered |= was_delivered && c->delivered >= sync_apart_from(d, from->join.since) &&
+    const bool ours_arrived_last = c->delivered > from->join.overlaps && time_ns <= c->time_ns;
+    c->both_delivered |= was_delivered && !ours_arrived_last && c->delivered >= sync_apart_from(d, from->join.since) &&
                          c->delivered_key != delivered_key;
     if (c->index && (index <= from->join.agreed || time_ns <= c->time_ns ||
                      (from->join.kept_running && !from->join.has_unknown_events)))

@@ -62,12 +62,35 @@ void log_note_restart(struct kap_delivery *d)
     d->log.restarted = true;
 }
 
+void log_note_stop(struct kap_delivery *d, int64_t wall_ns)
+{
+    d->log.stopped_ns = wall_ns;
+}
+
 void log_drop_pending(struct kap_delivery *d)
 {
     if (d->pending.oldest)
         d->log.lacks_from = d->pending.oldest->index;
     while (d->pending.oldest)
         pending_drop(d, d->pending.oldest);
+}
+
+/* ---- when entries were written ---- */
+
+void log_tick(struct kap_delivery *d)
+{
+    const struct log_sample *latest = &d->log.samples[(d->log.nsamples + LOG_SAMPLES - 1) % LOG_SAMPLES];
+    if (d->log.nsamples == 0 || d->now - latest->at >= KAP_S)
+        d->log.samples[d->log.nsamples++ % LOG_SAMPLES] = (struct log_sample){ d->now, d->log.last };
+}
+
+uint64_t log_last_at(const struct kap_delivery *d, int64_t at)
+{
+    uint64_t last = UINT64_MAX;
+    for (size_t i = 0; i < KAP_MIN(d->log.nsamples, (size_t)LOG_SAMPLES); i++)
+        if (d->log.samples[i].at >= at)
+            last = KAP_MIN(last, d->log.samples[i].last);
+    return last;
 }
 
 /* ---- entries ---- */
@@ -96,7 +119,7 @@ void log_restart_at(struct kap_delivery *d, uint64_t last)
 {
     log_trim(d, UINT64_MAX);
     d->log.last = last;
-    d->log.nterms = 0;
+    d->log.nterms = d->log.nsamples = 0;
     d->log.lacks_from = 0;
 }
 

@@ -188,6 +188,12 @@ void pending_drop(struct kap_delivery *d, struct pending *e)
     pending_free(d, e);
 }
 
+static void schedule_save(struct kap_delivery *d)
+{
+    if (d->pending.save_at == INT64_MAX && d->config.persist_states)
+        d->pending.save_at = d->now + SAVE_EVERY_NS;
+}
+
 void pending_delivered(struct kap_delivery *d, struct pending *e, const char *handler, uint64_t index)
 {
     struct target *t = NULL;
@@ -203,6 +209,7 @@ void pending_delivered(struct kap_delivery *d, struct pending *e, const char *ha
     const uint64_t view_from = d->log.nterms ? d->log.terms[d->log.nterms - 1].from : 0;
     e->chain->delivered_before = t->left_before && (e->chain->delivered_before || e->chain->delivered < view_from);
     e->chain->delivered = index;
+    schedule_save(d);
     if (!e->ev.again) /* else it is the same event as before */
         e->chain->delivered_key = (uint32_t)e->ev.key.lo;
     struct kap_delivery_store op = {
@@ -271,8 +278,7 @@ void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int6
     c->dirty = true;
     KAP_GROW(d->pending.dirty, d->pending.dirty_cap, d->pending.ndirty + 1);
     d->pending.dirty[d->pending.ndirty++] = c;
-    if (d->pending.save_at == INT64_MAX)
-        d->pending.save_at = d->now + SAVE_EVERY_NS;
+    schedule_save(d);
 }
 
 /* ---- the disk ---- */
@@ -316,14 +322,27 @@ void store_position(struct kap_delivery *d)
     put_number(&position, stored_until(d));
     put_terms(d, &position);
     put_number(&position, d->log.incomplete);
+    put_signed(&position, kap_clock_wall(d->config.clock));
     const struct kap_delivery_store op = { .kind = KAP_DELIVERY_STORE_POSITION, .blob = kap_buf_str(&position) };
     d->io.store(d->io.ctx, &op);
 }
 
+/* After a restart an alert node raises no event that the stored state of its ID contains. So a state waits until its
+ * events are delivered or stored. */
+static bool has_unstored_events(const struct kap_delivery *d, const struct chain *c)
+{
+    return c->queues && d->pending.unstored && c->index >= d->pending.unstored->index;
+}
+
 static void store_states(struct kap_delivery *d)
 {
+    size_t left = 0;
     for (size_t i = 0; i < d->pending.ndirty; i++) {
         struct chain *c = d->pending.dirty[i];
+        if (has_unstored_events(d, c)) {
+            d->pending.dirty[left++] = c;
+            continue;
+        }
         c->dirty = false;
         kap_buf_reset(&d->blob);
         if (!d->io.state_get(d->io.ctx, chain_topic(c), chain_id(c), &d->blob))
@@ -335,13 +354,13 @@ static void store_states(struct kap_delivery *d)
                                                .blob = kap_buf_str(&d->blob) };
         d->io.store(d->io.ctx, &op);
     }
-    d->pending.ndirty = 0;
-    if (d->pending.dirty_cap > DIRTY_KEPT) {
+    d->pending.ndirty = left;
+    if (left == 0 && d->pending.dirty_cap > DIRTY_KEPT) {
         kap_free((void *)KAP_STEAL(d->pending.dirty));
         d->pending.dirty_cap = 0;
     }
     store_position(d);
-    d->pending.save_at = INT64_MAX;
+    d->pending.save_at = left ? d->now + SAVE_EVERY_NS : INT64_MAX;
 }
 
 void kap_delivery_save(struct kap_delivery *d)

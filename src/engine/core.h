@@ -63,6 +63,7 @@ struct kap_input {
     uint64_t first; /* number of the first one; 0: they are not noted */
     struct kap_arrival *arrivals;
     size_t cap_arrivals;
+    int64_t journal_ns; /* of its records in the journal; 0: it has none */
     bool from_member;
     struct kap_buf packed; /* see kap_input_pack() */
     struct kap_repeats repeats;
@@ -108,9 +109,10 @@ struct kap_task { /* a running task, or a tap */
     struct kap_branch **branches;
     size_t nbranches;
     struct kap_tap tap;
-    size_t timer_place;           /* in the worker's heap, SIZE_MAX: not in it */
-    struct kap_contains contains; /* what its state had before it came here */
-    struct kap_point_set *read;   /* see already_read.c; NULL: nothing of it may still arrive */
+    size_t timer_place;             /* in the worker's heap, SIZE_MAX: not in it */
+    struct kap_contains contains;   /* what its state had before it came here */
+    int64_t started_ns, stopped_ns; /* positions in the journal: see engine/recovery.h */
+    struct kap_point_set *read;     /* see already_read.c; NULL: nothing of it may still arrive */
     struct kap_task *next_read;
     /* While a batch is worked off: see by_task.c. */
     struct kap_task *next_by_task;
@@ -183,6 +185,7 @@ struct kap_worker {
     uint64_t number_of_point;           /* that is being worked off; 0: it has none */
     uint64_t number_before;             /* when it came the last time; 0: never */
     uint64_t upto;                      /* of the latest point that was worked off */
+    int64_t journal_ns;                 /* of the latest input that was worked off */
     struct kap_lanes *waiting;          /* tasks whose points of it are worked off at its end, by several workers */
     struct kap_by_task by_task;         /* the others */
     struct kap_task *reads;             /* tasks with points that were read from InfluxDB a moment ago */
@@ -198,6 +201,13 @@ struct kap_waiter {
     void (*wake)(void *ctx);
     void *ctx;
     struct kap_waiter *next;
+};
+
+struct kap_journaling { /* journaling.c; under order_lock */
+    void (*add)(void *ctx, int64_t time_ns, struct kap_str record);
+    void *ctx;
+    int64_t latest_ns;      /* later records have later times */
+    int64_t spent_until_ns; /* see has_budget() */
 };
 
 struct kap_engine {
@@ -233,6 +243,7 @@ struct kap_engine {
 
     pthread_mutex_t order_lock; /* numbered input reaches all workers in the same order */
     struct kap_received *received;
+    struct kap_journaling journal;
     uint64_t loaded;    /* number of the last point before this start: all states have them */
     _Atomic bool notes; /* received points are noted */
 
@@ -241,7 +252,7 @@ struct kap_engine {
 
     _Atomic int64_t aged_ns; /* when the series cache was aged last */
     _Atomic int64_t came_ns; /* when the latest points came */
-    _Atomic int64_t points, parse_errors, waits;
+    _Atomic int64_t points, parse_errors, waits, not_journaled;
     _Atomic size_t loop_bytes, inflight;
     struct kap_idle_cpus idle_cpus;
     bool spread_always, one_by_one;
@@ -303,6 +314,14 @@ size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, st
 bool kap_numbering_begin(struct kap_input *in);
 void kap_numbering_end(struct kap_engine *e);
 uint64_t kap_point_hash(const struct kap_point *p);
+void kap_numbering_hash(const struct kap_line_batch *b, struct kap_arrival *ret); /* of each point */
+
+/* journaling.c */
+void kap_journaling_write(struct kap_input *in, int64_t now_ns); /* under the order lock, when it is numbered */
+int64_t kap_journaling_position(struct kap_engine *e);           /* after all records so far, and before later ones */
+
+/* recovery.c: on the worker of the task, before its held input */
+void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
 
 /* input.c */
 void kap_input_done(struct kap_input *in); /* NULL is fine */
@@ -317,6 +336,7 @@ int64_t kap_ingress_rate(const struct kap_ingress *in, int64_t now_ns);
 double kap_ingress_per_minute(const struct kap_ingress *in, int64_t now_ns);
 
 /* tasks.c */
+bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement);
 void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t);
 void kap_tasks_stop_all(struct kap_engine *e);
 struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id); /* NULL: it does not execute */
@@ -326,7 +346,7 @@ struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64
 uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const struct kap_dbrp *dbrps, size_t n,
                            void (*fn)(void *ctx, const struct kap_point *p), void *ctx);
 
-/* hold.c: on the worker of the task, which is there already */
+/* held_input.c: on the worker of the task, which is there already */
 void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
 
 #endif

@@ -27,6 +27,7 @@ struct kap_engine;
 struct kap_hold;      /* engine/held_input.h */
 struct kap_input;     /* parsed points on their way */
 struct kap_point_set; /* runtime/point_set.h */
+struct kap_recovery;  /* engine/recovery.h */
 
 struct kap_engine_limits {   /* 0: the default */
     size_t queue_bytes;      /* of parsed points waiting per worker (4 MiB: more would not be in its caches any more) */
@@ -60,6 +61,8 @@ struct kap_held {
     struct kap_contains contains;
     /* Points that the state has from InfluxDB. They may still arrive here, and do not count again: NULL: there are none. */
     struct kap_point_set *read;
+    const struct kap_recovery *recovery; /* points from before the restart; stays the caller's; NULL: none */
+    int64_t position_ns;                 /* of the task's own checkpoint in the journal; 0: not known */
 };
 
 struct kap_task_options {
@@ -89,9 +92,10 @@ void kap_engine_abandon_opening(struct kap_engine *e);
 enum kap_status kap_engine_stop(struct kap_engine *e, struct kap_str id, bool settle, struct kap_error *err);
 /* As without `settle`, but then appends what kap_engine_task_save() would, with no input in between. The state is
  * copied on the calling thread after the task has left its worker, which continues with other tasks. KAP_ESTATE: a
- * node has ended the task, and its state is lost. It is stopped in this case, too. */
+ * node has ended the task, and its state is lost. It is stopped in this case, too. *ret_position_ns: see
+ * engine/recovery.h; may be NULL. */
 enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
-                                       struct kap_error *err);
+                                       int64_t *ret_position_ns, struct kap_error *err);
 /* Whether it executes. A task that a node has ended does not, and keeps its error until it is stopped or
  * started again (starting replaces it). */
 bool kap_engine_executing(struct kap_engine *e, struct kap_str id);
@@ -114,6 +118,7 @@ struct kap_save_sink {
     void (*began)(void *ctx);                      /* on the worker, at that moment; may be NULL */
     bool (*part)(void *ctx, struct kap_str bytes); /* on the calling thread; false: no more is wanted */
     void *ctx;
+    int64_t *ret_position_ns; /* of the snapshot, see engine/recovery.h; may be NULL */
 };
 /* KAP_ENOTFOUND: the task does not execute, or was stopped meanwhile. KAP_EIO: part() said no. */
 enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id, const struct kap_save_sink *sink,
@@ -217,6 +222,7 @@ struct kap_engine_stats {
     int64_t came_ns;           /* when the latest of them came that this server did not make; 0: none */
     int64_t parse_errors;      /* refused requests */
     int64_t waits;             /* submissions that found a queue full */
+    int64_t not_journaled;     /* points beyond the rate limit of the journal */
     int64_t save_pause_max_ns; /* the longest that a snapshot has held up a worker at one time; and */
     int64_t save_cpu_max_ns;   /* the most that it worked at one time: less where processors are scarce */
     size_t tasks, series, series_bytes, queued_bytes;

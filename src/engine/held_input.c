@@ -194,7 +194,8 @@ void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_he
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     const size_t first = first_behind(p, held->since);
     if (t->contains.history || t->contains.from) /* else its state was kept here, and has what came before */
-        t->contains.from = first < p->n ? p->v[first].number : w->upto + 1;
+        t->contains.from = first < p->n ? p->v[first].number : KAP_MAX(w->upto, w->engine->loaded) + 1;
+    kap_recovery_feed(w, t, held);
     for (size_t i = first; i < p->n; i++) {
         const struct held *v = &p->v[i];
         if (may_read(t, v->name) && !is_contained(w->engine, t, held, v))

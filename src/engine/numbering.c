@@ -93,23 +93,17 @@ static uint64_t fields_hash_at(const struct kap_line_batch *b, size_t i, const s
     return sum;
 }
 
-static void hash_points(struct kap_input *in)
+void kap_numbering_hash(const struct kap_line_batch *b, struct kap_arrival *ret)
 {
-    const struct kap_line_batch *b = &in->batch;
     struct shape_hashes h = { 0 };
-    if (in->cap_arrivals < b->n) {
-        kap_free(in->arrivals);
-        in->cap_arrivals = b->cap;
-        in->arrivals = kap_alloc(in->cap_arrivals * sizeof *in->arrivals);
-    }
     for (size_t i = 0; i < b->n; i++) {
         const struct kap_line_point *p = &b->points[i];
         if (i == 0 || p->shape != h.shape || p->series->family != h.family)
             hash_shape(&h, p->shape, p->series->family);
         const uint64_t series = mix(h.of_family, kap_series_tags(p->series)->hash);
-        in->arrivals[i] = (struct kap_arrival){ .hash = point_hash(series, p->time_ns, fields_hash_at(b, i, &h)),
-                                                .time_ns = p->time_ns,
-                                                .stream = (uint32_t)((series + h.of_names) >> 32) | 1 };
+        ret[i] = (struct kap_arrival){ .hash = point_hash(series, p->time_ns, fields_hash_at(b, i, &h)),
+                                       .time_ns = p->time_ns,
+                                       .stream = (uint32_t)((series + h.of_names) >> 32) | 1 };
     }
 }
 
@@ -117,13 +111,20 @@ bool kap_numbering_begin(struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
     in->first = 0;
+    in->journal_ns = 0;
     in->repeats.n = 0;
     if (!atomic_load_explicit(&e->notes, memory_order_acquire))
         return false;
-    hash_points(in);
+    if (in->cap_arrivals < in->batch.n) {
+        kap_free(in->arrivals);
+        in->cap_arrivals = in->batch.cap;
+        in->arrivals = kap_alloc(in->cap_arrivals * sizeof *in->arrivals);
+    }
+    kap_numbering_hash(&in->batch, in->arrivals);
     const int64_t now_ns = kap_clock_mono(e->clock);
     pthread_mutex_lock(&e->order_lock);
     in->first = kap_received_add(e->received, in->arrivals, in->batch.n, now_ns, &in->repeats);
+    kap_journaling_write(in, now_ns);
     return true;
 }
 
@@ -174,7 +175,7 @@ enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct 
                                 struct kap_error *err)
 {
     struct take t = { e, id, state, { 0 } };
-    const struct kap_save_sink sink = { state_begins, take_part, &t };
+    const struct kap_save_sink sink = { .began = state_begins, .part = take_part, .ctx = &t };
     KAP_TRY(kap_engine_task_save_to(e, id, &sink, err));
     *has = t.has;
     return KAP_OK;

@@ -25,12 +25,12 @@ static struct kap_str dup_str(struct kap_str s)
  * collected all points of its databases and of the measurements that its from() nodes name. That is the
  * difference of the engine's own counters between the start of the task and now. */
 
-static bool names(const struct kap_task *t, const struct kap_sym *name)
+bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement)
 {
     if (t->all_names)
         return true;
     for (size_t i = 0; i < t->nbranches; i++)
-        if (t->branches[i]->key.name == name)
+        if (t->branches[i]->key.name == measurement)
             return true;
     return false;
 }
@@ -46,7 +46,7 @@ static void set_bases(struct kap_engine *e, struct kap_task *t)
         const size_t at = t->nbases++;
         KAP_GROW(t->bases, cap, t->nbases);
         for (const struct kap_ingress *in = t->ingress_dbs[i]->first; in; in = in->next) {
-            if (!names(t, in->name))
+            if (!kap_task_reads(t, in->name))
                 continue;
             KAP_GROW(t->bases, cap, t->nbases + 1);
             t->bases[t->nbases++] = atomic_load(&in->points);
@@ -70,7 +70,7 @@ static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct ka
     for (size_t i = 0; i < t->ningress_dbs; i++) {
         int64_t known = *base++;
         for (const struct kap_ingress *in = t->ingress_dbs[i]->first; in; in = in->next) {
-            if (!names(t, in->name))
+            if (!kap_task_reads(t, in->name))
                 continue;
             sum += atomic_load(&in->points) - (known > 0 ? *base++ : 0);
             known--;
@@ -316,6 +316,7 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
         t->shard->entered_ctx = t;
     }
     t->contains = held.contains;
+    t->started_ns = kap_journaling_position(e);
     t->worker = idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
     sem_t fed;
@@ -343,10 +344,23 @@ static void leave(struct kap_engine *e, struct kap_task *t)
     atomic_fetch_sub(&t->worker->ntasks, 1);
 }
 
+/* On its worker: see engine/recovery.h. */
+static int64_t position_of(const struct kap_task *t)
+{
+    return KAP_MAX(t->started_ns, t->worker->journal_ns);
+}
+
 static void run_stop(struct kap_worker *w, void *ctx)
 {
-    kap_worker_remove_task(w, ctx);
+    struct kap_task *t = ctx;
+    t->stopped_ns = position_of(t);
+    kap_worker_remove_task(w, t);
 }
+
+struct last_state {
+    struct kap_buf *snapshot; /* NULL: it is not wanted */
+    int64_t *position_ns;     /* likewise */
+};
 
 static enum kap_status no_state(struct kap_str id, struct kap_error *err)
 {
@@ -354,17 +368,19 @@ static enum kap_status no_state(struct kap_str id, struct kap_error *err)
 }
 
 /* After it has left the worker, no other thread knows the shard: slow operations are done here. */
-static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool settle, struct kap_buf *snapshot,
+static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool settle, struct last_state ret,
                                  struct kap_error *err)
 {
     enum kap_status st = KAP_OK;
     kap_worker_call(t->worker, run_stop, t);
+    if (ret.position_ns)
+        *ret.position_ns = t->stopped_ns;
     leave(e, t);
     if (t->shard && settle)
         kap_shard_settle(t->shard);
-    if (t->shard && snapshot)
-        kap_shard_save(t->shard, snapshot);
-    if (snapshot && (!t->shard || atomic_load(&t->shard->failed)))
+    if (t->shard && ret.snapshot)
+        kap_shard_save(t->shard, ret.snapshot);
+    if (ret.snapshot && (!t->shard || atomic_load(&t->shard->failed)))
         st = no_state(t->id, err);
     kap_shard_free(t->shard);
     t->shard = NULL;
@@ -373,7 +389,7 @@ static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool 
     return st;
 }
 
-static enum kap_status stop(struct kap_engine *e, struct kap_str id, bool settle, struct kap_buf *snapshot,
+static enum kap_status stop(struct kap_engine *e, struct kap_str id, bool settle, struct last_state ret,
                             struct kap_error *err)
 {
     pthread_mutex_lock(&e->tasks_lock);
@@ -386,22 +402,22 @@ static enum kap_status stop(struct kap_engine *e, struct kap_str id, bool settle
         kap_map_del(e->tasks, id);
         pthread_mutex_unlock(&e->tasks_lock);
         task_free(t);
-        return snapshot ? no_state(id, err) : KAP_OK;
+        return ret.snapshot ? no_state(id, err) : KAP_OK;
     }
     t->state = KAP_TASK_STOPPING;
     pthread_mutex_unlock(&e->tasks_lock);
-    return stop_task(e, t, settle, snapshot, err);
+    return stop_task(e, t, settle, ret, err);
 }
 
 enum kap_status kap_engine_stop(struct kap_engine *e, struct kap_str id, bool settle, struct kap_error *err)
 {
-    return stop(e, id, settle, NULL, err);
+    return stop(e, id, settle, (struct last_state){ 0 }, err);
 }
 
 enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
-                                       struct kap_error *err)
+                                       int64_t *ret_position_ns, struct kap_error *err)
 {
-    return stop(e, id, false, out, err);
+    return stop(e, id, false, (struct last_state){ out, ret_position_ns }, err);
 }
 
 /* On the worker: a node has ended its task. One that is being stopped anyway is left to who stops it. */
@@ -646,6 +662,9 @@ static void save_part(struct kap_shard *s, void *ctx)
         kap_shard_save_begin(s);
         sv->shard = s;
         sv->number = s->saves;
+        const struct kap_task *t = kap_worker_task(kap_worker_self(), s->task, 0);
+        if (t && sv->sink->ret_position_ns)
+            *sv->sink->ret_position_ns = position_of(t);
         if (sv->sink->began)
             sv->sink->began(sv->sink->ctx);
     } else if (sv->shard != s || !s->saving || sv->number != s->saves) { /* it was started anew meanwhile */

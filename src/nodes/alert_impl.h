@@ -151,6 +151,8 @@ void alert_state_close(struct kap_node *n, const struct state *s, struct group *
 void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev);
 void alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                  struct kap_str id);
+/* While the task recovers: the topic has an event of the ID with this data time or a later one. */
+bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns);
 /* Notes the level. True: an event has to be sent, and *v is complete. */
 bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct kap_alert_verdict *v, bool is_batch);
 /* True: the latest event was inhibited, and the inhibition has ended. The present state has to be sent, and *v is

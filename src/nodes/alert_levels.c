@@ -230,6 +230,12 @@ static struct latest known_of(struct kap_node *n, const struct state *s, const s
     return latest && latest->id == id && latest->time_ns >= known.time_ns ? *latest : known;
 }
 
+bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
+{
+    struct kap_str id;
+    return alert_event_id(n, s, sub, &id) && time_ns <= known_of(n, s, sub->group, id).time_ns;
+}
+
 /* The first message of an ID: its level is that of the topic. */
 void alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                  struct kap_str id)

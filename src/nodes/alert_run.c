@@ -81,7 +81,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     kap_expect_change(p->tags); /* an event will reference the tags, which other CPUs have read since */
     if (__builtin_expect(!s->compiled, 0))
         alert_make_ready(n, s);
-    if (!counts(n, s, p))
+    if ((kap_node_recovers(n) && alert_is_recorded(n, s, &sub, p->time_ns)) || !counts(n, s, p))
         return;
     if (g->has_others)
         end_others(n, s, g, &sub, p);
@@ -162,6 +162,8 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     struct kap_alert_verdict v;
     const struct kap_point *chosen = level_of_batch(n, s, g, &v.level);
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
+    if (kap_node_recovers(n) && alert_is_recorded(n, s, &sub, v.time_ns))
+        return;
     struct kap_point judged = *chosen;
     judged.name = b->name;
     judged.group = b->group;
@@ -200,6 +202,7 @@ static bool why(struct kap_node *n, const void *state, const struct kap_why *q, 
 
 const struct kap_node_run alert_run = {
     .on_past = KAP_PAST_STOPS,
+    .recovers = true,
     .drops = "no event: the level is OK and was so before, or the state did not "
              "change (stateChangesOnly), is inhibited or flapping",
     .state_size = sizeof(struct state),

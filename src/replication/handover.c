@@ -324,6 +324,9 @@ static void note_points(struct kap_handover *h, bool alone)
     if (h->notes == !alone)
         return;
     h->notes = !alone;
+    kap_input_journal_close(KAP_STEAL(h->journal));
+    if (h->notes)
+        h->journal = kap_input_journal_open(h->opts.data_dir, h->opts.engine, h->opts.checkpoint_interval_ns);
     kap_engine_note_points(h->opts.engine, h->notes);
 }
 
@@ -397,7 +400,7 @@ static void *drive(void *arg)
         if (!leaves(h) && !alone)
             (void)release(h, true, false);
         handover_give_expire(h, false);
-        if (handover_now(h) - h->kept_ns > KEEP_POINTS_NS)
+        if (h->kept_ns ? handover_now(h) - h->kept_ns > KEEP_POINTS_NS : !h->seekers)
             handover_keep_points(h);
         size_t seeking = 0;
         for (const struct seeker *s = h->seekers; s; s = s->next)
@@ -424,6 +427,8 @@ void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w)
     pthread_mutex_lock(&h->lock);
     const struct kap_handover_stats s = h->stats;
     pthread_mutex_unlock(&h->lock);
+    struct kap_engine_stats engine;
+    kap_engine_stats(h->opts.engine, &engine);
     kap_api_stat_begin(w, "kapacitor_handover", NULL);
     kap_api_stat_value(w, "seeking", (int64_t)s.seeking);
     kap_api_stat_value(w, "leaving", (int64_t)s.leaving);
@@ -433,6 +438,7 @@ void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w)
     kap_api_stat_value(w, "checkpoints_sent", (int64_t)s.copies_sent);
     kap_api_stat_value(w, "checkpoints_kept", (int64_t)s.copies_kept);
     kap_api_stat_value(w, "failed", (int64_t)s.failed);
+    kap_api_stat_value(w, "points_not_journaled", engine.not_journaled);
     kap_api_stat_end(w);
 }
 
@@ -473,7 +479,8 @@ void kap_handover_hold(struct kap_handover *h)
     else
         atomic_store(&h->state_ns, 0);
     handover_take_arrived(h);
-    kap_free(handover_all_seekers(h, &n));
+    KAP_AUTO_FREE struct seeker **seekers = handover_all_seekers(h, &n);
+    handover_recover(h, seekers, n);
     atomic_store(&h->awaits_members, n > 0);
 }
 
@@ -506,6 +513,7 @@ void kap_handover_free(struct kap_handover *h)
     if (!h)
         return;
     kap_handover_stop(h);
+    kap_input_journal_close(h->journal);
     handover_missed_free(h);
     kap_holdings_done(&h->held);
     handover_sources_free(h);

@@ -8,7 +8,8 @@
  *  3. so are that member's records of received points (engine/received.h);
  *  4. the task starts with the state, and with the held points that the state does not contain. Points of the state
  *     that arrive here later are recognised by the records.
- * If no member runs it, it starts with the newest checkpoint here and with all held points. A task that is no
+ * If no member runs it, it starts with the newest checkpoint here, the points of the input journal that this
+ * lacks (engine/recovery.h), and all held points. A task that is no
  * longer placed here continues until its new members have it.
  *
  * A replica that missed input seeks again. Until it has a new state it raises no alerts, as they could be wrong. It
@@ -48,6 +49,7 @@ struct kap_handover_options {
     struct kap_engine *engine;
     const struct kap_clock *clock;
     const char *data_dir; /* borrowed */
+    int64_t checkpoint_interval_ns;
     struct kap_handover_feed feed;
     /* Deliveries in progress end or are passed to others, and none begins any more; false: they continue here.
      * Waits. */

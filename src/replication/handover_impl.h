@@ -5,6 +5,7 @@
 #include "base/timeouts.h"
 #include "replication/handover.h"
 #include "engine/holdings.h"
+#include "replication/input_journal.h"
 #include "task/task.h"
 #include <pthread.h>
 #include <stdatomic.h>
@@ -23,13 +24,14 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     bool started;     /* off the list when this is set */
     struct kap_task_copy copy;
     bool has_copy;
-    struct kap_holding *held; /* NULL: the task cannot start anyway */
-    uint32_t since;           /* the mark at which it began to seek */
-    kap_uuid donor;           /* "": none yet */
-    bool yields;              /* another member is starting it, or seeks it too and has a newer state on its disk */
-    bool awaits_fill;         /* another member reads its past, or does so first */
-    int64_t awaited_ns;       /* when that was so for the last time; 0: never */
-    bool has_state;           /* taken from the donor */
+    struct kap_holding *held;      /* NULL: the task cannot start anyway */
+    struct kap_recovery *recovery; /* NULL: it did not run here before this start, or there is no journal */
+    uint32_t since;                /* the mark at which it began to seek */
+    kap_uuid donor;                /* "": none yet */
+    bool yields;        /* another member is starting it, or seeks it too and has a newer state on its disk */
+    bool awaits_fill;   /* another member reads its past, or does so first */
+    int64_t awaited_ns; /* when that was so for the last time; 0: never */
+    bool has_state;     /* taken from the donor */
     struct kap_buf state;
     struct kap_span has; /* the donor's points that are in it */
 };
@@ -74,12 +76,13 @@ struct kap_handover {
     struct kap_holdings held;
     struct seeker *seekers; /* the thread's, as are the next three */
     struct source *sources;
-    bool notes;     /* the engine notes which points come */
-    bool was_alone; /* since it refuses clients */
-    bool outlived;  /* others continued when this member was stopped before this start */
+    struct kap_input_journal *journal; /* NULL: this member is alone, or it cannot be opened */
+    bool notes;                        /* the engine notes which points come */
+    bool was_alone;                    /* since it refuses clients */
+    bool outlived;                     /* others continued when this member was stopped before this start */
     /* when the states were saved that tasks started with here, by the wall clock; 0: there were none */
     _Atomic int64_t state_ns;
-    int64_t kept_ns; /* when these notes were written to disk */
+    int64_t kept_ns; /* when these notes were written to disk; 0: they are due when no task seeks */
     struct contact *contacts;
     pthread_t thread;
     bool running;
@@ -131,6 +134,7 @@ enum kap_status handover_learn_points(struct kap_handover *h, struct source *s, 
                                       struct kap_error *err);
 void handover_keep_points(struct kap_handover *h);
 void handover_recall_points(struct kap_handover *h);
+void handover_recover(struct kap_handover *h, struct seeker *const *tasks, size_t n); /* after the recall */
 bool handover_somebody_stays(struct kap_handover *h); /* another member that can be reached */
 /* Sleeps, but not into the end. False: it has come. */
 bool handover_pass(struct kap_handover *h, int64_t ns);

@@ -54,7 +54,7 @@ static void commit(struct kap_handover *h, struct kap_str name, struct kap_str b
 {
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
-    if (kap_checkpoint_write(h->opts.data_dir, name, 0, bytes, &temporary, &err) != KAP_OK ||
+    if (kap_checkpoint_write(h->opts.data_dir, name, 0, bytes, 0, &temporary, &err) != KAP_OK ||
         kap_checkpoint_commit(h->opts.data_dir, name, temporary, &err) != KAP_OK)
         kap_log_often(KAP_LOG_WARN, "cluster", "cannot save the record of received points", kap_kv_s("err", err.msg));
 }
@@ -104,8 +104,18 @@ void handover_recall_points(struct kap_handover *h)
         st = kap_engine_load_points(h->opts.engine, kap_strn(bytes.p + sizeof then_ns, bytes.n - sizeof then_ns),
                                     away_ns, &err);
     }
-    atomic_store(&h->state_ns, then_ns);
+    atomic_store(&h->state_ns, KAP_MAX(then_ns, h->journal ? kap_input_journal_latest(h->journal) : 0));
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         kap_log(KAP_LOG_WARN, "cluster", "the record of received points is missing: resent points may count twice",
                 kap_kv_s("err", err.msg));
+}
+
+void handover_recover(struct kap_handover *h, struct seeker *const *tasks, size_t n)
+{
+    if (!h->journal || n == 0)
+        return;
+    struct kap_recovery *recovery = kap_input_journal_read(h->journal);
+    for (size_t i = 0; i < n; i++)
+        tasks[i]->recovery = kap_recovery_ref(recovery);
+    kap_recovery_unref(recovery);
 }

@@ -91,6 +91,7 @@ void handover_seeker_free(struct seeker *s)
     if (s->refs-- > 0)
         return;
     kap_holding_release(s->held);
+    kap_recovery_unref(s->recovery);
     kap_buf_done(&s->state);
     if (s->has_copy)
         kap_task_copy_done(&s->copy);
@@ -159,7 +160,9 @@ static void begin(struct kap_handover *h, struct seeker *s, const struct kap_tas
 
 static struct kap_held held_after(const struct seeker *s, uint32_t mark)
 {
-    return (struct kap_held){ .hold = s->held ? kap_holding_points(s->held) : NULL, .since = mark };
+    return (struct kap_held){ .hold = s->held ? kap_holding_points(s->held) : NULL,
+                              .since = mark,
+                              .recovery = s->recovery };
 }
 
 static void begin_alone(struct kap_handover *h, struct seeker *s)
@@ -211,6 +214,7 @@ static void begin_from_state(struct kap_handover *h, struct seeker *s)
         .has_state = true,
         .held = held_after(s, s->since),
     };
+    h->kept_ns = 0; /* the disk needs the records of the other member too */
     h->opts.took_state(h->opts.renewed_ctx, s->donor);
     from.held.contains = (struct kap_contains){ handover_source(h, s->donor)->points.id, (uint32_t)s->has.upto };
     begin(h, s, &from);

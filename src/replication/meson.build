@@ -8,6 +8,7 @@ module_sources = files(
     'handover_missed.c',
     'handover_points.c',
     'handover_take.c',
+    'input_journal.c',
     'once.c',
     'once_results.c',
     'proxy.c',

@@ -3,6 +3,7 @@
 #include "runtime/trace.h"
 
 #include "base/mem.h"
+#include "runtime/lanes.h"
 #include "runtime/window_ring.h"
 
 #include <stdatomic.h>
@@ -14,6 +15,21 @@ static inline void *state_of(struct kap_node *n, struct kap_group *g)
     if (g->index >= n->nby_index || !n->by_index[g->index] || n->shard->saving)
         return kap_node_group_state(n, g);
     return n->run->group_size ? n->by_index[g->index]->data : NULL;
+}
+
+void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase)
+{
+    struct kap_shard *lane;
+    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
+        lane->recovery = phase;
+}
+
+/* What the node does with the present message. */
+static inline enum kap_on_past handling(const struct kap_node *n)
+{
+    const enum kap_recovery_phase phase = n->shard->recovery;
+    return phase == KAP_RECOVERY_NONE || (phase == KAP_RECOVERY_RECENT && n->run->recovers) ? KAP_PAST_RUNS
+                                                                                            : n->run->on_past;
 }
 
 /* A message that is watched may be timed, or followed, or both. */
@@ -42,6 +58,8 @@ static struct kap_step step_to(const struct kap_node *n, int in, const struct ka
             call_own; \
             break; \
         } \
+        if (handling(n) != KAP_PAST_RUNS) \
+            break; \
         const struct kap_step step = step_to((n), (in), (point), (batch), (ring)); \
         const struct kap_timed started = timed_begin((n)->shard); \
         (n)->shard->steps = &step; \
@@ -54,6 +72,10 @@ static struct kap_step step_to(const struct kap_node *n, int in, const struct ka
 static __attribute__((noinline)) void watched_point(struct kap_node *n, void *gs, const struct kap_point *p, int in)
 {
     struct kap_shard *s = n->shard;
+    if (handling(n) == KAP_PAST_PASSES)
+        kap_emit_point(n, p);
+    if (handling(n) != KAP_PAST_RUNS)
+        return;
     const struct kap_step step = step_to(n, in, p, NULL, NULL);
     const struct kap_timed started = timed_begin(s);
     s->steps = &step;
@@ -75,7 +97,7 @@ static inline void deliver_point(struct kap_node *n, const struct kap_point *p, 
 
 static void deliver_begin(struct kap_node *n, const struct kap_batch_begin *b, int in)
 {
-    if (!n->run->begin) {
+    if (!n->run->begin || handling(n) == KAP_PAST_PASSES) {
         state_of(n, b->group);
         kap_emit_begin(n, b);
         return;
@@ -85,7 +107,7 @@ static void deliver_begin(struct kap_node *n, const struct kap_batch_begin *b, i
 
 static void deliver_batch_point(struct kap_node *n, const struct kap_point *p, int in)
 {
-    if (!n->run->batch_point) {
+    if (!n->run->batch_point || handling(n) == KAP_PAST_PASSES) {
         kap_emit_batch_point(n, p);
         return;
     }
@@ -94,7 +116,7 @@ static void deliver_batch_point(struct kap_node *n, const struct kap_point *p, i
 
 static void deliver_end(struct kap_node *n, const struct kap_batch_begin *b, int in)
 {
-    if (!n->run->end) {
+    if (!n->run->end || handling(n) == KAP_PAST_PASSES) {
         kap_emit_end(n, b);
         return;
     }
@@ -103,7 +125,7 @@ static void deliver_end(struct kap_node *n, const struct kap_batch_begin *b, int
 
 static void deliver_barrier(struct kap_node *n, const struct kap_barrier *b, int in)
 {
-    if (!n->run->barrier) {
+    if (!n->run->barrier || handling(n) == KAP_PAST_PASSES) {
         kap_emit_barrier(n, b);
         return;
     }

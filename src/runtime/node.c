@@ -31,6 +31,11 @@ struct kap_str kap_node_task(const struct kap_node *n)
     return n->shard->task;
 }
 
+bool kap_node_recovers(const struct kap_node *n)
+{
+    return n->shard->recovery != KAP_RECOVERY_NONE;
+}
+
 struct kap_str kap_node_task_run(const struct kap_node *n)
 {
     return n->shard->run.p ? n->shard->run : KAP_STR("");
@@ -209,7 +214,7 @@ void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *f
     kap_counter_add(&n->errors, 1);
     struct kap_node_reason *reason = reason_of(n, fmt);
     reason->count++;
-    const bool told = !n->gn->quiet && !n->shard->silent && kap_log_enabled(KAP_LOG_ERROR) &&
+    const bool told = !n->gn->quiet && !n->shard->silent && !kap_node_recovers(n) && kap_log_enabled(KAP_LOG_ERROR) &&
                       kap_log_may(&n->told, kap_node_now(n), &missed);
     const bool traced = n->shard->trace != NULL;
     if (reason->text && !told && !traced) /* one text of a kind is enough, they cost more than all else here */

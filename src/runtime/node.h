@@ -91,6 +91,13 @@ enum kap_on_past {
     KAP_PAST_STOPS,  /* keeps its state, and passes nothing on */
 };
 
+/* After a restart a task processes points again that its checkpoint lacks: see engine/recovery.h. */
+enum kap_recovery_phase {
+    KAP_RECOVERY_NONE,
+    KAP_RECOVERY_OLD,    /* nodes do what enum kap_on_past says */
+    KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` run too */
+};
+
 enum kap_wanted {
     KAP_UNWANTED,
     KAP_MAYBE_WANTED, /* it depends on the point */
@@ -176,6 +183,7 @@ struct kap_node_run {
     int64_t (*latest_ns)(const void *state, const void *gs);
     bool moves_times; /* messages leave with other times than they had */
     enum kap_on_past on_past;
+    bool recovers; /* it runs in KAP_RECOVERY_RECENT, and repeats no output there */
     /* True: the node reports the end of a group to its children, and keeps the group as long as data of it may
      * arrive. NULL: never. */
     bool (*ends_groups)(const struct kap_graph_node *node);
@@ -198,6 +206,7 @@ const struct kap_graph_node *kap_node_graph(const struct kap_node *n);
 const char *kap_node_name(const struct kap_node *n);        /* "window2" */
 struct kap_str kap_node_task(const struct kap_node *n);     /* task ID */
 struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision or replay; identity of its events */
+bool kap_node_recovers(const struct kap_node *n);           /* the present message was processed before a restart */
 const struct kap_services *kap_node_services(const struct kap_node *n);
 struct kap_groups *kap_node_groups(const struct kap_node *n);
 int64_t kap_node_now(const struct kap_node *n); /* wall clock, ns */

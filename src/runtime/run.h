@@ -98,9 +98,10 @@ struct kap_shard {
     uint32_t turns;                   /* moves, and points that came over from other lanes */
     uint32_t timed_turns, next_timed; /* see timing.h */
     bool timing;
-    bool in_rows;                             /* several points are on their way: runtime/rows.h */
-    bool follows;                             /* a node wants to know the steps of messages */
-    bool watched;                             /* the present message is timed or followed */
+    bool in_rows; /* several points are on their way: runtime/rows.h */
+    bool follows; /* a node wants to know the steps of messages */
+    bool watched; /* the present message is timed, followed or recovered */
+    enum kap_recovery_phase recovery;
     bool silent;                              /* errors are counted, and not logged */
     const struct kap_step *steps;             /* of the present message, while it is watched */
     struct kap_shard *first;                  /* the task's own shard: this one, or the one that this is a lane of */
@@ -146,6 +147,7 @@ enum kap_status kap_shard_new(struct kap_graph *g, struct kap_str task, const st
 /* A shard with those nodes only for which `per_group` is set, by index, and the groups of `first`, which must outlive it. */
 enum kap_status kap_shard_new_lane(struct kap_shard *first, const bool *per_group, struct kap_shard **ret,
                                    struct kap_error *err);
+void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase); /* also of its lanes */
 /* Closes all groups and nodes, children first. NULL is fine. */
 void kap_shard_free(struct kap_shard *s);
 struct kap_node *kap_shard_node(struct kap_shard *s, const char *name); /* NULL: none of that name */

@@ -15,7 +15,7 @@ static inline void kap_timing_begin(struct kap_shard *s, uint32_t messages)
 {
     s->turns += messages;
     s->timing = (int32_t)(s->turns - s->next_timed) > 0;
-    s->watched = s->timing || s->follows;
+    s->watched = s->timing || s->follows || s->recovery;
     s->child_ns = 0;
     if (__builtin_expect(s->timing, 0))
         kap_timing_turn(s);

@@ -290,7 +290,7 @@ void kap_journal_read(struct kap_journal *j, int64_t from_ns,
     pthread_mutex_unlock(&j->files_lock);
     struct places places = { 0 };
     bool more = true;
-    while (more && n-- > 0 && files[n].last_ns >= from_ns) {
+    while (more && n-- > 0 && (files[n].last_ns >= from_ns || files[n].last_ns == 0)) {
         KAP_AUTO_FREE char *path = path_of(j, files[n].number);
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
         places.n = 0;
@@ -313,6 +313,14 @@ int64_t kap_journal_oldest(struct kap_journal *j)
         oldest = j->files[i].first_ns;
     pthread_mutex_unlock(&j->files_lock);
     return oldest;
+}
+
+int64_t kap_journal_latest(struct kap_journal *j)
+{
+    pthread_mutex_lock(&j->lock);
+    const int64_t latest_ns = j->latest_ns;
+    pthread_mutex_unlock(&j->lock);
+    return latest_ns;
 }
 
 /* --- life --- */
@@ -338,7 +346,8 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
     closedir(dir);
     if (j->n)
         qsort(j->files, j->n, sizeof *j->files, by_number);
-    j->latest_ns = j->n ? j->files[j->n - 1].last_ns : 0;
+    for (size_t i = 0; i < j->n; i++) /* the last file may be empty */
+        j->latest_ns = KAP_MAX(j->latest_ns, j->files[i].last_ns);
     *ret = j;
     return KAP_OK;
 }

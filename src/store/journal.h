@@ -34,5 +34,6 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err);
 void kap_journal_read(struct kap_journal *j, int64_t from_ns,
                       bool (*fn)(void *ctx, int64_t time_ns, struct kap_str record), void *ctx);
 int64_t kap_journal_oldest(struct kap_journal *j); /* time of the first record; 0: there is none */
+int64_t kap_journal_latest(struct kap_journal *j); /* of the last one */
 
 #endif

@@ -63,7 +63,8 @@ struct kap_checkpoint_writer {
 };
 
 /* The numbers are known at the end only, and the line keeps the length that the largest would have. */
-static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, uint64_t sum)
+static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, uint64_t sum,
+                       int64_t position_ns)
 {
     char hex[17];
     struct kap_json j;
@@ -83,13 +84,15 @@ static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *
     kap_json_key(&j, "sum");
     snprintf(hex, sizeof hex, "%016llx", (unsigned long long)sum);
     kap_json_cstr(&j, hex);
+    kap_json_key(&j, "position");
+    kap_json_i64(&j, position_ns);
     kap_json_object_end(&j);
 }
 
 static size_t header_bytes(const struct kap_checkpoint_writer *w)
 {
     KAP_AUTO_BUF struct kap_buf longest = { 0 };
-    put_header(&longest, w, INT64_MAX, 0);
+    put_header(&longest, w, INT64_MAX, 0, INT64_MAX);
     return longest.n + 1;
 }
 
@@ -153,12 +156,13 @@ void kap_checkpoint_drop(struct kap_checkpoint_writer *w)
     writer_free(w);
 }
 
-enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, char **temporary, struct kap_error *err)
+enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t position_ns, char **temporary,
+                                   struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf header = { 0 };
     const uint64_t sum = kap_hash_end(w->hash);
     w->hash = kap_hash_new();
-    put_header(&header, w, (int64_t)w->bytes, sum);
+    put_header(&header, w, (int64_t)w->bytes, sum, position_ns);
     for (size_t n = header_bytes(w) - 1; header.n < n;)
         kap_buf_addc(&header, ' ');
     kap_buf_addc(&header, '\n');
@@ -174,13 +178,13 @@ enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, char **tempo
 }
 
 enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t graph, struct kap_str state,
-                                     char **temporary, struct kap_error *err)
+                                     int64_t position_ns, char **temporary, struct kap_error *err)
 {
     struct kap_checkpoint_writer *w;
     KAP_TRY(kap_checkpoint_begin(dir, task, graph, &w, err));
     const enum kap_status st = kap_checkpoint_add(w, state, err);
     if (st == KAP_OK)
-        return kap_checkpoint_end(w, temporary, err);
+        return kap_checkpoint_end(w, position_ns, temporary, err);
     kap_checkpoint_drop(w);
     return st;
 }
@@ -293,7 +297,28 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
     return st;
 }
 
-/* --- removing --- */
+/* Owned; NULL: there is no such file, or it has no header. */
+static json_t *read_header(const char *path)
+{
+    char line[HEADER_MAX_BYTES];
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return NULL;
+    const ssize_t n = read(fd, line, sizeof line);
+    close(fd);
+    struct kap_str rest;
+    return split(kap_strn(line, n > 0 ? (size_t)n : 0), &rest);
+}
+
+bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    json_t *header = read_header(path);
+    const bool exists = header != NULL;
+    *ret_ns = json_integer_value(json_object_get(header, "position"));
+    json_decref(header);
+    return exists;
+}
 
 int64_t kap_checkpoint_time(const char *dir, struct kap_str task)
 {
@@ -301,6 +326,8 @@ int64_t kap_checkpoint_time(const char *dir, struct kap_str task)
     struct stat s;
     return stat(path, &s) == 0 ? s.st_mtim.tv_sec * INT64_C(1000000000) + s.st_mtim.tv_nsec : 0;
 }
+
+/* --- removing --- */
 
 void kap_checkpoint_remove(const char *dir, struct kap_str task)
 {
@@ -311,14 +338,7 @@ void kap_checkpoint_remove(const char *dir, struct kap_str task)
 /* The task that a file says to be of; owned, NULL: it does not say. */
 static char *owner(const char *path)
 {
-    char line[HEADER_MAX_BYTES];
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return NULL;
-    const ssize_t n = read(fd, line, sizeof line);
-    close(fd);
-    struct kap_str rest;
-    json_t *header = split(kap_strn(line, n > 0 ? (size_t)n : 0), &rest);
+    json_t *header = read_header(path);
     const char *task = json_string_value(json_object_get(header, "task"));
     char *ret = task ? kap_strdup(task) : NULL;
     json_decref(header);

@@ -77,7 +77,8 @@ struct kap_tasks {
     struct kap_fills *fills;                /* NULL: tasks are not filled */
     /* checkpoints; the condition goes with queue_lock and `ending` */
     bool saving;
-    pthread_cond_t no_more_saving;
+    int64_t save_new_at_ns; /* see kap_tasks_save_soon(); 0: not requested */
+    pthread_cond_t saver_woken;
     pthread_t saver;
 };
 
@@ -205,6 +206,8 @@ void kap_tasks_pause(struct kap_tasks *t, struct kap_str id);
 /* The state to start with; nothing is appended when there is none that fits, which is logged. *changed: it is of an
  * earlier form of the task. */
 void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_buf *state, bool *changed);
+int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def); /* see engine/recovery.h */
+void kap_tasks_save_soon(struct kap_tasks *t); /* the tasks that were not saved since their start */
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id);
 uint64_t kap_definition_fingerprint(const struct kap_definition *def, const struct kap_graph *graph);
 

@@ -103,6 +103,8 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     bool changed = false;
     if (!s->from.has_state)
         kap_tasks_recall(t, def->id, fingerprint, &state, &changed);
+    if (s->from.held.recovery)
+        s->from.held.position_ns = kap_tasks_position(t, def);
     char run[24];
     snprintf(run, sizeof run, "%lld", (long long)def->run_ns);
     const struct kap_task_options opt = { .id = def->id,
@@ -119,6 +121,8 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     KAP_TRY(kap_engine_start(t->opt.engine, &opt, &s->err));
     kap_tasks_set_running(t, def->id, def->run_ns, fingerprint, opt.snapshot.n == 0);
     s->generation = kap_tasks_running(t, def->id).generation;
+    if (opt.held.contains.history || opt.held.recovery)
+        kap_tasks_save_soon(t); /* the input journal does not lead from its checkpoint to this state */
     if (!t->opt.source_start)
         return KAP_OK;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };

@@ -1,12 +1,13 @@
 /* Keeping the state of running tasks over restarts and reloads. */
 #include "task/internal.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "task/checkpoint.h"
 
-#include <time.h>
+#define GATHER_NS (100 * KAP_MS) /* for other tasks that start */
 
 static bool keeps(const struct kap_tasks *t)
 {
@@ -48,6 +49,13 @@ void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, st
         log_failure("task starts without state: its checkpoint cannot be used", id, &err);
 }
 
+/* A task without a checkpoint has had no state since it was enabled, or was not saved yet. */
+int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def)
+{
+    int64_t position_ns;
+    return keeps(t) && kap_checkpoint_position(t->opt.checkpoints, def->id, &position_ns) ? position_ns : def->run_ns;
+}
+
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)
 {
     if (keeps(t))
@@ -82,12 +90,13 @@ void kap_tasks_pause(struct kap_tasks *t, struct kap_str id)
     }
     if (t->opt.source_stop)
         t->opt.source_stop(t->opt.source_ctx, id);
-    const bool executed = kap_engine_stop_saving(t->opt.engine, id, &state, &err) == KAP_OK;
+    int64_t position_ns = 0;
+    const bool executed = kap_engine_stop_saving(t->opt.engine, id, &state, &position_ns, &err) == KAP_OK;
     if (executed && state.n == 0)
         kap_checkpoint_remove(t->opt.checkpoints, id);
-    else if (executed &&
-             (kap_checkpoint_write(t->opt.checkpoints, id, r.graph, kap_buf_str(&state), &temporary, &err) != KAP_OK ||
-              kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) != KAP_OK))
+    else if (executed && (kap_checkpoint_write(t->opt.checkpoints, id, r.graph, kap_buf_str(&state), position_ns,
+                                               &temporary, &err) != KAP_OK ||
+                          kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) != KAP_OK))
         log_failure("task's state is not kept", id, &err);
     kap_tasks_halted(t, id);
 }
@@ -118,11 +127,12 @@ static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint6
 {
     struct writing wr = { .copy = copy, .err = err };
     struct kap_error gone;
+    int64_t position_ns = 0;
     KAP_TRY(kap_checkpoint_begin(t->opt.checkpoints, id, graph, &wr.w, err));
-    const struct kap_save_sink sink = { .part = write_part, .ctx = &wr };
+    const struct kap_save_sink sink = { .part = write_part, .ctx = &wr, .ret_position_ns = &position_ns };
     const enum kap_status st = kap_engine_task_save_to(t->opt.engine, id, &sink, &gone);
     if (st == KAP_OK && wr.bytes)
-        return kap_checkpoint_end(wr.w, temporary, err);
+        return kap_checkpoint_end(wr.w, position_ns, temporary, err);
     kap_checkpoint_drop(wr.w);
     if (wr.failed)
         return KAP_EIO;
@@ -173,7 +183,7 @@ enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int6
     KAP_AUTO_FREE char *temporary = NULL;
     if (!keeps(t))
         return kap_fail(err, KAP_ESTATE, "checkpoints are not kept here");
-    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, &temporary, err));
+    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, 0, &temporary, err));
     pthread_mutex_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const bool wanted = def && def->enabled && def->run_ns == run_ns && kap_tasks_running(t, id).run_ns == 0;
@@ -194,38 +204,57 @@ static bool ending(struct kap_tasks *t)
     return ret;
 }
 
-/* False: the end has come. */
-static bool sleep_until(struct kap_tasks *t, const struct timespec *at)
+void kap_tasks_save_soon(struct kap_tasks *t)
 {
-    int rc = 0;
     pthread_mutex_lock(&t->queue_lock);
-    while (!t->ending && rc == 0)
-        rc = pthread_cond_timedwait(&t->no_more_saving, &t->queue_lock, at);
+    if (t->saving && !t->save_new_at_ns) {
+        t->save_new_at_ns = kap_clock_mono(&kap_clock_system) + GATHER_NS;
+        pthread_cond_signal(&t->saver_woken);
+    }
+    pthread_mutex_unlock(&t->queue_lock);
+}
+
+/* Until that time, or that of kap_tasks_save_soon(). False: the end has come. */
+static bool sleep_until(struct kap_tasks *t, int64_t at_ns)
+{
+    pthread_mutex_lock(&t->queue_lock);
+    while (!t->ending) {
+        const int64_t left_ns = (t->save_new_at_ns ? KAP_MIN(t->save_new_at_ns, at_ns) : at_ns) -
+                                kap_clock_mono(&kap_clock_system);
+        if (left_ns <= 0)
+            break;
+        (void)kap_cond_wait_for(&t->saver_woken, &t->queue_lock, left_ns);
+    }
+    t->save_new_at_ns = 0;
     const bool go_on = !t->ending;
     pthread_mutex_unlock(&t->queue_lock);
     return go_on;
 }
 
+/* `only_new`: tasks that were not saved since their start. */
+static void save_all(struct kap_tasks *t, bool only_new)
+{
+    size_t n;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        if (v[i]->enabled && !ending(t) && !(only_new && kap_tasks_running(t, v[i]->id).saved_moves))
+            save(t, v[i]->id);
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+}
+
 static void *saver(void *arg)
 {
     struct kap_tasks *t = arg;
-    for (;;) {
-        struct timespec at;
-        clock_gettime(CLOCK_MONOTONIC, &at);
-        const int64_t ns = at.tv_nsec + t->opt.checkpoint_interval_ns % INT64_C(1000000000);
-        at.tv_sec += t->opt.checkpoint_interval_ns / INT64_C(1000000000) + ns / INT64_C(1000000000);
-        at.tv_nsec = ns % INT64_C(1000000000);
-        if (!sleep_until(t, &at))
-            return NULL;
-        size_t n;
-        struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
-        for (size_t i = 0; i < n; i++) {
-            if (v[i]->enabled && !ending(t))
-                save(t, v[i]->id);
-            kap_definition_unref(v[i]);
-        }
-        kap_free(v);
+    int64_t at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
+    while (sleep_until(t, at_ns)) {
+        const bool is_early = kap_clock_mono(&kap_clock_system) < at_ns;
+        save_all(t, is_early);
+        if (!is_early)
+            at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
     }
+    return NULL;
 }
 
 static bool is_enabled(void *ctx, struct kap_str id)
@@ -244,11 +273,7 @@ enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err)
     kap_checkpoint_sweep(t->opt.checkpoints, is_enabled, t);
     if (t->opt.checkpoint_interval_ns <= 0)
         return KAP_OK;
-    pthread_condattr_t attr;
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&t->no_more_saving, &attr);
-    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&t->saver_woken, NULL);
     t->saving = kap_thread_start(&t->saver, "checkpoints", saver, t) == 0;
     return t->saving ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start a thread for checkpoints");
 }
@@ -259,9 +284,9 @@ void kap_tasks_keep_end(struct kap_tasks *t)
         return;
     pthread_mutex_lock(&t->queue_lock);
     t->ending = true;
-    pthread_cond_signal(&t->no_more_saving);
+    pthread_cond_signal(&t->saver_woken);
     pthread_mutex_unlock(&t->queue_lock);
     pthread_join(t->saver, NULL);
-    pthread_cond_destroy(&t->no_more_saving);
+    pthread_cond_destroy(&t->saver_woken);
     t->saving = false;
 }

@@ -289,7 +289,7 @@ static void state_moves_between_numbers_of_workers(void **state)
             if (part)
                 assert_int_equal(kap_engine_task_save(e, id_of(i, id), &snapshots[i], &err), KAP_OK);
             else
-                assert_int_equal(kap_engine_stop_saving(e, id_of(i, id), &snapshots[i], &err), KAP_OK);
+                assert_int_equal(kap_engine_stop_saving(e, id_of(i, id), &snapshots[i], NULL, &err), KAP_OK);
         }
         kap_engine_free(e);
     }

@@ -300,7 +300,7 @@ static void go(struct play *p, struct member *m)
     kap_engine_drain(m->e);
     for (size_t i = 0; i < TASKS; i++) {
         kap_buf_reset(&m->states[i]);
-        OK(kap_engine_stop_saving(m->e, kap_str(task_names[i]), &m->states[i], &err), &err);
+        OK(kap_engine_stop_saving(m->e, kap_str(task_names[i]), &m->states[i], NULL, &err), &err);
     }
     kap_buf_reset(&m->points);
     if (m->kept)

@@ -42,7 +42,7 @@ static void put(const char *task, uint64_t graph, struct kap_str state)
 {
     struct kap_error err;
     KAP_AUTO_FREE char *temporary = NULL;
-    OK(kap_checkpoint_write(dir, kap_str(task), graph, state, &temporary, &err), &err);
+    OK(kap_checkpoint_write(dir, kap_str(task), graph, state, 0, &temporary, &err), &err);
     OK(kap_checkpoint_commit(dir, kap_str(task), temporary, &err), &err);
 }
 
@@ -87,7 +87,7 @@ TEST(a_new_state_replaces_the_old_one_or_leaves_it)
     KAP_AUTO_BUF struct kap_buf got = { 0 };
     KAP_AUTO_FREE char *temporary = NULL;
     put("a", 7, KAP_STR("old"));
-    OK(kap_checkpoint_write(dir, KAP_STR("a"), 7, KAP_STR("half"), &temporary, &err), &err);
+    OK(kap_checkpoint_write(dir, KAP_STR("a"), 7, KAP_STR("half"), 0, &temporary, &err), &err);
     OK(kap_checkpoint_read(dir, KAP_STR("a"), 7, &got, &changed, &err), &err);
     STR_EQ(kap_buf_str(&got), "old");
     kap_checkpoint_abandon(temporary);
@@ -158,7 +158,7 @@ TEST(leftovers_are_swept)
     KAP_AUTO_FREE char *temporary = NULL, *mine = kap_asprintf("%s/notes", dir);
     put("a", 7, KAP_STR("x"));
     put("b", 7, KAP_STR("x"));
-    OK(kap_checkpoint_write(dir, KAP_STR("b"), 7, KAP_STR("y"), &temporary, &err), &err);
+    OK(kap_checkpoint_write(dir, KAP_STR("b"), 7, KAP_STR("y"), 0, &temporary, &err), &err);
     fclose(fopen(mine, "w"));
     kap_checkpoint_sweep(dir, only_b, NULL);
     assert_int_equal(count_files(), 2);

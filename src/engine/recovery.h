@@ -1,0 +1,33 @@
+/* Recovery of tasks after a restart, from a journal of the input.
+ *
+ * While the engine records received points (engine/received.h), it also passes each new point to a journal. A record
+ * of the journal has a time, which increases with each write. The state of a task contains the records up to such a
+ * time: its *position*. After a restart a task gets the points of the journal that its state lacks:
+ *  - with its own checkpoint, those after the position of the checkpoint;
+ *  - with the state of another member, those of the last seconds that this member has not received.
+ * These points change the states of nodes, and have no other effect: see enum kap_recovery_phase.
+ *
+ * Ownership: a recovery is counted, and is released before its engine. Threads: any except workers; it is filled by
+ * one thread. Limits: see the constants. */
+#ifndef KAP_ENGINE_RECOVERY_H
+#define KAP_ENGINE_RECOVERY_H
+
+#include "engine/engine.h"
+
+#define KAP_JOURNAL_BYTES_A_SECOND (1 << 20) /* input beyond this average is not written to the journal.. */
+#define KAP_JOURNAL_BURST_BYTES (16 << 20)   /* ..except for so much at a time */
+
+/* `add` is called with a lock of the engine held, and must not wait for the disk. NULL: there is no journal any more.
+ * `latest_ns`: the time of the newest record that the journal has. */
+void kap_engine_set_journal(struct kap_engine *e, void (*add)(void *ctx, int64_t time_ns, struct kap_str record),
+                            void *ctx, int64_t latest_ns);
+
+struct kap_recovery *kap_recovery_new(struct kap_engine *e);
+/* Records are added newest first. False: the recovery is full, and older records are not wanted. */
+bool kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_str record);
+/* After the last record, and before other input: the points count as received. Returns their number. */
+size_t kap_recovery_finish(struct kap_recovery *r);
+struct kap_recovery *kap_recovery_ref(struct kap_recovery *r); /* NULL is fine */
+void kap_recovery_unref(struct kap_recovery *r);               /* NULL is fine */
+
+#endif

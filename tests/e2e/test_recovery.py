@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""After a restart tasks get the points that their state lacks from the input journal of their member.
+
+usage: test_recovery.py DEBUG_BUILD [RELEASE_BUILD]
+"""
+import json
+import pathlib
+import shutil
+import sys
+import time
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import Cluster, Sink, wait_for  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
+ALERT = """stream|from().measurement('m').groupBy('host')
+    |alert().id('{{ index .Tags "host" }}').crit(lambda: "v" > 0).stateChangesOnly().post('%s')"""
+
+
+class Recovery(unittest.TestCase):
+    def make(self, script, config=''):
+        cluster = Cluster(BUILD, ('serverA', 'serverB'), config)
+        self.addCleanup(cluster.__exit__, None, None, None)
+        self.members = cluster.start().join().members
+        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
+        self.await_task()
+        return self.members
+
+    def sink(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        return sink
+
+    def await_task(self, members=None):
+        wait_for('the task runs', lambda: all('t' in m.running() for m in members or self.members), 30)
+
+    def write(self, lines, members=None):
+        """Returns when the points are in the journals, unless they are known."""
+        for member in members or self.members:
+            member.write('\n'.join(lines), 'd', 'r', 's')
+        time.sleep(0.2)
+
+    def points(self, first, last, members=None):
+        self.write([f'm v=1 {t}' for t in range(first, last + 1)], members)
+
+    def kill_all(self):
+        for member in self.members:
+            member.kill()
+
+    def start_all(self):
+        for member in self.members:
+            member.start(wait=False)
+        self.await_task()
+
+    def expect_count(self, n, members=None):
+        def count(member):
+            status, body = member.request('GET', '/kapacitor/v1/tasks/t/out')
+            series = json.loads(body)['series'] if status == 200 else None
+            return series[0]['values'][0][1] if series else 0
+        for member in members or self.members:
+            wait_for(f'{member.hostname} counts {n}', lambda m=member: count(m) >= n)
+            self.assertEqual(count(member), n, member.hostname)
+
+    def await_checkpoints(self, members=None):
+        for member in members or self.members:
+            wait_for('a checkpoint', (member.folder / 'data/checkpoints/t.checkpoint').exists)
+
+    def test_all_are_killed_before_the_first_checkpoint(self):
+        self.make(COUNT)
+        self.points(1, 600)
+        self.points(590, 700)
+        self.kill_all()
+        self.start_all()
+        self.points(690, 701)  # a client sends its last write again
+        self.expect_count(701)
+
+    def test_all_are_killed_after_a_checkpoint_and_again(self):
+        self.make(COUNT, '[task]\n  snapshot-interval = "3s"\n')
+        self.points(1, 10)
+        self.await_checkpoints()
+        for last in (20, 30):
+            self.points(last - 9, last)
+            self.kill_all()
+            self.start_all()
+        self.points(31, 31)
+        self.expect_count(31)
+
+    def test_a_clean_stop_repeats_nothing(self):
+        self.make(COUNT)
+        self.points(1, 10)
+        for member in self.members:
+            member.stop()
+        self.start_all()
+        self.points(11, 11)
+        self.expect_count(11)
+
+    def test_a_state_that_was_taken_survives_a_crash(self):
+        a, b = self.make(COUNT)
+        self.points(1, 10)
+        b.kill()
+        self.points(11, 20, [a])
+        b.start()
+        self.await_checkpoints([b])
+        self.points(21, 30)
+        self.kill_all()
+        b.start()
+        self.await_task([b])
+        self.points(31, 31, [b])
+        self.expect_count(31, [b])
+
+    def test_a_point_that_one_member_has_survives_restarts_of_both(self):
+        a, b = self.make(COUNT)
+        self.points(1, 10)
+        self.points(11, 11, [a])
+        for member in (a, b):
+            member.stop()
+            member.start()
+            self.await_task()
+        self.points(11, 11, [b])
+        self.points(12, 12)
+        self.expect_count(12)
+
+    def test_a_journal_that_is_cut_off_costs_its_last_write(self):
+        self.make(COUNT)
+        self.points(1, 10)
+        self.points(11, 20)
+        self.kill_all()
+        for member in self.members:
+            file, = (member.folder / 'data/input').iterdir()
+            data = file.read_bytes()
+            file.write_bytes(data[:data.rindex(b'\x01d\x01r') + 9])
+        self.start_all()
+        self.points(21, 21)
+        self.expect_count(11)
+
+    def test_requests_are_not_repeated(self):
+        sink = self.sink()
+        self.make(f"stream|from().measurement('m')|httpPost('{sink.url}')|window().periodCount(99).everyCount(1)|count('v')|httpOut('out')")
+        self.points(1, 5)
+        self.expect_count(5)
+        self.kill_all()
+        self.start_all()
+        self.points(6, 6)
+        self.expect_count(6)
+        self.assertEqual(len(sink.all()), 6)
+
+    def levels(self, sink, n):
+        wait_for(f'{n} alerts', lambda: len(sink.all()) >= n, 20)
+        return [(d.event['id'], d.event['level']) for d in sink.all()]
+
+    def test_alerts_are_not_repeated(self):
+        sink = self.sink()
+        self.make(ALERT % sink.url)
+        self.write(['m,host=a v=1 1', 'm,host=a v=0 2', 'm,host=a v=1 3'])
+        self.levels(sink, 3)
+        time.sleep(0.5)  # states are stored every 50 ms
+        self.kill_all()
+        self.start_all()
+        self.write(['m,host=a v=0 4'])
+        self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
+
+    def test_an_alert_that_was_not_stored_is_raised_again(self):
+        """Without it the receiver would never get the OK, as the stored level is OK already."""
+        sink = self.sink()
+        self.make(ALERT % sink.url)
+        self.write(['m,host=a v=1 1'])
+        self.levels(sink, 1)
+        self.kill_all()
+        for member in self.members:
+            for file in (member.folder / 'data').glob('alert.db*'):
+                shutil.move(file, member.folder)
+        self.start_all()
+        self.write(['m,host=a v=0 2'])
+        self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'CRITICAL'), ('a', 'OK')])
+
+    def test_input_beyond_the_rate_limit_is_counted(self):
+        a, _ = self.make("stream|from().measurement('m')|httpOut('out')")
+        for k in range(5):
+            a.write('\n'.join(f'm s="{"x" * 1000}" {k * 10000 + t}' for t in range(8000)), 'd', 'r', 's')
+        self.assertGreater(a.stats('kapacitor_handover')['points_not_journaled'], 0)
+        self.assertLess(sum(f.stat().st_size for f in (a.folder / 'data/input').iterdir()), 35 << 20)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=[sys.argv[0], '-v'])
