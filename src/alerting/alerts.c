@@ -663,7 +663,7 @@ struct kap_board *kap_alerts_board(struct kap_alerts *a)
 void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
 {
     atomic_store(&a->members, n);
-    alerts_delivery_members(a, members, n);
+    kap_delivery_members(a->delivery, members, n);
     alerts_links_members(a);
     touch(a);
 }

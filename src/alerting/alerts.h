@@ -8,7 +8,7 @@
 #include "alert/dispatch.h"
 #include "alert/board.h"
 #include "alert/silences.h"
-#include "cluster/life.h"
+#include "base/liveness.h"
 #include "config/config.h"
 #include "membership/cluster.h"
 #include "history/console.h"

@@ -307,22 +307,6 @@ static void notice(void *ctx, const struct kap_delivery_notice *n)
                     kap_kv_s("detail", n->text));
 }
 
-void alerts_delivery_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
-{
-    static const enum kap_delivery_life lives[] = {
-        [KAP_LIFE_ALIVE] = KAP_DELIVERY_ALIVE,
-        [KAP_LIFE_UNKNOWN] = KAP_DELIVERY_UNKNOWN,
-        [KAP_LIFE_PRESUMED] = KAP_DELIVERY_SILENT,
-        [KAP_LIFE_DEAD] = KAP_DELIVERY_SILENT,
-    };
-    struct kap_delivery_member list[KAP_DELIVERY_MEMBERS];
-    n = KAP_MIN(n, KAP_COUNT(list));
-    for (size_t i = 0; i < n; i++)
-        list[i] = (struct kap_delivery_member){ members[i].id,
-                                                members[i].refuses ? KAP_DELIVERY_REFUSES : lives[members[i].life] };
-    kap_delivery_members(a->delivery, list, n);
-}
-
 void alerts_delivery_new(struct kap_alerts *a)
 {
     const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");

@@ -141,6 +141,5 @@ enum kap_status alerts_delivery_load(struct kap_alerts *a, struct kap_error *err
 void alerts_delivery_submit(struct kap_alerts *a, struct kap_event *ev);
 void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o);
 void alerts_lease(struct kap_alerts *a); /* passes the lease to the dispatcher */
-void alerts_delivery_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
 
 #endif

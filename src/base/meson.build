@@ -1,3 +1,3 @@
 module_sources = files('actor.c', 'arena.c', 'blocked.c', 'buf.c', 'cidr.c', 'clock.c', 'cron.c', 'diff.c', 'duration.c', 'error.c', 'escape.c', 'files.c', 'from_data.c', 'gotime.c', 'gzip.c', 'heap.c', 'http.c', 'json.c', 'json_read.c', 'json_tree.c', 'log.c', 'loop.c', 'map.c', 'mem.c', 'names.c', 'number.c', 'power.c', 'random.c', 'shadow.c', 'small.c', 'spares.c', 'steady.c', 'str.c', 'sym.c', 'table.c', 'text.c', 'thread.c', 'uuid.c', 'yaml.c')
-module_sources += files('size.c', 'tz.c')
+module_sources += files('liveness.c', 'size.c', 'tz.c')
 configure_file(input: 'version.h.in', output: 'version.h', configuration: {'version': meson.project_version()})

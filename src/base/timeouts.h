@@ -1,5 +1,5 @@
 /* All timeouts by which a member decides whether another one is slow, cut off or down. Gossip has its own, which are
- * those of SWIM (gossip/swim.c). docs/protocol.md shows them on one time line. */
+ * those of SWIM (gossip/swim.c). base/liveness.h decides with them, and docs/protocol.md shows them on one time line. */
 #ifndef KAP_BASE_TIMEOUTS_H
 #define KAP_BASE_TIMEOUTS_H
 
@@ -12,11 +12,13 @@
 #define KAP_WRITE_WAIT_NS (800 * KAP_MS)         /* a forwarded write is answered without it */
 #define KAP_SILENCE_NS (2 * KAP_HEARTBEAT_NS)    /* it is slow or cut off, or this member is */
 #define KAP_LEASE_NS (1500 * KAP_MS)             /* the leader stops sending alerts */
+#define KAP_FRESH_NS (2 * KAP_S)                 /* what it said last is out of date */
 #define KAP_KEEP_ALIVE_NS (2 * KAP_S)            /* its connection is probed */
 #define KAP_SLOW_LEASE_NS (3500 * KAP_MS)        /* the lease while all members answer slowly */
 #define KAP_TAKEOVER_NS (4 * KAP_S)              /* it is removed from the view; the next member leads */
 #define KAP_ONCE_CALL_NS (4500 * KAP_MS)         /* another replica does the work that it had claimed */
 #define KAP_LINK_DOWN_NS (3 * KAP_KEEP_ALIVE_NS) /* its connection is closed */
+#define KAP_ONCE_RETRY_NS (10 * KAP_S)           /* it is asked for claims again */
 #define KAP_CUT_OFF_NS (60 * KAP_S)              /* a member that reaches no majority accepts writes again */
 #define KAP_DOWN_NS (10 * KAP_MINUTE)            /* its silence no longer means that this member may be cut off */
 

@@ -324,7 +324,7 @@ static void set_linked(struct kap_forwarder *f, struct forwarder_peer *p, bool l
         send_more(f, p, now_ns);
 }
 
-void kap_forwarder_members(struct kap_forwarder *f, const struct kap_forward_member *members, size_t n, int64_t now_ns)
+void kap_forwarder_members(struct kap_forwarder *f, const struct kap_member_life *members, size_t n, int64_t now_ns)
 {
     bool still[KAP_MEMBERS_MAX] = { false };
     forwarder_time(f, now_ns);

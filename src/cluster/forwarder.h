@@ -24,6 +24,7 @@
 #define KAP_CLUSTER_FORWARDER_H
 
 #include "base/duration.h"
+#include "base/liveness.h"
 #include "base/uuid.h"
 #include "cluster/forward.h"
 #include "cluster/member.h"
@@ -87,13 +88,8 @@ struct kap_forwarder *kap_forwarder_new(const char *self, uint64_t origin, const
                                         int64_t now_ns);
 void kap_forwarder_free(struct kap_forwarder *f); /* clients that wait are refused; NULL is fine */
 
-struct kap_forward_member {
-    struct kap_str id;
-    bool linked;
-    bool silent; /* it is not, because nothing came from it any more */
-};
 /* The others, whenever something about them changes. */
-void kap_forwarder_members(struct kap_forwarder *f, const struct kap_forward_member *members, size_t n, int64_t now_ns);
+void kap_forwarder_members(struct kap_forwarder *f, const struct kap_member_life *members, size_t n, int64_t now_ns);
 int kap_forwarder_place(const struct kap_forwarder *f, struct kap_str member); /* -1: not listed */
 kap_forward_set kap_forwarder_unreached(const struct kap_forwarder *f);
 kap_forward_set kap_forwarder_behind(const struct kap_forwarder *f);

@@ -168,7 +168,7 @@ static struct peer *list_peer(struct kap_delivery *d, struct kap_str id)
     return p;
 }
 
-void kap_delivery_members(struct kap_delivery *d, const struct kap_delivery_member *members, size_t n)
+void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *members, size_t n)
 {
     delivery_enter(d);
     bool still[KAP_DELIVERY_MEMBERS] = { false };
@@ -176,7 +176,7 @@ void kap_delivery_members(struct kap_delivery *d, const struct kap_delivery_memb
     d->nlisted = 0;
     for (size_t i = 0; i < n; i++) {
         if (kap_str_eq(members[i].id, d->config.self)) {
-            is_defined = members[i].life != KAP_DELIVERY_UNKNOWN;
+            is_defined = members[i].life != KAP_LIFE_UNKNOWN;
             continue;
         }
         struct peer *p = list_peer(d, members[i].id);
@@ -184,11 +184,7 @@ void kap_delivery_members(struct kap_delivery *d, const struct kap_delivery_memb
             continue;
         still[p - d->peers] = true;
         d->nlisted++;
-        const bool is_gone = members[i].life == KAP_DELIVERY_SILENT || members[i].life == KAP_DELIVERY_REFUSES;
-        if (is_gone && !p->gone)
-            p->gone_at = d->now;
-        p->gone = is_gone;
-        p->refuses = members[i].life == KAP_DELIVERY_REFUSES;
+        kap_failure_report_update(&p->failure, &members[i], d->now);
     }
     for (size_t i = 0; i < d->npeers; i++)
         d->peers[i].listed = still[i];

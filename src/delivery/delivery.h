@@ -20,6 +20,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/error.h"
+#include "base/liveness.h"
 
 struct kap_delivery;
 
@@ -195,19 +196,9 @@ void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct 
 bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, struct kap_str handler,
                           enum kap_delivery_verdict verdict);
 
-enum kap_delivery_life {
-    KAP_DELIVERY_ALIVE,
-    KAP_DELIVERY_UNKNOWN, /* not heard since our start */
-    KAP_DELIVERY_SILENT,  /* declared dead; it may be running where we do not reach it */
-    KAP_DELIVERY_REFUSES, /* its address refuses connections: it does not run */
-};
-struct kap_delivery_member {
-    struct kap_str id;
-    enum kap_delivery_life life;
-};
-/* All listed members, after any change. The list may contain this member. Listed as KAP_DELIVERY_UNKNOWN, this
+/* All listed members, after any change. The list may contain this member. Listed as KAP_LIFE_UNKNOWN, this
  * member does not have the definitions of handlers yet; it does not lead until it has them, or for five seconds. */
-void kap_delivery_members(struct kap_delivery *d, const struct kap_delivery_member *members, size_t n);
+void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *members, size_t n);
 void kap_delivery_set_redundancy(struct kap_delivery *d, size_t redundancy);
 /* The driver has deleted the state of this ID. */
 void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct kap_str id);

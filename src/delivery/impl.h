@@ -139,8 +139,8 @@ struct peer { /* another member */
     /* as the membership reports it */
     char id[KAP_DELIVERY_ID];
     bool listed;
-    bool gone, refuses; /* silent or down; certainly down */
-    int64_t listed_at, gone_at;
+    int64_t listed_at;
+    struct kap_failure_report failure;
 
     struct link link;
     struct contact contact;
@@ -482,7 +482,6 @@ void relay_note_stall(struct kap_delivery *d, struct peer *p);
 bool view_has(const struct kap_delivery *d, uint64_t process);
 /* the leader, if it accepts offers and outcomes now; NULL: it does not */
 struct peer *view_leader(struct kap_delivery *d);
-bool view_is_down(const struct peer *p);                               /* it is certainly down */
 bool view_has_replica(const struct kap_delivery *d, uint64_t replica); /* the replica is on a member of the view */
 bool view_lags(const struct kap_delivery *d, const struct peer *p);    /* the others do not wait for its answers */
 /* it does not take the lead before this time without asking us */
@@ -677,6 +676,11 @@ struct source *get_record(struct kap_delivery *d, struct reader *r, struct recor
 bool join_is_receiving(const struct kap_delivery *d); /* changes of a joining member */
 void join_forget(struct peer *p);                     /* the state of its join */
 void join_on_item(struct kap_delivery *d, struct peer *from, enum part part, struct reader *r);
+
+static inline enum kap_liveness liveness(const struct kap_delivery *d, const struct peer *p)
+{
+    return kap_liveness_of(&p->failure, p->contact.heard_at, d->now);
+}
 
 static inline struct kap_str key_text(const struct kap_delivery_key *key)
 {

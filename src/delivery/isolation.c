@@ -19,7 +19,7 @@ static bool others_may_live(const struct kap_delivery *d, const struct peer *exc
 {
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if (p != except && p->listed && p->contact.process && !view_is_down(p) && !p->contact.status.leaves)
+        if (p != except && p->listed && p->contact.process && liveness(d, p) != KAP_DOWN && !p->contact.status.leaves)
             return true;
     }
     return false;

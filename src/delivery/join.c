@@ -262,7 +262,8 @@ bool join_is_receiving(const struct kap_delivery *d)
 {
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        if ((p->join.progress || p->join.pending_there) && d->now - p->contact.heard_at < KAP_TAKEOVER_NS)
+        if ((p->join.progress || p->join.pending_there) &&
+            kap_liveness_by_time(p->contact.heard_at, d->now) != KAP_SILENT)
             return true;
     }
     return false;

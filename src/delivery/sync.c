@@ -165,7 +165,7 @@ void sync_cancel(struct peer *p)
 
 static bool is_wanted(const struct kap_delivery *d, const struct peer *p)
 {
-    if (!p->listed || d->now - p->contact.heard_at > KAP_TAKEOVER_NS)
+    if (!p->listed || kap_liveness_by_time(p->contact.heard_at, d->now) == KAP_SILENT)
         return false;
     if (p->sync.admits)
         return d->view.role == LEADS && !(d->view.leaving && d->view.n > 1);

@@ -9,7 +9,7 @@
 static bool is_missing(const struct kap_delivery *d, const struct peer *p)
 {
     const int64_t sign_at = KAP_MAX(p->contact.heard_at, p->transfer.taken_at);
-    const bool lives = p->listed && d->now - sign_at < KAP_TAKEOVER_NS && !(p->gone && sign_at <= p->gone_at);
+    const bool lives = p->listed && kap_liveness_of(&p->failure, sign_at, d->now) < KAP_SILENT;
     return p->transfer.confirmed < p->transfer.taken && (lives || view_has(d, p->contact.process)) &&
            d->now - p->transfer.taken_at < MISSING_NS;
 }

@@ -148,7 +148,7 @@ static bool is_gone(const struct kap_delivery *d, const struct view_member *s)
         if (p->contact.status.leaves && p->contact.status.role == FOLLOWS && d->view.role == LEADS)
             return true; /* it has announced that it leaves */
         const int64_t word_at = KAP_MAX(p->view.fits_at, d->view.changed_at);
-        return !p->listed || (p->gone && p->contact.heard_at <= p->gone_at) || d->now - word_at > KAP_TAKEOVER_NS;
+        return !p->listed || liveness(d, p) >= KAP_FAILED || kap_liveness_by_time(word_at, d->now) == KAP_SILENT;
     }
     return true;
 }
@@ -207,11 +207,6 @@ int64_t view_trusts_until(const struct kap_delivery *d, const struct peer *p)
 
 /* ---- the lead is claimed ---- */
 
-bool view_is_down(const struct peer *p)
-{
-    return p->refuses && p->contact.heard_at <= p->gone_at;
-}
-
 /* Asks the members that were not asked yet. One that has just joined may have been heard only now. */
 static void ask_for_tails(struct kap_delivery *d)
 {
@@ -248,8 +243,8 @@ static void claim(struct kap_delivery *d)
 static bool hears_leader(struct kap_delivery *d)
 {
     const struct peer *p = d->view.role == FOLLOWS ? peer_of_process(d, d->view.leader) : NULL;
-    return p && p->contact.status.role == LEADS && !view_is_down(p) && d->now - p->contact.heard_at < KAP_LEASE_NS &&
-           has_rule(d, KAP_DELIVERY_ONE_LEADER);
+    return p && p->contact.status.role == LEADS && liveness(d, p) != KAP_DOWN &&
+           d->now - p->contact.heard_at < KAP_LEASE_NS && has_rule(d, KAP_DELIVERY_ONE_LEADER);
 }
 
 static void follow_claim(struct kap_delivery *d, struct peer *from)
@@ -327,7 +322,8 @@ size_t view_size(const struct kap_delivery *d)
             return d->peers[i].contact.status.size;
     size_t n = d->view.role != OUTSIDE;
     for (size_t i = 0; i < d->npeers; i++)
-        n += view_has(d, d->peers[i].contact.process) && d->now - d->peers[i].contact.answered_at < KAP_TAKEOVER_NS / 2;
+        n += view_has(d, d->peers[i].contact.process) &&
+             kap_liveness_by_time(d->peers[i].contact.answered_at, d->now) == KAP_HEARD;
     return n;
 }
 
@@ -354,8 +350,7 @@ static struct strength strength_of(const struct peer *p)
 
 static bool is_fresh(const struct kap_delivery *d, const struct peer *p)
 {
-    return p->listed && p->contact.process && d->now - p->contact.heard_at < KAP_TAKEOVER_NS / 2 &&
-           !(p->gone && p->contact.heard_at <= p->gone_at);
+    return p->listed && p->contact.process && liveness(d, p) == KAP_HEARD;
 }
 
 static struct peer *best_leader(struct kap_delivery *d)
@@ -376,7 +371,7 @@ static bool may_wait_for(const struct kap_delivery *d, const struct peer *p)
 {
     if (!p->listed || p->contact.status.leaves)
         return false;
-    if (view_is_down(p)) /* it may have events to deliver that only it has, and may be starting as well */
+    if (liveness(d, p) == KAP_DOWN) /* it may have events to deliver that only it has, and may be starting as well */
         return d->log.incomplete && d->now - d->started_at < KAP_START_LEAD_NS;
     if (!is_fresh(d, p))
         return d->now - d->view.changed_at < KAP_START_LEAD_NS;
@@ -413,7 +408,7 @@ static bool may_have_delivered(const struct kap_delivery *d, const struct peer *
 {
     const bool gave_all = p->contact.left_well || (p->sync.admits && p->sync.step && p->contact.status.role == OUTSIDE);
     const bool is_known = p->contact.status.leaves || (gave_all && is_fresh(d, p)); /* what it delivered */
-    return p->listed && !view_has(d, p->contact.process) && !view_is_down(p) && !is_known;
+    return p->listed && !view_has(d, p->contact.process) && liveness(d, p) != KAP_DOWN && !is_known;
 }
 
 bool view_misses(const struct kap_delivery *d, const struct peer *p)
@@ -512,7 +507,8 @@ static bool has_successor(const struct kap_delivery *d)
     bool found = false;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
-        found |= p->listed && !view_is_down(p) && !p->contact.status.leaves && (!p->gone || is_fresh(d, p));
+        found |= p->listed && liveness(d, p) != KAP_DOWN && !p->contact.status.leaves &&
+                 (!p->failure.is_gone || is_fresh(d, p));
     }
     return found && knows_more(d) && d->now - d->view.leaving_at < SUCCESSOR_NS;
 }

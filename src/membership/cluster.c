@@ -230,31 +230,35 @@ static void rpc_notice(void *ctx, const char *text, struct kap_str peer)
 
 /* --- what follows from changes --- */
 
-enum kap_life kap_cluster_life_of(const struct kap_cluster *c, const struct kap_member_info *m,
-                                  const struct kap_cluster_link *link)
+static enum kap_gossip_status gossip_status(const struct kap_swim_member *s)
 {
-    const struct kap_swim_member *s = kap_cluster_seen(c, m->id);
-    if (s && (s->status == KAP_SWIM_FAILED || s->status == KAP_SWIM_LEFT))
-        return KAP_LIFE_DEAD;
-    /* A reset followed by a refusal: the process has ended. One of them and a failed probe mean the same. */
-    if (link && !link->up &&
-        (link->hard_failures >= 2 || (link->hard_failures == 1 && s && s->status == KAP_SWIM_SUSPECT)))
-        return KAP_LIFE_PRESUMED;
-    return s || (link && link->up) ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN;
+    if (!s)
+        return KAP_GOSSIP_UNSEEN;
+    if (s->status == KAP_SWIM_FAILED || s->status == KAP_SWIM_LEFT)
+        return KAP_GOSSIP_GONE;
+    return s->status == KAP_SWIM_SUSPECT ? KAP_GOSSIP_SUSPECT : KAP_GOSSIP_ALIVE;
+}
+
+struct kap_member_life kap_cluster_life_of(struct kap_cluster *c, const char *member)
+{
+    const struct kap_cluster_link *link = kap_cluster_link_of(c, kap_str(member));
+    return kap_life_judge(kap_str(member),
+                          (struct kap_life_signs){ .gossip = gossip_status(kap_cluster_seen(c, member)),
+                                                   .has_link = link != NULL,
+                                                   .link_is_up = link && link->up,
+                                                   .hard_failures = link ? link->hard_failures : 0 });
 }
 
 /* What other threads see of it: where tasks run, and whom one can ask. */
 static void show_lives(struct kap_cluster *c, const struct kap_member_life *lives, size_t n)
 {
-    const bool waits = kap_clock_mono(c->opts.clock) < c->silent_at_ns;
+    const bool is_starting = kap_clock_mono(c->opts.clock) < c->silent_at_ns;
     struct kap_placement_member places[KAP_MEMBERS_MAX];
     pthread_mutex_lock(&c->lock);
     c->nothers = n - (n > 0);
     for (size_t i = 0; i < n; i++) {
         const struct kap_cluster_link *link = i > 0 ? kap_cluster_link_of(c, lives[i].id) : NULL;
-        const bool there = i == 0                              ? !c->ends_tasks
-                           : lives[i].life == KAP_LIFE_UNKNOWN ? waits
-                                                               : lives[i].life != KAP_LIFE_DEAD;
+        const bool there = i == 0 ? !c->ends_tasks : kap_life_keeps_tasks(lives[i].life, is_starting);
         places[i] = (struct kap_placement_member){ lives[i].id, there, i == 0 ? c->leaves : link && link->leaves };
         if (i == 0)
             continue;
@@ -276,11 +280,7 @@ static void report_lives(struct kap_cluster *c)
     for (size_t i = 0; i < n; i++) {
         const struct kap_member_info *m = kap_members_at(c->members, i);
         const struct kap_cluster_link *link = i > 0 ? kap_cluster_link_of(c, kap_str(m->id)) : NULL;
-        lives[i] = (struct kap_member_life){ .id = kap_str(m->id),
-                                             .life = i == 0 ? KAP_LIFE_ALIVE : kap_cluster_life_of(c, m, link),
-                                             .linked = link && link->up,
-                                             .refuses = link && !link->up && link->hard_failures >= 2,
-                                             .silent = link && !link->up && link->down_ns && !link->hard_failures };
+        lives[i] = i == 0 ? (struct kap_member_life){ .id = kap_str(m->id) } : kap_cluster_life_of(c, m->id);
         if (link && !link->up && link->hard_failures == 1)
             kap_rpc_net_nudge(c->rpc, kap_str(m->id)); /* checks the connection */
     }

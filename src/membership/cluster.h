@@ -6,7 +6,7 @@
 
 #include "api/api.h"
 #include "cluster/catalog.h"
-#include "cluster/life.h"
+#include "base/liveness.h"
 #include "cluster/placement.h"
 #include "config/config.h"
 #include "base/loop.h"

@@ -101,8 +101,7 @@ const char *kap_cluster_status_of(const struct kap_cluster *c, const struct kap_
 /* Gossip sees the member and there is no RPC connection to it yet, as after a start or a cut: when it should be there. 0: it is
  * there, or there is no reason to expect it. */
 int64_t kap_cluster_link_due(struct kap_cluster *c, const char *id);
-enum kap_life kap_cluster_life_of(const struct kap_cluster *c, const struct kap_member_info *m,
-                                  const struct kap_cluster_link *link);
+struct kap_member_life kap_cluster_life_of(struct kap_cluster *c, const char *member);
 /* cluster_join.c */
 void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_config *config, struct kap_members_io *io);
 /* Do two versions of a definition differ only in their times and history? */

@@ -52,11 +52,7 @@ static bool is_gone(void *ctx, const char *member)
     const struct kap_member_info *m = kap_members_find(c->members, kap_str(member));
     if (!m || kap_rpc_net_linked(c->rpc, kap_str(member)))
         return false;
-    switch (kap_cluster_life_of(c, m, kap_cluster_link_of(c, kap_str(member)))) {
-    case KAP_LIFE_ALIVE: return false;
-    case KAP_LIFE_UNKNOWN: return kap_clock_mono(c->opts.clock) >= c->silent_at_ns;
-    default: return true;
-    }
+    return kap_life_is_gone(kap_cluster_life_of(c, member).life, kap_clock_mono(c->opts.clock) < c->silent_at_ns);
 }
 
 static void event(void *ctx, const char *text, struct kap_str member)

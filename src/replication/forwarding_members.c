@@ -391,14 +391,14 @@ static void note_members(struct kap_forwarding *f, const struct kap_member_life 
 
 void kap_forwarding_members(struct kap_forwarding *f, const struct kap_member_life *members, size_t n)
 {
-    struct kap_forward_member others[KAP_MEMBERS_MAX];
+    struct kap_member_life others[KAP_MEMBERS_MAX];
     size_t nothers = 0;
     bool any = false;
     note_members(f, members, n);
     for (size_t i = 0; i < n && nothers < KAP_MEMBERS_MAX; i++) {
         if (kap_cluster_is_self(f->opts.cluster, members[i].id))
             continue;
-        others[nothers++] = (struct kap_forward_member){ members[i].id, members[i].linked, members[i].silent };
+        others[nothers++] = members[i];
         any = any || members[i].linked;
     }
     if (any)

@@ -7,7 +7,6 @@
 #include "cluster/claims.h"
 #include "replication/once_results.h"
 
-#define SILENT_NS (10 * KAP_S) /* a member that gave no answer is not asked for so long */
 #define LOOK_NS (250 * KAP_MS) /* the coordinator is asked again, in case the replica that does the work is gone */
 enum { PIECE_BYTES = 1 << 20 };
 #define UNSHARED UINT64_MAX /* size of data that is too large to share */
@@ -85,7 +84,7 @@ static void remember_silent(struct kap_once_service *s, const char *member)
         i++;
     if (i < KAP_COUNT(s->silent)) {
         memcpy(s->silent[i].id, member, sizeof s->silent[i].id);
-        s->silent[i].until_ns = now(s) + SILENT_NS;
+        s->silent[i].until_ns = now(s) + KAP_ONCE_RETRY_NS;
         s->nsilent = KAP_MAX(s->nsilent, i + 1);
     }
     pthread_mutex_unlock(&s->lock);

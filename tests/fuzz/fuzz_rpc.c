@@ -315,7 +315,7 @@ static void at_the_delivery(struct driver *d, const struct kap_clock *clock, str
     const struct kap_delivery_config config = {
         .self = KAP_STR(SELF), .clock = clock, .seed = 1, .persist_states = true
     };
-    const struct kap_delivery_member peer = { KAP_STR(PEER), KAP_DELIVERY_ALIVE };
+    const struct kap_member_life peer = { KAP_STR(PEER), KAP_LIFE_ALIVE };
     const enum role role = bytes.n && bytes.p[0] & 1 ? LEADS : OUTSIDE;
     struct kap_delivery *core = kap_delivery_new(&config, &io);
     kap_delivery_members(core, &peer, 1);

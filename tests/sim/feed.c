@@ -472,11 +472,13 @@ static void deliver(struct feed *f, int from, int to)
 
 static void report_links(struct member *m)
 {
-    struct kap_forward_member v[MEMBERS];
+    struct kap_member_life v[MEMBERS];
     size_t n = 0;
     for (int i = 0; i < m->feed->members; i++)
         if (i != m->number)
-            v[n++] = (struct kap_forward_member){ kap_str(m->feed->member[i].id), m->linked[i], m->silent[i] };
+            v[n++] = (struct kap_member_life){ .id = kap_str(m->feed->member[i].id),
+                                               .linked = m->linked[i],
+                                               .silent = m->silent[i] };
     kap_forwarder_members(m->forwarder, v, n, m->feed->now_ns);
 }
 

@@ -615,7 +615,7 @@ static void notice(void *ctx, const struct kap_delivery_notice *what)
 
 static void report_members(struct node *n)
 {
-    struct kap_delivery_member list[MEMBERS_MAX];
+    struct kap_member_life list[MEMBERS_MAX];
     size_t count = 0;
     const struct members *m = n->m;
     for (int i = 0; i < m->n; i++) {
@@ -626,10 +626,9 @@ static void report_members(struct node *n)
         const bool is_silent = other->core && (other->away_since || n->away_since) &&
                                m->sim->now_ns - KAP_MAX(other->away_since, n->away_since) > DEAD_AFTER_NS;
         const bool is_down = !other->core && !n->dark && away > GONE_AFTER_NS;
-        list[count++] = (struct kap_delivery_member){ kap_str(other->id), other == n  ? KAP_DELIVERY_ALIVE
-                                                                          : is_down   ? KAP_DELIVERY_REFUSES
-                                                                          : is_silent ? KAP_DELIVERY_SILENT
-                                                                                      : KAP_DELIVERY_ALIVE };
+        list[count++] = (struct kap_member_life){ .id = kap_str(other->id),
+                                                  .life = other != n && is_silent ? KAP_LIFE_DEAD : KAP_LIFE_ALIVE,
+                                                  .refuses = other != n && is_down };
     }
     kap_delivery_members(n->core, list, count);
 }

@@ -59,7 +59,7 @@ TEST(a_removed_member_refuses_writes_that_reach_nobody)
 {
     int64_t now_ns = KAP_S;
     struct kap_forwarder *f = kap_forwarder_new(SELF, 1, &io, now_ns);
-    const struct kap_forward_member other = { .id = KAP_STR(OTHER), .linked = true };
+    const struct kap_member_life other = { .id = KAP_STR(OTHER), .linked = true };
     struct client waits = { 0 }, late = { 0 }, alone = { 0 };
     kap_forwarder_members(f, &other, 1, now_ns);
     now_ns = run(f, now_ns, 6 * KAP_S);
@@ -87,7 +87,7 @@ TEST(nothing_is_sent_to_a_member_that_was_removed)
 {
     int64_t now_ns = KAP_S;
     struct kap_forwarder *f = kap_forwarder_new(SELF, 1, &io, now_ns);
-    const struct kap_forward_member other = { .id = KAP_STR(OTHER), .linked = true };
+    const struct kap_member_life other = { .id = KAP_STR(OTHER), .linked = true };
     struct client waits = { 0 };
     kap_forwarder_members(f, &other, 1, now_ns);
     now_ns = run(f, now_ns, 6 * KAP_S);

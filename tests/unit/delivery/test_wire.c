@@ -85,8 +85,7 @@ TEST(a_core_survives_rubbish)
                                         .ctx = &sent };
     const struct kap_delivery_config a = { .self = KAP_STR("a"), .clock = &clock, .seed = 1 };
     const struct kap_delivery_config b = { .self = KAP_STR("b"), .clock = &clock, .seed = 2 };
-    const struct kap_delivery_member members[] = { { KAP_STR("a"), KAP_DELIVERY_ALIVE },
-                                                   { KAP_STR("b"), KAP_DELIVERY_ALIVE } };
+    const struct kap_member_life members[] = { { KAP_STR("a"), KAP_LIFE_ALIVE }, { KAP_STR("b"), KAP_LIFE_ALIVE } };
     struct kap_delivery *cores[] = { kap_delivery_new(&a, &io), kap_delivery_new(&b, &io) };
     struct kap_random random;
     kap_random_seed(&random, 7);

@@ -1,0 +1,53 @@
+#include "base/liveness.h"
+
+#include "base/timeouts.h"
+
+static enum kap_life life_of(struct kap_life_signs s)
+{
+    if (s.gossip == KAP_GOSSIP_GONE)
+        return KAP_LIFE_DEAD;
+    /* A reset followed by a refusal: the process has ended. One of them and a failed probe mean the same. */
+    if (!s.link_is_up && s.hard_failures + (s.gossip == KAP_GOSSIP_SUSPECT) >= 2)
+        return KAP_LIFE_PRESUMED;
+    return s.gossip != KAP_GOSSIP_UNSEEN || s.link_is_up ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN;
+}
+
+struct kap_member_life kap_life_judge(struct kap_str id, struct kap_life_signs signs)
+{
+    const bool link_is_down = signs.has_link && !signs.link_is_up;
+    return (struct kap_member_life){ .id = id,
+                                     .life = life_of(signs),
+                                     .linked = signs.link_is_up,
+                                     .refuses = link_is_down && signs.hard_failures >= 2,
+                                     .silent = link_is_down && signs.hard_failures == 0 };
+}
+
+bool kap_life_is_gone(enum kap_life life, bool is_starting)
+{
+    return life == KAP_LIFE_UNKNOWN ? !is_starting : life != KAP_LIFE_ALIVE;
+}
+
+bool kap_life_keeps_tasks(enum kap_life life, bool is_starting)
+{
+    return life == KAP_LIFE_PRESUMED || !kap_life_is_gone(life, is_starting);
+}
+
+void kap_failure_report_update(struct kap_failure_report *r, const struct kap_member_life *life, int64_t now_ns)
+{
+    const bool is_gone = life->refuses || kap_life_is_gone(life->life, true);
+    *r = (struct kap_failure_report){ is_gone, life->refuses, is_gone && !r->is_gone ? now_ns : r->since_ns };
+}
+
+enum kap_liveness kap_liveness_by_time(int64_t heard_ns, int64_t now_ns)
+{
+    if (now_ns - heard_ns > KAP_TAKEOVER_NS)
+        return KAP_SILENT;
+    return now_ns - heard_ns < KAP_FRESH_NS ? KAP_HEARD : KAP_QUIET;
+}
+
+enum kap_liveness kap_liveness_of(const struct kap_failure_report *r, int64_t heard_ns, int64_t now_ns)
+{
+    if (r->is_gone && heard_ns <= r->since_ns)
+        return r->refuses ? KAP_DOWN : KAP_FAILED;
+    return kap_liveness_by_time(heard_ns, now_ns);
+}
