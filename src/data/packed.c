@@ -140,6 +140,35 @@ static char *put_values(char *to, const struct kap_line_batch *b, const struct k
     return to;
 }
 
+/* The usual points from the i-th on: each is of the series after the previous one's, with the same time and shape, and
+ * without strings. Returns their number. */
+static size_t put_usual_points(struct writer *w, const struct kap_line_batch *b, size_t i, struct kap_buf *out)
+{
+    const struct kap_line_shape *shape = w->shape;
+    const size_t most = KAP_MIN(KAP_MIN(b->n - i, w->series.n - w->next_series), (size_t)USUAL_AT_A_TIME);
+    if (most == 0 || w->has_strings || shape->whole || b->points[i].shape != shape)
+        return 0;
+    const uint32_t nfields = shape->n;
+    char *to = kap_buf_reserve(out, most * (1 + (size_t)nfields * KAP_U64_BYTES));
+    if (!to)
+        return 0;
+    const struct kap_line_point *p = b->points + i; /* copies of what the compiler could not keep in registers */
+    const void *const *series = w->series.v + w->next_series;
+    const union kap_cell *cells = b->cells;
+    const int64_t time_ns = w->time_ns;
+    size_t n = 0;
+    for (; n < most && p[n].series == series[n] && p[n].shape == shape && p[n].time_ns == time_ns; n++) {
+        const union kap_cell *values = cells + p[n].first;
+        *to++ = NEXT_SERIES;
+        for (uint32_t k = 0; k < nfields; k++)
+            to = put_cell(to, shape->fields[k].v.type, values[k]);
+    }
+    *to = '\0';
+    out->n = (size_t)(to - out->p);
+    w->next_series += n;
+    return n;
+}
+
 void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
 {
     struct writer w = { 0 };
@@ -161,6 +190,7 @@ void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
         to = put_values(to, b, p);
         *to = '\0';
         out->n = (size_t)(to - out->p);
+        i += put_usual_points(&w, b, i + 1, out);
     }
     written_done(&w.series);
     written_done(&w.shapes);

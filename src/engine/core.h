@@ -208,6 +208,7 @@ struct kap_journaling { /* journaling.c; under order_lock */
     void *ctx;
     int64_t latest_ns;      /* later records have later times */
     int64_t spent_until_ns; /* see has_budget() */
+    size_t point_bytes;     /* in the latest record, on average */
 };
 
 struct kap_engine {

@@ -3,13 +3,13 @@
 #include "engine/core.h"
 #include "engine/recovery.h"
 
-#include "base/duration.h"
 #include "base/mem.h"
 #include "data/binary.h"
 #include "data/packed.h"
 
 #include <stdatomic.h>
 
+#define BURST_NS (KAP_JOURNAL_BURST_BYTES / KAP_JOURNAL_BYTES_A_SECOND * KAP_S)
 enum { RECORD_POINTS = 512 };
 
 void kap_engine_set_journal(struct kap_engine *e, void (*add)(void *ctx, int64_t time_ns, struct kap_str record),
@@ -22,15 +22,17 @@ void kap_engine_set_journal(struct kap_engine *e, void (*add)(void *ctx, int64_t
     pthread_mutex_unlock(&e->order_lock);
 }
 
-/* A token bucket: `spent_until_ns` is when the bytes that were written are within the average again. */
+/* A token bucket: `spent_until_ns` is when the input so far is within the average again. Points that are not written
+ * count as well, as a journal with a part of them would cost time and recover no window. */
 static bool has_budget(const struct kap_journaling *j, int64_t now_ns)
 {
-    return j->spent_until_ns - now_ns < KAP_JOURNAL_BURST_BYTES / KAP_JOURNAL_BYTES_A_SECOND * KAP_S;
+    return j->spent_until_ns - now_ns < BURST_NS;
 }
 
 static void spend(struct kap_journaling *j, size_t bytes, int64_t now_ns)
 {
-    j->spent_until_ns = KAP_MAX(j->spent_until_ns, now_ns) + (int64_t)bytes * KAP_S / KAP_JOURNAL_BYTES_A_SECOND;
+    const int64_t until_ns = KAP_MAX(j->spent_until_ns, now_ns) + (int64_t)bytes * KAP_S / KAP_JOURNAL_BYTES_A_SECOND;
+    j->spent_until_ns = KAP_MIN(until_ns, now_ns + BURST_NS + KAP_JOURNAL_PAUSE_NS);
 }
 
 static void put_name(struct kap_buf *b, const struct kap_sym *name)
@@ -48,6 +50,7 @@ static void write_record(const struct kap_input *in, const struct kap_line_batch
     kap_packed_write(points, &record);
     j->add(j->ctx, in->journal_ns, kap_buf_str(&record));
     spend(j, record.n, now_ns);
+    j->point_bytes = record.n / points->n;
 }
 
 void kap_journaling_write(struct kap_input *in, int64_t now_ns)
@@ -71,6 +74,7 @@ void kap_journaling_write(struct kap_input *in, int64_t now_ns)
         if (part.n > 0)
             write_record(in, &part, now_ns);
     }
+    spend(j, (in->batch.n - i) * j->point_bytes, now_ns);
     atomic_fetch_add_explicit(&e->not_journaled, (int64_t)(in->batch.n - i), memory_order_relaxed);
 }
 

@@ -12,36 +12,35 @@
 #include <stdint.h>
 
 struct kap_newest_entry {
-    uint32_t stream; /* 0: the entry is free */
+    uint32_t stream;
     uint32_t number; /* of its latest point; the lower half */
     int64_t time_ns;
 };
 
 struct kap_newest {
-    struct kap_newest_entry *v; /* open addressing */
-    size_t used, slots;
+    struct kap_newest_entry *v; /* in the order of their first points: clients usually repeat that order */
+    size_t n, cap;
+    size_t next;     /* the index after that of the latest point's stream */
+    uint32_t *slots; /* open addressing, twice `cap` of them: 1 + an index of `v`; 0: free */
 };
 
 void kap_newest_done(struct kap_newest *t);
+size_t kap_newest_bytes(const struct kap_newest *t);
 /* Makes room for `more` streams. It may forget streams whose latest point has a number below `oldest`. */
 void kap_newest_reserve(struct kap_newest *t, size_t more, uint32_t oldest);
+/* The index of a stream, which is added if need be. */
+size_t kap_newest_find(struct kap_newest *t, uint32_t stream);
 
-static inline size_t kap_newest_home(const struct kap_newest *t, uint32_t stream)
-{
-    return (size_t)((uint64_t)stream * t->slots >> 32);
-}
-
-/* Records a point, after kap_newest_reserve(). `stream` is not 0. True: the point is later than all others of its
- * stream. */
+/* Records a point, after kap_newest_reserve(). True: the point is later than all others of its stream. */
 static inline bool kap_newest_advance(struct kap_newest *t, uint32_t stream, uint32_t number, int64_t time_ns)
 {
-    size_t i = kap_newest_home(t, stream);
-    while (t->v[i].stream != stream && t->v[i].stream)
-        i = i + 1 == t->slots ? 0 : i + 1;
+    const size_t i = t->next < t->n && t->v[t->next].stream == stream ? t->next : kap_newest_find(t, stream);
     struct kap_newest_entry *e = &t->v[i];
-    const bool is_later = !e->stream || time_ns > e->time_ns;
-    t->used += !e->stream;
-    *e = (struct kap_newest_entry){ stream, number, is_later ? time_ns : e->time_ns };
+    const bool is_later = time_ns > e->time_ns;
+    t->next = i + 1;
+    e->number = number;
+    if (is_later)
+        e->time_ns = time_ns;
     return is_later;
 }
 

@@ -78,32 +78,52 @@ static void hash_shape(struct shape_hashes *h, const struct kap_line_shape *shap
     }
 }
 
-static uint64_t fields_hash_at(const struct kap_line_batch *b, size_t i, const struct shape_hashes *h)
+static inline struct kap_arrival arrival_of(const struct shape_hashes *h, const struct kap_line_point *p,
+                                            uint64_t fields)
 {
-    if (!h->only_numbers) {
+    const uint64_t series = mix(h->of_family, kap_series_tags(p->series)->hash);
+    return (struct kap_arrival){ .hash = point_hash(series, p->time_ns, fields),
+                                 .time_ns = p->time_ns,
+                                 .stream = (uint32_t)((series + h->of_names) >> 32) };
+}
+
+static bool has_shape(const struct shape_hashes *h, const struct kap_line_point *p)
+{
+    return p->shape == h->shape && p->series->family == h->family;
+}
+
+/* These two hash the points from the i-th on that have the shape and family of `h`, and return the index after them. */
+static size_t hash_numbers(const struct kap_line_batch *b, size_t i, const struct shape_hashes *h,
+                           struct kap_arrival *restrict ret)
+{
+    for (const uint32_t nfields = h->shape->n; i < b->n && has_shape(h, &b->points[i]); i++) {
+        const union kap_cell *cells = b->cells + b->points[i].first;
+        uint64_t sum = 0;
+        for (uint32_t k = 0; k < nfields; k++)
+            sum += mix(h->of_fields[k], (uint64_t)cells[k].i);
+        ret[i] = arrival_of(h, &b->points[i], sum);
+    }
+    return i;
+}
+
+static size_t hash_values(const struct kap_line_batch *b, size_t i, const struct shape_hashes *h,
+                          struct kap_arrival *ret)
+{
+    for (; i < b->n && has_shape(h, &b->points[i]); i++) {
         struct kap_line_room room;
         struct kap_point p;
         kap_line_batch_point(b, i, &room, &p);
-        return fields_hash(p.fields, p.nfields);
+        ret[i] = arrival_of(h, &b->points[i], fields_hash(p.fields, p.nfields));
     }
-    const union kap_cell *cells = b->cells + b->points[i].first;
-    uint64_t sum = 0;
-    for (uint32_t k = 0; k < h->shape->n; k++)
-        sum += mix(h->of_fields[k], (uint64_t)cells[k].i);
-    return sum;
+    return i;
 }
 
 void kap_numbering_hash(const struct kap_line_batch *b, struct kap_arrival *ret)
 {
-    struct shape_hashes h = { 0 };
-    for (size_t i = 0; i < b->n; i++) {
-        const struct kap_line_point *p = &b->points[i];
-        if (i == 0 || p->shape != h.shape || p->series->family != h.family)
-            hash_shape(&h, p->shape, p->series->family);
-        const uint64_t series = mix(h.of_family, kap_series_tags(p->series)->hash);
-        ret[i] = (struct kap_arrival){ .hash = point_hash(series, p->time_ns, fields_hash_at(b, i, &h)),
-                                       .time_ns = p->time_ns,
-                                       .stream = (uint32_t)((series + h.of_names) >> 32) | 1 };
+    struct shape_hashes h;
+    for (size_t i = 0; i < b->n;) {
+        hash_shape(&h, b->points[i].shape, b->points[i].series->family);
+        i = h.only_numbers ? hash_numbers(b, i, &h, ret) : hash_values(b, i, &h, ret);
     }
 }
 

@@ -237,7 +237,7 @@ void kap_received_free(struct kap_received *r)
 
 size_t kap_received_bytes(const struct kap_received *r)
 {
-    size_t bytes = r->npieces * sizeof **r->pieces + r->newest.slots * sizeof *r->newest.v;
+    size_t bytes = r->npieces * sizeof **r->pieces + kap_newest_bytes(&r->newest);
     for (size_t i = 0; i < PARTS; i++)
         bytes += r->index[i].slots * sizeof *r->index[i].v;
     for (const struct history *h = r->histories; h; h = h->next)
@@ -362,8 +362,6 @@ static struct times late_times(struct kap_received *r, const struct kap_arrival 
     for (size_t i = 0; i < n; i++) {
         if (i % AT_A_TIME == 0)
             kap_newest_reserve(&r->newest, KAP_MIN(n - i, (size_t)AT_A_TIME), (uint32_t)oldest);
-        if (i + FETCH_AHEAD < n)
-            __builtin_prefetch(&r->newest.v[kap_newest_home(&r->newest, points[i + FETCH_AHEAD].stream)], 1);
         if (!kap_newest_advance(&r->newest, points[i].stream, (uint32_t)(r->next + i), points[i].time_ns) ||
             oldest <= r->loaded)
             late = including(late, points[i].time_ns);

@@ -12,10 +12,12 @@
 #ifndef KAP_ENGINE_RECOVERY_H
 #define KAP_ENGINE_RECOVERY_H
 
+#include "base/duration.h"
 #include "engine/engine.h"
 
-#define KAP_JOURNAL_BYTES_A_SECOND (1 << 20) /* input beyond this average is not written to the journal.. */
-#define KAP_JOURNAL_BURST_BYTES (16 << 20)   /* ..except for so much at a time */
+#define KAP_JOURNAL_BYTES_A_SECOND (1 << 20) /* while the input is above this average, no journal is written.. */
+#define KAP_JOURNAL_BURST_BYTES (16 << 20)   /* ..except for a burst of this size */
+#define KAP_JOURNAL_PAUSE_NS KAP_MINUTE      /* the longest time after a larger burst until it is written again */
 
 /* `add` is called with a lock of the engine held, and must not wait for the disk. NULL: there is no journal any more.
  * `latest_ns`: the time of the newest record that the journal has. */

@@ -6,7 +6,7 @@
 #include "rpc/wire.h"
 #include "membership/cluster_impl.h"
 
-enum { THREADS = 4, KINDS = 16, WAITING_MAX = 1024 };
+enum { THREADS = 4, KINDS = 16, WAITING_MAX = 1024, SPARE_BYTES = 1 << 20 };
 #define MEET_NS (3 * KAP_S)
 
 struct waiting { /* a call that a thread is to answer */
@@ -26,6 +26,7 @@ struct kap_peers {
     struct kap_loop *loop;
     struct kap_cluster *cluster;
     struct service services[KINDS];
+    struct kap_buf spare; /* the loop's, for the next call: fresh memory costs page faults */
     pthread_t threads[THREADS];
     unsigned nthreads;
     pthread_mutex_t lock;
@@ -188,12 +189,18 @@ unsigned kap_peers_protocol(const struct kap_peers *p, const char *member)
 void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
                           kap_peers_answer_fn fn, void *ctx)
 {
-    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    struct kap_buf bytes = p->spare; /* the call may end a connection, whose callbacks make calls */
+    p->spare = (struct kap_buf){ 0 };
+    kap_buf_reset(&bytes);
     kap_rpc_pack(&bytes, &call->base);
     struct later *l = KAP_NEW(struct later);
     *l = (struct later){ fn, ctx };
     kap_rpc_net_call(p->cluster->rpc, kap_str(member), KAP_RPC_DAEMON, kap_buf_str(&bytes), timeout_ns, on_later_answer,
                      l);
+    if (bytes.cap <= SPARE_BYTES && !p->spare.p)
+        p->spare = bytes;
+    else
+        kap_buf_done(&bytes);
 }
 
 static void ignore(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *answer)
@@ -357,5 +364,6 @@ void kap_peers_free(struct kap_peers *p)
     }
     pthread_mutex_destroy(&p->lock);
     pthread_cond_destroy(&p->wanted);
+    kap_buf_done(&p->spare);
     kap_free(p);
 }

@@ -15,7 +15,7 @@ enum {
     KAP_RPC_STRANGERS = 128,                /* connections of such at a time; the oldest make room */
     KAP_RPC_STRANGER_QUEUE_BYTES = 1 << 20, /* of answers that it does not read */
     KAP_RPC_UNANSWERED = 4096,              /* requests of one connection that wait for their answers */
-    KAP_RPC_READ_BYTES = 64 << 10,
+    KAP_RPC_READ_BYTES = 256 << 10,
 };
 #define KAP_RPC_DIAL_MIN_NS (100 * KAP_MS)
 #define KAP_RPC_DIAL_MAX_NS (2 * KAP_S)
