@@ -373,7 +373,7 @@ static enum kap_status start_stats(struct kap_daemon *d, struct kap_error *err)
 static void return_memory(void)
 {
     mallopt(M_MMAP_THRESHOLD, 128 << 10);
-    mallopt(M_TRIM_THRESHOLD, 1 << 20);
+    mallopt(M_TRIM_THRESHOLD, 256 << 10);
 }
 
 static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)

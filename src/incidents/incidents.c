@@ -2,6 +2,7 @@
 
 #include "data/binary.h"
 #include "base/mem.h"
+#include "base/small.h"
 
 /* LOOK_BACK: problems of one alert that are searched. */
 enum { ENDED_MAX = 20000, LOOK_BACK = 1000, VERSION = 1, LEVEL_MASK = 3, IS_PLACED = 1 << 2, IS_ACKNOWLEDGED = 1 << 3 };
@@ -94,7 +95,7 @@ static void free_problem(struct kap_incidents *x, struct problem *p)
     incidents_drop_traits(x, p);
     kap_free(p->ack);
     kap_free(p->where);
-    kap_free(p);
+    kap_small_free(p);
 }
 
 /* Removes the oldest ended ones, an eighth at a time. */
@@ -144,16 +145,18 @@ static struct problem *add(struct kap_incidents *x, const struct alert *a, int64
                            const struct kap_sym *host_tag, struct kap_str host)
 {
     const uint64_t hash = kap_str_hash(a->id);
-    struct problem *p = kap_calloc(1, sizeof *p + a->id.n + host.n + 2), *later = NULL, *before = latest_of(x, a, hash);
+    const size_t host_at = kap_str_eq(host, a->id) ? 0 : a->id.n + 1;
+    struct problem *p = kap_small_calloc(sizeof *p + host_at + host.n + 1), *later = NULL,
+                   *before = latest_of(x, a, hash);
     memcpy(p->text, a->id.p, a->id.n);
-    memcpy(p->text + a->id.n + 1, host.p, host.n);
+    memcpy(p->text + host_at, host.p, host.n);
     p->number = number_of(a, begun_ns);
     p->shown = (struct kap_problem){ .topic = a->topic,
                                      .task = a->task,
                                      .node = a->node,
                                      .id = kap_strn(p->text, a->id.n),
                                      .host_tag = host_tag,
-                                     .host = kap_strn(p->text + a->id.n + 1, host.n),
+                                     .host = kap_strn(p->text + host_at, host.n),
                                      .by = KAP_STR(""),
                                      .note = KAP_STR(""),
                                      .begun_ns = begun_ns };

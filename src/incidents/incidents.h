@@ -32,10 +32,10 @@ struct kap_problem {
     const struct kap_sym *host_tag;
     struct kap_str host;
     enum kap_level level;       /* the highest */
+    uint32_t hosts;             /* that the task watches; 0: not known */
     int64_t begun_ns, ended_ns; /* times of the data; ended_ns 0: it is open */
     struct kap_str by, note;    /* who had acknowledged it when it ended */
     int64_t by_ns;              /* 0: nobody */
-    uint32_t hosts;             /* that the task watches; 0: not known */
     struct kap_place *places;   /* sorted by tag */
     size_t nplaces;
     const struct kap_problem *next; /* the next one of its incident, in the order in which they began */

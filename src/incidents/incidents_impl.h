@@ -39,8 +39,8 @@ struct problem {
     struct problem *earlier, *later; /* of the same alert */
     bool is_placed;                  /* its place is known, or was looked for */
     bool is_guess;                   /* the end is: another problem of the alert began then */
+    uint32_t time;                   /* its number among those of its alert in the incident, from 1 */
     struct incident *incident;
-    uint32_t time;                    /* its number among those of its alert in the incident, from 1 */
     char *ack, *where;                /* memory of the strings about its end and its places */
     struct trait *host, *pair, *task; /* NULL until it is grouped; pair: task and host */
     struct {                          /* for each place */

@@ -14,15 +14,15 @@
 
 enum {
     QUEUE_BYTES = 256 << 20,
-    FULL_OPERATIONS = 8192, /* waiting and not taken back: are not kept waiting for company */
-    LOG_BYTES = 128 << 20,  /* of one file, when the database keeps up */
-    FEED = 1024,            /* operations that are handed to the database at a time */
-    RETRY_MS = 250,         /* while nothing can be written */
-    ROOM_BYTES = 65536,     /* a disk with less is full */
-    SYNC_BEHIND_MS = 8,     /* and one before the group is written, and a little for the sync itself */
-    POLL_MS = 5,            /* while the database has more to do than it can */
-    BURST_BYTES = 1 << 20,  /* of operations: they are written to the database when no more arrive.. */
-    CALM = 5,               /* ..for this part of the time that they would wait */
+    FULL_OPERATIONS = 8192,  /* waiting and not taken back: are not kept waiting for company */
+    LOG_BYTES = 128 << 20,   /* of one file, when the database keeps up */
+    FEED = 1024,             /* operations that are handed to the database at a time */
+    RETRY_MS = 250,          /* while nothing can be written */
+    ROOM_BYTES = 65536,      /* a disk with less is full */
+    SYNC_BEHIND_MS = 8,      /* and one before the group is written, and a little for the sync itself */
+    POLL_MS = 5,             /* while the database has more to do than it can */
+    BURST_BYTES = 256 << 10, /* of operations: they are written to the database when no more arrive.. */
+    CALM = 5,                /* ..for this part of the time that they would wait */
 };
 
 enum place { QUEUED, IN_WORK, RECENT, OLDER };
@@ -466,10 +466,20 @@ static int64_t database_at(const struct kap_behind *b, const struct times *t)
     return b->recent.first ? KAP_MAX(t->poll, KAP_MIN(b->recent_at_ns + b->times.apply_ns, over_at)) : INT64_MAX;
 }
 
+/* What a burst has left. */
+static void free_unused(struct kap_behind *b)
+{
+    kap_spares_free(&b->spares);
+    if (kap_map_len(b->names) > 0)
+        return;
+    kap_map_free(b->names);
+    b->names = kap_map_new();
+}
+
 static void wait_until(struct kap_behind *b, int64_t at_ns)
 {
     if (at_ns == INT64_MAX) {
-        kap_spares_free(&b->spares);
+        free_unused(b);
         pthread_cond_wait(&b->work, &b->lock);
         return;
     }
