@@ -26,6 +26,7 @@ struct listener { /* the socket of a UDP subscription */
 
 struct target {                /* an InfluxDB cluster, by name */
     char *name, *subscription; /* under which name we subscribed there; NULL: we did not */
+    kap_uuid member_of;        /* the cluster in which this server had other members last; "": none since its start */
     char *udp_bind;
     int64_t udp_read_buffer, udp_buffer;
     struct listener *listeners;
@@ -169,7 +170,7 @@ struct linking {
     struct kap_subscribe_receiver receivers[MEMBERS_MAX];
     struct kap_str *gone;
     bool shared;           /* one member keeps those of all */
-    bool dropped;          /* some, just now */
+    bool changed;          /* some subscription, just now */
     struct kap_buf tokens; /* in use, one a line */
 };
 
@@ -240,7 +241,11 @@ static void set_up(struct linking *l)
     const struct look *look = l->look;
     const struct kap_subscriptions_options *so = &look->s->opt;
     const struct kap_config_influxdb *c = l->c;
-    const bool alone = look->nmembers < 2, by_cluster = kap_str_is(c->subscription_mode, "cluster");
+    if (look->nmembers > 1)
+        memcpy(l->t->member_of, look->cluster_id, sizeof l->t->member_of);
+    /* The last member of a cluster keeps its subscriptions: points would be lost while they are replaced. */
+    const bool alone = strcmp(l->t->member_of, look->cluster_id) != 0,
+               by_cluster = kap_str_is(c->subscription_mode, "cluster");
     l->shared = by_cluster && !alone && !is_udp(c);
     const struct kap_str host = own_host(look, c);
     l->o = (struct kap_subscribe_options){
@@ -316,7 +321,7 @@ static enum kap_status drop(struct linking *l, const struct kap_subscription *su
     kap_subscribe_drop_text(sub, &text);
     kap_log(KAP_LOG_INFO, "influxdb", "unlinking subscription", kap_kv_s("cluster", l->t->name),
             kap_kv_n("name", sub->name), kap_kv_n("db", sub->db), kap_kv_n("rp", sub->rp));
-    l->dropped = true;
+    l->changed = true;
     const enum kap_status st = run_statement(l, &text, err);
     /* A policy, or a database, may be gone with its subscriptions since they were read. */
     return st == KAP_EIO && err && strstr(err->msg, "not found") ? KAP_OK : st;
@@ -411,32 +416,66 @@ static void let_influxdb_look(void)
     (void)nanosleep(&(struct timespec){ .tv_nsec = 200 * KAP_MS }, NULL);
 }
 
-static enum kap_status change(struct linking *l, const struct kap_subscribe_action *actions, size_t n,
-                              struct kap_error *err)
+/* A statement for InfluxDB. */
+struct step {
+    const struct kap_subscribe_action *action;
+    enum { CREATE_FIRST, DROP, CREATE, PHASES } phase;
+};
+
+static bool is_dropped(const struct step *steps, size_t n, const struct kap_subscription *sub)
 {
-    const struct kap_subscribe_action **old = KAP_ARENA_ARRAY(l->look->arena, const struct kap_subscribe_action *,
-                                                              n + 1);
-    const struct kap_subscribe_action **new = KAP_ARENA_ARRAY(l->look->arena, const struct kap_subscribe_action *,
-                                                              n + 1);
-    size_t nold = 0, nnew = 0;
+    for (size_t i = 0; i < n; i++)
+        if (steps[i].phase == DROP && kap_str_eq(steps[i].action->subscription->name, sub->name))
+            return true;
+    return false;
+}
+
+/* Members of a cluster count equal points once. So their new subscriptions are created before others are dropped, and no
+ * point is lost. A single server would count the points of that time twice. */
+static size_t plan_steps(struct linking *l, const struct kap_subscribe_action *actions, size_t n, struct step *ret)
+{
+    size_t nsteps = 0;
     for (const struct kap_subscribe_action *a = actions; a < actions + n; a++) {
         if (a->kind == KAP_SUBSCRIBE_KEEP && works(l, a->subscription))
             continue;
         if (a->kind != KAP_SUBSCRIBE_CREATE)
-            old[nold++] = a;
+            ret[nsteps++] = (struct step){ a, DROP };
         if (a->kind != KAP_SUBSCRIBE_DROP)
-            new[nnew++] = a;
+            ret[nsteps++] = (struct step){ a, CREATE };
     }
-    for (size_t i = 0; i < nold; i++) {
-        if (i > 0 && i + 1 == nold && nnew == 0)
+    for (size_t i = 0; i < nsteps && l->look->nmembers > 1; i++)
+        if (ret[i].phase == CREATE && !is_dropped(ret, nsteps, ret[i].action->subscription))
+            ret[i].phase = CREATE_FIRST;
+    return nsteps;
+}
+
+static enum kap_status run_phase(struct linking *l, const struct step *steps, size_t n, unsigned phase,
+                                 struct kap_error *err)
+{
+    size_t left = 0;
+    for (size_t i = 0; i < n; i++)
+        left += steps[i].phase == phase;
+    const size_t all = left;
+    for (const struct step *s = steps; s < steps + n; s++) {
+        if (s->phase != phase)
+            continue;
+        if (l->changed && (left == all || left == 1))
             let_influxdb_look();
-        KAP_TRY(drop(l, old[i]->subscription, err));
+        left--;
+        KAP_TRY(phase == DROP ? drop(l, s->action->subscription, err)
+                              : create(l, s->action->subscription, s->action->receiver, err));
+        l->changed = true;
     }
-    for (size_t i = 0; i < nnew; i++) {
-        if (i == 0 ? l->dropped : i + 1 == nnew)
-            let_influxdb_look();
-        KAP_TRY(create(l, new[i]->subscription, new[i]->receiver, err));
-    }
+    return KAP_OK;
+}
+
+static enum kap_status change(struct linking *l, const struct kap_subscribe_action *actions, size_t n,
+                              struct kap_error *err)
+{
+    struct step *steps = KAP_ARENA_ARRAY(l->look->arena, struct step, 2 * n + 1);
+    const size_t nsteps = plan_steps(l, actions, n, steps);
+    for (unsigned phase = 0; phase < PHASES; phase++)
+        KAP_TRY(run_phase(l, steps, nsteps, phase, err));
     return KAP_OK;
 }
 
@@ -521,7 +560,9 @@ static enum kap_status link_target(const struct look *look, struct target *t, co
     }
     set_up(l);
     check_sockets(look->s, t, c);
-    if (t->subscription && !kap_str_is(l->receivers[0].name, t->subscription))
+    /* The cluster's own name is dropped by the member that leads: see find_gone(). */
+    if (t->subscription && !kap_str_is(l->receivers[0].name, t->subscription) &&
+        !(look->nmembers > 1 && kap_str_is(name_of(look, kap_str(look->cluster_id)), t->subscription)))
         KAP_TRY(unlink_name(l, kap_str(t->subscription), true, err));
     enum kap_status st = kap_subscribe_read(look->s->client, kap_str(t->name), look->arena, &have, err);
     if (st == KAP_OK) {

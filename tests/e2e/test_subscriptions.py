@@ -15,6 +15,7 @@ import socket
 import ssl
 import sys
 import tempfile
+import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -313,6 +314,40 @@ def clustered(build, folder):
     influx.stop()
 
 
+def second_member(build, folder):
+    """Subscriptions change with the number of members. The first member gets each point meanwhile, once."""
+    influx = InfluxDB(folder, 'of-two').start()
+    influx.query('CREATE DATABASE d')
+    cluster = Cluster(build, ('serverA', 'serverB'))
+    for m in cluster.members:
+        configure(m, section(influx).replace('  kapacitor-hostname = "127.0.0.1"\n', ''))
+        m.config.write_text(m.config.read_text().replace('[http]', f'[http]\n  advertise-address = "127.0.0.1:{m.http}"'))
+    written, done = [], threading.Event()
+
+    def feed():
+        while not done.wait(0.02):
+            written.append(len(written))
+            influx.write([f'steady,host=a v=1 {len(written)}'])
+    with cluster:
+        a, b = cluster.start().members
+        define(a, 'count', COUNT)
+        define(a, 'steady', "stream|from().measurement('steady').groupBy('host')|cumulativeSum('v').as('v')|httpOut('last')")
+        arrives(influx, a, 'count', 'alone')
+        feeder = threading.Thread(target=feed, daemon=True)
+        feeder.start()
+        cluster.join()
+        of_a, of_b = (f'kapacitor-{m.member_id}' for m in (a, b))
+        wait_for('one subscription for each member', lambda: set(destinations(influx)) == {of_a, of_b}, 20)
+        time.sleep(0.5)  # InfluxDB applies the last change
+        a.client('kapacitor-ctl', 'member', 'remove', b.member_id)
+        wait_for('the removed member has another one', lambda: of_b not in destinations(influx) and len(destinations(influx)) == 2, 20)
+        done.set()
+        feeder.join()
+        wait_for('all points arrive', lambda: last(a, 'steady', 'a') >= len(written), 5)
+        expect('each point counts once while members are added and removed', last(a, 'steady', 'a'), len(written))
+    influx.stop()
+
+
 def host_is_gone(influx, a, c):
     """The host of a member takes what is sent to it and never answers: the others are sent their data all the same. InfluxDB has
     40 writers and 1000 waiting requests for a subscription, so this takes more."""
@@ -392,7 +427,7 @@ def udp_section(build, folder):
 def main():
     folder = tempfile.mkdtemp(prefix='kap-subscriptions-')
     try:
-        for part in alone, tokens, secure, each_its_own, clustered, udp_section:
+        for part in alone, tokens, secure, each_its_own, clustered, second_member, udp_section:
             part(sys.argv[1], folder)
     except Failed as failure:
         print(f'FAILED: {failure}')
