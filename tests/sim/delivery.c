@@ -867,11 +867,13 @@ static void stalled_runs(void **state)
 }
 
 /* Members are cut off for some seconds. The points of this time reach them late, in no order. */
-static bool run_cuts(uint64_t seed, bool verbose)
+static bool run_cuts_without(uint64_t seed, uint32_t without, bool verbose)
 {
     struct kap_random r;
     kap_random_seed(&r, seed);
-    const struct members_options o = { .members = 2 + (int)kap_random_below(&r, 3), .subscribes = true };
+    const struct members_options o = { .members = 2 + (int)kap_random_below(&r, 3),
+                                       .subscribes = true,
+                                       .without = without };
     struct members *m = members_new(seed, &o);
     members_sim(m)->only = verbose ? getenv("KAP_ONLY") : NULL;
     members_sim(m)->silent = !verbose;
@@ -896,6 +898,11 @@ static bool run_cuts(uint64_t seed, bool verbose)
         members_report(m);
     members_free(m);
     return ok;
+}
+
+static bool run_cuts(uint64_t seed, bool verbose)
+{
+    return run_cuts_without(seed, 0, verbose);
 }
 
 static void cut_runs(void **state)
@@ -924,6 +931,33 @@ static void few_alerts_beside_a_silent_member(void **state)
         assert_true(v.delayed <= 1 + 8 * KAP_S / every); /* only the first ones are shown */
         members_free(m);
     }
+}
+
+/* Both sides of a partition deliver. Then one is killed, and returns after `down_ns`. */
+static uint64_t repeated_after_return(int64_t down_ns)
+{
+    struct members *m = members_new(1, &(struct members_options){ .members = 2 });
+    members_run(m, 8 * KAP_S);
+    members_feed(m, SOURCES, EVERY, 15 * KAP_S);
+    members_partition(m, 1);
+    members_run(m, 14 * KAP_S);
+    members_kill(m, 0);
+    members_partition(m, 0);
+    members_feed(m, SOURCES, EVERY, down_ns);
+    members_run(m, down_ns + KAP_S);
+    members_start(m, 0);
+    members_run(m, 20 * KAP_S);
+    const struct members_verdict v = members_judge(m);
+    const uint64_t repeated = members_stats(m, 0).repeated + members_stats(m, 1).repeated;
+    assert_int_equal(v.lost + v.stale + v.differ, 0);
+    members_free(m);
+    return repeated;
+}
+
+static void newest_again_only_if_the_order_is_unknown(void **state)
+{
+    assert_true(repeated_after_return(KAP_S) > 0);
+    assert_int_equal(repeated_after_return(10 * KAP_S), 0);
 }
 
 /* Runs that failed once:
@@ -992,7 +1026,9 @@ static void each_rule_is_needed(void **state)
             broken = ok ? NULL : scenarios[i].name;
         }
         int n = 0;
-        while (!broken && n < MOST && run_once(1000 + (uint64_t)n, &o, false))
+        while (!broken && n < MOST &&
+               (rule == KAP_DELIVERY_LATE_DATA ? run_cuts_without(1000 + (uint64_t)n, o.without, false)
+                                               : run_once(1000 + (uint64_t)n, &o, false)))
             n++;
         print_message("without %s: %s\n", rules[rule],
                       broken     ? broken
@@ -1005,7 +1041,7 @@ static void each_rule_is_needed(void **state)
 
 int main(int argc, char **argv)
 {
-    struct CMUnitTest tests[KAP_COUNT(scenarios) + 8];
+    struct CMUnitTest tests[KAP_COUNT(scenarios) + 9];
     for (size_t i = 0; i < KAP_COUNT(scenarios); i++)
         tests[i] = (struct CMUnitTest){ .name = scenarios[i].name,
                                         .test_func = play_scenario,
@@ -1018,6 +1054,7 @@ int main(int argc, char **argv)
     tests[KAP_COUNT(scenarios) + 5] = (struct CMUnitTest)cmocka_unit_test(few_alerts_beside_a_silent_member);
     tests[KAP_COUNT(scenarios) + 6] = (struct CMUnitTest)cmocka_unit_test(silenced_runs);
     tests[KAP_COUNT(scenarios) + 7] = (struct CMUnitTest)cmocka_unit_test(restarted_runs);
+    tests[KAP_COUNT(scenarios) + 8] = (struct CMUnitTest)cmocka_unit_test(newest_again_only_if_the_order_is_unknown);
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1069,6 +1069,10 @@ void members_break(struct members *m, int a, int b, bool broken)
 void members_lose(struct members *m, int percent)
 {
     sim_trace(m->sim, "%d %% of what goes between members is lost", percent);
+    /* TCP then pauses for longer than the takeover time now and then, which is a partition. */
+    if (percent)
+        m->parted_at = m->sim->now_ns;
+    m->whole_at = percent ? INT64_MAX - KAP_S : m->sim->now_ns;
     for (int i = 0; i < MEMBERS_MAX * MEMBERS_MAX; i++)
         m->lost_percent[i / MEMBERS_MAX][i % MEMBERS_MAX] = percent;
 }
