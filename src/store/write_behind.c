@@ -21,8 +21,9 @@ enum {
     ROOM_BYTES = 65536,      /* a disk with less is full */
     SYNC_BEHIND_MS = 8,      /* and one before the group is written, and a little for the sync itself */
     POLL_MS = 5,             /* while the database has more to do than it can */
-    BURST_BYTES = 256 << 10, /* of operations: they are written to the database when no more arrive.. */
-    CALM = 5,                /* ..for this part of the time that they would wait */
+    BURST_BYTES = 256 << 10, /* of operations: they are written to the database when the burst is over: when.. */
+    CALM_BYTES = 128 << 10,  /* ..less than this arrives.. */
+    CALM = 5,                /* ..in this part of the time that they would wait */
 };
 
 enum place { QUEUED, IN_WORK, RECENT, OLDER };
@@ -67,7 +68,8 @@ struct kap_behind {
     uint64_t last_number, *undone; /* numbers of logged ones, for the log */
     size_t nundone, undone_cap;
     int64_t first_at_ns, recent_at_ns; /* when the lists began to fill */
-    int64_t logged_at_ns;              /* the latest group */
+    int64_t busy_at_ns;                /* when CALM_BYTES had arrived the last time */
+    size_t arrived_bytes;              /* since then */
     size_t flushing, settling;         /* callers that wait */
     bool handing_on;                   /* operations are between the lists and the database */
     bool closing;
@@ -380,7 +382,7 @@ static bool log_group(struct kap_behind *b)
         place_logged(b, op, status == KAP_OK, &again);
     }
     put_back(b, again);
-    b->first_at_ns = b->logged_at_ns = now_ns();
+    b->first_at_ns = now_ns();
     pthread_cond_broadcast(&b->room);
     pthread_cond_broadcast(&b->idle);
     return status == KAP_OK;
@@ -458,7 +460,7 @@ static int64_t database_at(const struct kap_behind *b, const struct times *t)
     if (!b->redo)
         return INT64_MAX;
     const bool at_once = b->settling || b->bytes > QUEUE_BYTES / 2;
-    const int64_t over_at = b->bytes > BURST_BYTES ? b->logged_at_ns + b->times.apply_ns / CALM : INT64_MAX;
+    const int64_t over_at = b->bytes > BURST_BYTES ? b->busy_at_ns + b->times.apply_ns / CALM : INT64_MAX;
     if (b->older.first)
         return KAP_MAX(t->poll, at_once ? 0 : KAP_MIN(t->feed, over_at));
     if (kap_redo_bytes(b->redo) > LOG_BYTES || (b->recent.first && at_once))
@@ -604,6 +606,11 @@ bool kap_behind_run(struct kap_behind *b, const struct kap_db_operation *from)
         pthread_cond_wait(&b->room, &b->lock);
     struct operation *op = copy_operation(b, from);
     b->bytes += op->bytes;
+    b->arrived_bytes += op->bytes;
+    if (b->arrived_bytes >= CALM_BYTES) {
+        b->busy_at_ns = now_ns();
+        b->arrived_bytes = 0;
+    }
     wake_for(b, has_work(b));
     append(&b->queue, op);
     struct operation *before = op->name.n ? kap_map_put(b->names, op->name, op) : NULL;
