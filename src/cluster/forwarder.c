@@ -269,6 +269,11 @@ kap_forward_set kap_forwarder_behind(const struct kap_forwarder *f)
     return set;
 }
 
+void kap_forwarder_set_idle(struct kap_forwarder *f, bool is_idle)
+{
+    f->is_idle = is_idle;
+}
+
 bool kap_forwarder_has_clients(const struct kap_forwarder *f)
 {
     const struct own *w = f->first;

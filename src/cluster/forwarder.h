@@ -13,6 +13,8 @@
  * A process that starts is in 2. Writes from a member that is behind are refused: its clients may have sent them to
  * others.
  *
+ * A member also stays in 2 while it does not reach one that others continue with: it would miss the writes of that one.
+ *
  * When most others fall silent at once, this member is probably cut off: it refuses clients for KAP_CUT_OFF_NS. If both
  * sides of a partition continued, the smaller one is behind, or the one that was in step for a shorter time.
  *
@@ -93,6 +95,9 @@ void kap_forwarder_members(struct kap_forwarder *f, const struct kap_member_life
 int kap_forwarder_place(const struct kap_forwarder *f, struct kap_str member); /* -1: not listed */
 kap_forward_set kap_forwarder_unreached(const struct kap_forwarder *f);
 kap_forward_set kap_forwarder_behind(const struct kap_forwarder *f);
+
+/* No database is forwarded, so members need not reach each other. False at first. */
+void kap_forwarder_set_idle(struct kap_forwarder *f, bool is_idle);
 
 /* Whether clients may write here. */
 bool kap_forwarder_ready(const struct kap_forwarder *f);

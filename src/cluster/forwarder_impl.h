@@ -42,9 +42,10 @@ struct waiting {
 struct forwarder_peer { /* another member */
     kap_uuid id;
     bool listed, linked, silent;
-    bool gone;       /* nor do others reach it */
-    int64_t lost_ns; /* when it was found silent */
-    int64_t mute_ns; /* nothing comes from it since then; 0: something does */
+    bool gone;         /* nor do others reach it */
+    int64_t active_ns; /* when another member said last that it reaches this one and waits for it; 0: never */
+    int64_t lost_ns;   /* when it was found silent */
+    int64_t mute_ns;   /* nothing comes from it since then; 0: something does */
     struct kap_forward_out out;
     struct kap_forward_in in;
     struct waiting *first, *last; /* what it has to get, from out.done + 1 on */
@@ -77,6 +78,7 @@ struct kap_forwarder {
     kap_uuid id;
     uint64_t origin, serial, settled, step, version;
     enum state state;
+    bool is_idle;     /* see kap_forwarder_set_idle() */
     int64_t since_ns; /* in this state */
     int64_t ticked_ns;
     int64_t written_ns;       /* the latest write of a client */

@@ -285,6 +285,12 @@ static void see_to_late(struct kap_forwarder *f, int64_t now_ns)
     }
 }
 
+/* Others continue with a member that has not agreed to this one's step. So it may answer clients without this one. */
+static bool is_active_elsewhere(const struct kap_forwarder *f, const struct forwarder_peer *p, int64_t now_ns)
+{
+    return !f->is_idle && p->listed && p->agreed != f->step && p->active_ns && now_ns - p->active_ns < KAP_FRESH_NS;
+}
+
 /* All that may be there wait for this member. */
 static bool all_agreed(const struct kap_forwarder *f, int64_t now_ns)
 {
@@ -293,6 +299,8 @@ static bool all_agreed(const struct kap_forwarder *f, int64_t now_ns)
         return false;
     for (int i = 0; i < f->nfellows; i++) {
         const struct forwarder_peer *p = &f->peers[i];
+        if (is_active_elsewhere(f, p, now_ns))
+            return false;
         if (in_time && p->linked && p->first && !p->first->what->client && p->first->what->since_ns < f->since_ns)
             return false; /* what was answered here has to be in the states that are taken */
         if (in_time && p->linked && p->lost > p->settled_there &&
@@ -356,7 +364,8 @@ static bool has_to_hear(const struct kap_forwarder *f, const struct forwarder_pe
     /* While a member is behind, the others confirm regularly that they continue together: it may return and claim
      * the same. */
     const bool confirms = f->without && f->ticked_ns - p->sign_ns > KAP_S / 2;
-    return p->heard < f->version || asks || confirms || p->probe || p->settled < f->settled;
+    const bool polls = (f->state == JOINING || f->state == ASKING) && f->ticked_ns - p->asked_ns > KAP_HEARTBEAT_NS;
+    return p->heard < f->version || asks || confirms || polls || p->probe || p->settled < f->settled;
 }
 
 void forwarder_send_status(struct kap_forwarder *f, int64_t now_ns)
@@ -409,14 +418,20 @@ bool forwarder_report_behind(struct kap_forwarder *f, struct forwarder_peer *p, 
     return step >= f->step;
 }
 
-static void learn_others(struct kap_forwarder *f, const struct kap_forward_status *status, int64_t now_ns)
+static void learn_others(struct kap_forwarder *f, const struct forwarder_peer *from,
+                         const struct kap_forward_status *status, int64_t now_ns)
 {
+    for (int i = 0; i < f->nfellows; i++) /* those that the status does not name */
+        if (&f->peers[i] != from)
+            f->peers[i].active_ns = now_ns;
     for (size_t i = 0; i < status->n; i++) {
         const struct kap_forward_other *o = &status->others[i];
         const int place = kap_forwarder_place(f, kap_str(o->id));
         struct forwarder_peer *q = place < 0 ? NULL : &f->peers[place];
-        if (q)
+        if (q) {
             q->gone = o->gone;
+            q->active_ns = 0;
+        }
         if (!q || !o->behind || o->step < q->step)
             continue;
         q->step = o->step;
@@ -455,7 +470,7 @@ static void learn(struct kap_forwarder *f, struct forwarder_peer *p, const struc
         p->agreed = f->step;
     }
     if (!p->behind && f->state != FALLEN)
-        learn_others(f, status, now_ns);
+        learn_others(f, p, status, now_ns);
 }
 
 void kap_forwarder_status(struct kap_forwarder *f, struct kap_str from, const struct kap_forward_status *status,

@@ -66,6 +66,7 @@ static void read_databases(struct kap_forwarding *f)
     f->databases = now;
     pthread_mutex_unlock(&f->lock);
     forwarding_drop_names(&old);
+    kap_forwarder_set_idle(f->forwarder, now == NULL);
 }
 
 /* On the loop, where definitions can be read as well. */

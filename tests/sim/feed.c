@@ -890,6 +890,14 @@ void feed_split(struct feed *f, int n)
             f->pipe[i][k].cut = false;
 }
 
+void feed_break(struct feed *f, int a, int b)
+{
+    trace(f, "members %d and %d do not reach each other", a, b);
+    f->pipe[a][b].cut = f->pipe[b][a].cut = true;
+    f->member[a].silent_ns = f->now_ns;
+    schedule(f, SILENCE_NS - within(f, KAP_S), UNLINK, a, b)->life = f->connection[a][b];
+}
+
 void feed_heal(struct feed *f, int member)
 {
     trace(f, "member %d reaches all", member);

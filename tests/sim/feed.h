@@ -32,6 +32,7 @@ void feed_dark(struct feed *f, int member); /* disconnects it from everything */
 void feed_part(struct feed *f, int member); /* only the other members do not */
 /* The first `n` members reach each other, and so do the others. Clients reach all. feed_heal() of the first ones ends it. */
 void feed_split(struct feed *f, int n);
+void feed_break(struct feed *f, int a, int b); /* only these two do not reach each other, until feed_heal() */
 void feed_heal(struct feed *f, int member);
 
 void feed_forward(struct feed *f);                      /* writes are forwarded, though each member is sent all */

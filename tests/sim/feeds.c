@@ -199,6 +199,26 @@ static void the_smaller_side(void **state)
     }
 }
 
+/* Two members do not reach each other, and all others reach both. At most one of them continues. */
+static void one_broken_connection(void **state)
+{
+    for (uint64_t seed = 1; seed <= 60; seed++) {
+        struct feed *f = feed_new(seed, 3 + (int)(seed % 3), FEED_BALANCER);
+        feed_run(f, 3 * KAP_S + (int64_t)seed * 7 * KAP_MS);
+        feed_break(f, 0, 1);
+        feed_run(f, (int64_t)(seed % 20 + 1) * KAP_S);
+        if (seed % 4 == 0) {
+            feed_stop(f, 1);
+            feed_run(f, 3 * KAP_S);
+            feed_start(f, 1);
+            feed_run(f, 10 * KAP_S);
+        }
+        feed_heal(f, 0);
+        feed_run(f, 5 * KAP_S);
+        judge(f, "one connection is broken", 8 * KAP_S);
+    }
+}
+
 /* In different parts of the world. */
 static void far_apart(void **state)
 {
@@ -331,6 +351,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(kept_and_sent_again),
         cmocka_unit_test(sent_to_all_and_forwarded),
         cmocka_unit_test(by_forty_writers),
+        cmocka_unit_test(one_broken_connection),
         cmocka_unit_test(far_apart),
         cmocka_unit_test(random_runs),
         cmocka_unit_test(earlier_failures),
