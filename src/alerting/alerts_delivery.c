@@ -78,6 +78,16 @@ static void *latest(void *ctx, struct kap_str topic, struct kap_str id)
     return ev;
 }
 
+static void state_from_event(void *ctx, const struct kap_delivery_event *e)
+{
+    const struct kap_alerts *a = ctx;
+    struct kap_event *ev = decode(ctx, e);
+    if (!ev)
+        return;
+    kap_topics_load(a->topics, e->topic, ev);
+    kap_event_unref(ev);
+}
+
 static void release(void *ctx, void *form)
 {
     kap_event_unref(form);
@@ -186,8 +196,10 @@ void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_out
         [KAP_GIVE_UP] = KAP_DELIVERY_GAVE_UP,
     };
     const struct kap_delivery_key key = { o->ev->key[0], o->ev->key[1] };
-    if (!kap_delivery_outcome(a->delivery, key, o->handler, verdicts[o->verdict]))
-        kap_dispatch_cancel(a->dispatch, o->ev, o->handler);
+    if (kap_delivery_outcome(a->delivery, key, o->handler, verdicts[o->verdict]))
+        return;
+    kap_dispatch_cancel(a->dispatch, o->ev, o->handler);
+    kap_failing_end(a->failing, o->ev->key, o->handler);
 }
 
 /* --- the disk --- */
@@ -279,7 +291,9 @@ static void load_dead(void *ctx, const struct kap_alert_dead *letter)
 enum kap_status alerts_delivery_load(struct kap_alerts *a, struct kap_error *err)
 {
     const struct kap_alert_db_loader loader = { .event = load_event, .state = load_state, .dead = load_dead, .ctx = a };
-    return kap_alert_db_load(a->db, &loader, err);
+    KAP_TRY(kap_alert_db_load(a->db, &loader, err));
+    kap_delivery_loaded(a->delivery);
+    return KAP_OK;
 }
 
 /* --- the cluster --- */
@@ -329,6 +343,7 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .withdraw = withdraw,
                                         .state_get = alerts_state_get,
                                         .state_set = alerts_state_set,
+                                        .state_from_event = state_from_event,
                                         .topic_drop = alerts_topic_drop,
                                         .store = store,
                                         .notice = notice,

@@ -436,3 +436,17 @@ void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_e
     if (e)
         pending_is_stored(d, e);
 }
+
+/* An event may be on the disk without the state that it led to. An alert node would then raise it again. */
+void kap_delivery_loaded(struct kap_delivery *d)
+{
+    for (const struct pending *e = d->pending.oldest; e && d->config.persist_states && d->io.state_from_event;
+         e = e->next) {
+        struct chain *c = e->chain;
+        const bool is_later = c->index ? e->index >= c->index && e->ev.time_ns > c->time_ns : e->index > d->log.last;
+        if (!is_later)
+            continue;
+        d->io.state_from_event(d->io.ctx, &e->ev);
+        chain_changed(d, c, KAP_MIN(e->index, d->log.last + 1), e->ev.time_ns);
+    }
+}

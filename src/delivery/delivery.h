@@ -129,6 +129,8 @@ struct kap_delivery_io {
     /* Appends the state of an event ID, for members that lack it and for the disk. False: there is none. */
     bool (*state_get)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret);
     void (*state_set)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
+    /* Makes the event in ev->blob the state of its ID, without other effects. May be NULL. */
+    void (*state_from_event)(void *ctx, const struct kap_delivery_event *ev);
     void (*topic_drop)(void *ctx, struct kap_str topic); /* another member deleted it */
     void (*store)(void *ctx, const struct kap_delivery_store *op);
     void (*notice)(void *ctx, const struct kap_delivery_notice *n);
@@ -184,6 +186,7 @@ void kap_delivery_load_state(struct kap_delivery *d, const struct kap_delivery_e
 /* ev->key as it was stored; meta: "" for events of an earlier format. Takes the form. */
 void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_event *ev, struct kap_str meta,
                              const struct kap_str *handlers, size_t nhandlers);
+void kap_delivery_loaded(struct kap_delivery *d); /* after all of that */
 
 /* The event and outcomes are processed by the next kap_delivery_tick(), which is due at once, so that one call
  * processes many. Takes the form, also on failure. KAP_ELIMIT: too many events are pending. */

@@ -561,6 +561,7 @@ struct chain *chain_of(struct kap_delivery *d, struct kap_str topic, struct kap_
 void chain_free(struct kap_delivery *d, struct chain *c);
 void chains_fit(struct kap_delivery *d); /* returns the memory of freed ones */
 void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int64_t time_ns);
+void store_through(struct kap_delivery *d, const struct pending *e); /* this event and earlier ones, now */
 void store_position(struct kap_delivery *d);
 void store_soon(struct kap_delivery *d); /* states and position, at the next tick */
 void store_tick(struct kap_delivery *d);

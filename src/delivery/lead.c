@@ -367,6 +367,7 @@ static void failed(struct kap_delivery *d, struct target *t)
     struct chain *c = t->pending->chain;
     const char *handler = t->handler;
     t->failed++;
+    store_through(d, t->pending); /* it will wait; and the driver learns the end of stored events only */
     if (d->view.role == LEADS && !d->view.leaving && !t->settled)
         keep_newest(d, c, handler);
     if (first_target(c, handler) != t)

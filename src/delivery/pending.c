@@ -363,6 +363,13 @@ static void store_states(struct kap_delivery *d)
     d->pending.save_at = left ? d->now + SAVE_EVERY_NS : INT64_MAX;
 }
 
+void store_through(struct kap_delivery *d, const struct pending *e)
+{
+    for (; !e->stored && d->pending.unstored; d->pending.unstored = d->pending.unstored->next)
+        if (!d->pending.unstored->stored)
+            store_event(d, d->pending.unstored);
+}
+
 void kap_delivery_save(struct kap_delivery *d)
 {
     for (; d->pending.unstored; d->pending.unstored = d->pending.unstored->next)

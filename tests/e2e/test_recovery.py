@@ -3,9 +3,11 @@
 
 usage: test_recovery.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import contextlib
 import json
 import pathlib
 import shutil
+import sqlite3
 import sys
 import time
 import unittest
@@ -174,6 +176,26 @@ class Recovery(unittest.TestCase):
         self.start_all()
         self.write(['m,host=a v=0 2'])
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'CRITICAL'), ('a', 'OK')])
+
+    def test_pending_alerts_are_not_raised_again(self):
+        """The disk has the events, and not yet the state that they led to."""
+        sink = self.sink()
+        sink.status = 503
+        self.make(ALERT % sink.url)
+        self.write(['m,host=a v=1 1', 'm,host=a v=0 2', 'm,host=a v=1 3'])
+        for member in self.members:
+            wait_for('the events are pending', lambda m=member: m.stats('kapacitor_alerts')['pending'] == 3)
+        time.sleep(0.5)
+        self.kill_all()
+        for member in self.members:
+            member.start().stop()  # moves the write-ahead log into the database
+            with contextlib.closing(sqlite3.connect(member.folder / 'data/alert.db')) as db, db:
+                db.execute('DELETE FROM state')
+            (member.folder / 'data/checkpoints/t.checkpoint').unlink(missing_ok=True)
+        sink.status = 200
+        self.start_all()
+        self.write(['m,host=a v=0 4'])
+        self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
 
     def test_input_beyond_the_rate_limit_is_counted(self):
         a, _ = self.make("stream|from().measurement('m')|httpOut('out')")
