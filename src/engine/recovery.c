@@ -10,7 +10,6 @@
 #include <stdatomic.h>
 
 #define RECENT_NS (2 * KAP_S)     /* the events of points that arrived earlier were on the disk */
-#define UNSHARED_NS (15 * KAP_S)  /* a client has written a point to all members within this time */
 #define READ_NS (10 * KAP_MINUTE) /* for older points it is not known whether they were read from InfluxDB */
 #define PARSED_BYTES (128u << 20)
 
@@ -59,7 +58,7 @@ bool kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_str re
     return r->bytes < PARSED_BYTES;
 }
 
-size_t kap_recovery_finish(struct kap_recovery *r)
+size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
 {
     struct kap_engine *e = r->engine;
     struct kap_repeats repeats = { 0 };
@@ -70,7 +69,8 @@ size_t kap_recovery_finish(struct kap_recovery *r)
         struct record *record = &r->v[i];
         record->first = kap_received_add(e->received, record->arrivals, record->batch.n, kap_clock_mono(e->clock),
                                          &repeats);
-        e->loaded = record->first + record->batch.n - 1;
+        if (is_start)
+            e->loaded = record->first + record->batch.n - 1;
         points += record->batch.n;
     }
     pthread_mutex_unlock(&e->order_lock);
@@ -166,7 +166,7 @@ static void feed_transferred(struct kap_worker *w, struct kap_task *t, const str
     bool had_earlier = false;
     for (size_t k = r->n; k-- > 0;) {
         const struct record *record = &r->v[k];
-        if (r->v[0].time_ns - record->time_ns > UNSHARED_NS || !reads_database(t, record))
+        if (r->v[0].time_ns - record->time_ns > KAP_UNSHARED_NS || !reads_database(t, record))
             continue;
         for (size_t i = 0; i < record->batch.n; i++) {
             if (!reads_point(t, record, i))

@@ -479,8 +479,8 @@ void kap_handover_hold(struct kap_handover *h)
     else
         atomic_store(&h->state_ns, 0);
     handover_take_arrived(h);
-    KAP_AUTO_FREE struct seeker **seekers = handover_all_seekers(h, &n);
-    handover_recover(h, seekers, n);
+    handover_recover(h, kap_input_journal_read);
+    kap_free(handover_all_seekers(h, &n));
     atomic_store(&h->awaits_members, n > 0);
 }
 

@@ -25,7 +25,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     struct kap_task_copy copy;
     bool has_copy;
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
-    struct kap_recovery *recovery; /* NULL: it did not run here before this start, or there is no journal */
+    struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no journal */
     uint32_t since;                /* the mark at which it began to seek */
     kap_uuid donor;                /* "": none yet */
     bool yields;        /* another member is starting it, or seeks it too and has a newer state on its disk */
@@ -134,7 +134,8 @@ enum kap_status handover_learn_points(struct kap_handover *h, struct source *s, 
                                       struct kap_error *err);
 void handover_keep_points(struct kap_handover *h);
 void handover_recall_points(struct kap_handover *h);
-void handover_recover(struct kap_handover *h, struct seeker *const *tasks, size_t n); /* after the recall */
+/* Gives points of the journal to the seekers whose input is not held yet. */
+void handover_recover(struct kap_handover *h, struct kap_recovery *(*read)(struct kap_input_journal *j));
 bool handover_somebody_stays(struct kap_handover *h); /* another member that can be reached */
 /* Sleeps, but not into the end. False: it has come. */
 bool handover_pass(struct kap_handover *h, int64_t ns);

@@ -110,12 +110,11 @@ void handover_recall_points(struct kap_handover *h)
                 kap_kv_s("err", err.msg));
 }
 
-void handover_recover(struct kap_handover *h, struct seeker *const *tasks, size_t n)
+void handover_recover(struct kap_handover *h, struct kap_recovery *(*read)(struct kap_input_journal *j))
 {
-    if (!h->journal || n == 0)
-        return;
-    struct kap_recovery *recovery = kap_input_journal_read(h->journal);
-    for (size_t i = 0; i < n; i++)
-        tasks[i]->recovery = kap_recovery_ref(recovery);
+    struct kap_recovery *recovery = h->journal && h->seekers ? read(h->journal) : NULL;
+    for (struct seeker *s = h->seekers; s; s = s->next)
+        if (!s->has_copy && !s->recovery)
+            s->recovery = kap_recovery_ref(recovery);
     kap_recovery_unref(recovery);
 }

@@ -113,17 +113,28 @@ static bool recover_record(void *recovery, int64_t time_ns, struct kap_str recor
     return kap_recovery_add(recovery, time_ns, record);
 }
 
-struct kap_recovery *kap_input_journal_read(struct kap_input_journal *j)
+/* `span_ns` 0: all. */
+static struct kap_recovery *read_last(struct kap_input_journal *j, int64_t span_ns, bool is_start)
 {
     struct kap_recovery *r = kap_recovery_new(j->engine);
-    kap_journal_read(j->journal, j->keep_ns ? kap_input_journal_latest(j) - j->keep_ns : 0, recover_record, r);
-    const size_t points = kap_recovery_finish(r);
+    kap_journal_read(j->journal, span_ns ? kap_input_journal_latest(j) - span_ns : 0, recover_record, r);
+    const size_t points = kap_recovery_finish(r, is_start);
     if (points == 0) {
         kap_recovery_unref(r);
         return NULL;
     }
     kap_log(KAP_LOG_INFO, "cluster", "read the input journal", kap_kv_i("points", (int64_t)points));
     return r;
+}
+
+struct kap_recovery *kap_input_journal_read(struct kap_input_journal *j)
+{
+    return read_last(j, j->keep_ns, true);
+}
+
+struct kap_recovery *kap_input_journal_read_unshared(struct kap_input_journal *j)
+{
+    return read_last(j, KAP_UNSHARED_NS, false);
 }
 
 int64_t kap_input_journal_latest(struct kap_input_journal *j)

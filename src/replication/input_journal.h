@@ -16,6 +16,8 @@ struct kap_input_journal *kap_input_journal_open(const char *data_dir, struct ka
 void kap_input_journal_close(struct kap_input_journal *j); /* NULL is fine */
 /* Before any input arrives: the points that the previous process wrote. NULL: there are none. */
 struct kap_recovery *kap_input_journal_read(struct kap_input_journal *j);
+/* At any time: the points that other members may not have received yet. NULL: there are none. */
+struct kap_recovery *kap_input_journal_read_unshared(struct kap_input_journal *j);
 int64_t kap_input_journal_latest(struct kap_input_journal *j); /* time of the newest record; 0: there is none */
 
 #endif

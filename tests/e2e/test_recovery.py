@@ -7,6 +7,7 @@ import contextlib
 import json
 import pathlib
 import shutil
+import signal
 import sqlite3
 import sys
 import time
@@ -123,6 +124,26 @@ class Recovery(unittest.TestCase):
         self.points(11, 11, [b])
         self.points(12, 12)
         self.expect_count(12)
+
+    def test_a_point_that_one_member_has_survives_its_suspension(self):
+        a, b = self.make(COUNT)
+        self.points(1, 10)
+        self.points(11, 11, [a])
+        taken = a.stats('kapacitor_handover')['taken']
+        a.kill(signal.SIGSTOP)
+        time.sleep(3)
+        a.kill(signal.SIGCONT)
+        wait_for('it takes the state', lambda: a.stats('kapacitor_handover')['taken'] > taken)
+        self.points(11, 12)
+        self.expect_count(12)
+        self.points(13, 13, [a])
+        a.kill(signal.SIGSTOP)
+        time.sleep(3)
+        a.kill(signal.SIGCONT)
+        wait_for('it takes the state again', lambda: a.stats('kapacitor_handover')['taken'] > taken + 1)
+        self.points(13, 13, [b])
+        self.points(14, 14)
+        self.expect_count(14)
 
     def test_a_journal_that_is_cut_off_costs_its_last_write(self):
         self.make(COUNT)
