@@ -115,12 +115,13 @@ static void accept(struct kap_delivery *d, struct proposal *p)
     lead_accept(d, s, &ev, &report, d->replica, 0, 0);
 }
 
-/* While an earlier event is undecided, only the position shows whether this one is old. */
+/* While an earlier event is undecided, only the position shows whether this one is old. A member that leaves
+ * cannot wait for the events of others, and decides with what it knows. */
 static bool is_old(const struct kap_delivery *d, const struct source *s, const struct proposal *p)
 {
     if (!has_rule(d, KAP_DELIVERY_POSITION) || goes_on(s, p))
         return false;
-    const bool knows_all = p == s->first && !has_to_wait(d);
+    const bool knows_all = p == s->first && (!has_to_wait(d) || d->view.leaving);
     return knows_all ? record_is_old(&s->record, &p->report) : record_has(&s->record, &p->report);
 }
 

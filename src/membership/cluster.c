@@ -280,7 +280,9 @@ static void report_lives(struct kap_cluster *c)
     for (size_t i = 0; i < n; i++) {
         const struct kap_member_info *m = kap_members_at(c->members, i);
         const struct kap_cluster_link *link = i > 0 ? kap_cluster_link_of(c, kap_str(m->id)) : NULL;
-        lives[i] = i == 0 ? (struct kap_member_life){ .id = kap_str(m->id) } : kap_cluster_life_of(c, m->id);
+        lives[i] = (struct kap_member_life){ .id = kap_str(m->id), .life = KAP_LIFE_ALIVE };
+        if (i > 0)
+            lives[i] = kap_cluster_life_of(c, m->id);
         if (link && !link->up && link->hard_failures == 1)
             kap_rpc_net_nudge(c->rpc, kap_str(m->id)); /* checks the connection */
     }

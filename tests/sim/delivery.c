@@ -964,10 +964,11 @@ static void newest_again_only_if_the_order_is_unknown(void **state)
  *  - Two members join at the same time while thousands of events wait.
  *  - A suspended member has raised the events of hosts that share an ID in another order than they were accepted.
  *  - A killed member has stored a state, but not all events up to it.
- *  - Members are missed just when an event is due. */
+ *  - Members are missed just when an event is due.
+ *  - A member with late data stops. Its replica has raised accepted events at other data times. */
 static void earlier_failures(void **state)
 {
-    static const uint64_t seeds[] = { 30029655, 95001528, 160008356, 410002253 };
+    static const uint64_t seeds[] = { 30029655, 95001528, 160008356, 410002253, 1231865 };
     for (size_t i = 0; i < KAP_COUNT(seeds); i++)
         assert_true(run_once(seeds[i], &(struct members_options){ 0 }, false));
     /* More of them:
