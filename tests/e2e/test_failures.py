@@ -199,6 +199,49 @@ class Failures(unittest.TestCase):
         times = [d.event['time'] for d in self.sink.all()]
         self.assertEqual(times, [f'1970-01-01T00:00:{n:02}Z' for n in range(1, self.sent + 1)])
 
+    def test_aggregate_and_previous_levels_over_restarts_of_all(self):
+        """As on a single server: each event is in one summary, and has the level of the event before it."""
+        members, summaries = self.cluster.members, Sink()
+        self.addCleanup(summaries.close)
+        members[0].post('/alerts/topics/sum/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': summaries.url}})
+        members[0].post('/alerts/topics/t/handlers', {'id': 'sum', 'kind': 'aggregate', 'options': {
+            'interval': 2_000_000_000, 'topic': 'sum', 'message': '{{.Count}}'}})
+        wait_for('all have the handlers', lambda: all(len(m.get('/alerts/topics/t/handlers')['handlers']) == 2 for m in members))
+        lines = []
+
+        def change(running):
+            lines.extend(f'm,id=x v={20 * (n % 2)} {n}' for n in range(len(lines) + 1, len(lines) + 4))
+            for member in running:
+                member.write('\n'.join(lines), 'd', 'r', 's')  # with all that it may have missed
+            wait_for('the events arrive', lambda: len(self.sink.all()) >= len(lines), 30)
+        for together in True, False:
+            change(members)
+            if together:
+                for member in members:
+                    member.process.terminate()
+            for i, member in enumerate(members):
+                if i > 0 and not together:
+                    change(members[i:])
+                self.assertEqual(member.process.wait(20) if together else member.stop(), 0)
+            for member in members:
+                member.start(wait=False)
+            wait_for('all run the task', lambda: all('task' in m.running() for m in members), 30)
+        change(members)
+        wait_for('the last summary', lambda: sum(int(d.event['message']) for d in summaries.all()) >= len(lines))
+        time.sleep(2.5)
+        self.assertEqual([(d.event['previousLevel'], d.event['level']) for d in self.sink.all()],
+                         [('OK', 'CRITICAL') if n % 2 else ('CRITICAL', 'OK') for n in range(1, len(lines) + 1)])
+        self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), len(lines))
+
+    def test_points_that_are_sent_again_to_one_member_raise_nothing(self):
+        lines = '\n'.join(f'm,id=x v={20 * (n % 2)} {n}' for n in range(1, 7))
+        for member in self.cluster.members * 2:
+            member.write(lines, 'd', 'r', 's')
+            wait_for('the events arrive', lambda: len(self.sink.all()) >= 6)
+        self.send()
+        wait_for('a later event arrives', lambda: 'e00001' in self.ids())
+        self.assertEqual(self.ids(), ['x'] * 6 + ['e00001'])
+
     def test_a_short_pause_is_no_death(self):
         self.send()
         self.wait_all()

@@ -4,7 +4,10 @@ each member is sent.
 
 usage: test_forwarding.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import contextlib
+import http.client
 import http.server
+import itertools
 import json
 import pathlib
 import random
@@ -17,7 +20,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, duplicates, free_ports, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, wait_for  # noqa: E402
 from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -333,6 +336,36 @@ class Forwarding(unittest.TestCase):
             stop.set()
             flow.join()
         self.finish(at, at)
+
+    def test_one_of_five_is_replaced_behind_a_balancer(self):
+        """Each answered point reaches all members, and status reports no problem afterwards."""
+        a, old, *_ = members = self.make(names=[f'server{c}' for c in 'ABCDE'])
+        self.define('count', "stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')", 5)
+        answered, done, turn = [], threading.Event(), itertools.count()
+
+        def feed():
+            while not done.wait(0.02):
+                with contextlib.suppress(OSError, Failed, http.client.HTTPException):
+                    members[next(turn) % len(members)].write(f'm v=1 {len(answered) + 1}', 'd', 'r', 's')
+                    answered.append(True)
+        new = Member(BUILD, self.cluster.folder, 'serverF').start()
+        feeder = threading.Thread(target=feed, daemon=True)
+        feeder.start()
+        a.client('kapacitor-ctl', 'member', 'add', new.rpc_address)
+        members.append(new)
+        wait_for('the new member runs the task', lambda: 'count' in new.running())
+        a.client('kapacitor-ctl', 'member', 'remove', old.member_id)
+        old.stop()
+        rest = [m for m in members if m is not old]
+        for member in rest * 4:  # for 20 s
+            self.assertNotIn('lacks', member.client('kapacitor-ctl', 'status', check=False)[1])
+            time.sleep(1)
+        done.set()
+        feeder.join()
+        a.write(f'm v=1 {len(answered) + 1}', 'd', 'r', 's')
+        for member in rest:
+            wait_for(f'{member.hostname} has all points',
+                     lambda m=member: m.get('/tasks/count/out')['series'][0]['values'][0][1] == len(answered) + 1)
 
     def test_what_each_member_is_sent_comes_late_and_in_no_order(self):
         """Without forwarding: 40 writers bring at once what a member missed while it was restarted, as InfluxDB does."""
