@@ -83,9 +83,10 @@ static void add_rows(struct kap_event *to, const struct kap_event *ev)
 {
     for (size_t i = 0; i < ev->nrows; i++) {
         const struct kap_row *from = ev->rows[i];
-        struct kap_row *r = KAP_NEW(struct kap_row);
+        struct kap_row *r = KAP_ARENA_NEW(to->arena, struct kap_row);
         *r = *from;
-        r->arena = kap_arena_new();
+        r->arena = to->arena;
+        r->in_arena = true;
         r->tags = kap_tags_ref(from->tags);
         r->columns = KAP_ARENA_ARRAY(r->arena, struct kap_str, from->ncolumns + 1);
         for (size_t k = 0; k < from->ncolumns; k++)

@@ -62,6 +62,11 @@ struct kap_checkpoint_writer {
     size_t bytes;
 };
 
+static uint64_t sum_of_position(int64_t position_ns)
+{
+    return kap_str_hash(kap_strn((const char *)&position_ns, sizeof position_ns));
+}
+
 /* The numbers are known at the end only, and the line keeps the length that the largest would have. */
 static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, uint64_t sum,
                        int64_t position_ns)
@@ -86,6 +91,9 @@ static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *
     kap_json_cstr(&j, hex);
     kap_json_key(&j, "position");
     kap_json_i64(&j, position_ns);
+    kap_json_key(&j, "position_sum");
+    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)sum_of_position(position_ns));
+    kap_json_cstr(&j, hex);
     kap_json_object_end(&j);
 }
 
@@ -316,6 +324,8 @@ bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_
     json_t *header = read_header(path);
     const bool exists = header != NULL;
     *ret_ns = json_integer_value(json_object_get(header, "position"));
+    if (!has_hex(header, "position_sum", sum_of_position(*ret_ns)))
+        *ret_ns = 0;
     json_decref(header);
     return exists;
 }

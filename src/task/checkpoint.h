@@ -43,7 +43,7 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
                                     bool *changed, struct kap_error *err);
 /* When it was written, by the wall clock; 0: there is none. */
 int64_t kap_checkpoint_time(const char *dir, struct kap_str task);
-/* Its position in the input journal, or 0. False: there is no checkpoint. */
+/* Its position in the input journal; 0: it has none, or that is damaged. False: there is no checkpoint. */
 bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns);
 void kap_checkpoint_remove(const char *dir, struct kap_str task);
 /* Removes what belongs to no task that is wanted, and what a crash left half-written. */

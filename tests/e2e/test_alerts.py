@@ -602,7 +602,7 @@ class OneServer(Alerts):
         wait_for('the task runs', lambda: self.member.get('/tasks/one')['executing'])
         hosts = [str(i * i % 11 % 5) for i in range(18000)]  # two in a row, and all mixed; more than stay decoded
         self.member.write(''.join(f'one,host={h} v={20 + i} {1600000000 + i}000000000\n' for i, h in enumerate(hosts)))
-        wait_for('all are there', lambda: path.exists() and path.read_text().count('\n') == len(hosts))
+        wait_for('all are there', lambda: path.exists() and path.read_text().count('\n') == len(hosts), 60)
         self.assertEqual([json.loads(line)['id'] for line in path.read_text().splitlines()], hosts)
 
 

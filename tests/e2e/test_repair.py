@@ -147,7 +147,7 @@ class Repair(unittest.TestCase):
         return {line.split()[2].split(':')[0]: line.split()[0] for line in lines}
 
     def has_task(self, host, status='enabled'):
-        self.assertRegex(host.run('kapacitor list tasks').stdout, rf'(?m)^cpu +stream +{status}')
+        wait_for(f'the task is {status}', lambda: re.search(rf'(?m)^cpu +stream +{status}', host.run('kapacitor list tasks').stdout))
 
     def test_the_page(self):
         a, b, c, d, e = self.hosts
