@@ -41,7 +41,7 @@ class OnCall(unittest.TestCase):
         self.a.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
         self.a.post('/tasks', {'id': 't', 'type': 'stream', 'status': 'enabled', 'script': TASK + ".topic('t')"})
         for member in self.cluster.members:
-            wait_for('the task runs', lambda m=member: m.get('/tasks/t')['executing'])
+            wait_for('the task runs', lambda m=member: 't' in m.running())
 
     def person(self, name, url, **more):
         self.a.post('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': url}, **more}]})
