@@ -5,7 +5,7 @@
  * time: its *position*. A task that starts again gets the points of the journal that its state lacks:
  *  - with its own checkpoint, those after the position of the checkpoint;
  *  - with the state of another member, those of the last KAP_UNSHARED_NS that the other member has not received.
- * These points change the states of nodes, and have no other effect: see enum kap_recovery_phase.
+ * These points change the states of nodes. Only alert nodes have output for them: see enum kap_recovery_phase.
  *
  * Ownership: a recovery is counted, and is released before its engine. Threads: any except workers; it is filled by
  * one thread. Limits: see the constants. */

@@ -14,7 +14,7 @@
 struct kap_input_journal {
     struct kap_engine *engine;
     struct kap_journal *journal;
-    int64_t keep_ns; /* 0: as long as there is room */
+    int64_t keep_ns; /* 0: up to JOURNAL_BYTES */
     pthread_t writer;
     pthread_mutex_t lock; /* of what follows */
     pthread_cond_t added, closed;
