@@ -6,10 +6,10 @@ enum { WINDOW = 32, KEPT_BYTES = 64 << 20 };
 
 static void unref(struct kap_forwarder *f, struct own *w)
 {
-    if (--w->refs > 0)
-        return;
-    f->io.drop(f->io.ctx, w->body);
-    kap_free(w);
+    if (w->body && w->queued == 0) /* it is not sent again */
+        f->io.drop(f->io.ctx, KAP_STEAL(w->body));
+    if (--w->refs == 0)
+        kap_free(w);
 }
 
 void forwarder_answer(struct kap_forwarder *f, struct own *w, bool taken, int64_t now_ns)

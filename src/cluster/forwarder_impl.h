@@ -28,7 +28,8 @@ struct own {          /* a write of a client of this member */
     uint64_t serial;
     int64_t since_ns, answered_ns;
     size_t bytes;
-    void *body, *client; /* client NULL: it has its answer */
+    void *body;   /* NULL: it is in no queue any more */
+    void *client; /* NULL: it has its answer */
     kap_forward_set waits;
     bool doubtful; /* others may not take it any more: if they do not in time, the client is refused */
     bool refused;

@@ -200,6 +200,7 @@ void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
 
 struct read_shape {
     struct kap_line_shape *shape;
+    uint64_t floats; /* a bit for each of the first 64 fields that is a float */
     bool is_used, only_numbers;
     bool is_refused; /* a name is beyond the limit */
 };
@@ -260,6 +261,7 @@ static struct read_shape get_new_shape(struct reader *r)
         if (type != KAP_FLOAT && type != KAP_INT && type != KAP_BOOL && type != KAP_STRING)
             kap_reader_fail(&r->in, "type");
         new.only_numbers &= type == KAP_FLOAT || type == KAP_INT;
+        new.floats |= type == KAP_FLOAT &&k < 64 ? UINT64_C(1) << k : 0;
         const struct kap_sym *key = r->in.bad ? NULL : kap_series_name(r->lp->cache, name);
         new.shape->fields[k] = (struct kap_field){ key, { .type = type } };
         if (!key && !r->in.bad && !new.is_refused) {
@@ -341,39 +343,63 @@ static void get_point(struct reader *r)
     b->ncells += shape->n;
 }
 
+/* Reads the values of a point that has only numbers; `floats` has a bit for each float. The input has KAP_U64_BYTES for
+ * each. Returns the position after them; NULL: a number is damaged. */
+static inline const char *get_numbers(const char *from, uint64_t floats, union kap_cell *to, const union kap_cell *end)
+{
+    for (; to < end; to++, floats >>= 1) {
+        if (floats & 1) {
+            memcpy(&to->f, from, sizeof to->f);
+            from += sizeof to->f;
+            continue;
+        }
+        struct kap_reader in = { .in = kap_strn(from, KAP_U64_BYTES) };
+        to->i = kap_get_i64(&in, "value");
+        if (in.bad)
+            return NULL;
+        from = in.in.p;
+    }
+    return from;
+}
+
 /* The usual points: each is of the series after the previous one's, with the same time and shape, and its values are
  * numbers. Stops at the first other one. */
-static void get_usual_points(struct reader *r)
+static __attribute__((noinline)) void get_usual_points(struct reader *r)
 {
     const struct read_shape *read = &r->shapes[r->shape];
     const struct kap_line_shape *shape = read->shape;
     struct kap_line_batch *b = r->lp->out;
-    const uint32_t nfields = shape->n;
-    const size_t most = KAP_MIN(r->nseries - r->next_series, r->in.in.n / (1 + (size_t)nfields * KAP_U64_BYTES));
-    if (most == 0 || r->in.in.p[0] != NEXT_SERIES || !read->only_numbers || !shape->family)
+    const char *from = r->in.in.p;
+    if (r->next_series == r->nseries || r->in.in.n == 0 || *from != NEXT_SERIES || !read->only_numbers ||
+        !shape->family)
         return;
-    const size_t some = KAP_MIN(most, (size_t)USUAL_AT_A_TIME);
-    KAP_GROW(b->cells, b->cap_cells, b->ncells + some * nfields);
-    KAP_GROW(b->points, b->cap, b->n + some);
-    struct kap_reader in = r->in; /* copies of what the compiler could not keep in registers */
-    struct kap_series *const *series = r->series + r->next_series;
-    struct kap_line_point *points = b->points + b->n;
-    union kap_cell *cells = b->cells;
+    const uint32_t nfields = shape->n;
+    const size_t most = KAP_MIN(KAP_MIN(r->nseries - r->next_series, (size_t)USUAL_AT_A_TIME),
+                                r->in.in.n / (1 + (size_t)nfields * KAP_U64_BYTES));
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + most * nfields);
+    KAP_GROW(b->points, b->cap, b->n + most);
+    struct kap_series *const *series = r->series + r->next_series; /* copies, to be kept in registers */
+    const struct kap_family *family = shape->family;
+    struct kap_line_point *p = b->points + b->n, *const end = p + most;
+    union kap_cell *cells = b->cells + b->ncells;
+    uint32_t first = (uint32_t)b->ncells;
+    const uint64_t floats = read->floats;
     const int64_t time_ns = r->time_ns;
-    size_t n = 0, ncells = b->ncells;
-    for (; n < some && in.in.p[0] == NEXT_SERIES && series[n] && series[n]->family == shape->family && !in.bad; n++) {
-        in.in = kap_strn(in.in.p + 1, in.in.n - 1);
-        points[n] = (struct kap_line_point){ series[n], time_ns, shape, (uint32_t)ncells, series[n]->id };
-        for (uint32_t k = 0; k < nfields; k++, ncells++)
-            if (shape->fields[k].v.type == KAP_FLOAT)
-                cells[ncells].f = kap_get_f64(&in, "value");
-            else
-                cells[ncells].i = kap_get_i64(&in, "value");
+    for (; p < end && *from == NEXT_SERIES && *series && (*series)->family == family; p++, series++) {
+        const char *next = get_numbers(from + 1, floats, cells, cells + nfields);
+        if (!next)
+            break;
+        __builtin_prefetch(p + 16, 1);
+        __builtin_prefetch(cells + 64, 1);
+        *p = (struct kap_line_point){ *series, time_ns, shape, first, (*series)->id };
+        from = next;
+        cells += nfields;
+        first += nfields;
     }
-    r->in = in;
-    r->next_series += n;
-    b->n += n;
-    b->ncells = ncells;
+    r->in.in = kap_strn(from, r->in.in.n - (size_t)(from - r->in.in.p));
+    r->next_series = (size_t)(series - r->series);
+    b->n = (size_t)(p - b->points);
+    b->ncells = (size_t)(cells - b->cells);
 }
 
 enum kap_status kap_packed_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,

@@ -60,9 +60,7 @@ struct kap_input {
     bool discard; /* no task reads its points */
     bool loop;    /* counts against loop_bytes */
     /* While received points are noted (numbering.c): */
-    uint64_t first; /* number of the first one; 0: they are not noted */
-    struct kap_arrival *arrivals;
-    size_t cap_arrivals;
+    uint64_t first;     /* number of the first one; 0: they are not noted */
     int64_t journal_ns; /* of its records in the journal; 0: it has none */
     bool from_member;
     struct kap_buf packed; /* see kap_input_pack() */

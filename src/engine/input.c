@@ -241,7 +241,6 @@ void kap_input_done(struct kap_input *in)
         return;
     kap_line_batch_done(&in->batch);
     kap_line_parser_free(in->parser);
-    kap_free(in->arrivals);
     kap_buf_done(&in->packed);
     kap_free(in->repeats.v);
     kap_free(in);
@@ -253,8 +252,7 @@ void kap_input_free(struct kap_input *in)
         return;
     struct kap_engine *e = in->engine;
     kap_line_batch_clear(&in->batch);
-    const bool keep = kap_line_batch_bytes(&in->batch) + in->cap_arrivals * sizeof *in->arrivals + in->packed.cap <=
-                      POOLED_BYTES;
+    const bool keep = kap_line_batch_bytes(&in->batch) + in->packed.cap <= POOLED_BYTES;
     pthread_mutex_lock(&e->pool_lock);
     if (keep && e->npool < POOLED_INPUTS) {
         in->next = e->pool;

@@ -14,7 +14,8 @@ size_t kap_newest_bytes(const struct kap_newest *t)
     return t->cap * (sizeof *t->v + 2 * sizeof *t->slots);
 }
 
-size_t kap_newest_find(struct kap_newest *t, uint32_t stream)
+/* The index of a stream, which is added if need be. */
+static size_t find(struct kap_newest *t, uint32_t stream)
 {
     const size_t nslots = 2 * t->cap;
     size_t i = (size_t)((uint64_t)stream * nslots >> 32);
@@ -45,6 +46,23 @@ void kap_newest_reserve(struct kap_newest *t, size_t more, uint32_t oldest)
     t->slots = KAP_ARRAY(uint32_t, 2 * t->cap);
     for (size_t i = 0; i < old.n; i++)
         if (is_kept(&old.v[i], oldest))
-            t->v[kap_newest_find(t, old.v[i].stream)] = old.v[i];
+            t->v[find(t, old.v[i].stream)] = old.v[i];
     kap_newest_done(&old);
+}
+
+size_t kap_newest_advance(struct kap_newest *t, const struct kap_arrival *points, size_t n, uint32_t number)
+{
+    struct kap_newest_entry *const v = t->v;
+    size_t i = 0, next = t->next;
+    for (; i < n; i++) {
+        if (next >= t->n || v[next].stream != points[i].stream)
+            next = find(t, points[i].stream);
+        struct kap_newest_entry *e = &v[next++];
+        e->number = number + (uint32_t)i;
+        if (points[i].time_ns <= e->time_ns)
+            break;
+        e->time_ns = points[i].time_ns;
+    }
+    t->next = next;
+    return i;
 }

@@ -11,6 +11,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct kap_arrival {
+    uint64_t hash; /* of the whole point; not 0 */
+    int64_t time_ns;
+    uint32_t stream; /* equal for equal points */
+};
+
 struct kap_newest_entry {
     uint32_t stream;
     uint32_t number; /* of its latest point; the lower half */
@@ -28,20 +34,8 @@ void kap_newest_done(struct kap_newest *t);
 size_t kap_newest_bytes(const struct kap_newest *t);
 /* Makes room for `more` streams. It may forget streams whose latest point has a number below `oldest`. */
 void kap_newest_reserve(struct kap_newest *t, size_t more, uint32_t oldest);
-/* The index of a stream, which is added if need be. */
-size_t kap_newest_find(struct kap_newest *t, uint32_t stream);
-
-/* Records a point, after kap_newest_reserve(). True: the point is later than all others of its stream. */
-static inline bool kap_newest_advance(struct kap_newest *t, uint32_t stream, uint32_t number, int64_t time_ns)
-{
-    const size_t i = t->next < t->n && t->v[t->next].stream == stream ? t->next : kap_newest_find(t, stream);
-    struct kap_newest_entry *e = &t->v[i];
-    const bool is_later = time_ns > e->time_ns;
-    t->next = i + 1;
-    e->number = number;
-    if (is_later)
-        e->time_ns = time_ns;
-    return is_later;
-}
+/* Records points with the numbers from `number` on, after kap_newest_reserve(). It stops after the first late point: one
+ * that is not later than all others of its stream. Returns the index of that point, or `n`. */
+size_t kap_newest_advance(struct kap_newest *t, const struct kap_arrival *points, size_t n, uint32_t number);
 
 #endif

@@ -93,8 +93,8 @@ static bool has_shape(const struct shape_hashes *h, const struct kap_line_point 
 }
 
 /* These two hash the points from the i-th on that have the shape and family of `h`, and return the index after them. */
-static size_t hash_numbers(const struct kap_line_batch *b, size_t i, const struct shape_hashes *h,
-                           struct kap_arrival *restrict ret)
+static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch *b, size_t i,
+                                                     const struct shape_hashes *h, struct kap_arrival *restrict ret)
 {
     for (const uint32_t nfields = h->shape->n; i < b->n && has_shape(h, &b->points[i]); i++) {
         const union kap_cell *cells = b->cells + b->points[i].first;
@@ -127,6 +127,22 @@ void kap_numbering_hash(const struct kap_line_batch *b, struct kap_arrival *ret)
     }
 }
 
+/* In parts, so that the hashes stay in the processor's first cache. */
+static void record_points(struct kap_input *in, int64_t now_ns)
+{
+    enum { PART_POINTS = 256 };
+    struct kap_received *received = in->engine->received;
+    struct kap_arrival arrivals[PART_POINTS];
+    struct kap_line_batch part = in->batch;
+    in->first = kap_received_next(received);
+    for (size_t i = 0; i < in->batch.n; i += part.n) {
+        part.points = in->batch.points + i;
+        part.n = KAP_MIN(in->batch.n - i, (size_t)PART_POINTS);
+        kap_numbering_hash(&part, arrivals);
+        kap_received_add_part(received, arrivals, part.n, i, now_ns, &in->repeats);
+    }
+}
+
 bool kap_numbering_begin(struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
@@ -135,15 +151,9 @@ bool kap_numbering_begin(struct kap_input *in)
     in->repeats.n = 0;
     if (!atomic_load_explicit(&e->notes, memory_order_acquire))
         return false;
-    if (in->cap_arrivals < in->batch.n) {
-        kap_free(in->arrivals);
-        in->cap_arrivals = in->batch.cap;
-        in->arrivals = kap_alloc(in->cap_arrivals * sizeof *in->arrivals);
-    }
-    kap_numbering_hash(&in->batch, in->arrivals);
     const int64_t now_ns = kap_clock_mono(e->clock);
     pthread_mutex_lock(&e->order_lock);
-    in->first = kap_received_add(e->received, in->arrivals, in->batch.n, now_ns, &in->repeats);
+    record_points(in, now_ns);
     kap_journaling_write(in, now_ns);
     return true;
 }
@@ -232,7 +242,7 @@ enum kap_status kap_engine_load_points(struct kap_engine *e, struct kap_str save
         return kap_fail(err, KAP_ESTATE, "received points are not noted here");
     pthread_mutex_lock(&e->order_lock);
     const enum kap_status st = kap_received_load(e->received, saved, kap_clock_mono(e->clock), away_ns, err);
-    e->loaded = kap_received_add(e->received, NULL, 0, 0, &(struct kap_repeats){ 0 }) - 1;
+    e->loaded = kap_received_next(e->received) - 1;
     pthread_mutex_unlock(&e->order_lock);
     return st;
 }

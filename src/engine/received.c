@@ -2,7 +2,6 @@
 
 #include "base/mem.h"
 #include "base/random.h"
-#include "engine/newest.h"
 
 #include <string.h>
 
@@ -359,13 +358,14 @@ static struct times late_times(struct kap_received *r, const struct kap_arrival 
     enum { AT_A_TIME = 1024 }; /* so that the table grows with the streams, not with the points */
     const uint64_t oldest = r->npieces ? r->pieces[0]->first : r->next;
     struct times late = no_times;
-    for (size_t i = 0; i < n; i++) {
-        if (i % AT_A_TIME == 0)
-            kap_newest_reserve(&r->newest, KAP_MIN(n - i, (size_t)AT_A_TIME), (uint32_t)oldest);
-        if (!kap_newest_advance(&r->newest, points[i].stream, (uint32_t)(r->next + i), points[i].time_ns) ||
-            oldest <= r->loaded)
-            late = including(late, points[i].time_ns);
+    for (size_t i = 0; i < n;) {
+        const size_t end = KAP_MIN(n, i + AT_A_TIME);
+        kap_newest_reserve(&r->newest, end - i, (uint32_t)oldest);
+        while ((i += kap_newest_advance(&r->newest, points + i, end - i, (uint32_t)(r->next + i))) < end)
+            late = including(late, points[i++].time_ns);
     }
+    for (size_t i = 0; i < n && oldest <= r->loaded; i++)
+        late = including(late, points[i].time_ns);
     return late;
 }
 
@@ -384,11 +384,9 @@ static uint64_t record_late(struct kap_received *r, const struct kap_arrival *po
     return before;
 }
 
-uint64_t kap_received_add(struct kap_received *r, const struct kap_arrival *points, size_t n, int64_t now_ns,
-                          struct kap_repeats *repeats)
+void kap_received_add_part(struct kap_received *r, const struct kap_arrival *points, size_t n, size_t offset,
+                           int64_t now_ns, struct kap_repeats *repeats)
 {
-    const uint64_t first = r->next;
-    repeats->n = 0;
     if (r->histories)
         drop_old(r, now_ns);
     const struct times late = late_times(r, points, n);
@@ -402,16 +400,29 @@ uint64_t kap_received_add(struct kap_received *r, const struct kap_arrival *poin
             fetch_slot(r, points[i + FETCH_AHEAD].hash);
         const uint64_t before = some_are_late ? record_late(r, &points[i], now_ns) : 0;
         if (before)
-            add_repeat(repeats, i, 0, before);
+            add_repeat(repeats, offset + i, 0, before);
         for (const struct history *h = r->histories; h; h = h->next) {
             if (i + FETCH_AHEAD < n)
                 fetch_bucket(h, points[i + FETCH_AHEAD].hash, points[i + FETCH_AHEAD / 2].hash);
             const struct entry *e = find(h, points[i].hash);
             if (e)
-                add_repeat(repeats, i, h->id.id, e->number);
+                add_repeat(repeats, offset + i, h->id.id, e->number);
         }
     }
+}
+
+uint64_t kap_received_add(struct kap_received *r, const struct kap_arrival *points, size_t n, int64_t now_ns,
+                          struct kap_repeats *repeats)
+{
+    const uint64_t first = r->next;
+    repeats->n = 0;
+    kap_received_add_part(r, points, n, 0, now_ns, repeats);
     return first;
+}
+
+uint64_t kap_received_next(const struct kap_received *r)
+{
+    return r->next;
 }
 
 /* ---- giving ----

@@ -17,6 +17,7 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "engine/newest.h"
 
 #include <pthread.h>
 
@@ -62,14 +63,13 @@ static inline bool kap_contains(const struct kap_contains *c, const struct kap_r
 struct kap_received *kap_received_new(size_t max_bytes);
 void kap_received_free(struct kap_received *r); /* NULL is fine */
 
-struct kap_arrival {
-    uint64_t hash; /* of the whole point; not 0 */
-    int64_t time_ns;
-    uint32_t stream; /* see engine/newest.h; equal for equal points */
-};
 /* Records points that come now. Returns the number of the first one; `repeats` gets those that are known. */
 uint64_t kap_received_add(struct kap_received *r, const struct kap_arrival *points, size_t n, int64_t now_ns,
                           struct kap_repeats *repeats);
+/* The same for a part of a batch, which begins at index `offset`. It appends to `repeats`. */
+void kap_received_add_part(struct kap_received *r, const struct kap_arrival *points, size_t n, size_t offset,
+                           int64_t now_ns, struct kap_repeats *repeats);
+uint64_t kap_received_next(const struct kap_received *r); /* the number that the next point gets */
 
 /* Appends the records, as bytes for kap_received_adopt() on another member. `origin` and `last`: what an earlier call
  * returned, if the other side has it. Then only new records are appended. */
