@@ -1,12 +1,13 @@
 #include "data/packed.h"
 
+#include "base/expect.h"
 #include "base/mem.h"
 #include "data/binary.h"
 #include "data/cell.h"
 #include "data/line_private.h"
 
 enum { HAS_TIME = 1, HAS_SHAPE = 2, SERIES_SHIFT = 2, NEXT_SERIES = 1 << SERIES_SHIFT };
-enum { USUAL_AT_A_TIME = 256 };
+enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 64 /* points */ };
 
 /* ---- writing ---- */
 
@@ -254,7 +255,7 @@ static struct kap_series *get_series(struct reader *r, uint64_t number)
 static struct read_shape get_new_shape(struct reader *r)
 {
     const size_t n = kap_get_count(&r->in, "fields");
-    struct read_shape new = { .shape = kap_line_shape_new(r->lp->out, n), .only_numbers = true };
+    struct read_shape new = { .shape = kap_line_shape_new(r->lp->out, n), .only_numbers = n > 0 };
     for (size_t k = 0; k < n && !r->in.bad; k++) {
         const struct kap_str name = kap_get_bytes(&r->in, "field");
         const enum kap_type type = (enum kap_type)kap_get_byte(&r->in, "type");
@@ -389,8 +390,9 @@ static __attribute__((noinline)) void get_usual_points(struct reader *r)
         const char *next = get_numbers(from + 1, floats, cells, cells + nfields);
         if (!next)
             break;
-        __builtin_prefetch(p + 16, 1);
-        __builtin_prefetch(cells + 64, 1);
+        kap_expect_change(p + FETCH_AHEAD); /* a worker had it last */
+        kap_expect_change(cells + (size_t)2 * FETCH_AHEAD);
+        kap_expect(from + (size_t)8 * FETCH_AHEAD);
         *p = (struct kap_line_point){ *series, time_ns, shape, first, (*series)->id };
         from = next;
         cells += nfields;

@@ -3,9 +3,12 @@
 #include "engine/core.h"
 #include "engine/held_input.h"
 
+#include "base/expect.h"
 #include "base/mem.h"
 
 #include <stdatomic.h>
+
+enum { FETCH_AHEAD = 64 }; /* points */
 
 static uint64_t mix(uint64_t hash, uint64_t v)
 {
@@ -99,6 +102,8 @@ static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch
     for (const uint32_t nfields = h->shape->n; i < b->n && has_shape(h, &b->points[i]); i++) {
         const union kap_cell *cells = b->cells + b->points[i].first;
         uint64_t sum = 0;
+        kap_expect(b->points + i + FETCH_AHEAD); /* another processor may have parsed them */
+        kap_expect(cells + (size_t)2 * FETCH_AHEAD);
         for (uint32_t k = 0; k < nfields; k++)
             sum += mix(h->of_fields[k], (uint64_t)cells[k].i);
         ret[i] = arrival_of(h, &b->points[i], sum);

@@ -1,4 +1,4 @@
-/* What clients are answered as a member is removed from its cluster. All else: tests/sim/feeds.c. */
+/* What clients are answered as a member is removed from its cluster, and how long bodies are kept. All else: tests/sim/feeds.c. */
 #include "cluster/forwarder.h"
 #include "test.h"
 
@@ -31,8 +31,11 @@ static void answer(void *ctx, void *client, bool taken)
     c->taken = taken;
 }
 
-static void ignore_body(void *ctx, void *body)
+static int dropped;
+
+static void drop(void *ctx, void *body)
 {
+    dropped++;
 }
 
 static void ignore(void *ctx)
@@ -40,7 +43,7 @@ static void ignore(void *ctx)
 }
 
 static const struct kap_forwarder_io io = {
-    .write = send_write, .status = send_status, .answer = answer, .drop = ignore_body, .fall_behind = ignore
+    .write = send_write, .status = send_status, .answer = answer, .drop = drop, .fall_behind = ignore
 };
 
 static int64_t run(struct kap_forwarder *f, int64_t now_ns, int64_t for_ns)
@@ -101,11 +104,32 @@ TEST(nothing_is_sent_to_a_member_that_was_removed)
     kap_forwarder_free(f);
 }
 
+TEST(a_body_is_kept_only_until_the_members_have_it)
+{
+    int64_t now_ns = KAP_S;
+    struct kap_forwarder *f = kap_forwarder_new(SELF, 1, &io, now_ns);
+    const struct kap_member_life other = { .id = KAP_STR(OTHER), .linked = true };
+    struct client first = { 0 }, second = { 0 };
+    kap_forwarder_members(f, &other, 1, now_ns);
+    now_ns = run(f, now_ns, 6 * KAP_S);
+    dropped = 0;
+    kap_forwarder_write(f, 1, "body", 4, &first, now_ns);
+    kap_forwarder_answered(f, OTHER, 1, KAP_FORWARD_RESEND, now_ns);
+    assert_int_equal(dropped, 0);
+    kap_forwarder_answered(f, OTHER, 1, KAP_FORWARD_TAKEN, now_ns);
+    assert_int_equal(dropped, 1);
+    kap_forwarder_write(f, 0, "no member needs it", 18, &second, now_ns);
+    assert_int_equal(dropped, 2);
+    kap_forwarder_free(f);
+    assert_int_equal(dropped, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_removed_member_refuses_writes_that_reach_nobody),
         cmocka_unit_test(nothing_is_sent_to_a_member_that_was_removed),
+        cmocka_unit_test(a_body_is_kept_only_until_the_members_have_it),
     };
     return RUN_TESTS(tests);
 }

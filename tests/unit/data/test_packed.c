@@ -109,6 +109,21 @@ TEST(nothing_of_a_damaged_body_counts)
     member_done(&m);
 }
 
+TEST(a_damaged_number_is_found_among_usual_points)
+{
+    struct member m = member_new();
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    KAP_AUTO_BUF struct kap_buf lines = { 0 };
+    for (int i = 0; i < 200; i++)
+        kap_buf_addf(&text, "m,h=%d n=-9223372036854775808i %d\n", i % 100, i / 100);
+    pack(&m, kap_buf_str(&text), &packed);
+    packed.p[packed.n - 1 - (size_t)50 * 11] = 2; /* the last of 10 bytes has one bit */
+    assert_int_equal(unpack(&m, kap_buf_str(&packed), &lines), KAP_EINVAL);
+    assert_int_equal(lines.n, 0);
+    member_done(&m);
+}
+
 TEST(a_name_beyond_the_limit_costs_its_point_alone)
 {
     struct member here = member_new(), there = member_new();
@@ -131,6 +146,7 @@ int main(void)
         cmocka_unit_test(another_member_gets_the_same_points),
         cmocka_unit_test(the_format_is_fixed),
         cmocka_unit_test(nothing_of_a_damaged_body_counts),
+        cmocka_unit_test(a_damaged_number_is_found_among_usual_points),
         cmocka_unit_test(a_name_beyond_the_limit_costs_its_point_alone),
     };
     return RUN_TESTS(tests);

@@ -179,6 +179,27 @@ TEST(test_what_is_sent_once_more_counts_once)
 }
 
 /* The newest are kept: what came after a mark is complete again once older ones have made room. */
+TEST(test_repeats_are_found_anywhere_in_a_long_write)
+{
+    KAP_AUTO_BUF struct kap_buf some = { 0 };
+    KAP_AUTO_BUF struct kap_buf all = { 0 };
+    struct kap_engine *e = make();
+    start(e, "t", KAP_STR(""), (struct kap_held){ 0 });
+    for (int i = 0; i < TIMES; i++) {
+        if (i % 7 == 3 && i < TIMES / 2)
+            kap_buf_addf(&some, "cpu,host=h%d v=1 %d\n", i % 5, i);
+        kap_buf_addf(&all, "cpu,host=h%d v=1 %d\n", i % 5, i);
+        if (i >= TIMES / 2 && i % 600 == 0) /* a point of the same write */
+            kap_buf_addf(&all, "cpu,host=h%d v=1 %d\n", (i - 301) % 5, i - 301);
+    }
+    put(e, "rp", some.p);
+    put(e, "rp", all.p);
+    const struct bag bag = bag_of(e, "t");
+    for (int i = 0; i < TIMES; i++)
+        assert_int_equal(bag.seen[i], 1);
+    kap_engine_free(e);
+}
+
 TEST(test_a_hold_has_a_limit)
 {
     struct kap_engine *e = make();
@@ -424,6 +445,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_task_goes_on_elsewhere),
         cmocka_unit_test(test_what_is_sent_once_more_counts_once),
+        cmocka_unit_test(test_repeats_are_found_anywhere_in_a_long_write),
         cmocka_unit_test(test_a_hold_has_a_limit),
         cmocka_unit_test(test_each_point_counts_once_whoever_was_away),
     };

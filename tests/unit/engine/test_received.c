@@ -1,7 +1,6 @@
 /* Points that come several times, and states that have them. */
 #include "base/mem.h"
 #include "base/random.h"
-#include "base/random.h"
 #include "engine/received.h"
 
 #include "test.h"
