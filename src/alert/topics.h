@@ -81,6 +81,11 @@ void kap_topics_apply_silenced(struct kap_topics *ts, struct kap_event *ev, int6
 int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns);
 /* Internal handlers publish what they have collected, before the server stops. */
 void kap_topics_finish(struct kap_topics *ts);
+/* Passes each event that internal handlers have collected to `fn`, which must not use the topics. Another member takes
+ * these items in the same order; they replace what its handlers have collected. False: the item is damaged. */
+void kap_topics_each_collected(struct kap_topics *ts, int64_t now_ns, void (*fn)(void *ctx, struct kap_str item),
+                               void *ctx);
+bool kap_topics_take_collected(struct kap_topics *ts, struct kap_str item, int64_t now_ns);
 int64_t kap_topics_next(struct kap_topics *ts);
 size_t kap_topics_bytes(struct kap_topics *ts); /* the size of the events of all states */
 

@@ -88,6 +88,18 @@ static void state_from_event(void *ctx, const struct kap_delivery_event *e)
     kap_event_unref(ev);
 }
 
+static void each_collected(void *ctx, void (*fn)(void *fn_ctx, struct kap_str item), void *fn_ctx)
+{
+    const struct kap_alerts *a = ctx;
+    kap_topics_each_collected(a->topics, kap_clock_mono(a->opts.clock), fn, fn_ctx);
+}
+
+static bool take_collected(void *ctx, struct kap_str item)
+{
+    const struct kap_alerts *a = ctx;
+    return kap_topics_take_collected(a->topics, item, kap_clock_mono(a->opts.clock));
+}
+
 static void release(void *ctx, void *form)
 {
     kap_event_unref(form);
@@ -343,6 +355,8 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .withdraw = withdraw,
                                         .state_get = alerts_state_get,
                                         .state_set = alerts_state_set,
+                                        .each_collected = each_collected,
+                                        .take_collected = take_collected,
                                         .state_from_event = state_from_event,
                                         .topic_drop = alerts_topic_drop,
                                         .store = store,

@@ -131,6 +131,10 @@ struct kap_delivery_io {
     void (*state_set)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
     /* Makes the event in ev->blob the state of its ID, without other effects. May be NULL. */
     void (*state_from_event)(void *ctx, const struct kap_delivery_event *ev);
+    /* The leader lists what its internal handlers have collected, and a joining member takes each item at the same
+     * position of the log. False: the item is damaged. Both may be NULL. */
+    void (*each_collected)(void *ctx, void (*fn)(void *fn_ctx, struct kap_str item), void *fn_ctx);
+    bool (*take_collected)(void *ctx, struct kap_str item);
     void (*topic_drop)(void *ctx, struct kap_str topic); /* another member deleted it */
     void (*store)(void *ctx, const struct kap_delivery_store *op);
     void (*notice)(void *ctx, const struct kap_delivery_notice *n);

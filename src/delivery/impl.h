@@ -428,6 +428,7 @@ enum part {
     /* a task state was taken from this member: asks for a confirmation when all events in it are accepted */
     PART_STATE_TAKEN,
     PART_STATE_CONFIRMED, /* the confirmation */
+    PART_COLLECTED,       /* an event that an internal handler of the leader has collected; 0.1.0 ignores it */
 };
 
 enum log_kind { LOG_EVENT = 1, LOG_DELIVERED, LOG_VIEW, LOG_TOPIC, LOG_STATE, LOG_RECORD };

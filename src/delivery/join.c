@@ -486,6 +486,8 @@ void join_on_item(struct kap_delivery *d, struct peer *from, enum part part, str
         take_state(d, r);
     else if (is_joining && d->join.is_welcomed && part == PART_TOPIC)
         topic_forget(d, r->in, d->log.last, false);
+    else if (is_joining && d->join.is_welcomed && part == PART_COLLECTED)
+        r->bad = d->io.take_collected && !d->io.take_collected(d->io.ctx, r->in);
     else if (d->view.role == LEADS && part == PART_PENDING)
         merge_pending(from, r);
     else if (d->view.role == LEADS && part == PART_EVENT)

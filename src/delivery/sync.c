@@ -123,10 +123,17 @@ static void next_state(struct kap_delivery *d, struct peer *p)
         send_state(d, p, c);
 }
 
+static void send_collected(void *to, struct kap_str item)
+{
+    link_part(to, PART_COLLECTED, item);
+}
+
 static void end(struct kap_delivery *d, struct peer *p)
 {
     p->sync.step = SYNC_NONE;
     if (p->sync.admits) {
+        if (d->io.each_collected) /* at once: the next log entry changes them */
+            d->io.each_collected(d->io.ctx, send_collected, p);
         join_admit(d, p);
         return;
     }

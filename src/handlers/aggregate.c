@@ -224,6 +224,16 @@ static int64_t tick(const void *options, void *state, const struct kap_handler_e
     return s->first ? s->first->due_ns : 0;
 }
 
+static void each_collected(const void *options, const void *state,
+                           void (*fn)(void *ctx, const struct kap_event *ev, int64_t began_ns), void *ctx)
+{
+    const struct options *o = options;
+    const struct state *s = state;
+    for (const struct window *w = s->first; w; w = w->next)
+        for (size_t i = 0; i < w->n; i++)
+            fn(ctx, w->events[i], w->due_ns - o->interval_ns);
+}
+
 static void state_close(void *state)
 {
     struct state *s = state;
@@ -260,5 +270,6 @@ const struct kap_handler_type kap_handler_aggregate = {
     .state_size = sizeof(struct state),
     .collect = collect,
     .tick = tick,
+    .each_collected = each_collected,
     .state_close = state_close,
 };

@@ -191,6 +191,9 @@ struct kap_handler_type {
     int64_t (*collect)(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
                        int64_t now_ns);
     int64_t (*tick)(const void *options, void *state, const struct kap_handler_env *env, int64_t now_ns);
+    /* Lists the events in the state. collect() of these events and times makes an equal state. May be NULL. */
+    void (*each_collected)(const void *options, const void *state,
+                           void (*fn)(void *ctx, const struct kap_event *ev, int64_t began_ns), void *ctx);
     void (*state_close)(void *state);
 };
 

@@ -23,6 +23,7 @@ KILLS = int(os.environ.get('KILLS', '10'))
 EVENTS = int(os.environ.get('EVENTS', str(30 * KILLS)))
 IN_FLIGHT = 0.5  # s between the arrival of an attempt and the kill that lost its answer or its report, at most
 SEED = int(os.environ.get('KAP_SEED', random.randrange(1 << 32)))
+FOLLOWS = "another member delivers the cluster's alerts"
 SCRIPT = '''dbrp "d"."r"
 stream
     |from()
@@ -232,6 +233,28 @@ class Failures(unittest.TestCase):
         self.assertEqual([(d.event['previousLevel'], d.event['level']) for d in self.sink.all()],
                          [('OK', 'CRITICAL') if n % 2 else ('CRITICAL', 'OK') for n in range(1, len(lines) + 1)])
         self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), len(lines))
+
+    def test_aggregate_keeps_its_events_while_all_are_restarted_in_turn(self):
+        """A member that joins gets the collected events. The summary has them all, and comes when its interval ends."""
+        members, summaries, interval = self.cluster.members, Sink(), 20
+        self.addCleanup(summaries.close)
+        members[0].post('/alerts/topics/sum/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': summaries.url}})
+        members[0].post('/alerts/topics/t/handlers', {'id': 'sum', 'kind': 'aggregate', 'options': {
+            'interval': interval * 10**9, 'topic': 'sum', 'message': '{{.Count}}'}})
+        wait_for('all have the handlers', lambda: all(len(m.get('/alerts/topics/t/handlers')['handlers']) == 2 for m in members))
+        began = time.time()
+        for member in members:
+            self.send()
+            self.wait_all()
+            joins = member.log.read_text().count(FOLLOWS)
+            member.kill()
+            member.start()
+            wait_for('it has joined', lambda m=member, before=joins: m.log.read_text().count(FOLLOWS) > before, 30)
+            wait_for('it runs the task', lambda m=member: 'task' in m.running(), 30)
+        wait_for('the summary', lambda: sum(int(d.event['message']) for d in summaries.all()) >= self.sent, 3 * interval)
+        time.sleep(1)
+        self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), self.sent)
+        self.assertGreater(summaries.all()[0].at, began + interval - 1)
 
     def test_points_that_are_sent_again_to_one_member_raise_nothing(self):
         lines = '\n'.join(f'm,id=x v={20 * (n % 2)} {n}' for n in range(1, 7))
