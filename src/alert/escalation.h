@@ -12,7 +12,6 @@
 struct kap_escalated { /* an alert that a handler escalates */
     struct kap_str topic, id, schedule;
     enum kap_level level;
-    bool was_loaded; /* it began before the server was started */
 };
 
 struct kap_contact_known { /* what a contact was sent last about an alert */

@@ -9,7 +9,6 @@ struct known {
     bool was_off;             /* an event arrived outside the handler's hours */
     bool has_refused, is_due; /* the endpoint has rejected it; the handler was changed since then */
     bool is_open;             /* the handler was sent a problem that has not ended; or escalates it */
-    bool was_loaded;          /* escalated: since the start of the server */
     int64_t at_s;             /* wall clock: of a contact, when it was notified; escalated: the next check */
 };
 
@@ -252,13 +251,12 @@ void kap_receiver_escalate_loaded(struct kap_receivers *r, const struct kap_hand
 {
     if (find(r, h->id, ev->id))
         return;
-    struct known *k = add(r, h->id, ev->id, ev->level);
-    k->is_open = k->was_loaded = true;
+    add(r, h->id, ev->id, ev->level)->is_open = true;
 }
 
 struct escalated {
     int64_t now_s;
-    void (*fn)(void *ctx, struct kap_str id, enum kap_level level, bool was_loaded);
+    void (*fn)(void *ctx, struct kap_str id, enum kap_level level);
     void *ctx;
 };
 
@@ -266,12 +264,11 @@ static void if_escalated(void *ctx, struct kap_str id, struct known *k)
 {
     const struct escalated *e = ctx;
     if (k->is_open && k->at_s <= e->now_s)
-        e->fn(e->ctx, id, k->level, k->was_loaded);
+        e->fn(e->ctx, id, k->level);
 }
 
 void kap_receiver_each_escalated(struct kap_receivers *r, const struct kap_handler *h, int64_t now_s,
-                                 void (*fn)(void *ctx, struct kap_str id, enum kap_level level, bool was_loaded),
-                                 void *ctx)
+                                 void (*fn)(void *ctx, struct kap_str id, enum kap_level level), void *ctx)
 {
     each_of(r, h->id, if_escalated, &(struct escalated){ now_s, fn, ctx });
 }

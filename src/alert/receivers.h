@@ -45,8 +45,7 @@ void kap_receiver_escalate(struct kap_receivers *r, const struct kap_handler *h,
 void kap_receiver_escalate_loaded(struct kap_receivers *r, const struct kap_handler *h, const struct kap_event *ev);
 /* Calls fn for each alert that the handler escalates, unless its next check is later than `now_s` (wall clock). */
 void kap_receiver_each_escalated(struct kap_receivers *r, const struct kap_handler *h, int64_t now_s,
-                                 void (*fn)(void *ctx, struct kap_str id, enum kap_level level, bool was_loaded),
-                                 void *ctx);
+                                 void (*fn)(void *ctx, struct kap_str id, enum kap_level level), void *ctx);
 /* Sets the time of the next check; 0: the escalation is over. */
 void kap_receiver_check_at(struct kap_receivers *r, struct kap_str handler, struct kap_str id, int64_t at_s);
 /* A contact was sent that level. */

@@ -168,6 +168,7 @@ void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_eve
     const struct kap_levels before = kap_state_set(ts, t, last, packed_of(ts, last), KAP_LEVEL_OK,
                                                    last->quiet ? last->previous : last->level);
     kap_state_find(t, last->id)->was_loaded = true;
+    kap_topic_escalate_state(ts, t, last);
     pthread_mutex_unlock(&ts->lock);
     if (ts->opts.board)
         kap_board_event(ts->opts.board, last, before.level, false, true);

@@ -111,7 +111,6 @@ struct kap_topic_due { /* strings are in the arena */
     /* The handler escalates the alert: its contacts are to be notified, if it is their turn. Else `schedule` is empty. */
     struct kap_str schedule;
     enum kap_level level;
-    bool was_loaded;
 };
 /* States that have to be sent to a handler now: its hours have begun, it was changed after it had rejected them, or a
  * repetition is due. Only repetitions that became due after `since_s` are included, by the clock of kap_topics_tick()

@@ -102,13 +102,12 @@ static void find_repeated(struct search *s)
             add(s, kap_state_id(st));
 }
 
-static void add_escalated(void *ctx, struct kap_str id, enum kap_level level, bool was_loaded)
+static void add_escalated(void *ctx, struct kap_str id, enum kap_level level)
 {
     struct search *s = ctx;
     struct kap_topic_due *d = add(s, id);
     d->schedule = kap_arena_str(s->arena, *(const struct kap_str *)s->handler->options);
     d->level = level;
-    d->was_loaded = was_loaded;
 }
 
 /* After a start: alerts that are open go on being escalated. */
@@ -247,6 +246,22 @@ void kap_topics_escalation(struct kap_topics *ts, const struct kap_escalation *e
 {
     ts->escalation = escalation;
     ts->knows_more = true; /* alerts may be open since before the start */
+}
+
+static void escalate_state(struct kap_topic *t, struct kap_handler *h, const struct kap_event *ev)
+{
+    if (h->type->escalates && !h->disabled)
+        kap_receiver_escalate(&t->receivers, h, ev, kap_topic_matches_event(t, h, ev));
+}
+
+void kap_topic_escalate_state(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev)
+{
+    if (!ts->escalation || ev->no_external || (ev->quiet && ev->level == KAP_LEVEL_OK))
+        return;
+    for (size_t i = 0; i < t->ninlines; i++)
+        escalate_state(t, t->inlines[i], ev);
+    for (size_t i = 0; i < t->ndefined; i++)
+        escalate_state(t, t->defined[i].handler, ev);
 }
 
 const struct kap_escalation *kap_topics_escalates(const struct kap_topics *ts)

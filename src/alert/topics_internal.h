@@ -131,6 +131,11 @@ void kap_unsent_done(struct kap_unsent *u);
 /* The event is sent to handlers. False: its state was not held back by a silence. */
 bool kap_unsent_settle(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev);
 
+/* topics_due.c */
+/* The state was set to an event that was not applied here, such as one from the other side of a partition. Its
+ * escalation begins, continues or ends. */
+void kap_topic_escalate_state(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev);
+
 /* topics.c */
 /* The values of a state. Strings only if there is an arena for copies and the state has the whole event. */
 struct kap_event_state kap_state_view(const struct kap_state *st, struct kap_arena *arena);

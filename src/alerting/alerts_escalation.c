@@ -145,7 +145,7 @@ void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *d, const 
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct due_contacts c = { .a = a, .d = d, .arena = arena };
-    const struct kap_escalated alert = { d->topic, d->id, d->schedule, d->level, d->was_loaded };
+    const struct kap_escalated alert = { d->topic, d->id, d->schedule, d->level };
     const bool is_over = d->level == KAP_LEVEL_OK;
     int64_t again_ns = 0;
     if (is_over)

@@ -152,6 +152,27 @@ class OnCall(unittest.TestCase):
         a.client('kapacitor', 'oncall', 'override', '-to', '2099-01-01', 'db', 'ben')
         self.assertEqual(a.get('/oncall')['schedules'][0]['on-call'], ['ben'])
 
+    def test_steps_follow_what_another_member_saw_alone(self):
+        """An alert began there and another one ended, while the members that lead later were down."""
+        self.begin(('serverA', 'serverB', 'serverC'), BUILD, [{'notify': 'on-call'}, {'notify': ['eva'], 'after': '25s'}])
+        a, b, alone = self.cluster.members
+        self.write('ends', 99)
+        wait_for('the person on call', lambda: self.levels('ann', 'ends'))
+        for member in a, b:
+            member.kill()
+        self.write('begins', 99)
+        self.write('ends', 0)
+        wait_for('it notifies alone', lambda: self.levels('ann', 'begins') and self.levels('ann', 'ends')[-1] == 'OK', 30)
+        self.assertEqual(alone.stop(), 0)
+        for member in a, b:
+            member.start()
+        self.write('later', 99)
+        wait_for('the others lead', lambda: self.levels('ann', 'later'), 30)
+        alone.start()
+        wait_for('the next step', lambda: self.levels('eva', 'begins') and self.levels('eva', 'later'), 45)
+        self.assertEqual(self.levels('eva', 'begins'), ['CRITICAL'])
+        self.assertIn(self.levels('eva', 'ends'), ([], ['CRITICAL', 'OK']))  # the second: it came back after that step
+
     def test_each_step_once_while_members_are_killed(self):
         self.begin(('serverA', 'serverB', 'serverC'), RELEASE, [{'notify': 'on-call'}, {'notify': ['eva'], 'after': '6s'}])
         began, n, taken = time.monotonic(), 0, []
