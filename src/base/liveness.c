@@ -2,13 +2,19 @@
 
 #include "base/timeouts.h"
 
+/* Gossip never declares a member failed that it has not seen. */
+static bool waits_for_gossip(struct kap_life_signs s)
+{
+    return s.gossip != KAP_GOSSIP_UNSEEN || s.is_starting;
+}
+
 static enum kap_life life_of(struct kap_life_signs s)
 {
     if (s.gossip == KAP_GOSSIP_GONE)
         return KAP_LIFE_DEAD;
     /* A reset followed by a refusal: the process has ended. One of them and a failed probe mean the same. */
     if (!s.link_is_up && s.hard_failures + (s.gossip == KAP_GOSSIP_SUSPECT) >= 2)
-        return KAP_LIFE_PRESUMED;
+        return waits_for_gossip(s) ? KAP_LIFE_PRESUMED : KAP_LIFE_DEAD;
     return s.gossip != KAP_GOSSIP_UNSEEN || s.link_is_up ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN;
 }
 

@@ -18,13 +18,14 @@ struct kap_life_signs {
     enum kap_gossip_status gossip;
     bool has_link, link_is_up; /* an RPC connection is wanted; it exists */
     unsigned hard_failures;    /* resets and refusals since it was up */
+    bool is_starting;          /* this member has run for less than KAP_START_ABSENT_NS */
 };
 
 enum kap_life {
     KAP_LIFE_ALIVE,
     KAP_LIFE_UNKNOWN,  /* not heard since our start */
     KAP_LIFE_PRESUMED, /* dead: its connection was reset or refused, and a probe failed */
-    KAP_LIFE_DEAD,     /* failed or left, by gossip */
+    KAP_LIFE_DEAD,     /* failed or left, by gossip; or gossip has not seen it, and it refuses connections */
 };
 
 struct kap_member_life {
@@ -36,7 +37,6 @@ struct kap_member_life {
 };
 
 struct kap_member_life kap_life_judge(struct kap_str id, struct kap_life_signs signs);
-/* `is_starting`: this member has run for less than KAP_START_ABSENT_NS. */
 bool kap_life_is_gone(enum kap_life life, bool is_starting);
 /* Tasks stay with a member until gossip declares it failed, as moving them is expensive. */
 bool kap_life_keeps_tasks(enum kap_life life, bool is_starting);

@@ -23,7 +23,8 @@ bool kap_forwarder_others_live(const struct kap_forwarder *f, int64_t now_ns)
                 (f->paused_ns && now_ns - f->paused_ns < KAP_START_NS);
     for (int i = 0; i < f->nfellows; i++) {
         const struct forwarder_peer *p = &f->peers[i];
-        live = live || (p->listed && (p->linked || (p->silent && now_ns - p->lost_ns < KAP_CUT_OFF_NS)));
+        const bool was_lost = p->silent && p->lost_ns && now_ns - p->lost_ns < KAP_CUT_OFF_NS;
+        live = live || (p->listed && (p->linked || was_lost));
     }
     return live;
 }

@@ -246,7 +246,8 @@ struct kap_member_life kap_cluster_life_of(struct kap_cluster *c, const char *me
                           (struct kap_life_signs){ .gossip = gossip_status(kap_cluster_seen(c, member)),
                                                    .has_link = link != NULL,
                                                    .link_is_up = link && link->up,
-                                                   .hard_failures = link ? link->hard_failures : 0 });
+                                                   .hard_failures = link ? link->hard_failures : 0,
+                                                   .is_starting = kap_clock_mono(c->opts.clock) < c->silent_at_ns });
 }
 
 /* What other threads see of it: where tasks run, and whom one can ask. */

@@ -304,6 +304,38 @@ class Alerts(unittest.TestCase):
         self.assertEqual(len(sink.all()), len(tasks))
 
 
+class AfterAnOutage(unittest.TestCase):
+    def test_all_tasks_run_although_members_stay_down(self):
+        """A task with a replica on each member also gets the points that were written while it waited for them."""
+        sink, tasks, back = Sink(), {f't{i}' for i in range(9)}, []
+        self.addCleanup(sink.close)
+        for redundancy, returning in (0, 2), (1, 2), (1, 1):
+            cluster = Cluster(BUILD)
+            for member in cluster.members:
+                text = member.config.read_text()
+                member.config.write_text(text.replace('[cluster]\n', f'[cluster]\n  task-redundancy = {redundancy}\n'))
+            self.addCleanup(cluster.__exit__, None, None, None)
+            members = cluster.start().join().members
+            for task in tasks:
+                members[0].post('/tasks', {
+                    'id': task, 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled',
+                    'script': f"stream|from()|alert().id('{task}{{{{ .Name }}}}').crit(lambda: TRUE).post('{sink.url}')"})
+            wait_for('all have the tasks', lambda ms=members: all(len(m.get('/tasks')['tasks']) == len(tasks) for m in ms))
+            for member in members:
+                member.kill()
+            back.append(members[:returning])
+            for member in back[-1]:
+                member.start()
+            for member in back[-1]:
+                member.write(f'early{redundancy} v=1 1')
+        for i, members in enumerate(back):
+            wait_for('all tasks run', lambda ms=members: set().union(*(m.running() for m in ms)) == tasks, 40)
+            for member in members:
+                member.write(f'late{i} v=1 2')
+        wanted = {task + name for task in tasks for name in ('early0', 'late0', 'late1', 'late2')}
+        wait_for('their alerts', lambda: wanted <= {d.event['id'] for d in sink.all()})
+
+
 class ManyTasks(unittest.TestCase):
     TASKS, POINTS_A_SECOND = 300, 17000
 

@@ -29,6 +29,15 @@ TEST(tasks_move_when_gossip_declares_a_failure)
     assert_false(kap_life_keeps_tasks(KAP_LIFE_UNKNOWN, false));
 }
 
+TEST(a_member_that_was_down_before_our_start_loses_its_tasks)
+{
+    struct kap_life_signs signs = { .gossip = KAP_GOSSIP_UNSEEN, .has_link = true, .is_starting = true };
+    for (signs.hard_failures = 0; signs.hard_failures < 4; signs.hard_failures++) {
+        assert_true(kap_life_keeps_tasks(kap_life_judge(KAP_STR("b"), signs).life, true));
+        assert_false(kap_life_keeps_tasks(without_link(KAP_GOSSIP_UNSEEN, signs.hard_failures).life, false));
+    }
+}
+
 TEST(silence_counts_from_the_last_message)
 {
     const struct kap_failure_report none = { 0 };
@@ -52,6 +61,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(two_signs_of_failure_are_needed),
                                         cmocka_unit_test(tasks_move_when_gossip_declares_a_failure),
+                                        cmocka_unit_test(a_member_that_was_down_before_our_start_loses_its_tasks),
                                         cmocka_unit_test(silence_counts_from_the_last_message),
                                         cmocka_unit_test(a_later_message_overrides_a_report) };
     return RUN_TESTS(tests);

@@ -124,12 +124,23 @@ TEST(a_body_is_kept_only_until_the_members_have_it)
     assert_int_equal(dropped, 2);
 }
 
+/* The monotonic clock begins at the boot of the machine. */
+TEST(a_member_that_was_never_reached_is_not_waited_for_after_a_boot)
+{
+    struct kap_forwarder *f = kap_forwarder_new(SELF, 1, &io, KAP_S);
+    const struct kap_member_life other = { .id = KAP_STR(OTHER), .silent = true };
+    kap_forwarder_members(f, &other, 1, KAP_S);
+    assert_false(kap_forwarder_others_live(f, run(f, KAP_S, 6 * KAP_S)));
+    kap_forwarder_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_removed_member_refuses_writes_that_reach_nobody),
         cmocka_unit_test(nothing_is_sent_to_a_member_that_was_removed),
         cmocka_unit_test(a_body_is_kept_only_until_the_members_have_it),
+        cmocka_unit_test(a_member_that_was_never_reached_is_not_waited_for_after_a_boot),
     };
     return RUN_TESTS(tests);
 }
