@@ -347,6 +347,7 @@ static void make_status(const struct kap_forwarder *f, const struct forwarder_pe
     status->group = group(f, now_ns);
     status->alone = has_answered_alone(f, p);
     status->in_step_ns = f->state == IN_STEP ? now_ns - f->since_ns : 0;
+    status->joins = f->state == JOINING;
     status->sent_ns = now_ns;
     status->n = 0;
     for (int i = 0; i < f->nfellows; i++) {
@@ -459,7 +460,9 @@ static void learn(struct kap_forwarder *f, struct forwarder_peer *p, const struc
     }
     forwarder_settle(p, status->settled);
     if (behind) {
-        if (both && outranks(f, p, now_ns))
+        if (both && status->joins)
+            p->probe = true; /* the members that told it decide which side continues */
+        else if (both && outranks(f, p, now_ns))
             next_step(f, status->your_step);
         else if (both)
             fall(f, now_ns);

@@ -104,6 +104,53 @@ static void one_after_the_other(void **state)
     }
 }
 
+/* The restarted member knows only from others that the returning one is behind. It has not continued without it. */
+static void one_returns_while_another_starts(void **state)
+{
+    for (uint64_t seed = 1; seed <= 200; seed++) {
+        struct feed *f = feed_new(seed, 5, FEED_BALANCER);
+        feed_run(f, 2 * KAP_S);
+        feed_kill(f, 2);
+        feed_run(f, 8 * KAP_S);
+        feed_dark(f, 4);
+        feed_run(f, 9 * KAP_S);
+        feed_start(f, 2);
+        feed_run(f, (int64_t)(seed % 40) * 10 * KAP_MS);
+        feed_heal(f, 4);
+        feed_run(f, 5 * KAP_S);
+        const struct feed_verdict v = feed_judge(f);
+        if (!is_right(&v))
+            feed_report(f);
+        feed_free(f);
+        assert_true(is_right(&v));
+    }
+}
+
+/* A member starts on the smaller side. All get in step again, and each point counts once in the end. The order may be
+ * wrong until then: see docs/clustering.md. */
+static void a_partition_ends_while_one_starts(void **state)
+{
+    for (uint64_t seed = 1; seed <= 80; seed++) {
+        struct feed *f = feed_new(seed, 5, FEED_BALANCER);
+        feed_run(f, 2 * KAP_S);
+        feed_split(f, 2);
+        feed_kill(f, 1);
+        feed_run(f, 9 * KAP_S);
+        feed_start(f, 1);
+        feed_run(f, (int64_t)(seed % 40) * 10 * KAP_MS);
+        feed_heal(f, 0);
+        feed_heal(f, 1);
+        feed_run(f, 10 * KAP_S);
+        const bool is_whole = feed_is_whole(f);
+        const struct feed_verdict v = feed_judge(f);
+        const bool ok = is_whole && v.points > 20 && !v.missing && !v.twice;
+        if (!ok)
+            feed_report(f);
+        feed_free(f);
+        assert_true(ok);
+    }
+}
+
 /* Others wait for it now and then only. */
 static void one_is_slow(void **state)
 {
@@ -346,6 +393,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(one_of_two_is_cut_off),
         cmocka_unit_test(the_smaller_side),
         cmocka_unit_test(one_after_the_other),
+        cmocka_unit_test(one_returns_while_another_starts),
+        cmocka_unit_test(a_partition_ends_while_one_starts),
         cmocka_unit_test(one_is_slow),
         cmocka_unit_test(ten_minutes),
         cmocka_unit_test(kept_and_sent_again),
