@@ -37,6 +37,7 @@ struct kap_member_life {
 };
 
 struct kap_member_life kap_life_judge(struct kap_str id, struct kap_life_signs signs);
+/* `is_starting`: as in struct kap_life_signs. */
 bool kap_life_is_gone(enum kap_life life, bool is_starting);
 /* Tasks stay with a member until gossip declares it failed, as moving them is expensive. */
 bool kap_life_keeps_tasks(enum kap_life life, bool is_starting);

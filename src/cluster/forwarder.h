@@ -55,7 +55,7 @@ struct kap_forward_status {
     uint32_t group;     /* members that are in step with this one, including itself */
     int64_t in_step_ns; /* for so long */
     bool alone;         /* clients were answered whose writes you lack */
-    bool joins;         /* it is not in step yet: `behind` is only what others told it */
+    bool joins;         /* the sender is joining: it has copied `behind` from other members */
     int64_t sent_ns;    /* by the sender's clock */
     size_t n;
     struct kap_forward_other {

@@ -461,7 +461,7 @@ static void learn(struct kap_forwarder *f, struct forwarder_peer *p, const struc
     forwarder_settle(p, status->settled);
     if (behind) {
         if (both && status->joins)
-            p->probe = true; /* the members that told it decide which side continues */
+            p->probe = true; /* a joining member is on neither side: wait for the status of the others */
         else if (both && outranks(f, p, now_ns))
             next_step(f, status->your_step);
         else if (both)
