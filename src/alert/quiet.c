@@ -8,6 +8,7 @@
 #include "base/mem.h"
 
 #define LOOK_NS (20 * KAP_MS)
+#define ROUND_NS KAP_S /* from the start of one round to the next: a state that changes more often is not packed */
 enum {
     LOOKS = 2000, /* states that are checked at a time */
     PACKS = 400,  /* states that are packed at a time, which takes less than a millisecond */
@@ -218,11 +219,17 @@ static bool look_at_topic(struct kap_topics *ts, struct kap_topic *t, struct kap
     return true;
 }
 
+static int64_t next_look_ns(const struct kap_quiet *q)
+{
+    const bool is_in_round = q->topic || q->state;
+    return KAP_MAX(q->now_ns + LOOK_NS, is_in_round ? 0 : q->round_began_ns + ROUND_NS);
+}
+
 void kap_quiet_changed(struct kap_topics *ts)
 {
     struct kap_quiet *q = &ts->quiet;
     q->rounds = 2;
-    q->next_ns = KAP_MIN(q->next_ns, q->now_ns + LOOK_NS);
+    q->next_ns = KAP_MIN(q->next_ns, next_look_ns(q));
 }
 
 /* Checks all states, some at a time, as long as there is something to do. */
@@ -235,6 +242,8 @@ void kap_quiet_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgotten 
     q->now_s = (uint32_t)(now_ns / KAP_S);
     if (now_ns < q->next_ns)
         return;
+    if (!q->topic && !q->state)
+        q->round_began_ns = now_ns;
     while (looks > 0 && packs > 0) {
         size_t at = q->topic;
         if (!kap_map_next(ts->topics, &at, NULL, &t)) {
@@ -247,7 +256,7 @@ void kap_quiet_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgotten 
         q->topic = at;
         q->state = 0;
     }
-    q->next_ns = q->rounds || q->topic || q->state ? now_ns + LOOK_NS
+    q->next_ns = q->rounds || q->topic || q->state ? next_look_ns(q)
                  : ts->opts.forget_after_ns > 0    ? now_ns + KAP_MAX(ts->opts.forget_after_ns / 16, LOOK_NS)
                                                    : INT64_MAX;
 }

@@ -58,7 +58,7 @@ struct kap_quiet {                      /* see quiet.c */
     struct kap_buf event, packed, like; /* scratch */
     size_t topic, state;                /* the next ones to be checked */
     int rounds;                         /* rounds through all states that are still to be done */
-    int64_t now_ns, next_ns;
+    int64_t now_ns, next_ns, round_began_ns;
     uint32_t now_s;
 };
 

@@ -1,10 +1,11 @@
 #include "base/spares.h"
 
+#include "base/expect.h"
 #include "base/mem.h"
 
 #include <stdbool.h>
 
-enum { ROOM_BYTES = 256, MOST = 1024 };
+enum { ROOM_BYTES = 256, LINE_BYTES = 64, MOST = 1024 };
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 static const bool spares = false; /* so that use after the end is noticed */
 #else
@@ -24,6 +25,8 @@ void *kap_spares_take(struct kap_spares *s, size_t bytes)
         return kap_alloc((room + 1) * ROOM_BYTES);
     s->first[room] = *(void **)piece;
     s->n--;
+    for (size_t i = 0; s->first[room] && i < (room + 1) * ROOM_BYTES; i += LINE_BYTES)
+        kap_expect_change((char *)s->first[room] + i);
     return piece;
 }
 

@@ -329,7 +329,6 @@ struct kap_delivery *kap_delivery_new(const struct kap_delivery_config *config, 
     d->started_at = d->ticked_at = d->now;
     d->named.d = d;
     view_init(d);
-    log_init(d);
     pending_init(d);
     sources_init(d);
     d->handlers = kap_map_new();
@@ -352,6 +351,7 @@ void kap_delivery_free(struct kap_delivery *d)
         return;
     while (d->proposals.first)
         proposal_free(d, d->proposals.first);
+    kap_spares_free(&d->proposals.spares);
     pending_done(d);
     log_done(d);
     for (size_t i = 0; i < d->npeers; i++) {

@@ -253,11 +253,10 @@ struct kap_delivery_handlers {
     bool held_back;
 };
 
-struct log_entry {
-    struct log_entry *next;
-    uint64_t index;
-    size_t n;
-    char bytes[];
+struct log_block { /* consecutive entries of the log */
+    struct log_block *next;
+    uint64_t last; /* the index of its last entry */
+    struct kap_buf entries;
 };
 
 struct due { /* the deliveries of a chain may start when all members have the log up to `index` */
@@ -293,7 +292,8 @@ struct view {
 };
 
 struct log {
-    struct log_entry *entries, **end; /* those that not all members have */
+    struct log_block *oldest, *newest; /* the blocks with entries that not all members have */
+    struct kap_buf entry;              /* the one that is being written */
     uint64_t last;
     struct term terms[TERMS_MAX];
     size_t nterms;
@@ -346,6 +346,7 @@ struct proposals {
     uint64_t serial; /* of the latest offer */
     uint32_t pass;   /* through all of them */
     int64_t due_at;  /* of the next pass */
+    struct kap_spares spares;
 };
 
 struct pending_events {
@@ -512,7 +513,6 @@ void view_confirm(struct kap_delivery *d, struct peer *p); /* it is a member of 
 void view_forget(struct peer *p);                          /* it was restarted */
 
 /* log.c */
-void log_init(struct kap_delivery *d);
 void log_done(struct kap_delivery *d);
 void log_skip(struct kap_delivery *d);                      /* an entry that no other member reads */
 void log_restart_at(struct kap_delivery *d, uint64_t last); /* an empty log after this entry, without terms */
@@ -530,10 +530,12 @@ void put_terms(const struct kap_delivery *d, struct kap_buf *b);
 size_t get_terms(struct reader *r, struct term *ret);
 /* as the leader: writes and sends the entry, does not apply it */
 void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body);
+/* The same in two steps: the caller adds the body to the buffer. NULL: no member reads the log; the entry is complete. */
+struct kap_buf *log_begin_entry(struct kap_delivery *d, enum log_kind kind);
+void log_end_entry(struct kap_delivery *d);
 void log_send_after(struct kap_delivery *d, struct peer *to, enum part part, uint64_t index);
 void log_on_entry(struct kap_delivery *d, const struct peer *from, struct kap_str log_entry);
 void log_trim(struct kap_delivery *d, uint64_t upto);
-bool log_is_read(const struct kap_delivery *d);                                  /* other members read the log */
 size_t get_handlers(struct kap_delivery *d, struct reader *r, const char **ret); /* room for HANDLERS_MAX */
 void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const struct report *report);
 void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *report);

@@ -52,12 +52,12 @@ bool lead_deliver(struct kap_delivery *d, struct target *t)
 static void end_pending_delivery(struct kap_delivery *d, struct pending *e, const char *handler)
 {
     struct chain *c = e->chain;
-    KAP_AUTO_BUF struct kap_buf b = { 0 };
-    if (log_is_read(d)) {
-        put_key(&b, e->ev.key);
-        put_text(&b, kap_str(handler));
+    struct kap_buf *entry = log_begin_entry(d, LOG_DELIVERED);
+    if (entry) {
+        put_key(entry, e->ev.key);
+        put_text(entry, kap_str(handler));
+        log_end_entry(d);
     }
-    log_append(d, LOG_DELIVERED, kap_buf_str(&b));
     pending_delivered(d, e, handler, d->log.last);
     if (c->queues) /* the next one has waited for missing members as long as this one */
         add_due(&d->lead.next, c, d->log.last, d->now);
@@ -418,19 +418,17 @@ static void name_event(const struct kap_delivery *d, const struct record *r, str
 static void write_event(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
                         uint64_t replica, uint64_t from, uint64_t serial)
 {
-    if (!log_is_read(d)) {
-        log_skip(d);
+    struct kap_buf *entry = log_begin_entry(d, LOG_EVENT);
+    if (!entry)
         return;
-    }
-    KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_event(&b, ev, report);
-    put_word(&b, replica);
-    put_word(&b, from);
-    put_number(&b, serial);
-    put_number(&b, d->named.n);
+    put_event(entry, ev, report);
+    put_word(entry, replica);
+    put_word(entry, from);
+    put_number(entry, serial);
+    put_number(entry, d->named.n);
     for (size_t i = 0; i < d->named.n; i++)
-        put_text(&b, kap_str(d->named.v[i]));
-    log_append(d, LOG_EVENT, kap_buf_str(&b));
+        put_text(entry, kap_str(d->named.v[i]));
+    log_end_entry(d);
 }
 
 /* For an event of a joining member that was delivered to some handlers there. */

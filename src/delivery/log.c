@@ -95,24 +95,31 @@ uint64_t log_last_at(const struct kap_delivery *d, int64_t at)
 
 /* ---- entries ---- */
 
-static void keep(struct kap_delivery *d, uint64_t index, struct kap_str bytes)
+enum { BLOCK_BYTES = 16 << 10 };
+
+static void keep(struct kap_delivery *d, uint64_t index, struct kap_str entry)
 {
-    struct log_entry *l = kap_alloc(sizeof *l + bytes.n);
-    *l = (struct log_entry){ .index = index, .n = bytes.n };
-    memcpy(l->bytes, bytes.p, bytes.n);
-    *d->log.end = l;
-    d->log.end = &l->next;
+    struct log_block *b = d->log.newest;
+    if (!b || b->entries.n + NUMBER_BYTES + entry.n >= BLOCK_BYTES) {
+        b = KAP_NEW(struct log_block);
+        kap_buf_reserve(&b->entries, BLOCK_BYTES - 1);
+        *(d->log.newest ? &d->log.newest->next : &d->log.oldest) = b;
+        d->log.newest = b;
+    }
+    put_text(&b->entries, entry);
+    b->last = index;
 }
 
 void log_trim(struct kap_delivery *d, uint64_t upto)
 {
-    while (d->log.entries && d->log.entries->index <= upto) {
-        struct log_entry *l = d->log.entries;
-        d->log.entries = l->next;
-        if (!d->log.entries)
-            d->log.end = &d->log.entries;
-        kap_free(l);
+    while (d->log.oldest && d->log.oldest->last <= upto) {
+        struct log_block *b = d->log.oldest;
+        d->log.oldest = b->next;
+        kap_buf_done(&b->entries);
+        kap_free(b);
     }
+    if (!d->log.oldest)
+        d->log.newest = NULL;
 }
 
 void log_restart_at(struct kap_delivery *d, uint64_t last)
@@ -130,29 +137,41 @@ void log_skip(struct kap_delivery *d)
 
 void log_send_after(struct kap_delivery *d, struct peer *to, enum part part, uint64_t index)
 {
-    for (const struct log_entry *l = d->log.entries; l; l = l->next)
-        if (l->index > index)
-            link_part(to, part, kap_strn(l->bytes, l->n));
+    for (const struct log_block *b = d->log.oldest; b; b = b->next)
+        for (struct reader r = { .in = kap_buf_str(&b->entries) }; b->last > index && r.in.n;) {
+            const struct kap_str entry = get_text(&r);
+            if (get_number(&(struct reader){ .in = entry }) > index)
+                link_part(to, part, entry);
+        }
 }
 
-bool log_is_read(const struct kap_delivery *d)
+struct kap_buf *log_begin_entry(struct kap_delivery *d, enum log_kind kind)
 {
-    return d->view.n > 1 || sync_is_under_way(d);
+    d->log.last++;
+    if (d->view.n < 2 && !sync_is_under_way(d))
+        return NULL;
+    kap_buf_reset(&d->log.entry);
+    put_number(&d->log.entry, d->log.last);
+    kap_buf_addc(&d->log.entry, (char)kind);
+    return &d->log.entry;
+}
+
+void log_end_entry(struct kap_delivery *d)
+{
+    const struct kap_str entry = kap_buf_str(&d->log.entry);
+    keep(d, d->log.last, entry);
+    for (size_t i = 0; i < d->npeers; i++)
+        if (view_has(d, d->peers[i].contact.process) || sync_takes_log(&d->peers[i]))
+            link_part(&d->peers[i], PART_LOG_ENTRY, entry);
 }
 
 void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body)
 {
-    d->log.last++;
-    if (!log_is_read(d))
+    struct kap_buf *entry = log_begin_entry(d, kind);
+    if (!entry)
         return;
-    KAP_AUTO_BUF struct kap_buf b = { 0 };
-    put_number(&b, d->log.last);
-    kap_buf_addc(&b, (char)kind);
-    kap_buf_add(&b, body);
-    keep(d, d->log.last, kap_buf_str(&b));
-    for (size_t i = 0; i < d->npeers; i++)
-        if (view_has(d, d->peers[i].contact.process) || sync_takes_log(&d->peers[i]))
-            link_part(&d->peers[i], PART_LOG_ENTRY, kap_buf_str(&b));
+    kap_buf_add(entry, body);
+    log_end_entry(d);
 }
 
 /* ---- what an entry changes ---- */
@@ -354,14 +373,10 @@ void log_on_entry(struct kap_delivery *d, const struct peer *from, struct kap_st
 
 /* ---- life ---- */
 
-void log_init(struct kap_delivery *d)
-{
-    d->log.end = &d->log.entries;
-}
-
 void log_done(struct kap_delivery *d)
 {
     log_trim(d, UINT64_MAX);
+    kap_buf_done(&d->log.entry);
     for (size_t i = 0; i < d->log.ndropped; i++)
         kap_free(d->log.dropped[i].name);
     kap_free(d->log.dropped);

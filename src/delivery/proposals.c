@@ -23,7 +23,7 @@ void proposal_free(struct kap_delivery *d, struct proposal *p)
     if (p->ev.form)
         d->io.release(d->io.ctx, p->ev.form);
     d->stats.proposals--;
-    kap_free(p);
+    kap_spares_give(&d->proposals.spares, p, sizeof *p);
 }
 
 static bool is_alone(const struct kap_delivery *d)
@@ -196,7 +196,7 @@ void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_del
         lead_accept(d, s, &accepted, report, d->replica, 0, 0);
         return;
     }
-    struct proposal *p = KAP_NEW(struct proposal);
+    struct proposal *p = kap_spares_take(&d->proposals.spares, sizeof *p);
     *p = (struct proposal){ .source = s,
                             .ev = *ev,
                             .report = *report,

@@ -6,9 +6,11 @@
 #include "base/buf.h"
 #include "delivery/delivery.h"
 
+enum { NUMBER_BYTES = 10 }; /* at most */
+
 static inline void put_number(struct kap_buf *b, uint64_t v)
 {
-    char bytes[10];
+    char bytes[NUMBER_BYTES];
     size_t n = 0;
     for (; v >= 0x80; v >>= 7)
         bytes[n++] = (char)(v | 0x80);

@@ -14,12 +14,13 @@ static bool is_before(const struct problem *a, const struct problem *b)
     return a->shown.begun_ns != b->shown.begun_ns ? a->shown.begun_ns < b->shown.begun_ns : a->number < b->number;
 }
 
-/* The number of problems that are before it. */
+/* The number of problems that are before it. Most are among the latest ones, so the search starts at the end. */
 static size_t order_of(const struct kap_incidents *x, const struct problem *p)
 {
-    size_t low = 0, high = x->n;
-    if (x->n && is_before(x->v[x->n - 1], p)) /* the usual case */
-        return x->n;
+    size_t high = x->n, back = 1;
+    for (; back <= x->n && !is_before(x->v[x->n - back], p); back *= 8)
+        high = x->n - back;
+    size_t low = back <= x->n ? x->n - back + 1 : 0;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
         if (is_before(x->v[middle], p))
@@ -32,7 +33,8 @@ static size_t order_of(const struct kap_incidents *x, const struct problem *p)
 
 static void group_again(struct kap_incidents *x, const struct problem *p)
 {
-    x->grouped = KAP_MIN(x->grouped, order_of(x, p));
+    if (x->grouped && !is_before(x->v[x->grouped - 1], p))
+        x->grouped = order_of(x, p);
 }
 
 /* --- alerts --- */
@@ -48,6 +50,11 @@ static bool is_of(const struct problem *p, const struct alert *a)
            kap_str_eq(p->shown.id, a->id);
 }
 
+static uint64_t hash_of(const struct kap_sym *task, struct kap_str id)
+{
+    return task->hash << 1 ^ kap_str_hash(id);
+}
+
 /* Its latest problem. */
 static struct problem *latest_of(const struct kap_incidents *x, const struct alert *a, uint64_t hash)
 {
@@ -60,7 +67,7 @@ static struct problem *latest_of(const struct kap_incidents *x, const struct ale
 
 static struct problem *find(const struct kap_incidents *x, const struct alert *a, int64_t begun_ns)
 {
-    struct problem *p = latest_of(x, a, kap_str_hash(a->id));
+    struct problem *p = latest_of(x, a, hash_of(a->task, a->id));
     while (p && p->shown.begun_ns > begun_ns)
         p = p->earlier;
     return p && p->shown.begun_ns == begun_ns ? p : NULL;
@@ -78,7 +85,7 @@ static uint64_t number_of(const struct alert *a, int64_t begun_ns)
 
 static void unlink_problem(struct kap_incidents *x, struct problem *p)
 {
-    const uint64_t hash = kap_str_hash(p->shown.id);
+    const uint64_t hash = hash_of(p->shown.task, p->shown.id);
     if (p->later)
         p->later->earlier = p->earlier;
     else
@@ -101,22 +108,24 @@ static void free_problem(struct kap_incidents *x, struct problem *p)
 /* Removes the oldest ended ones, an eighth at a time. */
 static void make_room(struct kap_incidents *x)
 {
-    size_t n = 0;
+    size_t kept = 0, i = 0;
     if (x->nended <= ENDED_MAX)
         return;
     incidents_forget_from(x, 0);
     x->grouped = 0;
-    for (size_t i = 0; i < x->n; i++) {
+    x->is_counted = false;
+    for (; i < x->n && x->nended > ENDED_MAX - ENDED_MAX / 8; i++) {
         struct problem *p = x->v[i];
-        if (!p->shown.ended_ns || x->nended <= ENDED_MAX - ENDED_MAX / 8) {
-            x->v[n++] = p;
+        if (!p->shown.ended_ns) {
+            x->v[kept++] = p;
             continue;
         }
         unlink_problem(x, p);
         free_problem(x, p);
         x->nended--;
     }
-    x->n = n;
+    memmove(&x->v[kept], &x->v[i], (x->n - i) * sizeof *x->v);
+    x->n -= i - kept;
 }
 
 /* --- adding --- */
@@ -144,7 +153,7 @@ static void reopen(struct kap_incidents *x, struct problem *p)
 static struct problem *add(struct kap_incidents *x, const struct alert *a, int64_t begun_ns,
                            const struct kap_sym *host_tag, struct kap_str host)
 {
-    const uint64_t hash = kap_str_hash(a->id);
+    const uint64_t hash = hash_of(a->task, a->id);
     const size_t host_at = kap_str_eq(host, a->id) ? 0 : a->id.n + 1;
     struct problem *p = kap_small_calloc(sizeof *p + host_at + host.n + 1), *later = NULL,
                    *before = latest_of(x, a, hash);
@@ -434,12 +443,23 @@ static void count(struct incident *i)
     in->ended_ns = in->nopen ? 0 : in->ended_ns;
 }
 
+static void index_by_id(struct kap_incidents *x)
+{
+    kap_table_done(&x->by_id);
+    for (size_t i = 0; i < x->n; i++)
+        if (!x->v[i]->later)
+            kap_table_add(&x->by_id, kap_str_hash(x->v[i]->shown.id), x->v[i]);
+}
+
 void kap_incidents_lock(struct kap_incidents *x)
 {
     pthread_mutex_lock(&x->lock);
     incidents_group(x);
-    for (size_t i = 0; i < x->nincidents && !x->is_counted; i++)
+    if (x->is_counted)
+        return;
+    for (size_t i = 0; i < x->nincidents; i++)
         count(x->incidents[i]);
+    index_by_id(x);
     x->is_counted = true;
 }
 
@@ -465,7 +485,7 @@ const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const
 const struct kap_incident *kap_incidents_at(const struct kap_incidents *x, struct kap_str id, int64_t time_ns)
 {
     const struct problem *p;
-    for (size_t at = 0; (p = kap_table_match(&x->alerts, kap_str_hash(id), &at));) {
+    for (size_t at = 0; (p = kap_table_match(&x->by_id, kap_str_hash(id), &at));) {
         for (int steps = 0; p && p->shown.begun_ns > time_ns; steps++)
             p = steps < LOOK_BACK ? p->earlier : NULL;
         if (p && kap_str_eq(p->shown.id, id) && (!p->shown.ended_ns || time_ns <= p->shown.ended_ns))
@@ -510,6 +530,7 @@ void kap_incidents_free(struct kap_incidents *x)
     kap_free(x->v);
     kap_free(x->incidents);
     kap_table_done(&x->alerts);
+    kap_table_done(&x->by_id);
     kap_table_done(&x->traits);
     kap_buf_done(&x->key);
     pthread_mutex_destroy(&x->lock);

@@ -63,7 +63,8 @@ struct kap_incidents {
     pthread_mutex_t lock;
     struct problem **v; /* in the order in which they began */
     size_t n, cap, nended, nunplaced;
-    struct kap_table alerts; /* the latest problem of each alert, by event ID */
+    struct kap_table alerts; /* the latest problem of each alert */
+    struct kap_table by_id;  /* the same by event ID, which many tasks may share; valid while is_counted */
     struct kap_table traits;
     struct kap_buf key;
     size_t grouped;  /* problems from this one on are not */
