@@ -88,7 +88,35 @@ static const uint64_t power_of_ten[] = {
     10000000000000000,
     100000000000000000,
     1000000000000000000,
+    10000000000000000000u,
 };
+
+static int count_digits(uint64_t n)
+{
+    const int at_least = (64 - __builtin_clzll(n | 1)) * 1233 >> 12; /* 1233 / 4096 is log10(2) */
+    return at_least + ((n | 1) >= power_of_ten[at_least]);
+}
+
+/* Writes the last `count` digits of n, with leading zeros. Returns the end. */
+static char *put_digits(char *to, uint64_t n, int count)
+{
+    static const char pairs[] = "00010203040506070809101112131415161718192021222324252627282930313233343536373839"
+                                "40414243444546474849505152535455565758596061626364656667686970717273747576777879"
+                                "8081828384858687888990919293949596979899";
+    int left = count;
+    for (; left >= 8; left -= 8, n /= 100000000) { /* these four pairs do not wait for each other's divisions */
+        const uint32_t eight = (uint32_t)(n % 100000000), high = eight / 10000, low = eight % 10000;
+        memcpy(to + left - 8, pairs + 2 * (high / 100), 2);
+        memcpy(to + left - 6, pairs + 2 * (high % 100), 2);
+        memcpy(to + left - 4, pairs + 2 * (low / 100), 2);
+        memcpy(to + left - 2, pairs + 2 * (low % 100), 2);
+    }
+    for (; left >= 2; left -= 2, n /= 100)
+        memcpy(to + left - 2, pairs + 2 * (n % 100), 2);
+    if (left)
+        to[0] = (char)('0' + n % 10);
+    return to + count;
+}
 
 static unsigned __int128 ten_to(int k)
 {
@@ -112,14 +140,9 @@ static uint64_t scaled(uint64_t m, int s, int k, bool *exact)
 /* Those of n x 10^-k. */
 static void set_digits(uint64_t n, int k, struct decimal *d)
 {
-    char digits[20];
-    int count = 0;
-    for (; n; n /= 10)
-        digits[count++] = (char)('0' + n % 10);
-    for (int i = 0; i < count; i++)
-        d->digits[i] = digits[count - 1 - i];
-    d->n = count;
-    d->point = count - k;
+    d->n = count_digits(n);
+    d->point = d->n - k;
+    put_digits(d->digits, n, d->n);
     trim_zeros(d);
 }
 
@@ -154,24 +177,53 @@ static bool shortest_by_integers(double f, struct decimal *d)
 
 /* Most measured values have few decimals. If f x 10^6 is an integer n of at most 15 digits, and n / 10^6 is f again, then
  * no other decimal of that length reads back as f. The division rounds as strtod() does. */
-static bool shortest_of_few_decimals(double f, struct decimal *d)
+static bool as_millionths(double f, uint64_t *n)
 {
     const double a = fabs(f);
     if (!(a < 1e9))
         return false;
-    uint64_t n = (uint64_t)(int64_t)(a * 1e6 + 0.5);
-    if ((double)(int64_t)n / 1e6 != a)
+    *n = (uint64_t)(int64_t)(a * 1e6 + 0.5);
+    return (double)(int64_t)*n / 1e6 == a;
+}
+
+static bool shortest_of_few_decimals(double f, struct decimal *d)
+{
+    uint64_t n;
+    if (!as_millionths(f, &n))
         return false;
     d->negative = signbit(f);
-    if (n == 0) {
-        d->digits[0] = '0';
-        d->n = d->point = 1;
-        return true;
+    set_digits(n, n ? 6 : 0, d);
+    return true;
+}
+
+/* Writes the shortest form without an exponent. False: the number has many digits, and nothing is written. */
+static bool add_few_decimals(struct kap_buf *b, double f)
+{
+    uint64_t n;
+    if (!as_millionths(f, &n))
+        return false;
+    const uint64_t whole = n / 1000000;
+    uint64_t fraction = n % 1000000;
+    int decimals = fraction ? 6 : 0;
+    if (decimals && fraction % 1000 == 0) {
+        fraction /= 1000;
+        decimals = 3;
     }
-    int decimals = 6;
-    for (; decimals > 0 && n % 1000 == 0; decimals -= 3)
-        n /= 1000;
-    set_digits(n, decimals, d);
+    for (; decimals && fraction % 10 == 0; decimals--)
+        fraction /= 10;
+    const int is_negative = signbit(f) != 0, digits = count_digits(whole);
+    const size_t length = (size_t)is_negative + (size_t)digits + (decimals > 0) + (size_t)decimals;
+    char *to = kap_buf_reserve(b, length);
+    if (!to)
+        return true;
+    *to = '-';
+    to = put_digits(to + is_negative, whole, digits);
+    if (decimals) {
+        *to = '.';
+        to = put_digits(to + 1, fraction, decimals);
+    }
+    *to = '\0';
+    b->n += length;
     return true;
 }
 
@@ -232,7 +284,7 @@ void kap_number_json(struct kap_buf *b, double f)
         kap_number_i64(b, (int64_t)f);
         return;
     }
-    if (add_special(b, f))
+    if (add_special(b, f) || add_few_decimals(b, f))
         return;
     struct decimal d;
     shortest(f, &d);
@@ -288,6 +340,8 @@ void kap_number_format(struct kap_buf *b, double f, char verb, int precision)
             kap_buf_addf(b, "%.*f", KAP_MIN(precision, 700), f);
             return;
         }
+        if (add_few_decimals(b, f))
+            return;
         shortest(f, &d);
         if (d.negative)
             kap_buf_addc(b, '-');
@@ -299,16 +353,12 @@ void kap_number_format(struct kap_buf *b, double f, char verb, int precision)
 
 void kap_number_u64(struct kap_buf *b, uint64_t u)
 {
-    static const char pairs[] = "00010203040506070809101112131415161718192021222324252627282930313233343536373839"
-                                "40414243444546474849505152535455565758596061626364656667686970717273747576777879"
-                                "8081828384858687888990919293949596979899";
-    char text[20];
-    size_t i = sizeof text;
-    for (; u >= 10; u /= 100)
-        memcpy(text + (i -= 2), pairs + 2 * (u % 100), 2);
-    if (u || i == sizeof text)
-        text[--i] = (char)('0' + u);
-    kap_buf_addn(b, text + i, sizeof text - i);
+    const int digits = count_digits(u);
+    char *to = kap_buf_reserve(b, (size_t)digits);
+    if (!to)
+        return;
+    *put_digits(to, u, digits) = '\0';
+    b->n += (size_t)digits;
 }
 
 void kap_number_i64(struct kap_buf *b, int64_t i)

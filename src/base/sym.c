@@ -80,6 +80,16 @@ const struct kap_sym *kap_sym_find(struct kap_str s)
     return s.n ? probe(atomic_load_explicit(&current, memory_order_acquire), s, kap_str_hash(s)) : kap_sym_empty;
 }
 
+static bool is_word(struct kap_str s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        const char c = s.p[i], lower = (char)(c | 0x20);
+        if (!(lower >= 'a' && lower <= 'z') && !(c >= '0' && c <= '9') && c != '_')
+            return false;
+    }
+    return s.n > 0;
+}
+
 const struct kap_sym *kap_sym(struct kap_str s)
 {
     const struct kap_sym *found = kap_sym_find(s);
@@ -92,10 +102,11 @@ const struct kap_sym *kap_sym(struct kap_str s)
     if (!y) {
         if (!t || (count + 1) * 2 > t->nslots)
             t = grow(t);
-        y = kap_calloc(1, sizeof *y + s.n + 1);
+        y = kap_calloc(1, KAP_MAX(sizeof *y, offsetof(struct kap_sym, s) + s.n + 1));
         y->id = ++count;
         y->n = (uint32_t)s.n;
         y->hash = hash;
+        y->is_word = is_word(s);
         memcpy(y->s, s.p, s.n);
         *spot_of(y->id, true) = y;
         add(t, y);

@@ -10,7 +10,8 @@ struct kap_sym {
     uint32_t id; /* dense, from 1, in order of first use: never let output depend on it */
     uint32_t n;
     uint64_t hash;
-    char s[]; /* terminated */
+    bool is_word; /* not empty, and only ASCII letters, digits and underscores: no format needs escapes for it */
+    char s[];     /* terminated */
 };
 
 const struct kap_sym *kap_sym(struct kap_str s); /* interns */

@@ -22,14 +22,6 @@ static inline bool is_special(char c, unsigned place)
     return special_in[(unsigned char)c] & place;
 }
 
-static inline bool is_plain(struct kap_str s, unsigned place)
-{
-    unsigned places = 0;
-    for (size_t i = 0; i < s.n; i++)
-        places |= special_in[(unsigned char)s.p[i]];
-    return !(places & place);
-}
-
 /* Backslashes are kept, except where they would escape what follows them. */
 static void write_backslashes(struct kap_buf *b, struct kap_str run, struct kap_str rest, enum kap_line_place place)
 {
@@ -57,12 +49,44 @@ static void write_escaped_name(struct kap_buf *b, struct kap_str s, enum kap_lin
     }
 }
 
+/* Most names need no escapes, which is checked while they are copied. */
 void kap_line_write_name(struct kap_buf *b, struct kap_str s, enum kap_line_place place)
 {
-    if (is_plain(s, place))
-        kap_buf_add(b, s);
-    else
+    char *to = kap_buf_reserve(b, s.n);
+    unsigned places = 0;
+    if (!to)
+        return;
+    for (size_t i = 0; i < s.n; i++) {
+        const char c = s.p[i];
+        to[i] = c;
+        places |= special_in[(unsigned char)c];
+    }
+    if (places & place) {
+        *to = '\0';
         write_escaped_name(b, s, place);
+        return;
+    }
+    to[s.n] = '\0';
+    b->n += s.n;
+}
+
+/* Writes the separator, the key and "=". */
+static inline void write_key(struct kap_buf *b, char separator, const struct kap_sym *key, enum kap_line_place place)
+{
+    if (!key->is_word) {
+        kap_buf_addc(b, separator);
+        kap_line_write_name(b, kap_sym_str(key), place);
+        kap_buf_addc(b, '=');
+        return;
+    }
+    const size_t n = key->n;
+    char *to = kap_buf_reserve(b, n + 2);
+    if (!to)
+        return;
+    b->n += n + 2;
+    to[0] = separator;
+    memcpy(to + 1, key->s, n);
+    memcpy(to + 1 + n, "=", sizeof "=");
 }
 
 static void write_string(struct kap_buf *b, struct kap_str s)
@@ -121,24 +145,20 @@ void kap_line_write(struct kap_buf *b, const struct kap_point *p, int64_t unit_n
     kap_line_write_name(b, kap_sym_str(p->name), KAP_LINE_MEASUREMENT);
     for (uint32_t i = 0; i < p->tags->n; i++) {
         const struct kap_tag *t = &p->tags->v[i];
-        if (!kap_line_has_name(t->val) || !kap_line_has_name(kap_sym_str(t->key)))
+        if (!kap_line_has_name(t->val) || !(t->key->is_word || kap_line_has_name(kap_sym_str(t->key))))
             continue;
-        kap_buf_addc(b, ',');
-        kap_line_write_name(b, kap_sym_str(t->key), KAP_LINE_TAG);
-        kap_buf_addc(b, '=');
+        write_key(b, ',', t->key, KAP_LINE_TAG);
         kap_line_write_name(b, t->val, KAP_LINE_TAG);
     }
     char before = ' ';
     for (uint32_t i = 0; i < p->nfields; i++) {
         if (!writable(&p->fields[i].v))
             continue;
-        kap_buf_addc(b, before);
+        write_key(b, before, p->fields[i].key, KAP_LINE_FIELD_KEY);
         before = ',';
-        kap_line_write_name(b, kap_sym_str(p->fields[i].key), KAP_LINE_FIELD_KEY);
-        kap_buf_addc(b, '=');
         write_value(b, &p->fields[i].v);
     }
     kap_buf_addc(b, ' ');
-    kap_number_i64(b, p->time_ns / unit_ns);
+    kap_number_i64(b, unit_ns > 1 ? p->time_ns / unit_ns : p->time_ns);
     kap_buf_addc(b, '\n');
 }

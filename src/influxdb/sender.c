@@ -345,8 +345,9 @@ static void *run_sender(void *arg)
         }
         if (end_ns && queued_bytes(s) == 0)
             break;
+        const bool has_spares = kap_write_entry_trim_spares(now());
         if (!any)
-            sleep_until_due(s, end_ns ? end_ns : soon ? now() + TICK_NS : INT64_MAX);
+            sleep_until_due(s, end_ns ? end_ns : soon || has_spares ? now() + TICK_NS : INT64_MAX);
     }
     pthread_mutex_lock(&s->db->lock);
     s->ended = true;
@@ -466,7 +467,7 @@ enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_inf
                                    .more = w->more,
                                    .shared = w->shared,
                                    .receipt = kap_receipt_ref(w->receipt) };
-    kap_buf_add(&e->lines, w->lines);
+    kap_write_entry_set_lines(e, w->lines);
     pthread_mutex_lock(&db->lock);
     struct kap_influxdb_sender *s = find_sender(db, c);
     if (s)

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 
 #include <endian.h>
-#include <zlib.h>
+#include <isa-l.h>
 
 #define MAGIC "kqr1"
 enum { FIXED = 48 };
@@ -36,7 +36,7 @@ uint64_t kap_get_u64(const char *p)
 
 uint32_t kap_spool_sum(struct kap_str s)
 {
-    return (uint32_t)crc32_z(0, (const unsigned char *)s.p, s.n);
+    return crc32_gzip_refl(0, (const unsigned char *)s.p, s.n);
 }
 
 static struct kap_str short_text(struct kap_str s)

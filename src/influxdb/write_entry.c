@@ -1,6 +1,9 @@
 #include "influxdb/write_entry.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
+
+#include <pthread.h>
 
 void kap_write_range_add(struct kap_write_range *to, const struct kap_write_range *more)
 {
@@ -11,9 +14,61 @@ void kap_write_range_add(struct kap_write_range *to, const struct kap_write_rang
     to->points += more->points;
 }
 
+/* Large buffers are reused. malloc maps each one anew, and the page faults cost more than the copy of the lines. */
+#define SPARE_KEPT_NS KAP_S
+enum { SPARE_MIN_BYTES = 128 << 10, SPARE_MAX_BYTES = 1 << 20, SPARES = 8 };
+static struct {
+    pthread_mutex_t lock;
+    struct kap_buf v[SPARES];
+    size_t n;
+    int64_t wanted_ns; /* when an entry last asked for one */
+} spares = { .lock = PTHREAD_MUTEX_INITIALIZER };
+
+static bool has_spare_size(size_t bytes)
+{
+    return bytes >= SPARE_MIN_BYTES && bytes <= SPARE_MAX_BYTES;
+}
+
+static struct kap_buf take_spare(int64_t now_ns)
+{
+    pthread_mutex_lock(&spares.lock);
+    const struct kap_buf b = spares.n ? spares.v[--spares.n] : (struct kap_buf){ 0 };
+    spares.wanted_ns = now_ns;
+    pthread_mutex_unlock(&spares.lock);
+    return b;
+}
+
+static bool keep_spare(const struct kap_buf *b)
+{
+    pthread_mutex_lock(&spares.lock);
+    const bool has_room = spares.n < SPARES;
+    if (has_room)
+        spares.v[spares.n++] = (struct kap_buf){ .p = b->p, .cap = b->cap };
+    pthread_mutex_unlock(&spares.lock);
+    return has_room;
+}
+
+bool kap_write_entry_trim_spares(int64_t now_ns)
+{
+    pthread_mutex_lock(&spares.lock);
+    while (spares.n && now_ns - spares.wanted_ns >= SPARE_KEPT_NS)
+        kap_buf_done(&spares.v[--spares.n]);
+    const bool has_some = spares.n > 0;
+    pthread_mutex_unlock(&spares.lock);
+    return has_some;
+}
+
+void kap_write_entry_set_lines(struct kap_write_entry *e, struct kap_str lines)
+{
+    if (has_spare_size(lines.n))
+        e->lines = take_spare(e->since_ns);
+    kap_buf_add(&e->lines, lines);
+}
+
 void kap_write_entry_free(struct kap_write_entry *e)
 {
-    kap_buf_done(&e->lines);
+    if (!has_spare_size(e->lines.cap) || !keep_spare(&e->lines))
+        kap_buf_done(&e->lines);
     kap_buf_done(&e->packed);
     kap_receipt_unref(e->receipt);
     kap_free(e);

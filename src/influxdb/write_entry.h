@@ -34,7 +34,11 @@ struct kap_write_entry {
     bool has_place;
     struct kap_spool_place place; /* of the first of them */
 };
+void kap_write_entry_set_lines(struct kap_write_entry *e, struct kap_str lines); /* of a new entry with its since_ns */
 void kap_write_entry_free(struct kap_write_entry *e);
+/* Freed entries leave up to 8 MiB for new ones. This frees them when none was needed for a second. True: some are left.
+ * Any thread may call it. */
+bool kap_write_entry_trim_spares(int64_t now_ns);
 
 struct kap_write_entries {
     struct kap_write_entry *first, **last;

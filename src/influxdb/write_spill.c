@@ -129,22 +129,25 @@ static bool is_untouched(const struct kap_write_entry *e)
     return !e->loaded && e->stored == 0;
 }
 
+static bool fits_in_record(const struct kap_write_entry *e, const struct kap_write_entry *first, int64_t points,
+                           size_t bytes)
+{
+    return e && is_untouched(e) && e->precision == first->precision && e->consistency == first->consistency &&
+           points + e->range.points <= KAP_JOIN_POINTS && bytes + e->bytes <= KAP_JOIN_BYTES;
+}
+
 /* The first requests that wait, as one record: they are together on disk from here on. */
 static bool store_first(struct kap_write_queue *q, size_t *ret_n)
 {
     struct kap_write_entry *first = q->waiting.first;
     struct kap_write_range range = first->range;
-    size_t bytes = first->bytes;
     *ret_n = 1;
-    if (!is_untouched(first) || !first->next || !is_untouched(first->next))
+    if (!is_untouched(first) || !fits_in_record(first->next, first, range.points, first->bytes))
         return store(q, first);
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     kap_buf_add(&lines, kap_buf_str(&first->lines));
-    for (const struct kap_write_entry *e = first->next; e; e = e->next, ++*ret_n) {
-        bytes += e->bytes;
-        if (!is_untouched(e) || e->precision != first->precision || e->consistency != first->consistency ||
-            range.points + e->range.points > KAP_JOIN_POINTS || bytes > KAP_JOIN_BYTES)
-            break;
+    for (const struct kap_write_entry *e = first->next; fits_in_record(e, first, range.points, lines.n);
+         e = e->next, ++*ret_n) {
         kap_buf_add(&lines, kap_buf_str(&e->lines));
         kap_write_range_add(&range, &e->range);
         first->came_ns = e->came_ns; /* nothing in the record is younger */

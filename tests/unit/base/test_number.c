@@ -100,6 +100,41 @@ TEST(the_fast_way_finds_the_digits_that_the_slow_one_finds)
     }
 }
 
+static void expect_unsigned(uint64_t u)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    char text[24];
+    snprintf(text, sizeof text, "%llu", (unsigned long long)u);
+    kap_number_u64(&b, u);
+    assert_string_equal(b.p, text);
+    assert_int_equal(b.n, strlen(text));
+}
+
+TEST(integers_of_each_length_agree_with_printf)
+{
+    uint64_t power = 1;
+    for (int digits = 1; digits <= 20; digits++, power *= 10) {
+        expect_unsigned(power - 1);
+        expect_unsigned(power);
+        expect_unsigned(UINT64_C(12345678901234567890) / power);
+    }
+    for (int bit = 0; bit < 64; bit++) {
+        expect_unsigned(UINT64_C(1) << bit);
+        expect_unsigned(UINT64_MAX >> bit);
+    }
+}
+
+TEST(numbers_with_few_decimals_keep_their_zeros)
+{
+    static const char *const texts[] = {
+        "0",     "-0",       "7",         "1000",        "0.000001",         "-0.00001",
+        "0.001", "100.0001", "42.125",    "-20.05",      "999999999.999999", "0.100001",
+        "0.12",  "3.00012",  "0.0000001", "1000000000.5"
+    };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        expect(strtod(texts[i], NULL), 'f', -1, texts[i]);
+}
+
 TEST(random_doubles_read_back)
 {
     struct kap_random r;
@@ -178,6 +213,8 @@ int main(void)
         cmocka_unit_test(json_numbers_are_the_shortest_with_late_exponents),
         cmocka_unit_test(strconv_verbs),
         cmocka_unit_test(the_fast_way_finds_the_digits_that_the_slow_one_finds),
+        cmocka_unit_test(integers_of_each_length_agree_with_printf),
+        cmocka_unit_test(numbers_with_few_decimals_keep_their_zeros),
         cmocka_unit_test(random_doubles_read_back),
         cmocka_unit_test(parsing_agrees_with_strtod),
         cmocka_unit_test(what_is_no_number_is_refused),
