@@ -319,7 +319,7 @@ static void set_linked(struct kap_forwarder *f, struct forwarder_peer *p, bool l
     p->linked = linked;
     if (linked)
         forwarder_sign(f, p);
-    p->failed = p->asked = false;
+    p->failed = p->asked = p->cut_off = false;
     p->heard = p->agreed = 0;
     p->wait_ns = now_ns;
     p->trip_ns = INT64_MAX;

@@ -56,6 +56,7 @@ struct kap_forward_status {
     int64_t in_step_ns; /* for so long */
     bool alone;         /* clients were answered whose writes you lack */
     bool joins;         /* the sender is joining: it has copied `behind` from other members */
+    bool cut_off;       /* the sender has lost most members within the last minute */
     int64_t sent_ns;    /* by the sender's clock */
     size_t n;
     struct kap_forward_other {

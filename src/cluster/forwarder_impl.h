@@ -70,6 +70,7 @@ struct forwarder_peer { /* another member */
     uint64_t settled;
     int64_t learned_ns; /* when the latest question that it answered was asked */
     bool alone;         /* it has answered clients whose writes this member lacks */
+    bool cut_off;       /* it said so in its latest status */
     uint32_t group;
     int64_t in_step_ns;
 };

@@ -16,6 +16,11 @@ bool kap_forwarder_in_step(const struct kap_forwarder *f)
     return f->state == IN_STEP;
 }
 
+static bool was_lost(const struct forwarder_peer *p, int64_t now_ns)
+{
+    return p->silent && p->lost_ns && now_ns - p->lost_ns < KAP_CUT_OFF_NS;
+}
+
 bool kap_forwarder_others_live(const struct kap_forwarder *f, int64_t now_ns)
 {
     /* It has just reported that it is behind, or was there before this process was suspended. */
@@ -23,8 +28,7 @@ bool kap_forwarder_others_live(const struct kap_forwarder *f, int64_t now_ns)
                 (f->paused_ns && now_ns - f->paused_ns < KAP_START_NS);
     for (int i = 0; i < f->nfellows; i++) {
         const struct forwarder_peer *p = &f->peers[i];
-        const bool was_lost = p->silent && p->lost_ns && now_ns - p->lost_ns < KAP_CUT_OFF_NS;
-        live = live || (p->listed && (p->linked || was_lost));
+        live = live || (p->listed && (p->linked || was_lost(p, now_ns)));
     }
     return live;
 }
@@ -292,11 +296,25 @@ static bool is_active_elsewhere(const struct kap_forwarder *f, const struct forw
     return !f->is_idle && p->listed && p->agreed != f->step && p->active_ns && now_ns - p->active_ns < KAP_FRESH_NS;
 }
 
+/* A member that starts has not seen the others fall silent. It learns that from the members on its side. */
+static bool is_on_smaller_side(const struct kap_forwarder *f)
+{
+    int listed = 1, reached = 1;
+    bool one_is_cut_off = false;
+    for (int i = 0; i < f->nfellows; i++) {
+        const struct forwarder_peer *p = &f->peers[i];
+        listed += p->listed;
+        reached += p->listed && p->linked;
+        one_is_cut_off |= p->listed && p->linked && p->cut_off;
+    }
+    return !f->is_idle && f->state == JOINING && one_is_cut_off && 2 * reached <= listed;
+}
+
 /* All that may be there wait for this member. */
 static bool all_agreed(const struct kap_forwarder *f, int64_t now_ns)
 {
     const bool in_time = now_ns - f->since_ns < KAP_START_NS;
-    if (f->paused_ns && now_ns - f->paused_ns < STALE_NS)
+    if ((f->paused_ns && now_ns - f->paused_ns < STALE_NS) || is_on_smaller_side(f))
         return false;
     for (int i = 0; i < f->nfellows; i++) {
         const struct forwarder_peer *p = &f->peers[i];
@@ -337,6 +355,17 @@ static bool has_answered_alone(const struct kap_forwarder *f, const struct forwa
     return p->behind && p->first && !p->first->what->client && !p->first->what->refused;
 }
 
+/* A member to which no client writes stays in step, although it would refuse the next write. */
+static bool has_lost_most(const struct kap_forwarder *f, int64_t now_ns)
+{
+    int listed = 1, lost = 0;
+    for (int i = 0; i < f->nfellows; i++) {
+        listed += f->peers[i].listed;
+        lost += f->peers[i].listed && was_lost(&f->peers[i], now_ns);
+    }
+    return 2 * lost > listed;
+}
+
 static void make_status(const struct kap_forwarder *f, const struct forwarder_peer *p,
                         struct kap_forward_status *status, int64_t now_ns)
 {
@@ -348,6 +377,7 @@ static void make_status(const struct kap_forwarder *f, const struct forwarder_pe
     status->alone = has_answered_alone(f, p);
     status->in_step_ns = f->state == IN_STEP ? now_ns - f->since_ns : 0;
     status->joins = f->state == JOINING;
+    status->cut_off = f->state == CUT_OFF || has_lost_most(f, now_ns);
     status->sent_ns = now_ns;
     status->n = 0;
     for (int i = 0; i < f->nfellows; i++) {
@@ -446,6 +476,7 @@ static void learn(struct kap_forwarder *f, struct forwarder_peer *p, const struc
 {
     p->group = status->group;
     p->alone = status->alone;
+    p->cut_off = status->cut_off;
     p->in_step_ns = status->in_step_ns;
     forwarder_sign(f, p);
     if (f->state == CUT_OFF && !is_cut_off(f, now_ns)) /* not if only a member on the same side was heard */

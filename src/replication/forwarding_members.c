@@ -157,6 +157,7 @@ static void pack_status(const struct kap_forward_status *status, struct packed_s
     ret->step.sent_ns = status->sent_ns;
     ret->step.alone = status->alone;
     ret->step.joins = status->joins;
+    ret->step.cut_off = status->cut_off;
     ret->step.others = ret->refs;
     ret->step.n_others = status->n;
     for (size_t i = 0; i < status->n; i++) {
@@ -179,7 +180,8 @@ static void unpack_status(const Kap__Rpc__Step *from, struct kap_forward_status 
                                         .in_step_ns = (int64_t)from->in_step_ns,
                                         .sent_ns = from->sent_ns,
                                         .alone = from->alone,
-                                        .joins = from->joins };
+                                        .joins = from->joins,
+                                        .cut_off = from->cut_off };
     for (size_t i = 0; i < from->n_others && i < KAP_MEMBERS_MAX; i++) {
         const struct kap_str id = kap_pb_str(from->others[i]->member_id);
         struct kap_forward_other *o = &ret->others[ret->n++];

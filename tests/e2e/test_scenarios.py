@@ -455,6 +455,42 @@ class Scenarios(Hosts):
 
 
 @slow
+class StartOnTheSmallerSide(Hosts):
+    """A member that starts there must refuse forwarded writes, or the tasks on both sides get a part of the data."""
+
+    def accepts(self, host):
+        return host.request('POST', '/kapacitor/v1/write?db=d&rp=r', b'other v=1')[0] == 204
+
+    def start_there(self, clients_write_to_the_other):
+        (other, starter), larger = self.hosts[:2], self.hosts[2:]
+        other.client('kapacitor-ctl', 'forwarding', 'on', 'd')
+        for host in self.hosts:
+            wait_for('writes are forwarded', lambda h=host: h.get('/cluster/databases')['databases'] and self.accepts(h))
+        self.net.cut([other, starter], larger)
+        starter.kill()
+        wait_for('the others count as failed', lambda: self.net.sees(other).count('alive') == 1, 90)
+        if clients_write_to_the_other:
+            self.assertFalse(self.accepts(other))
+        wait_for('the larger side accepts writes', lambda: self.accepts(larger[0]))
+        received = other.stats('kapacitor_forwarding')['received']
+        starter.start()
+        until = time.monotonic() + 12  # longer than each wait of a start
+        while time.monotonic() < until:
+            self.assertFalse(self.accepts(starter))
+            time.sleep(0.1)
+        self.assertEqual(other.stats('kapacitor_forwarding')['received'], received)
+        self.net.heal()
+        for host in self.hosts:
+            wait_for('all accept writes again', lambda h=host: self.accepts(h), 20)
+
+    def test_beside_a_member_that_refuses_clients(self):
+        self.start_there(True)
+
+    def test_beside_a_member_without_clients(self):
+        self.start_there(False)
+
+
+@slow
 class EverythingGetsLost(Hosts):
     """With the usual delay: a lost segment of a connection is sent again after up to seconds, which a short delay would take for
     silence."""

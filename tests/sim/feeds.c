@@ -126,24 +126,23 @@ static void one_returns_while_another_starts(void **state)
     }
 }
 
-/* A member starts on the smaller side. All get in step again, and each point counts once in the end. The order may be
- * wrong until then: see docs/clustering.md. */
+/* A member starts on the smaller side, and refuses clients as the other member there does. */
 static void a_partition_ends_while_one_starts(void **state)
 {
-    for (uint64_t seed = 1; seed <= 80; seed++) {
+    for (uint64_t seed = 1; seed <= 120; seed++) {
         struct feed *f = feed_new(seed, 5, FEED_BALANCER);
         feed_run(f, 2 * KAP_S);
         feed_split(f, 2);
         feed_kill(f, 1);
         feed_run(f, 9 * KAP_S);
         feed_start(f, 1);
-        feed_run(f, (int64_t)(seed % 40) * 10 * KAP_MS);
+        feed_run(f, (int64_t)(seed % 40) * (seed <= 80 ? 10 : 500) * KAP_MS);
         feed_heal(f, 0);
         feed_heal(f, 1);
         feed_run(f, 10 * KAP_S);
         const bool is_whole = feed_is_whole(f);
         const struct feed_verdict v = feed_judge(f);
-        const bool ok = is_whole && v.points > 20 && !v.missing && !v.twice;
+        const bool ok = is_whole && is_right(&v);
         if (!ok)
             feed_report(f);
         feed_free(f);
