@@ -328,7 +328,7 @@ static void get_point(struct reader *r)
     }
     struct read_shape *read = &r->shapes[r->shape];
     struct kap_line_shape *shape = read->shape;
-    KAP_GROW(b->cells, b->cap_cells, b->ncells + shape->n);
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + shape->n + 1); /* cells exist also for a point without fields */
     for (uint32_t k = 0; k < shape->n; k++)
         b->cells[b->ncells + k] = get_cell(r, shape->fields[k].v.type);
     if (!s || read->is_refused)
