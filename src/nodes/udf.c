@@ -283,6 +283,12 @@ static void restored(struct kap_node *n, struct state *s, const struct kap_udf_m
     start_anew(n, s);
 }
 
+/* A failure belongs to the request for a snapshot only if the UDF has processed all input before that request. */
+static bool works_on_snapshot(const struct state *s)
+{
+    return s->phase == SNAPSHOTTING && s->answer == s->asked;
+}
+
 static void take_message(struct kap_node *n, struct state *s, struct kap_str frame, const struct kap_udf_message *m)
 {
     switch (m->kind) {
@@ -301,9 +307,12 @@ static void take_message(struct kap_node *n, struct state *s, struct kap_str fra
         s->phase = SNAPSHOT_THERE;
         atomic_store(&function_of(n)->failed_snapshots, 0);
         break;
-    case KAP_UDF_KEEPALIVE: s->answer = m->time; break;
+    case KAP_UDF_KEEPALIVE:
+        if (m->time == s->asked) /* the session sends keepalives of its own as well */
+            s->answer = m->time;
+        break;
     case KAP_UDF_ERROR:
-        if (s->phase == SNAPSHOTTING)
+        if (works_on_snapshot(s))
             has_no_snapshots(n, s, m->text);
         else
             over(n, s, "", m->text);
@@ -360,7 +369,7 @@ static bool listen(struct kap_node *n, struct state *s, size_t most)
         return false;
     if (s->nsessions != session || s->phase == OVER || st == KAP_OK) /* the status is of the session before */
         return true;
-    if (s->phase == SNAPSHOTTING)
+    if (works_on_snapshot(s))
         atomic_fetch_add(&function_of(n)->failed_snapshots, 1);
     s->phase = OVER;
     if (st != KAP_ENOTFOUND)
@@ -380,13 +389,19 @@ static bool wake(struct kap_node *n, void *state)
 
 /* ---- what goes into it ---- */
 
-/* No other task needs the thread: waits until the UDF has processed everything that was sent, so that its output
- * comes before the next message, each time. */
-static void settle(struct kap_node *n, struct state *s)
+/* The answer to it shows that the UDF has processed all earlier input. */
+static void write_keepalive(struct state *s)
 {
     if (s->asked == 0)
         kap_udf_session_keepalives(s->session);
     kap_udf_write_keepalive(&s->frame, ++s->asked);
+}
+
+/* No other task needs the thread: waits until the UDF has processed everything that was sent, so that its output
+ * comes before the next message, each time. */
+static void settle(struct kap_node *n, struct state *s)
+{
+    write_keepalive(s);
     if (s->phase == FLOWING)
         ask(s, KAP_UDF_NONE);
     else
@@ -523,6 +538,7 @@ static bool prepare(struct kap_node *n, void *state)
 {
     struct state *s = state;
     if (s->phase == FLOWING && atomic_load(&function_of(n)->failed_snapshots) < SNAPSHOTS_TRIED) {
+        write_keepalive(s);
         kap_udf_write_snapshot(&s->frame);
         s->phase = SNAPSHOTTING;
         ask(s, KAP_UDF_SNAPSHOT);

@@ -49,12 +49,13 @@ class Forgets(kapudf.Function):
 kapudf.run(Forgets)
 '''
 STUMBLES = f'''
-import sys
+import sys, time
 sys.path.insert(0, {str(EXAMPLES)!r})
 import kapudf
 class Stumbles(kapudf.Function):
     def point(self, point):
         if point["fields"]["usage"] < 0:
+            time.sleep(2)  # the server asks for a snapshot meanwhile
             raise ValueError("below zero")
         self.send(point)
 kapudf.run(Stumbles)
