@@ -5,47 +5,47 @@
 
 #include <stdbool.h>
 
-enum { ROOM_BYTES = 256, LINE_BYTES = 64, MOST = 1024 };
+enum { STEP_BYTES = 256, LINE_BYTES = 64, MOST = 1024 };
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 static const bool spares = false; /* so that use after the end is noticed */
 #else
 static const bool spares = true;
 #endif
 
-static size_t room_of(size_t bytes)
+static size_t class_of(size_t bytes)
 {
-    return bytes ? (bytes - 1) / ROOM_BYTES : 0;
+    return bytes ? (bytes - 1) / STEP_BYTES : 0;
 }
 
 void *kap_spares_take(struct kap_spares *s, size_t bytes)
 {
-    const size_t room = room_of(bytes);
-    void *piece = room < KAP_SPARES_ROOMS ? s->first[room] : NULL;
+    const size_t size_class = class_of(bytes);
+    void *piece = size_class < KAP_SPARES_CLASSES ? s->first[size_class] : NULL;
     if (!piece)
-        return kap_alloc((room + 1) * ROOM_BYTES);
-    s->first[room] = *(void **)piece;
+        return kap_alloc((size_class + 1) * STEP_BYTES);
+    s->first[size_class] = *(void **)piece;
     s->n--;
-    for (size_t i = 0; s->first[room] && i < (room + 1) * ROOM_BYTES; i += LINE_BYTES)
-        kap_expect_change((char *)s->first[room] + i);
+    for (size_t i = 0; s->first[size_class] && i < (size_class + 1) * STEP_BYTES; i += LINE_BYTES)
+        kap_expect_change((char *)s->first[size_class] + i);
     return piece;
 }
 
 void kap_spares_give(struct kap_spares *s, void *piece, size_t bytes)
 {
-    const size_t room = room_of(bytes);
-    if (!spares || room >= KAP_SPARES_ROOMS || s->n >= MOST) {
+    const size_t size_class = class_of(bytes);
+    if (!spares || size_class >= KAP_SPARES_CLASSES || s->n >= MOST) {
         kap_free(piece);
         return;
     }
-    *(void **)piece = s->first[room];
-    s->first[room] = piece;
+    *(void **)piece = s->first[size_class];
+    s->first[size_class] = piece;
     s->n++;
 }
 
 void kap_spares_free(struct kap_spares *s)
 {
-    for (size_t room = 0; room < KAP_SPARES_ROOMS; room++)
-        for (void *piece = KAP_STEAL(s->first[room]), *next; piece; piece = next) {
+    for (size_t size_class = 0; size_class < KAP_SPARES_CLASSES; size_class++)
+        for (void *piece = KAP_STEAL(s->first[size_class]), *next; piece; piece = next) {
             next = *(void **)piece;
             kap_free(piece);
         }

@@ -6,10 +6,10 @@
 
 #include <stddef.h>
 
-enum { KAP_SPARES_ROOMS = 8 }; /* of 256, 512.. bytes; larger pieces are malloc's */
+enum { KAP_SPARES_CLASSES = 8 }; /* of 256, 512.. bytes; larger pieces are malloc's */
 
 struct kap_spares {
-    void *first[KAP_SPARES_ROOMS];
+    void *first[KAP_SPARES_CLASSES];
     size_t n;
 };
 
