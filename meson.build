@@ -3,7 +3,7 @@ project('kapacitor', 'c', version: '0.2.0', meson_version: '>=1.0',
         default_options: ['c_std=gnu17', 'warning_level=2', 'b_ndebug=if-release', 'default_library=static'])
 
 cc = meson.get_compiler('c')
-add_languages('cpp', native: false) # lambda/linear.cc: RE2 has no other interface
+add_languages('cpp', native: false) # lang/lambda/linear.cc: RE2 has no other interface
 add_project_arguments(cc.get_supported_arguments([
     '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla', '-Wundef', '-Wcast-qual',
     '-Wimplicit-fallthrough', '-Wformat=2', '-Wno-missing-field-initializers', '-Wno-unused-parameter',
@@ -31,14 +31,11 @@ if zookeeper.found()
     add_project_arguments('-DKAP_WITH_ZOOKEEPER', language: 'c')
 endif
 
-# Every module lists its own files in `module_sources`; together they are one library.
+# Every folder adds its own files to `sources`; together they are one library.
 sources = []
-foreach module : ['base', 'data', 'lambda', 'template', 'tick', 'influxql', 'pipeline', 'alert', 'incidents', 'udf', 'runtime', 'nodes', 'engine', 'influxdb', 'past', 'batch', 'definitions', 'task', 'replay',
-                'handlers', 'inputs', 'oncall', 'scaling', 'trial', 'backtest', 'gossip', 'rpc', 'cluster', 'delivery', 'store', 'config', 'http', 'api', 'compat', 'console', 'audit',
-                'membership', 'replication', 'history', 'alerting', 'migration', 'client', 'daemon']
-    module_sources = []
-    subdir('src' / module)
-    sources += module_sources
+foreach group : ['base', 'storage', 'lang', 'net', 'protocol', 'alerts', 'config', 'stream', 'inputs', 'tasks', 'api',
+                 'cluster', 'server', 'client']
+    subdir('src' / group)
 endforeach
 
 subdir('web')

@@ -3,10 +3,10 @@
  *
  *     alerts FOLDER        an existing one; alert.db is made in it
  */
-#include "alert/topics.h"
+#include "alerts/state/topics.h"
 #include "base/mem.h"
-#include "delivery/delivery.h"
-#include "store/alert_db.h"
+#include "protocol/delivery/delivery.h"
+#include "storage/alert_db.h"
 
 #include <stdio.h>
 #include <stdlib.h>

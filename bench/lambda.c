@@ -1,8 +1,8 @@
 /* What one evaluation of a lambda expression costs, in nanoseconds. Results are checked.
  * Targets: 25 ns for the predicate, 100 ns for the chain. */
-#include "../tests/unit/lambda/parse.h"
+#include "../tests/unit/lang/lambda/parse.h"
 #include "base/mem.h"
-#include "lambda/lambda.h"
+#include "lang/lambda/lambda.h"
 #include <stdio.h>
 #include <time.h>
 

@@ -8,8 +8,8 @@ endforeach
 # The same output on any number of workers, in the optimised build too.
 cmocka = dependency('cmocka', required: false)
 if cmocka.found()
-    check_programs += executable('determinism', '../tests/unit/nodes/test_determinism.c',
+    check_programs += executable('determinism', '../tests/unit/stream/nodes/test_determinism.c',
                                  dependencies: [kap_for_tests, cmocka], include_directories: '../tests/unit')
-    check_programs += executable('lanes', '../tests/unit/engine/test_lanes.c', dependencies: [kap_for_tests, cmocka],
+    check_programs += executable('lanes', '../tests/unit/stream/engine/test_lanes.c', dependencies: [kap_for_tests, cmocka],
                                  include_directories: '../tests/unit')
 endif

@@ -5,7 +5,7 @@
  */
 #include "base/mem.h"
 #include "base/random.h"
-#include "data/line.h"
+#include "base/data/line.h"
 
 #include <math.h>
 #include <stdio.h>

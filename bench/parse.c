@@ -5,9 +5,9 @@
  *     parse MILLION remote      samples as Prometheus sends them, beside lines with the same series and one field
  */
 #include "base/mem.h"
-#include "data/remote_write.h"
-#include "engine/engine.h"
-#include "runtime/run.h"
+#include "base/data/remote_write.h"
+#include "stream/engine/engine.h"
+#include "stream/runtime/run.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,13 +4,13 @@
  *     replay [series [points of each]]
  */
 #include "base/mem.h"
-#include "engine/engine.h"
-#include "runtime/rig.h"
-#include "influxdb/influxdb.h"
-#include "nodes/nodes.h"
-#include "replay/recording.h"
-#include "replay/replay.h"
-#include "task/task.h"
+#include "stream/engine/engine.h"
+#include "stream/runtime/rig.h"
+#include "net/influxdb/influxdb.h"
+#include "stream/nodes/nodes.h"
+#include "tasks/offline/replay/recording.h"
+#include "tasks/offline/replay/replay.h"
+#include "tasks/task.h"
 
 #include <inttypes.h>
 #include <stdio.h>

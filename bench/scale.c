@@ -5,10 +5,10 @@
  */
 #include "base/mem.h"
 #include "base/number.h"
-#include "engine/engine.h"
-#include "runtime/rig.h"
-#include "nodes/nodes.h"
-#include "tick/tick.h"
+#include "stream/engine/engine.h"
+#include "stream/runtime/rig.h"
+#include "stream/nodes/nodes.h"
+#include "lang/tick/tick.h"
 
 #include <dirent.h>
 #include <inttypes.h>

@@ -6,11 +6,11 @@
  */
 #include "base/mem.h"
 #include "base/number.h"
-#include "engine/engine.h"
-#include "runtime/rig.h"
-#include "engine/trace.h"
-#include "nodes/nodes.h"
-#include "tick/tick.h"
+#include "stream/engine/engine.h"
+#include "stream/runtime/rig.h"
+#include "stream/engine/trace.h"
+#include "stream/nodes/nodes.h"
+#include "lang/tick/tick.h"
 
 #include <inttypes.h>
 #include <malloc.h>

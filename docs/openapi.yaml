@@ -1,4 +1,4 @@
-# The HTTP API. tests/unit/api/test_openapi.c holds this page against the table of routes, both ways; tests/e2e/test_client.py
+# The HTTP API. tests/unit/api/v1/test_openapi.c holds this page against the table of routes, both ways; tests/e2e/test_client.py
 # holds real answers against the schemas.
 openapi: 3.0.3
 info:

@@ -1,14 +1,14 @@
 /* backtest: what a rule would have sent on data of the past. */
-#include "backtest/backtest.h"
+#include "tasks/offline/backtest/backtest.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "client/format_backtest.h"
 #include "commands.h"
-#include "daemon/registry.h"
-#include "definitions/definitions.h"
-#include "tick/tick.h"
+#include "server/registry.h"
+#include "config/definitions/definitions.h"
+#include "lang/tick/tick.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #ifndef KAP_CMD_KAPACITOR_CHANGES_H
 #define KAP_CMD_KAPACITOR_CHANGES_H
 
-#include "alert/event.h"
+#include "alerts/state/event.h"
 #include "client/http.h"
 #include "definitions.h"
 

@@ -2,11 +2,11 @@
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "commands.h"
-#include "daemon/registry.h"
+#include "server/registry.h"
 #include "definitions.h"
-#include "pipeline/dot.h"
-#include "pipeline/json.h"
-#include "tick/tick.h"
+#include "lang/pipeline/dot.h"
+#include "lang/pipeline/json.h"
+#include "lang/tick/tick.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -4,11 +4,11 @@
 #include "base/yaml.h"
 #include "commands.h"
 #include "definitions.h"
-#include "daemon/registry.h"
-#include "pipeline/bind.h"
-#include "pipeline/handler.h"
-#include "task/dbrp.h"
-#include "task/files.h"
+#include "server/registry.h"
+#include "lang/pipeline/bind.h"
+#include "lang/pipeline/handler.h"
+#include "tasks/dbrp.h"
+#include "tasks/files.h"
 
 #include <stdio.h>
 

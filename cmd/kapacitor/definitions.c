@@ -1,7 +1,7 @@
 #include "definitions.h"
 
-#include "alert/match.h"
-#include "alert/spec.h"
+#include "alerts/notify/match.h"
+#include "alerts/notify/spec.h"
 #include "base/diff.h"
 #include "base/duration.h"
 #include "base/escape.h"
@@ -9,10 +9,10 @@
 #include "base/yaml.h"
 #include "client/program.h"
 #include "commands.h"
-#include "daemon/registry.h"
-#include "pipeline/handler.h"
-#include "task/files.h"
-#include "tick/tick.h"
+#include "server/registry.h"
+#include "lang/pipeline/handler.h"
+#include "tasks/files.h"
+#include "lang/tick/tick.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -3,10 +3,10 @@
 #include "base/mem.h"
 #include "commands.h"
 #include "config/config.h"
-#include "daemon/registry.h"
-#include "daemon/udf.h"
-#include "handlers/handlers.h"
-#include "trial/trial.h"
+#include "server/registry.h"
+#include "server/udf.h"
+#include "alerts/handlers/handlers.h"
+#include "tasks/offline/test/trial.h"
 
 #include <dirent.h>
 #include <errno.h>

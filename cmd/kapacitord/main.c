@@ -5,10 +5,10 @@
 #include "base/mem.h"
 #include "base/version.h"
 #include "config/config.h"
-#include "daemon/backtest.h"
-#include "daemon/daemon.h"
-#include "daemon/registry.h"
-#include "handlers/handlers.h"
+#include "server/backtest.h"
+#include "server/daemon.h"
+#include "server/registry.h"
+#include "alerts/handlers/handlers.h"
 
 #include <errno.h>
 #include <fcntl.h>

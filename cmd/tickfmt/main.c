@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "client/flags.h"
-#include "tick/tick.h"
+#include "lang/tick/tick.h"
 
 #include <errno.h>
 #include <stdio.h>

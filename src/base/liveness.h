@@ -1,7 +1,7 @@
 /* The failure detector: the only place that decides whether another member is alive. Pure functions; the timeouts are
  * those of base/timeouts.h.
  *
- *  1. src/membership collects what gossip and the RPC connection show. kap_life_judge() makes a struct kap_member_life
+ *  1. src/cluster/membership collects what gossip and the RPC connection show. kap_life_judge() makes a struct kap_member_life
  *     of it, which placement, write forwarding and alert delivery all receive.
  *  2. Alert delivery exchanges heartbeats too. kap_liveness_of() combines their times with the first result, so a failure
  *     is known before gossip declares it, and a member that is heard again counts at once. */

@@ -1,2 +1,11 @@
-module_sources = files('flags.c', 'format.c', 'http.c', 'member.c', 'program.c', 'table.c')
-module_sources += files('format_cluster.c', 'format_queues.c', 'format_backtest.c')
+sources += files(
+    'flags.c',
+    'format.c',
+    'format_backtest.c',
+    'format_cluster.c',
+    'format_queues.c',
+    'http.c',
+    'member.c',
+    'program.c',
+    'table.c',
+)

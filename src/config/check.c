@@ -3,7 +3,7 @@
 #include "config/internal.h"
 #include "config/section.h"
 #include "config/tls.h"
-#include "pipeline/handler.h"
+#include "lang/pipeline/handler.h"
 
 #include <ctype.h>
 #include <errno.h>

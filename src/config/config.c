@@ -4,8 +4,8 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/internal.h"
-#include "pipeline/bind.h"
-#include "pipeline/handler.h"
+#include "lang/pipeline/bind.h"
+#include "lang/pipeline/handler.h"
 
 #include <unistd.h>
 

@@ -3,7 +3,7 @@
  *
  * A section is a plain struct and a table of properties (`option` names a key). The same tables drive
  * reading, checking, environment overrides (KAPACITOR_HTTP_BIND_ADDRESS, KAPACITOR_INFLUXDB_0_URLS_0),
- * printing and redaction; a handler brings its own (pipeline/handler.h).
+ * printing and redaction; a handler brings its own (lang/pipeline/handler.h).
  *
  * What is wrong: a value of a wrong type is an error with file, line and key. An unknown key is a warning
  * with its place and a hint; a section of stock files that is not built yet is a notice; both are notes, and
@@ -15,9 +15,9 @@
 
 #include "base/log.h"
 #include "config/toml.h"
-#include "pipeline/descriptor.h"
+#include "lang/pipeline/descriptor.h"
 
-struct kap_handler_type; /* pipeline/handler.h */
+struct kap_handler_type; /* lang/pipeline/handler.h */
 struct kap_handler_need; /* likewise */
 struct kap_config;
 struct kap_json; /* base/json.h */
@@ -41,7 +41,7 @@ struct kap_section {
     /* What the tables cannot say of an element; may be NULL. */
     enum kap_status (*check)(const void *config, struct kap_error *err);
     const char *(*foresee)(const void *options,
-                           const void *config); /* of a handler (pipeline/handler.h); may be NULL */
+                           const void *config); /* of a handler (lang/pipeline/handler.h); may be NULL */
 };
 
 struct kap_config_args {
@@ -149,7 +149,7 @@ struct kap_config_auth { /* [auth] */
     int64_t cache_expiration_ns, bcrypt_cost;
     struct kap_str meta_addr, meta_username, meta_password, meta_internal_shared_secret, meta_ca, meta_cert, meta_key;
     bool meta_use_tls, meta_insecure_skip_verify;
-    struct kap_str first_admin, first_admin_password; /* http/first_admin.h */
+    struct kap_str first_admin, first_admin_password; /* api/http/first_admin.h */
 };
 struct kap_config_cluster {      /* [cluster] */
     struct kap_str bind_address; /* ":9090" */

@@ -2,7 +2,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "config/internal.h"
-#include "pipeline/bind.h"
+#include "lang/pipeline/bind.h"
 
 static enum kap_status wrong_type(const struct kap_toml *v, const char *want, struct kap_error *err)
 {

@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "config/internal.h"
 #include "config/section.h"
-#include "daemon/registry.h"
-#include "handlers/handlers.h"
+#include "server/registry.h"
+#include "alerts/handlers/handlers.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  * parts/README.md is the beginning of the list. */
 #include "base/duration.h"
 #include "base/mem.h"
-#include "handlers/handlers.h"
+#include "alerts/handlers/handlers.h"
 
 #include <stdio.h>
 #include <stdlib.h>

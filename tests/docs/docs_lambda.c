@@ -4,8 +4,8 @@
  *   docs_lambda -check FILE   fails if it would change */
 #include "base/buf.h"
 #include "base/mem.h"
-#include "lambda/internal.h"
-#include "tick/tick.h"
+#include "lang/lambda/internal.h"
+#include "lang/tick/tick.h"
 
 #include <stdio.h>
 

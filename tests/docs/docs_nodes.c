@@ -12,12 +12,12 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "data/line.h"
-#include "pipeline/bind.h"
-#include "runtime/rig.h"
-#include "handlers/handlers.h"
-#include "nodes/nodes.h"
-#include "tick/tick.h"
+#include "base/data/line.h"
+#include "lang/pipeline/bind.h"
+#include "stream/runtime/rig.h"
+#include "alerts/handlers/handlers.h"
+#include "stream/nodes/nodes.h"
+#include "lang/tick/tick.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,14 +1,14 @@
 /* Every handler and input has a row in docs/tested.md that says what it was tested with.
  *
  *     docs_tested DOCS/tested.md */
-#include "http/httpd.h"
-#include "api/resource.h"
-#include "compat/routes.h"
+#include "api/http/httpd.h"
+#include "api/v1/resource.h"
+#include "api/compat/routes.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/config.h"
-#include "daemon/registry.h"
-#include "handlers/handlers.h"
+#include "server/registry.h"
+#include "alerts/handlers/handlers.h"
 
 #include <stdio.h>
 

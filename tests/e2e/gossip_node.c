@@ -7,7 +7,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/random.h"
-#include "gossip/net.h"
+#include "net/gossip/net.h"
 #include <openssl/evp.h>
 #include <stdio.h>
 

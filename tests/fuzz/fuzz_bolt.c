@@ -1,5 +1,5 @@
 /* BoltDB files: any bytes give what can be read of them, within their bounds and in a time that their size limits. */
-#include "store/bolt.h"
+#include "server/import/bolt.h"
 
 #include <stdlib.h>
 

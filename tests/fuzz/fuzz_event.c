@@ -1,6 +1,6 @@
 /* The binary form of events, as it comes from other members and from the outbox: whatever can be read is written again
  * to the same bytes. */
-#include "alert/event.h"
+#include "alerts/state/event.h"
 #include "base/mem.h"
 
 #include <assert.h>

@@ -1,6 +1,6 @@
 /* Annotated CSV of Flux queries: however the text is cut, the same tables come out or the same mistake is found. */
 #include "base/mem.h"
-#include "influxdb/flux.h"
+#include "net/influxdb/flux.h"
 
 #include <stdlib.h>
 

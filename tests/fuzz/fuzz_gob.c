@@ -1,5 +1,5 @@
 /* Go's gob encoding: any bytes give one value as JSON, or one error. */
-#include "store/gob.h"
+#include "server/import/gob.h"
 
 #include <jansson.h>
 #include <stdlib.h>

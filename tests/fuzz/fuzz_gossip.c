@@ -2,7 +2,7 @@
  * pieces, at a core that has members. The first byte chooses the way in, the rest is what a peer sent. */
 #include "base/duration.h"
 #include "base/mem.h"
-#include "gossip/swim.h"
+#include "net/gossip/swim.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

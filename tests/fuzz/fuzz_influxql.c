@@ -1,7 +1,7 @@
 /* InfluxQL: whatever parses is printed as a query that parses again and prints the same, but for the time
  * bounds that are added once more. */
 #include "base/mem.h"
-#include "influxql/influxql.h"
+#include "lang/influxql/influxql.h"
 
 #include <stdio.h>
 #include <stdlib.h>

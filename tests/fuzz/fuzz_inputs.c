@@ -1,10 +1,10 @@
 /* What other protocols make of any bytes is line protocol that can be read, and as many points as lines. The first byte
  * chooses the protocol. */
-#include "data/remote_write.h"
-#include "inputs/collectd.h"
-#include "inputs/graphite.h"
-#include "inputs/opentsdb.h"
-#include "inputs/prometheus.h"
+#include "base/data/remote_write.h"
+#include "inputs/listeners/collectd.h"
+#include "inputs/listeners/graphite.h"
+#include "inputs/listeners/opentsdb.h"
+#include "inputs/scraping/prometheus.h"
 
 #include "base/mem.h"
 

@@ -2,7 +2,7 @@
  * form and a tree walk that knows the rules only must agree on the value, or both fail. */
 #include "base/buf.h"
 #include "base/mem.h"
-#include "lambda/lambda.h"
+#include "lang/lambda/lambda.h"
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>

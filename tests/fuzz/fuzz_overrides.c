@@ -2,8 +2,8 @@
  * in effect can always be shown as JSON, and what is stored gives the same configuration after a restart. */
 #include "base/log.h"
 #include "base/mem.h"
-#include "handlers/handlers.h"
-#include "definitions/overrides.h"
+#include "alerts/handlers/handlers.h"
+#include "config/definitions/overrides.h"
 
 #include <jansson.h>
 #include <stdio.h>

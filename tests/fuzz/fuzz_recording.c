@@ -1,6 +1,6 @@
 /* Recording files of both kinds: a damaged one costs an error, never a crash or an endless loop. */
 #include "base/mem.h"
-#include "replay/recording.h"
+#include "tasks/offline/replay/recording.h"
 
 #include <stdio.h>
 #include <stdlib.h>

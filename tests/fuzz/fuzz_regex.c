@@ -1,7 +1,7 @@
 /* Regular expressions: "PATTERN\nTEXT". Whatever is accepted must compile in PCRE2, and end; a pattern without
  * special characters is a substring search. */
 #include "base/buf.h"
-#include "lambda/regex.h"
+#include "lang/lambda/regex.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,6 +1,6 @@
 /* Answers of InfluxDB: however the text is cut, the same series come out or the same mistake is found. */
 #include "base/mem.h"
-#include "influxdb/query.h"
+#include "net/influxdb/query.h"
 
 #include <stdlib.h>
 

@@ -2,9 +2,9 @@
  * each channel at a core that has members and content. The first byte chooses the way in, the rest is what came. */
 #include "base/duration.h"
 #include "base/mem.h"
-#include "cluster/member.h"
-#include "delivery/impl.h"
-#include "rpc/rpc.h"
+#include "protocol/members/member.h"
+#include "protocol/delivery/impl.h"
+#include "net/rpc/rpc.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,7 +2,7 @@
  */
 #include "base/buf.h"
 #include "base/mem.h"
-#include "template/template.h"
+#include "lang/template/template.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

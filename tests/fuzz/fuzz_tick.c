@@ -2,12 +2,12 @@
  * without harm. */
 #include "base/buf.h"
 #include "base/mem.h"
-#include "handlers/handlers.h"
-#include "nodes/nodes.h"
-#include "pipeline/dot.h"
-#include "pipeline/json.h"
-#include "tick/lex.h"
-#include "tick/tick.h"
+#include "alerts/handlers/handlers.h"
+#include "stream/nodes/nodes.h"
+#include "lang/pipeline/dot.h"
+#include "lang/pipeline/json.h"
+#include "lang/tick/lex.h"
+#include "lang/tick/tick.h"
 
 #include <stdio.h>
 #include <stdlib.h>

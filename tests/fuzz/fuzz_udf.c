@@ -1,6 +1,6 @@
 /* What a UDF writes: frames of any length, cut anywhere. What can be read is a message whose fields and dimensions stand
  * in order, each once. */
-#include "udf/wire.h"
+#include "stream/udf/wire.h"
 
 #include <assert.h>
 

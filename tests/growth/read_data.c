@@ -2,15 +2,15 @@
 #include "readers.h"
 
 #include "base/mem.h"
-#include "data/remote_write.h"
-#include "data/result.h"
-#include "influxdb/flux.h"
-#include "influxql/influxql.h"
-#include "inputs/collectd.h"
-#include "inputs/graphite.h"
-#include "inputs/opentsdb.h"
-#include "inputs/prometheus.h"
-#include "replay/recording.h"
+#include "base/data/remote_write.h"
+#include "base/data/result.h"
+#include "net/influxdb/flux.h"
+#include "lang/influxql/influxql.h"
+#include "inputs/listeners/collectd.h"
+#include "inputs/listeners/graphite.h"
+#include "inputs/listeners/opentsdb.h"
+#include "inputs/scraping/prometheus.h"
+#include "tasks/offline/replay/recording.h"
 
 #include <stdio.h>
 #include <sys/mman.h>

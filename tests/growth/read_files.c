@@ -1,19 +1,19 @@
 /* Readers of what people write. */
 #include "readers.h"
 
-#include "alert/spec.h"
+#include "alerts/notify/spec.h"
 #include "base/diff.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "base/yaml.h"
-#include "handlers/handlers.h"
-#include "inputs/discovery.h"
-#include "lambda/lambda.h"
-#include "nodes/nodes.h"
-#include "runtime/rig.h"
-#include "task/files.h"
-#include "template/template.h"
-#include "tick/tick.h"
+#include "alerts/handlers/handlers.h"
+#include "inputs/scraping/discovery.h"
+#include "lang/lambda/lambda.h"
+#include "stream/nodes/nodes.h"
+#include "stream/runtime/rig.h"
+#include "tasks/files.h"
+#include "lang/template/template.h"
+#include "lang/tick/tick.h"
 
 #include <stdio.h>
 #include <sys/mman.h>

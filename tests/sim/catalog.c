@@ -7,7 +7,7 @@
 #include "net.h"
 
 #include "base/mem.h"
-#include "cluster/catalog.h"
+#include "protocol/catalog/catalog.h"
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

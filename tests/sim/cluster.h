@@ -5,7 +5,7 @@
 #define KAP_TESTS_SIM_CLUSTER_H
 
 #include "net.h"
-#include "gossip/swim.h"
+#include "net/gossip/swim.h"
 
 enum { CLUSTER_GOSSIP = 1 }; /* the kind of its messages in sim_send() and sim_call() */
 

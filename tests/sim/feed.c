@@ -3,8 +3,8 @@
 #include "base/heap.h"
 #include "base/mem.h"
 #include "base/random.h"
-#include "cluster/forwarder.h"
-#include "engine/received.h"
+#include "protocol/forwarding/forwarder.h"
+#include "stream/engine/received.h"
 
 #include <stdarg.h>
 #include <stdio.h>

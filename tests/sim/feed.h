@@ -1,5 +1,5 @@
-/* Members and what feeds them, on a simulated network. Each member has its forwarder (cluster/forwarder.h), its notes of
- * points (engine/received.h) and one task, whose state is taken from others as daemon/handover does it.
+/* Members and what feeds them, on a simulated network. Each member has its forwarder (protocol/forwarding/forwarder.h), its notes of
+ * points (stream/engine/received.h) and one task, whose state is taken from others as daemon/handover does it.
  *
  * What has to hold: the task sees each ID's points once and in order on every member where it runs, as on a single server
  * that got everything once. */

@@ -1,4 +1,4 @@
-/* Simulated members that deliver alert events with src/delivery, and their environment: feeders, disks, an
+/* Simulated members that deliver alert events with src/protocol/delivery, and their environment: feeders, disks, an
  * endpoint.
  *
  * The simulation makes points, and each point raises an event. Each member has a feeder, which writes the points in
@@ -10,8 +10,8 @@
 #define KAP_TESTS_SIM_MEMBERS_H
 
 #include "net.h"
-#include "alert/reach.h"
-#include "delivery/delivery.h"
+#include "alerts/notify/reach.h"
+#include "protocol/delivery/delivery.h"
 
 enum { MEMBERS_MAX = 8, MEMBERS_HANDLERS = 2 };
 

@@ -6,10 +6,10 @@
  *
  * Time is the data's: the clock of the engine stands at the time of the points that are written. */
 #include "base/mem.h"
-#include "engine/engine.h"
-#include "runtime/rig.h"
-#include "nodes/nodes.h"
-#include "tick/tick.h"
+#include "stream/engine/engine.h"
+#include "stream/runtime/rig.h"
+#include "stream/nodes/nodes.h"
+#include "lang/tick/tick.h"
 
 #include <inttypes.h>
 #include <malloc.h>

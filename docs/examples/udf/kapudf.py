@@ -12,7 +12,7 @@ Write a class below Function and hand it to run() (a process for each use) or se
     kapudf.run(Double)
 
 A point is a dictionary: time (nanoseconds), name, database, retention_policy, group, dimensions, by_name, tags and fields.
-The messages are described in src/udf/udf.proto.
+The messages are described in src/stream/udf/udf.proto.
 """
 import contextlib
 import os

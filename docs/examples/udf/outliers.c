@@ -1,6 +1,6 @@
 /* Points of a batch that lie far from its mean: @outliers().field('latency').sigma(3.0)
  *
- *     protoc-c --proto_path=src/udf --c_out=. udf.proto
+ *     protoc-c --proto_path=src/stream/udf --c_out=. udf.proto
  *     cc -O2 -I. docs/examples/udf/outliers.c udf.pb-c.c -lprotobuf-c -lm -o outliers */
 #include "udf.pb-c.h"
 

@@ -1,4 +1,4 @@
-#include "../test.h"
+#include "test.h"
 
 #include "base/blocked.h"
 #include "base/mem.h"

@@ -1,5 +1,5 @@
 /* Requests go through a proxy or directly as those of Go programs do, and headers are one line each. */
-#include "../alert/http_sink.h"
+#include "alerts/notify/http_sink.h"
 
 #include "base/http.h"
 

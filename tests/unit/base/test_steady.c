@@ -1,5 +1,5 @@
 /* A clock that is set makes nothing older, over restarts of the server and of the system. */
-#include "../test.h"
+#include "test.h"
 
 #include "base/duration.h"
 #include "base/mem.h"

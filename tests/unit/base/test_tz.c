@@ -1,5 +1,5 @@
 /* Zones by name against the C library's own reading of the same files. */
-#include "../test.h"
+#include "test.h"
 
 #include "base/duration.h"
 #include "base/tz.h"

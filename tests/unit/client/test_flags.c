@@ -1,4 +1,4 @@
-#include "../test.h"
+#include "test.h"
 
 #include "base/mem.h"
 #include "client/flags.h"

@@ -1,4 +1,4 @@
-#include "../test.h"
+#include "test.h"
 
 #include "client/flags.h"
 #include "client/format.h"

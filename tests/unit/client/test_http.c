@@ -1,6 +1,6 @@
-#include "../test.h"
+#include "test.h"
 
-#include "http/httpd.h"
+#include "api/http/httpd.h"
 #include "base/log.h"
 #include "client/http.h"
 

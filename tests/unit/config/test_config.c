@@ -1,11 +1,11 @@
 #include "config/config.h"
-#include "handlers/handlers.h"
-#include "alert/httppost.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/notify/httppost.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
-#include "handlers/handlers.h"
-#include "pipeline/handler.h"
+#include "alerts/handlers/handlers.h"
+#include "lang/pipeline/handler.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

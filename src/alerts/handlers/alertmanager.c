@@ -1,0 +1,213 @@
+#include "base/clock.h"
+#include "base/duration.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/sent_levels.h"
+#include "alerts/handlers/util.h"
+
+/* https://prometheus.io/docs/alerting/latest/alerts_api/
+ *
+ * Labels identify an alert. The level is one of them, as routes need it, so an event of another level ends the
+ * alerts of the levels that were sent before. Alertmanager ends an alert without updates after some minutes, unless
+ * it has an end time; this one lasts until its recovery. */
+
+#define LASTS_NS (365 * 24 * KAP_HOUR) /* unless a timeout is given */
+
+struct options {
+    struct kap_str url, alert_name;
+    struct kap_pairs labels, annotations;
+    int64_t timeout_ns;
+};
+
+struct config {
+    bool enabled, global, state_changes_only, insecure_skip_verify;
+    struct kap_str url, username, password, token;
+    int64_t timeout_ns;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, url, "url", "url", "URL of the server. Default: that of the configuration."),
+    KAP_OPTION(STRING, alert_name, "alertName", "alert-name", "Label alertname. Default: the task's ID."),
+    KAP_TEMPLATE_PAIRS(labels, "label", "labels", "Sets a label; texts are templates."),
+    KAP_TEMPLATE_PAIRS(annotations, "annotation", "annotations", "Sets an annotation; texts are templates."),
+    KAP_OPTION(DURATION, timeout_ns, "timeout", "timeout", "Time after its latest event when an alert ends."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use Alertmanager."),
+    KAP_CONFIG(STRING, url, "url", "URL of the server."),
+    KAP_CONFIG(STRING, username, "username", "User name."),
+    KAP_SECRET(password, "password", "Password."),
+    KAP_SECRET(token, "token", "Bearer token, instead of a user."),
+    KAP_CONFIG(DURATION, timeout_ns, "timeout",
+               "Time after its latest event when an alert ends. 0: it ends with its recovery."),
+    KAP_CONFIG_GLOBAL,
+    KAP_CONFIG_INSECURE,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->url = KAP_STR("http://localhost:9093");
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    return kap_templates_check(options, props, err);
+}
+
+/* Names have letters, digits and '_', and begin with no digit. Empty values are no labels. */
+static void set(struct kap_pairs *labels, struct kap_arena *arena, struct kap_str name, struct kap_str value)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    for (size_t i = 0; i < name.n; i++) {
+        const char c = name.p[i];
+        const bool letter = (c | 0x20) >= 'a' && (c | 0x20) <= 'z', digit = c >= '0' && c <= '9';
+        if (i == 0 && digit)
+            kap_buf_addc(&b, '_');
+        kap_buf_addc(&b, letter || digit ? c : '_');
+    }
+    if (b.n && value.n)
+        kap_pairs_set(labels, arena, kap_buf_str(&b), kap_value_s(value));
+}
+
+static enum kap_status add_rendered(const struct kap_rendering *r, const struct kap_pairs *from, struct kap_pairs *to)
+{
+    for (size_t i = 0; i < from->n; i++) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        kap_pair_text(&from->v[i], &text);
+        struct kap_str s = kap_buf_str(&text);
+        if (from->v[i].value.type == KAP_STRING)
+            KAP_TRY(kap_event_render(from->v[i].key.p, from->v[i].value.s, r->ev, r->env, r->arena, &s, r->err));
+        set(to, r->arena, from->v[i].key, s);
+    }
+    return KAP_OK;
+}
+
+static void write_texts(struct kap_json *j, const char *key, const struct kap_pairs *p)
+{
+    kap_json_key(j, key);
+    kap_json_object(j);
+    for (size_t i = 0; i < p->n; i++)
+        kap_json_text(j, p->v[i].key.p, p->v[i].value.s);
+    kap_json_object_end(j);
+}
+
+struct span {
+    int64_t from_ns, to_ns;
+};
+
+/* The alert that the event is while it has this level: templates in its labels may show the level, too. */
+static enum kap_status write_alert(const struct kap_rendering *r, const struct options *o, enum kap_level level,
+                                   struct span s)
+{
+    static const char *const severities[] = { "", "info", "warning", "critical" };
+    struct kap_event ev = kap_event_borrow(r->ev);
+    const struct kap_rendering at_level = { r->j, &ev, r->env, r->arena, r->err };
+    struct kap_pairs labels = { 0 }, annotations = { 0 };
+    ev.level = level;
+    for (uint32_t i = 0; i < ev.tags->n; i++)
+        set(&labels, r->arena, kap_sym_str(ev.tags->v[i].key), ev.tags->v[i].val);
+    set(&labels, r->arena, KAP_STR("alertname"), kap_or(o->alert_name, kap_or(ev.task, ev.id)));
+    set(&labels, r->arena, KAP_STR("alert_id"), ev.id);
+    KAP_TRY(add_rendered(&at_level, &o->labels, &labels));
+    set(&labels, r->arena, KAP_STR("severity"), kap_str(severities[level]));
+    set(&annotations, r->arena, KAP_STR("summary"), ev.message);
+    KAP_TRY(add_rendered(r, &o->annotations, &annotations));
+    kap_json_object(r->j);
+    write_texts(r->j, "labels", &labels);
+    write_texts(r->j, "annotations", &annotations);
+    kap_json_key(r->j, "startsAt");
+    kap_json_time(r->j, s.from_ns);
+    kap_json_key(r->j, "endsAt");
+    kap_json_time(r->j, s.to_ns);
+    const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
+    if (links.n)
+        kap_json_text(r->j, "generatorURL", links.page);
+    kap_json_object_end(r->j);
+    return KAP_OK;
+}
+
+/* What identifies the alert at its Alertmanager, but for the level. Templates count as they are written: they may show the level. */
+static uint64_t hash_of_alert(const struct options *o, struct kap_str url, const struct kap_event *ev)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_buf_addf(&text, "%.*s\n%.*s\n%.*s\n%.*s", KAP_STR_ARG(url), KAP_STR_ARG(o->alert_name), KAP_STR_ARG(ev->task),
+                 KAP_STR_ARG(ev->id));
+    for (size_t i = 0; i < o->labels.n; i++) {
+        kap_buf_addf(&text, "\n%.*s=", KAP_STR_ARG(o->labels.v[i].key));
+        kap_pair_text(&o->labels.v[i], &text);
+    }
+    return kap_str_hash(kap_buf_str(&text));
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_json j;
+    const struct kap_rendering r = { &j, ev, env, arena, err };
+    const int64_t now = kap_clock_wall(&kap_clock_system), at = KAP_MIN(ev->time_ns, now);
+    const int64_t lasts = o->timeout_ns ? o->timeout_ns : c->timeout_ns ? c->timeout_ns : LASTS_NS;
+    const int64_t from = at - KAP_MAX(ev->duration_ns, 0);
+    const struct kap_str url = kap_or(o->url, c->url);
+    const unsigned ended = kap_sent_levels(hash_of_alert(o, url, ev), ev, env->has_peers);
+    kap_json_init(&j, &text, false);
+    kap_json_array(&j);
+    for (enum kap_level level = KAP_LEVEL_INFO; level <= KAP_LEVEL_CRITICAL; level++)
+        if (ended & KAP_LEVEL_BIT(level))
+            KAP_TRY(write_alert(&r, o, level, (struct span){ from, at }));
+    if (ev->level != KAP_LEVEL_OK)
+        KAP_TRY(write_alert(&r, o, ev->level, (struct span){ from, now + lasts }));
+    kap_json_array_end(&j);
+    ret->url = kap_url_join(arena, url, KAP_STR("api/v2/alerts"));
+    ret->body = kap_arena_str(arena, kap_buf_str(&text));
+    ret->headers = kap_json_headers(arena, c->token.n ? kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p)
+                                                      : NULL);
+    ret->username = c->token.n ? NULL : c->username.p;
+    ret->password = c->password.p;
+    ret->skip_verify = c->insecure_skip_verify;
+    return KAP_OK;
+}
+
+static const struct kap_handler_test tests[] = {
+    { "alert_id", ".id", "\"testAlertID\"" },
+    { "alert_name", "alert-name", "\"testAlert\"" },
+    { "message", ".message", "\"test Alertmanager message\"" },
+    { "level", ".level", "\"CRITICAL\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "url", "must specify url" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_alertmanager = {
+    .kind = "alertmanager",
+    .deliver = KAP_DELIVER_INCIDENT,
+    .method = "alertmanager",
+    .doc = "Sends alerts to Prometheus Alertmanager, and ends them on recovery.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .check = check,
+    .section = "alertmanager",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .build = build,
+    .error_member = "message",
+};

@@ -1,0 +1,78 @@
+#include "alerts/handlers/chat.h"
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/links.h"
+
+#define OPTION(k, member, tick, opt, text) KAP_PROP_AT(k, struct kap_chat_options, member, tick, opt, text)
+#define CONFIG(k, member, opt, text) KAP_PROP_AT(k, struct kap_chat_config, member, NULL, opt, text)
+
+const struct kap_prop kap_chat_props[] = {
+    OPTION(STRING, url, "url", "url", "URL of the incoming webhook. Default: that of the configuration."),
+    OPTION(STRING, channel, "channel", "channel", "Channel, or a user with @. Default: the webhook's own."),
+    OPTION(STRING, username, "username", "username", "Name that is shown. Default: that of the configuration."),
+    OPTION(STRING, icon, "icon", "icon",
+           "URL of a picture, or an emoji in colons. Default: that of the configuration."),
+    KAP_PROPS_END,
+};
+
+const struct kap_prop kap_chat_config_props[] = {
+    CONFIG(BOOL, enabled, "enabled", "Use this service."),
+    { .kind = KAP_PROP_STRING,
+      .option = "url",
+      .offset = offsetof(struct kap_chat_config, url),
+      .doc = "URL of the incoming webhook.",
+      .secret = true },
+    CONFIG(STRING, channel, "channel", "Channel. Default: that of the webhook."),
+    CONFIG(STRING, username, "username", "Name that is shown."),
+    CONFIG(STRING, icon, "icon", "URL of a picture, or an emoji in colons."),
+    CONFIG(BOOL, global, "global", "All alerts use this handler."),
+    CONFIG(BOOL, state_changes_only, "state-changes-only", "With global: send only the events that change the level."),
+    CONFIG(BOOL, insecure_skip_verify, "insecure-skip-verify", "Do not verify the certificate of the server."),
+    KAP_PROPS_END,
+};
+
+void kap_chat_init(void *options)
+{
+    kap_props_empty(options, kap_chat_props);
+}
+
+void kap_chat_config_init(void *config)
+{
+    kap_props_empty(config, kap_chat_config_props);
+    ((struct kap_chat_config *)config)->username = KAP_STR("kapacitor");
+}
+
+/* A space of no width parts a name from its "@". Both services take Slack's "<https://example.com|text>" as well. */
+static const struct kap_mark marks[] = { { "@all", "@\xe2\x80\x8b" },
+                                         { "@channel", "@\xe2\x80\x8b" },
+                                         { "@here", "@\xe2\x80\x8b" },
+                                         { "@everyone", "@\xe2\x80\x8b" },
+                                         { "<", "\xe2\x80\xb9" },
+                                         KAP_MARKDOWN_MARKS,
+                                         { 0 } };
+
+static void add(struct kap_json *j, const char *key, struct kap_str value)
+{
+    if (value.n)
+        kap_json_text(j, key, value);
+}
+
+enum kap_status kap_chat_build(const struct kap_chat *chat, const void *options, const struct kap_handler_env *env,
+                               const struct kap_event *ev, struct kap_arena *arena, struct kap_http_out *ret,
+                               struct kap_error *err)
+{
+    const struct kap_chat_options *o = options;
+    const struct kap_chat_config *c = env->config;
+    const struct kap_str url = kap_or(o->url, c->url), icon = kap_or(o->icon, c->icon);
+    if (url.n == 0)
+        return kap_fail(err, KAP_EINVAL, "%s: no url is given", chat->name);
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    add(j, "channel", kap_or(o->channel, c->channel));
+    add(j, chat->username, kap_or(o->username, c->username));
+    add(j, icon.n && icon.p[0] == ':' ? chat->emoji : chat->picture, icon);
+    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    kap_json_text(j, "text", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, chat->text_chars, arena));
+    KAP_TRY(kap_body_post(&body, arena, url, ret));
+    ret->skip_verify = c->insecure_skip_verify;
+    return KAP_OK;
+}

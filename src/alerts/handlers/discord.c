@@ -1,0 +1,195 @@
+#include "base/gotime.h"
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+/* Limits: https://javacord.org/wiki/basic-tutorials/embeds.html */
+enum { TITLE_CHARS = 256, TEXT_CHARS = 4096, NAME_CHARS = 80 };
+
+struct options {
+    struct kap_str workspace, username, avatar_url, embed_title;
+};
+
+struct config {
+    bool enabled, is_default, timestamp, global, state_changes_only, insecure_skip_verify;
+    struct kap_str workspace, url, username, avatar_url, embed_title, ssl_ca, ssl_cert, ssl_key;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, workspace, "workspace", "workspace", "Workspace to post to. Default: the default one."),
+    KAP_OPTION(STRING, username, "username", "username", "Name that is shown. Default: that of the configuration."),
+    KAP_OPTION(STRING, avatar_url, "avatarURL", "avatar-url", "Picture. Default: that of the configuration."),
+    KAP_TEMPLATE(STRING, embed_title, "embedTitle", "embed-title", "Title; a template."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use this workspace."),
+    KAP_CONFIG(BOOL, is_default, "default", "Use it where a script names none."),
+    KAP_CONFIG(STRING, workspace, "workspace", "Name of the workspace in scripts."),
+    KAP_SECRET(url, "url", "URL of the webhook."),
+    KAP_CONFIG(STRING, username, "username", "Name that is shown."),
+    KAP_CONFIG(STRING, avatar_url, "avatar-url", "Picture that is shown."),
+    KAP_CONFIG(STRING, embed_title, "embed-title", "Title of the embedded text; a template."),
+    KAP_CONFIG(BOOL, timestamp, "timestamp", "Show the event's time."),
+    KAP_CONFIG(BOOL, global, "global", "All alerts use this handler, for events that change the level."),
+    KAP_CONFIG(BOOL, state_changes_only, "state-changes-only", "Not used: global implies it."),
+    KAP_CONFIG_TLS,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->is_default = true;
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    return kap_templates_check(options, props, err);
+}
+
+static int64_t color_of(enum kap_level l)
+{
+    return l == KAP_LEVEL_CRITICAL ? 0xF95F53 : l == KAP_LEVEL_WARNING ? 0xF48D38 : 0x7A65F2;
+}
+
+/* Discord refuses a name of no characters. The reference sends all members, so they stay where it gets along with them. */
+static void write_member(struct kap_json *j, const char *key, struct kap_str value, bool all)
+{
+    if (all || value.n)
+        kap_json_text(j, key, value);
+}
+
+static const struct kap_mark marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
+
+static void write_embed(struct kap_json *j, const struct kap_handler_env *env, struct kap_str title,
+                        const struct kap_event *ev, bool all, struct kap_arena *arena)
+{
+    const struct config *c = env->config;
+    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    kap_json_object(j);
+    kap_json_key(j, "color");
+    kap_json_i64(j, color_of(ev->level));
+    write_member(j, "title", kap_cut(kap_event_text(ev, title, marks, arena), TITLE_CHARS, arena), all);
+    kap_json_text(j, "description", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, TEXT_CHARS, arena));
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    if (c->timestamp)
+        kap_time_format(&time, ev->time_ns, KAP_STR("2006-01-02T15:04:05Z07:00"));
+    write_member(j, "timestamp", kap_buf_str(&time), all);
+    kap_json_object_end(j);
+}
+
+/* A webhook's URL as Discord shows it has no version, and leads to one that returns pauses in milliseconds:
+ * https://github.com/discord/discord-api-docs/issues/2360 */
+static struct kap_str with_version(struct kap_str url, struct kap_arena *arena)
+{
+    static const char path[] = "/api/webhooks/";
+    const char *at = memmem(url.p, url.n, path, strlen(path));
+    const struct kap_str host = kap_strn(url.p, at ? (size_t)(at - url.p) : 0);
+    if (!kap_str_has_suffix(host, KAP_STR("discord.com")) && !kap_str_has_suffix(host, KAP_STR("discordapp.com")))
+        return url;
+    return kap_str(kap_arena_printf(arena, "%.*s/api/v10%.*s", KAP_STR_ARG(host),
+                                    (int)(url.n - host.n - strlen("/api")), at + strlen("/api")));
+}
+
+/* The answer comes when the message is saved, and says whether it is:
+ * https://github.com/discord/discord-api-docs/issues/6750 */
+static struct kap_str with_wait(struct kap_str url, struct kap_arena *arena)
+{
+    if (memmem(url.p, url.n, "wait=", 5))
+        return url;
+    return kap_str(kap_arena_printf(arena, "%.*s%cwait=true", KAP_STR_ARG(url), memchr(url.p, '?', url.n) ? '&' : '?'));
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    struct kap_str title;
+    KAP_TRY(kap_event_render("embedTitle", kap_or(o->embed_title, c->embed_title), ev, env, arena, &title, err));
+    const struct kap_str username = kap_cut(kap_or(o->username, c->username), NAME_CHARS, arena);
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    write_member(j, "avatar_url", kap_or(o->avatar_url, c->avatar_url), username.n);
+    kap_json_key(j, "embeds");
+    kap_json_array(j);
+    write_embed(j, env, title, ev, username.n, arena);
+    kap_json_array_end(j);
+    write_member(j, "username", username, false);
+    KAP_TRY(kap_body_post(&body, arena, with_wait(with_version(c->url, arena), arena), ret));
+    ret->skip_verify = c->insecure_skip_verify;
+    ret->ca_file = c->ssl_ca.p;
+    ret->cert_file = c->ssl_cert.p;
+    ret->key_file = c->ssl_key.p;
+    return KAP_OK;
+}
+
+/* Some names are refused, as "discord bot", and pictures without a whole URL: the alert goes out without. */
+static bool amend(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena)
+{
+    static const char *const needless[] = { "username", "avatar_url" };
+    json_t *said = json_loadb(answer.p, answer.n, 0, NULL), *body = json_loadb(out->body.p, out->body.n, 0, NULL);
+    const json_t *errors = json_object_get(said, "errors");
+    bool changed = false;
+    for (size_t i = 0; status == 400 && i < KAP_COUNT(needless); i++)
+        if (json_object_get(errors, needless[i]) && json_object_del(body, needless[i]) == 0)
+            changed = true;
+    if (changed)
+        kap_body_replace(out, body, arena);
+    json_decref(said);
+    json_decref(body);
+    return changed;
+}
+
+static const struct kap_handler_test tests[] = {
+    { "workspace", NULL, NULL },
+    { "message", ".message", "\"test discord message\"" },
+    { "level", ".level", "\"INFO\"" },
+    { "username", NULL, "\"Kapacitor\"" },
+    { "avatar-url", NULL,
+      "\"https://influxdata.github.io/branding/img/downloads/influxdata-logo--symbol--pool-alpha.png\"" },
+    { "embed-title", NULL, "\"Kapacitor Alert\"" },
+    { "time-val", ".time", "\"1970-01-01T00:00:01Z\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "url", "Must specify the Discord channel webhook URL" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_discord = {
+    .kind = "discord",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "discord",
+    .doc = "Posts the message of each event to a Discord webhook.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .check = check,
+    .inline_failed = "failed to create Discord handler",
+    .section = "discord",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .config_many = true,
+    .global_is_changes_only = true,
+    .config_name = "workspace",
+    .named_by = offsetof(struct options, workspace),
+    .build = build,
+    .wants_text = true,
+    .error_member = "message,errors",
+    .pause_member = "retry_after",
+    .amend = amend,
+};

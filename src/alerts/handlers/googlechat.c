@@ -1,0 +1,96 @@
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+/* https://developers.google.com/workspace/chat/limits */
+enum { TEXT_CHARS = 4096, THREAD_CHARS = 128 };
+
+struct options {
+    struct kap_str url, thread;
+};
+
+struct config {
+    bool enabled, global, state_changes_only;
+    struct kap_str url;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, url, "url", "url", "URL of the space's webhook. Default: that of the configuration."),
+    KAP_OPTION(STRING, thread, "thread", "thread", "Key of the thread. Default: the event ID."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use Google Chat."),
+    KAP_SECRET(url, "url", "URL of a space's webhook."),
+    KAP_CONFIG_GLOBAL,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+}
+
+/* "<users/all>" calls all members, "<https://example.com|text>" is a link. */
+static const struct kap_mark marks[] = { { "<", "\xe2\x80\xb9" }, { 0 } };
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    const struct kap_str url = kap_or(o->url, c->url);
+    if (url.n == 0)
+        return kap_fail(err, KAP_EINVAL, "googleChat: no url is given");
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    kap_json_text(j, "text", kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
+    kap_json_key(j, "thread");
+    kap_json_object(j);
+    kap_json_text(j, "threadKey", kap_cut_key(kap_or(o->thread, ev->id), THREAD_CHARS, arena));
+    kap_json_object_end(j);
+    const char *whole = kap_arena_printf(arena, "%.*s%cmessageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD",
+                                         KAP_STR_ARG(url), memchr(url.p, '?', url.n) ? '&' : '?');
+    return kap_body_post(&body, arena, kap_str(whole), ret);
+}
+
+/* A space takes one message in a second from its webhooks. */
+static const struct kap_http_rule rules[] = {
+    { 429, .verdict = KAP_RETRY, .pause_s = 1 },
+    { 0 },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "url", "", NULL },
+    { "message", ".message", "\"test Google Chat message\"" },
+    { "thread", NULL, "\"test\"" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_googlechat = {
+    .kind = "googlechat",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "googleChat",
+    .doc = "Posts the message of each event to a space of Google Chat. Events of one ID are in one thread.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .section = "googlechat",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .tests = tests,
+    .build = build,
+    .wants_text = true,
+    .rules = rules,
+    .error_member = "error.message",
+};

@@ -1,0 +1,22 @@
+/* All kinds of handlers. One file each; adding one touches this list only. */
+#ifndef KAP_ALERTS_HANDLERS_HANDLERS_H
+#define KAP_ALERTS_HANDLERS_HANDLERS_H
+
+#include "alerts/notify/handler.h"
+
+/* Ends with NULL. */
+extern const struct kap_handler_type *const kap_handler_types[];
+
+extern const struct kap_handler_type kap_handler_aggregate, kap_handler_alerta, kap_handler_alertmanager,
+    kap_handler_bigpanda, kap_handler_discord, kap_handler_exec, kap_handler_googlechat, kap_handler_hipchat,
+    kap_handler_jsm, kap_handler_kafka, kap_handler_log, kap_handler_mattermost, kap_handler_mqtt, kap_handler_ntfy,
+    kap_handler_opsgenie, kap_handler_opsgenie2, kap_handler_pagerduty, kap_handler_pagerduty2, kap_handler_post,
+    kap_handler_oncall, kap_handler_publish, kap_handler_pushover, kap_handler_rocketchat, kap_handler_sensu,
+    kap_handler_servicenow, kap_handler_slack, kap_handler_smtp, kap_handler_snmptrap, kap_handler_talk,
+    kap_handler_tcp, kap_handler_teams, kap_handler_telegram, kap_handler_victorops, kap_handler_zenoss;
+
+/* Mails that their server accepts later wait in this folder, also across a restart. `env` is that of the smtp
+ * handler. */
+void kap_mail_keep_in(const char *folder, const struct kap_handler_env *env);
+
+#endif

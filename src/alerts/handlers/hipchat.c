@@ -1,0 +1,98 @@
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "base/escape.h"
+#include "alerts/handlers/util.h"
+
+/* HipChat ended in 2019; kept for replacements that support its API. */
+
+struct options {
+    struct kap_str room, token;
+};
+
+struct config {
+    bool enabled, global, state_changes_only;
+    struct kap_str url, token, room;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, room, "room", "room", "Room to post to. Default: that of the configuration."),
+    KAP_OPTION(STRING, token, "token", "token", "Token of the room. Default: that of the configuration."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use HipChat."),
+    KAP_CONFIG(STRING, url, "url", "URL of the rooms, such as https://SUBDOMAIN.hipchat.com/v2/room."),
+    KAP_SECRET(token, "token", "Default token."),
+    KAP_CONFIG(STRING, room, "room", "Default room."),
+    KAP_CONFIG_GLOBAL,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+}
+
+/* Messages are HTML. */
+static const struct kap_mark marks[] = { { "<", "&lt;" }, { 0 } };
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    static const char *const colors[] = { "green", "green", "yellow", "red" };
+    const struct options *o = options;
+    const struct config *c = env->config;
+    KAP_AUTO_BUF struct kap_buf url = { 0 };
+    kap_buf_add(&url,
+                kap_url_join(arena, kap_url_join(arena, c->url, kap_or(o->room, c->room)), KAP_STR("notification")));
+    kap_buf_adds(&url, "?auth_token=");
+    kap_url_escape(&url, kap_or(o->token, c->token));
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_text(j, "color", kap_str(colors[ev->level]));
+    kap_json_text(j, "from", KAP_STR("kapacitor"));
+    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    kap_json_text(j, "message", kap_with_links(env, ev, message, KAP_LINKS_HTML, SIZE_MAX, arena));
+    kap_json_key(j, "notify");
+    kap_json_bool(j, true);
+    return kap_body_post(&body, arena, kap_arena_str(arena, kap_buf_str(&url)), ret);
+}
+
+static const struct kap_handler_test tests[] = {
+    { "room", NULL, NULL },
+    { "message", ".message", "\"test hipchat message\"" },
+    { "level", ".level", "\"CRITICAL\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "url", "must specify url" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_hipchat = {
+    .kind = "hipchat",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "hipChat",
+    .doc = "Posts the message of each event to a HipChat room.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .section = "hipchat",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .build = build,
+    .gone = "HipChat ended in 2019; only a server of your own with its API will get the alerts",
+    .error_member = "error",
+};

@@ -1,0 +1,30 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/opsgenie2.h"
+
+/* https://developer.atlassian.com/cloud/jira/service-desk-ops/rest/v1/api-group-integration-events */
+
+static void config_init(void *config)
+{
+    kap_opsgenie_config_init(config, KAP_STR("https://api.atlassian.com/jsm/ops/integration/v2/alerts"),
+                             KAP_STR("close"));
+}
+
+const struct kap_handler_type kap_handler_jsm = {
+    .kind = "jsm",
+    .deliver = KAP_DELIVER_INCIDENT,
+    .method = "jsm",
+    .doc = "Creates alerts in Jira Service Management, the successor of OpsGenie, and closes them on recovery.",
+    .signature = "()",
+    .options_size = sizeof(struct kap_opsgenie_options),
+    .init = kap_opsgenie_init,
+    .props = kap_opsgenie_props,
+    .section = "jsm",
+    .config_size = sizeof(struct kap_opsgenie_config),
+    .config_init = config_init,
+    .config_props = kap_opsgenie_config_props,
+    .config_needs = kap_opsgenie_needs,
+    .tests = kap_opsgenie_tests,
+    .build = kap_opsgenie_build,
+    .wants_text = true,
+    .error_member = "message,errors",
+};

@@ -1,0 +1,512 @@
+#include "alerts/notify/sendable.h"
+#include "base/duration.h"
+#include "base/map.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/kafka_oauth.h"
+#include "alerts/handlers/util.h"
+
+#include <librdkafka/rdkafka.h>
+#include <pthread.h>
+#include <stdatomic.h>
+
+struct options {
+    struct kap_str cluster, topic, template, algorithm;
+    bool no_partition_by_id;
+};
+
+struct config {
+    bool enabled, use_ssl, insecure_skip_verify;
+    struct kap_str id, ssl_ca, ssl_cert, ssl_key;
+    struct kap_str sasl_username, sasl_password, sasl_mechanism;
+    struct kap_str kerberos_service, kerberos_key_tab, kerberos_realm;
+    struct {
+        struct kap_str auth_type, kerberos_config;
+        bool no_pafxfast;
+        int64_t sasl_version;
+    } unused; /* the client library does it otherwise */
+    struct kap_kafka_oauth oauth;
+    struct kap_strings brokers;
+    int64_t timeout_ns, batch_size, batch_timeout_ns;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, cluster, "cluster", "cluster", "Cluster; \"default\" when empty."),
+    KAP_TEMPLATE(STRING, topic, "kafkaTopic", "topic", "Kafka topic; a template."),
+    { .kind = KAP_PROP_STRING,
+      .is_template = true,
+      .keeps_end = true,
+      .name = "template",
+      .option = "template",
+      .offset = offsetof(struct options, template),
+      .doc = "Template of the message. Default: the event as JSON." },
+    KAP_OPTION(FLAG, no_partition_by_id, "disablePartitionById", "disablePartitionById",
+               "Do not choose the partition by the event ID."),
+    KAP_OPTION(STRING, algorithm, "partitionHashAlgorithm", "partitionAlgorithm", "crc32, murmur2, murmur3 or fnv-1a."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use this cluster."),
+    KAP_CONFIG(STRING, id, "id", "Name of the cluster in scripts."),
+    KAP_CONFIG(STRINGS, brokers, "brokers", "Brokers as host:port."),
+    KAP_CONFIG(DURATION, timeout_ns, "timeout", "Time limit of a message. 0: 10s."),
+    KAP_CONFIG(INT, batch_size, "batch-size", "Largest number of messages in a request. 0: 100."),
+    KAP_CONFIG(DURATION, batch_timeout_ns, "batch-timeout", "Not used: messages are sent at once."),
+    KAP_CONFIG(BOOL, use_ssl, "use-ssl", "Use TLS."),
+    KAP_CONFIG_TLS,
+    KAP_CONFIG(STRING, sasl_username, "sasl-username", "User name."),
+    KAP_SECRET(sasl_password, "sasl-password", "Password."),
+    KAP_CONFIG(STRING, sasl_mechanism, "sasl-mechanism",
+               "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI or OAUTHBEARER. Default: PLAIN, with a user."),
+    KAP_CONFIG(STRING, kerberos_service, "sasl-gssapi-service-name", "Service name of the brokers. Default: kafka."),
+    KAP_CONFIG(STRING, kerberos_key_tab, "sasl-gssapi-key-tab-path", "Path of the user's key table."),
+    KAP_CONFIG(STRING, kerberos_realm, "sasl-gssapi-realm", "Realm of the user."),
+    KAP_CONFIG(STRING, unused.auth_type, "sasl-gssapi-auth-type", "Not used: a key table is used if there is one."),
+    KAP_CONFIG(STRING, unused.kerberos_config, "sasl-gssapi-kerberos-config-path",
+               "Not used: set KRB5_CONFIG in the server's environment."),
+    KAP_CONFIG(BOOL, unused.no_pafxfast, "sasl-gssapi-disable-pafxfast", "Accepted, without effect."),
+    KAP_CONFIG(INT, unused.sasl_version, "sasl-version", "Not used: the version is negotiated."),
+    KAP_SECRET(oauth.access_token, "sasl-access-token", "Fixed access token, for OAUTHBEARER."),
+    KAP_CONFIG(STRING, oauth.service, "sasl-oauth-service",
+               "Service that issues tokens: custom (the default), auth0 or azuread."),
+    KAP_CONFIG(STRING, oauth.client_id, "sasl-oauth-client-id", "Client ID at the token endpoint."),
+    KAP_SECRET(oauth.client_secret, "sasl-oauth-client-secret", "Secret of that client."),
+    KAP_CONFIG(STRING, oauth.token_url, "sasl-oauth-token-url", "URL of the token endpoint."),
+    KAP_CONFIG(STRING, oauth.tenant_id, "sasl-oauth-tenant-id", "Tenant of azuread."),
+    KAP_CONFIG(STRINGS, oauth.scopes, "sasl-oauth-scopes", "Scopes to ask for."),
+    KAP_CONFIG(DURATION, oauth.margin_ns, "sasl-oauth-token-expiry-margin",
+               "Time before its expiry when a token is renewed."),
+    { .kind = KAP_PROP_CALL,
+      .from_file = true,
+      .option = "sasl-oauth-parameters",
+      .offset = offsetof(struct config, oauth.parameters),
+      .set = kap_pairs_add_text,
+      .doc = "Additional parameters of token requests." },
+    { .kind = KAP_PROP_CALL,
+      .option = "sasl_extensions",
+      .offset = offsetof(struct config, oauth.extensions),
+      .set = kap_pairs_add_text,
+      .doc = "SASL extensions that are sent to the brokers, for OAUTHBEARER." },
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->id = KAP_STR("default");
+    ((struct config *)config)->oauth.margin_ns = 10 * KAP_S;
+}
+
+/* librdkafka's name of the algorithm; NULL: not known. */
+static const char *partitioner_of(const struct options *o)
+{
+    if (o->no_partition_by_id)
+        return "random";
+    if (o->algorithm.n == 0 || kap_str_is(o->algorithm, "crc32"))
+        return "consistent";
+    if (kap_str_is(o->algorithm, "murmur2"))
+        return "murmur2";
+    if (kap_str_is(o->algorithm, "murmur3"))
+        return "murmur3"; /* librdkafka has none: see partition_of() */
+    return kap_str_is(o->algorithm, "fnv-1a") ? "fnv1a" : NULL;
+}
+
+static bool has_cluster(const struct options *o, const struct kap_handler_env *env)
+{
+    const struct config *v = env->config;
+    for (size_t i = 0; i < env->nconfigs; i++)
+        if (v[i].enabled && kap_str_eq(v[i].id, kap_or(o->cluster, KAP_STR("default"))))
+            return true;
+    return false;
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    const struct options *o = options;
+    if (!has_cluster(o, env))
+        return kap_fail(err, KAP_EINVAL, "unknown cluster \"%.*s\"", KAP_STR_ARG(o->cluster));
+    if (o->topic.n == 0)
+        return kap_fail(err, KAP_EINVAL, "kafka topic must not be empty");
+    if (!partitioner_of(o))
+        return kap_fail(err, KAP_EINVAL, "invalid Kafka partition hash algorithm: \"%.*s\"", KAP_STR_ARG(o->algorithm));
+    return kap_templates_check(o, props, err);
+}
+
+/* --- the partition by MurmurHash3, as Kapacitor has it since 1.6.6 --- */
+
+static uint32_t murmur3(const uint8_t *p, size_t n)
+{
+    uint32_t h = 0;
+    size_t i = 0;
+    for (; i + 4 <= n; i += 4) {
+        uint32_t k = p[i] | (uint32_t)p[i + 1] << 8 | (uint32_t)p[i + 2] << 16 | (uint32_t)p[i + 3] << 24;
+        k *= 0xcc9e2d51;
+        k = k << 15 | k >> 17;
+        h ^= k * 0x1b873593;
+        h = (h << 13 | h >> 19) * 5 + 0xe6546b64;
+    }
+    uint32_t k = 0;
+    for (size_t left = n - i; left > 0; left--)
+        k = k << 8 | p[i + left - 1];
+    k *= 0xcc9e2d51;
+    k = k << 15 | k >> 17;
+    h ^= k * 0x1b873593;
+    h ^= (uint32_t)n;
+    h = (h ^ h >> 16) * 0x85ebca6b;
+    h = (h ^ h >> 13) * 0xc2b2ae35;
+    return h ^ h >> 16;
+}
+
+static int32_t partition_of(const rd_kafka_topic_t *topic, const void *key, size_t n, int32_t partitions, void *ctx,
+                            void *message)
+{
+    const int32_t at = (int32_t)murmur3(key, n) % partitions;
+    return at < 0 ? -at : at;
+}
+
+/* --- producers: one for each cluster and way to choose partitions, with the settings that are in force --- */
+
+struct producer {
+    rd_kafka_t *rk;
+    char *settings;
+    size_t users;
+    bool replaced; /* the last user ends it */
+};
+
+static pthread_mutex_t producers_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct kap_map *producers;
+
+struct report {
+    _Atomic bool done;
+    rd_kafka_resp_err_t error;
+    bool unsure; /* the brokers may have it */
+};
+
+static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *ctx)
+{
+    struct report *r = m->_private;
+    r->error = m->err;
+    r->unsure = rd_kafka_message_status(m) == RD_KAFKA_MSG_STATUS_POSSIBLY_PERSISTED;
+    r->done = true;
+}
+
+static enum kap_status set(rd_kafka_conf_t *conf, const char *name, const char *value, struct kap_error *err)
+{
+    char error[256];
+    if (rd_kafka_conf_set(conf, name, value, error, sizeof error) != RD_KAFKA_CONF_OK)
+        return kap_fail(err, KAP_EINVAL, "kafka: %s", error);
+    return KAP_OK;
+}
+
+/* "": none. */
+static struct kap_str mechanism_of(const struct config *c)
+{
+    return c->sasl_mechanism.n || c->sasl_username.n == 0 ? c->sasl_mechanism : KAP_STR("PLAIN");
+}
+
+static const char *protocol_of(const struct config *c)
+{
+    if (mechanism_of(c).n)
+        return c->use_ssl ? "sasl_ssl" : "sasl_plaintext";
+    return c->use_ssl ? "ssl" : "plaintext";
+}
+
+static enum kap_status set_sasl(rd_kafka_conf_t *conf, const struct config *c, struct kap_error *err)
+{
+    KAP_TRY(set(conf, "sasl.mechanism", mechanism_of(c).p, err));
+    if (strcasecmp(c->sasl_mechanism.p, "OAUTHBEARER") == 0) {
+        KAP_TRY(kap_kafka_oauth_check(&c->oauth, err));
+        kap_kafka_oauth_use(conf, &c->oauth);
+        return KAP_OK;
+    }
+    if (strcasecmp(c->sasl_mechanism.p, "GSSAPI") != 0) {
+        KAP_TRY(set(conf, "sasl.username", c->sasl_username.p, err));
+        return set(conf, "sasl.password", c->sasl_password.p, err);
+    }
+    KAP_AUTO_FREE char *principal = kap_asprintf("%s%s%s", c->sasl_username.p, c->kerberos_realm.n ? "@" : "",
+                                                 c->kerberos_realm.p);
+    KAP_TRY(set(conf, "sasl.kerberos.service.name", kap_or(c->kerberos_service, KAP_STR("kafka")).p, err));
+    KAP_TRY(set(conf, "sasl.kerberos.principal", principal, err));
+    return c->kerberos_key_tab.n ? set(conf, "sasl.kerberos.keytab", c->kerberos_key_tab.p, err) : KAP_OK;
+}
+
+static enum kap_status set_security(rd_kafka_conf_t *conf, const struct config *c, struct kap_error *err)
+{
+    KAP_TRY(set(conf, "security.protocol", protocol_of(c), err));
+    if (mechanism_of(c).n)
+        KAP_TRY(set_sasl(conf, c, err));
+    if (!c->use_ssl)
+        return KAP_OK;
+    if (c->ssl_ca.n)
+        KAP_TRY(set(conf, "ssl.ca.location", c->ssl_ca.p, err));
+    if (c->ssl_cert.n)
+        KAP_TRY(set(conf, "ssl.certificate.location", c->ssl_cert.p, err));
+    if (c->ssl_key.n)
+        KAP_TRY(set(conf, "ssl.key.location", c->ssl_key.p, err));
+    return set(conf, "enable.ssl.certificate.verification", c->insecure_skip_verify ? "false" : "true", err);
+}
+
+static enum kap_status set_all(rd_kafka_conf_t *conf, const struct config *c, const char *brokers,
+                               const char *partitioner, struct kap_error *err)
+{
+    char number[32];
+    KAP_TRY(set(conf, "bootstrap.servers", brokers, err));
+    KAP_TRY(set(conf, "client.id", "kapacitor", err));
+    KAP_TRY(set(conf, "log_level", "0", err)); /* what goes wrong is reported with the message */
+    snprintf(number, sizeof number, "%lld", (long long)(c->batch_size > 0 ? c->batch_size : 100));
+    KAP_TRY(set(conf, "batch.num.messages", number, err));
+    KAP_TRY(set(conf, "linger.ms", "0", err));
+    snprintf(number, sizeof number, "%lld", (long long)((c->timeout_ns > 0 ? c->timeout_ns : 10 * KAP_S) / KAP_MS));
+    KAP_TRY(set(conf, "message.timeout.ms", number, err));
+    if (strcmp(partitioner, "murmur3") == 0) {
+        rd_kafka_topic_conf_t *topic = rd_kafka_topic_conf_new();
+        rd_kafka_topic_conf_set_partitioner_cb(topic, partition_of);
+        rd_kafka_conf_set_default_topic_conf(conf, topic);
+    } else {
+        KAP_TRY(set(conf, "partitioner", partitioner, err));
+    }
+    return set_security(conf, c, err);
+}
+
+static enum kap_status new_producer(const struct config *c, const char *brokers, const char *partitioner,
+                                    rd_kafka_t **ret, struct kap_error *err)
+{
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    const enum kap_status status = set_all(conf, c, brokers, partitioner, err);
+    if (status != KAP_OK) {
+        rd_kafka_conf_destroy(conf);
+        return status;
+    }
+    rd_kafka_conf_set_dr_msg_cb(conf, on_delivered);
+    rd_kafka_conf_enable_sasl_queue(conf, 1);
+    char error[256];
+    *ret = rd_kafka_new(RD_KAFKA_PRODUCER, conf, error, sizeof error);
+    if (*ret) { /* tokens are renewed also while there is nothing to send */
+        rd_kafka_error_destroy(rd_kafka_sasl_background_callbacks_enable(*ret));
+        return KAP_OK;
+    }
+    rd_kafka_conf_destroy(conf);
+    return kap_fail(err, KAP_EINVAL, "kafka: %s", error);
+}
+
+/* All that the section says, as a text to compare. */
+static void add_settings(struct kap_buf *text, const struct config *c)
+{
+    for (const struct kap_prop *p = config_props; p->kind != KAP_PROP_END; p++) {
+        const void *at = (const char *)c + p->offset;
+        if (p->kind == KAP_PROP_STRING)
+            kap_buf_addf(text, "%.*s", KAP_STR_ARG(*(const struct kap_str *)at));
+        else if (p->kind == KAP_PROP_BOOL)
+            kap_buf_addf(text, "%d", *(const bool *)at);
+        else if (p->kind == KAP_PROP_INT || p->kind == KAP_PROP_DURATION)
+            kap_buf_addf(text, "%lld", (long long)*(const int64_t *)at);
+        else if (p->kind == KAP_PROP_STRINGS)
+            for (size_t i = 0; i < ((const struct kap_strings *)at)->n; i++)
+                kap_buf_addf(text, "%.*s,", KAP_STR_ARG(((const struct kap_strings *)at)->v[i]));
+        else if (p->kind == KAP_PROP_CALL)
+            for (size_t i = 0; i < ((const struct kap_pairs *)at)->n; i++)
+                kap_buf_addf(text, "%s=%s,", ((const struct kap_pairs *)at)->v[i].key.p,
+                             ((const struct kap_pairs *)at)->v[i].value.s.p);
+        kap_buf_addc(text, '\n');
+    }
+}
+
+static void end_producer(struct producer *p)
+{
+    void *tokens = rd_kafka_opaque(p->rk);
+    rd_kafka_destroy(p->rk);
+    kap_kafka_oauth_done(tokens);
+    kap_free(p->settings);
+    kap_free(p);
+}
+
+static void give_back(struct producer *p)
+{
+    pthread_mutex_lock(&producers_lock);
+    p->users--;
+    const bool last = p->replaced && p->users == 0;
+    pthread_mutex_unlock(&producers_lock);
+    if (last)
+        end_producer(p);
+}
+
+/* Owned by the caller until give_back(). */
+static enum kap_status take_producer(const struct config *c, const char *partitioner, struct producer **ret,
+                                     struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf brokers = { 0 }, key = { 0 }, settings = { 0 };
+    for (size_t i = 0; i < c->brokers.n; i++)
+        kap_buf_addf(&brokers, "%s%.*s", i ? "," : "", KAP_STR_ARG(c->brokers.v[i]));
+    if (brokers.n == 0)
+        return kap_fail(err, KAP_EINVAL, "kafka: no brokers are configured");
+    kap_buf_addf(&key, "%s %.*s", partitioner, KAP_STR_ARG(c->id));
+    add_settings(&settings, c);
+    struct producer *old = NULL;
+    enum kap_status status = KAP_OK;
+    pthread_mutex_lock(&producers_lock);
+    if (!producers)
+        producers = kap_map_new();
+    struct producer *p = kap_map_get(producers, kap_buf_str(&key));
+    if (!p || !kap_str_is(kap_buf_str(&settings), p->settings)) {
+        rd_kafka_t *rk = NULL;
+        status = new_producer(c, brokers.p, partitioner, &rk, err);
+        if (status == KAP_OK) {
+            old = p;
+            p = KAP_NEW(struct producer);
+            *p = (struct producer){ .rk = rk, .settings = kap_buf_take(&settings) };
+            kap_map_put(producers, kap_buf_str(&key), p);
+        }
+    }
+    if (status == KAP_OK)
+        p->users++;
+    if (old)
+        old->replaced = true;
+    const bool unused = old && old->users == 0;
+    pthread_mutex_unlock(&producers_lock);
+    if (unused)
+        end_producer(old);
+    *ret = p;
+    return status;
+}
+
+/* What brokers will never take. */
+static bool is_final(rd_kafka_resp_err_t error)
+{
+    return error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE || error == RD_KAFKA_RESP_ERR_INVALID_MSG_SIZE ||
+           error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE || error == RD_KAFKA_RESP_ERR_INVALID_RECORD ||
+           error == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION;
+}
+
+/* A producer keeps what it cannot send, for when it can. */
+static bool is_reached(rd_kafka_t *rk, struct kap_error *err)
+{
+    const struct rd_kafka_metadata *brokers = NULL;
+    const rd_kafka_resp_err_t rc = rd_kafka_metadata(rk, 0, NULL, &brokers, KAP_S / KAP_MS);
+    if (brokers)
+        rd_kafka_metadata_destroy(brokers);
+    return rc == RD_KAFKA_RESP_ERR_NO_ERROR || kap_fail(err, KAP_EIO, "kafka: %s", rd_kafka_err2str(rc)) == KAP_OK;
+}
+
+static bool is_too_large(rd_kafka_resp_err_t error)
+{
+    return error == RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE || error == RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE;
+}
+
+struct message {
+    const char *topic;
+    struct kap_str key, body; /* without a key the partition is random */
+    bool is_too_large;        /* as the brokers answered */
+};
+
+static enum kap_verdict judge(struct message *m, rd_kafka_resp_err_t error, bool unsure, struct kap_error *err)
+{
+    if (error == RD_KAFKA_RESP_ERR_NO_ERROR)
+        return KAP_SENT;
+    m->is_too_large = is_too_large(error);
+    kap_fail(err, KAP_EIO, "kafka: %s", rd_kafka_err2str(error));
+    return is_final(error) ? KAP_GIVE_UP : unsure ? KAP_UNSURE : KAP_RETRY;
+}
+
+static enum kap_verdict produce(rd_kafka_t *rk, struct message *m, const struct kap_handler_env *env,
+                                struct kap_error *err)
+{
+    struct report report = { 0 };
+    if ((env->careful && !is_reached(rk, err)) || !kap_may_leave(env))
+        return KAP_RETRY;
+    const rd_kafka_resp_err_t rc = rd_kafka_producev(
+        rk, RD_KAFKA_V_TOPIC(m->topic), RD_KAFKA_V_KEY(m->key.n ? m->key.p : NULL, m->key.n),
+        RD_KAFKA_V_VALUE((void *)(uintptr_t)m->body.p, m->body.n), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
+        RD_KAFKA_V_OPAQUE(&report), RD_KAFKA_V_END);
+    if (rc != RD_KAFKA_RESP_ERR_NO_ERROR)
+        return judge(m, rc, false, err);
+    while (!report.done) { /* librdkafka reports every message, at the latest after message.timeout.ms */
+        if (rd_kafka_poll(rk, 100) == 0 && !report.done && !kap_may_leave(env))
+            rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE);
+    }
+    return judge(m, report.error, report.unsure, err);
+}
+
+/* Topics have letters, digits, and "._-"; a tag in the name may have others. */
+static const char *legal_topic(struct kap_str name, struct kap_arena *arena)
+{
+    char *topic = kap_arena_strdup(arena, kap_cstr(arena, name));
+    for (char *p = topic; *p; p++)
+        if (!((*p >= '0' && *p <= '9') || ((*p | 0x20) >= 'a' && (*p | 0x20) <= 'z') || strchr("._-", *p)))
+            *p = '_';
+    return topic;
+}
+
+static enum kap_status body_of(const struct options *o, const struct kap_handler_env *env, const struct kap_event *ev,
+                               struct kap_arena *arena, struct kap_str *ret, struct kap_error *err)
+{
+    if (o->template.n == 0) {
+        *ret = kap_event_body(ev, arena);
+        return KAP_OK;
+    }
+    KAP_TRY(kap_event_render("body", o->template, ev, env, arena, ret, err));
+    kap_say(env, *ret);
+    return KAP_OK;
+}
+
+static enum kap_verdict send_message(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    const struct kap_event bare = kap_event_without_data(ev);
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_str topic;
+    if (kap_event_render("topic", o->topic, ev, env, arena, &topic, err) != KAP_OK)
+        return KAP_GIVE_UP;
+    struct message m = { .topic = legal_topic(topic, arena), .key = o->no_partition_by_id ? KAP_STR("") : ev->id };
+    struct producer *p = NULL;
+    if (body_of(o, env, ev, arena, &m.body, err) != KAP_OK || take_producer(c, partitioner_of(o), &p, err) != KAP_OK)
+        return KAP_GIVE_UP;
+    enum kap_verdict verdict = produce(p->rk, &m, env, err);
+    if (m.is_too_large && body_of(o, env, &bare, arena, &m.body, err) == KAP_OK)
+        verdict = produce(p->rk, &m, env, err);
+    give_back(p);
+    return verdict;
+}
+
+static const struct kap_handler_test tests[] = {
+    { "cluster", NULL, "\"example\"" },
+    { "topic", NULL, "\"test\"" },
+    { "key", ".id", "\"key\"" },
+    { "message", "template", "\"test kafka message\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "id", "id must not be empty" },
+    { "brokers", "no brokers specified, must provide at least one broker URL" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_kafka = {
+    .kind = "kafka",
+    .method = "kafka",
+    .doc = "Sends each event to a Kafka topic, as JSON or by a template.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .check = check,
+    .inline_failed = "failed to create kafka handler",
+    .section = "kafka",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .config_many = true,
+    .config_name = "id",
+    .named_by = offsetof(struct options, cluster),
+    .send = send_message,
+    .sends_event = true,
+};

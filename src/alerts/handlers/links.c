@@ -1,0 +1,70 @@
+#include "alerts/handlers/links.h"
+
+#include "base/mem.h"
+#include "alerts/handlers/limits.h"
+#include "alerts/handlers/markup.h"
+
+/* URLs are escaped, but for what the configuration says. */
+static void add_attribute(struct kap_buf *out, struct kap_str url)
+{
+    for (size_t i = 0; i < url.n; i++)
+        switch (url.p[i]) {
+        case '&': kap_buf_adds(out, "&amp;"); break;
+        case '"': kap_buf_adds(out, "&quot;"); break;
+        default: kap_buf_addc(out, url.p[i]);
+        }
+}
+
+static void add_link(struct kap_buf *out, const struct kap_link *l, enum kap_link_markup markup)
+{
+    switch (markup) {
+    case KAP_LINKS_MARKDOWN: kap_buf_addf(out, "[%.*s](%.*s)", KAP_STR_ARG(l->text), KAP_STR_ARG(l->url)); return;
+    case KAP_LINKS_ANGLES: kap_buf_addf(out, "<%.*s|%.*s>", KAP_STR_ARG(l->url), KAP_STR_ARG(l->text)); return;
+    case KAP_LINKS_HTML:
+        kap_buf_adds(out, "<a href=\"");
+        add_attribute(out, l->url);
+        kap_buf_addf(out, "\">%.*s</a>", KAP_STR_ARG(l->text));
+        return;
+    case KAP_LINKS_PLAIN: kap_buf_addf(out, "%.*s: %.*s", KAP_STR_ARG(l->text), KAP_STR_ARG(l->url)); return;
+    }
+}
+
+struct kap_str kap_links_line(const struct kap_handler_env *env, const struct kap_event *ev,
+                              enum kap_link_markup markup, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf line = { 0 };
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    const char *before = markup == KAP_LINKS_HTML ? "<br>\n" : "\n";
+    for (size_t i = 0; i < links.n; i++) {
+        kap_buf_adds(&line, i == 0 || markup == KAP_LINKS_PLAIN ? before : " \xc2\xb7 ");
+        add_link(&line, &links.all[i], markup);
+    }
+    return kap_arena_str(arena, kap_buf_str(&line));
+}
+
+/* Links that leave no room for the message are left out. */
+static struct kap_str join(struct kap_str message, struct kap_str links, enum kap_markup markup, size_t most,
+                           struct kap_arena *arena)
+{
+    if (links.n == 0 || links.n > most / 2)
+        return kap_cut_markup(message, most, markup, arena);
+    message = kap_cut_markup(message, most - links.n, markup, arena);
+    return kap_str(kap_arena_printf(arena, "%.*s%.*s", KAP_STR_ARG(message), KAP_STR_ARG(links)));
+}
+
+struct kap_str kap_with_links(const struct kap_handler_env *env, const struct kap_event *ev, struct kap_str message,
+                              enum kap_link_markup markup, size_t most, struct kap_arena *arena)
+{
+    return join(message, kap_links_line(env, ev, markup, arena), markup == KAP_LINKS_HTML ? KAP_HTML : KAP_MARKDOWN,
+                most, arena);
+}
+
+struct kap_str kap_with_plain_link(const struct kap_handler_env *env, const struct kap_event *ev,
+                                   struct kap_str message, size_t most, struct kap_arena *arena)
+{
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    if (links.n == 0 || links.anything.n > most / 2)
+        return kap_cut(message, most, arena);
+    message = kap_cut(message, most - links.anything.n - 1, arena);
+    return kap_str(kap_arena_printf(arena, "%.*s\n%.*s", KAP_STR_ARG(message), KAP_STR_ARG(links.anything)));
+}

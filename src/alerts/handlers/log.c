@@ -1,0 +1,206 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/util.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <unistd.h>
+
+#define SLOW_READER_MS 1000
+
+struct options {
+    struct kap_str path;
+    int64_t mode;
+};
+
+static void init(void *options)
+{
+    *(struct options *)options = (struct options){ .path = KAP_STR(""), .mode = 0600 };
+}
+
+static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                            struct kap_error *err)
+{
+    return kap_arg_text(&((struct options *)options)->path, arena, args, nargs, 0, "log", err);
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    const struct options *o = options;
+    char mode[] = "-rwxrwxrwx";
+    for (int bit = 0; bit < 9; bit++)
+        if (!(o->mode >> bit & 1))
+            mode[9 - bit] = '-';
+    if (!(o->mode & 0200))
+        return kap_fail(err, KAP_EINVAL, "invalid file mode %s, must be user writable", mode);
+    if (o->path.n == 0 || o->path.p[0] != '/')
+        return kap_fail(err, KAP_EINVAL, "log path must be absolute: %.*s is not absolute", KAP_STR_ARG(o->path));
+    return kap_event_render_check("path", o->path, err);
+}
+
+/* -1: *ret says whether a later attempt may work. A pipe without a reader fails for now, and does not block. */
+static int open_file(const struct options *o, enum kap_verdict *ret, struct kap_error *err)
+{
+    const int fd = open(o->path.p, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, (mode_t)o->mode);
+    if (fd < 0) {
+        kap_fail(err, KAP_EIO, "%s: %s", o->path.p, strerror(errno));
+        *ret = errno == EACCES || errno == EISDIR || errno == ENOTDIR ? KAP_GIVE_UP : KAP_RETRY;
+    }
+    return fd;
+}
+
+/* One write to a file, so that lines of several writers do not mix; more where a pipe's reader is slow. Says how much was done. */
+static enum kap_verdict append(const struct options *o, int fd, struct kap_str lines, size_t *written,
+                               struct kap_error *err)
+{
+    struct pollfd room = { .fd = fd, .events = POLLOUT };
+    int error = 0;
+    for (*written = 0; *written < lines.n && !error;) {
+        const ssize_t n = write(fd, lines.p + *written, lines.n - *written);
+        if (n > 0)
+            *written += (size_t)n;
+        else if (n == 0 || errno != EINTR)
+            error = n == 0 ? ENOSPC : errno;
+        if (error == EAGAIN && poll(&room, 1, SLOW_READER_MS) > 0)
+            error = 0;
+    }
+    if (!error)
+        return KAP_SENT;
+    kap_fail(err, KAP_EIO, "%s: %s", o->path.p, strerror(error));
+    return KAP_RETRY;
+}
+
+static void add_line(const struct kap_event *ev, struct kap_buf *lines)
+{
+    struct kap_json j;
+    kap_json_init(&j, lines, false);
+    kap_event_json(ev, &j);
+    kap_buf_addc(lines, '\n');
+}
+
+/* Of one write: a large one takes half as long for each line as a small one. Its memory stays with the thread. */
+enum { LINES_MAX = 128, ENOUGH_BYTES = 160 << 10, KEPT_BYTES = 512 << 10 };
+static pthread_key_t lines_key;
+
+static void free_lines(void *lines)
+{
+    kap_buf_done(lines);
+    kap_free(lines);
+}
+
+static void make_key(void)
+{
+    pthread_key_create(&lines_key, free_lines);
+}
+
+static struct kap_buf *lines_of_thread(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, make_key);
+    struct kap_buf *lines = pthread_getspecific(lines_key);
+    if (lines)
+        return lines;
+    lines = KAP_NEW(struct kap_buf);
+    pthread_setspecific(lines_key, lines);
+    return lines;
+}
+
+/* Sends the first events, as many as go into one write; returns how many. */
+static size_t send_portion(const struct options *o, int fd, struct kap_event *const *evs, size_t n,
+                           struct kap_buf *lines, enum kap_verdict *verdicts, struct kap_error *err)
+{
+    size_t ends[LINES_MAX] = { 0 }, taken = 0, written;
+    kap_buf_reset(lines);
+    for (; taken < KAP_MIN(n, (size_t)LINES_MAX) && lines->n < ENOUGH_BYTES; taken++) {
+        if (taken + 1 < n)
+            kap_event_expect(evs[taken + 1]);
+        add_line(evs[taken], lines);
+        ends[taken] = lines->n;
+    }
+    const enum kap_verdict whole = append(o, fd, kap_buf_str(lines), &written, err);
+    for (size_t i = 0; i < taken; i++)
+        verdicts[i] = ends[i] > written ? whole : KAP_SENT;
+    return taken;
+}
+
+/* The file of an event: by its tags, when the path is a template. No tag leads out of the folder that was meant. */
+static enum kap_status options_of(const struct options *o, const struct kap_handler_env *env,
+                                  const struct kap_event *ev, struct kap_arena *arena, struct options *ret,
+                                  struct kap_error *err)
+{
+    *ret = *o;
+    KAP_TRY(kap_event_render("path", o->path, ev, env, arena, &ret->path, err));
+    if (ret->path.p != o->path.p && memmem(ret->path.p, ret->path.n, "/..", 3))
+        return kap_fail(err, KAP_EINVAL, "log path %.*s leads out of its folder", KAP_STR_ARG(ret->path));
+    return KAP_OK;
+}
+
+static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    KAP_AUTO_BUF struct kap_buf line = { 0 };
+    struct options own;
+    size_t written;
+    if (!kap_may_leave(env))
+        return KAP_RETRY;
+    if (options_of(options, env, ev, arena, &own, err) != KAP_OK)
+        return KAP_GIVE_UP;
+    add_line(ev, &line);
+    enum kap_verdict verdict = KAP_RETRY;
+    const int fd = open_file(&own, &verdict, err);
+    if (fd < 0)
+        return verdict;
+    verdict = append(&own, fd, kap_buf_str(&line), &written, err);
+    close(fd);
+    return verdict;
+}
+
+static void send_many(const void *options, const struct kap_handler_env *env, struct kap_event *const *evs, size_t n,
+                      enum kap_verdict *verdicts, struct kap_error *err)
+{
+    const struct options *o = options;
+    const bool apart = memmem(o->path.p, o->path.n, "{{", 2) != NULL;
+    if (!kap_may_leave(env)) /* all verdicts are KAP_RETRY at first */
+        return;
+    for (size_t i = 0; apart && i < n; i++)
+        verdicts[i] = send(o, env, evs[i], err);
+    if (apart)
+        return;
+    enum kap_verdict verdict = KAP_RETRY;
+    struct kap_buf *lines = lines_of_thread();
+    const int fd = open_file(o, &verdict, err);
+    for (size_t i = 0; fd < 0 && i < n; i++)
+        verdicts[i] = verdict;
+    for (size_t i = 0; fd >= 0 && i < n;)
+        i += send_portion(o, fd, evs + i, n - i, lines, verdicts + i, err);
+    if (lines->cap > KEPT_BYTES)
+        kap_buf_done(lines);
+    if (fd >= 0)
+        close(fd);
+}
+
+static const struct kap_prop props[] = {
+    KAP_TEMPLATE(STRING, path, NULL, "path", "Absolute path of the file; a template."),
+    KAP_PROP_AT(INT, struct options, mode, "mode", "mode", "Mode of the file when it is created, 0600 unless set."),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_handler_type kap_handler_log = {
+    .kind = "log",
+    .method = "log",
+    .doc = "Appends each event as a line of JSON to a file.",
+    .signature = "(path string)",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .args = args,
+    .props = props,
+    .options_shown = "alert.LogHandlerConfig",
+    .inline_failed = "failed to create log alert handler",
+    .check = check,
+    .send = send,
+    .sends_event = true,
+    .send_many = send_many,
+    .uses_host = true,
+};

@@ -1,0 +1,347 @@
+#include "alerts/handlers/mail.h"
+
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "alerts/handlers/limits.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+#define WORD_BYTES 45      /* of one encoded word: 75 characters with all around it */
+#define SUBJECT_CHARS 1000 /* servers refuse mails whose headers are large */
+
+/* --- headers --- */
+
+/* Printable ASCII that no reader takes for an encoded word. */
+static bool is_plain(struct kap_str s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if (s.p[i] < ' ' || s.p[i] == 127 || (s.p[i] == '=' && i + 1 < s.n && s.p[i + 1] == '?'))
+            return false;
+    return true;
+}
+
+/* RFC 2047: texts that are not plain as words of one line each. */
+static void add_text(struct kap_buf *b, struct kap_str text)
+{
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    if (is_plain(text) && text.n < 900) {
+        kap_buf_add(b, text);
+        return;
+    }
+    kap_text_add_valid(&valid, text);
+    const struct kap_str s = kap_buf_str(&valid);
+    size_t room = 0;
+    for (size_t i = 0; i < s.n;) {
+        uint32_t rune;
+        const size_t n = kap_utf8_decode(s.p + i, s.n - i, &rune);
+        if (room < 3 * n) {
+            kap_buf_adds(b, i ? "?=\r\n =?UTF-8?Q?" : "=?UTF-8?Q?");
+            room = WORD_BYTES + 3;
+        }
+        for (size_t k = 0; k < n; k++)
+            kap_buf_addf(b, "=%02X", (unsigned char)s.p[i + k]);
+        room -= 3 * n;
+        i += n;
+    }
+    kap_buf_adds(b, "?=");
+}
+
+/* Texts of several lines, with a space for each break. */
+static struct kap_str one_line(struct kap_str s, struct kap_arena *arena)
+{
+    s = kap_str_trim(s);
+    char *line = kap_arena_raw(arena, s.n + 1);
+    size_t n = 0;
+    bool broken = false;
+    for (size_t i = 0; i < s.n; i++) {
+        const bool breaks = s.p[i] == '\n' || s.p[i] == '\r' || s.p[i] == '\t';
+        if (breaks && line[n - 1] == ' ')
+            broken = true;
+        if (!broken || !(breaks || s.p[i] == ' '))
+            line[n++] = breaks ? ' ' : s.p[i];
+        broken = breaks || (broken && s.p[i] == ' ');
+    }
+    return kap_strn(line, n);
+}
+
+static void header(struct kap_buf *b, const char *name, struct kap_str value)
+{
+    kap_buf_addf(b, "%s: ", name);
+    add_text(b, value);
+    kap_buf_adds(b, "\r\n");
+}
+
+struct kap_str kap_mail_address(struct kap_str s)
+{
+    const char *open = memrchr(s.p, '<', s.n);
+    const char *close = open ? memchr(open, '>', (size_t)(s.p + s.n - open)) : NULL;
+    return close ? kap_strn(open + 1, (size_t)(close - open - 1)) : kap_str_trim(s);
+}
+
+/* The first mailbox of a list ends at a comma behind its address; one before that is part of the name: "Doe, Bob <bob@x>". */
+static size_t end_of_mailbox(struct kap_str list)
+{
+    bool quoted = false, address = false;
+    for (size_t i = 0; i < list.n; i++) {
+        const char c = list.p[i];
+        if (c == '"')
+            quoted = !quoted;
+        else if (quoted)
+            i += c == '\\';
+        else if (c == '@')
+            address = true;
+        else if (address && (c == ',' || c == ';'))
+            return i;
+    }
+    return list.n;
+}
+
+void kap_mail_add_list(struct kap_strings *to, struct kap_str list, struct kap_arena *arena)
+{
+    while (list.n) {
+        const size_t end = end_of_mailbox(list), past = end + (end < list.n);
+        struct kap_str one = kap_str_trim(kap_strn(list.p, end));
+        list = kap_strn(list.p + past, list.n - past);
+        while (one.n && strchr(",; ", *one.p)) /* of a list that a tag has left empty */
+            one = kap_strn(one.p + 1, one.n - 1);
+        const struct kap_str address = kap_mail_address(one);
+        if (address.n == 0 || *address.p == '@') /* a tag that is missing has left "Ann <>" or "@example.org" */
+            continue;
+        struct kap_str *v = KAP_ARENA_ARRAY(arena, struct kap_str, to->n + 1);
+        if (to->n)
+            memcpy(v, to->v, to->n * sizeof *v);
+        v[to->n++] = one;
+        to->v = v;
+    }
+}
+
+/* RFC 5322, 3.2.4: what would end a name stands in quotes. */
+static void add_name(struct kap_buf *b, struct kap_str name)
+{
+    const bool quoted = name.n >= 2 && name.p[0] == '"' && name.p[name.n - 1] == '"';
+    bool special = false;
+    for (size_t i = 0; i < name.n; i++)
+        special = special || strchr("()<>[]:;@\\,.\"", name.p[i]);
+    if (!is_plain(name)) {
+        KAP_AUTO_BUF struct kap_buf bare = { 0 };
+        for (size_t i = quoted; i < name.n - quoted; i++) {
+            i += quoted && name.p[i] == '\\' && i + 2 < name.n;
+            kap_buf_addc(&bare, name.p[i]);
+        }
+        add_text(b, kap_buf_str(&bare));
+    } else if (quoted || !special) {
+        kap_buf_add(b, name);
+    } else {
+        kap_buf_addc(b, '"');
+        for (size_t i = 0; i < name.n; i++)
+            kap_buf_addf(b, "%s%c", strchr("\\\"", name.p[i]) ? "\\" : "", name.p[i]);
+        kap_buf_addc(b, '"');
+    }
+}
+
+/* Only the name may be an encoded word, never the address. */
+static void add_mailbox(struct kap_buf *b, struct kap_str s)
+{
+    const struct kap_str address = kap_mail_address(s);
+    const struct kap_str name = address.p > s.p ? kap_str_trim(kap_strn(s.p, (size_t)(address.p - s.p) - 1))
+                                                : KAP_STR("");
+    if (name.n == 0) {
+        kap_buf_add(b, address);
+        return;
+    }
+    add_name(b, name);
+    kap_buf_addf(b, " <%.*s>", KAP_STR_ARG(address));
+}
+
+static void mailboxes(struct kap_buf *b, const char *name, struct kap_strings all)
+{
+    kap_buf_addf(b, "%s: ", name);
+    for (size_t i = 0; i < all.n; i++) {
+        kap_buf_adds(b, i == 0 ? "" : i % 2 ? ", " : ",\r\n ");
+        add_mailbox(b, all.v[i]);
+    }
+    kap_buf_adds(b, "\r\n");
+}
+
+/* --- parts --- */
+
+/* RFC 2045, 6.7. Lines end with CR LF, however the text has them. */
+static void quoted_printable(struct kap_buf *b, struct kap_str s)
+{
+    size_t column = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        const unsigned char c = (unsigned char)s.p[i];
+        if (c == '\r' && i + 1 < s.n && s.p[i + 1] == '\n')
+            continue;
+        if (c == '\n' || c == '\r') {
+            kap_buf_adds(b, "\r\n");
+            column = 0;
+            continue;
+        }
+        const bool ends_line = i + 1 == s.n || s.p[i + 1] == '\n' || s.p[i + 1] == '\r';
+        const bool plain = c > ' ' && c < 127 && c != '=' && !(c == '.' && column == 0);
+        const bool blank = (c == ' ' || c == '\t') && !ends_line;
+        if (column >= 72) {
+            kap_buf_adds(b, "=\r\n");
+            column = 0;
+        }
+        if (plain || blank) {
+            kap_buf_addc(b, (char)c);
+            column++;
+        } else {
+            kap_buf_addf(b, "=%02X", c);
+            column += 3;
+        }
+    }
+    kap_buf_adds(b, "\r\n");
+}
+
+static bool begins(struct kap_str s, const char *word)
+{
+    const size_t n = strlen(word);
+    return s.n >= n && strncasecmp(s.p, word, n) == 0;
+}
+
+/* Skips a tag, and all of a style or script; the text after it. */
+static struct kap_str skip_tag(struct kap_str s, struct kap_buf *out)
+{
+    static const char *const breaks[] = { "<br", "</p", "</div", "</tr", "</li", "</h", "</table" };
+    const char *hidden = begins(s, "<style") ? "</style" : begins(s, "<script") ? "</script" : NULL;
+    for (size_t i = 0; i < KAP_COUNT(breaks); i++) {
+        if (begins(s, breaks[i])) {
+            kap_buf_addc(out, '\n');
+            break;
+        }
+    }
+    if (begins(s, "</td") || begins(s, "</th"))
+        kap_buf_addc(out, ' ');
+    while (hidden && s.n && !begins(s, hidden))
+        s = kap_strn(s.p + 1, s.n - 1);
+    const char *end = s.n ? memchr(s.p, '>', s.n) : NULL;
+    return end ? kap_strn(end + 1, (size_t)(s.p + s.n - end) - 1) : KAP_STR("");
+}
+
+/* "&#252;" or "&#xfc;"; returns its length, 0: it is none. */
+static size_t add_numbered(struct kap_buf *out, struct kap_str s)
+{
+    uint32_t rune = 0;
+    char text[4];
+    const bool hex = begins(s, "&#x");
+    size_t i = hex ? 3 : 2;
+    for (; begins(s, "&#") && i < KAP_MIN(s.n, (size_t)10) && isxdigit((unsigned char)s.p[i]); i++)
+        rune = hex ? 16 * rune + (uint32_t)(isdigit((unsigned char)s.p[i]) ? s.p[i] - '0' : (s.p[i] | 0x20) - 'a' + 10)
+                   : 10 * rune + (uint32_t)(s.p[i] - '0');
+    if (rune == 0 || i >= s.n || s.p[i] != ';')
+        return 0;
+    kap_buf_addn(out, text, kap_utf8_encode(rune, text));
+    return i + 1;
+}
+
+void kap_mail_plain(struct kap_buf *out, struct kap_str html)
+{
+    static const struct {
+        const char *entity, *text;
+    } entities[] = { { "&amp;", "&" },   { "&lt;", "<" },   { "&gt;", ">" },
+                     { "&quot;", "\"" }, { "&apos;", "'" }, { "&nbsp;", " " } };
+    const char *last = html.n ? memrchr(html.p, '>', html.n) : NULL; /* a '<' behind it begins no tag */
+    while (html.n) {
+        const char next = html.n > 1 ? html.p[1] : ' ';
+        if (html.p[0] == '<' && html.p < last &&
+            (((next | 0x20) >= 'a' && (next | 0x20) <= 'z') || next == '/' || next == '!')) {
+            html = skip_tag(html, out);
+            continue;
+        }
+        size_t k = 0;
+        const size_t numbered = add_numbered(out, html);
+        if (numbered) {
+            html = kap_strn(html.p + numbered, html.n - numbered);
+            continue;
+        }
+        while (k < KAP_COUNT(entities) && !begins(html, entities[k].entity))
+            k++;
+        const size_t n = k < KAP_COUNT(entities) ? strlen(entities[k].entity) : 1;
+        if (k < KAP_COUNT(entities))
+            kap_buf_adds(out, entities[k].text);
+        else
+            kap_buf_addc(out, html.p[0]);
+        html = kap_strn(html.p + n, html.n - n);
+    }
+}
+
+static void part(struct kap_buf *b, const char *boundary, const char *type, struct kap_str text)
+{
+    kap_buf_addf(b,
+                 "--%s\r\nContent-Type: text/%s; charset=UTF-8\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n",
+                 boundary, type);
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    kap_text_add_valid(&valid, text);
+    quoted_printable(b, kap_buf_str(&valid));
+}
+
+/* The same for every attempt and on every member, so that a mailbox shows one. */
+static uint64_t identity(const struct kap_event *ev)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const struct kap_str parts[] = { ev->topic, ev->task, ev->node, ev->run, ev->id };
+    for (size_t i = 0; i < KAP_COUNT(parts); i++) {
+        kap_buf_add(&b, parts[i]);
+        kap_buf_addc(&b, '\0');
+    }
+    kap_buf_addf(&b, "%lld %d %u", (long long)ev->time_ns, (int)ev->level, ev->nth);
+    return kap_str_hash(kap_buf_str(&b));
+}
+
+/* The details below a message that is too long for a subject. */
+static struct kap_str with_message(struct kap_str message, struct kap_str html, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_buf_adds(&b, "<pre>");
+    for (size_t i = 0; i < message.n; i++) {
+        const char c = message.p[i];
+        if (c == '&' || c == '<' || c == '>')
+            kap_buf_adds(&b, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
+        else
+            kap_buf_addc(&b, c);
+    }
+    kap_buf_adds(&b, "</pre>\n");
+    kap_buf_add(&b, html);
+    return kap_arena_str(arena, kap_buf_str(&b));
+}
+
+/* Links stand before the end of a whole document. */
+static struct kap_str with_links(struct kap_str html, struct kap_str links, struct kap_arena *arena)
+{
+    if (links.n == 0)
+        return html;
+    const char *text = kap_arena_str(arena, html).p, *end = strcasestr(text, "</body");
+    const size_t n = end ? (size_t)(end - text) : html.n;
+    return kap_str(kap_arena_printf(arena, "%.*s%.*s%s", (int)n, text, KAP_STR_ARG(links), text + n));
+}
+
+void kap_mail_write(struct kap_buf *out, const struct kap_mail *m, const struct kap_event *ev)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    KAP_AUTO_BUF struct kap_buf all = { 0 }, date = { 0 }, plain = { 0 };
+    for (size_t i = 0; i < m->to.n; i++)
+        kap_buf_addf(&all, "%s%.*s", i ? ", " : "", KAP_STR_ARG(m->to.v[i]));
+    const unsigned long long id = identity(ev), to = kap_str_hash(kap_buf_str(&all));
+    const char *boundary = kap_arena_printf(arena, "=_%016llx%016llx", id, to);
+    const struct kap_str message = one_line(ev->message, arena), subject = kap_cut(message, SUBJECT_CHARS, arena);
+    struct kap_str html = kap_event_details(ev, arena), from = m->from;
+    if (subject.p != message.p)
+        html = with_message(ev->message, html, arena);
+    kap_time_format(&date, m->sent_ns, KAP_STR("Mon, 02 Jan 2006 15:04:05 +0000"));
+    mailboxes(out, "From", (struct kap_strings){ &from, 1 });
+    mailboxes(out, "To", m->to);
+    header(out, "Subject", subject);
+    header(out, "Date", kap_buf_str(&date));
+    kap_buf_addf(out, "Message-ID: <%016llx.%016llx@kapacitor>\r\nMIME-Version: 1.0\r\n", id, to);
+    kap_buf_addf(out, "Content-Type: multipart/alternative; boundary=\"%s\"\r\n\r\n", boundary);
+    kap_mail_plain(&plain, html);
+    kap_buf_add(&plain, m->plain_links);
+    part(out, boundary, "plain", kap_buf_str(&plain));
+    part(out, boundary, "html", with_links(html, m->links, arena));
+    kap_buf_addf(out, "--%s--\r\n", boundary);
+}

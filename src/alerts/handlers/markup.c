@@ -1,0 +1,98 @@
+#include "alerts/handlers/markup.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "alerts/handlers/limits.h"
+
+#include <ctype.h>
+
+enum { ENTITY_BYTES = 10, LINK_BYTES = 2000, TAGS_MAX = 32 };
+
+static struct kap_str part(struct kap_str s, size_t from, size_t to)
+{
+    return kap_strn(s.p + from, to - from);
+}
+
+/* Where what begins at `i` ends, if it is an entity, a tag or a link; else i. */
+static size_t end_of_unit(struct kap_str s, size_t i)
+{
+    const struct kap_str rest = part(s, i, KAP_MIN(s.n, i + LINK_BYTES));
+    size_t n = 1;
+    const char *end = NULL;
+    if (rest.p[0] == '&') {
+        while (n < KAP_MIN(rest.n, (size_t)ENTITY_BYTES) && (isalnum((unsigned char)rest.p[n]) || rest.p[n] == '#'))
+            n++;
+        end = n > 1 && n < rest.n && rest.p[n] == ';' ? rest.p + n : NULL;
+    } else if (rest.p[0] == '<' && rest.n > 1 && (isalpha((unsigned char)rest.p[1]) || strchr("/!@#", rest.p[1]))) {
+        end = memchr(rest.p, '>', rest.n);
+    } else if (rest.p[0] == '[') {
+        const char *url = memmem(rest.p, rest.n, "](", 2);
+        end = url ? memchr(url, ')', (size_t)(rest.p + rest.n - url)) : NULL;
+    }
+    return end ? (size_t)(end - s.p) + 1 : i;
+}
+
+/* n, or before the entity, tag or link that it is in. */
+static size_t before_unit(struct kap_str s, size_t n)
+{
+    for (size_t i = 0; i < n;) {
+        const size_t end = s.p[i] && strchr("&<[", s.p[i]) ? end_of_unit(s, i) : i;
+        if (end > n)
+            return i;
+        i = KAP_MAX(end, i + 1);
+    }
+    return n;
+}
+
+/* What ends the blocks of code that are open. */
+static void close_code(struct kap_str s, struct kap_buf *out)
+{
+    bool open = false;
+    for (size_t i = 0; i + 3 <= s.n; i++) {
+        if (memcmp(s.p + i, "```", 3) != 0)
+            continue;
+        open = !open;
+        i += 2;
+    }
+    kap_buf_adds(out, open ? "\n```" : "");
+}
+
+/* What ends the tags that are open. */
+static void close_tags(struct kap_str s, struct kap_buf *out)
+{
+    struct kap_str open[TAGS_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        const size_t end = s.p[i] == '<' ? end_of_unit(s, i) : i;
+        if (end == i)
+            continue;
+        size_t name = i + 1;
+        while (name < end && isalnum((unsigned char)s.p[name]))
+            name++;
+        if (s.p[i + 1] == '/')
+            n -= n > 0;
+        else if (n < TAGS_MAX && name > i + 1)
+            open[n++] = part(s, i + 1, name);
+        i = end - 1;
+    }
+    while (n > 0) {
+        n--;
+        kap_buf_addf(out, "</%.*s>", KAP_STR_ARG(open[n]));
+    }
+}
+
+struct kap_str kap_cut_markup(struct kap_str s, size_t most, enum kap_markup markup, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf ends = { 0 };
+    size_t n = kap_prefix(s, most);
+    if (n == s.n)
+        return s;
+    for (size_t room = 0;; room = ends.n) { /* for the ends; with less text there may be fewer of them */
+        n = before_unit(s, kap_prefix(s, most - 1 - room));
+        kap_buf_reset(&ends);
+        (markup == KAP_HTML ? close_tags : close_code)(part(s, 0, n), &ends);
+        if (ends.n <= room || ends.n >= most)
+            break;
+    }
+    return kap_str(kap_arena_printf(arena, "%.*s" KAP_ELLIPSIS "%s", (int)n, s.p, ends.n ? ends.p : ""));
+}

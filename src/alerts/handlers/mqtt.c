@@ -1,0 +1,413 @@
+#include "alerts/notify/spec.h"
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/mqtt_websocket.h"
+#include "alerts/handlers/net.h"
+#include "alerts/handlers/util.h"
+
+#include <mosquitto.h>
+#include <pthread.h>
+#include <time.h>
+#include <unistd.h>
+
+#define TIMEOUT_NS (10 * KAP_S)
+
+struct options {
+    struct kap_str broker, topic;
+    int64_t qos;
+    bool retained;
+};
+
+struct config {
+    bool enabled, is_default, insecure_skip_verify;
+    struct kap_str name, url, client_id, username, password, ssl_ca, ssl_cert, ssl_key;
+};
+
+static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                            struct kap_error *err)
+{
+    return kap_arg_text(&((struct options *)options)->topic, arena, args, nargs, 0, "mqtt", err);
+}
+
+static const char *const qos_names[] = { "at-most-once", "at-least-once", "exactly-once" };
+
+/* The quality of service by its name; a number is read by the table. */
+static enum kap_status option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
+                              struct kap_error *err)
+{
+    const char *name = strcasecmp(key, "qos") == 0 ? json_string_value(value) : NULL;
+    if (!name)
+        return KAP_ENOTFOUND;
+    for (size_t i = 0; i < KAP_COUNT(qos_names); i++) {
+        if (strcmp(name, qos_names[i]) != 0)
+            continue;
+        ((struct options *)options)->qos = (int64_t)i;
+        return KAP_OK;
+    }
+    return kap_fail(err, KAP_EINVAL, "unknown 'qos' \"%s\": at-most-once, at-least-once, exactly-once, or 0 to 2",
+                    name);
+}
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, broker, "brokerName", "broker-name", "Broker. Default: the default one."),
+    KAP_TEMPLATE(STRING, topic, NULL, "topic", "MQTT topic; a template."),
+    KAP_OPTION(INT, qos, "qos", "qos", "Quality of service: 0, 1 or 2."),
+    KAP_OPTION(BOOL, retained, "retained", "retained",
+               "Let the broker keep the message for new subscribers (retained)."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use this broker."),
+    KAP_CONFIG(STRING, name, "name", "Name of the broker in scripts."),
+    KAP_CONFIG(BOOL, is_default, "default", "Use it where a script names none."),
+    KAP_CONFIG(STRING, url, "url", "URL: tcp://host:1883, ssl://host:8883, ws://host/path or wss://host/path."),
+    KAP_CONFIG(STRING, client_id, "client-id",
+               "Client ID. Default: a random one. In a cluster each member appends a suffix."),
+    KAP_CONFIG(STRING, username, "username", "User name."),
+    KAP_SECRET(password, "password", "Password."),
+    KAP_CONFIG_TLS,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->name = KAP_STR("default");
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    const struct options *o = options;
+    if (o->topic.n == 0)
+        return kap_fail(err, KAP_EINVAL, "missing MQTT topic");
+    if (o->qos < 0 || o->qos > 2)
+        return kap_fail(err, KAP_EINVAL, "invalid MQTT QoS level %lld", (long long)o->qos);
+    return kap_templates_check(o, props, err);
+}
+
+/* --- one message, one connection --- */
+
+struct session {
+    bool connected, published;
+    int refused; /* the broker's reason */
+    int mid;
+};
+
+static void on_connect(struct mosquitto *m, void *ctx, int rc)
+{
+    struct session *s = ctx;
+    s->connected = rc == 0;
+    s->refused = rc;
+}
+
+static void on_publish(struct mosquitto *m, void *ctx, int mid)
+{
+    struct session *s = ctx;
+    s->published |= mid == s->mid;
+}
+
+static int64_t mono_ns(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (int64_t)t.tv_sec * KAP_S + t.tv_nsec;
+}
+
+static int loop_until(struct mosquitto *m, const struct session *s, const bool *flag)
+{
+    const int64_t until_ns = mono_ns() + TIMEOUT_NS;
+    while (!*flag && !s->refused) {
+        if (mono_ns() > until_ns)
+            return MOSQ_ERR_CONN_LOST;
+        const int rc = mosquitto_loop(m, 100, 1);
+        if (rc != MOSQ_ERR_SUCCESS)
+            return rc;
+    }
+    return MOSQ_ERR_SUCCESS;
+}
+
+struct address {
+    const char *host, *username, *password; /* NULL: the URL names none */
+    int port;
+    bool tls, websocket;
+    struct kap_str path; /* of a WebSocket, "/mqtt" */
+};
+
+/* "host:port" or "[::1]:port"; without a port the usual one stays. */
+static bool split_host(struct kap_str rest, struct kap_arena *arena, struct address *a)
+{
+    const char *end = rest.n && *rest.p == '[' ? memchr(rest.p, ']', rest.n) : NULL;
+    const struct kap_str host = end ? kap_strn(rest.p + 1, (size_t)(end - rest.p) - 1) : rest;
+    const size_t past = end ? host.n + 2 : 0;
+    const char *colon = memchr(rest.p + past, ':', rest.n - past);
+    int64_t port = a->port;
+    if (colon && !kap_str_to_i64(kap_strn(colon + 1, (size_t)(rest.p + rest.n - colon) - 1), &port))
+        return false;
+    a->host = kap_cstr(arena, colon && !end ? kap_strn(rest.p, (size_t)(colon - rest.p)) : host);
+    a->port = (int)port;
+    return *a->host && port > 0 && port < 65536;
+}
+
+/* "tcp://user:password@host:port/"; false: not of that form. */
+static bool split_url(struct kap_str url, struct kap_arena *arena, struct address *a)
+{
+    const char *p = memmem(url.p, url.n, "://", 3);
+    if (!p)
+        return false;
+    const struct kap_str scheme = kap_strn(url.p, (size_t)(p - url.p));
+    static const struct {
+        const char *name;
+        int port;
+        bool tls, websocket;
+    } schemes[] = { { "tcp", 1883 },           { "mqtt", 1883 },        { "ssl", 8883, true },
+                    { "tls", 8883, true },     { "mqtts", 8883, true }, { "ws", 80, false, true },
+                    { "wss", 443, true, true } };
+    size_t i = 0;
+    while (i < KAP_COUNT(schemes) && !kap_str_is_nocase(scheme, schemes[i].name))
+        i++;
+    if (i == KAP_COUNT(schemes))
+        return false;
+    *a = (struct address){ .tls = schemes[i].tls, .port = schemes[i].port, .websocket = schemes[i].websocket };
+    struct kap_str rest = kap_strn(p + 3, (size_t)(url.p + url.n - p - 3));
+    const char *slash = memchr(rest.p, '/', rest.n);
+    a->path = slash ? kap_strn(slash, (size_t)(rest.p + rest.n - slash)) : KAP_STR("/");
+    rest.n = slash ? (size_t)(slash - rest.p) : rest.n;
+    const char *at = memrchr(rest.p, '@', rest.n);
+    if (at) {
+        const struct kap_str user = kap_strn(rest.p, (size_t)(at - rest.p));
+        const char *colon = memchr(user.p, ':', user.n);
+        a->username = kap_cstr(arena, colon ? kap_strn(user.p, (size_t)(colon - user.p)) : user);
+        a->password = colon ? kap_cstr(arena, kap_strn(colon + 1, (size_t)(at - colon) - 1)) : "";
+        rest = kap_strn(at + 1, rest.n - user.n - 1);
+    }
+    return split_host(rest, arena, a);
+}
+
+#define BAD_URL "the url must be tcp://host:port, ssl://host:port, ws://host:port/path or wss://host:port/path"
+
+static const char *foresee(const void *options, const void *config)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct address address;
+    return !config || split_url(((const struct config *)config)->url, arena, &address) ? NULL : BAD_URL;
+}
+
+/* "+" and "#" are no part of a name, though a tag may have them. */
+static struct kap_str topic_of(struct kap_str rendered, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    kap_text_add_valid(&valid, rendered);
+    char *topic = kap_arena_strdup(arena, kap_cstr(arena, kap_buf_str(&valid)));
+    for (char *p = topic; *p; p++)
+        *p = (char)(*p == '+' || *p == '#' ? '_' : *p);
+    return kap_str(topic);
+}
+
+static int set_up(struct mosquitto *m, const struct config *c, const struct address *a)
+{
+    const char *username = c->username.n ? c->username.p : a->username;
+    const char *password = c->username.n ? c->password.p : a->password;
+    mosquitto_connect_callback_set(m, on_connect);
+    mosquitto_publish_callback_set(m, on_publish);
+    if (username && mosquitto_username_pw_set(m, username, password) != MOSQ_ERR_SUCCESS)
+        return MOSQ_ERR_INVAL;
+    if (!a->tls)
+        return MOSQ_ERR_SUCCESS;
+    const char *file = getenv("SSL_CERT_FILE"), *folder = getenv("SSL_CERT_DIR"); /* as kap_http_trust() */
+    if (c->ssl_ca.n)
+        file = c->ssl_ca.p;
+    else if (!file || access(file, R_OK) != 0)
+        file = NULL;
+    const int rc = mosquitto_tls_set(m, file,
+                                     c->ssl_ca.n         ? NULL
+                                     : folder && *folder ? folder
+                                                         : "/etc/ssl/certs",
+                                     c->ssl_cert.n ? c->ssl_cert.p : NULL, c->ssl_key.n ? c->ssl_key.p : NULL, NULL);
+    if (rc != MOSQ_ERR_SUCCESS)
+        return rc;
+    if (c->insecure_skip_verify)
+        mosquitto_tls_opts_set(m, 0, NULL, NULL);
+    return mosquitto_tls_insecure_set(m, c->insecure_skip_verify);
+}
+
+static enum kap_verdict publish(struct mosquitto *m, struct session *s, const struct options *o,
+                                const struct kap_handler_env *env, struct kap_str topic, struct kap_str text,
+                                struct kap_error *err)
+{
+    int rc = loop_until(m, s, &s->connected);
+    if (rc == MOSQ_ERR_SUCCESS && s->refused) {
+        kap_fail(err, KAP_EIO, "mqtt: the broker refused: %s", mosquitto_connack_string(s->refused));
+        return KAP_RETRY;
+    }
+    if (rc == MOSQ_ERR_SUCCESS && !kap_may_leave(env))
+        return KAP_RETRY;
+    if (rc == MOSQ_ERR_SUCCESS)
+        rc = mosquitto_publish(m, &s->mid, topic.p, (int)text.n, text.p, (int)o->qos, o->retained);
+    if (rc == MOSQ_ERR_SUCCESS && !kap_tcp_taken(mosquitto_socket(m), env, TIMEOUT_NS))
+        rc = MOSQ_ERR_CONN_LOST;
+    if (rc == MOSQ_ERR_SUCCESS)
+        rc = loop_until(m, s, &s->published);
+    if (rc == MOSQ_ERR_SUCCESS)
+        return KAP_SENT;
+    kap_fail(err, KAP_EIO, "mqtt: %s", mosquitto_strerror(rc));
+    return rc == MOSQ_ERR_INVAL || rc == MOSQ_ERR_PAYLOAD_SIZE || rc == MOSQ_ERR_MALFORMED_UTF8 ? KAP_GIVE_UP
+                                                                                                : KAP_RETRY;
+}
+
+/* Brokers close the connection of a client when another one uses its ID: clients with the same ID take turns. */
+static struct kap_map *turns; /* client ID: pthread_mutex_t, kept */
+static pthread_mutex_t turns_lock = PTHREAD_MUTEX_INITIALIZER;
+
+/* NULL: without an ID the library makes up one for each connection. */
+static pthread_mutex_t *turn_of(const struct config *c)
+{
+    if (c->client_id.n == 0)
+        return NULL;
+    pthread_mutex_lock(&turns_lock);
+    if (!turns)
+        turns = kap_map_new();
+    pthread_mutex_t *turn = kap_map_get(turns, c->client_id);
+    if (!turn) {
+        turn = KAP_NEW(pthread_mutex_t);
+        pthread_mutex_init(turn, NULL);
+        kap_map_put(turns, c->client_id, turn);
+    }
+    pthread_mutex_unlock(&turns_lock);
+    return turn;
+}
+
+/* "kapacitor-1f0e92ab": members of a cluster have the same configuration, and one ID would have them end each other's
+ * connections. */
+static const char *client_id(const struct config *c, const struct kap_handler_env *env, struct kap_arena *arena)
+{
+    enum { PART = 8 };
+    if (c->client_id.n == 0 || !env->has_peers)
+        return c->client_id.n ? c->client_id.p : NULL;
+    return kap_arena_printf(arena, "%.*s-%.*s", KAP_STR_ARG(c->client_id), (int)KAP_MIN(env->server_id.n, (size_t)PART),
+                            env->server_id.p);
+}
+
+/* Brokers that are not reached by WebSocket. */
+static enum kap_verdict send_by_library(const struct config *c, const struct address *a, const struct options *o,
+                                        const struct kap_handler_env *env, const struct kap_mqtt_message *msg,
+                                        struct kap_error *err)
+{
+    struct session s = { 0 };
+    struct mosquitto *m = mosquitto_new(msg->client_id, true, &s);
+    enum kap_verdict verdict = KAP_RETRY;
+    int rc = m ? set_up(m, c, a) : MOSQ_ERR_NOMEM;
+    if (rc == MOSQ_ERR_SUCCESS)
+        rc = mosquitto_connect(m, a->host, a->port, 30);
+    if (rc == MOSQ_ERR_SUCCESS)
+        verdict = publish(m, &s, o, env, msg->topic, msg->text, err);
+    else
+        kap_fail(err, KAP_EIO, "mqtt: %s: %s", a->host, mosquitto_strerror(rc));
+    if (m) {
+        mosquitto_disconnect(m);
+        mosquitto_destroy(m);
+    }
+    return verdict;
+}
+
+static enum kap_verdict send_by_websocket(const struct config *c, const struct address *a,
+                                          const struct kap_handler_env *env, struct kap_mqtt_message *msg,
+                                          struct kap_arena *arena, struct kap_error *err)
+{
+    const bool is_ipv6 = strchr(a->host, ':') != NULL;
+    const struct kap_websocket_options broker = {
+        .url = kap_str(kap_arena_printf(arena, is_ipv6 ? "%s://[%s]:%d%.*s" : "%s://%s:%d%.*s", a->tls ? "wss" : "ws",
+                                        a->host, a->port, KAP_STR_ARG(a->path))),
+        .protocol = "mqtt",
+        .ca_file = c->ssl_ca.n ? c->ssl_ca.p : NULL,
+        .cert_file = c->ssl_cert.n ? c->ssl_cert.p : NULL,
+        .key_file = c->ssl_key.n ? c->ssl_key.p : NULL,
+        .skip_verify = c->insecure_skip_verify,
+        .timeout_ns = TIMEOUT_NS,
+    };
+    msg->username = c->username.n ? c->username.p : a->username;
+    msg->password = c->username.n ? c->password.p : a->password;
+    return kap_mqtt_send_by_websocket(&broker, msg, env, err);
+}
+
+static void start_library(void)
+{
+    mosquitto_lib_init();
+}
+
+static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_error *err)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    const struct options *o = options;
+    const struct config *c = env->config;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_str topic;
+    struct address address;
+    if (!split_url(c->url, arena, &address)) {
+        kap_fail(err, KAP_EINVAL, "mqtt: %s", BAD_URL);
+        return KAP_GIVE_UP;
+    }
+    if (kap_event_render("topic", o->topic, ev, env, arena, &topic, err) != KAP_OK)
+        return KAP_GIVE_UP;
+    kap_say(env, ev->message);
+    pthread_once(&once, start_library);
+    pthread_mutex_t *turn = turn_of(c);
+    if (turn)
+        pthread_mutex_lock(turn);
+    struct kap_mqtt_message msg = { .client_id = client_id(c, env, arena),
+                                    .topic = topic_of(topic, arena),
+                                    .text = ev->message,
+                                    .qos = (int)o->qos,
+                                    .retained = o->retained };
+    const enum kap_verdict verdict = address.websocket ? send_by_websocket(c, &address, env, &msg, arena, err)
+                                                       : send_by_library(c, &address, o, env, &msg, err);
+    if (turn)
+        pthread_mutex_unlock(turn);
+    return verdict;
+}
+
+static const struct kap_handler_test tests[] = {
+    { "broker-name", NULL, NULL },       { "topic", NULL, "\"\"" },  { "message", ".message", "\"test MQTT message\"" },
+    { "qos", NULL, "\"at-most-once\"" }, { "retained", NULL, NULL }, { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "name", "must specify a name for the mqtt broker" },
+    { "url", "must specify a url for mqtt service" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_mqtt = {
+    .kind = "mqtt",
+    .method = "mqtt",
+    .shown = "MQTTHandler",
+    .doc = "Publishes the message of each event to an MQTT broker.",
+    .signature = "(topic string)",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .args = args,
+    .props = props,
+    .option = option,
+    .check = check,
+    .inline_failed = "failed to create MQTT handler",
+    .foresee = foresee,
+    .section = "mqtt",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .config_many = true,
+    .config_name = "name",
+    .named_by = offsetof(struct options, broker),
+    .send = send,
+};

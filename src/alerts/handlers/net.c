@@ -1,0 +1,151 @@
+#include "alerts/handlers/net.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+
+#include <errno.h>
+#include <linux/sockios.h>
+#include <netdb.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+static int64_t mono_ns(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (int64_t)t.tv_sec * KAP_S + t.tv_nsec;
+}
+
+/* False: the time is over. */
+static bool wait_for(int fd, short events, int64_t until_ns)
+{
+    for (;;) {
+        const int64_t left_ns = until_ns - mono_ns();
+        if (left_ns <= 0)
+            return false;
+        struct pollfd p = { .fd = fd, .events = events };
+        const int rc = poll(&p, 1, (int)KAP_MIN(left_ns / KAP_MS + 1, 60000));
+        if (rc > 0)
+            return true;
+        if (rc < 0 && errno != EINTR)
+            return true; /* the next call on the socket says what is wrong */
+    }
+}
+
+static int connect_one(const struct addrinfo *a, int64_t until_ns, int *error)
+{
+    const int fd = socket(a->ai_family, a->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, a->ai_protocol);
+    if (fd < 0) {
+        *error = errno;
+        return -1;
+    }
+    socklen_t size = sizeof *error;
+    *error = connect(fd, a->ai_addr, a->ai_addrlen) == 0 ? 0 : errno;
+    if (*error == EINPROGRESS) {
+        if (!wait_for(fd, POLLOUT, until_ns))
+            *error = ETIMEDOUT;
+        else if (getsockopt(fd, SOL_SOCKET, SO_ERROR, error, &size) < 0)
+            *error = errno;
+    }
+    if (*error == 0)
+        return fd;
+    close(fd);
+    return -1;
+}
+
+static int send_all(int fd, struct kap_str data, int64_t until_ns)
+{
+    while (data.n) {
+        const ssize_t n = send(fd, data.p, data.n, MSG_NOSIGNAL);
+        if (n >= 0) {
+            data.p += n;
+            data.n -= (size_t)n;
+        } else if (errno == EAGAIN) {
+            if (!wait_for(fd, POLLOUT, until_ns))
+                return ETIMEDOUT;
+        } else if (errno != EINTR) {
+            return errno;
+        }
+    }
+    return 0;
+}
+
+bool kap_tcp_taken(int fd, const struct kap_handler_env *env, int64_t timeout_ns)
+{
+    const struct linger none = { .l_onoff = 1 };
+    const int64_t began_ns = mono_ns();
+    int unsent = 0;
+    useconds_t pause_us = 50;
+    while (ioctl(fd, SIOCOUTQ, &unsent) == 0 && unsent > 0) {
+        const int64_t waited_ns = mono_ns() - began_ns;
+        if (waited_ns > timeout_ns || (waited_ns > KAP_S && !kap_may_leave(env))) {
+            setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof none);
+            return false;
+        }
+        usleep(pause_us);
+        pause_us = KAP_MIN(2 * pause_us, 50000U);
+    }
+    return true;
+}
+
+/* A reset that comes now means that the data was not taken. */
+static int end_sending(int fd)
+{
+    int error = 0;
+    socklen_t size = sizeof error;
+    shutdown(fd, SHUT_WR);
+    return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0 ? errno : error;
+}
+
+static void read_answer(int fd, int64_t until_ns, struct kap_buf *answer)
+{
+    char chunk[512];
+    if (!wait_for(fd, POLLIN, until_ns))
+        return;
+    const ssize_t n = recv(fd, chunk, sizeof chunk, 0);
+    kap_buf_addn(answer, chunk, n > 0 ? (size_t)n : 0);
+}
+
+static enum kap_status split(struct kap_str address, char **host, char **port, struct kap_error *err)
+{
+    const char *colon = memrchr(address.p, ':', address.n);
+    if (!colon)
+        return kap_fail(err, KAP_EINVAL, "dial tcp: address %.*s: missing port in address", KAP_STR_ARG(address));
+    struct kap_str h = kap_strn(address.p, (size_t)(colon - address.p));
+    const struct kap_str p = kap_strn(colon + 1, (size_t)(address.p + address.n - colon - 1));
+    if (h.n >= 2 && h.p[0] == '[' && h.p[h.n - 1] == ']')
+        h = kap_strn(h.p + 1, h.n - 2);
+    *host = kap_strndup(h.n ? h.p : "localhost", h.n ? h.n : strlen("localhost"));
+    *port = kap_strndup(p.p, p.n);
+    return KAP_OK;
+}
+
+enum kap_status kap_tcp_ask(const struct kap_tcp_call *call, struct kap_buf *answer, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *host = NULL, *port = NULL;
+    KAP_TRY(split(call->address, &host, &port, err));
+    const int64_t until_ns = mono_ns() + call->timeout_ns;
+    const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
+    struct addrinfo *all;
+    const int rc = getaddrinfo(host, port, &hints, &all);
+    if (rc != 0)
+        return kap_fail(err, KAP_EIO, "dial tcp: lookup %s: %s", host, gai_strerror(rc));
+    int error = 0, fd = -1;
+    for (const struct addrinfo *a = all; a && fd < 0; a = a->ai_next)
+        fd = connect_one(a, until_ns, &error);
+    freeaddrinfo(all);
+    if (fd < 0)
+        return kap_fail(err, KAP_EIO, "dial tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error));
+    error = kap_may_leave(call->env) ? send_all(fd, call->data, until_ns) : ECANCELED;
+    if (error == 0 && answer)
+        read_answer(fd, mono_ns() + call->wait_ns, answer);
+    if (error == 0)
+        error = end_sending(fd);
+    if (error == 0 && !kap_tcp_taken(fd, call->env, until_ns - mono_ns()))
+        error = ETIMEDOUT;
+    close(fd);
+    return error ? kap_fail(err, KAP_EIO, "tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error)) : KAP_OK;
+}

@@ -1,0 +1,171 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+/* https://docs.ntfy.sh/publish/#publish-as-json; longer messages become attachments, which few read. */
+enum { TEXT_BYTES = 4096, TITLE_CHARS = 250, BUTTONS = 3 };
+
+struct options {
+    struct kap_str topic, title, click;
+    struct kap_strings tags;
+    int64_t priority;
+};
+
+struct config {
+    bool enabled, global, state_changes_only, insecure_skip_verify;
+    struct kap_str url, topic, token, username, password;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, topic, "topic", "topic", "Topic to publish to. Default: that of the configuration."),
+    KAP_OPTION(STRING, title, "title", "title", "Title of the notification. Default: the event ID."),
+    KAP_OPTION(STRING, click, "click", "click",
+               "URL that is opened when the notification is tapped. Default: the alert on the web page."),
+    KAP_OPTION(STRINGS, tags, "tags", "tags", "Tags and emoji codes. Default: one for the level."),
+    KAP_OPTION(INT, priority, "priority", "priority", "1 (lowest) to 5; by the level when 0."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use ntfy."),
+    KAP_CONFIG(STRING, url, "url", "URL of the server."),
+    KAP_CONFIG(STRING, topic, "topic", "Default topic."),
+    KAP_SECRET(token, "token", "Access token."),
+    KAP_CONFIG(STRING, username, "username", "User, instead of a token."),
+    KAP_SECRET(password, "password", "Password."),
+    KAP_CONFIG_GLOBAL,
+    KAP_CONFIG_INSECURE,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->url = KAP_STR("https://ntfy.sh");
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    const int64_t priority = ((const struct options *)options)->priority;
+    return priority < 0 || priority > 5
+               ? kap_fail(err, KAP_EINVAL, "ntfy: priority must be 1 to 5, not %lld", (long long)priority)
+               : KAP_OK;
+}
+
+/* The server of a URL that was copied with its topic: ntfy is always at the root of its host. */
+static struct kap_str server_of(struct kap_str url, struct kap_str *topic)
+{
+    const char *host = memmem(url.p, url.n, "://", 3);
+    const size_t from = host ? (size_t)(host - url.p) + 3 : 0;
+    const char *slash = memchr(url.p + from, '/', url.n - from);
+    struct kap_str path = slash ? kap_strn(slash + 1, (size_t)(url.p + url.n - slash) - 1) : KAP_STR("");
+    while (path.n && path.p[path.n - 1] == '/')
+        path.n--;
+    if (path.n == 0)
+        return url;
+    *topic = kap_or(*topic, path);
+    return kap_strn(url.p, (size_t)(slash - url.p));
+}
+
+/* https://docs.ntfy.sh/publish/#action-buttons. Answers are sent from the phone, without a browser. The notification itself
+ * opens the alert. */
+static void write_buttons(struct kap_json *j, const struct kap_links *links)
+{
+    if (links->n < 2)
+        return;
+    kap_json_key(j, "actions");
+    kap_json_array(j);
+    for (size_t i = 1; i < KAP_MIN(links->n, (size_t)BUTTONS + 1); i++) {
+        const bool answers = i <= links->nanswers;
+        kap_json_object(j);
+        kap_json_text(j, "action", answers ? KAP_STR("http") : KAP_STR("view"));
+        kap_json_text(j, "label", links->all[i].text);
+        kap_json_text(j, "url", links->all[i].url);
+        if (answers)
+            kap_json_text(j, "method", KAP_STR("POST"));
+        kap_json_key(j, "clear");
+        kap_json_bool(j, answers);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    static const int64_t priorities[] = { 3, 2, 4, 5 };
+    static const char *const emoji[] = { "white_check_mark", "information_source", "warning", "rotating_light" };
+    const struct options *o = options;
+    const struct config *c = env->config;
+    struct kap_str topic = kap_or(o->topic, c->topic);
+    const struct kap_str server = server_of(c->url, &topic);
+    if (topic.n == 0)
+        return kap_fail(err, KAP_EINVAL, "ntfy: no topic is given");
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_text(j, "topic", topic);
+    kap_json_text(j, "title", kap_cut(kap_or(o->title, ev->id), TITLE_CHARS, arena));
+    kap_json_text(j, "message", kap_cut_bytes(ev->message, TEXT_BYTES, arena));
+    kap_json_key(j, "priority");
+    kap_json_i64(j, o->priority ? o->priority : priorities[ev->level]);
+    struct kap_str by_level = kap_str(emoji[ev->level]);
+    kap_json_texts(j, "tags", o->tags.n ? o->tags : (struct kap_strings){ &by_level, 1 });
+    const struct kap_str click = kap_or(o->click, links.page);
+    if (click.n)
+        kap_json_text(j, "click", click);
+    write_buttons(j, &links);
+    KAP_TRY(kap_body_post(&body, arena, server, ret));
+    if (c->token.n)
+        ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p));
+    ret->username = c->token.n ? NULL : c->username.p;
+    ret->password = c->password.p;
+    ret->skip_verify = c->insecure_skip_verify;
+    return KAP_OK;
+}
+
+/* Error 42908: the day's messages are used up. */
+static const struct kap_http_rule rules[] = {
+    { 429, "code", "42908", KAP_RETRY, 900 },
+    { 429, .verdict = KAP_RETRY, .pause_s = 5 },
+    { 0 },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "topic", NULL, NULL },
+    { "title", NULL, "\"test\"" },
+    { "message", ".message", "\"test ntfy message\"" },
+    { "level", ".level", "\"CRITICAL\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "url", "must specify url" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_ntfy = {
+    .kind = "ntfy",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "ntfy",
+    .doc = "Publishes the message of each event to a topic of ntfy.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .check = check,
+    .section = "ntfy",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .build = build,
+    .rules = rules,
+    .error_member = "error",
+};

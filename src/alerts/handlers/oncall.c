@@ -1,0 +1,43 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/util.h"
+
+struct options {
+    struct kap_str schedule; /* the first member: see kap_handler_type.escalates */
+};
+
+static void init(void *options)
+{
+    ((struct options *)options)->schedule = KAP_STR("");
+}
+
+static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                            struct kap_error *err)
+{
+    return kap_arg_text(&((struct options *)options)->schedule, arena, args, nargs, 0, "onCall", err);
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    return ((const struct options *)options)->schedule.n ? KAP_OK
+                                                         : kap_fail(err, KAP_EINVAL, "must specify a schedule");
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(STRING, struct options, schedule, NULL, "schedule", "The schedule whose people are notified."),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_handler_type kap_handler_oncall = {
+    .kind = "oncall",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "onCall",
+    .doc = "Notifies the people of a schedule, one after the other, until somebody has acknowledged the alert.",
+    .signature = "(schedule string)",
+    .options_size = sizeof(struct options),
+    .literal = true,
+    .init = init,
+    .args = args,
+    .props = props,
+    .check = check,
+    .escalates = true,
+};

@@ -1,0 +1,203 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/opsgenie2.h"
+
+#include <openssl/evp.h>
+
+/* Limits: https://docs.opsgenie.com/docs/alerts-and-alert-fields */
+enum { MESSAGE_CHARS = 130, KEY_CHARS = 512, TEXT_CHARS = 15000, DETAILS_CHARS = 8000, NOTE_CHARS = 25000 };
+
+#define options kap_opsgenie_options /* for the macros of tables */
+#define config kap_opsgenie_config
+
+const struct kap_prop kap_opsgenie_props[] = {
+    KAP_OPTION(STRINGS, teams, "teams", "teams-list", "Teams that are notified. Default: that of the configuration."),
+    KAP_OPTION(STRINGS, recipients, "recipients", "recipients-list",
+               "Users that are notified. Default: that of the configuration."),
+    KAP_OPTION(STRING, recovery_action, "recoveryAction", "recovery_action",
+               "close: close the alert on recovery; notes: add a note."),
+    KAP_OPTION(FLAG, details, "details", "details", "Send the event's details as the description."),
+    KAP_PROPS_END,
+};
+
+const struct kap_prop kap_opsgenie_config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use OpsGenie."),
+    KAP_SECRET(api_key, "api-key", "API key."),
+    KAP_CONFIG(STRINGS, teams, "teams", "Teams that are notified."),
+    KAP_CONFIG(STRINGS, recipients, "recipients", "Users that are notified."),
+    KAP_CONFIG(STRING, url, "url", "URL of the alerts API."),
+    KAP_CONFIG(STRING, recovery_action, "recovery_action", "close: close the alert on recovery; notes: add a note."),
+    KAP_CONFIG(BOOL, details, "details", "Send the event's details as the description."),
+    KAP_CONFIG(BOOL, global, "global", "All alerts use this handler."),
+    KAP_PROPS_END,
+};
+
+#undef options
+#undef config
+
+void kap_opsgenie_init(void *options)
+{
+    kap_props_empty(options, kap_opsgenie_props);
+}
+
+void kap_opsgenie_config_init(void *config, struct kap_str url, struct kap_str recovery_action)
+{
+    kap_props_empty(config, kap_opsgenie_config_props);
+    ((struct kap_opsgenie_config *)config)->url = url;
+    ((struct kap_opsgenie_config *)config)->recovery_action = recovery_action;
+}
+
+static void config_init(void *config)
+{
+    kap_opsgenie_config_init(config, KAP_STR("https://api.opsgenie.com/v2/alerts"), KAP_STR("notes"));
+}
+
+/* RFC 4648 section 5, with padding. */
+static struct kap_str url_base64(struct kap_str s, struct kap_arena *arena)
+{
+    char *out = kap_arena_alloc(arena, (s.n + 2) / 3 * 4 + 1);
+    EVP_EncodeBlock((unsigned char *)out, (const unsigned char *)s.p, (int)s.n);
+    for (char *p = out; *p; p++)
+        *p = (char)(*p == '+' ? '-' : *p == '/' ? '_' : *p);
+    return kap_str(out);
+}
+
+static bool known_action(struct kap_str action)
+{
+    return kap_str_is(action, "close") || kap_str_is(action, "notes");
+}
+
+static enum kap_status build_recovery(const struct kap_opsgenie_options *o, const struct kap_opsgenie_config *c,
+                                      const struct kap_event *ev, struct kap_str alias, struct kap_arena *arena,
+                                      struct kap_http_out *ret)
+{
+    struct kap_str action = known_action(o->recovery_action) ? o->recovery_action : c->recovery_action;
+    if (!known_action(action))
+        action = KAP_STR("notes");
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_text(j, "note", kap_cut(ev->message, NOTE_CHARS, arena));
+    const struct kap_str url = kap_url_join(arena, c->url, alias);
+    const char *full = kap_arena_printf(arena, "%s/%s?identifierType=alias", url.p, action.p);
+    return kap_body_post(&body, arena, kap_str(full), ret);
+}
+
+static void write_details(struct kap_json *j, const struct kap_event *ev, struct kap_str link)
+{
+    kap_json_key(j, "details");
+    kap_json_object(j);
+    if (ev->nrows)
+        kap_json_text(j, "Kapacitor Task Name", kap_sym_str(ev->rows[0]->name));
+    kap_json_text(j, "Level", kap_str(kap_level_name(ev->level)));
+    kap_json_text(j, "Monitoring Tool", KAP_STR("Kapacitor"));
+    if (link.n)
+        kap_json_text(j, "Kapacitor Alert", link);
+    size_t used = 0;
+    for (uint32_t i = 0; ev->nrows && i < ev->rows[0]->tags->n; i++) {
+        const struct kap_tag *t = &ev->rows[0]->tags->v[i];
+        used += t->key->n + t->val.n;
+        if (used + link.n <= DETAILS_CHARS - 200) /* what is said before takes some, too */
+            kap_json_text(j, t->key->s, t->val);
+    }
+    kap_json_object_end(j);
+}
+
+/* An ID of Atlassian: 8-4-4-4-12 hexadecimal digits. */
+static bool is_uuid(struct kap_str s)
+{
+    bool good = s.n == 36;
+    for (size_t i = 0; good && i < s.n; i++) {
+        const bool dash = i == 8 || i == 13 || i == 18 || i == 23;
+        good = dash ? s.p[i] == '-' : strchr("0123456789abcdefABCDEF", s.p[i]) != NULL;
+    }
+    return good;
+}
+
+static void write_responder(struct kap_json *j, struct kap_str who, const char *type, const char *named)
+{
+    kap_json_object(j);
+    kap_json_text(j, "type", kap_str(type));
+    kap_json_text(j, is_uuid(who) ? "id" : named, who);
+    kap_json_object_end(j);
+}
+
+static void write_responders(struct kap_json *j, struct kap_strings teams, struct kap_strings users)
+{
+    if (teams.n + users.n == 0)
+        return;
+    kap_json_key(j, "responders");
+    kap_json_array(j);
+    for (size_t i = 0; i < teams.n; i++)
+        write_responder(j, teams.v[i], "team", "name");
+    for (size_t i = 0; i < users.n; i++)
+        write_responder(j, users.v[i], "user", "username");
+    kap_json_array_end(j);
+}
+
+static enum kap_status build_alert(const struct kap_opsgenie_options *o, const struct kap_handler_env *env,
+                                   const struct kap_event *ev, struct kap_str alias, struct kap_arena *arena,
+                                   struct kap_http_out *ret)
+{
+    const struct kap_opsgenie_config *c = env->config;
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    static const char *const priorities[] = { "", "P5", "P3", "P1" };
+    const struct kap_str details = o->details || c->details ? kap_event_details(ev, arena) : KAP_STR("");
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_text(j, "alias", alias);
+    kap_json_text(j, "description", kap_cut(details.n ? details : kap_event_data_text(ev, arena), TEXT_CHARS, arena));
+    write_details(j, ev, links.page);
+    kap_json_text(j, "entity", kap_cut(ev->id, KEY_CHARS, arena));
+    kap_json_text(j, "message", kap_cut(ev->message, MESSAGE_CHARS, arena));
+    kap_json_text(j, "note", KAP_STR(""));
+    kap_json_text(j, "priority", kap_str(priorities[ev->level]));
+    write_responders(j, o->teams.n ? o->teams : c->teams, o->recipients.n ? o->recipients : c->recipients);
+    return kap_body_post(&body, arena, c->url, ret);
+}
+
+enum kap_status kap_opsgenie_build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                   struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct kap_opsgenie_options *o = options;
+    const struct kap_opsgenie_config *c = env->config;
+    const struct kap_str alias = kap_cut_key(url_base64(ev->id, arena), KEY_CHARS, arena);
+    KAP_TRY(ev->level == KAP_LEVEL_OK ? build_recovery(o, c, ev, alias, arena, ret)
+                                      : build_alert(o, env, ev, alias, arena, ret));
+    ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: GenieKey %s", c->api_key.p));
+    return KAP_OK;
+}
+
+const struct kap_handler_test kap_opsgenie_tests[] = {
+    { "teams", "teams-list", NULL },
+    { "recipients", "recipients-list", NULL },
+    { "recovery_action", NULL, NULL },
+    { "message-type", ".level", "\"CRITICAL\"" },
+    { "message", ".message", "\"test opsgenie message\"" },
+    { "entity-id", ".id", "\"testEntityID\"" },
+    { 0 },
+};
+
+const struct kap_handler_need kap_opsgenie_needs[] = {
+    { "api-key", "api-key cannot be empty" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_opsgenie2 = {
+    .kind = "opsgenie2",
+    .deliver = KAP_DELIVER_INCIDENT,
+    .method = "opsGenie2",
+    .doc = "Creates alerts in OpsGenie, and closes them or adds a note on recovery.",
+    .signature = "()",
+    .options_size = sizeof(struct kap_opsgenie_options),
+    .init = kap_opsgenie_init,
+    .props = kap_opsgenie_props,
+    .section = "opsgenie2",
+    .config_size = sizeof(struct kap_opsgenie_config),
+    .config_init = config_init,
+    .config_props = kap_opsgenie_config_props,
+    .config_needs = kap_opsgenie_needs,
+    .tests = kap_opsgenie_tests,
+    .build = kap_opsgenie_build,
+    .wants_text = true,
+    .error_member = "message",
+};

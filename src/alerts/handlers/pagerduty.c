@@ -1,0 +1,95 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+/* The Events API, version 1; new integrations use pagerduty2. */
+
+#define TEXT_CHARS 1024
+
+struct options {
+    struct kap_str service_key;
+};
+
+struct config {
+    bool enabled, global;
+    struct kap_str url, service_key;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, service_key, "serviceKey", "service-key", "Service key. Default: that of the configuration."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use PagerDuty."),
+    KAP_CONFIG(STRING, url, "url", "URL of the Events API, version 1."),
+    KAP_SECRET(service_key, "service-key", "Service key."),
+    KAP_CONFIG(BOOL, global, "global", "All alerts use this handler."),
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->url = KAP_STR("https://events.pagerduty.com/generic/2010-04-15/create_event.json");
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    if (ev->level == KAP_LEVEL_INFO) /* which is no failure of the delivery */
+        return kap_fail(err, KAP_ENOTFOUND, "AlertLevel 'info' is currently ignored by the PagerDuty service");
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_text(j, "client", KAP_STR("kapacitor"));
+    kap_json_text(j, "client_url", kap_or(links.page, env->api_url));
+    kap_json_text(j, "description", kap_cut(ev->message, TEXT_CHARS, arena));
+    kap_json_text(j, "details", kap_event_details(ev, arena));
+    kap_json_text(j, "event_type", ev->level == KAP_LEVEL_OK ? KAP_STR("resolve") : KAP_STR("trigger"));
+    kap_json_text(j, "incident_key", kap_cut_key(ev->id, 255, arena));
+    kap_json_text(j, "service_key", kap_or(o->service_key, c->service_key));
+    return kap_body_post(&body, arena, c->url, ret);
+}
+
+/* This API says 403 where others say 429. */
+static const struct kap_http_rule rules[] = {
+    { 403, .verdict = KAP_RETRY, .pause_s = 10 },
+    { 0 },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "incident-key", ".id", "\"testIncidentKey\"" },
+    { "description", ".message", "\"test pagerduty message\"" },
+    { "details", ".details", "\"\"" },
+    { "level", ".level", "\"CRITICAL\"" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_pagerduty = {
+    .kind = "pagerduty",
+    .deliver = KAP_DELIVER_INCIDENT,
+    .method = "pagerDuty",
+    .doc = "Triggers and resolves incidents of PagerDuty by the Events API, version 1.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .section = "pagerduty",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .tests = tests,
+    .build = build,
+    .wants_text = true,
+    .body_bytes = 512000,
+    .rules = rules,
+    .error_member = "message,errors",
+};

@@ -1,0 +1,228 @@
+#include "alerts/notify/spec.h"
+#include "base/gotime.h"
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+/* Format: https://developer.pagerduty.com/docs/events-api-v2-overview */
+
+enum { SUMMARY_CHARS = 1024, KEY_CHARS = 255, EVENT_BYTES = 512000 };
+
+struct link {
+    struct kap_str href, text; /* templates; an empty text is the link itself */
+};
+
+struct options {
+    struct kap_str routing_key;
+    struct link *links;
+    size_t nlinks;
+};
+
+struct config {
+    bool enabled, global;
+    struct kap_str url, routing_key;
+};
+
+static void add_link(struct options *o, struct kap_arena *arena, struct link link)
+{
+    o->links = KAP_ARENA_ROOM(arena, o->links, o->nlinks);
+    o->links[o->nlinks++] = link;
+}
+
+static enum kap_status set_link(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                struct kap_error *err)
+{
+    struct link link = { .text = KAP_STR("") };
+    KAP_TRY(kap_arg_text(&link.href, arena, args, nargs, 0, "link", err));
+    if (nargs > 1)
+        KAP_TRY(kap_arg_text(&link.text, arena, args, nargs, 1, "link", err));
+    add_link(options, arena, link);
+    return KAP_OK;
+}
+
+static enum kap_status option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
+                              struct kap_error *err)
+{
+    static const char *const names[] = { "href", "text", NULL };
+    if (strcasecmp(key, "links") != 0)
+        return KAP_ENOTFOUND;
+    if (!json_is_array(value))
+        return kap_option_no_list(err, key, value);
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        struct kap_str texts[2];
+        KAP_TRY(kap_option_item(key, value, i, names, texts, arena, err));
+        add_link(options, arena, (struct link){ texts[0], texts[1] });
+    }
+    return KAP_OK;
+}
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, routing_key, "routingKey", "routing-key", "Routing key. Default: that of the configuration."),
+    KAP_OPTION(STRING, routing_key, "serviceKey", NULL, "The same, by its older name."),
+    { .kind = KAP_PROP_CALL,
+      .name = "link",
+      .set = set_link,
+      .signature = "(url string, text ...string)",
+      .doc = "Adds a link to the incident; both are templates." },
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use PagerDuty."),
+    KAP_CONFIG(STRING, url, "url", "URL of the Events API, version 2."),
+    KAP_SECRET(routing_key, "routing-key", "Routing key."),
+    KAP_CONFIG(BOOL, global, "global", "All alerts use this handler."),
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->url = KAP_STR("https://events.pagerduty.com/v2/enqueue");
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    const struct options *o = options;
+    for (size_t i = 0; i < o->nlinks; i++) {
+        KAP_TRY(kap_event_render_check("href", o->links[i].href, err));
+        KAP_TRY(kap_event_render_check("text", o->links[i].text, err));
+    }
+    return KAP_OK;
+}
+
+static void write_link(struct kap_json *j, struct kap_str href, struct kap_str text)
+{
+    kap_json_object(j);
+    kap_json_text(j, "href", href);
+    kap_json_text(j, "text", text);
+    kap_json_object_end(j);
+}
+
+/* The first of `own` is the client's URL. */
+static enum kap_status write_links(struct kap_json *j, const struct options *o, const struct kap_links *own,
+                                   const struct kap_event *ev, const struct kap_handler_env *env,
+                                   struct kap_arena *arena, struct kap_error *err)
+{
+    kap_json_key(j, "links");
+    if (o->nlinks == 0 && own->n < 2) {
+        kap_json_null(j);
+        return KAP_OK;
+    }
+    kap_json_array(j);
+    for (size_t i = 0; i < o->nlinks; i++) {
+        struct kap_str href, text;
+        KAP_TRY(kap_event_render("href", o->links[i].href, ev, env, arena, &href, err));
+        href = kap_event_url(ev, href, o->links[i].href, arena);
+        KAP_TRY(kap_event_render("text", o->links[i].text, ev, env, arena, &text, err));
+        write_link(j, href, kap_or(text, href));
+    }
+    for (size_t i = 1; i < own->n; i++)
+        write_link(j, own->all[i].url, kap_str(kap_arena_printf(arena, "Kapacitor %s", own->all[i].text.p)));
+    kap_json_array_end(j);
+    return KAP_OK;
+}
+
+static void write_payload(struct kap_json *j, const struct kap_event *ev, struct kap_str data, struct kap_arena *arena)
+{
+    static const char *const severities[] = { "info", "info", "warning", "critical" };
+    const struct kap_str *host = kap_tags_get(ev->tags, kap_sym_c("host"));
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    kap_time_format(&time, ev->time_ns, KAP_STR("2006-01-02T15:04:05.000000000Z07:00"));
+    kap_json_key(j, "payload");
+    kap_json_object(j);
+    kap_json_text(j, "summary", kap_cut(ev->message, SUMMARY_CHARS, arena));
+    kap_json_text(j, "source", host ? *host : KAP_STR("unknown"));
+    kap_json_text(j, "severity", kap_str(severities[ev->level]));
+    kap_json_text(j, "timestamp", kap_buf_str(&time));
+    kap_json_text(j, "class", ev->task);
+    kap_json_text(j, "component", KAP_STR(""));
+    kap_json_text(j, "group", KAP_STR(""));
+    kap_json_key(j, "custom_details");
+    kap_json_object(j);
+    kap_json_key(j, "result");
+    kap_json_raw(j, data);
+    kap_json_object_end(j);
+    kap_json_object_end(j);
+}
+
+static enum kap_status build_with(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                  struct kap_str data, struct kap_arena *arena, struct kap_http_out *ret,
+                                  struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct kap_str key = kap_cut_key(ev->id, KEY_CHARS, arena);
+    const struct config *c = env->config;
+    const bool resolve = ev->level == KAP_LEVEL_OK;
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_text(j, "routing_key", kap_or(o->routing_key, c->routing_key));
+    if (resolve) {
+        kap_json_text(j, "dedup_key", key);
+        kap_json_text(j, "event_action", KAP_STR("resolve"));
+    } else {
+        kap_json_text(j, "event_action", KAP_STR("trigger"));
+        kap_json_text(j, "dedup_key", key);
+        write_payload(j, ev, data, arena);
+        kap_json_key(j, "images");
+        kap_json_null(j);
+        KAP_TRY(write_links(j, o, &links, ev, env, arena, err));
+        kap_json_text(j, "client", KAP_STR("kapacitor"));
+        kap_json_text(j, "client_url", kap_or(links.page, env->api_url));
+    }
+    KAP_TRY(kap_body_post(&body, arena, c->url, ret));
+    ret->headers = kap_json_headers(arena, "Accept: application/vnd.pagerduty+json;version=2");
+    return KAP_OK;
+}
+
+/* The data of a long window may be more than the service takes: the page goes out without them. */
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    KAP_TRY(build_with(options, env, ev, kap_event_data_text(ev, arena), arena, ret, err));
+    if (ret->body.n <= EVENT_BYTES)
+        return KAP_OK;
+    return build_with(options, env, ev, KAP_STR("\"left out: too large\""), arena, ret, err);
+}
+
+static const struct kap_handler_test tests[] = {
+    { "alert_id", ".id", "\"testAlertID\"" },
+    { "description", ".message", "\"test pagerduty2 message\"" },
+    { "level", ".level", "\"CRITICAL\"" },
+    { "links", NULL,
+      "[{\"href\":\"https://example.com/a\",\"text\":\"a\"},{\"href\":\"https://example.com/b\",\"text\":\"b\"}]" },
+    { "event_data", "",
+      "{\"Name\":\"testPagerDuty2\",\"TaskName\":\"\",\"Category\":\"\",\"Group\":\"\",\"Tags\":{},\"Fields\":{},"
+      "\"Recoverable\":false,\"Result\":{\"series\":null}}" },
+    { "timestamp", ".time", "\"2014-11-12T11:45:26.371Z\"" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_pagerduty2 = {
+    .kind = "pagerduty2",
+    .deliver = KAP_DELIVER_INCIDENT,
+    .method = "pagerDuty2",
+    .doc = "Triggers and resolves incidents of PagerDuty by the Events API, version 2.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .option = option,
+    .check = check,
+    .inline_failed = "failed to create PagerDuty2 handler",
+    .section = "pagerduty2",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .tests = tests,
+    .build = build,
+    .wants_text = true,
+    .error_member = "message,errors",
+};

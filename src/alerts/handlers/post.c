@@ -1,0 +1,196 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/notify/httppost.h"
+#include "base/text.h"
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/util.h"
+
+#define TEMPLATE_FILE_BYTES (1024 * 1024)
+
+struct options {
+    struct kap_str url, endpoint;
+    struct kap_pairs headers;
+    bool capture_response, skip_verify;
+    bool in_script;
+    int64_t timeout_ns;
+};
+
+static void init(void *options)
+{
+    *(struct options *)options = (struct options){ .url = KAP_STR(""), .endpoint = KAP_STR("") };
+}
+
+static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                            struct kap_error *err)
+{
+    struct options *o = options;
+    struct kap_strings urls;
+    KAP_TRY(kap_arg_texts(&urls, arena, args, nargs, 0, "post", err));
+    o->in_script = true;
+    if (urls.n)
+        o->url = urls.v[0];
+    return KAP_OK;
+}
+
+static const struct kap_httppost_endpoint *endpoint_of(const struct options *o, const struct kap_handler_env *env)
+{
+    const struct kap_httppost_endpoint *v = env->config;
+    for (size_t i = 0; o->endpoint.n && i < env->nconfigs; i++)
+        if (kap_str_eq(v[i].endpoint, o->endpoint))
+            return &v[i];
+    return NULL;
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    const struct options *o = options;
+    if (endpoint_of(o, env))
+        return KAP_OK;
+    if (o->url.n == 0)
+        return kap_fail(err, KAP_EINVAL,
+                        "An appropriately formatted url must be specified if an endpoint is not specified");
+    if (kap_event_render_check("body", o->url, err) != KAP_OK)
+        return kap_wrap(err, "failed to parse template");
+    return KAP_OK;
+}
+
+static enum kap_status check_script(const void *options, struct kap_error *err)
+{
+    const struct options *o = options;
+    for (size_t i = 0; i < o->headers.n; i++)
+        if (strcasecmp(o->headers.v[i].key.p, "authenticate") == 0)
+            return kap_fail(err, KAP_EINVAL, "invalid post: cannot set 'authenticate' header");
+    return KAP_OK;
+}
+
+static enum kap_status check_inline(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    const struct options *o = options;
+    if (o->in_script && o->url.n == 0 && o->endpoint.n == 0)
+        return kap_fail(err, KAP_EINVAL, "Either URL or endpoint must be non-empty");
+    if (check(options, env, err) == KAP_OK)
+        return KAP_OK;
+    return o->in_script ? kap_wrap(err, "failed to create HTTPPostService.Handler") : KAP_EINVAL;
+}
+
+static enum kap_status read_file(struct kap_str path, struct kap_arena *arena, struct kap_str *ret,
+                                 struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    KAP_TRY(kap_text_read_file(kap_cstr(arena, path), TEMPLATE_FILE_BYTES, &text, err));
+    *ret = kap_arena_str(arena, kap_buf_str(&text));
+    return KAP_OK;
+}
+
+/* The body by the endpoint's template; *ret stays empty when it has none. */
+static enum kap_status shaped_body(const struct kap_httppost_endpoint *e, const struct kap_event *ev,
+                                   const struct kap_handler_env *env, struct kap_arena *arena, struct kap_str *ret,
+                                   struct kap_error *err)
+{
+    struct kap_str text = e->alert_template;
+    if (text.n == 0 && e->alert_template_file.n)
+        KAP_TRY(read_file(e->alert_template_file, arena, &text, err));
+    return text.n ? kap_event_render("body", text, ev, env, arena, ret, err) : KAP_OK;
+}
+
+/* As the reference sends them: the endpoint's first, the handler's over them, the content type of JSON over all. */
+static const char **headers_of(const struct options *o, const struct kap_httppost_endpoint *e,
+                               const struct kap_event *ev, const struct kap_handler_env *env, bool json,
+                               struct kap_arena *arena)
+{
+    struct kap_headers all = { 0 };
+    kap_headers_set(&all, arena, KAP_STR("X-Kapacitor-Member"), env->hostname); /* who delivers */
+    for (size_t i = 0; e && i < e->nheaders; i++)
+        kap_headers_set(&all, arena, e->headers[i].name, e->headers[i].value);
+    for (size_t i = 0; i < o->headers.n; i++) {
+        struct kap_str value = o->headers.v[i].value.s; /* a text that is no template goes out as it is */
+        (void)kap_event_render("header", value, ev, env, arena, &value, NULL);
+        kap_headers_set(&all, arena, o->headers.v[i].key, value);
+    }
+    if (json)
+        kap_headers_set(&all, arena, KAP_STR("Content-Type"), KAP_STR("application/json"));
+    return kap_headers_lines(&all, arena);
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct kap_httppost_endpoint *e = endpoint_of(o, env);
+    if (!e && o->url.n == 0)
+        return kap_fail(err, KAP_EINVAL, "endpoint \"%.*s\" does not exist", KAP_STR_ARG(o->endpoint));
+    const struct kap_str pattern = e ? e->url : o->url;
+    KAP_TRY(kap_event_render("url", pattern, ev, env, arena, &ret->url, err));
+    ret->url = kap_event_url(ev, ret->url, pattern, arena);
+    bool json = true;
+    if (e) {
+        ret->body = KAP_STR("");
+        json = e->alert_template.n == 0 && e->alert_template_file.n == 0;
+        KAP_TRY(shaped_body(e, ev, env, arena, &ret->body, err));
+        if (e->username.n) {
+            ret->username = kap_cstr(arena, e->username);
+            ret->password = kap_cstr(arena, e->password);
+        }
+    }
+    if (json)
+        ret->body = kap_event_body(ev, arena);
+    ret->headers = headers_of(o, e, ev, env, json, arena);
+    ret->timeout_ns = o->timeout_ns;
+    ret->skip_verify = o->skip_verify;
+    return KAP_OK;
+}
+
+static const struct kap_prop props[] = {
+    KAP_TEMPLATE(STRING, url, NULL, "url", "URL to post to; a template."),
+    KAP_PROP_AT(STRING, struct options, endpoint, "endpoint", "endpoint", "Name of an [[httppost]] endpoint."),
+    { .kind = KAP_PROP_CALL,
+      .name = "header",
+      .option = "headers",
+      .offset = offsetof(struct options, headers),
+      .set = kap_pairs_add_text,
+      .signature = "(key string, value string)",
+      .doc = "Sets a header of the request; its value is a template." },
+    KAP_PROP_AT(FLAG, struct options, capture_response, "captureResponse", "capture-response",
+                "Accepted, without effect: the beginning of an answer other than 2xx is always logged."),
+    KAP_PROP_AT(DURATION, struct options, timeout_ns, "timeout", "timeout", "Time limit of a request."),
+    KAP_PROP_AT(FLAG, struct options, skip_verify, "skipSSLVerification", "skip-ssl-verification",
+                "Accept any certificate."),
+    { .kind = KAP_PROP_END },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "endpoint", NULL, "\"example\"" },
+    { "url", NULL, "\"http://localhost:3000/\"" },
+    { "headers", NULL, "{\"Auth\":\"secret\"}" },
+    { "timeout", NULL, "0" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "endpoint", "must specify endpoint name" },
+    { "url", "must specify url" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_post = {
+    .kind = "post",
+    .method = "post",
+    .shown = "AlertHTTPPostHandler",
+    .doc = "Posts each event to a URL, as JSON or by the template of an endpoint.",
+    .signature = "(urls ...string)",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .args = args,
+    .props = props,
+    .options_shown = "httppost.HandlerConfig",
+    .check = check_inline,
+    .check_script = check_script,
+    .section = "httppost",
+    .config_size = sizeof(struct kap_httppost_endpoint),
+    .config_init = kap_httppost_init,
+    .config_props = kap_httppost_props,
+    .config_needs = needs,
+    .config_check = kap_httppost_check,
+    .tests = tests,
+    .config_many = true,
+    .build = build,
+};

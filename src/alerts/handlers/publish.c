@@ -1,0 +1,42 @@
+#include "base/log.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/util.h"
+
+struct options {
+    struct kap_strings topics;
+};
+
+static int64_t collect(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
+                       int64_t now_ns)
+{
+    const struct options *o = options;
+    if (ev->published == KAP_PUBLISHED_MAX) {
+        kap_log_often(KAP_LOG_ERROR, "alert", "an event is published in a circle of topics: it ends here",
+                      kap_kv_n("topic", ev->topic), kap_kv_n("id", ev->id));
+        return 0;
+    }
+    for (size_t i = 0; i < o->topics.n; i++) {
+        struct kap_event *copy = kap_event_derive(ev, o->topics.v[i]);
+        copy->published++;
+        env->publish(env->ctx, copy->topic, copy);
+        kap_event_unref(copy);
+    }
+    return 0;
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(STRINGS, struct options, topics, NULL, "topics", "The topics that the events go to."),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_handler_type kap_handler_publish = {
+    .kind = "publish",
+    .doc = "Publishes the events of a topic on other topics. An event is passed on 15 times at most, which ends loops.",
+    .options_size = sizeof(struct options),
+    .literal = true,
+    .props = props,
+    .options_shown = "alert.PublishHandlerConfig",
+    .internal = true,
+    .passes_states = true,
+    .collect = collect,
+};

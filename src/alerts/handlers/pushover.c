@@ -1,0 +1,156 @@
+#include "base/duration.h"
+#include "base/escape.h"
+#include "base/text.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+/* Limits and rules: https://pushover.net/api */
+enum { TEXT_CHARS = 1024, TITLE_CHARS = 250, URL_CHARS = 512, URL_TITLE_CHARS = 100 };
+
+struct options {
+    struct kap_str user_key, device, title, url, url_title, sound;
+    bool emergency;
+    int64_t retry_ns, expire_ns;
+};
+
+struct config {
+    bool enabled;
+    struct kap_str token, user_key, url;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, user_key, "userKey", "user-key", "User or group. Default: that of the configuration."),
+    KAP_OPTION(STRING, device, "device", "device", "Devices, separated by commas. Default: all."),
+    KAP_OPTION(STRING, title, "title", "title", "Title of the message."),
+    KAP_OPTION(STRING, url, "URL", "url", "A link shown with the message. Default: the alert on the web page."),
+    KAP_OPTION(STRING, url_title, "URLTitle", "url-title", "Text of the link."),
+    KAP_OPTION(STRING, sound, "sound", "sound", "Sound that is played."),
+    KAP_OPTION(FLAG, emergency, "emergency", "emergency", "CRITICAL events sound again until a user confirms them."),
+    KAP_OPTION(DURATION, retry_ns, "retry", "retry", "Time between these sounds, at least 30s. Default: 1m."),
+    KAP_OPTION(DURATION, expire_ns, "expire", "expire", "Duration of the repetition, at most 3h. Default: 1h."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use Pushover."),
+    KAP_SECRET(token, "token", "Token of the application."),
+    KAP_SECRET(user_key, "user-key", "User or group that gets the messages."),
+    KAP_CONFIG(STRING, url, "url", "URL of the API."),
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+    ((struct options *)options)->retry_ns = KAP_MINUTE;
+    ((struct options *)options)->expire_ns = KAP_HOUR;
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->url = KAP_STR("https://api.pushover.net/1/messages.json");
+}
+
+/* Of -2 (no notification) to 2 (until it is confirmed). */
+static const char *priority_of(enum kap_level l)
+{
+    static const char *const priorities[] = { "-2", "-1", "0", "1" };
+    return priorities[l];
+}
+
+static void add(struct kap_buf *b, const char *key, struct kap_str value)
+{
+    if (value.n == 0)
+        return;
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    kap_text_add_valid(&valid, value);
+    kap_buf_addf(b, "%s%s=", b->n ? "&" : "", key);
+    kap_url_escape(b, kap_buf_str(&valid));
+}
+
+/* https://pushover.net/api#priority */
+static void add_emergency(struct kap_buf *b, const struct options *o)
+{
+    const int64_t retry = KAP_MAX(o->retry_ns / KAP_S, 30), expire = KAP_MIN(o->expire_ns / KAP_S, 10800);
+    kap_buf_addf(b, "&priority=2&retry=%lld&expire=%lld", (long long)retry, (long long)expire);
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    const struct kap_str url = kap_or(o->url, links.anything);
+    const struct kap_str url_title = kap_or(o->url_title, o->url.n || !links.n ? KAP_STR("") : KAP_STR("Open"));
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    add(&b, "device", o->device);
+    add(&b, "message", kap_cut(ev->message, TEXT_CHARS, arena));
+    if (o->emergency && ev->level == KAP_LEVEL_CRITICAL)
+        add_emergency(&b, o);
+    else
+        add(&b, "priority", kap_str(priority_of(ev->level)));
+    add(&b, "sound", o->sound);
+    add(&b, "title", kap_cut(o->title, TITLE_CHARS, arena));
+    add(&b, "token", c->token);
+    if (url.n <= URL_CHARS) /* half of one leads nowhere */
+        add(&b, "url", url);
+    add(&b, "url_title", kap_cut(url_title, URL_TITLE_CHARS, arena));
+    add(&b, "user", kap_or(o->user_key, c->user_key));
+    ret->url = c->url;
+    ret->body = kap_arena_str(arena, kap_buf_str(&b));
+    const char **headers = KAP_ARENA_ARRAY(arena, const char *, 2);
+    headers[0] = "Content-Type: application/x-www-form-urlencoded";
+    ret->headers = headers;
+    return KAP_OK;
+}
+
+static const struct kap_http_rule rules[] = {
+    { 200, "status", "0", KAP_GIVE_UP },
+    { 429, .verdict = KAP_GIVE_UP }, /* the month's messages are used up: later, all the old ones would come at once */
+    { 5, .verdict = KAP_RETRY, .pause_s = 5 },
+    { 0 },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "user-key", NULL, NULL },
+    { "message", ".message", "\"test pushover message\"" },
+    { "device", NULL, NULL },
+    { "title", NULL, NULL },
+    { "url", NULL, "\"\"" },
+    { "url-title", NULL, NULL },
+    { "sound", NULL, NULL },
+    { "level", ".level", "\"CRITICAL\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "token", "must specify token" },
+    { "user-key", "must specify user key" },
+    { "url", "must specify url" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_pushover = {
+    .kind = "pushover",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "pushover",
+    .doc = "Sends the message of each event through Pushover.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .section = "pushover",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .build = build,
+    .wants_text = true,
+    .rules = rules,
+    .error_member = "errors",
+    .at_once = 2,
+};

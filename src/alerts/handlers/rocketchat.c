@@ -1,0 +1,44 @@
+#include "alerts/handlers/chat.h"
+#include "alerts/handlers/handlers.h"
+
+/* Members as the clients of https://github.com/symfony/rocket-chat-notifier send them; the maximum length is the
+ * server's default. */
+static const struct kap_chat chat = { "rocketChat", "alias", "emoji", "avatar", .text_chars = 5000 };
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    return kap_chat_build(&chat, options, env, ev, arena, ret, err);
+}
+
+static const struct kap_http_rule rules[] = {
+    { 200, "success", "false", KAP_GIVE_UP },
+    { 0 },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "channel", NULL, NULL },
+    { "message", ".message", "\"test Rocket.Chat message\"" },
+    { "username", NULL, NULL },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_rocketchat = {
+    .kind = "rocketchat",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "rocketChat",
+    .doc = "Posts the message of each event to a channel of Rocket.Chat.",
+    .signature = "()",
+    .options_size = sizeof(struct kap_chat_options),
+    .init = kap_chat_init,
+    .props = kap_chat_props,
+    .section = "rocketchat",
+    .config_size = sizeof(struct kap_chat_config),
+    .config_init = kap_chat_config_init,
+    .config_props = kap_chat_config_props,
+    .tests = tests,
+    .build = build,
+    .wants_text = true,
+    .rules = rules,
+    .error_member = "error",
+};

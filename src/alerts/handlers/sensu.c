@@ -1,0 +1,172 @@
+#include "base/duration.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/net.h"
+#include "alerts/handlers/util.h"
+
+#define ANSWER_NS (250 * KAP_MS) /* a Sensu client answers "ok" or "invalid" at once; a replacement may not answer */
+
+struct options {
+    struct kap_str source;
+    struct kap_strings handlers;
+    struct kap_pairs metadata;
+};
+
+struct config {
+    bool enabled;
+    struct kap_str addr, source;
+    struct kap_strings handlers;
+};
+
+static const struct kap_prop props[] = {
+    KAP_TEMPLATE(STRING, source, "source", "source", "Source; a template. Default: that of the configuration."),
+    KAP_OPTION(STRINGS, handlers, "handlers", "handlers", "Sensu's handlers. Default: that of the configuration."),
+    KAP_TEMPLATE_PAIRS(metadata, "metadata", "metadata", "Adds a member to the result; texts are templates."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use Sensu."),
+    KAP_CONFIG(STRING, addr, "addr", "Address of the client's socket."),
+    KAP_CONFIG(STRING, source, "source", "Default source."),
+    KAP_CONFIG(STRINGS, handlers, "handlers", "Default handlers."),
+    KAP_PROPS_END,
+};
+
+static enum kap_status option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
+                              struct kap_error *err)
+{
+    if (strcasecmp(key, "metadata") != 0 || !json_is_object(value))
+        return KAP_ENOTFOUND;
+    return kap_pairs_option(&((struct options *)options)->metadata, arena, value);
+}
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->source = KAP_STR("Kapacitor");
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    return kap_templates_check(options, props, err);
+}
+
+/* Names of checks and sources have letters, digits, and "_.-" only; the usual event ID, "cpu:host=a", has others. */
+static struct kap_str name_of(struct kap_str s, struct kap_arena *arena)
+{
+    char *name = kap_arena_strdup(arena, kap_arena_str(arena, s).p);
+    for (char *p = name; *p; p++)
+        if (!((*p >= '0' && *p <= '9') || ((*p | 0x20) >= 'a' && (*p | 0x20) <= 'z') || strchr("_.-", *p)))
+            *p = '_';
+    return kap_str(name);
+}
+
+static bool taken(const char *key)
+{
+    static const char *const own[] = { "name", "source", "output", "status", "handlers" };
+    for (size_t i = 0; i < KAP_COUNT(own); i++)
+        if (strcmp(key, own[i]) == 0)
+            return true;
+    return false;
+}
+
+static enum kap_status write_result(const struct kap_rendering *r, const struct options *o, const struct config *c,
+                                    struct kap_str source)
+{
+    static const int64_t statuses[] = { 0, 0, 1, 2 };
+    const struct kap_strings handlers = o->handlers.n ? o->handlers : c->handlers;
+    struct kap_json *j = r->j;
+    struct kap_pairs metadata = { KAP_ARENA_ARRAY(r->arena, struct kap_pair, o->metadata.n + 1), .n = 0 };
+    kap_json_object(j);
+    if (handlers.n) {
+        kap_json_texts(j, "handlers", handlers);
+    } else {
+        kap_json_key(j, "handlers");
+        kap_json_null(j);
+    }
+    for (size_t i = 0; i < o->metadata.n; i++)
+        if (!taken(o->metadata.v[i].key.p))
+            metadata.v[metadata.n++] = o->metadata.v[i];
+    KAP_TRY(kap_render_pairs(r, &metadata));
+    const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
+    if (links.n)
+        kap_json_text(j, "kapacitor_alert", links.page);
+    kap_json_text(j, "name", name_of(r->ev->id, r->arena));
+    kap_json_text(j, "output", r->ev->message);
+    kap_json_text(j, "source", name_of(kap_or(source, c->source), r->arena));
+    kap_json_key(j, "status");
+    kap_json_i64(j, statuses[r->ev->level]);
+    kap_json_object_end(j);
+    return KAP_OK;
+}
+
+static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_str source;
+    if (kap_event_render("source", o->source, ev, env, arena, &source, err) != KAP_OK)
+        return KAP_GIVE_UP;
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &body, false);
+    if (write_result(&(struct kap_rendering){ &j, ev, env, arena, err }, o, c, source) != KAP_OK)
+        return KAP_GIVE_UP;
+    kap_buf_addc(&body, '\n');
+    kap_say(env, kap_buf_str(&body));
+    KAP_AUTO_BUF struct kap_buf answer = { .max = 512 };
+    const struct kap_tcp_call call = { env, c->addr, kap_buf_str(&body), 10 * KAP_S, ANSWER_NS };
+    switch (kap_tcp_ask(&call, &answer, err)) {
+    case KAP_OK:
+        if (!kap_str_has_prefix(kap_buf_str(&answer), KAP_STR("invalid")))
+            return KAP_SENT;
+        kap_fail(err, KAP_EINVAL, "sensu answered: %s", answer.p);
+        return KAP_GIVE_UP;
+    case KAP_EINVAL: return KAP_GIVE_UP;
+    default: return KAP_RETRY;
+    }
+}
+
+static const struct kap_handler_test tests[] = {
+    { "name", ".id", "\"testName\"" },
+    { "source", NULL, "\"Kapacitor\"" },
+    { "output", ".message", "\"testOutput\"" },
+    { "handlers", NULL, "[]" },
+    { "metadata", NULL, "{}" },
+    { "level", ".level", "\"CRITICAL\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "addr", "must specify client address" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_sensu = {
+    .kind = "sensu",
+    .deliver = KAP_DELIVER_INCIDENT,
+    .method = "sensu",
+    .doc = "Sends each event as a check result to the socket of a Sensu client.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .option = option,
+    .check = check,
+    .inline_failed = "failed to create sensu alert handler",
+    .section = "sensu",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .send = send,
+};

@@ -1,0 +1,165 @@
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/markup.h"
+#include "alerts/handlers/util.h"
+
+#define TEXT_CHARS 40000
+
+struct options {
+    struct kap_str workspace, channel, username, icon_emoji;
+};
+
+struct config {
+    bool enabled, is_default, global, state_changes_only, insecure_skip_verify;
+    struct kap_str workspace, url, token, channel, username, icon_emoji, ssl_ca, ssl_cert, ssl_key;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, workspace, "workspace", "workspace", "Workspace to post to. Default: the default one."),
+    KAP_OPTION(STRING, channel, "channel", "channel", "Channel or user. Default: that of the configuration."),
+    KAP_OPTION(STRING, username, "username", "username", "Name that is shown. Default: that of the configuration."),
+    KAP_OPTION(STRING, icon_emoji, "iconEmoji", "icon-emoji", "Emoji shown as icon, in colons."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use this workspace."),
+    KAP_CONFIG(BOOL, is_default, "default", "Use it where a script names none."),
+    KAP_CONFIG(STRING, workspace, "workspace", "Name of the workspace in scripts."),
+    KAP_SECRET(url, "url", "URL of the incoming webhook, or of the API."),
+    KAP_SECRET(token, "token", "Token for the API."),
+    KAP_CONFIG(STRING, channel, "channel", "Channel or user to post to."),
+    KAP_CONFIG(STRING, username, "username", "Name that is shown."),
+    KAP_CONFIG(STRING, icon_emoji, "icon-emoji", "Emoji shown as icon, in colons."),
+    KAP_CONFIG(BOOL, global, "global", "All alerts use this handler, for events that change the level."),
+    KAP_CONFIG(BOOL, state_changes_only, "state-changes-only", "Not used: global implies it."),
+    KAP_CONFIG_TLS,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->is_default = true;
+    ((struct config *)config)->username = KAP_STR("kapacitor");
+}
+
+static const char *color_of(enum kap_level l)
+{
+    return l == KAP_LEVEL_WARNING ? "warning" : l == KAP_LEVEL_CRITICAL ? "danger" : "good";
+}
+
+/* "<!channel>", "<@U123>", "<https://example.com|text>" */
+static const struct kap_mark marks[] = { { "<", "&lt;" }, { 0 } };
+
+/* Notifications of a phone show the fallback, in which links are no links. */
+static void write_attachment(struct kap_json *j, const struct kap_event *ev, struct kap_str fallback,
+                             struct kap_str text)
+{
+    kap_json_object(j);
+    kap_json_text(j, "fallback", fallback);
+    kap_json_text(j, "color", kap_str(color_of(ev->level)));
+    kap_json_text(j, "text", text);
+    kap_json_key(j, "mrkdwn_in");
+    kap_json_array(j);
+    kap_json_cstr(j, "text");
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    if (!c->token.n) { /* the API refuses a bot that names it, whatever it says */
+        kap_json_key(j, "as_user");
+        kap_json_bool(j, false);
+    }
+    kap_json_key(j, "attachments");
+    kap_json_array(j);
+    const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
+    write_attachment(j, ev, kap_cut_markup(message, TEXT_CHARS, KAP_MARKDOWN, arena),
+                     kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
+    kap_json_array_end(j);
+    kap_json_text(j, "channel", kap_or(o->channel, c->channel));
+    const struct kap_str icon = kap_or(o->icon_emoji, c->icon_emoji), username = kap_or(o->username, c->username);
+    if (!c->token.n || icon.n) /* a bot may lack the right to name them */
+        kap_json_text(j, "icon_emoji", icon);
+    kap_json_text(j, "text", KAP_STR(""));
+    if (!c->token.n || username.n)
+        kap_json_text(j, "username", username);
+    KAP_TRY(kap_body_post(&body, arena, c->url, ret));
+    if (c->token.n)
+        ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p));
+    ret->skip_verify = c->insecure_skip_verify;
+    ret->ca_file = c->ssl_ca.p;
+    ret->cert_file = c->ssl_cert.p;
+    ret->key_file = c->ssl_key.p;
+    return KAP_OK;
+}
+
+/* The API reports errors with status 200: https://api.slack.com/methods/chat.postMessage. Temporary ones are tried
+ * again. Webhooks answer "ok", or a status with a word. */
+static const struct kap_http_rule rules[] = {
+    { 200, "ok", "true", KAP_SENT },
+    { 200, "error", "ratelimited", KAP_RETRY },
+    { 200, "error", "rate_limited", KAP_RETRY },
+    { 200, "error", "internal_error", KAP_RETRY },
+    { 200, "error", "fatal_error", KAP_RETRY },
+    { 200, "error", "request_timeout", KAP_RETRY },
+    { 200, "error", "service_unavailable", KAP_RETRY },
+    { 200, "error", "team_added_to_org", KAP_RETRY },
+    { 200, "error", "org_login_required", KAP_RETRY },
+    { 200, "error", "external_channel_migrating", KAP_RETRY },
+    { 200, "ok", "false", KAP_GIVE_UP },
+    { 0 },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "workspace", NULL, NULL },
+    { "channel", NULL, NULL },
+    { "message", ".message", "\"test slack message\"" },
+    { "level", ".level", "\"CRITICAL\"" },
+    { "username", NULL, "\"\"" },
+    { "icon-emoji", NULL, "\"\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "url", "must specify url" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_slack = {
+    .kind = "slack",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "slack",
+    .doc = "Posts the message of each event to a Slack channel.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .section = "slack",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .config_many = true,
+    .global_is_changes_only = true,
+    .config_name = "workspace",
+    .named_by = offsetof(struct options, workspace),
+    .build = build,
+    .wants_text = true,
+    .error_member = "error",
+    .rules = rules,
+};

@@ -1,0 +1,269 @@
+#include "alerts/notify/sendable.h"
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/escape.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/mail.h"
+#include "alerts/handlers/smtp_session.h"
+#include "alerts/handlers/util.h"
+
+#include <arpa/inet.h>
+#include <netdb.h>
+#include <unistd.h>
+
+struct options {
+    struct kap_strings to, to_templates;
+};
+
+struct config {
+    bool enabled, no_verify, global, state_changes_only;
+    struct kap_str host, username, password, from;
+    int64_t port, idle_timeout_ns;
+    struct kap_strings to, to_templates;
+};
+
+static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                            struct kap_error *err)
+{
+    return kap_arg_texts(&((struct options *)options)->to, arena, args, nargs, 0, "email", err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRINGS_ADD, to, "to", "to", "Recipients, templates. Default: that of the configuration."),
+    KAP_TEMPLATE(STRINGS_ADD, to_templates, "toTemplates", "to-templates", "Templates of further recipients."),
+    KAP_TEMPLATE(STRINGS_ADD, to_templates, NULL, "to-field", "The same, in the spelling of the stock server."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Send email."),
+    KAP_CONFIG(STRING, host, "host", "Host name of the mail server."),
+    KAP_CONFIG(INT, port, "port",
+               "Port of the mail server. On 465 the connection starts with TLS, on others TLS is used if the server "
+               "offers it."),
+    KAP_CONFIG(STRING, username, "username", "User name."),
+    KAP_SECRET(password, "password", "Password."),
+    KAP_CONFIG(BOOL, no_verify, "no-verify", "Do not verify the certificate of the server."),
+    KAP_CONFIG(DURATION, idle_timeout_ns, "idle-timeout", "Not used: each message has its own connection."),
+    KAP_CONFIG(STRING, from, "from", "Sender."),
+    KAP_CONFIG(STRINGS, to, "to", "Default recipients."),
+    KAP_CONFIG(STRINGS, to_templates, "to-templates", "Templates of default recipients."),
+    KAP_CONFIG_GLOBAL,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    struct config *c = config;
+    kap_props_empty(c, config_props);
+    c->host = KAP_STR("localhost");
+    c->port = 25;
+    c->idle_timeout_ns = 30 * KAP_S;
+}
+
+static enum kap_status config_check(const void *config, struct kap_error *err)
+{
+    const struct config *c = config;
+    if (c->host.n == 0)
+        return kap_fail(err, KAP_EINVAL, "host cannot be empty");
+    if (c->port <= 0 || c->port > 65535)
+        return kap_fail(err, KAP_EINVAL, "invalid port %lld", (long long)c->port);
+    if (c->from.n && !memchr(c->from.p, '@', c->from.n))
+        return kap_fail(err, KAP_EINVAL, "invalid from email address: \"%.*s\"", KAP_STR_ARG(c->from));
+    for (size_t i = 0; i < c->to.n; i++)
+        if (!memchr(c->to.v[i].p, '@', c->to.v[i].n))
+            return kap_fail(err, KAP_EINVAL, "invalid to email address: \"%.*s\"", KAP_STR_ARG(c->to.v[i]));
+    return KAP_OK;
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    return kap_templates_check(options, props, err);
+}
+
+/* --- sending --- */
+
+static enum kap_status add_all(struct kap_strings *to, struct kap_strings texts, const struct kap_event *ev,
+                               const struct kap_handler_env *env, struct kap_arena *arena, struct kap_error *err)
+{
+    for (size_t i = 0; i < texts.n; i++) {
+        struct kap_str s;
+        KAP_TRY(kap_event_render("to", texts.v[i], ev, env, arena, &s, err));
+        if (!kap_event_render_says_nothing(texts.v[i], s))
+            kap_mail_add_list(to, s, arena);
+    }
+    return KAP_OK;
+}
+
+static enum kap_status recipients(const struct options *o, const struct config *c, const struct kap_event *ev,
+                                  const struct kap_handler_env *env, struct kap_arena *arena, struct kap_strings *ret,
+                                  struct kap_error *err)
+{
+    struct kap_strings to = { 0 };
+    for (size_t i = 0; i < o->to.n; i++) /* they are rendered */
+        kap_mail_add_list(&to, o->to.v[i], arena);
+    KAP_TRY(add_all(&to, o->to_templates, ev, env, arena, err));
+    if (to.n == 0) {
+        for (size_t i = 0; i < c->to.n; i++)
+            kap_mail_add_list(&to, c->to.v[i], arena);
+        KAP_TRY(add_all(&to, c->to_templates, ev, env, arena, err));
+    }
+    for (size_t i = 0; i < to.n; i++)
+        if (memchr(to.v[i].p, '\n', to.v[i].n) || memchr(to.v[i].p, '\r', to.v[i].n))
+            return kap_fail(err, KAP_EINVAL, "recipient %zu holds a line break", i + 1);
+    if (to.n == 0)
+        return kap_fail(err, KAP_EINVAL, "not sending email, no recipients defined");
+    *ret = to;
+    return KAP_OK;
+}
+
+/* The full name of this machine; NULL: it has none. */
+static const char *full_name(struct kap_arena *arena)
+{
+    char name[256] = "";
+    gethostname(name, sizeof name - 1);
+    if (strchr(name, '.'))
+        return kap_arena_strdup(arena, name);
+    const struct addrinfo hints = { .ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM };
+    struct addrinfo *found = NULL;
+    const char *full = NULL;
+    if (getaddrinfo(name, NULL, &hints, &found) == 0 && found->ai_canonname && strchr(found->ai_canonname, '.'))
+        full = kap_arena_strdup(arena, found->ai_canonname);
+    if (found)
+        freeaddrinfo(found);
+    return full;
+}
+
+/* What EHLO says: a full host name, or an address in brackets (RFC 5321, 4.1.3 and 4.1.4). */
+static const char *own_name(struct kap_str hostname, struct kap_arena *arena)
+{
+    unsigned char address[sizeof(struct in6_addr)];
+    const bool in_brackets = hostname.n > 2 && hostname.p[0] == '[' && hostname.p[hostname.n - 1] == ']';
+    if (in_brackets)
+        hostname = kap_strn(hostname.p + 1, hostname.n - 2);
+    const bool is_full = hostname.n && (memchr(hostname.p, '.', hostname.n) || memchr(hostname.p, ':', hostname.n));
+    const char *name = is_full ? kap_arena_str(arena, hostname).p : full_name(arena);
+    if (!name)
+        name = "127.0.0.1";
+    if (inet_pton(AF_INET, name, address) == 1)
+        return kap_arena_printf(arena, "[%s]", name);
+    if (inet_pton(AF_INET6, name, address) == 1)
+        return kap_arena_printf(arena, "[IPv6:%s]", name);
+    return name;
+}
+
+static struct kap_smtp_server server_of(const struct config *c, const struct kap_handler_env *env,
+                                        struct kap_arena *arena)
+{
+    const bool bare_ipv6 = memchr(c->host.p, ':', c->host.n) && *c->host.p != '[';
+    KAP_AUTO_BUF struct kap_buf name = { 0 }; /* libcurl takes it from the URL's path */
+    kap_url_escape(&name, kap_str(own_name(env->hostname, arena)));
+    return (struct kap_smtp_server){
+        .url = kap_str(kap_arena_printf(arena, bare_ipv6 ? "%s://[%.*s]:%d/%.*s" : "%s://%.*s:%d/%.*s",
+                                        c->port == 465 ? "smtps" : "smtp", KAP_STR_ARG(c->host), (int)c->port,
+                                        KAP_STR_ARG(kap_buf_str(&name)))),
+        .username = c->username,
+        .password = c->password,
+        .from = kap_mail_address(c->from),
+        .no_verify = c->no_verify,
+    };
+}
+
+/* As people read it: without its parts and their encoding. */
+static void say(const struct kap_handler_env *env, const struct kap_mail *mail, const struct kap_event *ev,
+                struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (size_t i = 0; i < mail->to.n; i++)
+        kap_buf_addf(&text, "%s%.*s", i ? ", " : "To: ", KAP_STR_ARG(mail->to.v[i]));
+    kap_buf_addf(&text, "\nSubject: %.*s\n\n", KAP_STR_ARG(ev->message));
+    kap_mail_plain(&text, kap_event_details(ev, arena));
+    kap_buf_add(&text, mail->plain_links);
+    kap_say(env, kap_buf_str(&text));
+}
+
+static enum kap_verdict send_mail(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                  struct kap_error *err)
+{
+    enum { TOO_LARGE = 552 };
+    const struct config *c = env->config;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_strings to = { 0 };
+    if (recipients(options, c, ev, env, arena, &to, err) != KAP_OK)
+        return KAP_GIVE_UP;
+    const struct kap_smtp_server server = server_of(c, env, arena);
+    const struct kap_event bare = kap_event_without_data(ev);
+    const struct kap_mail mail = { .from = c->from,
+                                   .to = to,
+                                   .sent_ns = kap_clock_wall(&kap_clock_system),
+                                   .links = kap_links_line(env, ev, KAP_LINKS_HTML, arena),
+                                   .plain_links = kap_links_line(env, ev, KAP_LINKS_PLAIN, arena) };
+    say(env, &mail, ev, arena);
+    struct kap_strings addresses = { KAP_ARENA_ARRAY(arena, struct kap_str, to.n), to.n };
+    for (size_t i = 0; i < to.n; i++)
+        addresses.v[i] = kap_mail_address(to.v[i]);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_smtp_answer answer;
+    kap_mail_write(&text, &mail, ev);
+    struct kap_smtp_mail out = { addresses, kap_buf_str(&text) };
+    enum kap_verdict verdict = kap_smtp_send(&server, &out, env, arena, &answer, err);
+    if (verdict == KAP_GIVE_UP && answer.reply == TOO_LARGE) {
+        kap_buf_reset(&text);
+        kap_mail_write(&text, &mail, &bare);
+        out.text = kap_buf_str(&text);
+        verdict = kap_smtp_send(&server, &out, env, arena, &answer, err);
+    }
+    if (verdict == KAP_SENT && answer.deferred.n)
+        kap_smtp_send_later(&server, &(struct kap_smtp_mail){ answer.deferred, out.text });
+    return verdict;
+}
+
+void kap_mail_keep_in(const char *folder, const struct kap_handler_env *env)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct config *c = env->nconfigs ? env->config : NULL;
+    const struct kap_smtp_server server = c && c->enabled ? server_of(c, env, arena)
+                                                          : (struct kap_smtp_server){ .url = KAP_STR("") };
+    kap_smtp_keep_in(folder, server.url.n ? &server : NULL);
+}
+
+static const struct kap_handler_test tests[] = {
+    { "to", NULL, NULL },
+    { "subject", ".message", "\"test subject\"" },
+    { "body", ".details", "\"test body\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "from", "must provide a 'from' address" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_smtp = {
+    .kind = "smtp",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "email",
+    .shown = "EmailHandler",
+    .doc = "Sends each event as an email. The message is the subject, the details are the content, as HTML and plain "
+           "text.",
+    .signature = "(to ...string)",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .args = args,
+    .props = props,
+    .check = check,
+    .section = "smtp",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .config_check = config_check,
+    .tests = tests,
+    .send = send_mail,
+};

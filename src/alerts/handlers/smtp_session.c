@@ -1,0 +1,221 @@
+#include "alerts/handlers/smtp_session.h"
+
+#include "base/http.h"
+#include "base/mem.h"
+
+#include <ctype.h>
+#include <strings.h>
+
+enum tls { NOT_OFFERED, OFFERED, ASKED_FOR, REFUSED };
+
+/* Ways to log in, as CURLOPT_LOGIN_OPTIONS. libcurl alone would take the strongest one that it knows, which fails where passwords are
+ * stored as hashes (DIGEST-MD5, CRAM-MD5) or logins need a domain (GSSAPI, NTLM). */
+#define PASSWORD_WAYS "AUTH=PLAIN;AUTH=LOGIN"
+#define OTHER_WAYS "AUTH=CRAM-MD5;AUTH=DIGEST-MD5;AUTH=NTLM"
+
+struct session {
+    const struct kap_handler_env *env;
+    enum tls tls;
+    bool has_password;
+    bool offers_login, takes_password; /* the latest EHLO: some way to log in; PLAIN or LOGIN */
+    const struct kap_smtp_mail *mail;
+    size_t given;
+    int *replies; /* the latest: of all recipients, and one more */
+    size_t n, nkept;
+    bool named;          /* all recipients have their reply */
+    struct kap_buf said; /* the latest refusal, of all its lines */
+    bool says_more;
+};
+
+static size_t give(char *to, size_t size, size_t n, void *ctx)
+{
+    struct session *s = ctx;
+    const size_t take = KAP_MIN(size * n, s->mail->text.n - s->given);
+    if (s->given == 0 && !kap_may_leave(s->env))
+        return CURL_READFUNC_ABORT;
+    memcpy(to, s->mail->text.p + s->given, take);
+    s->given += take;
+    return take;
+}
+
+/* STARTTLS follows an EHLO that offers it. If the server offers it and then refuses it, the connection may be
+ * intercepted. */
+static void follow_tls(struct session *s, const char *line, size_t n, int64_t reply, bool goes_on)
+{
+    if (n > 12 && strncasecmp(line + 4, "STARTTLS", 8) == 0)
+        s->tls = OFFERED;
+    if (goes_on)
+        return;
+    if (s->tls == ASKED_FOR)
+        s->tls = reply == 220 ? NOT_OFFERED : REFUSED;
+    else if (s->tls == OFFERED)
+        s->tls = ASKED_FOR;
+}
+
+/* The reply to EHLO has a line like "AUTH GSSAPI LOGIN". */
+static void note_logins(struct session *s, struct kap_str offer)
+{
+    if (offer.n < 5 || strncasecmp(offer.p, "AUTH ", 5) != 0)
+        return;
+    s->offers_login = true;
+    s->takes_password = false;
+    for (size_t at = 5, end; at < offer.n; at = end + 1) {
+        for (end = at; end < offer.n && !isspace((unsigned char)offer.p[end]);)
+            end++;
+        const struct kap_str way = kap_strn(offer.p + at, end - at);
+        s->takes_password |= kap_str_is_nocase(way, "PLAIN") || kap_str_is_nocase(way, "LOGIN");
+    }
+}
+
+static void keep_words(struct session *s, struct kap_str line, bool goes_on)
+{
+    if (!s->says_more)
+        kap_buf_reset(&s->said);
+    const size_t from = s->says_more ? KAP_MIN(line.n, (size_t)4) : 0; /* the number once */
+    kap_buf_adds(&s->said, s->says_more ? " " : "");
+    kap_buf_add(&s->said, kap_str_trim(kap_strn(line.p + from, line.n - from)));
+    s->says_more = goes_on;
+}
+
+/* Right before 354, "go ahead", come the replies to the recipients, in their order. */
+static size_t take_reply(char *line, size_t size, size_t n, void *ctx)
+{
+    struct session *s = ctx;
+    const bool goes_on = size * n > 3 && line[3] == '-';
+    int64_t reply;
+    if (size * n < 3 || !kap_str_to_i64(kap_strn(line, 3), &reply))
+        return size * n;
+    follow_tls(s, line, size * n, reply, goes_on);
+    if (reply == 250 && size * n > 4)
+        note_logins(s, kap_strn(line + 4, size * n - 4));
+    if (reply >= 400) /* behind it may come the answer to QUIT */
+        keep_words(s, kap_strn(line, size * n), goes_on);
+    if (s->tls == REFUSED && s->has_password)
+        return 0; /* ends the session */
+    if (s->named || goes_on)
+        return size * n;
+    if (reply == 354)
+        s->named = true;
+    else
+        s->replies[s->n++ % s->nkept] = (int)reply;
+    return size * n;
+}
+
+static void find_deferred(const struct session *s, struct kap_arena *arena, struct kap_strings *ret)
+{
+    const struct kap_strings to = s->mail->to;
+    ret->v = KAP_ARENA_ARRAY(arena, struct kap_str, to.n);
+    ret->n = 0;
+    for (size_t i = 0; s->named && s->n >= to.n && i < to.n; i++)
+        if (s->replies[(s->n - to.n + i) % s->nkept] / 100 == 4)
+            ret->v[ret->n++] = to.v[i];
+}
+
+/* No recipient got it, and one of them was refused only temporarily. */
+static bool may_pass(const struct session *s)
+{
+    for (size_t i = 0; !s->named && i < KAP_MIN(s->n, s->nkept); i++)
+        if (s->replies[i] / 10 == 45)
+            return true;
+    return false;
+}
+
+static enum kap_verdict judge(const struct session *s, CURLcode code, long reply, const char *error,
+                              struct kap_error *err)
+{
+    if (code == CURLE_OK)
+        return KAP_SENT;
+    if (s->tls == REFUSED && s->has_password) {
+        kap_fail(err, KAP_EIO, "smtp: the server offers TLS and refuses it: no password is sent without");
+        return KAP_RETRY;
+    }
+    if (reply >= 400 && s->said.n)
+        kap_fail(err, KAP_EIO, "smtp: the server answered %.*s", KAP_STR_ARG(kap_buf_str(&s->said)));
+    else
+        kap_fail(err, KAP_EIO, "smtp: %s", *error ? error : curl_easy_strerror(code));
+    if (code == CURLE_OPERATION_TIMEDOUT && s->given == s->mail->text.n) /* the server has it, and said nothing */
+        return KAP_UNSURE;
+    return reply / 100 == 5 && !may_pass(s) ? KAP_GIVE_UP : KAP_RETRY; /* 4yz is temporary, 5yz permanent */
+}
+
+static void set_up(CURL *e, const struct kap_smtp_server *server, struct session *s, struct curl_slist *to,
+                   struct kap_arena *arena)
+{
+    kap_http_url(e, server->url);
+    kap_http_trust(e, NULL);
+    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(e, CURLOPT_TIMEOUT, 30L);
+    curl_easy_setopt(e, CURLOPT_USE_SSL, (long)CURLUSESSL_TRY);
+    curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, server->no_verify ? 0L : 1L);
+    curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, server->no_verify ? 0L : 2L);
+    if (server->username.n) {
+        curl_easy_setopt(e, CURLOPT_USERNAME, kap_arena_str(arena, server->username).p);
+        curl_easy_setopt(e, CURLOPT_PASSWORD, kap_arena_str(arena, server->password).p);
+    }
+    curl_easy_setopt(e, CURLOPT_MAIL_FROM, kap_arena_printf(arena, "<%.*s>", KAP_STR_ARG(server->from)));
+    curl_easy_setopt(e, CURLOPT_MAIL_RCPT, to);
+    curl_easy_setopt(e, CURLOPT_MAIL_RCPT_ALLLOWFAILS, 1L); /* the others get it though one is refused */
+    curl_easy_setopt(e, CURLOPT_UPLOAD, 1L);
+    curl_easy_setopt(e, CURLOPT_READFUNCTION, give);
+    curl_easy_setopt(e, CURLOPT_READDATA, s);
+    curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, take_reply);
+    curl_easy_setopt(e, CURLOPT_HEADERDATA, s);
+}
+
+struct attempt {
+    CURLcode code;
+    long reply;
+    char error[CURL_ERROR_SIZE];
+};
+
+/* `ways`: of logging in, as CURLOPT_LOGIN_OPTIONS. */
+static void converse(const struct kap_smtp_server *server, struct session *s, const char *ways, struct curl_slist *to,
+                     struct kap_arena *arena, struct attempt *ret)
+{
+    *ret = (struct attempt){ .code = CURLE_FAILED_INIT };
+    CURL *e = curl_easy_init();
+    if (!e)
+        return;
+    set_up(e, server, s, to, arena);
+    curl_easy_setopt(e, CURLOPT_LOGIN_OPTIONS, ways);
+    curl_easy_setopt(e, CURLOPT_ERRORBUFFER, ret->error);
+    ret->code = curl_easy_perform(e);
+    curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, &ret->reply);
+    curl_easy_cleanup(e);
+}
+
+static struct session new_session(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail,
+                                  const struct kap_handler_env *env, int *replies)
+{
+    return (struct session){ .env = env,
+                             .has_password = server->username.n > 0,
+                             .mail = mail,
+                             .replies = replies,
+                             .nkept = mail->to.n + 1,
+                             .said = { .max = 400 } };
+}
+
+enum kap_verdict kap_smtp_send(const struct kap_smtp_server *server, const struct kap_smtp_mail *mail,
+                               const struct kap_handler_env *env, struct kap_arena *arena,
+                               struct kap_smtp_answer *answer, struct kap_error *err)
+{
+    struct attempt attempt;
+    struct curl_slist *to = NULL;
+    int *replies = KAP_ARENA_ARRAY(arena, int, mail->to.n + 1);
+    for (size_t i = 0; i < mail->to.n; i++)
+        to = curl_slist_append(to, kap_arena_printf(arena, "<%.*s>", KAP_STR_ARG(mail->to.v[i])));
+    struct session s = new_session(server, mail, env, replies);
+    converse(server, &s, PASSWORD_WAYS, to, arena, &attempt);
+    if (attempt.code == CURLE_LOGIN_DENIED && s.offers_login && !s.takes_password) {
+        kap_buf_done(&s.said);
+        s = new_session(server, mail, env, replies);
+        converse(server, &s, OTHER_WAYS, to, arena, &attempt);
+    }
+    *answer = (struct kap_smtp_answer){ .reply = attempt.reply };
+    if (attempt.code == CURLE_OK)
+        find_deferred(&s, arena, &answer->deferred);
+    const enum kap_verdict verdict = judge(&s, attempt.code, attempt.reply, attempt.error, err);
+    curl_slist_free_all(to);
+    kap_buf_done(&s.said);
+    return verdict;
+}

@@ -1,0 +1,105 @@
+#include "alerts/handlers/smtp_spool.h"
+
+#include "base/files.h"
+#include "base/mem.h"
+#include "base/number.h"
+#include "base/text.h"
+#include "base/uuid.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <unistd.h>
+
+#define SUFFIX ".mail"
+
+enum { MAIL_MAX = 64 << 20 };
+
+bool kap_smtp_spool_put(const char *folder, struct kap_spooled_mail *m, struct kap_arena *arena)
+{
+    if (!m->path) {
+        kap_uuid id;
+        kap_uuid_new(id);
+        m->path = kap_arena_printf(arena, "%s/%s" SUFFIX, folder, id);
+    }
+    KAP_AUTO_FREE char *temporary = kap_asprintf("%s.new", m->path);
+    FILE *f = kap_create_private(temporary);
+    if (!f)
+        return false;
+    fprintf(f, "due %" PRId64 "\ntried %zu\n", m->due_ns, m->tried);
+    for (size_t i = 0; i < m->mail.to.n; i++)
+        fprintf(f, "to %.*s\n", KAP_STR_ARG(m->mail.to.v[i]));
+    fputc('\n', f);
+    fwrite(m->mail.text.p, 1, m->mail.text.n, f);
+    const bool written = fflush(f) == 0 && fsync(fileno(f)) == 0;
+    if (fclose(f) == 0 && written && rename(temporary, m->path) == 0)
+        return true;
+    const int error = errno;
+    unlink(temporary);
+    errno = error;
+    return false;
+}
+
+void kap_smtp_spool_drop(const struct kap_spooled_mail *m)
+{
+    if (m->path)
+        unlink(m->path);
+}
+
+/* --- reading --- */
+
+/* What stands behind the word, if the line begins with it. */
+static bool value_of(struct kap_str line, const char *word, struct kap_str *ret)
+{
+    const struct kap_str w = kap_str(word);
+    *ret = kap_str_has_prefix(line, w) ? kap_strn(line.p + w.n, line.n - w.n) : KAP_STR("");
+    return ret->n > 0;
+}
+
+/* False: it is none of ours. */
+static bool read_mail(struct kap_str text, struct kap_spooled_mail *m, struct kap_arena *arena)
+{
+    const char *end, *last = text.p + text.n;
+    struct kap_str value;
+    int64_t tried = 0;
+    size_t lines = 0;
+    for (const char *p = text.p; (end = memchr(p, '\n', (size_t)(last - p))) && end > p; p = end + 1)
+        lines++;
+    m->mail.to.v = KAP_ARENA_ARRAY(arena, struct kap_str, lines + 1);
+    for (; lines; lines--) {
+        end = memchr(text.p, '\n', text.n);
+        const struct kap_str line = kap_strn(text.p, (size_t)(end - text.p));
+        text = kap_strn(end + 1, text.n - line.n - 1);
+        if (value_of(line, "to ", &value))
+            m->mail.to.v[m->mail.to.n++] = value;
+        else if (!(value_of(line, "due ", &value) && kap_str_to_i64(value, &m->due_ns)) &&
+                 !(value_of(line, "tried ", &value) && kap_str_to_i64(value, &tried) && tried >= 0))
+            return false;
+    }
+    if (m->mail.to.n == 0 || text.n < 2)
+        return false;
+    m->tried = (size_t)tried;
+    m->mail.text = kap_strn(text.p + 1, text.n - 1);
+    return true;
+}
+
+void kap_smtp_spool_each(const char *folder,
+                         void (*fn)(void *ctx, const struct kap_spooled_mail *m, struct kap_arena *a), void *ctx)
+{
+    DIR *dir = opendir(folder);
+    for (const struct dirent *e; dir && (e = readdir(dir));) {
+        const size_t n = strlen(e->d_name);
+        if (n <= strlen(SUFFIX) || strcmp(e->d_name + n - strlen(SUFFIX), SUFFIX) != 0)
+            continue;
+        struct kap_arena *arena = kap_arena_new();
+        struct kap_spooled_mail m = { .path = kap_arena_printf(arena, "%s/%s", folder, e->d_name) };
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        if (kap_data_read_file(m.path, MAIL_MAX, &text, NULL) == KAP_OK &&
+            read_mail(kap_arena_str(arena, kap_buf_str(&text)), &m, arena))
+            fn(ctx, &m, arena);
+        else
+            kap_arena_free(arena);
+    }
+    if (dir)
+        closedir(dir);
+}

@@ -1,0 +1,381 @@
+/* Traps (RFC 3416 section 4.2.6) of version 2c and 3 with net-snmp's single-session functions, which threads may share. */
+#include "alerts/handlers/snmpv3.h"
+
+#include "alerts/notify/spec.h"
+#include "base/clock.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/util.h"
+
+#include <math.h>
+#include <pthread.h>
+
+struct datum {
+    struct kap_str oid, type, value; /* type: c i n s t; value: a template */
+};
+
+#define DATAGRAM_BYTES 60000 /* of texts; all of a trap goes into 65507 */
+
+struct options {
+    struct kap_str trap_oid;
+    struct datum *data;
+    size_t ndata;
+    struct kap_str version; /* this and v3: "", what the configuration says */
+    struct kap_snmpv3 v3;
+};
+
+struct config {
+    bool enabled;
+    struct kap_str addr, community, version;
+    int64_t retries;
+    struct kap_snmpv3 v3;
+};
+
+static void add_datum(struct options *o, struct kap_arena *arena, struct datum d)
+{
+    o->data = KAP_ARENA_ROOM(arena, o->data, o->ndata);
+    o->data[o->ndata++] = d;
+}
+
+static enum kap_status args(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                            struct kap_error *err)
+{
+    return kap_arg_text(&((struct options *)options)->trap_oid, arena, args, nargs, 0, "snmpTrap", err);
+}
+
+static enum kap_status set_data(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                struct kap_error *err)
+{
+    struct datum d;
+    KAP_TRY(kap_arg_text(&d.oid, arena, args, nargs, 0, "data", err));
+    KAP_TRY(kap_arg_text(&d.type, arena, args, nargs, 1, "data", err));
+    KAP_TRY(kap_arg_text(&d.value, arena, args, nargs, 2, "data", err));
+    add_datum(options, arena, d);
+    return KAP_OK;
+}
+
+static enum kap_status option(void *options, struct kap_arena *arena, const char *key, const struct json_t *value,
+                              struct kap_error *err)
+{
+    static const char *const names[] = { "oid", "type", "value", NULL };
+    if (strcasecmp(key, "data-list") != 0)
+        return KAP_ENOTFOUND;
+    if (!json_is_array(value))
+        return kap_option_no_list(err, key, value);
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        struct kap_str texts[3];
+        KAP_TRY(kap_option_item(key, value, i, names, texts, arena, err));
+        add_datum(options, arena, (struct datum){ texts[0], texts[1], texts[2] });
+    }
+    return KAP_OK;
+}
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, trap_oid, NULL, "trap-oid", "OID of the trap."),
+    { .kind = KAP_PROP_CALL,
+      .name = "data",
+      .set = set_data,
+      .signature = "(oid string, type string, value string)",
+      .doc = "Adds a variable: type c (counter), i (integer), n (null), s (text) or t (time ticks); value is a "
+             "template." },
+    KAP_OPTION(STRING, version, "version", "version", "Version of the trap: 2c or 3."),
+    KAP_OPTION(STRING, v3.security_name, "securityName", "security-name", "User, for version 3."),
+    KAP_OPTION(STRING, v3.auth_protocol, "authProtocol", "auth-protocol",
+               "MD5, SHA (the default) or SHA-224 to SHA-512."),
+    KAP_OPTION(STRING, v3.auth_passphrase, "authPassphrase", "auth-passphrase", "Signs the traps, if given."),
+    KAP_OPTION(STRING, v3.priv_protocol, "privProtocol", "priv-protocol", "DES or AES (the default)."),
+    KAP_OPTION(STRING, v3.priv_passphrase, "privPassphrase", "priv-passphrase", "Encrypts the traps, if given."),
+    KAP_OPTION(STRING, v3.context_name, "contextName", "context-name", "Context name, for version 3."),
+    KAP_OPTION(STRING, v3.engine_id, "engineID", "engine-id",
+               "Engine ID in hexadecimal digits, for version 3. Default: derived from the server's ID."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Send SNMP traps."),
+    KAP_CONFIG(STRING, addr, "addr", "Address of the receiver, as host:port."),
+    KAP_SECRET(community, "community", "Community name."),
+    KAP_CONFIG(INT, retries, "retries", "Not used: traps are not acknowledged."),
+    KAP_CONFIG(STRING, version, "version", "Version of the traps: 2c or 3."),
+    KAP_CONFIG(STRING, v3.security_name, "security-name", "User, for version 3."),
+    KAP_CONFIG(STRING, v3.auth_protocol, "auth-protocol", "MD5, SHA (the default) or SHA-224 to SHA-512."),
+    KAP_SECRET(v3.auth_passphrase, "auth-passphrase",
+               "Passphrase that signs traps of version 3, at least 8 characters. Default: traps are not signed."),
+    KAP_CONFIG(STRING, v3.priv_protocol, "priv-protocol", "DES or AES (the default)."),
+    KAP_SECRET(v3.priv_passphrase, "priv-passphrase",
+               "Passphrase that encrypts traps of version 3, at least 8 characters. Default: traps are not encrypted."),
+    KAP_CONFIG(STRING, v3.context_name, "context-name", "Context name, for version 3."),
+    KAP_CONFIG(STRING, v3.engine_id, "engine-id",
+               "Engine ID in hexadecimal digits, for version 3. Default: derived from the server's ID."),
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    struct config *c = config;
+    kap_props_empty(config, config_props);
+    c->version = KAP_STR("2c");
+    c->addr = KAP_STR("localhost:162");
+    c->community = KAP_STR("kapacitor");
+    c->retries = 1;
+}
+
+/* How to send: the options' word, then the configuration's (NULL: there is none). False: version 2c. */
+static enum kap_status version_of(const struct options *o, const struct config *c, struct kap_snmpv3 *v3, bool *is_v3,
+                                  struct kap_error *err)
+{
+    static const struct kap_snmpv3 nothing;
+    const struct kap_str version = kap_or(o->version, c ? c->version : KAP_STR("2c"));
+    *is_v3 = kap_str_is(version, "3");
+    if (!*is_v3 && !kap_str_is(version, "2c"))
+        return kap_fail(err, KAP_EINVAL, "snmptrap: unknown version \"%.*s\", expected 2c or 3", KAP_STR_ARG(version));
+    const struct kap_snmpv3 *mine = &o->v3, *general = c ? &c->v3 : &nothing;
+    *v3 = (struct kap_snmpv3){
+        .security_name = kap_or(mine->security_name, general->security_name),
+        .auth_protocol = kap_or(mine->auth_protocol, general->auth_protocol),
+        .auth_passphrase = kap_or(mine->auth_passphrase, general->auth_passphrase),
+        .priv_protocol = kap_or(mine->priv_protocol, general->priv_protocol),
+        .priv_passphrase = kap_or(mine->priv_passphrase, general->priv_passphrase),
+        .context_name = kap_or(mine->context_name, general->context_name),
+        .engine_id = kap_or(mine->engine_id, general->engine_id),
+    };
+    return *is_v3 ? kap_snmpv3_check(v3, err) : KAP_OK;
+}
+
+/* "1.3.6.1.4.1": false when it is not such a list of numbers. */
+static bool parse_oid(struct kap_str s, oid *ret, size_t *n)
+{
+    *n = 0;
+    if (s.n && s.p[0] == '.')
+        s = kap_strn(s.p + 1, s.n - 1);
+    while (s.n) {
+        const char *dot = memchr(s.p, '.', s.n);
+        const size_t digits = dot ? (size_t)(dot - s.p) : s.n;
+        int64_t part;
+        if (*n == MAX_OID_LEN || !kap_str_to_i64(kap_strn(s.p, digits), &part) || part < 0 || part > UINT32_MAX)
+            return false;
+        ret[(*n)++] = (oid)part;
+        s = dot ? kap_strn(dot + 1, s.n - digits - 1) : kap_strn(s.p + digits, 0);
+        if (dot && s.n == 0)
+            return false;
+    }
+    return *n >= 2;
+}
+
+static enum kap_status check_data(const struct options *o, struct kap_error *err)
+{
+    if (o->trap_oid.n == 0)
+        return kap_fail(err, KAP_EINVAL, "you must supply a trap Oid");
+    for (size_t i = 0; i < o->ndata; i++) {
+        const struct datum *d = &o->data[i];
+        if (d->type.n != 1 || !strchr("cinst", d->type.p[0]))
+            return kap_fail(err, KAP_EINVAL, "unsupported data type \"%.*s\" for data entry \"%.*s\"",
+                            KAP_STR_ARG(d->type), KAP_STR_ARG(d->oid));
+    }
+    return KAP_OK;
+}
+
+static enum kap_status check_script(const void *options, struct kap_error *err)
+{
+    const struct options *o = options;
+    if (check_data(o, err) != KAP_OK)
+        return kap_wrap(err, "invalid SNMP trap \"%.*s\"", KAP_STR_ARG(o->trap_oid));
+    return KAP_OK;
+}
+
+static enum kap_status check(const void *options, const struct kap_handler_env *env, struct kap_error *err)
+{
+    const struct options *o = options;
+    oid parsed[MAX_OID_LEN];
+    size_t n;
+    struct kap_snmpv3 v3;
+    bool is_v3;
+    for (size_t i = 0; i < o->ndata; i++)
+        KAP_TRY(kap_event_render_check("data", o->data[i].value, err));
+    KAP_TRY(version_of(o, env->nconfigs ? env->config : NULL, &v3, &is_v3, err));
+    KAP_TRY(check_data(o, err));
+    if (!parse_oid(o->trap_oid, parsed, &n))
+        return kap_fail(err, KAP_EINVAL, "invalid trap Oid \"%.*s\"", KAP_STR_ARG(o->trap_oid));
+    for (size_t i = 0; i < o->ndata; i++)
+        if (!parse_oid(o->data[i].oid, parsed, &n))
+            return kap_fail(err, KAP_EINVAL, "invalid data Oid \"%.*s\"", KAP_STR_ARG(o->data[i].oid));
+    return KAP_OK;
+}
+
+static void start_library(void)
+{
+    /* Without init_snmp(), which would read the MIBs and the files of the machine's SNMP tools: OIDs are numbers here. */
+    netsnmp_ds_set_boolean(NETSNMP_DS_LIBRARY_ID, NETSNMP_DS_LIB_DONT_READ_CONFIGS, 1);
+    netsnmp_ds_set_boolean(NETSNMP_DS_LIBRARY_ID, NETSNMP_DS_LIB_DONT_PERSIST_STATE, 1);
+    snmp_disable_log();
+    kap_snmpv3_start();
+}
+
+/* The whole number that is next, in the range of the type. False: the text is none, as of a missing field. */
+static bool read_number(struct kap_str text, char type, int64_t *ret)
+{
+    double value;
+    text = kap_str_trim(text); /* YAML may add a newline */
+    if (!kap_str_to_i64(text, ret)) {
+        if (!kap_str_to_f64(text, &value) || !(fabs(value) < 9e18))
+            return false;
+        *ret = llround(value);
+    }
+    if (type == 'i')
+        *ret = KAP_MIN(KAP_MAX(*ret, INT32_MIN), INT32_MAX);
+    else if (type == 't')
+        *ret = KAP_MIN(KAP_MAX(*ret, 0), UINT32_MAX);
+    return true;
+}
+
+static enum kap_status add_variable(netsnmp_pdu *pdu, const struct datum *d, struct kap_str value,
+                                    struct kap_error *err)
+{
+    oid name[MAX_OID_LEN];
+    size_t n;
+    int64_t number = 0;
+    if (!parse_oid(d->oid, name, &n))
+        return kap_fail(err, KAP_EINVAL, "invalid data Oid \"%.*s\"", KAP_STR_ARG(d->oid));
+    char type = d->type.p[0];
+    if (type != 's' && type != 'n' && !read_number(value, type, &number))
+        type = 's'; /* the trap still contains the alert */
+    const int32_t integer = (int32_t)number;
+    const u_int ticks = (u_int)number;
+    long wide = integer;
+    u_long unsigned_wide = ticks;
+    struct counter64 counter = { .high = (u_long)((uint64_t)number >> 32),
+                                 .low = (u_long)((uint64_t)number & UINT32_MAX) };
+    switch (type) {
+    case 'c': snmp_pdu_add_variable(pdu, name, n, ASN_COUNTER64, &counter, sizeof counter); break;
+    case 'i': snmp_pdu_add_variable(pdu, name, n, ASN_INTEGER, &wide, sizeof wide); break;
+    case 't': snmp_pdu_add_variable(pdu, name, n, ASN_TIMETICKS, &unsigned_wide, sizeof unsigned_wide); break;
+    case 'n': snmp_pdu_add_variable(pdu, name, n, ASN_NULL, NULL, 0); break;
+    default: snmp_pdu_add_variable(pdu, name, n, ASN_OCTET_STR, value.p, value.n); break;
+    }
+    return KAP_OK;
+}
+
+static enum kap_status fill(netsnmp_pdu *pdu, const struct options *o, const struct kap_handler_env *env,
+                            const struct kap_event *ev, struct kap_arena *arena, struct kap_error *err)
+{
+    static const oid up_time[] = { 1, 3, 6, 1, 2, 1, 1, 3, 0 }, trap[] = { 1, 3, 6, 1, 6, 3, 1, 1, 4, 1, 0 };
+    u_long ticks = 1000;
+    oid value[MAX_OID_LEN];
+    size_t n;
+    if (!parse_oid(o->trap_oid, value, &n))
+        return kap_fail(err, KAP_EINVAL, "invalid trap Oid \"%.*s\"", KAP_STR_ARG(o->trap_oid));
+    snmp_pdu_add_variable(pdu, up_time, KAP_COUNT(up_time), ASN_TIMETICKS, &ticks, sizeof ticks);
+    snmp_pdu_add_variable(pdu, trap, KAP_COUNT(trap), ASN_OBJECT_ID, value, n * sizeof *value);
+    size_t bytes = 0;
+    KAP_AUTO_BUF struct kap_buf said = { 0 };
+    kap_buf_addf(&said, "trap %.*s\n", KAP_STR_ARG(o->trap_oid));
+    for (size_t i = 0; i < o->ndata; i++) {
+        struct kap_str text;
+        KAP_TRY(kap_event_render("data", o->data[i].value, ev, env, arena, &text, err));
+        bytes += text.n;
+        if (bytes > DATAGRAM_BYTES)
+            return kap_fail(err, KAP_ELIMIT, "the trap's data are larger than a UDP datagram, %d bytes",
+                            DATAGRAM_BYTES);
+        KAP_TRY(add_variable(pdu, &o->data[i], text, err));
+        kap_buf_addf(&said, "%.*s = %.*s\n", KAP_STR_ARG(o->data[i].oid), KAP_STR_ARG(text));
+    }
+    kap_say(env, kap_buf_str(&said));
+    return KAP_OK;
+}
+
+static enum kap_status fill_session(netsnmp_session *session, const struct options *o, const struct config *c,
+                                    const struct kap_handler_env *env, struct kap_arena *arena, struct kap_error *err)
+{
+    struct kap_snmpv3 v3;
+    bool is_v3;
+    snmp_sess_init(session);
+    session->peername = kap_arena_printf(arena, "%s:%.*s", c->addr.n && *c->addr.p == '[' ? "udp6" : "udp",
+                                         KAP_STR_ARG(c->addr));
+    KAP_TRY(version_of(o, c, &v3, &is_v3, err));
+    if (is_v3)
+        return kap_snmpv3_session(session, &v3, env->server_id, kap_clock_wall(&kap_clock_system), arena, err);
+    session->version = SNMP_VERSION_2c;
+    session->community = (u_char *)kap_arena_strdup(arena, kap_arena_str(arena, c->community).p);
+    session->community_len = c->community.n;
+    return KAP_OK;
+}
+
+static enum kap_verdict transmit(const struct options *o, const struct config *c, const struct kap_handler_env *env,
+                                 netsnmp_pdu *pdu, struct kap_arena *arena, struct kap_error *err)
+{
+    netsnmp_session session;
+    if (fill_session(&session, o, c, env, arena, err) != KAP_OK) {
+        snmp_free_pdu(pdu);
+        return KAP_GIVE_UP;
+    }
+    void *handle = snmp_sess_open(&session);
+    if (!handle) {
+        snmp_free_pdu(pdu);
+        kap_fail(err, KAP_EIO, "snmptrap: %.*s: %s", KAP_STR_ARG(c->addr), snmp_api_errstring(session.s_snmp_errno));
+        return KAP_RETRY;
+    }
+    const bool sent = kap_may_leave(env) && snmp_sess_send(handle, pdu) != 0;
+    if (!sent) {
+        snmp_free_pdu(pdu);
+        kap_fail(err, KAP_EIO, "snmptrap: %.*s: the trap could not be sent", KAP_STR_ARG(c->addr));
+    }
+    snmp_sess_close(handle);
+    return sent ? KAP_SENT : KAP_RETRY;
+}
+
+static enum kap_verdict send_trap(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                  struct kap_error *err)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    const struct config *c = env->config;
+    pthread_once(&once, start_library);
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    pthread_mutex_lock(&lock); /* request IDs and the like are the library's globals */
+    netsnmp_pdu *pdu = snmp_pdu_create(SNMP_MSG_TRAP2);
+    enum kap_verdict verdict = KAP_GIVE_UP;
+    if (fill(pdu, options, env, ev, arena, err) == KAP_OK)
+        verdict = transmit(options, c, env, pdu, arena, err);
+    else
+        snmp_free_pdu(pdu);
+    pthread_mutex_unlock(&lock);
+    return verdict;
+}
+
+static const struct kap_handler_test tests[] = {
+    { "trap-oid", NULL, "\"1.1.1.1\"" },
+    { "data-list", NULL, "[{\"oid\":\"1.1.1.1.2\",\"type\":\"s\",\"value\":\"test snmptrap message\"}]" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "addr", "must specify addr" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_snmptrap = {
+    .kind = "snmptrap",
+    .method = "snmpTrap",
+    .shown = "SNMPTrapHandler",
+    .doc = "Sends an SNMP trap for each event.",
+    .signature = "(trapOid string)",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .args = args,
+    .props = props,
+    .option = option,
+    .check = check,
+    .check_script = check_script,
+    .inline_failed = "failed to create SNMP handler",
+    .section = "snmptrap",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .send = send_trap,
+};

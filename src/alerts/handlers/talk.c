@@ -1,0 +1,69 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+struct options {
+    char none; /* the method takes nothing, all is in the configuration */
+};
+
+struct config {
+    bool enabled;
+    struct kap_str url, author_name;
+};
+
+static const struct kap_prop props[] = {
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use Talk."),
+    KAP_SECRET(url, "url", "URL of the webhook."),
+    KAP_CONFIG(STRING, author_name, "author_name", "Name that is shown as the author."),
+    KAP_PROPS_END,
+};
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct config *c = env->config;
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_text(j, "authorName", c->author_name);
+    kap_json_text(j, "text", kap_with_plain_link(env, ev, ev->message, SIZE_MAX, arena));
+    kap_json_text(j, "title", ev->id);
+    return kap_body_post(&body, arena, c->url, ret);
+}
+
+static const struct kap_handler_test tests[] = {
+    { "title", ".id", "\"testTitle\"" },
+    { "text", ".message", "\"test talk text\"" },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "url", "must specify url" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_talk = {
+    .kind = "talk",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "talk",
+    .doc = "Posts the message of each event to a Talk topic.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .props = props,
+    .section = "talk",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .build = build,
+    .gone = "Talk has ended; only a server of your own with its API will get the alerts",
+};

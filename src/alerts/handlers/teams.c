@@ -1,0 +1,230 @@
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+#define SUMMARY_BYTES 70 /* of the summary are shown */
+
+#define CARD_BYTES 28000 /* of a whole request */
+#define BUTTONS 4        /* more are in a menu, or refused */
+
+struct options {
+    struct kap_str channel_url;
+};
+
+struct config {
+    bool enabled, adaptive_card, global, state_changes_only;
+    struct kap_str channel_url;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, channel_url, "channelURL", "channel-url",
+               "URL of the webhook. Default: that of the configuration."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use Microsoft Teams."),
+    KAP_SECRET(channel_url, "channel-url", "URL of the channel's webhook."),
+    KAP_CONFIG(BOOL, adaptive_card, "adaptive-card",
+               "Send Adaptive Cards. For URLs of workflows they are always sent."),
+    KAP_CONFIG_GLOBAL,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+}
+
+/* Webhooks of workflows, which take the place of the connectors' ones (*.webhook.office.com). */
+static bool is_workflow(struct kap_str url)
+{
+    return memmem(url.p, url.n, ".logic.azure.", 13) || memmem(url.p, url.n, ".powerplatform.", 15);
+}
+
+/* Of Office 365 connectors. */
+static const char *foresee(const void *options, const void *config)
+{
+    static const char *const ended[] = { ".webhook.office.com/", "//outlook.office.com/webhook",
+                                         "//outlook.office365.com/webhook" };
+    const struct kap_str url = options ? ((const struct options *)options)->channel_url
+                                       : ((const struct config *)config)->channel_url;
+    for (size_t i = 0; i < KAP_COUNT(ended); i++)
+        if (url.n && memmem(url.p, url.n, ended[i], strlen(ended[i])))
+            return "Microsoft ended the connectors of Teams in May 2026: what is sent to this channel-url does not "
+                   "arrive. "
+                   "A workflow of the channel has an address that works";
+    return NULL;
+}
+
+static void write_block(struct kap_json *j, struct kap_str text, const char *weight)
+{
+    kap_json_object(j);
+    kap_json_text(j, "type", KAP_STR("TextBlock"));
+    kap_json_text(j, "text", text);
+    kap_json_text(j, "weight", kap_str(weight));
+    kap_json_key(j, "wrap");
+    kap_json_bool(j, true);
+    kap_json_object_end(j);
+}
+
+static void write_buttons(struct kap_json *j, const struct kap_links *links)
+{
+    if (links->n == 0)
+        return;
+    kap_json_key(j, "actions");
+    kap_json_array(j);
+    for (size_t i = 0; i < KAP_MIN(links->n, (size_t)BUTTONS); i++) {
+        kap_json_object(j);
+        kap_json_text(j, "type", KAP_STR("Action.OpenUrl"));
+        kap_json_text(j, "title", links->all[i].text);
+        kap_json_text(j, "url", links->all[i].url);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+/* Format: https://learn.microsoft.com/microsoftteams/platform/webhooks-and-connectors/how-to/connectors-using */
+static void write_adaptive_card(struct kap_json *j, struct kap_str title, struct kap_str text,
+                                const struct kap_links *links)
+{
+    kap_json_text(j, "type", KAP_STR("message"));
+    kap_json_key(j, "attachments");
+    kap_json_array(j);
+    kap_json_object(j);
+    kap_json_text(j, "contentType", KAP_STR("application/vnd.microsoft.card.adaptive"));
+    kap_json_key(j, "content");
+    kap_json_object(j);
+    kap_json_text(j, "$schema", KAP_STR("http://adaptivecards.io/schemas/adaptive-card.json"));
+    kap_json_text(j, "type", KAP_STR("AdaptiveCard"));
+    kap_json_text(j, "version", KAP_STR("1.2"));
+    kap_json_key(j, "body");
+    kap_json_array(j);
+    write_block(j, title, "Bolder");
+    write_block(j, text, "Default");
+    kap_json_array_end(j);
+    write_buttons(j, links);
+    kap_json_object_end(j);
+    kap_json_object_end(j);
+    kap_json_array_end(j);
+}
+
+static void write_old_buttons(struct kap_json *j, const struct kap_links *links)
+{
+    if (links->n == 0)
+        return;
+    kap_json_key(j, "potentialAction");
+    kap_json_array(j);
+    for (size_t i = 0; i < KAP_MIN(links->n, (size_t)BUTTONS); i++) {
+        kap_json_object(j);
+        kap_json_text(j, "@type", KAP_STR("OpenUri"));
+        kap_json_text(j, "name", links->all[i].text);
+        kap_json_key(j, "targets");
+        kap_json_array(j);
+        kap_json_object(j);
+        kap_json_text(j, "os", KAP_STR("default"));
+        kap_json_text(j, "uri", links->all[i].url);
+        kap_json_object_end(j);
+        kap_json_array_end(j);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void write_message_card(struct kap_json *j, struct kap_str title, struct kap_str text,
+                               const struct kap_links *links, struct kap_arena *arena)
+{
+    struct kap_str summary = kap_str(kap_arena_printf(arena, "%.*s - %.*s", KAP_STR_ARG(title), KAP_STR_ARG(text)));
+    summary = kap_utf8_cut(summary, SUMMARY_BYTES);
+    kap_json_text(j, "@type", KAP_STR("MessageCard"));
+    kap_json_text(j, "@context", KAP_STR("http://schema.org/extensions"));
+    kap_json_text(j, "title", title);
+    kap_json_text(j, "text", text);
+    kap_json_text(j, "summary", kap_str(kap_arena_printf(arena, "%.*s...", KAP_STR_ARG(summary))));
+    write_old_buttons(j, links);
+}
+
+/* Cards have Markdown, older ones HTML as well. */
+static const struct kap_mark marks[] = {
+    KAP_MARKDOWN_MARKS, { "<a", "<\xe2\x80\x8b" }, { "<img", "<\xe2\x80\x8b" }, { 0 }
+};
+
+static enum kap_status build_with(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                                  struct kap_str text, struct kap_arena *arena, struct kap_http_out *ret)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    const struct kap_str url = kap_or(o->channel_url, c->channel_url),
+                         about = kap_event_text(ev, kap_or(ev->id, ev->topic), marks, arena);
+    const char *title = kap_arena_printf(arena, "%s: [%.*s]", kap_level_name(ev->level), KAP_STR_ARG(about));
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    if (c->adaptive_card || is_workflow(url))
+        write_adaptive_card(j, kap_str(title), text, &links);
+    else
+        write_message_card(j, kap_str(title), text, &links, arena);
+    KAP_TRY(kap_body_post(&body, arena, url, ret));
+    ret->body.n--; /* the stock server sends no line feed here */
+    return KAP_OK;
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct kap_str whole = kap_event_text(ev, ev->message, marks, arena);
+    struct kap_str text = whole;
+    KAP_TRY(build_with(options, env, ev, text, arena, ret));
+    while (ret->body.n > CARD_BYTES && text.n > 100) { /* quotes and the like take more bytes in the request */
+        text = kap_cut_bytes(whole, KAP_MIN(text.n / 2, (size_t)CARD_BYTES), arena);
+        KAP_TRY(build_with(options, env, ev, text, arena, ret));
+    }
+    return KAP_OK;
+}
+
+/* Connectors say in a 200 what went wrong behind them. */
+static const struct kap_http_rule rules[] = {
+    { 200, NULL, "HTTP error 429", KAP_RETRY, 5 },
+    { 200, NULL, "HTTP error 5", KAP_RETRY },
+    { 200, NULL, "delivery failed", KAP_GIVE_UP },
+    { 0 },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "channel_url", "channel-url", NULL },   { "alert_topic", ".topic", "\"test kapacitor alert topic\"" },
+    { "alert_id", ".id", "\"foo/bar/bat\"" }, { "message", ".message", "\"test teams message\"" },
+    { "level", ".level", "\"CRITICAL\"" },    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "channel-url", "must specify Teams channel webhook URL" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_teams = {
+    .kind = "teams",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "teams",
+    .doc = "Posts the message of each event to a Microsoft Teams channel.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .section = "teams",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .build = build,
+    .foresee = foresee,
+    .wants_text = true,
+    .rules = rules,
+    .error_member = "error.message",
+};

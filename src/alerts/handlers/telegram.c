@@ -1,0 +1,211 @@
+#include "alerts/notify/from_data.h"
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/markup.h"
+#include "alerts/handlers/util.h"
+
+#include <stdio.h>
+
+#define TEXT_CHARS 4096
+
+struct options {
+    struct kap_str chat_id, thread_id, parse_mode;
+    bool disable_preview, disable_notification;
+};
+
+struct config {
+    bool enabled, disable_preview, disable_notification, global, state_changes_only;
+    struct kap_str url, token, chat_id, thread_id, parse_mode;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, chat_id, "chatId", "chat-id", "Chat to post to. Default: that of the configuration."),
+    KAP_OPTION(STRING, thread_id, "messageThreadId", "message-thread-id",
+               "Number of a topic in a group that has topics."),
+    KAP_OPTION(STRING, parse_mode, "parseMode", "parse-mode", "Markdown, MarkdownV2 or HTML."),
+    KAP_OPTION(FLAG, disable_preview, "disableWebPagePreview", "disable-web-page-preview",
+               "Do not show previews of links."),
+    KAP_OPTION(FLAG, disable_notification, "disableNotification", "disable-notification", "Send without a sound."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use Telegram."),
+    KAP_CONFIG(STRING, url, "url", "URL of the bot API, without the token."),
+    KAP_SECRET(token, "token", "Token of the bot."),
+    KAP_CONFIG(STRING, chat_id, "chat-id", "Chat to post to."),
+    KAP_CONFIG(STRING, thread_id, "message-thread-id", "Number of a topic in a group that has topics."),
+    KAP_CONFIG(STRING, parse_mode, "parse-mode", "Markdown, MarkdownV2 or HTML."),
+    KAP_CONFIG(BOOL, disable_preview, "disable-web-page-preview", "Do not show previews of links."),
+    KAP_CONFIG(BOOL, disable_notification, "disable-notification", "Send without a sound."),
+    KAP_CONFIG_GLOBAL,
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->url = KAP_STR("https://api.telegram.org/bot");
+}
+
+static bool is_mode(struct kap_str mode)
+{
+    static const char *const modes[] = { "", "markdown", "markdownv2", "html" };
+    size_t i = 0;
+    while (i < KAP_COUNT(modes) && strcasecmp(mode.n ? mode.p : "", modes[i]) != 0)
+        i++;
+    return i < KAP_COUNT(modes);
+}
+
+static const struct kap_mark markdown_marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
+static const struct kap_mark html_marks[] = { { "<", "&lt;" }, { 0 } };
+
+/* Without a mode there is no markup. */
+static struct kap_str text_of(const struct kap_event *ev, struct kap_str mode, enum kap_markup markup,
+                              struct kap_arena *arena)
+{
+    if (!mode.n)
+        return ev->message;
+    return kap_event_text(ev, ev->message, markup == KAP_HTML ? html_marks : markdown_marks, arena);
+}
+
+/* The alert and its answers in one row, other members below. */
+static void write_buttons(struct kap_json *j, const struct kap_links *links)
+{
+    if (links->n == 0)
+        return;
+    kap_json_key(j, "reply_markup");
+    kap_json_object(j);
+    kap_json_key(j, "inline_keyboard");
+    kap_json_array(j);
+    kap_json_array(j);
+    for (size_t i = 0; i < links->n; i++) {
+        if (i == 1 + links->nanswers) {
+            kap_json_array_end(j);
+            kap_json_array(j);
+        }
+        kap_json_object(j);
+        kap_json_text(j, "text", links->all[i].text);
+        kap_json_text(j, "url", links->all[i].url);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    const struct kap_str mode = kap_or(o->parse_mode, c->parse_mode);
+    const struct kap_str thread = kap_or(o->thread_id, c->thread_id);
+    const enum kap_markup markup = mode.n && strcasecmp(mode.p, "html") == 0 ? KAP_HTML : KAP_MARKDOWN;
+    if (!is_mode(mode))
+        return kap_fail(err, KAP_EINVAL, "parseMode %.*s is not valid, please use 'Markdown' or 'HTML'",
+                        KAP_STR_ARG(mode));
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_text(j, "chat_id", kap_or(o->chat_id, c->chat_id));
+    if (o->disable_notification || c->disable_notification) {
+        kap_json_key(j, "disable_notification");
+        kap_json_bool(j, true);
+    }
+    if (o->disable_preview || c->disable_preview) {
+        kap_json_key(j, "disable_web_page_preview");
+        kap_json_bool(j, true);
+    }
+    if (thread.n)
+        kap_json_text(j, "message_thread_id", thread);
+    if (mode.n)
+        kap_json_text(j, "parse_mode", mode);
+    write_buttons(j, &links);
+    kap_json_text(j, "text", kap_cut_markup(text_of(ev, mode, markup, arena), TEXT_CHARS, markup, arena));
+    const char *url = kap_arena_printf(arena, "%.*s%.*s", KAP_STR_ARG(c->url), KAP_STR_ARG(c->token));
+    return kap_body_post(&body, arena, kap_url_join(arena, kap_str(url), KAP_STR("sendMessage")), ret);
+}
+
+/* Telegram refuses buttons with hosts like "kapacitor" or "localhost": https://github.com/rubenlagus/TelegramBots/issues/302. In the
+ * text the address can be copied at least. */
+static bool link_in_text(json_t *body)
+{
+    const json_t *first = json_array_get(
+        json_array_get(json_object_get(json_object_get(body, "reply_markup"), "inline_keyboard"), 0), 0);
+    const char *url = json_string_value(json_object_get(first, "url"));
+    const char *text = json_string_value(json_object_get(body, "text"));
+    if (!url || !text)
+        return false;
+    if (!json_object_get(body, "parse_mode") && strlen(text) + strlen(url) < TEXT_CHARS)
+        json_object_set_new(body, "text", json_sprintf("%s\n%s", text, url));
+    return json_object_del(body, "reply_markup") == 0;
+}
+
+/* https://docs.aiogram.dev/en/v3.29.0/api/types/response_parameters.html: a group that became a supergroup has another ID. A host called
+ * web_1 is no Markdown: the text goes out as it is. What was meant for a topic that is gone or closed goes to the group. */
+static bool amend(struct kap_http_out *out, long status, struct kap_str answer, struct kap_arena *arena)
+{
+    json_t *said = json_loadb(answer.p, answer.n, 0, NULL), *body = json_loadb(out->body.p, out->body.n, 0, NULL);
+    const json_t *moved = json_object_get(json_object_get(said, "parameters"), "migrate_to_chat_id");
+    const char *why = json_string_value(json_object_get(said, "description"));
+    bool changed = false;
+    if (status / 100 == 4 && json_is_integer(moved)) {
+        char id[32];
+        snprintf(id, sizeof id, "%lld", (long long)json_integer_value(moved));
+        changed = json_object_set_new(body, "chat_id", json_string(id)) == 0;
+    } else if (status / 100 == 4 && why && strcasestr(why, "can't parse")) {
+        changed = json_object_del(body, "parse_mode") == 0;
+    } else if (status / 100 == 4 && why && (strstr(why, "BUTTON_URL") || strcasestr(why, "button URL"))) {
+        changed = link_in_text(body);
+    } else if (status / 100 == 4 && why && (strcasestr(why, "thread not found") || strstr(why, "TOPIC_"))) {
+        changed = json_object_del(body, "message_thread_id") == 0;
+    }
+    if (changed)
+        kap_body_replace(out, body, arena);
+    json_decref(said);
+    json_decref(body);
+    return changed;
+}
+
+static const struct kap_handler_test tests[] = {
+    { "chat-id", NULL, NULL },
+    { "parse-mode", NULL, NULL },
+    { "message", ".message", "\"test telegram message\"" },
+    { "disable-web-page-preview", NULL, NULL },
+    { "disable-notification", NULL, NULL },
+    { 0 },
+};
+
+static const struct kap_handler_need needs[] = {
+    { "url", "must specify url" },
+    { "token", "must specify token" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_telegram = {
+    .kind = "telegram",
+    .deliver = KAP_DELIVER_NEWEST,
+    .method = "telegram",
+    .doc = "Posts the message of each event to a Telegram chat.",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .section = "telegram",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .config_needs = needs,
+    .tests = tests,
+    .build = build,
+    .wants_text = true,
+    .error_member = "description",
+    .pause_member = "parameters.retry_after",
+    .amend = amend,
+};

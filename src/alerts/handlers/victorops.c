@@ -1,0 +1,98 @@
+#include "alerts/handlers/handlers.h"
+#include "alerts/handlers/links.h"
+#include "alerts/handlers/util.h"
+
+struct options {
+    struct kap_str routing_key;
+};
+
+struct config {
+    bool enabled, global, json_data;
+    struct kap_str api_key, routing_key, url;
+};
+
+static const struct kap_prop props[] = {
+    KAP_OPTION(STRING, routing_key, "routingKey", "routing-key", "Routing key. Default: that of the configuration."),
+    KAP_PROPS_END,
+};
+
+static const struct kap_prop config_props[] = {
+    KAP_CONFIG(BOOL, enabled, "enabled", "Use VictorOps (Splunk On-Call)."),
+    KAP_SECRET(api_key, "api-key", "API key."),
+    KAP_CONFIG(STRING, routing_key, "routing-key", "Default routing key."),
+    KAP_CONFIG(STRING, url, "url", "URL of the REST endpoint."),
+    KAP_CONFIG(BOOL, global, "global", "All alerts use this handler."),
+    KAP_CONFIG(BOOL, json_data, "json-data", "Send the data as a JSON object instead of a string."),
+    KAP_PROPS_END,
+};
+
+static void init(void *options)
+{
+    kap_props_empty(options, props);
+}
+
+static void config_init(void *config)
+{
+    kap_props_empty(config, config_props);
+    ((struct config *)config)->url = KAP_STR("https://alert.victorops.com/integrations/generic/20131114/alert");
+}
+
+static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
+                             struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
+{
+    const struct options *o = options;
+    const struct config *c = env->config;
+    const struct kap_str data = kap_event_data_text(ev, arena);
+    const int64_t second = ev->time_ns / 1000000000 - (ev->time_ns % 1000000000 < 0);
+    const struct kap_links links = kap_alert_links(env, ev, arena);
+    KAP_AUTO_BODY struct kap_body body;
+    struct kap_json *j = kap_body_begin(&body);
+    kap_json_key(j, "data");
+    if (c->json_data)
+        kap_json_raw(j, data);
+    else
+        kap_json_str(j, data);
+    kap_json_text(j, "entity_id", ev->id);
+    kap_json_text(j, "message_type",
+                  ev->level == KAP_LEVEL_OK ? KAP_STR("RECOVERY") : kap_str(kap_level_name(ev->level)));
+    kap_json_text(j, "monitoring_tool", KAP_STR("kapacitor"));
+    kap_json_text(j, "state_message", ev->message);
+    kap_json_key(j, "timestamp");
+    kap_json_i64(j, second);
+    if (links.n) /* an annotation of the incident */
+        kap_json_text(j, "vo_annotate.u.Kapacitor", links.page);
+    const struct kap_str url = kap_url_join(arena, c->url, c->api_key);
+    return kap_body_post(&body, arena, kap_url_join(arena, url, kap_or(o->routing_key, c->routing_key)), ret);
+}
+
+static const struct kap_http_rule rules[] = {
+    { 200, "result", "failure", KAP_GIVE_UP },
+    { 0 },
+};
+
+static const struct kap_handler_test tests[] = {
+    { "routingKey", "routing-key", NULL },
+    { "messageType", ".level", "\"CRITICAL\"" },
+    { "message", ".message", "\"test victorops message\"" },
+    { "entityID", ".id", "\"testEntityID\"" },
+    { 0 },
+};
+
+const struct kap_handler_type kap_handler_victorops = {
+    .kind = "victorops",
+    .deliver = KAP_DELIVER_INCIDENT,
+    .method = "victorOps",
+    .doc = "Opens and resolves incidents of VictorOps (Splunk On-Call).",
+    .signature = "()",
+    .options_size = sizeof(struct options),
+    .init = init,
+    .props = props,
+    .section = "victorops",
+    .config_size = sizeof(struct config),
+    .config_init = config_init,
+    .config_props = config_props,
+    .tests = tests,
+    .build = build,
+    .rules = rules,
+    .error_member = "message,messages",
+};

@@ -1,0 +1,200 @@
+#include "alerts/incidents/inventory.h"
+
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+enum { TAGS = 4, COMMON = 16, HOSTS_MAX = 50000, LEAST = 3 };
+#define KEPT_NS (7 * 24 * KAP_HOUR)
+
+struct common { /* a tag of the host's series */
+    struct kap_tag tag;
+    uint32_t series;
+    bool differs; /* between them */
+};
+
+struct host {
+    const struct kap_tags *tags; /* the result of the latest survey that found it; NULL: none is over */
+    int64_t seen_ns;
+    struct common *common; /* of the present survey */
+    uint32_t series, n, cap;
+};
+
+struct kap_inventory {
+    const struct kap_sym *tags[TAGS];
+    size_t ntags;
+    struct kap_map *hosts; /* by tag and value */
+    struct kap_buf key;
+};
+
+static struct kap_str key_of(struct kap_buf *b, const struct kap_sym *tag, struct kap_str value)
+{
+    kap_buf_reset(b);
+    kap_buf_addn(b, &tag->id, sizeof tag->id);
+    kap_buf_add(b, value);
+    return kap_buf_str(b);
+}
+
+struct kap_inventory *kap_inventory_new(void)
+{
+    struct kap_inventory *v = KAP_NEW(struct kap_inventory);
+    v->hosts = kap_map_new();
+    v->tags[v->ntags++] = kap_sym_c("host");
+    return v;
+}
+
+static void free_host(struct host *h)
+{
+    kap_tags_unref(h->tags);
+    kap_free(h->common);
+    kap_free(h);
+}
+
+void kap_inventory_free(struct kap_inventory *v)
+{
+    size_t i = 0;
+    void *h;
+    if (!v)
+        return;
+    while (kap_map_next(v->hosts, &i, NULL, &h))
+        free_host(h);
+    kap_map_free(v->hosts);
+    kap_buf_done(&v->key);
+    kap_free(v);
+}
+
+bool kap_inventory_add_tag(struct kap_inventory *v, const struct kap_sym *tag)
+{
+    for (size_t i = 0; i < v->ntags; i++)
+        if (v->tags[i] == tag)
+            return false;
+    if (v->ntags == TAGS)
+        return false;
+    v->tags[v->ntags++] = tag;
+    return true;
+}
+
+/* --- a survey --- */
+
+void kap_inventory_begin(struct kap_inventory *v)
+{
+    size_t i = 0;
+    void *value;
+    while (kap_map_next(v->hosts, &i, NULL, &value)) {
+        struct host *h = value;
+        h->series = h->n = 0;
+    }
+}
+
+static void add_common(struct host *h, const struct kap_tag *t)
+{
+    uint32_t i = 0;
+    while (i < h->n && h->common[i].tag.key != t->key)
+        i++;
+    if (i == COMMON)
+        return;
+    if (i == h->n) {
+        KAP_GROW(h->common, h->cap, h->n + 1);
+        h->common[h->n++] = (struct common){ .tag = *t };
+    }
+    h->common[i].series++;
+    h->common[i].differs |= !kap_str_eq(h->common[i].tag.val, t->val);
+}
+
+void kap_inventory_add(struct kap_inventory *v, const struct kap_tags *series)
+{
+    for (size_t i = 0; i < v->ntags; i++) {
+        const struct kap_str *name = kap_tags_get(series, v->tags[i]);
+        if (!name || name->n == 0)
+            continue;
+        struct host *h = kap_map_get(v->hosts, key_of(&v->key, v->tags[i], *name));
+        if (!h && kap_map_len(v->hosts) >= HOSTS_MAX)
+            continue;
+        if (!h) {
+            h = KAP_NEW(struct host);
+            (void)kap_map_put(v->hosts, kap_buf_str(&v->key), h);
+        }
+        h->series++;
+        for (uint32_t t = 0; t < series->n; t++)
+            if (series->v[t].key != v->tags[i])
+                add_common(h, &series->v[t]);
+    }
+}
+
+/* Some series may lack the tag, as they come from another program, but none has another value. */
+static bool is_place(const struct host *h, const struct common *c)
+{
+    return !c->differs && 2 * (uint64_t)c->series > h->series && c->tag.val.n;
+}
+
+static void count_value(struct kap_inventory *v, struct kap_map *values, const struct kap_tag *t)
+{
+    const struct kap_str key = key_of(&v->key, t->key, t->val);
+    (void)kap_map_put(values, key, (void *)((uintptr_t)kap_map_get(values, key) + 1));
+}
+
+/* Hosts of one rack share their tags. */
+static const struct kap_tags *shared(struct kap_map *sets, const struct kap_tags *tags)
+{
+    const struct kap_str key = kap_strn((const char *)&tags->hash, sizeof tags->hash);
+    const struct kap_tags *known = kap_map_get(sets, key);
+    if (!known || !kap_tags_eq(known, tags)) {
+        (void)kap_map_put(sets, key, (void *)(uintptr_t)tags);
+        return tags;
+    }
+    kap_tags_unref(tags);
+    return kap_tags_ref(known);
+}
+
+static void settle(struct kap_inventory *v, struct host *h, const struct kap_map *values, struct kap_map *sets)
+{
+    struct kap_tag tags[COMMON];
+    size_t n = 0;
+    for (uint32_t i = 0; i < h->n; i++) {
+        const struct kap_tag *t = &h->common[i].tag;
+        if (is_place(h, &h->common[i]) && (uintptr_t)kap_map_get(values, key_of(&v->key, t->key, t->val)) >= LEAST)
+            tags[n++] = *t;
+    }
+    kap_tags_unref(h->tags);
+    h->tags = shared(sets, kap_tags_new(tags, n));
+}
+
+void kap_inventory_end(struct kap_inventory *v, int64_t now_ns)
+{
+    struct kap_map *values = kap_map_new(); /* number of hosts, as a pointer */
+    struct kap_map *sets = kap_map_new();   /* tags of hosts, which have the references */
+    size_t i = 0;
+    struct kap_str key;
+    void *value;
+    while (kap_map_next(v->hosts, &i, NULL, &value)) {
+        const struct host *h = value;
+        for (uint32_t k = 0; k < h->n; k++)
+            if (is_place(h, &h->common[k]))
+                count_value(v, values, &h->common[k].tag);
+        for (uint32_t k = 0; h->series == 0 && h->tags && k < h->tags->n; k++)
+            count_value(v, values, &h->tags->v[k]);
+    }
+    for (i = 0; kap_map_next(v->hosts, &i, &key, &value);) {
+        struct host *h = value;
+        if (h->series) {
+            settle(v, h, values, sets);
+            h->seen_ns = now_ns;
+        }
+        kap_free(h->common);
+        h->common = NULL;
+        h->n = h->cap = 0;
+        if (now_ns - h->seen_ns > KEPT_NS) {
+            (void)kap_map_del(v->hosts, key);
+            free_host(h);
+        }
+    }
+    kap_map_free(sets);
+    kap_map_free(values);
+}
+
+const struct kap_tags *kap_inventory_find(const struct kap_inventory *v, const struct kap_sym *tag, struct kap_str host)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    const struct host *h = kap_map_get(v->hosts, key_of(&key, tag, host));
+    return h ? h->tags : NULL;
+}

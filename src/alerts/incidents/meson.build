@@ -1,0 +1,6 @@
+sources += files(
+    'group.c',
+    'incidents.c',
+    'inventory.c',
+    'name.c',
+)

@@ -1,0 +1,147 @@
+/* The name of an incident, and the reason why its problems belong together. */
+#include "alerts/incidents/incidents_impl.h"
+
+#include "base/mem.h"
+
+enum { RULES = 64, NAMED = 4 };
+
+struct rules { /* tasks and the hosts on which they have alerted */
+    struct rule {
+        const struct kap_sym *name;
+        size_t hosts;
+        uint32_t watched; /* hosts at the place of the incident */
+    } v[RULES];
+    size_t n, hosts;
+    const struct kap_sym *host_tag;
+    struct kap_str host, tag, value; /* the first host; the place, "": everywhere */
+};
+
+/* Most hosts first, then by name. */
+static int rule_cmp(const void *x, const void *y)
+{
+    const struct rule *a = x, *b = y;
+    return a->hosts != b->hosts ? (a->hosts > b->hosts ? -1 : 1) : kap_sym_cmp(a->name, b->name);
+}
+
+static struct rule *rule_of(struct rules *r, const struct kap_sym *name)
+{
+    size_t i = 0;
+    while (i < r->n && r->v[i].name != name)
+        i++;
+    if (i == RULES)
+        return NULL;
+    if (i == r->n)
+        r->v[r->n++] = (struct rule){ .name = name };
+    return &r->v[i];
+}
+
+static void look_at_place(const struct incident *i, const struct problem *p, struct rules *r, struct rule *rule)
+{
+    if (i->place && i->place->key[0] != 'a')
+        rule->watched = KAP_MAX(rule->watched, p->shown.hosts);
+    for (size_t k = 0; k < p->shown.nplaces; k++) {
+        if (p->places[k].any != i->place)
+            continue;
+        rule->watched = KAP_MAX(rule->watched, p->shown.places[k].hosts);
+        r->tag = p->shown.places[k].tag;
+        r->value = p->shown.places[k].value;
+    }
+}
+
+static void find_rules(struct kap_incidents *x, const struct incident *i, struct rules *r)
+{
+    *r = (struct rules){
+        .host_tag = i->shown.first->host_tag, .host = i->shown.first->host, .tag = KAP_STR(""), .value = KAP_STR("")
+    };
+    x->seen++;
+    for (const struct kap_problem *s = i->shown.first; s; s = s->next) {
+        const struct problem *p = (const struct problem *)(const void *)s;
+        struct rule *rule = rule_of(r, problem_rule(s));
+        r->hosts += p->host->seen != x->seen;
+        p->host->seen = x->seen;
+        if (!rule)
+            continue;
+        rule->hosts += p->pair->seen != x->seen;
+        p->pair->seen = x->seen;
+        look_at_place(i, p, r, rule);
+    }
+    qsort(r->v, r->n, sizeof *r->v, rule_cmp);
+}
+
+static void add_rules(const struct rules *r, struct kap_buf *out)
+{
+    for (size_t i = 0; i < KAP_MIN(r->n, (size_t)NAMED); i++)
+        kap_buf_addf(out, "%s%s", i ? ", " : "", r->v[i].name->s);
+    if (r->n > NAMED)
+        kap_buf_addf(out, " and %zu more", r->n - NAMED);
+}
+
+/* "22 of 24 hosts in ams". A host may have fallen silent before it was counted. */
+static void add_hosts(const struct rules *r, struct kap_buf *out)
+{
+    const struct rule *first = &r->v[0];
+    kap_buf_addf(out, "%zu", first->hosts);
+    if (first->watched)
+        kap_buf_addf(out, " of %zu", KAP_MAX((size_t)first->watched, first->hosts));
+    if (kap_str_is(kap_sym_str(r->host_tag), "host"))
+        kap_buf_adds(out, " hosts");
+}
+
+void kap_incident_name(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out)
+{
+    struct rules r;
+    find_rules(x, (const struct incident *)(const void *)i, &r);
+    if (r.hosts == 1) {
+        kap_buf_add(out, r.host);
+        kap_buf_adds(out, ": ");
+        add_rules(&r, out);
+        return;
+    }
+    add_rules(&r, out);
+    kap_buf_adds(out, ": ");
+    add_hosts(&r, out);
+    if (r.value.n)
+        kap_buf_addf(out, " in %.*s", KAP_STR_ARG(r.value));
+}
+
+void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out)
+{
+    struct rules r;
+    if (i->nproblems == 1)
+        return;
+    find_rules(x, (const struct incident *)(const void *)i, &r);
+    if (r.hosts == 1) {
+        kap_buf_addf(out, "All of them are about %.*s.", KAP_STR_ARG(r.host));
+        return;
+    }
+    kap_buf_adds(out, "Within five minutes, ");
+    add_hosts(&r, out);
+    if (r.value.n)
+        kap_buf_addf(out, " with %.*s=%.*s", KAP_STR_ARG(r.tag), KAP_STR_ARG(r.value));
+    kap_buf_addf(out, " had an alert of the task %s.", r.v[0].name->s);
+}
+
+void kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, struct kap_buf *out)
+{
+    const struct kap_incident *named[NAMED] = { NULL };
+    size_t nnamed = 0, nothers = 0;
+    kap_incidents_lock(x);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_incident *in = kap_incidents_at(x, events[i]->id, events[i]->time_ns);
+        size_t k = 0;
+        while (k < nnamed && named[k] != in)
+            k++;
+        if (!in || k < nnamed)
+            continue;
+        if (nnamed == NAMED) {
+            nothers++;
+            continue;
+        }
+        kap_buf_adds(out, nnamed ? "; " : "");
+        kap_incident_name(x, in, out);
+        named[nnamed++] = in;
+    }
+    kap_incidents_unlock(x);
+    if (nothers)
+        kap_buf_adds(out, "; and others");
+}

@@ -1,0 +1,6 @@
+subdir('handlers')
+subdir('incidents')
+subdir('notify')
+subdir('oncall')
+subdir('silences')
+subdir('state')

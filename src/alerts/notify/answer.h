@@ -1,0 +1,40 @@
+/* The tokens of links by which people answer a notification without a login: /a/TOKEN. Whoever has the link may
+ * acknowledge or silence this one alert, nothing else.
+ *
+ * A token consists of 36 bytes in base64url: version, number of the key, expiry, the alert, the receiver, the state that the
+ * notification was about, and the first 16 bytes of an HMAC-SHA256 of all that.
+ * Ownership: plain values. Threads: none of its own. */
+#ifndef KAP_ALERTS_NOTIFY_ANSWER_H
+#define KAP_ALERTS_NOTIFY_ANSWER_H
+
+#include "base/buf.h"
+
+#define KAP_ANSWER_PATH "/a/"
+enum { KAP_ANSWER_TOKEN = 48 }; /* characters */
+
+/* Changes with each answer, so that a repeated request can be recognised. */
+struct kap_answer_state {
+    uint16_t taken;   /* who has acknowledged the alert */
+    uint8_t silenced; /* how often it was silenced by a link */
+};
+
+struct kap_answer {
+    uint16_t key; /* number of the key */
+    uint32_t expires_s;
+    uint64_t alert;    /* kap_answer_alert() */
+    uint16_t receiver; /* kap_answer_receiver() */
+    struct kap_answer_state state;
+};
+
+uint64_t kap_answer_alert(struct kap_str topic, struct kap_str event);
+uint16_t kap_answer_receiver(struct kap_str handler); /* its ID in the topic of the alert */
+
+void kap_answer_write(const struct kap_answer *a, struct kap_str key, char ret[KAP_ANSWER_TOKEN + 1]);
+/* False: it is no token. Its signature is not checked yet. */
+bool kap_answer_read(struct kap_str token, struct kap_answer *ret);
+bool kap_answer_is_signed(struct kap_str token, struct kap_str key);
+
+/* Replaces the tokens of links in a text by "***". */
+void kap_answer_hide(struct kap_buf *text);
+
+#endif

@@ -1,0 +1,115 @@
+#include "alerts/notify/burst.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+
+#define GATHER_NS KAP_S         /* how long a new alert waits for further ones */
+#define SINGLES_NS (10 * KAP_S) /* the period of the limit for single messages */
+#define PAUSE_NS (10 * KAP_S)   /* the first pause; each further one is twice as long */
+#define PAUSE_MAX_NS (5 * KAP_MINUTE)
+enum { NAMED = 10, DESCRIBED = 100 };
+
+static unsigned singles_since(const struct kap_burst *b, int64_t since_ns)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < KAP_MIN(b->nsingles, (unsigned)KAP_BURST_SINGLES); i++)
+        n += b->single_ns[i] > since_ns;
+    return n;
+}
+
+/* Whether alerts arrived during the pause. */
+static bool came_in_pause(const struct kap_burst *b, int64_t oldest_ns)
+{
+    return b->pause_ns && oldest_ns <= b->until_ns;
+}
+
+int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting, int64_t oldest_ns, int64_t now_ns,
+                       size_t *ret)
+{
+    *ret = waiting;
+    if (came_in_pause(b, oldest_ns))
+        return KAP_MAX(b->until_ns, now_ns);
+    if (waiting + singles_since(b, now_ns - SINGLES_NS) <= limit)
+        *ret = 1;
+    return KAP_MAX(oldest_ns + GATHER_NS, now_ns);
+}
+
+void kap_burst_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns)
+{
+    const bool went_on = came_in_pause(b, oldest_ns);
+    if (alerts == 1)
+        b->single_ns[b->nsingles++ % KAP_BURST_SINGLES] = now_ns;
+    if (alerts > 1 || went_on) {
+        b->pause_ns = went_on ? KAP_MIN(2 * b->pause_ns, PAUSE_MAX_NS) : PAUSE_NS;
+        b->until_ns = now_ns + b->pause_ns;
+    }
+}
+
+/* "ping: 200 of 210 hosts in ams. 200 alerts (198 CRITICAL, 2 OK): web-001, web-002 .. and 190 more" */
+static void add_message(struct kap_event *const *events, size_t n, struct kap_str title, struct kap_buf *out)
+{
+    size_t levels[KAP_LEVEL_CRITICAL + 1] = { 0 };
+    const char *comma = " (";
+    for (size_t i = 0; i < n; i++)
+        levels[events[i]->level]++;
+    if (title.n)
+        kap_buf_addf(out, "%.*s. ", KAP_STR_ARG(title));
+    kap_buf_addf(out, "%zu alerts", n);
+    for (int l = KAP_LEVEL_CRITICAL; l >= KAP_LEVEL_OK; l--)
+        if (levels[l]) {
+            kap_buf_addf(out, "%s%zu %s", comma, levels[l], kap_level_name((enum kap_level)l));
+            comma = ", ";
+        }
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED); i++)
+        kap_buf_addf(out, "%s%.*s", i ? ", " : "): ", KAP_STR_ARG(events[i]->id));
+    if (n > NAMED)
+        kap_buf_addf(out, " and %zu more", n - NAMED);
+}
+
+static void add_html(struct kap_str text, struct kap_buf *out)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        const char c = text.p[i];
+        if (c == '&' || c == '<' || c == '>')
+            kap_buf_adds(out, c == '&' ? "&amp;" : c == '<' ? "&lt;" : "&gt;");
+        else
+            kap_buf_addc(out, c);
+    }
+}
+
+static void add_details(struct kap_event *const *events, size_t n, struct kap_buf *out)
+{
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)DESCRIBED); i++) {
+        kap_buf_addf(out, "<p>%s: ", kap_level_name(events[i]->level));
+        add_html(events[i]->message, out);
+        kap_buf_adds(out, "</p>\n");
+    }
+    if (n > DESCRIBED)
+        kap_buf_addf(out, "<p>and %zu more</p>\n", n - DESCRIBED);
+}
+
+struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, struct kap_str title)
+{
+    KAP_AUTO_BUF struct kap_buf message = { 0 }, details = { 0 };
+    const struct kap_event *first = events[0];
+    struct kap_event *ev = kap_event_new();
+    add_message(events, n, title, &message);
+    add_details(events, n, &details);
+    ev->topic = kap_arena_str(ev->arena, first->topic);
+    ev->id = kap_arena_str(ev->arena, first->id); /* so that links lead to an existing alert */
+    ev->task = kap_arena_str(ev->arena, first->task);
+    ev->node = kap_arena_str(ev->arena, first->node);
+    ev->run = kap_arena_str(ev->arena, first->run);
+    ev->name = kap_arena_str(ev->arena, first->name);
+    ev->group = ev->category = KAP_STR("");
+    ev->message = kap_arena_str(ev->arena, kap_buf_str(&message));
+    ev->details = kap_arena_str(ev->arena, kap_buf_str(&details));
+    ev->nth = first->nth;
+    ev->recoverable = true;
+    for (size_t i = 0; i < n; i++) {
+        ev->level = KAP_MAX(ev->level, events[i]->level);
+        ev->previous = KAP_MAX(ev->previous, events[i]->previous);
+        ev->time_ns = KAP_MAX(ev->time_ns, events[i]->time_ns);
+    }
+    return ev;
+}

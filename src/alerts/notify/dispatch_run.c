@@ -1,0 +1,291 @@
+#include "alerts/notify/dispatch_impl.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/shadow.h"
+#include "base/thread.h"
+
+#include <errno.h>
+#include <stdatomic.h>
+
+enum { IDLE_S = 30 };    /* an idle thread of the pool ends after this time */
+#define UNTAKEN_NS KAP_S /* after this time a request that TCP has not acknowledged may be cancelled */
+#define CUT_OFF "this member has lost contact with its cluster, another member may deliver the event"
+
+static enum kap_verdict *verdicts_of(const struct job *j, enum kap_verdict all)
+{
+    enum kap_verdict *v = kap_alloc(j->n * sizeof *v);
+    for (size_t i = 0; i < j->n; i++)
+        v[i] = all;
+    return v;
+}
+
+static void keep_content(void *attempt, struct kap_str text)
+{
+    struct job *j = attempt;
+    kap_buf_reset(&j->said);
+    kap_sent_text(&j->said, text, (struct kap_strings){ 0 });
+    j->said_bytes = text.n;
+}
+
+static void set_env(const struct kap_dispatch *d, struct job *j, struct kap_handler_env *env)
+{
+    kap_topics_env(d->opts.topics, j->handler->type, env);
+    env->may_leave = dispatch_may_leave;
+    env->say = d->opts.tried ? keep_content : NULL;
+    env->attempt = j;
+    env->careful = j->careful;
+    env->links.handler = j->handler->id;
+    env->links.is_summary = j->n > 1;
+    env->ends = &d->ends;
+}
+
+/* Without the lock. */
+static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict verdict, const char *error,
+                       bool answered)
+{
+    KAP_AUTO_FREE enum kap_verdict *verdicts = verdicts_of(j, verdict);
+    pthread_mutex_lock(&d->lock);
+    dispatch_finish(d, j, verdicts, error, answered);
+    pthread_mutex_unlock(&d->lock);
+}
+
+static void finish_missing(struct kap_dispatch *d, struct job *j)
+{
+    pthread_mutex_lock(&d->lock);
+    const struct lane *l = j->lane;
+    KAP_AUTO_FREE char *text = kap_asprintf("handler \"%s\" of topic \"%s\" does not exist", l->handler, l->topic);
+    pthread_mutex_unlock(&d->lock);
+    finish_all(d, j, KAP_RETRY, text, false);
+}
+
+/* The event to send: that of the attempt, or a summary of several. Owned. */
+static struct kap_event *subject_of(const struct job *j)
+{
+    if (j->n == 1)
+        return kap_event_ref(j->attempts[0].ev);
+    struct kap_event **events = KAP_ARRAY(struct kap_event *, j->n);
+    for (size_t i = 0; i < j->n; i++)
+        events[i] = j->attempts[i].ev;
+    KAP_AUTO_BUF struct kap_buf title = { 0 };
+    const struct kap_dispatch_options *opts = &j->dispatch->opts;
+    if (opts->describe)
+        opts->describe(opts->ctx, events, j->n, &title);
+    struct kap_event *all = kap_burst_summary(events, j->n, kap_buf_str(&title));
+    kap_free((void *)events);
+    return all;
+}
+
+/* --- the pool --- */
+
+/* In shadow mode. */
+static void leave_out(const struct job *j, const struct kap_handler_env *env, enum kap_verdict *verdicts)
+{
+    for (size_t i = 0; i < j->n; i++)
+        verdicts[i] = KAP_SENT;
+    if (!j->handler->type->sends_event)
+        kap_say(env, j->attempts[0].ev->message);
+}
+
+/* Called with the lock held, which is released during the attempt. */
+static void run_blocking(struct kap_dispatch *d, struct job *j)
+{
+    pthread_mutex_unlock(&d->lock);
+    struct kap_handler_env env;
+    struct kap_error err = { 0 };
+    const struct kap_handler *h = j->handler;
+    set_env(d, j, &env);
+    KAP_AUTO_FREE enum kap_verdict *verdicts = verdicts_of(j, KAP_RETRY);
+    if (kap_is_shadow()) {
+        leave_out(j, &env, verdicts);
+    } else if (j->n > 1 && h->type->send_many) {
+        struct kap_event **evs = KAP_ARRAY(struct kap_event *, j->n);
+        for (size_t i = 0; i < j->n; i++)
+            evs[i] = j->attempts[i].ev;
+        h->type->send_many(h->options, &env, evs, j->n, verdicts, &err);
+        kap_free((void *)evs);
+    } else {
+        struct kap_event *ev = subject_of(j);
+        verdicts[0] = kap_handler_attempt(h->type, h->options, &env, ev, &err);
+        for (size_t i = 1; i < j->n; i++)
+            verdicts[i] = verdicts[0];
+        kap_event_unref(ev);
+    }
+    pthread_mutex_lock(&d->lock);
+    d->seeking++;
+    if (j->held && !j->left_ns)
+        dispatch_put_back(d, j);
+    else
+        dispatch_finish(d, j, verdicts, j->held && !err.msg[0] ? CUT_OFF : err.msg, false);
+    d->seeking--;
+}
+
+void *dispatch_pool(void *arg)
+{
+    struct kap_dispatch *d = arg;
+    pthread_mutex_lock(&d->lock);
+    while (!d->stopping) {
+        struct job *j = dispatch_take(&d->blocking);
+        if (j) {
+            run_blocking(d, j);
+            continue;
+        }
+        d->idle++;
+        const int rc = kap_cond_wait_for(&d->work, &d->lock, IDLE_S * KAP_S);
+        d->idle--;
+        if (rc == ETIMEDOUT && !d->blocking.first)
+            break;
+    }
+    d->threads--;
+    pthread_cond_broadcast(&d->gone);
+    pthread_mutex_unlock(&d->lock);
+    return NULL;
+}
+
+/* --- HTTP requests --- */
+
+static void keep_handle(struct kap_dispatch *d, struct job *j)
+{
+    if (!d->idle_easy)
+        d->idle_easy = KAP_STEAL(j->http->easy);
+}
+
+static void begin_http(struct kap_dispatch *d, struct job *j)
+{
+    if (!j->handler) {
+        finish_missing(d, j);
+        return;
+    }
+    struct kap_handler_env env;
+    struct kap_error err = { 0 };
+    set_env(d, j, &env);
+    struct kap_event *ev = subject_of(j);
+    const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
+                                                     &j->http, &err);
+    kap_event_unref(ev);
+    if (status != KAP_OK) {
+        finish_all(d, j, status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP, err.msg, false);
+        return;
+    }
+    if (kap_is_shadow()) {
+        keep_handle(d, j);
+        finish_all(d, j, KAP_SENT, "", true);
+        return;
+    }
+    curl_easy_setopt(j->http->easy, CURLOPT_PRIVATE, j);
+    j->next_transfer = d->transfers;
+    if (d->transfers)
+        d->transfers->prev_transfer = j;
+    d->transfers = j;
+    curl_multi_add_handle(d->multi, j->http->easy);
+}
+
+static void end_transfer(struct kap_dispatch *d, struct job *j)
+{
+    curl_multi_remove_handle(d->multi, j->http->easy);
+    if (j->prev_transfer)
+        j->prev_transfer->next_transfer = j->next_transfer;
+    else
+        d->transfers = j->next_transfer;
+    if (j->next_transfer)
+        j->next_transfer->prev_transfer = j->prev_transfer;
+}
+
+/* Without the lock. */
+static void put_back(struct kap_dispatch *d, struct job *j)
+{
+    pthread_mutex_lock(&d->lock);
+    dispatch_put_back(d, j);
+    pthread_mutex_unlock(&d->lock);
+}
+
+/* Ends requests that must not arrive any more. Otherwise TCP would deliver them when the network works again, however
+ * late. */
+static void cancel_void(struct kap_dispatch *d)
+{
+    for (struct job *j = d->transfers, *next; j; j = next) {
+        next = j->next_transfer;
+        pthread_mutex_lock(&d->lock);
+        const bool is_void = dispatch_is_void(d, j);
+        pthread_mutex_unlock(&d->lock);
+        const bool left = j->left_ns;
+        if (!is_void || (left && (dispatch_now(d) - j->left_ns < UNTAKEN_NS || !kap_http_send_recall(j->http))))
+            continue;
+        end_transfer(d, j);
+        if (left)
+            finish_all(d, j, KAP_RETRY, CUT_OFF, false);
+        else
+            put_back(d, j);
+    }
+}
+
+static void end_http(struct kap_dispatch *d)
+{
+    int left;
+    const CURLMsg *m;
+    while ((m = curl_multi_info_read(d->multi, &left))) {
+        if (m->msg != CURLMSG_DONE)
+            continue;
+        CURL *easy = m->easy_handle;
+        const CURLcode code = m->data.result;
+        struct job *j;
+        curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&j);
+        if (kap_http_send_again(j->http, j->handler->type, code)) {
+            curl_multi_remove_handle(d->multi, easy);
+            curl_multi_add_handle(d->multi, easy);
+            continue;
+        }
+        end_transfer(d, j);
+        if (j->held && !j->left_ns) {
+            put_back(d, j);
+            continue;
+        }
+        struct kap_error err = { 0 };
+        const enum kap_verdict verdict = kap_http_send_judge(j->http, j->handler->type, code, &err);
+        keep_handle(d, j);
+        finish_all(d, j, verdict, err.msg, code == CURLE_OK);
+    }
+}
+
+static void perform(struct kap_dispatch *d)
+{
+    int running;
+    curl_multi_perform(d->multi, &running);
+    end_http(d);
+}
+
+void *dispatch_http(void *arg)
+{
+    struct kap_dispatch *d = arg;
+    for (bool waited = false;;) {
+        pthread_mutex_lock(&d->lock);
+        if (d->stopping) {
+            pthread_mutex_unlock(&d->lock);
+            return NULL;
+        }
+        const int pause_ms = dispatch_run_wakes(d);
+        struct job *j = dispatch_take(&d->http);
+        const bool cuts = d->cuts || dispatch_now(d) > atomic_load(&d->lease_ns);
+        d->cuts = false;
+        pthread_mutex_unlock(&d->lock);
+        if (cuts)
+            cancel_void(d);
+        if (j)
+            begin_http(d, j); /* before transfers are processed, which takes time */
+        if (j || waited)
+            perform(d);
+        else
+            curl_multi_poll(d->multi, NULL, 0, pause_ms, NULL);
+        waited = !j && !waited;
+    }
+}
+
+void dispatch_drop_transfers(struct kap_dispatch *d)
+{
+    while (d->transfers) {
+        struct job *j = d->transfers;
+        end_transfer(d, j);
+        dispatch_drop(j);
+    }
+    curl_easy_cleanup(d->idle_easy);
+}

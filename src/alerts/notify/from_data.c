@@ -1,0 +1,31 @@
+#include "alerts/notify/from_data.h"
+
+static const struct kap_str *values_of(const struct kap_event *ev, struct kap_arena *arena, size_t *n)
+{
+    const size_t ntags = ev->tags ? ev->tags->n : 0;
+    struct kap_str *v = KAP_ARENA_ARRAY(arena, struct kap_str, ntags + ev->nfields + 1);
+    *n = 0;
+    for (size_t i = 0; i < ntags; i++)
+        v[(*n)++] = ev->tags->v[i].val;
+    for (size_t i = 0; i < ev->nfields; i++)
+        if (ev->fields[i].v.type == KAP_STRING)
+            v[(*n)++] = ev->fields[i].v.s;
+    v[(*n)++] = ev->name;
+    return v;
+}
+
+struct kap_str kap_event_text(const struct kap_event *ev, struct kap_str text, const struct kap_mark *marks,
+                              struct kap_arena *arena)
+{
+    size_t n;
+    const struct kap_str *values = values_of(ev, arena, &n);
+    return kap_from_data_text(text, values, n, marks, arena);
+}
+
+struct kap_str kap_event_url(const struct kap_event *ev, struct kap_str url, struct kap_str pattern,
+                             struct kap_arena *arena)
+{
+    size_t n;
+    const struct kap_str *values = values_of(ev, arena, &n);
+    return kap_from_data_url(url, pattern, values, n, arena);
+}

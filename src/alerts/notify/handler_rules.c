@@ -1,0 +1,154 @@
+#include "alerts/notify/handler_rules.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+
+#include <strings.h>
+
+static const char *const deliver_names[] = {
+    [KAP_DELIVER_ALL] = "all", [KAP_DELIVER_NEWEST] = "newest", [KAP_DELIVER_INCIDENT] = "incident"
+};
+
+static enum kap_status read_deliver(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    const char *name = json_string_value(v);
+    for (size_t i = KAP_DELIVER_ALL; name && i < KAP_COUNT(deliver_names); i++)
+        if (strcasecmp(name, deliver_names[i]) == 0) {
+            r->deliver = (enum kap_deliver)i;
+            return KAP_OK;
+        }
+    return kap_fail(err, KAP_EINVAL, "handler spec: \"deliver\" must be \"all\", \"newest\" or \"incident\"");
+}
+
+/* "mon-fri 08:00-18:00", "22:00-06:00" */
+static enum kap_status read_window(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    const char *text = json_string_value(v), *blank = text ? strrchr(text, ' ') : NULL;
+    const char *times = blank ? blank + 1 : text, *dash = times ? strchr(times, '-') : NULL;
+    if (!dash)
+        return kap_fail(err, KAP_EINVAL, "handler spec: \"hours\" must be like \"mon-fri 08:00-18:00\"");
+    if (r->nhours == KAP_HANDLER_HOURS)
+        return kap_fail(err, KAP_ELIMIT, "handler spec: at most %d \"hours\"", KAP_HANDLER_HOURS);
+    json_t *window = json_object();
+    if (blank)
+        json_object_set_new(window, "days", json_stringn(text, (size_t)(blank - text)));
+    json_object_set_new(window, "from", json_stringn(times, (size_t)(dash - times)));
+    json_object_set_new(window, "to", json_string(dash + 1));
+    const enum kap_status status = kap_window_read(window, &r->hours[r->nhours], err);
+    json_decref(window);
+    if (status != KAP_OK)
+        return kap_wrap(err, "handler spec: \"hours\"");
+    r->nhours++;
+    return KAP_OK;
+}
+
+static enum kap_status read_hours(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    r->nhours = 0;
+    if (!json_is_array(v))
+        return read_window(r, v, err);
+    for (size_t i = 0; i < json_array_size(v); i++)
+        KAP_TRY(read_window(r, json_array_get(v, i), err));
+    return KAP_OK;
+}
+
+static enum kap_status read_zone(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    struct kap_tz *zone;
+    if (!json_is_string(v) || json_string_length(v) >= sizeof r->zone)
+        return kap_fail(err, KAP_EINVAL,
+                        "handler spec: \"zone\" must be the name of a time zone, like \"Europe/Berlin\"");
+    if (kap_tz_new(kap_str(json_string_value(v)), &zone, err) != KAP_OK)
+        return kap_wrap(err, "handler spec: \"zone\"");
+    kap_tz_free(zone);
+    snprintf(r->zone, sizeof r->zone, "%s", json_string_value(v));
+    return KAP_OK;
+}
+
+/* "4h", or nanoseconds like other durations of the API. */
+static enum kap_status read_repeat(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    r->repeat_ns = json_integer_value(v);
+    if (json_is_string(v) && kap_duration_parse_go(kap_str(json_string_value(v)), &r->repeat_ns, err) != KAP_OK)
+        return kap_wrap(err, "handler spec: \"repeat\"");
+    if (!(json_is_string(v) || json_is_integer(v)) || r->repeat_ns < 0 || (r->repeat_ns && r->repeat_ns < KAP_MINUTE))
+        return kap_fail(err, KAP_EINVAL,
+                        "handler spec: \"repeat\" must be a duration of at least a minute, like \"4h\"");
+    return KAP_OK;
+}
+
+static enum kap_status read_flag(const char *key, const json_t *v, bool *ret, struct kap_error *err)
+{
+    if (!json_is_boolean(v))
+        return kap_fail(err, KAP_EINVAL, "handler spec: \"%s\" must be true or false", key);
+    *ret = json_is_true(v);
+    return KAP_OK;
+}
+
+static enum kap_status read_end(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    bool always = false;
+    KAP_TRY(read_flag("always-end", v, &always, err));
+    r->end = always ? KAP_END_ALWAYS : KAP_END_BY_MATCH;
+    return KAP_OK;
+}
+
+static enum kap_status read_silences(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
+{
+    return read_flag("ignore-silences", v, &r->ignores_silences, err);
+}
+
+const char *const kap_handler_rule_names[] = { "deliver",         "hours",      "zone", "repeat",
+                                               "ignore-silences", "always-end", NULL };
+
+bool kap_handler_rule_read(struct kap_handler_rules *r, const char *key, const json_t *v, enum kap_status *status,
+                           struct kap_error *err)
+{
+    static enum kap_status (*const readers[])(struct kap_handler_rules *, const json_t *,
+                                              struct kap_error *) = { read_deliver, read_hours,    read_zone,
+                                                                      read_repeat,  read_silences, read_end };
+    for (size_t i = 0; kap_handler_rule_names[i]; i++)
+        if (strcasecmp(key, kap_handler_rule_names[i]) == 0) {
+            *status = json_is_null(v) ? KAP_OK : readers[i](r, v, err);
+            return true;
+        }
+    return false;
+}
+
+static void hours_json(const struct kap_handler_rules *r, struct kap_json *j)
+{
+    kap_json_key(j, "hours");
+    kap_json_array(j);
+    for (size_t i = 0; i < r->nhours; i++) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        kap_window_text(&r->hours[i], &text);
+        kap_json_str(j, kap_buf_str(&text));
+    }
+    kap_json_array_end(j);
+}
+
+void kap_handler_rules_json(const struct kap_handler_rules *r, struct kap_json *j)
+{
+    if (r->deliver != KAP_DELIVER_BY_KIND) {
+        kap_json_key(j, "deliver");
+        kap_json_cstr(j, deliver_names[r->deliver]);
+    }
+    if (r->nhours)
+        hours_json(r, j);
+    if (r->zone[0]) {
+        kap_json_key(j, "zone");
+        kap_json_cstr(j, r->zone);
+    }
+    if (r->repeat_ns) {
+        kap_json_key(j, "repeat");
+        kap_json_i64(j, r->repeat_ns);
+    }
+    if (r->ignores_silences) {
+        kap_json_key(j, "ignore-silences");
+        kap_json_bool(j, true);
+    }
+    if (r->end != KAP_END_UNSET) {
+        kap_json_key(j, "always-end");
+        kap_json_bool(j, r->end == KAP_END_ALWAYS);
+    }
+}

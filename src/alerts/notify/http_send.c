@@ -1,0 +1,532 @@
+#include "alerts/notify/http_send.h"
+
+#include "alerts/notify/event_template.h"
+#include "alerts/notify/sendable.h"
+#include "alerts/notify/sent.h"
+#include "alerts/notify/service.h"
+#include "base/blocked.h"
+#include "base/http.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/shadow.h"
+#include "base/version.h"
+
+#include <jansson.h>
+#include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <pthread.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+static size_t take_body(char *p, size_t size, size_t n, void *ctx)
+{
+    struct kap_buf *b = ctx;
+    const size_t room = KAP_HTTP_REPLY_BYTES - KAP_MIN(b->n, (size_t)KAP_HTTP_REPLY_BYTES);
+    kap_buf_addn(b, p, KAP_MIN(size * n, room));
+    return size * n;
+}
+
+/* --- immediate TCP acknowledgements ---
+ * Some servers send headers and body separately, and the second part only after the first one was acknowledged. On a
+ * reused connection the kernel delays that acknowledgement by 40 ms. libcurl does not report the socket of a request,
+ * only its local port. So the opened sockets are stored here. */
+
+enum { SOCKETS = 256 }; /* beyond this number some sockets use delayed acknowledgements */
+
+static struct {
+    pthread_mutex_t lock;
+    int fds[SOCKETS];
+    size_t n;
+} sockets = { .lock = PTHREAD_MUTEX_INITIALIZER };
+
+static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *a)
+{
+    struct kap_http_send *s = ctx;
+    if (kap_blocked_has(&a->addr)) {
+        kap_blocked_explain(&a->addr, s->blocked, sizeof s->blocked);
+        return CURL_SOCKET_BAD;
+    }
+    const int fd = socket(a->family, a->socktype | SOCK_CLOEXEC, a->protocol);
+    s->has_tried = true;
+    pthread_mutex_lock(&sockets.lock);
+    if (fd >= 0 && sockets.n < SOCKETS)
+        sockets.fds[sockets.n++] = fd;
+    pthread_mutex_unlock(&sockets.lock);
+    return fd;
+}
+
+static int close_socket(void *ctx, curl_socket_t fd)
+{
+    pthread_mutex_lock(&sockets.lock);
+    for (size_t i = 0; i < sockets.n; i++)
+        if (sockets.fds[i] == fd)
+            sockets.fds[i] = sockets.fds[--sockets.n];
+    pthread_mutex_unlock(&sockets.lock);
+    return close(fd);
+}
+
+static int port_of(int fd)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } a = { 0 };
+    socklen_t size = sizeof a;
+    if (getsockname(fd, &a.any, &size) < 0)
+        return -1;
+    return ntohs(a.any.sa_family == AF_INET6 ? a.v6.sin6_port : a.v4.sin_port);
+}
+
+/* Called right before the request is sent. */
+static int note_socket(void *ctx, char *remote, char *local, int remote_port, int local_port)
+{
+    struct kap_http_send *s = ctx;
+    s->fd = -1;
+    pthread_mutex_lock(&sockets.lock);
+    for (size_t i = 0; i < sockets.n && s->fd < 0; i++)
+        if (port_of(sockets.fds[i]) == local_port)
+            s->fd = sockets.fds[i];
+    pthread_mutex_unlock(&sockets.lock);
+    return kap_may_leave(&s->env) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+}
+
+bool kap_http_send_recall(const struct kap_http_send *s)
+{
+    const struct linger none = { .l_onoff = 1 }; /* closing the connection drops data that were not acknowledged */
+    int unsent = 0;
+    return s->fd >= 0 && ioctl(s->fd, SIOCOUTQ, &unsent) == 0 && unsent > 0 &&
+           setsockopt(s->fd, SOL_SOCKET, SO_LINGER, &none, sizeof none) == 0;
+}
+
+static size_t take_header(char *p, size_t size, size_t n, void *ctx)
+{
+    struct kap_http_send *s = ctx;
+    const int on = 1;
+    long status = 0;
+    if (size * n > 2)
+        return size * n;
+    /* the empty line after the headers */
+    curl_easy_getinfo(s->easy, CURLINFO_RESPONSE_CODE, &status);
+    if (status >= 200) /* lower ones precede the final response */
+        s->status = status;
+    if (s->fd >= 0)
+        setsockopt(s->fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+    return size * n;
+}
+
+static void set_tls(CURL *e, const struct kap_http_out *o)
+{
+    curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, o->skip_verify ? 0L : 1L);
+    curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, o->skip_verify ? 0L : 2L);
+    kap_http_trust(e, o->ca_file);
+    if (o->cert_file && *o->cert_file)
+        curl_easy_setopt(e, CURLOPT_SSLCERT, o->cert_file);
+    if (o->key_file && *o->key_file)
+        curl_easy_setopt(e, CURLOPT_SSLKEY, o->key_file);
+}
+
+/* Identifies the event, so that an endpoint can detect a repetition (draft-ietf-httpapi-idempotency-key-header). */
+static void add_key(struct kap_http_send *s, const struct kap_event *ev)
+{
+    char key[KAP_EVENT_KEY_LEN + 1];
+    kap_event_key(ev, key);
+    s->headers = curl_slist_append(s->headers, kap_arena_printf(s->arena, "Idempotency-Key: %s", key));
+}
+
+static void set_body(struct kap_http_send *s)
+{
+    const struct kap_http_out *o = &s->out;
+    s->blocked[0] = '\0';
+    s->has_tried = false;
+    kap_http_url(s->easy, o->url);
+    curl_easy_setopt(s->easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
+    curl_easy_setopt(s->easy, CURLOPT_OPENSOCKETDATA, s);
+    curl_easy_setopt(s->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)o->body.n);
+    curl_easy_setopt(s->easy, CURLOPT_POSTFIELDS, o->body.n ? o->body.p : "");
+}
+
+static void set_request(struct kap_http_send *s)
+{
+    CURL *e = s->easy;
+    const struct kap_http_out *o = &s->out;
+    set_body(s);
+    if (o->method)
+        curl_easy_setopt(e, CURLOPT_CUSTOMREQUEST, o->method);
+    for (size_t i = 0; o->headers && o->headers[i]; i++)
+        s->headers = kap_http_header(s->headers, o->headers[i]);
+    s->headers = curl_slist_append(s->headers, "Expect:");
+    s->headers = curl_slist_append(s->headers, "Content-Type:"); /* not curl's default, a form */
+    curl_easy_setopt(e, CURLOPT_HTTPHEADER, s->headers);
+    if (o->username && *o->username) {
+        curl_easy_setopt(e, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
+        curl_easy_setopt(e, CURLOPT_USERNAME, o->username);
+        curl_easy_setopt(e, CURLOPT_PASSWORD, o->password ? o->password : "");
+    }
+    const int64_t timeout_ns = o->timeout_ns > 0 ? o->timeout_ns : KAP_HTTP_TIMEOUT_NS;
+    curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)KAP_MAX(timeout_ns / 1000000, 1));
+    set_tls(e, o);
+}
+
+static void set_transport(struct kap_http_send *s)
+{
+    CURL *e = s->easy;
+    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(e, CURLOPT_PRIVATE, s);
+    curl_easy_setopt(e, CURLOPT_ERRORBUFFER, s->error);
+    curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_body);
+    curl_easy_setopt(e, CURLOPT_WRITEDATA, &s->body);
+    curl_easy_setopt(e, CURLOPT_HEADERFUNCTION, take_header);
+    curl_easy_setopt(e, CURLOPT_HEADERDATA, s);
+    curl_easy_setopt(e, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
+    curl_easy_setopt(e, CURLOPT_PREREQFUNCTION, note_socket);
+    curl_easy_setopt(e, CURLOPT_PREREQDATA, s);
+    curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, s->env.careful ? 1L : 0L); /* an old connection may not work any more */
+    curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(e, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L); /* headers of a proxy are not part of the response */
+    curl_easy_setopt(e, CURLOPT_USERAGENT, "kapacitor/" KAP_VERSION);
+}
+
+/* A proxy in front of a service may reject large requests with 413, even if the service itself has no limit. */
+#define LARGE_BYTES ((size_t)100 << 10)
+
+static enum kap_status build(const struct kap_handler_type *type, const void *options,
+                             const struct kap_handler_env *env, const struct kap_event *ev, struct kap_http_send *s,
+                             struct kap_error *err)
+{
+    const struct kap_event sendable = type->wants_text ? kap_event_with_text(ev, s->arena) : kap_event_borrow(ev);
+    const struct kap_event bare = kap_event_without_data(&sendable);
+    struct kap_http_out without_data = { 0 };
+    KAP_TRY(type->build(options, env, &sendable, s->arena, &s->out, err));
+    if (s->out.body.n <= LARGE_BYTES)
+        return KAP_OK;
+    KAP_TRY(type->build(options, env, &bare, s->arena, &without_data, err));
+    if (type->body_bytes && s->out.body.n > type->body_bytes)
+        s->out.body = without_data.body;
+    s->without_data = without_data.body;
+    return KAP_OK;
+}
+
+enum kap_status kap_http_send_new(const struct kap_handler_type *type, const void *options,
+                                  const struct kap_handler_env *env, const struct kap_event *ev, CURL **spare,
+                                  struct kap_http_send **ret, struct kap_error *err)
+{
+    struct kap_handler_env chosen = *env;
+    struct kap_http_send *s = KAP_NEW(struct kap_http_send);
+    s->arena = kap_arena_new();
+    s->fd = -1;
+    const void *rendered;
+    enum kap_status status = kap_options_render(type, options, ev, env, s->arena, &rendered, err);
+    if (status == KAP_OK)
+        status = kap_service_choose(type, rendered, &chosen, err);
+    if (status == KAP_OK)
+        status = build(type, rendered, &chosen, ev, s, err);
+    if (status == KAP_OK && env->say)
+        s->secrets = kap_sent_secrets(type, rendered, &chosen, s->arena);
+    if (status != KAP_OK) {
+        kap_http_send_free(s);
+        return status;
+    }
+    if (spare && *spare) {
+        s->easy = *spare;
+        *spare = NULL;
+        curl_easy_reset(s->easy);
+    } else {
+        s->easy = curl_easy_init();
+    }
+    if (!s->easy) {
+        kap_http_send_free(s);
+        return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP request");
+    }
+    s->env = *env;
+    set_transport(s);
+    add_key(s, ev);
+    set_request(s);
+    *ret = s;
+    return KAP_OK;
+}
+
+void kap_http_send_free(struct kap_http_send *s)
+{
+    if (!s)
+        return;
+    if (s->easy)
+        curl_easy_cleanup(s->easy);
+    curl_slist_free_all(s->headers);
+    kap_buf_done(&s->body);
+    kap_arena_free(s->arena);
+    kap_free(s);
+}
+
+/* "http://user:pw@host:port" of a URL without user and password. */
+static struct kap_str shown_host(struct kap_str url, struct kap_arena *arena)
+{
+    const char *p = memmem(url.p, url.n, "://", 3);
+    if (!p)
+        return KAP_STR("(no URL)");
+    p += 3;
+    struct kap_str rest = kap_strn(p, (size_t)(url.p + url.n - p));
+    for (size_t i = 0; i < rest.n; i++) {
+        if (rest.p[i] == '/' || rest.p[i] == '?' || rest.p[i] == '#') {
+            rest.n = i;
+            break;
+        }
+    }
+    const char *at = memrchr(rest.p, '@', rest.n);
+    if (at)
+        rest = kap_strn(at + 1, (size_t)(rest.p + rest.n - at - 1));
+    return kap_arena_str(arena, rest);
+}
+
+/* --- evaluating the response --- */
+
+/* 303 means that the event was accepted and names a page with more information. A response with the time of a retry is
+ * a temporary rejection. 407 is from a proxy, not from the endpoint. */
+static enum kap_verdict by_status(long status, bool says_when)
+{
+    if (status / 100 == 2 || status == 303)
+        return KAP_SENT;
+    const bool passes = status == 407 || status == 408 || status == 425 || status == 429 || status / 100 == 5;
+    return passes || (status / 100 == 4 && says_when) ? KAP_RETRY : KAP_GIVE_UP;
+}
+
+/* "a.b" of a JSON tree; NULL: there is none. */
+static const json_t *member_at(const json_t *tree, const char *path)
+{
+    while (tree && *path) {
+        const size_t n = strcspn(path, ".");
+        KAP_AUTO_FREE char *key = kap_strndup(path, n);
+        tree = json_object_get(tree, key);
+        path += n + (path[n] == '.');
+    }
+    return tree;
+}
+
+/* Appends strings unchanged, the items of lists separated by commas, and other values as JSON. */
+static void add_values(const json_t *v, struct kap_buf *b)
+{
+    for (size_t i = 0; i < json_array_size(v); i++) {
+        kap_buf_adds(b, i ? ", " : "");
+        add_values(json_array_get(v, i), b);
+    }
+    if (json_is_string(v)) {
+        kap_buf_adds(b, json_string_value(v));
+    } else if (v && !json_is_array(v) && !json_is_null(v)) {
+        char *text = json_dumps(v, JSON_COMPACT | JSON_ENCODE_ANY);
+        kap_buf_adds(b, text ? text : "");
+        free(text);
+    }
+}
+
+static bool rule_fits(const struct kap_http_rule *r, long status, const json_t *tree, struct kap_str body)
+{
+    if (r->status && r->status != (r->status < 10 ? status / 100 : status))
+        return false;
+    if (!r->member)
+        return !r->value || memmem(body.p, body.n, r->value, strlen(r->value));
+    const json_t *v = member_at(tree, r->member);
+    KAP_AUTO_BUF struct kap_buf text = { .max = 4096 };
+    add_values(v, &text);
+    return v && (!r->value || kap_str_is(kap_buf_str(&text), r->value));
+}
+
+/* The rule that applies. If no rule of the type matches, the status decides. */
+static struct kap_http_rule rule_of(const struct kap_http_send *s, const struct kap_handler_type *type,
+                                    const json_t *tree, struct kap_str body)
+{
+    for (const struct kap_http_rule *r = type->rules; r && (r->status || r->member || r->value); r++)
+        if (rule_fits(r, s->status, tree, body))
+            return *r;
+    if (s->status / 100 == 2 && type->error_member && kap_http_is_page(body))
+        return (struct kap_http_rule){ .verdict = KAP_GIVE_UP };
+    curl_off_t after_s = 0;
+    curl_easy_getinfo(s->easy, CURLINFO_RETRY_AFTER, &after_s);
+    return (struct kap_http_rule){ .verdict = by_status(s->status, after_s > 0) };
+}
+
+/* The pause may be in the header, as seconds or as a date, or in the body of the response. */
+static int64_t pause_of(const struct kap_http_send *s, const struct kap_handler_type *type, const json_t *tree,
+                        int least_s)
+{
+    curl_off_t after_s = 0;
+    curl_easy_getinfo(s->easy, CURLINFO_RETRY_AFTER, &after_s);
+    const double in_body = type->pause_member ? json_number_value(member_at(tree, type->pause_member)) : 0;
+    const double longest = KAP_MAX(KAP_MAX((double)after_s, in_body), (double)least_s);
+    return (int64_t)(KAP_MIN(longest, 24 * 3600.0) * (double)KAP_S);
+}
+
+/* Appends the error message of the service, if possible only that. */
+static void reason(const struct kap_handler_type *type, const json_t *tree, struct kap_str body, struct kap_buf *why)
+{
+    for (const char *p = type->error_member; p && *p;) {
+        const size_t n = strcspn(p, ",");
+        KAP_AUTO_FREE char *path = kap_strndup(p, n);
+        const json_t *v = member_at(tree, path);
+        if (v && why->n)
+            kap_buf_adds(why, ": ");
+        add_values(v, why);
+        p += n + (p[n] == ',');
+    }
+    if (why->n == 0) {
+        body = kap_http_words(body);
+        kap_buf_addn(why, body.p, KAP_MIN(body.n, (size_t)256));
+    }
+}
+
+/* Whether the whole request was sent, and there was no response. */
+static bool may_have_arrived(const struct kap_http_send *s, CURLcode code)
+{
+    curl_off_t sent = 0;
+    long request = 0;
+    curl_easy_getinfo(s->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
+    curl_easy_getinfo(s->easy, CURLINFO_REQUEST_SIZE, &request);
+    return code == CURLE_OPERATION_TIMEDOUT && request > 0 && (size_t)sent >= s->out.body.n;
+}
+
+enum kap_verdict kap_http_send_judge(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code,
+                                     struct kap_error *err)
+{
+    const struct kap_str host = shown_host(s->out.url, s->arena);
+    if (s->status == 0 && s->blocked[0] && !s->has_tried && code == CURLE_COULDNT_CONNECT) {
+        kap_fail(err, KAP_EIO, "%.*s: %s", KAP_STR_ARG(host), s->blocked);
+        return KAP_GIVE_UP;
+    }
+    if (s->status == 0) { /* once there is a status, a later error of the transfer does not matter */
+        kap_fail(err, KAP_EIO, "%.*s: %s", KAP_STR_ARG(host), s->error[0] ? s->error : curl_easy_strerror(code));
+        if (code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL)
+            return KAP_GIVE_UP;
+        return may_have_arrived(s, code) ? KAP_UNSURE : KAP_RETRY;
+    }
+    const struct kap_str body = kap_buf_str(&s->body);
+    json_t *tree = json_loadb(body.p, body.n, 0, NULL);
+    const struct kap_http_rule rule = rule_of(s, type, tree, body);
+    if (rule.verdict != KAP_SENT) {
+        KAP_AUTO_BUF struct kap_buf why = { .max = 512 };
+        reason(type, tree, body, &why);
+        s->pause_ns = rule.verdict == KAP_RETRY ? pause_of(s, type, tree, rule.pause_s) : 0;
+        kap_fail(err, KAP_EIO, "%.*s answered %ld%s%.*s", KAP_STR_ARG(host), s->status, why.n ? ": " : "",
+                 KAP_STR_ARG(kap_buf_str(&why)));
+    }
+    json_decref(tree);
+    return rule.verdict;
+}
+
+/* --- immediate retries --- */
+
+/* "host" of "host:port" */
+static struct kap_str without_port(struct kap_str host)
+{
+    const char *colon = memrchr(host.p, ':', host.n);
+    const bool is_port = colon && !memchr(colon, ']', (size_t)(host.p + host.n - colon));
+    return is_port ? kap_strn(host.p, (size_t)(colon - host.p)) : host;
+}
+
+/* Credentials are sent only to the configured host, and never from HTTPS to plain HTTP. */
+static bool is_trusted(const struct kap_http_send *s, struct kap_str url)
+{
+    const struct kap_str from = without_port(shown_host(s->out.url, s->arena)),
+                         to = without_port(shown_host(url, s->arena));
+    const bool was_safe = strncasecmp(s->out.url.p, "https:", 6) == 0, is_safe = strncasecmp(url.p, "https:", 6) == 0;
+    return from.n == to.n && strncasecmp(from.p, to.p, to.n) == 0 && (is_safe || !was_safe);
+}
+
+static void drop_credentials(struct kap_http_send *s)
+{
+    struct curl_slist *kept = NULL;
+    for (const struct curl_slist *h = s->headers; h; h = h->next)
+        if (strncasecmp(h->data, "Authorization:", 14) != 0 && strncasecmp(h->data, "Cookie:", 7) != 0)
+            kept = curl_slist_append(kept, h->data);
+    curl_easy_setopt(s->easy, CURLOPT_HTTPHEADER, kept);
+    curl_easy_setopt(s->easy, CURLOPT_USERNAME, NULL);
+    curl_easy_setopt(s->easy, CURLOPT_PASSWORD, NULL);
+    curl_slist_free_all(s->headers);
+    s->headers = kept;
+}
+
+/* Follows a redirect: the event was not accepted yet. */
+static bool follow(struct kap_http_send *s)
+{
+    enum { MOST = 10 };
+    char *to = NULL;
+    if (s->status != 301 && s->status != 302 && s->status != 307 && s->status != 308)
+        return false;
+    curl_easy_getinfo(s->easy, CURLINFO_REDIRECT_URL, &to);
+    if (!to || s->moved == MOST)
+        return false;
+    const struct kap_str url = kap_arena_str(s->arena, kap_str(to));
+    if (!is_trusted(s, url))
+        drop_credentials(s);
+    s->out.url = url;
+    s->moved++;
+    return true;
+}
+
+/* Changes the request as the response requires. */
+static bool amend(struct kap_http_send *s, const struct kap_handler_type *type)
+{
+    enum { MOST = 3 }; /* such as without markup, with the new ID of a chat, and once more */
+    if (s->amended == MOST)
+        return false;
+    s->amended++;
+    if (s->status == 413 && s->without_data.n && s->out.body.n > s->without_data.n) {
+        s->out.body = s->without_data;
+        return true;
+    }
+    if (s->status == 421 && !s->parted) { /* the connection is to another server */
+        curl_easy_setopt(s->easy, CURLOPT_FRESH_CONNECT, 1L);
+        s->parted = true;
+        return true;
+    }
+    return type->amend && type->amend(&s->out, s->status, kap_buf_str(&s->body), s->arena);
+}
+
+bool kap_http_send_again(struct kap_http_send *s, const struct kap_handler_type *type, CURLcode code)
+{
+    if (code != CURLE_OK || (!follow(s) && !amend(s, type)))
+        return false;
+    kap_buf_reset(&s->body);
+    s->status = 0;
+    set_body(s);
+    return true;
+}
+
+/* Handlers that do not use HTTP. */
+static enum kap_verdict attempt_other(const struct kap_handler_type *type, const void *options,
+                                      const struct kap_handler_env *env, const struct kap_event *ev,
+                                      struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_handler_env chosen = *env;
+    const void *rendered;
+    if (kap_options_render(type, options, ev, env, arena, &rendered, err) != KAP_OK ||
+        kap_service_choose(type, rendered, &chosen, err) != KAP_OK)
+        return KAP_GIVE_UP;
+    return type->send(rendered, &chosen, ev, err);
+}
+
+enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const void *options,
+                                     const struct kap_handler_env *env, const struct kap_event *ev,
+                                     struct kap_error *err)
+{
+    if (env->disabled) { /* another member may have another setting */
+        kap_fail(err, KAP_ESTATE, "handler '%s' is disabled here by disable-handlers", type->kind);
+        return KAP_RETRY;
+    }
+    if (kap_is_shadow()) {
+        kap_fail(err, KAP_ESTATE, "not sent: this server runs in shadow mode");
+        return KAP_GIVE_UP;
+    }
+    if (!type->build)
+        return attempt_other(type, options, env, ev, err);
+    struct kap_http_send *s;
+    const enum kap_status status = kap_http_send_new(type, options, env, ev, NULL, &s, err);
+    if (status != KAP_OK)
+        return status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP;
+    CURLcode code = curl_easy_perform(s->easy);
+    while (kap_http_send_again(s, type, code))
+        code = curl_easy_perform(s->easy);
+    const enum kap_verdict verdict = kap_http_send_judge(s, type, code, err);
+    kap_http_send_free(s);
+    return verdict;
+}

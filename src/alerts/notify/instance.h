@@ -1,0 +1,41 @@
+/* A handler that is ready to run: its type, validated options and match expression. Created from a definition or from
+ * an alert node's inline handler.
+ * Ownership: shared, counted; an inline one holds a reference to its graph. Threads: read-only, except match and state,
+ * which the registry of topics uses with its lock held. */
+#ifndef KAP_ALERTS_NOTIFY_INSTANCE_H
+#define KAP_ALERTS_NOTIFY_INSTANCE_H
+
+#include "alerts/notify/handler.h"
+#include "alerts/notify/match.h"
+#include "alerts/notify/spec.h"
+#include "lang/pipeline/graph.h"
+
+struct kap_handler {
+    _Atomic uint32_t refs;
+    const struct kap_handler_type *type;
+    const void *options;
+    struct kap_str id;       /* within its topic */
+    struct kap_match *match; /* NULL: all events */
+    unsigned concurrency;    /* attempts at a time; 0: the dispatcher's limit */
+    double rate_limit;       /* attempts in a second; 0: none */
+    struct kap_handler_rules rules;
+    bool varies;             /* options are templates, so they may differ between events */
+    struct kap_tz *zone;     /* of the rules' hours */
+    void *state;             /* internal handlers; NULL otherwise */
+    int64_t tick_ns;         /* when to call tick(); 0: never */
+    struct kap_arena *arena; /* of the options; NULL: they are in the graph */
+    struct kap_graph *graph; /* of an inline handler; NULL */
+    bool was_on;             /* its hours have begun since the server was started; used by the registry */
+    bool disabled;           /* kap_handler_env.disabled */
+    _Atomic bool retired;    /* no longer defined: see alerts/notify/retired.h */
+};
+
+enum kap_status kap_handler_new(const struct kap_handler_type *type, const struct kap_handler_spec *spec,
+                                const struct kap_handler_env *env, struct kap_handler **ret, struct kap_error *err);
+enum kap_status kap_handler_new_inline(const struct kap_graph_handler *h, struct kap_graph *graph, struct kap_str id,
+                                       const struct kap_handler_env *env, struct kap_handler **ret,
+                                       struct kap_error *err);
+struct kap_handler *kap_handler_ref(struct kap_handler *h);
+void kap_handler_unref(struct kap_handler *h); /* NULL is fine */
+
+#endif

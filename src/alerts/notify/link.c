@@ -1,0 +1,120 @@
+#include "alerts/notify/link.h"
+
+#include "alerts/notify/answer.h"
+#include "base/escape.h"
+#include "base/mem.h"
+
+/* In a path '+' is a literal plus, so spaces are written as %20. */
+static void add_part(struct kap_buf *out, struct kap_str s)
+{
+    KAP_AUTO_BUF struct kap_buf escaped = { 0 };
+    kap_url_escape(&escaped, s);
+    kap_buf_addc(out, '/');
+    for (size_t i = 0; i < escaped.n; i++)
+        kap_buf_addn(out, escaped.p[i] == '+' ? "%20" : &escaped.p[i], escaped.p[i] == '+' ? 3 : 1);
+}
+
+static void add_base(struct kap_buf *out, struct kap_str console_url)
+{
+    while (console_url.n && console_url.p[console_url.n - 1] == '/')
+        console_url.n--;
+    kap_buf_add(out, console_url);
+}
+
+void kap_alert_link(struct kap_str console_url, struct kap_str topic, struct kap_str id, struct kap_buf *out)
+{
+    add_base(out, console_url);
+    kap_buf_adds(out, "/alerts");
+    add_part(out, topic);
+    add_part(out, id);
+}
+
+bool kap_template_has_link(struct kap_str text)
+{
+    return text.n && memmem(text.p, text.n, ".Link", 5);
+}
+
+struct kap_strings kap_console_urls(struct kap_str console_url, struct kap_arena *arena)
+{
+    struct kap_strings ret = { KAP_ARENA_ARRAY(arena, struct kap_str, KAP_CONSOLES_MAX), 0 };
+    while (console_url.n && ret.n < KAP_CONSOLES_MAX) {
+        const struct kap_str url = kap_str_item(&console_url);
+        if (url.n)
+            ret.v[ret.n++] = kap_arena_str(arena, url);
+    }
+    return ret;
+}
+
+/* --- all links of a notification --- */
+
+/* The URLs of members that run, then the others. */
+static size_t order(const struct kap_link_env *env, struct kap_str ret[KAP_CONSOLES_MAX])
+{
+    size_t n = 0;
+    for (unsigned down = 0; down < 2; down++)
+        for (size_t i = 0; i < KAP_MIN(env->consoles.n, (size_t)KAP_CONSOLES_MAX); i++)
+            if ((env->down >> i & 1) == down)
+                ret[n++] = env->consoles.v[i];
+    return n;
+}
+
+struct kap_str kap_link_host(struct kap_str url)
+{
+    const char *scheme = memmem(url.p, url.n, "://", 3);
+    const size_t from = scheme ? (size_t)(scheme - url.p) + 3 : 0;
+    const char *slash = memchr(url.p + from, '/', url.n - from);
+    return kap_strn(url.p + from, (slash ? (size_t)(slash - url.p) : url.n) - from);
+}
+
+/* A message about several alerts leads to the list. */
+static struct kap_str page_at(struct kap_str console, const struct kap_link_env *env, const struct kap_event *ev,
+                              struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf url = { 0 };
+    if (env->is_summary) {
+        add_base(&url, console);
+        kap_buf_addc(&url, '/');
+    } else {
+        kap_alert_link(console, ev->topic, ev->id, &url);
+    }
+    return kap_arena_str(arena, kap_buf_str(&url));
+}
+
+static struct kap_str answer_at(struct kap_str console, const char *token, const char *what, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf url = { 0 };
+    add_base(&url, console);
+    kap_buf_addf(&url, KAP_ANSWER_PATH "%s%s", token, what);
+    return kap_arena_str(arena, kap_buf_str(&url));
+}
+
+struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct kap_event *ev, struct kap_arena *arena)
+{
+    const struct kap_link_env *links = &env->links;
+    struct kap_links ret = { .page = KAP_STR(""), .anything = KAP_STR("") };
+    struct kap_str consoles[KAP_CONSOLES_MAX];
+    char token[KAP_ANSWER_TOKEN + 1];
+    const size_t n = order(links, consoles);
+    if (n == 0)
+        return ret;
+    const bool has_answers = links->token && !links->is_summary && ev->level != KAP_LEVEL_OK &&
+                             links->token(env->ctx, links->handler, ev, token);
+    ret.all = KAP_ARENA_ARRAY(arena, struct kap_link, n + 2);
+    ret.page = ret.anything = page_at(consoles[0], links, ev, arena);
+    ret.all[ret.n++] = (struct kap_link){ KAP_STR("Open"), ret.page };
+    if (has_answers) {
+        ret.anything = answer_at(consoles[0], token, "", arena);
+        ret.all[ret.n++] = (struct kap_link){ KAP_STR("I\xe2\x80\x99m on it"),
+                                              answer_at(consoles[0], token, "?do=take", arena) };
+        ret.all[ret.n++] = (struct kap_link){ KAP_STR("Silence 2 h"),
+                                              answer_at(consoles[0], token, "?do=silence", arena) };
+        ret.nanswers = 2;
+    }
+    for (size_t i = 1; i < n; i++) {
+        const struct kap_str host = kap_link_host(consoles[i]);
+        ret.all[ret.n++] = (struct kap_link){ kap_str(kap_arena_printf(arena, "at %.*s", KAP_STR_ARG(host))),
+                                              has_answers ? answer_at(consoles[i], token, "", arena)
+                                                          : page_at(consoles[i], links, ev, arena) };
+    }
+    return ret;
+}

@@ -1,0 +1,209 @@
+#include "alerts/notify/match.h"
+
+#include "base/mem.h"
+#include "lang/lambda/lambda.h"
+#include "lang/tick/tick.h"
+
+#include <math.h>
+
+/* A name in the expression, with its replacement for events without a tag of that name. */
+struct name {
+    const struct kap_sym *key;
+    const struct kap_sym *asked; /* `key` stands for isPresent("asked"); NULL: for a value */
+    bool is_number;              /* it is compared with a number */
+};
+
+struct kap_match {
+    struct kap_lambda *lambda;
+    struct kap_lambda_state *state;
+    struct kap_arena *scratch;
+    struct name *names;
+    struct kap_field *made; /* one for each name */
+    size_t n, cap;
+};
+
+static struct kap_value changed(const void *ctx)
+{
+    const struct kap_event *ev = ctx;
+    return kap_value_b(ev->level != ev->before);
+}
+
+static struct kap_value level(const void *ctx)
+{
+    return kap_value_i(((const struct kap_event *)ctx)->level);
+}
+
+static struct kap_value name(const void *ctx)
+{
+    return kap_value_s(((const struct kap_event *)ctx)->name);
+}
+
+static struct kap_value task_name(const void *ctx)
+{
+    return kap_value_s(((const struct kap_event *)ctx)->task);
+}
+
+static struct kap_value alert_duration(const void *ctx)
+{
+    return kap_value_dur(((const struct kap_event *)ctx)->duration_ns);
+}
+
+static const struct kap_lambda_extra functions[] = {
+    { "changed", KAP_BOOL, changed },
+    { "level", KAP_INT, level },
+    { "name", KAP_STRING, name },
+    { "taskName", KAP_STRING, task_name },
+    { "alertDuration", KAP_DURATION, alert_duration },
+    { NULL, KAP_MISSING, NULL },
+};
+
+/* Replaces names of levels by their numbers. */
+static enum kap_status replace_constant(struct kap_expr *e, struct kap_error *err)
+{
+    for (int l = KAP_LEVEL_OK; l <= KAP_LEVEL_CRITICAL; l++) {
+        if (!kap_str_is(e->name, kap_level_name((enum kap_level)l)))
+            continue;
+        *e = (struct kap_expr){
+            .kind = KAP_EXPR_LITERAL, .line = e->line, .character = e->character, .depth = 1, .value = kap_value_i(l)
+        };
+        return KAP_OK;
+    }
+    return kap_fail(err, KAP_EINVAL, "unknown identifier \"%.*s\"", KAP_STR_ARG(e->name));
+}
+
+static void add_name(struct kap_match *m, const struct name *name)
+{
+    for (size_t i = 0; i < m->n; i++)
+        if (m->names[i].key == name->key) {
+            m->names[i].is_number |= name->is_number;
+            return;
+        }
+    KAP_GROW(m->names, m->cap, m->n + 1);
+    m->names[m->n++] = *name;
+}
+
+/* Replaces isPresent("x") by a separate name, as "x" itself always has a value. */
+static void replace_question(struct kap_match *m, struct kap_expr *e, struct kap_arena *arena)
+{
+    const struct kap_str asked = e->args[0]->name,
+                         key = kap_str(kap_arena_printf(arena, "isPresent(\"%.*s\")", KAP_STR_ARG(asked)));
+    e->kind = KAP_EXPR_REFERENCE;
+    e->name = key;
+    e->nargs = 0;
+    add_name(m, &(struct name){ .key = kap_sym(key), .asked = kap_sym(asked) });
+}
+
+static bool is_number(const struct kap_expr *e)
+{
+    return e && e->kind == KAP_EXPR_LITERAL && (e->value.type == KAP_FLOAT || e->value.type == KAP_INT);
+}
+
+/* Collects the names, and replaces what lambdas do not support. `beside`: the other side of a comparison, or NULL. */
+static enum kap_status prepare(struct kap_match *m, struct kap_expr *e, const struct kap_expr *beside,
+                               struct kap_arena *arena, struct kap_error *err)
+{
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return KAP_OK;
+    if (e->kind == KAP_EXPR_IDENTIFIER)
+        return replace_constant(e, err);
+    if (e->kind == KAP_EXPR_REFERENCE)
+        add_name(m, &(struct name){ .key = kap_sym(e->name), .is_number = is_number(beside) });
+    if (e->kind == KAP_EXPR_CALL && kap_str_is(e->name, "isPresent") && e->nargs == 1 &&
+        e->args[0]->kind == KAP_EXPR_REFERENCE) {
+        replace_question(m, e, arena);
+        return KAP_OK;
+    }
+    KAP_TRY(prepare(m, e->left, e->right, arena, err));
+    KAP_TRY(prepare(m, e->right, e->left, arena, err));
+    for (size_t i = 0; i < e->nargs; i++)
+        KAP_TRY(prepare(m, e->args[i], NULL, arena, err));
+    return KAP_OK;
+}
+
+static enum kap_status compile(struct kap_match *m, struct kap_str text, struct kap_error *err)
+{
+    struct kap_tick_lambda *parsed;
+    if (kap_tick_lambda_parse(text, &parsed, err) != KAP_OK)
+        return kap_wrap(err, "invalid match expression");
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_expr *e = kap_expr_copy(arena, kap_tick_lambda_expr(parsed));
+    enum kap_status status = prepare(m, e, NULL, arena, err);
+    if (status == KAP_OK && kap_lambda_new(e, functions, &m->lambda, err) != KAP_OK)
+        status = kap_wrap(err, "invalid match expression");
+    kap_tick_lambda_free(parsed);
+    return status;
+}
+
+enum kap_status kap_match_new(struct kap_str text, struct kap_match **ret, struct kap_error *err)
+{
+    struct kap_match *m = KAP_NEW(struct kap_match);
+    const enum kap_status status = compile(m, text, err);
+    if (status != KAP_OK) {
+        kap_match_free(m);
+        return status;
+    }
+    m->state = kap_lambda_state_new(m->lambda);
+    m->scratch = kap_arena_new();
+    m->made = KAP_ARRAY(struct kap_field, m->n + 1);
+    *ret = m;
+    return KAP_OK;
+}
+
+void kap_match_free(struct kap_match *m)
+{
+    if (!m)
+        return;
+    kap_lambda_state_free(m->state);
+    kap_lambda_free(m->lambda);
+    kap_arena_free(m->scratch);
+    kap_free(m->names);
+    kap_free(m->made);
+    kap_free(m);
+}
+
+static const struct kap_value *field_of(const struct kap_event *ev, const struct kap_sym *key)
+{
+    for (size_t i = 0; i < ev->nfields; i++)
+        if (ev->fields[i].key == key)
+            return &ev->fields[i].v;
+    return NULL;
+}
+
+/* The value of a name that is not a tag of the event: its field, else a missing value, which is an empty string and not
+ * a number. */
+static struct kap_field make(const struct kap_event *ev, const struct name *name)
+{
+    if (name->asked)
+        return (struct kap_field){ name->key,
+                                   kap_value_b(kap_tags_get(ev->tags, name->asked) || field_of(ev, name->asked)) };
+    if (kap_tags_get(ev->tags, name->key))
+        return (struct kap_field){ 0 };
+    const struct kap_value *v = field_of(ev, name->key);
+    return (struct kap_field){ name->key, v ? *v : name->is_number ? kap_value_f(NAN) : kap_value_s(KAP_STR("")) };
+}
+
+static int64_t fixed_ns(void *ctx)
+{
+    return *(const int64_t *)ctx;
+}
+
+/* now() is the event's time, so that all replicas have the same result. */
+enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err)
+{
+    *ret = false;
+    for (size_t i = 0; i < m->n; i++)
+        m->made[i] = make(ev, &m->names[i]);
+    kap_arena_reset(m->scratch);
+    int64_t now_ns = ev->time_ns;
+    const struct kap_clock clock = { fixed_ns, fixed_ns, &now_ns };
+    const struct kap_lambda_env env = {
+        .made = m->made,
+        .nmade = m->n,
+        .tags = ev->tags,
+        .time_ns = ev->time_ns,
+        .clock = &clock,
+        .scratch = m->scratch,
+        .ctx = ev,
+    };
+    return kap_lambda_eval_bool(m->lambda, m->state, &env, ret, err);
+}

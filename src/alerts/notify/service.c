@@ -1,0 +1,48 @@
+#include "alerts/notify/service.h"
+
+static const struct kap_prop *find(const struct kap_handler_type *type, const char *key)
+{
+    for (const struct kap_prop *p = type->config_props; p && p->kind != KAP_PROP_END; p++)
+        if (p->option && strcmp(p->option, key) == 0)
+            return p;
+    return NULL;
+}
+
+bool kap_service_flag(const struct kap_handler_type *type, const void *config, const char *key)
+{
+    const struct kap_prop *p = find(type, key);
+    return p && p->kind == KAP_PROP_BOOL && *(const bool *)((const char *)config + p->offset);
+}
+
+static bool is_meant(const struct kap_handler_type *type, const void *config, struct kap_str name, size_t n)
+{
+    if (name.n == 0 && (n == 1 || kap_service_flag(type, config, "default")))
+        return true;
+    const struct kap_str *own = (const void *)((const char *)config + find(type, type->config_name)->offset);
+    return kap_str_eq(*own, name.n ? name : KAP_STR("default"));
+}
+
+enum kap_status kap_service_choose(const struct kap_handler_type *type, const void *options,
+                                   struct kap_handler_env *env, struct kap_error *err)
+{
+    if (!find(type, "enabled"))
+        return KAP_OK;
+    const struct kap_str name = type->config_name ? *(const struct kap_str *)((const char *)options + type->named_by)
+                                                  : KAP_STR("");
+    const void *chosen = NULL;
+    for (size_t i = 0; i < env->nconfigs && !chosen; i++) {
+        const void *config = (const char *)env->config + i * type->config_size;
+        if (is_meant(type, config, name, env->nconfigs))
+            chosen = config;
+    }
+    if (!chosen && name.n == 0 && env->nconfigs)
+        chosen = env->config; /* no configuration is selected: use the first one */
+    if (!chosen && name.n)
+        return kap_fail(err, KAP_ESTATE, "[[%s]] has no %s \"%.*s\"", type->section, type->config_name,
+                        KAP_STR_ARG(name));
+    if (!chosen || !kap_service_flag(type, chosen, "enabled"))
+        return kap_fail(err, KAP_ESTATE, "service is not enabled");
+    env->config = chosen;
+    env->nconfigs = 1;
+    return KAP_OK;
+}

@@ -1,0 +1,254 @@
+/* Schedules as JSON and as calendars, and what is wrong with them. */
+#include "alerts/oncall/impl.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+
+#define CHECKED_NS (30 * 24 * KAP_HOUR)
+#define CALENDAR_NS (60 * 24 * KAP_HOUR)
+enum { PROBLEMS = 20 };
+
+static void people_json(struct kap_json *j, const char *key, const struct kap_str *v, size_t n)
+{
+    kap_json_key(j, key);
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++)
+        kap_json_str(j, v[i]);
+    kap_json_array_end(j);
+}
+
+static void time_json(struct kap_json *j, const char *key, int64_t time_ns)
+{
+    kap_json_key(j, key);
+    kap_json_time(j, time_ns);
+}
+
+/* ---- what is wrong ---- */
+
+struct problems {
+    const struct kap_oncall *o;
+    const struct plan *plan;
+    struct kap_json *j;
+    struct kap_map *seen;
+    size_t n;
+};
+
+static void add_problem(struct problems *p, struct kap_str text)
+{
+    if (p->n++ < PROBLEMS)
+        kap_json_str(p->j, text);
+}
+
+/* "2027-01-04 09:00", by the clocks of the schedule's zone. */
+static void add_local(struct kap_buf *b, const struct kap_schedule *s, int64_t time_ns)
+{
+    kap_time_format(b, time_ns + kap_tz_ahead_s(s->tz, time_ns) * KAP_S, KAP_STR("2006-01-02 15:04"));
+}
+
+static void if_gap(void *ctx, const struct kap_shift *shift)
+{
+    struct problems *p = ctx;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    if (shift->n)
+        return;
+    kap_buf_adds(&b, "nobody is on call from ");
+    add_local(&b, p->plan->schedule, shift->from_ns);
+    kap_buf_adds(&b, " to ");
+    add_local(&b, p->plan->schedule, shift->to_ns);
+    add_problem(p, kap_buf_str(&b));
+}
+
+static void if_unknown(void *ctx, struct kap_str person)
+{
+    struct problems *p = ctx;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    if (oncall_person(p->o, person) || kap_map_put(p->seen, person, ctx))
+        return;
+    kap_buf_addf(&b, "there is no person \"%.*s\"", KAP_STR_ARG(person));
+    add_problem(p, kap_buf_str(&b));
+}
+
+static void problems_json(const struct kap_oncall *o, const struct plan *plan, struct kap_duties overrides,
+                          int64_t now_ns, struct kap_json *j)
+{
+    struct problems p = { o, plan, j, kap_map_new(), 0 };
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_json_key(j, "problems");
+    kap_json_array(j);
+    if (plan->problem) {
+        kap_buf_addf(&b, "the calendar cannot be read: %s", plan->problem);
+        add_problem(&p, kap_buf_str(&b));
+    }
+    kap_schedule_each_shift(plan->schedule, oncall_calendar_of(plan), overrides, now_ns, now_ns + CHECKED_NS, if_gap,
+                            &p);
+    oncall_everybody(plan, if_unknown, &p);
+    kap_json_array_end(j);
+    kap_map_free(p.seen);
+}
+
+void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, struct kap_json *j)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    pthread_mutex_lock(&o->lock);
+    const struct plan *p = kap_map_get(o->schedules, schedule);
+    const bool is_read = p && (p->schedule->calendar.n == 0 || p->calendar || p->problem);
+    if (is_read)
+        problems_json(o, p, oncall_overrides_of(o, schedule, arena), kap_clock_wall(o->opts.clock), j);
+    pthread_mutex_unlock(&o->lock);
+}
+
+/* ---- lists ---- */
+
+static void overrides_json(const struct kap_oncall *o, struct kap_str schedule, int64_t now_ns, struct kap_json *j)
+{
+    void *p;
+    kap_json_key(j, "overrides");
+    kap_json_array(j);
+    for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);) {
+        const struct override *v = p;
+        if (!kap_str_eq(v->schedule, schedule) || v->duty.to_ns <= now_ns)
+            continue;
+        kap_json_object(j);
+        kap_json_key(j, "id");
+        kap_json_str(j, v->id);
+        kap_json_key(j, "person");
+        kap_json_str(j, v->duty.person);
+        time_json(j, "from", v->duty.from_ns);
+        time_json(j, "to", v->duty.to_ns);
+        kap_json_key(j, "by");
+        kap_json_str(j, v->by);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void schedule_json(const struct kap_oncall *o, const struct plan *p, int64_t now_ns, struct kap_json *j)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const struct kap_duties overrides = oncall_overrides_of(o, p->schedule->id, arena);
+    struct kap_str people[KAP_ON_CALL_PEOPLE];
+    int64_t from_ns = 0;
+    kap_json_object(j);
+    kap_json_key(j, "id");
+    kap_json_str(j, p->schedule->id);
+    kap_json_key(j, "zone");
+    kap_json_str(j, p->schedule->zone.n ? p->schedule->zone : KAP_STR("UTC"));
+    size_t n = kap_schedule_at(p->schedule, oncall_calendar_of(p), overrides, now_ns, people);
+    people_json(j, "on-call", people, n);
+    n = oncall_next(p, overrides, now_ns, &from_ns, people);
+    people_json(j, "next", people, n);
+    if (n)
+        time_json(j, "until", from_ns);
+    overrides_json(o, p->schedule->id, now_ns, j);
+    problems_json(o, p, overrides, now_ns, j);
+    kap_json_object_end(j);
+}
+
+static void person_json(const struct person *p, struct kap_json *j)
+{
+    kap_json_object(j);
+    kap_json_key(j, "id");
+    kap_json_str(j, p->id);
+    kap_json_key(j, "contacts");
+    kap_json_array(j);
+    for (size_t i = 0; i < p->n; i++)
+        kap_json_str(j, p->contacts[i].id);
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}
+
+void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
+{
+    const int64_t now_ns = kap_clock_wall(o->opts.clock);
+    void *v;
+    pthread_mutex_lock(&o->lock);
+    kap_json_object(j);
+    kap_json_key(j, "people");
+    kap_json_array(j);
+    for (size_t i = 0; kap_map_next(o->people, &i, NULL, &v);)
+        person_json(v, j);
+    kap_json_array_end(j);
+    kap_json_key(j, "schedules");
+    kap_json_array(j);
+    for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &v);)
+        schedule_json(o, v, now_ns, j);
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+    pthread_mutex_unlock(&o->lock);
+}
+
+/* ---- shifts ---- */
+
+static void shift_json(void *ctx, const struct kap_shift *s)
+{
+    struct kap_json *j = ctx;
+    kap_json_object(j);
+    time_json(j, "from", s->from_ns);
+    time_json(j, "to", s->to_ns);
+    people_json(j, "people", s->people, s->n);
+    kap_json_object_end(j);
+}
+
+/* False: there is no such schedule. */
+static bool each_shift(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                       void (*fn)(void *ctx, const struct kap_shift *s), void *ctx)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    pthread_mutex_lock(&o->lock);
+    const struct plan *p = kap_map_get(o->schedules, schedule);
+    if (p)
+        kap_schedule_each_shift(p->schedule, oncall_calendar_of(p), oncall_overrides_of(o, schedule, arena), from_ns,
+                                to_ns, fn, ctx);
+    pthread_mutex_unlock(&o->lock);
+    return p;
+}
+
+bool kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                            struct kap_json *j)
+{
+    kap_json_key(j, "shifts");
+    kap_json_array(j);
+    const bool found = each_shift(o, schedule, from_ns, to_ns, shift_json, j);
+    kap_json_array_end(j);
+    return found;
+}
+
+struct writing {
+    struct kap_buf *out;
+    struct kap_str schedule;
+    int64_t now_ns;
+};
+
+static void add_stamp(struct kap_buf *b, const char *name, int64_t time_ns)
+{
+    kap_buf_addf(b, "%s:", name);
+    kap_time_format(b, time_ns, KAP_STR("20060102T150405Z"));
+    kap_buf_adds(b, "\r\n");
+}
+
+static void add_entry(void *ctx, const struct kap_shift *s)
+{
+    const struct writing *w = ctx;
+    if (s->n == 0)
+        return;
+    kap_buf_addf(w->out, "BEGIN:VEVENT\r\nUID:%lld-%.*s@kapacitor\r\n", (long long)(s->from_ns / KAP_S),
+                 KAP_STR_ARG(w->schedule));
+    add_stamp(w->out, "DTSTAMP", w->now_ns);
+    add_stamp(w->out, "DTSTART", s->from_ns);
+    add_stamp(w->out, "DTEND", s->to_ns);
+    kap_buf_adds(w->out, "SUMMARY:");
+    for (size_t i = 0; i < s->n; i++) /* a comma in a text is escaped */
+        kap_buf_addf(w->out, "%s%.*s", i ? "\\, " : "", KAP_STR_ARG(s->people[i]));
+    kap_buf_adds(w->out, "\r\nEND:VEVENT\r\n");
+}
+
+bool kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out)
+{
+    struct writing w = { out, schedule, kap_clock_wall(o->opts.clock) };
+    kap_buf_addf(out, "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Kapacitor//On call//EN\r\nX-WR-CALNAME:%.*s\r\n",
+                 KAP_STR_ARG(schedule));
+    const bool found = each_shift(o, schedule, w.now_ns, w.now_ns + CALENDAR_NS, add_entry, &w);
+    kap_buf_adds(out, "END:VCALENDAR\r\n");
+    return found;
+}

@@ -1,0 +1,184 @@
+#include "alerts/silences/matcher.h"
+
+#include "base/mem.h"
+#include "base/data/tags.h"
+#include "lang/lambda/regex.h"
+
+#include <ctype.h>
+
+/* --- labels --- */
+
+static const char *const severities[] = { "ok", "info", "warning", "critical" };
+
+/* Labels that alerts of tasks have in lists come first. */
+enum own { ALERTNAME, ID, TOPIC, SEVERITY, LEVEL, OWN };
+static const char *const own_labels[OWN] = { "alertname", "id", "topic", "severity", KAP_LEVEL_LABEL };
+
+static enum own own_of(struct kap_str name)
+{
+    enum own i = ALERTNAME;
+    while (i < OWN && !kap_str_is(name, own_labels[i]))
+        i++;
+    return i;
+}
+
+static struct kap_str own_label(const struct kap_event *ev, enum own i)
+{
+    switch (i) {
+    case ALERTNAME: return ev->task.n || kap_event_is_posted(ev) ? ev->task : ev->topic;
+    case ID: return ev->id;
+    case TOPIC: return ev->topic;
+    case SEVERITY: return kap_event_is_posted(ev) ? KAP_STR("") : kap_str(severities[ev->level]);
+    case LEVEL: return kap_str(severities[ev->level]);
+    default: return KAP_STR("");
+    }
+}
+
+static const struct kap_str *tag_of(const struct kap_event *ev, struct kap_str name)
+{
+    return ev->tags ? kap_tags_get(ev->tags, kap_sym(name)) : NULL;
+}
+
+static struct kap_str label(const struct kap_event *ev, struct kap_str name)
+{
+    const enum own own = own_of(name);
+    const struct kap_str *value = own == OWN || kap_event_is_posted(ev) ? tag_of(ev, name) : NULL;
+    if (!value && own != OWN)
+        return own_label(ev, own);
+    if (!value && name.n > 4 && memcmp(name.p, "tag.", 4) == 0)
+        value = tag_of(ev, kap_strn(name.p + 4, name.n - 4));
+    return value ? *value : KAP_STR("");
+}
+
+struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena)
+{
+    return own_of(tag) == OWN ? tag : kap_str(kap_arena_printf(arena, "tag.%.*s", KAP_STR_ARG(tag)));
+}
+
+void kap_event_labels(const struct kap_event *ev, void (*fn)(void *ctx, struct kap_str name, struct kap_str value),
+                      void *ctx)
+{
+    const bool is_posted = kap_event_is_posted(ev);
+    for (enum own i = ALERTNAME; i <= SEVERITY && !is_posted; i++)
+        fn(ctx, kap_str(own_labels[i]), own_label(ev, i));
+    if (is_posted && ev->task.n)
+        fn(ctx, kap_str(own_labels[ALERTNAME]), ev->task);
+    if (is_posted && !kap_str_is(ev->topic, KAP_POSTED_TOPIC))
+        fn(ctx, kap_str(own_labels[TOPIC]), ev->topic);
+    for (uint32_t i = 0; ev->tags && i < ev->tags->n; i++)
+        if (is_posted || own_of(kap_sym_str(ev->tags->v[i].key)) == OWN)
+            fn(ctx, kap_sym_str(ev->tags->v[i].key), ev->tags->v[i].val);
+}
+
+/* --- reading --- */
+
+enum kap_status kap_matcher_make(struct kap_str name, struct kap_str value, bool is_regex, bool is_equal,
+                                 struct kap_arena *arena, struct kap_matcher *ret, struct kap_error *err)
+{
+    *ret = (struct kap_matcher){ .name = kap_arena_str(arena, name),
+                                 .value = kap_arena_str(arena, value),
+                                 .is_equal = is_equal };
+    if (name.n == 0)
+        return kap_fail(err, KAP_EINVAL, "a matcher requires the name of a label");
+    if (!is_regex)
+        return KAP_OK;
+    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    struct kap_regex *regex;
+    kap_buf_addf(&whole, "^(?:%.*s)$", KAP_STR_ARG(value));
+    KAP_TRY(kap_regex_new(kap_buf_str(&whole), &regex, err));
+    ret->regex = regex;
+    return KAP_OK;
+}
+
+enum kap_status kap_matcher_read(const json_t *json, struct kap_arena *arena, struct kap_matcher *ret,
+                                 struct kap_error *err)
+{
+    const json_t *name = json_object_get(json, "name"), *value = json_object_get(json, "value"),
+                 *regex = json_object_get(json, "isRegex"), *equal = json_object_get(json, "isEqual");
+    if (!json_is_string(name) || !json_is_string(value) || (regex && !json_is_boolean(regex)) ||
+        (equal && !json_is_boolean(equal)))
+        return kap_fail(
+            err, KAP_EINVAL,
+            "a matcher has \"name\" and \"value\", which are texts, and may have \"isRegex\" and \"isEqual\"");
+    return kap_matcher_make(kap_strn(json_string_value(name), json_string_length(name)),
+                            kap_strn(json_string_value(value), json_string_length(value)), json_is_true(regex),
+                            !json_is_false(equal), arena, ret, err);
+}
+
+static struct kap_str trim(struct kap_str s)
+{
+    while (s.n && isspace((unsigned char)s.p[0]))
+        s = kap_strn(s.p + 1, s.n - 1);
+    while (s.n && isspace((unsigned char)s.p[s.n - 1]))
+        s.n--;
+    return s;
+}
+
+/* Removes the quotes and resolves \", \\ and \n. */
+static struct kap_str unquote(struct kap_str s, struct kap_arena *arena)
+{
+    if (s.n < 2 || s.p[0] != '"' || s.p[s.n - 1] != '"')
+        return s;
+    char *text = kap_arena_alloc(arena, s.n);
+    size_t n = 0;
+    for (size_t i = 1; i + 1 < s.n; i++) {
+        const bool escaped = s.p[i] == '\\' && i + 2 < s.n && strchr("\"\\n", s.p[i + 1]);
+        i += escaped;
+        text[n++] = (char)(escaped && s.p[i] == 'n' ? '\n' : s.p[i]);
+    }
+    return kap_strn(text, n);
+}
+
+enum kap_status kap_matcher_parse(struct kap_str text, struct kap_arena *arena, struct kap_matcher *ret,
+                                  struct kap_error *err)
+{
+    size_t at = 0;
+    text = trim(text);
+    while (at < text.n && text.p[at] != '=' && text.p[at] != '!')
+        at++;
+    if (at == text.n || at == 0)
+        return kap_fail(err, KAP_EINVAL, "bad matcher format: %.*s", KAP_STR_ARG(text));
+    const bool is_equal = text.p[at] == '=';
+    const char second = at + 1 < text.n ? text.p[at + 1] : 0;
+    if (!is_equal && second != '=' && second != '~')
+        return kap_fail(err, KAP_EINVAL, "bad matcher format: %.*s", KAP_STR_ARG(text));
+    const size_t past = at + 1 + (second == '~' || !is_equal);
+    return kap_matcher_make(unquote(trim(kap_strn(text.p, at)), arena),
+                            unquote(trim(kap_strn(text.p + past, text.n - past)), arena), second == '~', is_equal,
+                            arena, ret, err);
+}
+
+void kap_matcher_done(struct kap_matcher *m)
+{
+    kap_regex_unref(m->regex);
+    m->regex = NULL;
+}
+
+void kap_matcher_json(const struct kap_matcher *m, struct kap_json *j)
+{
+    kap_json_object(j);
+    kap_json_key(j, "name");
+    kap_json_str(j, m->name);
+    kap_json_key(j, "value");
+    kap_json_str(j, m->value);
+    kap_json_key(j, "isRegex");
+    kap_json_bool(j, m->regex != NULL);
+    kap_json_key(j, "isEqual");
+    kap_json_bool(j, m->is_equal);
+    kap_json_object_end(j);
+}
+
+/* --- matching --- */
+
+bool kap_matcher_fits(const struct kap_matcher *m, struct kap_str value)
+{
+    bool fits = kap_str_eq(value, m->value);
+    if (m->regex && kap_regex_match(m->regex, value, &fits, NULL) != KAP_OK)
+        return false;
+    return fits == m->is_equal;
+}
+
+bool kap_matcher_holds(const struct kap_matcher *m, const struct kap_event *ev)
+{
+    return kap_matcher_fits(m, label(ev, m->name));
+}

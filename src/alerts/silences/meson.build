@@ -1,0 +1,8 @@
+sources += files(
+    'inhibit.c',
+    'matcher.c',
+    'silence.c',
+    'silence_make.c',
+    'silences.c',
+    'time_window.c',
+)

@@ -1,0 +1,116 @@
+/* The states of a topic, by event ID. There may be hundreds of thousands, so each one is a single allocation with its
+ * ID and its event. */
+#include "alerts/state/topics_internal.h"
+
+#include "base/mem.h"
+#include "base/small.h"
+
+enum { SPARE_ROOM = 16 }; /* the next event may be slightly longer, as its numbers may have more digits */
+
+struct kap_str kap_state_id(const struct kap_state *st)
+{
+    return kap_strn(st->bytes, st->id_n);
+}
+
+struct kap_str kap_state_bytes(const struct kap_state *st)
+{
+    return kap_strn(st->bytes + st->id_n, st->n);
+}
+
+void kap_state_free(struct kap_state *st)
+{
+    kap_small_free(st);
+}
+
+struct kap_state *kap_state_find(const struct kap_topic *t, struct kap_str id)
+{
+    const uint64_t hash = kap_str_hash(id);
+    struct kap_state *st;
+    for (size_t at = 0; (st = kap_table_match(&t->states, hash, &at));)
+        if (kap_str_eq(kap_state_id(st), id))
+            return st;
+    return NULL;
+}
+
+struct kap_state *kap_state_new(struct kap_str id, struct kap_str bytes, size_t spare)
+{
+    struct kap_state *st = kap_small_alloc(
+        KAP_MAX(offsetof(struct kap_state, bytes) + id.n + bytes.n + spare, sizeof *st));
+    *st = (struct kap_state){ .n = (uint32_t)bytes.n, .room = (uint32_t)(bytes.n + spare), .id_n = (uint32_t)id.n };
+    if (id.n)
+        memcpy(st->bytes, id.p, id.n);
+    if (bytes.n)
+        memcpy(st->bytes + id.n, bytes.p, bytes.n);
+    return st;
+}
+
+void kap_state_put(struct kap_topic *t, struct kap_state *st)
+{
+    const uint64_t hash = kap_str_hash(kap_state_id(st));
+    struct kap_state *old;
+    t->by_level[st->level]++;
+    for (size_t at = 0; (old = kap_table_match(&t->states, hash, &at));) {
+        if (!kap_str_eq(kap_state_id(old), kap_state_id(st)))
+            continue;
+        t->by_level[old->level]--;
+        kap_table_replace(&t->states, hash, old, st);
+        kap_state_free(old);
+        return;
+    }
+    kap_table_add(&t->states, hash, st);
+}
+
+void kap_state_drop(struct kap_topic *t, struct kap_state *st)
+{
+    kap_table_remove(&t->states, kap_str_hash(kap_state_id(st)), st);
+    t->by_level[st->level]--;
+    kap_state_free(st);
+}
+
+void kap_states_drop(struct kap_topic *t)
+{
+    struct kap_state *st;
+    for (size_t i = 0; (st = kap_table_next(&t->states, &i));)
+        kap_state_free(st);
+    kap_table_done(&t->states);
+    memset(t->by_level, 0, sizeof t->by_level);
+}
+
+/* Whether the state has to be sent when its silence ends. Recoveries of a script with noRecoveries() are never sent. */
+static bool is_unsent(const struct kap_event *ev, const struct kap_state *st)
+{
+    return ev->quiet && st->level != st->sent && (st->level != KAP_LEVEL_OK || ev->recoverable);
+}
+
+struct kap_levels kap_state_set(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
+                                struct kap_str packed, enum kap_level unknown, enum kap_level sent)
+{
+    struct kap_state *old = kap_state_find(t, ev->id), *st = old;
+    const uint32_t since_s = old && old->level == ev->level ? old->since_s : ts->quiet.now_s;
+    const struct kap_levels before = old ? (struct kap_levels){ old->level, old->sent, old->was_loaded }
+                                         : (struct kap_levels){ unknown, unknown, false };
+    const bool fits = old && !old->pattern && packed.n <= old->room && packed.n >= old->room / 2;
+    if (fits) {
+        memcpy(old->bytes + old->id_n, packed.p, packed.n);
+        old->n = (uint32_t)packed.n;
+        t->by_level[old->level]--;
+        t->by_level[ev->level]++;
+    } else {
+        st = kap_state_new(ev->id, packed, SPARE_ROOM);
+    }
+    st->level = ev->level;
+    st->sent = sent;
+    st->time_ns = ev->time_ns;
+    st->fresh = true;
+    st->at_s = ts->quiet.now_s;
+    st->since_s = since_s;
+    st->was_loaded = false;
+    st->is_unsent = is_unsent(ev, st);
+    st->is_listed = old && old->is_listed;
+    if (!fits)
+        kap_state_put(t, st);
+    if (st->is_unsent)
+        kap_unsent_add(ts, t, st);
+    kap_quiet_changed(ts);
+    return before;
+}

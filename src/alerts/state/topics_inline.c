@@ -1,0 +1,166 @@
+/* The handlers in the scripts of alert nodes, and those that the configuration adds to all alert nodes. */
+#include "alerts/notify/service.h"
+#include "alerts/state/topics_internal.h"
+#include "base/mem.h"
+
+/* The configuration that a handler without options uses, if it is enabled and global; else NULL. */
+static const void *global_config(const struct kap_topics *ts, const struct kap_handler_type *type)
+{
+    struct kap_handler_env env;
+    kap_topics_env(ts, type, &env);
+    for (size_t i = 0; i < env.nconfigs; i++) {
+        const void *config = (const char *)env.config + i * type->config_size;
+        if (kap_service_flag(type, config, "enabled") && kap_service_flag(type, config, "global") &&
+            (env.nconfigs == 1 || kap_service_flag(type, config, "default")))
+            return config;
+    }
+    return NULL;
+}
+
+static bool has_inline(const struct kap_graph_node *node, const struct kap_handler_type *type)
+{
+    for (size_t i = 0; i < node->nhandlers; i++)
+        if (node->handlers[i].type == type)
+            return true;
+    return false;
+}
+
+size_t kap_topics_globals(struct kap_topics *ts, const struct kap_graph_node *node, bool *changes_only)
+{
+    size_t n = 0;
+    *changes_only = false;
+    for (const struct kap_handler_type *const *t = ts->opts.types; t && *t; t++) {
+        const void *config = (*t)->method ? global_config(ts, *t) : NULL;
+        if (!config)
+            continue;
+        *changes_only |= kap_service_flag(*t, config, "state-changes-only");
+        n += !has_inline(node, *t);
+    }
+    return n;
+}
+
+struct inlines {
+    struct kap_handler **v;
+    size_t n, cap;
+};
+
+static enum kap_status add_inlines(struct kap_topics *ts, const struct kap_graph_node *node, struct inlines *to,
+                                   struct kap_error *err)
+{
+    for (size_t i = 0; i < node->nhandlers; i++) {
+        struct kap_handler_env env;
+        kap_topics_env(ts, node->handlers[i].type, &env);
+        KAP_AUTO_FREE char *id = kap_asprintf("%s%zu", node->handlers[i].type->kind, i);
+        KAP_GROW(to->v, to->cap, to->n + 1);
+        KAP_TRY(kap_handler_new_inline(&node->handlers[i], node->graph, kap_str(id), &env, &to->v[to->n], err));
+        to->n++;
+    }
+    return KAP_OK;
+}
+
+static enum kap_status add_globals(struct kap_topics *ts, const struct kap_graph_node *node, struct inlines *to,
+                                   struct kap_error *err)
+{
+    for (const struct kap_handler_type *const *t = ts->opts.types; t && *t; t++) {
+        if (!(*t)->method || has_inline(node, *t) || !global_config(ts, *t))
+            continue;
+        struct kap_handler_env env;
+        kap_topics_env(ts, *t, &env);
+        char none[] = "";
+        KAP_AUTO_FREE char *id = kap_asprintf("%s%zu", (*t)->kind, to->n);
+        const struct kap_handler_spec spec = { .topic = none, .id = id, .kind = none, .match = none };
+        KAP_GROW(to->v, to->cap, to->n + 1);
+        KAP_TRY(kap_handler_new(*t, &spec, &env, &to->v[to->n], err));
+        to->n++;
+    }
+    return KAP_OK;
+}
+
+static void drop_made(const struct inlines *made)
+{
+    for (size_t i = 0; i < made->n; i++)
+        kap_handler_unref(made->v[i]);
+    kap_free((void *)made->v);
+}
+
+/* An array of references. */
+static enum kap_status make_all(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
+                                struct inlines *ret, struct kap_error *err)
+{
+    enum kap_status status = add_inlines(ts, node, ret, err);
+    for (size_t i = 0; status == KAP_OK && i < ret->n; i++)
+        kap_topics_foresee(ts, topic, ret->v[i]);
+    if (status == KAP_OK)
+        status = add_globals(ts, node, ret, err);
+    if (status != KAP_OK)
+        drop_made(ret);
+    else if (ret->n)
+        ret->v = kap_realloc((void *)ret->v, ret->n * sizeof *ret->v); /* they are kept for long */
+    return status;
+}
+
+/* Replaces the inline handlers. Pending events are delivered by the previous ones. */
+static void put_inlines(struct kap_topics *ts, struct kap_topic *t, struct inlines made)
+{
+    kap_topics_retire_inlines(ts, t);
+    t->inlines = made.v;
+    t->ninlines = made.n;
+    for (size_t i = 0; i < made.n; i++)
+        kap_receiver_changed(&t->receivers, made.v[i]->id);
+}
+
+/* The value of the node's property topic(); NULL: not set. */
+static const struct kap_sym *topic_of(const struct kap_graph_node *node)
+{
+    for (const struct kap_prop *p = node->type ? node->type->props : NULL; p && p->kind != KAP_PROP_END; p++)
+        if (p->kind == KAP_PROP_STRING && strcmp(p->name, "topic") == 0) {
+            const struct kap_str *topic = (const void *)((const char *)node->config + p->offset);
+            return topic->n ? kap_sym(*topic) : NULL;
+        }
+    return NULL;
+}
+
+enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
+                                struct kap_error *err)
+{
+    struct inlines made = { 0 };
+    KAP_TRY(make_all(ts, topic, node, &made, err));
+    pthread_mutex_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_make(ts, topic);
+    put_inlines(ts, t, made);
+    t->named = topic_of(node);
+    kap_topic_find_siblings(ts, t);
+    t->shown = true;
+    t->closed = false;
+    t->recalled_ns = 0;
+    pthread_mutex_unlock(&ts->lock);
+    return KAP_OK;
+}
+
+enum kap_status kap_topics_recall(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
+                                  int64_t run_ns, struct kap_error *err)
+{
+    struct inlines made = { 0 };
+    KAP_TRY(make_all(ts, topic, node, &made, err));
+    pthread_mutex_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_make(ts, topic);
+    if (t->closed || t->ninlines == 0) {
+        put_inlines(ts, t, made);
+        t->named = topic_of(node);
+        t->closed = true;
+        t->recalled_ns = run_ns;
+        made = (struct inlines){ 0 };
+    }
+    pthread_mutex_unlock(&ts->lock);
+    drop_made(&made); /* the task has started here meanwhile */
+    return KAP_OK;
+}
+
+struct kap_str kap_topics_named(struct kap_topics *ts, struct kap_str anonymous)
+{
+    pthread_mutex_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, anonymous);
+    const struct kap_str named = t && t->named ? kap_sym_str(t->named) : KAP_STR("");
+    pthread_mutex_unlock(&ts->lock);
+    return named;
+}

@@ -1,0 +1,93 @@
+/* Why a handler is not sent the latest event of an ID. */
+#include "alerts/state/topics_internal.h"
+
+#include "base/mem.h"
+
+/* Uses a new match expression, as that of the handler may contain state such as counters. */
+static bool is_matched(const char *match, const struct kap_event *ev)
+{
+    struct kap_match *m;
+    bool ret = true;
+    if (!*match || kap_match_new(kap_str(match), &m, NULL) != KAP_OK)
+        return true;
+    (void)kap_match_eval(m, ev, &ret, NULL);
+    kap_match_free(m);
+    return ret;
+}
+
+struct view {
+    const struct kap_topic *topic;
+    const struct kap_event *ev;
+    int64_t wall_ns;
+    bool is_past;
+    const struct kap_escalation *escalation;
+};
+
+static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_handler *h, const char *match)
+{
+    if (h->disabled)
+        return KAP_UNSENT_DISABLED;
+    if (!kap_receiver_is_on(h, v->wall_ns))
+        return KAP_UNSENT_HOURS;
+    if (!v->is_past && kap_receiver_has_refused(&v->topic->receivers, h->id, v->ev->id))
+        return KAP_UNSENT_REFUSED;
+    return is_matched(match, v->ev) ? KAP_UNSENT_NO_REASON : KAP_UNSENT_MATCH;
+}
+
+struct contacts {
+    void (*fn)(void *ctx, const struct kap_topic_receiver *r);
+    void *ctx;
+    const char *kind;
+    enum kap_unsent_reason reason;
+};
+
+static void show_contact(void *ctx, struct kap_str contact)
+{
+    const struct contacts *c = ctx;
+    c->fn(c->ctx, &(struct kap_topic_receiver){ contact, c->kind, "", c->reason });
+}
+
+/* A handler that escalates alerts notifies by its contacts. Those that were notified have a time. */
+static void show_receiver(const struct view *v, const struct kap_handler *h, const char *match,
+                          void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+{
+    const enum kap_unsent_reason reason = reason_of(v, h, match);
+    const struct kap_escalation *e = v->escalation;
+    struct contacts c = { fn, ctx, h->type->kind, KAP_UNSENT_TURN };
+    if (h->type->escalates && e && reason == KAP_UNSENT_NO_REASON)
+        e->contacts(e->ctx, *(const struct kap_str *)h->options, show_contact, &c);
+    else
+        fn(ctx, &(struct kap_topic_receiver){ h->id, h->type->kind, match, reason });
+}
+
+static void each_receiver(const struct view *v, void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+{
+    const struct kap_topic *t = v->topic;
+    for (size_t i = 0; i < t->ninlines; i++)
+        show_receiver(v, t->inlines[i], "", fn, ctx);
+    for (size_t i = 0; i < t->ndefined; i++)
+        show_receiver(v, t->defined[i].handler, t->defined[i].spec.match, fn, ctx);
+}
+
+void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
+                              void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+{
+    struct kap_event *ev = NULL;
+    pthread_mutex_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
+    if (st && kap_event_decode(kap_state_event(ts, t, st), &ev, NULL) == KAP_OK)
+        each_receiver(&(struct view){ t, ev, kap_clock_wall(ts->opts.clock), false, ts->escalation }, fn, ctx);
+    kap_event_unref(ev);
+    pthread_mutex_unlock(&ts->lock);
+}
+
+void kap_topics_each_past_receiver(struct kap_topics *ts, const struct kap_event *ev, int64_t wall_ns,
+                                   void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
+{
+    pthread_mutex_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, ev->topic);
+    if (t)
+        each_receiver(&(struct view){ t, ev, wall_ns, true, ts->escalation }, fn, ctx);
+    pthread_mutex_unlock(&ts->lock);
+}

@@ -1,0 +1,322 @@
+/* Alerts in the form of Alertmanager: /api/v2/alerts and /api/v2/alerts/groups. An alert is an event ID that is not OK; its labels are
+ * those of alerts/silences/matcher.h. */
+#include "api/compat/alertmanager.h"
+
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "config/definitions/silences.h"
+#include "api/compat/routes.h"
+
+void kap_alertmanager_refuse(struct kap_request *rq, int status, const char *why)
+{
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_cstr(&j, why);
+    kap_reply_body(rq, status, NULL);
+}
+
+void kap_alertmanager_refuse_form(struct kap_request *rq, int status, int code, const char *why)
+{
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "code");
+    kap_json_i64(&j, code);
+    kap_json_key(&j, "message");
+    kap_json_cstr(&j, why);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, status, NULL);
+}
+
+void kap_alertmanager_text(struct kap_json *j, const char *key, struct kap_str text)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, text);
+}
+
+void kap_alertmanager_time(struct kap_json *j, const char *key, int64_t time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_time_format(&text, time_ns, KAP_STR("2006-01-02T15:04:05.000Z07:00"));
+    kap_alertmanager_text(j, key, kap_buf_str(&text));
+}
+
+/* --- which alerts --- */
+
+void kap_filter_done(struct kap_filter *f)
+{
+    for (size_t i = 0; i < f->n; i++)
+        kap_matcher_done(&f->v[i]);
+}
+
+/* Takes one more place than is needed, for the receiver. */
+bool kap_filter_read(struct kap_request *rq, struct kap_filter *ret)
+{
+    const struct kap_str *texts;
+    const size_t n = kap_request_query_all(rq, "filter", &texts);
+    struct kap_error err;
+    *ret = (struct kap_filter){ .v = KAP_ARENA_ARRAY(kap_request_arena(rq), struct kap_matcher, n + 1) };
+    for (size_t i = 0; i < n; i++) {
+        if (kap_matcher_parse(texts[i], kap_request_arena(rq), &ret->v[ret->n++], &err) == KAP_OK)
+            continue;
+        kap_filter_done(ret);
+        kap_alertmanager_refuse(rq, 400, err.msg);
+        return false;
+    }
+    return true;
+}
+
+struct query {
+    const struct kap_api *api;
+    struct kap_arena *arena;
+    struct kap_filter filter;
+    bool active, silenced;
+    int64_t now_ns;
+};
+
+/* A topic is the receiver of its alerts. */
+static enum kap_status add_receiver(struct kap_request *rq, struct kap_filter *filter, struct kap_error *err)
+{
+    const struct kap_str receiver = kap_request_query(rq, "receiver");
+    if (receiver.n == 0)
+        return KAP_OK;
+    if (kap_matcher_make(KAP_STR("topic"), receiver, true, true, kap_request_arena(rq), &filter->v[filter->n++], err))
+        return kap_wrap(err, "failed to parse receiver param");
+    return KAP_OK;
+}
+
+/* As Alertmanager reads it: what says neither yes nor no is no. */
+static bool is_asked_for(struct kap_request *rq, const char *parameter)
+{
+    static const char *const yes[] = { "", "true", "1", "yes", "ok", "y", "on", "selected", "checked", "t", "enabled" };
+    for (size_t i = 0; i < KAP_COUNT(yes); i++)
+        if (kap_str_is_nocase(kap_request_query(rq, parameter), yes[i]))
+            return true;
+    return false;
+}
+
+/* False: it has answered. */
+static bool read_query(const struct kap_api *api, struct kap_request *rq, struct query *q)
+{
+    struct kap_error err;
+    *q = (struct query){ .api = api, .arena = kap_request_arena(rq), .now_ns = kap_clock_wall(api->clock) };
+    q->active = is_asked_for(rq, "active");
+    q->silenced = is_asked_for(rq, "silenced");
+    if (!kap_filter_read(rq, &q->filter))
+        return false;
+    if (add_receiver(rq, &q->filter, &err) == KAP_OK)
+        return true;
+    kap_filter_done(&q->filter);
+    kap_alertmanager_refuse(rq, 400, err.msg);
+    return false;
+}
+
+static bool is_wanted(const struct query *q, const struct kap_event *ev)
+{
+    for (size_t i = 0; i < q->filter.n; i++)
+        if (!kap_matcher_holds(&q->filter.v[i], ev))
+            return false;
+    return true;
+}
+
+/* --- one alert --- */
+
+struct silencers {
+    struct kap_json *j; /* NULL: they are only counted */
+    size_t n;
+};
+
+static void add_silencer(void *ctx, const struct kap_silence *s)
+{
+    struct silencers *found = ctx;
+    found->n++;
+    if (found->j)
+        kap_json_str(found->j, s->id);
+}
+
+static size_t silencers(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    struct silencers found = { .j = j };
+    kap_silences_holding(kap_stored_silences_registry(q->api->silences), ev, q->now_ns, add_silencer, &found);
+    return found.n;
+}
+
+static void write_label(void *ctx, struct kap_str name, struct kap_str value)
+{
+    kap_json_keyn(ctx, name);
+    kap_json_str(ctx, value);
+}
+
+static void write_receivers(struct kap_json *j, struct kap_str topic)
+{
+    kap_json_key(j, "receivers");
+    kap_json_array(j);
+    kap_json_object(j);
+    kap_json_key(j, "name");
+    kap_json_str(j, topic);
+    kap_json_object_end(j);
+    kap_json_array_end(j);
+}
+
+/* Of a task's alert: annotations, endsAt, fingerprint, generatorURL, labels. */
+static void write_own(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    char key[KAP_EVENT_KEY_LEN + 1];
+    struct kap_event same = kap_event_borrow(ev); /* the parts that stay while the alert is active */
+    same.time_ns = 0;
+    same.nth = 0;
+    same.level = KAP_LEVEL_OK;
+    kap_event_key(&same, key);
+    kap_json_key(j, "annotations");
+    kap_json_object(j);
+    kap_alertmanager_text(j, "summary", ev->message); /* what amtool and Grafana show in their lists */
+    kap_json_object_end(j);
+    kap_alertmanager_time(j, "endsAt", q->now_ns + ALERT_ENDS_NS);
+    kap_alertmanager_text(j, "fingerprint", kap_strn(key, 16));
+    kap_alertmanager_text(j, "generatorURL", KAP_STR(""));
+    kap_json_key(j, "labels");
+    kap_json_object(j);
+    kap_event_labels(ev, write_label, j);
+    kap_json_object_end(j);
+}
+
+static void write_status(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    static const char *const never[] = { "inhibitedBy", "mutedBy" };
+    kap_json_key(j, "status");
+    kap_json_object(j);
+    for (size_t i = 0; i < KAP_COUNT(never); i++) {
+        kap_json_key(j, never[i]);
+        kap_json_array(j);
+        kap_json_array_end(j);
+    }
+    kap_json_key(j, "silencedBy");
+    kap_json_array(j);
+    const size_t silenced = silencers(q, ev, j);
+    kap_json_array_end(j);
+    kap_alertmanager_text(j, "state", silenced ? KAP_STR("suppressed") : KAP_STR("active"));
+    kap_json_object_end(j);
+}
+
+static void write_alert(const struct query *q, const struct kap_event *ev, struct kap_json *j)
+{
+    kap_json_object(j);
+    if (kap_event_is_posted(ev)) {
+        kap_posted_alert_json(q->api, ev, j);
+    } else {
+        kap_alertmanager_time(j, "updatedAt", ev->time_ns);
+        write_own(q, ev, j);
+    }
+    kap_alertmanager_time(j, "startsAt", ev->time_ns - ev->duration_ns);
+    write_receivers(j, ev->topic);
+    write_status(q, ev, j);
+    kap_json_object_end(j);
+}
+
+/* --- all of them --- */
+
+struct events { /* copies: the registry is not held up while they are written */
+    struct kap_buf packed;
+    size_t n;
+};
+
+static void keep(void *ctx, struct kap_str packed)
+{
+    struct events *e = ctx;
+    const uint64_t n = packed.n;
+    kap_buf_addn(&e->packed, &n, sizeof n);
+    kap_buf_add(&e->packed, packed);
+    e->n++;
+}
+
+void kap_each_alert(const struct kap_api *api, void (*fn)(void *ctx, const struct kap_event *ev), void *ctx)
+{
+    struct events e = { 0 };
+    kap_topics_each_event(api->topics, KAP_LEVEL_INFO, keep, &e);
+    uint64_t n;
+    for (size_t at = 0; at < e.packed.n; at += n) {
+        struct kap_event *ev;
+        memcpy(&n, e.packed.p + at, sizeof n);
+        at += sizeof n;
+        if (kap_event_decode(kap_strn(e.packed.p + at, n), &ev, NULL) != KAP_OK)
+            continue;
+        fn(ctx, ev);
+        kap_event_unref(ev);
+    }
+    kap_buf_done(&e.packed);
+}
+
+struct listing {
+    const struct query *q;
+    struct kap_json *j;
+    struct kap_str group; /* the alertname that is open; groups only */
+    bool grouped, any;
+};
+
+static void open_group(struct listing *l, const struct kap_event *ev)
+{
+    if (l->any) {
+        kap_json_array_end(l->j);
+        kap_json_object_end(l->j);
+    }
+    l->any = true;
+    l->group = kap_arena_str(l->q->arena, ev->topic);
+    kap_json_object(l->j);
+    kap_json_key(l->j, "labels");
+    kap_json_object(l->j);
+    write_label(l->j, KAP_STR("topic"), ev->topic);
+    kap_json_object_end(l->j);
+    kap_json_key(l->j, "receiver");
+    kap_json_object(l->j);
+    write_label(l->j, KAP_STR("name"), ev->topic);
+    kap_json_object_end(l->j);
+    kap_json_key(l->j, "alerts");
+    kap_json_array(l->j);
+}
+
+static void list_alert(void *ctx, const struct kap_event *ev)
+{
+    struct listing *l = ctx;
+    if (!is_wanted(l->q, ev) || !(silencers(l->q, ev, NULL) ? l->q->silenced : l->q->active))
+        return;
+    if (l->grouped && (!l->any || !kap_str_eq(l->group, ev->topic)))
+        open_group(l, ev);
+    write_alert(l->q, ev, l->j);
+}
+
+static void list_alerts(const struct kap_api *api, struct kap_request *rq, bool grouped)
+{
+    struct query q;
+    struct kap_json j;
+    if (!read_query(api, rq, &q))
+        return;
+    struct listing l = { .q = &q, .j = &j, .grouped = grouped };
+    kap_reply_json(rq, &j);
+    kap_json_array(&j);
+    kap_each_alert(api, list_alert, &l);
+    if (grouped && l.any) {
+        kap_json_array_end(&j);
+        kap_json_object_end(&j);
+    }
+    kap_json_array_end(&j);
+    kap_filter_done(&q.filter);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void show_alerts(void *ctx, struct kap_request *rq)
+{
+    list_alerts(ctx, rq, false);
+}
+
+static void show_groups(void *ctx, struct kap_request *rq)
+{
+    list_alerts(ctx, rq, true);
+}
+
+#define FILTERS "filter active silenced inhibited unprocessed receiver"
+
+const struct kap_route kap_routes_alertmanager[] = {
+    { "GET", "//api/v2/alerts", show_alerts, KAP_FOR_API, 0, FILTERS },
+    { "GET", "//api/v2/alerts/groups", show_groups, KAP_FOR_API, 0, FILTERS },
+    { 0 },
+};

@@ -1,0 +1,297 @@
+/* POST /api/v2/alerts: alerts of Prometheus, Loki, Grafana, amtool and other clients of an Alertmanager. Each
+ * becomes an event of the topic that its label `topic` names. All members get them, as any of them may have to end
+ * the alert. */
+#include "api/compat/alertmanager.h"
+
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "base/data/point.h"
+#include "api/compat/routes.h"
+
+#include <jansson.h>
+
+enum { MEMBERS = 128 };
+
+static struct kap_str text_of(const json_t *v)
+{
+    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
+}
+
+static struct kap_str member(const json_t *object, const char *key)
+{
+    return text_of(json_object_get(object, key));
+}
+
+/* --- what it says --- */
+
+static enum kap_level level_of(struct kap_str severity)
+{
+    static const struct {
+        const char *name;
+        enum kap_level level;
+    } known[] = {
+        { "warning", KAP_LEVEL_WARNING },    { "warn", KAP_LEVEL_WARNING }, { "info", KAP_LEVEL_INFO },
+        { "informational", KAP_LEVEL_INFO }, { "notice", KAP_LEVEL_INFO },  { "none", KAP_LEVEL_INFO },
+    };
+    for (size_t i = 0; i < KAP_COUNT(known); i++)
+        if (kap_str_is_nocase(severity, known[i].name))
+            return known[i].level;
+    return KAP_LEVEL_CRITICAL; /* no severity, or an unknown one */
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Names of members that are not empty, in order. */
+static size_t names_of(json_t *object, struct kap_arena *arena, const char ***ret)
+{
+    const char *name;
+    json_t *v;
+    size_t n = 0;
+    *ret = KAP_ARENA_ARRAY(arena, const char *, json_object_size(object) + 1);
+    json_object_foreach(object, name, v)
+    {
+        if (text_of(v).n)
+            (*ret)[n++] = name;
+    }
+    qsort(*ret, n, sizeof **ret, by_name);
+    return n;
+}
+
+/* DiskFull{host="web1",severity="critical"}: its labels are what an alert is known by. */
+static void set_labels(struct kap_event *ev, json_t *labels)
+{
+    KAP_AUTO_BUF struct kap_buf id = { 0 }, group = { 0 };
+    const char **names;
+    const size_t n = names_of(labels, ev->arena, &names);
+    struct kap_tag *tags = KAP_ARENA_ARRAY(ev->arena, struct kap_tag, n + 1);
+    size_t ntags = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_str name = kap_str(names[i]), value = member(labels, names[i]);
+        if (kap_str_is(name, "alertname") || kap_str_is(name, "topic"))
+            continue;
+        tags[ntags++] = (struct kap_tag){ kap_sym(name), value };
+        kap_buf_addf(&id, "%s%s=", ntags > 1 ? "," : "{", names[i]);
+        kap_buf_addq(&id, value);
+        kap_buf_addf(&group, "%s%s=%.*s", ntags > 1 ? "," : "", names[i], KAP_STR_ARG(value));
+    }
+    kap_tags_unref(ev->tags);
+    ev->tags = kap_tags_new(tags, ntags);
+    ev->id = kap_str(kap_arena_printf(ev->arena, "%.*s%.*s%s", KAP_STR_ARG(ev->task), KAP_STR_ARG(kap_buf_str(&id)),
+                                      ntags ? "}" : ""));
+    ev->group = kap_arena_str(ev->arena, ntags ? kap_buf_str(&group) : KAP_STR("nil"));
+}
+
+/* What templates find in .Fields: its annotations, and where it came from. */
+static void set_fields(struct kap_event *ev, json_t *alert)
+{
+    static const char *const own[] = { "generatorURL", "endsAt" };
+    json_t *annotations = json_object_get(alert, "annotations");
+    const char **names;
+    const size_t n = names_of(annotations, ev->arena, &names);
+    ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, n + KAP_COUNT(own));
+    for (size_t i = 0; i < n + KAP_COUNT(own); i++) {
+        const char *name = i < n ? names[i] : own[i - n];
+        const struct kap_str value = member(i < n ? annotations : alert, name);
+        if (value.n && !(i >= n && json_object_get(annotations, name)))
+            ev->fields[ev->nfields++] = (struct kap_field){ kap_sym_c(name),
+                                                            kap_value_s(kap_arena_str(ev->arena, value)) };
+    }
+    const struct kap_point p = { .time_ns = ev->time_ns,
+                                 .name = kap_sym(ev->name),
+                                 .tags = ev->tags,
+                                 .nfields = (uint32_t)ev->nfields,
+                                 .fields = ev->fields };
+    ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
+    ev->rows[ev->nrows++] = kap_row_from_point(&p);
+}
+
+static struct kap_str first_of(json_t *annotations, const char *const *names)
+{
+    struct kap_str text = KAP_STR("");
+    for (; *names && text.n == 0; names++)
+        text = member(annotations, *names);
+    return text;
+}
+
+static void set_texts(struct kap_event *ev, json_t *annotations)
+{
+    static const char *const titles[] = { "summary", "message", "title", "description", NULL };
+    const struct kap_str title = first_of(annotations, titles);
+    ev->message = kap_arena_str(ev->arena, title.n ? title : ev->id);
+    ev->details = kap_arena_str(ev->arena, member(annotations, "description"));
+}
+
+/* --- one alert --- */
+
+static enum kap_status read_time(const json_t *alert, const char *key, int64_t *ret_ns, struct kap_error *err)
+{
+    const struct kap_str text = member(alert, key);
+    /* Go's way to say that there is none */
+    if (text.n == 0 || kap_str_has_prefix(text, KAP_STR("0001-01-01T00:00:00")))
+        return KAP_OK;
+    return kap_time_parse_rfc3339(text, ret_ns, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
+}
+
+static void put_time(json_t *alert, const char *key, int64_t time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_time_rfc3339nano(&text, time_ns);
+    json_object_set_new(alert, key, json_stringn(text.p, text.n));
+}
+
+/* Fills in missing times, also for the members that get the alert next. */
+static enum kap_status read_times(json_t *alert, int64_t now_ns, struct kap_posted_alert *ret, struct kap_error *err)
+{
+    int64_t starts_ns = 0;
+    KAP_TRY(read_time(alert, "startsAt", &starts_ns, err));
+    KAP_TRY(read_time(alert, "endsAt", &ret->ends_ns, err));
+    KAP_TRY(read_time(alert, "updatedAt", &now_ns, err));
+    if (starts_ns && ret->ends_ns && ret->ends_ns < starts_ns)
+        return kap_fail(err, KAP_EINVAL, "start time must be before end time");
+    if (starts_ns == 0)
+        starts_ns = ret->ends_ns ? KAP_MIN(ret->ends_ns, now_ns) : now_ns;
+    if (ret->ends_ns == 0)
+        ret->ends_ns = now_ns + ALERT_ENDS_NS;
+    put_time(alert, "startsAt", starts_ns);
+    put_time(alert, "endsAt", ret->ends_ns);
+    put_time(alert, "updatedAt", now_ns);
+    ret->event->time_ns = now_ns;
+    ret->event->duration_ns = KAP_MAX(now_ns - starts_ns, 0);
+    return KAP_OK;
+}
+
+static enum kap_status read_alert(json_t *alert, int64_t now_ns, struct kap_posted_alert *ret, struct kap_error *err)
+{
+    json_t *labels = json_object_get(alert, "labels"), *v;
+    struct kap_event *ev = ret->event;
+    const char *name;
+    size_t nlabels = 0;
+    if (!json_is_object(labels))
+        return kap_fail(err, KAP_EINVAL, "the labels of an alert are an object");
+    json_object_foreach(labels, name, v)
+    {
+        if (!json_is_string(v))
+            return kap_fail(err, KAP_EINVAL, "the label \"%s\" is no text", name);
+        nlabels += json_string_length(v) > 0;
+    }
+    if (nlabels == 0)
+        return kap_fail(err, KAP_EINVAL, "at least one label pair required");
+    KAP_TRY(read_times(alert, now_ns, ret, err));
+    const struct kap_str topic = member(labels, "topic"), alertname = member(labels, "alertname");
+    ev->topic = kap_arena_str(ev->arena, topic.n ? topic : KAP_STR(KAP_POSTED_TOPIC));
+    ev->task = ev->name = kap_arena_str(ev->arena, alertname);
+    ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
+    ev->category = KAP_STR("");
+    ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : level_of(member(labels, "severity"));
+    ev->recoverable = ev->tells_changes = true;
+    set_labels(ev, labels);
+    set_fields(ev, alert);
+    set_texts(ev, json_object_get(alert, "annotations"));
+    return KAP_OK;
+}
+
+/* --- the request --- */
+
+static void report_others(const struct kap_api *api, const json_t *alerts)
+{
+    char members[MEMBERS][37];
+    char *text = json_dumps(alerts, JSON_COMPACT);
+    const size_t n = text ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
+    for (size_t i = 0; i < n; i++) { /* one that cannot be reached gets it when the alert is repeated */
+        struct kap_api_answer a = { 0 };
+        struct kap_error err;
+        if (api->peers->ask(api->peers->ctx, members[i], KAP_STR("/api/v2/alerts"), kap_str(text), &a, &err) == KAP_OK)
+            kap_buf_done(&a.body);
+    }
+    free(text);
+}
+
+static enum kap_status take_one(const struct kap_api *api, json_t *json, int64_t now_ns, struct kap_error *err)
+{
+    struct kap_posted_alert alert = { .event = kap_event_new() };
+    const enum kap_status st = read_alert(json, now_ns, &alert, err);
+    char *text = st == KAP_OK ? json_dumps(json, JSON_COMPACT) : NULL;
+    if (text) {
+        alert.json = kap_str(text);
+        api->posted.take(api->posted.ctx, &alert);
+    }
+    free(text);
+    kap_event_unref(alert.event);
+    return st;
+}
+
+/* What Alertmanager's document demands of the form is asked of all alerts, before one is taken. */
+static bool has_form(struct kap_request *rq, const json_t *alerts)
+{
+    for (size_t i = 0; i < json_array_size(alerts); i++) {
+        if (json_object_get(json_array_get(alerts, i), "labels"))
+            continue;
+        const char *why = kap_arena_printf(kap_request_arena(rq), "%zu.labels in body is required", i);
+        kap_alertmanager_refuse_form(rq, 422, 602, why);
+        return false;
+    }
+    return true;
+}
+
+/* Those that cannot be taken leave the list. */
+static void take_all(const struct kap_api *api, json_t *alerts, struct kap_buf *problems)
+{
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    for (size_t i = 0; i < json_array_size(alerts);) {
+        struct kap_error err;
+        if (take_one(api, json_array_get(alerts, i), now_ns, &err) == KAP_OK) {
+            i++;
+        } else {
+            kap_buf_addf(problems, "%s%s", problems->n ? "; " : "", err.msg);
+            json_array_remove(alerts, i);
+        }
+    }
+}
+
+void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)
+{
+    KAP_AUTO_BUF struct kap_buf problems = { 0 };
+    take_all(api, alerts, &problems);
+    if (api->peers && json_array_size(alerts))
+        report_others(api, alerts);
+}
+
+static void take(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
+{
+    KAP_AUTO_BUF struct kap_buf problems = { 0 };
+    take_all(api, alerts, &problems);
+    if (api->peers && !kap_request_is_inner(rq) && json_array_size(alerts))
+        report_others(api, alerts);
+    if (problems.n)
+        kap_alertmanager_refuse(rq, 400, problems.p); /* the others were taken */
+    else
+        kap_reply(rq, 200);
+}
+
+static void post_alerts(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_t *alerts = json_loadb(body.p, body.n, 0, NULL);
+    KAP_AUTO_BUF struct kap_buf problem = { 0 };
+    if (json_is_array(alerts)) {
+        if (has_form(rq, alerts))
+            take(ctx, rq, alerts);
+    } else if (alerts) {
+        kap_alertmanager_refuse_form(rq, 400, 400, "a list of alerts is wanted");
+    } else if (body.n == 0) {
+        kap_alertmanager_refuse_form(rq, 422, 602, "alerts in body is required");
+    } else {
+        kap_buf_adds(&problem, "invalid json: ");
+        kap_json_problem(body, &problem);
+        kap_alertmanager_refuse_form(rq, 400, 400, problem.p);
+    }
+    json_decref(alerts);
+}
+
+const struct kap_route kap_routes_alertmanager_alerts[] = {
+    { "POST", "//api/v2/alerts", post_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};

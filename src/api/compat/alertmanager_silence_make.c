@@ -1,0 +1,247 @@
+/* POST /api/v2/silences and DELETE /api/v2/silence/ID: silences are made, changed and ended as in Alertmanager. One that has ended is
+ * listed for a day. */
+#include "api/compat/alertmanager_silences.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "config/definitions/silences.h"
+#include "api/compat/routes.h"
+
+#include <jansson.h>
+
+/* --- the one that is there --- */
+
+struct known {
+    struct kap_str id;
+    json_t *json; /* in our form; NULL: there is none */
+    int64_t starts_ns;
+    enum kap_silence_state state;
+    bool is_of_alerts;
+    struct kap_buf matchers;
+    int64_t now_ns;
+};
+
+static void write_matchers(const struct kap_silence *s, struct kap_buf *out)
+{
+    struct kap_json j;
+    kap_json_init(&j, out, false);
+    kap_silence_matchers_json(s, &j);
+}
+
+static void note_known(void *ctx, const struct kap_silence *s)
+{
+    struct known *k = ctx;
+    struct kap_json_tree tree;
+    struct kap_json j;
+    if (!kap_str_eq(s->id, k->id))
+        return;
+    kap_json_tree_init(&j, &tree);
+    kap_silence_json(s, &j);
+    k->json = kap_json_tree_done(&j);
+    k->starts_ns = kap_silence_start(s);
+    k->state = kap_silence_state(s, k->now_ns);
+    k->is_of_alerts = s->nalerts > 0;
+    write_matchers(s, &k->matchers);
+}
+
+static struct known find(const struct kap_api *api, struct kap_str id, int64_t now_ns)
+{
+    struct known k = { .id = id, .now_ns = now_ns };
+    if (id.n)
+        kap_silences_each(kap_stored_silences_registry(api->silences), note_known, &k);
+    return k;
+}
+
+static void known_done(struct known *k)
+{
+    json_decref(k->json);
+    kap_buf_done(&k->matchers);
+}
+
+static void set_time(json_t *silence, const char *key, int64_t time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_time_rfc3339nano(&text, time_ns);
+    json_object_set_new(silence, key, json_stringn(text.p, text.n));
+}
+
+/* A silence of single alerts, which a user has taken, is deleted: its end shows who had taken them. */
+static enum kap_status expire(const struct kap_api *api, struct known *k, struct kap_error *err)
+{
+    struct kap_silence s;
+    if (k->is_of_alerts)
+        return kap_stored_silences_drop(api->silences, k->id, err);
+    set_time(k->json, "expires", k->now_ns);
+    if (k->starts_ns > k->now_ns)
+        set_time(k->json, "starts", k->now_ns);
+    KAP_TRY(kap_silence_read(k->json, k->now_ns, &s, err));
+    return kap_stored_silences_put(api->silences, &s, k->now_ns, err);
+}
+
+/* --- the form --- */
+
+enum { NO_JSON = 400, REQUIRED = 602, TOO_FEW = 612 }; /* codes of go-openapi */
+
+/* In the order in which Alertmanager misses them. */
+static const char *missing(const json_t *given, struct kap_arena *arena, int *code)
+{
+    static const char *const members[] = { "comment", "createdBy", "endsAt", "matchers", "startsAt" };
+    static const char *const of_matchers[] = { "isRegex", "name", "value" };
+    const json_t *matchers = json_object_get(given, "matchers");
+    *code = REQUIRED;
+    for (size_t i = 0; i < KAP_COUNT(members); i++)
+        if (!json_object_get(given, members[i]))
+            return kap_arena_printf(arena, "%s in body is required", members[i]);
+    if (json_is_array(matchers) && json_array_size(matchers) == 0) {
+        *code = TOO_FEW;
+        return "matchers in body should have at least 1 items";
+    }
+    for (size_t i = 0; i < json_array_size(matchers); i++)
+        for (size_t k = 0; k < KAP_COUNT(of_matchers); k++)
+            if (!json_object_get(json_array_get(matchers, i), of_matchers[k]))
+                return kap_arena_printf(arena, "matchers.%zu.%s in body is required", i, of_matchers[k]);
+    return NULL;
+}
+
+/* NULL: it has answered. */
+static json_t *read_form(struct kap_request *rq)
+{
+    int code = REQUIRED;
+    const struct kap_str body = kap_request_body(rq);
+    KAP_AUTO_BUF struct kap_buf problem = { 0 };
+    json_t *given = json_loadb(body.p, body.n, 0, NULL);
+    const char *lacks = body.n ? missing(given, kap_request_arena(rq), &code) : "silence in body is required";
+    if (json_is_object(given) && !lacks)
+        return given;
+    if (json_is_object(given) || body.n == 0) {
+        kap_alertmanager_refuse_form(rq, 422, code, lacks);
+    } else {
+        kap_buf_adds(&problem, "invalid json: ");
+        if (given)
+            kap_buf_adds(&problem, "a silence is an object");
+        else
+            kap_json_problem(body, &problem);
+        kap_alertmanager_refuse_form(rq, 400, NO_JSON, problem.p);
+    }
+    json_decref(given);
+    return NULL;
+}
+
+/* Alertmanager's words for members of our silences. */
+static const struct {
+    const char *theirs, *ours;
+} members[] = {
+    { "comment", "comment" }, { "createdBy", "author" },  { "startsAt", "starts" },
+    { "endsAt", "expires" },  { "matchers", "matchers" },
+};
+
+static json_t *translate(const json_t *given)
+{
+    json_t *silence = json_object();
+    for (size_t i = 0; i < KAP_COUNT(members); i++)
+        json_object_set(silence, members[i].ours, json_object_get(given, members[i].theirs));
+    return silence;
+}
+
+/* --- making --- */
+
+static enum kap_status check_times(const struct kap_silence *s, int64_t now_ns, struct kap_error *err)
+{
+    if (s->starts_ns >= s->expires_ns)
+        return kap_fail(err, KAP_EINVAL, "Failed to create silence: start time must be before end time");
+    if (s->expires_ns < now_ns)
+        return kap_fail(err, KAP_EINVAL, "Failed to create silence: end time can't be in the past");
+    return KAP_OK;
+}
+
+/* A silence that holds keeps its ID when its matchers and its start stay, one that is to come when it does not begin in the past. */
+static bool may_change(const struct known *k, const struct kap_silence *s)
+{
+    KAP_AUTO_BUF struct kap_buf matchers = { 0 };
+    write_matchers(s, &matchers);
+    if (k->state == KAP_SILENCE_EXPIRED || !kap_str_eq(kap_buf_str(&matchers), kap_buf_str(&k->matchers)))
+        return false;
+    return k->state == KAP_SILENCE_PENDING ? s->starts_ns >= k->now_ns : s->starts_ns / KAP_S == k->starts_ns / KAP_S;
+}
+
+/* What Alertmanager has no words for (patterns, windows) stays as it is. */
+static void change(struct known *k, const json_t *given)
+{
+    static const char *const changes[] = { "comment", "author", "expires" };
+    for (size_t i = 0; i < KAP_COUNT(changes); i++)
+        json_object_set(k->json, changes[i], json_object_get(given, changes[i]));
+    set_time(k->json, "starts", k->starts_ns);
+    if (k->state == KAP_SILENCE_PENDING)
+        json_object_set(k->json, "starts", json_object_get(given, "starts"));
+    set_time(k->json, "created", k->now_ns); /* which is shown as the latest change */
+}
+
+/* Of `given`, in our form, and the one that it changes. */
+static enum kap_status make(const struct kap_api *api, struct known *k, json_t *given, struct kap_arena *arena,
+                            struct kap_str *id, struct kap_error *err)
+{
+    struct kap_silence s;
+    KAP_TRY(kap_silence_make(given, k->now_ns, &s, err));
+    const enum kap_status st = check_times(&s, k->now_ns, err);
+    const bool begins_now = s.starts_ns < k->now_ns, changes = st == KAP_OK && k->json && may_change(k, &s);
+    kap_silence_done(&s);
+    KAP_TRY(st);
+    if (changes)
+        change(k, given);
+    else if (k->json && k->state != KAP_SILENCE_EXPIRED)
+        KAP_TRY(expire(api, k, err));
+    if (!changes && begins_now)
+        set_time(given, "starts", k->now_ns);
+    KAP_TRY(kap_silence_make(changes ? k->json : given, k->now_ns, &s, err));
+    *id = kap_arena_str(arena, s.id);
+    return kap_stored_silences_put(api->silences, &s, k->now_ns, err);
+}
+
+static void create_silence(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    struct kap_json j;
+    json_t *form = read_form(rq);
+    if (!form)
+        return;
+    const json_t *replaced = json_object_get(form, "id");
+    struct kap_str id = kap_strn(json_string_value(replaced), json_string_length(replaced));
+    struct known k = find(api, id, kap_clock_wall(api->clock));
+    json_t *given = translate(form);
+    if (id.n && !k.json) {
+        kap_alertmanager_refuse(rq, 404, "silence not found");
+    } else if (make(api, &k, given, kap_request_arena(rq), &id, &err) != KAP_OK) {
+        kap_alertmanager_refuse(rq, kap_api_http_status(err.status), err.msg);
+    } else {
+        kap_reply_json(rq, &j);
+        kap_json_object(&j);
+        kap_alertmanager_text(&j, "silenceID", id);
+        kap_json_object_end(&j);
+        kap_reply_body(rq, 200, NULL);
+    }
+    json_decref(given);
+    json_decref(form);
+    known_done(&k);
+}
+
+static void delete_silence(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    struct known k = find(api, kap_request_tail(rq), kap_clock_wall(api->clock));
+    if (!k.json)
+        kap_alertmanager_refuse(rq, 404, "silence not found");
+    else if (k.state == KAP_SILENCE_EXPIRED || expire(api, &k, &err) == KAP_OK)
+        kap_reply(rq, 200);
+    else
+        kap_alertmanager_refuse(rq, kap_api_http_status(err.status), err.msg);
+    known_done(&k);
+}
+
+const struct kap_route kap_routes_alertmanager_silence_make[] = {
+    { "POST", "//api/v2/silences", create_silence, KAP_FOR_API, 0 },
+    { "DELETE", "//api/v2/silence/", delete_silence, KAP_FOR_API, 0 },
+    { 0 },
+};

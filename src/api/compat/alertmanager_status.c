@@ -1,0 +1,115 @@
+/* /api/v2/status and /api/v2/receivers. Topics are receivers, and the configuration that is shown sends each alert to its topic. */
+#include "api/compat/alertmanager.h"
+
+#include "base/mem.h"
+#include "base/version.h"
+#include "api/compat/routes.h"
+
+static void write_receiver(void *ctx, const struct kap_topic_stats *s)
+{
+    kap_json_object(ctx);
+    kap_alertmanager_text(ctx, "name", s->topic);
+    kap_json_object_end(ctx);
+}
+
+static void show_receivers(void *ctx, struct kap_request *rq)
+{
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_array(&j);
+    kap_topics_each_stats(((const struct kap_api *)ctx)->topics, write_receiver, &j);
+    kap_json_array_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* --- the configuration, in YAML: amtool and Grafana read it. Its quoted texts are those of JSON --- */
+
+struct config {
+    struct kap_buf routes, receivers;
+    bool has_default;
+};
+
+static void add_topic(void *ctx, const struct kap_topic_stats *s)
+{
+    struct config *c = ctx;
+    KAP_AUTO_BUF struct kap_buf matcher = { 0 };
+    kap_buf_adds(&matcher, "topic=");
+    kap_json_escape(&matcher, s->topic, false);
+    kap_buf_adds(&c->routes, "  - matchers: [");
+    kap_json_escape(&c->routes, kap_buf_str(&matcher), false);
+    kap_buf_adds(&c->routes, "]\n    receiver: ");
+    kap_json_escape(&c->routes, s->topic, false);
+    kap_buf_addc(&c->routes, '\n');
+    kap_buf_adds(&c->receivers, "- name: ");
+    kap_json_escape(&c->receivers, s->topic, false);
+    kap_buf_addc(&c->receivers, '\n');
+    c->has_default |= kap_str_is(s->topic, KAP_POSTED_TOPIC);
+}
+
+static void write_config(const struct kap_api *api, struct kap_json *j)
+{
+    struct config c = { 0 };
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_topics_each_stats(api->topics, add_topic, &c);
+    kap_buf_adds(&text, "route:\n  receiver: " KAP_POSTED_TOPIC "\n  group_by: [topic]\n");
+    if (c.routes.n)
+        kap_buf_addf(&text, "  routes:\n%.*s", KAP_STR_ARG(kap_buf_str(&c.routes)));
+    kap_buf_addf(&text, "receivers:\n%s%.*s", c.has_default ? "" : "- name: " KAP_POSTED_TOPIC "\n",
+                 KAP_STR_ARG(kap_buf_str(&c.receivers)));
+    kap_json_key(j, "config");
+    kap_json_object(j);
+    kap_alertmanager_text(j, "original", kap_buf_str(&text));
+    kap_json_object_end(j);
+    kap_buf_done(&c.routes);
+    kap_buf_done(&c.receivers);
+}
+
+/* --- status --- */
+
+static void write_peer(void *ctx, const struct kap_api_member *m)
+{
+    kap_json_object(ctx);
+    kap_alertmanager_text(ctx, "name", m->id);
+    kap_alertmanager_text(ctx, "address", m->gossip_address);
+    kap_json_object_end(ctx);
+}
+
+static void write_cluster(const struct kap_api *api, struct kap_json *j)
+{
+    kap_json_key(j, "cluster");
+    kap_json_object(j);
+    kap_alertmanager_text(j, "name", api->hostname);
+    kap_alertmanager_text(j, "status", KAP_STR("ready"));
+    kap_json_key(j, "peers");
+    kap_json_array(j);
+    if (api->cluster)
+        api->cluster->members(api->cluster->ctx, write_peer, j);
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}
+
+static void show_status(void *ctx, struct kap_request *rq)
+{
+    static const char *const unknown[] = { "branch", "buildDate", "buildUser", "goVersion", "revision" };
+    const struct kap_api *api = ctx;
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    write_cluster(api, &j);
+    write_config(api, &j);
+    kap_alertmanager_time(&j, "uptime", api->started_ns);
+    kap_json_key(&j, "versionInfo");
+    kap_json_object(&j);
+    for (size_t i = 0; i < KAP_COUNT(unknown); i++)
+        kap_alertmanager_text(&j, unknown[i], KAP_STR(""));
+    kap_alertmanager_text(&j, "version", KAP_STR(KAP_VERSION));
+    kap_json_object_end(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_alertmanager_status[] = {
+    { "GET", "//api/v2/status", show_status, KAP_FOR_API, 0 },
+    { "GET", "//api/v2/receivers", show_receivers, KAP_FOR_API, 0 },
+    { 0 },
+};

@@ -1,0 +1,205 @@
+/* /influxdb/queues: what waits to be written to InfluxDB. Each member has its own queues, and any of them answers for all.
+ *   GET    /influxdb/queues              {"queues": [{"cluster": "main", "database": "telegraf", ..}]}
+ *   POST   /influxdb/queues/NAME         {"action": "retry"}, "pause" or "resume": 204
+ *   DELETE /influxdb/queues/NAME         gives up what waits; ?refused=true: what was refused; ?before=TIME: 204
+ *   GET    /influxdb/queues/NAME/lines   what waits at this member as line protocol; ?refused=true
+ * NAME is that of an [[influxdb]] section; ?database= and ?retention-policy= choose queues. For admins. */
+#include "api/v1/proxy.h"
+#include "api/v1/resource.h"
+
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "net/influxdb/queues.h"
+#include "api/compat/routes.h"
+
+#include <jansson.h>
+
+static bool is_admin(struct kap_request *rq)
+{
+    if (kap_request_is_admin(rq))
+        return true;
+    kap_reply_error(rq, 403, "only admins see and change what waits for InfluxDB");
+    return false;
+}
+
+/* --- looking --- */
+
+struct listing {
+    struct kap_json *j;
+    struct kap_str member;
+};
+
+static void add_text(struct kap_json *j, const char *key, struct kap_str value)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, value);
+}
+
+static void add_number(struct kap_json *j, const char *key, int64_t value)
+{
+    kap_json_key(j, key);
+    kap_json_i64(j, value);
+}
+
+static const char *state_of(const struct kap_influxdb_queue *q)
+{
+    if (q->paused)
+        return "paused";
+    return q->waits ? "waiting" : q->behind ? "behind" : "ok";
+}
+
+static void list_queue(void *ctx, const struct kap_influxdb_queue *q)
+{
+    const struct listing *l = ctx;
+    struct kap_json *j = l->j;
+    KAP_AUTO_BUF struct kap_buf oldest = { 0 };
+    if (q->came_ns)
+        kap_time_rfc3339nano(&oldest, q->came_ns);
+    kap_json_object(j);
+    add_text(j, "cluster", q->cluster);
+    add_text(j, "database", q->db);
+    add_text(j, "retention-policy", q->rp);
+    add_text(j, "member", l->member);
+    add_text(j, "state", kap_str(state_of(q)));
+    add_text(j, "error", q->error);
+    add_number(j, "status", q->status);
+    add_number(j, "points", q->points);
+    add_text(j, "oldest", kap_buf_str(&oldest));
+    add_number(j, "memory-bytes", (int64_t)q->memory_bytes);
+    add_number(j, "disk-bytes", (int64_t)q->disk_bytes);
+    add_number(j, "damaged-bytes", (int64_t)q->damaged_bytes);
+    add_number(j, "points-written", q->written);
+    add_number(j, "points-refused", q->refused);
+    add_number(j, "points-dropped", q->dropped);
+    add_number(j, "points-set-aside", q->aside);
+    kap_json_object_end(j);
+}
+
+static void list(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_json j;
+    if (!is_admin(rq))
+        return;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/influxdb/queues");
+    kap_json_key(&j, "queues");
+    kap_json_array(&j);
+    kap_influxdb_queues(api->influxdb, list_queue, &(struct listing){ &j, api->hostname });
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+    kap_proxy_append_lists(api, rq);
+}
+
+/* --- doing --- */
+
+static struct kap_str given(struct kap_request *rq, const char *name)
+{
+    const struct kap_str v = kap_request_query(rq, name);
+    return v.n ? v : (struct kap_str){ 0 };
+}
+
+static struct kap_influxdb_choice choice_of(struct kap_request *rq, struct kap_str cluster)
+{
+    return (struct kap_influxdb_choice){ cluster, given(rq, "database"), given(rq, "retention-policy") };
+}
+
+static void answer(const struct kap_api *api, struct kap_request *rq, enum kap_status st, const struct kap_error *err)
+{
+    if (st != KAP_OK) {
+        kap_reply_failure(rq, st, err);
+        return;
+    }
+    kap_proxy_to_all(api, rq);
+    kap_reply(rq, 204);
+}
+
+static void act(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str body = kap_request_body(rq), cluster = kap_request_tail(rq);
+    struct kap_error err;
+    int64_t points;
+    if (!is_admin(rq))
+        return;
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    const char *action = json_string_value(json_object_get(json, "action"));
+    const struct kap_influxdb_choice choice = choice_of(rq, cluster);
+    if (action && strcmp(action, "retry") == 0)
+        answer(api, rq, kap_influxdb_retry(api->influxdb, &choice, &points, &err), &err);
+    else if (action && (strcmp(action, "pause") == 0 || strcmp(action, "resume") == 0))
+        answer(api, rq, kap_influxdb_pause(api->influxdb, cluster, strcmp(action, "pause") == 0, &err), &err);
+    else
+        kap_reply_error(rq, 400, "must provide \"action\": \"retry\", \"pause\" or \"resume\"");
+    json_decref(json);
+}
+
+static void drop(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str before = kap_request_query(rq, "before");
+    const struct kap_influxdb_choice choice = choice_of(rq, kap_request_tail(rq));
+    struct kap_error err;
+    int64_t before_ns = 0, points;
+    bool refused;
+    if (!is_admin(rq) || !kap_query_word(rq, "refused", "false", "true", &refused))
+        return;
+    if (before.n && kap_time_parse_rfc3339(before, &before_ns, &err) != KAP_OK)
+        kap_reply_error(rq, 400, "invalid before parameter: %s", err.msg);
+    else
+        answer(api, rq, kap_influxdb_drop(api->influxdb, &choice, refused, before_ns, &points, &err), &err);
+}
+
+/* --- export --- */
+
+static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t n)
+{
+    const size_t got = kap_influxdb_export_read(ctx, buf, n);
+    return got ? (int64_t)got : -1;
+}
+
+static void lines_done(void *ctx)
+{
+    kap_influxdb_export_free(ctx);
+}
+
+static void export_lines(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    static const struct kap_str end = { "/lines", 6 };
+    struct kap_str name = kap_request_tail(rq);
+    struct kap_influxdb_export *x;
+    struct kap_error err;
+    bool refused;
+    if (!is_admin(rq) || !kap_query_word(rq, "refused", "false", "true", &refused))
+        return;
+    if (!kap_str_has_suffix(name, end)) {
+        kap_reply_error(rq, 404, "there is /influxdb/queues/NAME/lines");
+        return;
+    }
+    const struct kap_influxdb_choice choice = choice_of(rq, kap_strn(name.p, name.n - end.n));
+    const enum kap_status st = kap_influxdb_export_new(api->influxdb, &choice, refused, &x, &err);
+    if (st != KAP_OK) {
+        kap_reply_failure(rq, st, &err);
+        return;
+    }
+    kap_reply_stream(rq, 200,
+                     &(struct kap_stream){ .ctx = x,
+                                           .size = UINT64_MAX,
+                                           .content_type = "text/plain; charset=utf-8",
+                                           .read = read_lines,
+                                           .done = lines_done });
+}
+
+const struct kap_route kap_routes_influxdb[] = {
+    { "GET", "/influxdb/queues", list, KAP_ROUTE_WAITS, 0 },
+    { "GET", "/influxdb/queues/", export_lines, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 0,
+      "database retention-policy refused" },
+    { "POST", "/influxdb/queues/", act, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, "database retention-policy",
+      "action" },
+    { "DELETE", "/influxdb/queues/", drop, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 0,
+      "database retention-policy refused before" },
+    { 0 },
+};

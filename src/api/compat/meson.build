@@ -1,0 +1,13 @@
+sources += files(
+    'alertmanager.c',
+    'alertmanager_alerts.c',
+    'alertmanager_posted.c',
+    'alertmanager_silence_make.c',
+    'alertmanager_silences.c',
+    'alertmanager_status.c',
+    'influxdb.c',
+    'prometheus.c',
+    'query.c',
+    'write_influxdb.c',
+    'write_prometheus.c',
+)

@@ -1,0 +1,213 @@
+/* /query: what writers ask InfluxDB at their start. Telegraf and client libraries make their database and retention policy, or
+ * look whether they are there; here all are. All else is for InfluxDB. */
+#include "api/v1/resource.h"
+#include "api/v1/write.h"
+
+#include "base/map.h"
+#include "base/mem.h"
+#include "stream/engine/engine.h"
+#include "api/compat/routes.h"
+
+#include <strings.h>
+
+static void skip_blanks(struct kap_str *s)
+{
+    while (s->n && strchr(" \t\r\n", *s->p))
+        *s = kap_strn(s->p + 1, s->n - 1);
+}
+
+static bool take_word(struct kap_str *s, const char *word)
+{
+    const size_t n = strlen(word);
+    struct kap_str at = *s;
+    skip_blanks(&at);
+    if (at.n < n || strncasecmp(at.p, word, n) != 0 || (at.n > n && !strchr(" \t\r\n;", at.p[n])))
+        return false;
+    *s = kap_strn(at.p + n, at.n - n);
+    return true;
+}
+
+/* One statement and its semicolon; names may have semicolons in quotes. */
+static struct kap_str take_statement(struct kap_str *text)
+{
+    char quote = 0;
+    size_t n = 0;
+    for (; n < text->n && (quote || text->p[n] != ';'); n++) {
+        const char c = text->p[n];
+        if (quote && c == '\\')
+            n += n + 1 < text->n;
+        else if (c == quote)
+            quote = 0;
+        else if (!quote && (c == '"' || c == '\''))
+            quote = c;
+    }
+    const struct kap_str one = kap_strn(text->p, n);
+    const size_t past = n + (n < text->n);
+    *text = kap_strn(text->p + past, text->n - past);
+    return one;
+}
+
+struct listing {
+    struct kap_json *j;
+    struct kap_str db;    /* of measurements; empty: of all */
+    struct kap_str usual; /* the retention policy that was listed */
+    struct kap_str last;  /* they come sorted */
+    bool any;
+};
+
+static void write_name(struct kap_json *j, struct kap_str name)
+{
+    kap_json_array(j);
+    kap_json_str(j, name);
+    kap_json_array_end(j);
+}
+
+static void write_database(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement, int64_t points)
+{
+    struct listing *l = ctx;
+    if (l->any && kap_str_eq(l->last, db))
+        return;
+    l->any = true;
+    l->last = db;
+    write_name(l->j, db);
+}
+
+static void write_measurement(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement,
+                              int64_t points)
+{
+    const struct listing *l = ctx;
+    if (l->db.n == 0 || kap_str_eq(l->db, db))
+        write_database(ctx, measurement, rp, measurement, points);
+}
+
+static void begin_series(struct kap_json *j, const char *name, const char *const *columns, size_t n)
+{
+    kap_json_key(j, "series");
+    kap_json_array(j);
+    kap_json_object(j);
+    if (*name) {
+        kap_json_key(j, "name");
+        kap_json_cstr(j, name);
+    }
+    kap_json_key(j, "columns");
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++)
+        kap_json_cstr(j, columns[i]);
+    kap_json_array_end(j);
+    kap_json_key(j, "values");
+    kap_json_array(j);
+}
+
+static void end_series(struct kap_json *j)
+{
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+    kap_json_array_end(j);
+}
+
+/* What was written here so far. */
+static void write_names(const struct kap_api *api, struct kap_json *j, const char *name, struct kap_str db)
+{
+    static const char *const columns[] = { "name" };
+    struct listing l = { .j = j, .db = db };
+    const bool databases = strcmp(name, "databases") == 0;
+    begin_series(j, name, columns, KAP_COUNT(columns));
+    kap_engine_ingress(api->engine, databases ? write_database : write_measurement, &l);
+    end_series(j);
+}
+
+static void write_policy(struct kap_json *j, struct kap_str name, bool is_default)
+{
+    kap_json_array(j);
+    kap_json_str(j, name);
+    kap_json_cstr(j, "0s");
+    kap_json_cstr(j, "168h0m0s");
+    kap_json_i64(j, 1);
+    kap_json_bool(j, is_default);
+    kap_json_array_end(j);
+}
+
+static void write_further_policy(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement,
+                                 int64_t points)
+{
+    struct listing *l = ctx;
+    if (!kap_str_eq(l->db, db) || rp.n == 0 || kap_str_eq(l->usual, rp) || (l->any && kap_str_eq(l->last, rp)))
+        return;
+    l->any = true;
+    l->last = rp;
+    write_policy(l->j, rp, false);
+}
+
+static void write_policies(const struct kap_api *api, struct kap_json *j, struct kap_str db)
+{
+    static const char *const columns[] = { "name", "duration", "shardGroupDuration", "replicaN", "default" };
+    struct listing l = { .j = j, .db = db, .usual = kap_write_policy(api, KAP_STR("")) };
+    begin_series(j, "", columns, KAP_COUNT(columns));
+    write_policy(j, l.usual, true);
+    kap_engine_ingress(api->engine, write_further_policy, &l);
+    end_series(j);
+}
+
+/* The name behind ON; without one the request's own. */
+static struct kap_str database_of(struct kap_str statement, struct kap_str db)
+{
+    if (!take_word(&statement, "ON"))
+        return db;
+    statement = kap_str_trim(statement);
+    const bool quoted = statement.n > 1 && statement.p[0] == '"';
+    const char *end = quoted ? memchr(statement.p + 1, '"', statement.n - 1) : NULL;
+    return end ? kap_strn(statement.p + 1, (size_t)(end - statement.p) - 1) : statement;
+}
+
+static bool creates(struct kap_str statement)
+{
+    return take_word(&statement, "CREATE") && (take_word(&statement, "DATABASE") || take_word(&statement, "RETENTION"));
+}
+
+static void write_result(const struct kap_api *api, struct kap_json *j, struct kap_str statement, struct kap_str db,
+                         int64_t id)
+{
+    kap_json_object(j);
+    kap_json_key(j, "statement_id");
+    kap_json_i64(j, id);
+    const bool makes = creates(statement), shows = take_word(&statement, "SHOW");
+    if (shows && take_word(&statement, "DATABASES")) {
+        write_names(api, j, "databases", KAP_STR(""));
+    } else if (shows && take_word(&statement, "MEASUREMENTS")) { /* Grafana's test of a data source */
+        write_names(api, j, "measurements", database_of(statement, db));
+    } else if (shows && take_word(&statement, "RETENTION") && take_word(&statement, "POLICIES")) {
+        write_policies(api, j, database_of(statement, db));
+    } else if (!makes) {
+        kap_json_key(j, "error");
+        kap_json_cstr(j, "Kapacitor makes and shows databases, retention policies and measurements: ask InfluxDB for "
+                         "all else");
+    }
+    kap_json_object_end(j);
+}
+
+static void serve_query(void *ctx, struct kap_request *rq)
+{
+    struct kap_str text = kap_request_form(rq, "q");
+    struct kap_json j;
+    int64_t id = 0;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "results");
+    kap_json_array(&j);
+    while (skip_blanks(&text), text.n)
+        write_result(ctx, &j, take_statement(&text), kap_request_form(rq, "db"), id++);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    if (id)
+        kap_reply_body(rq, 200, NULL);
+    else
+        kap_reply_error(rq, 400, "missing required parameter \"q\"");
+}
+
+#define PARAMETERS "q db"
+
+const struct kap_route kap_routes_query[] = {
+    { "GET", "//query", serve_query, KAP_FOR_WRITERS, 0, PARAMETERS },
+    { "POST", "//query", serve_query, KAP_FOR_WRITERS, 0, PARAMETERS },
+    { 0 },
+};

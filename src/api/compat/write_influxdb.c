@@ -1,0 +1,188 @@
+/* Writes as InfluxDB 2 and 3 take them: from Telegraf's outputs, client libraries, and the replication of InfluxDB 2 itself.
+ *   POST /api/v2/write?bucket=DB/RP&precision=ns|us|ms|s      204; errors {"code":"invalid","message":".."}
+ *   POST /api/v3/write_lp?db=DB&precision=auto|nanosecond..   204; errors {"error":"..","data":..} */
+#include "api/v1/write.h"
+
+#include "base/mem.h"
+#include "api/compat/routes.h"
+
+#define FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_LARGE)
+
+/* --- version 2 --- */
+
+static const char *code_of(int status)
+{
+    return status == 400   ? "invalid"
+           : status == 401 ? "unauthorized"
+           : status == 413 ? "request too large"
+           : status == 503 ? "unavailable"
+                           : "internal error";
+}
+
+static void refuse_v2(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
+                      const char *why)
+{
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "code");
+    kap_json_str(&j, kap_str(code_of(status)));
+    kap_json_key(&j, "message");
+    kap_json_str(&j, kap_str(why));
+    kap_json_object_end(&j);
+    kap_reply_body(rq, status, NULL);
+}
+
+/* "telegraf/autogen", as InfluxDB 1.8 maps buckets, and InfluxDB 3 names the databases of writes with a retention policy. */
+static void set_bucket(const struct kap_api *api, struct kap_write *w, struct kap_str bucket)
+{
+    const char *slash = memchr(bucket.p, '/', bucket.n);
+    w->db = slash ? kap_strn(bucket.p, (size_t)(slash - bucket.p)) : bucket;
+    w->rp = kap_write_policy(api, slash ? kap_strn(slash + 1, bucket.n - w->db.n - 1) : KAP_STR(""));
+}
+
+/* There are no minutes and hours. */
+static struct kap_str precision_of(struct kap_str given)
+{
+    const struct kap_str unit = kap_write_precision(given);
+    return kap_str_is(unit, "m") || kap_str_is(unit, "h") ? KAP_STR("") : unit;
+}
+
+static struct kap_write write_v2(const struct kap_api *api, const struct kap_request *rq)
+{
+    struct kap_write w = { .precision = precision_of(kap_request_query(rq, "precision")),
+                           .body = kap_request_body(rq) };
+    set_bucket(api, &w, kap_request_query(rq, "bucket"));
+    return w;
+}
+
+static void answer_partly_v2(struct kap_request *rq, void *ctx, const char *why)
+{
+    refuse_v2(NULL, rq, NULL, 400, kap_arena_printf(kap_request_arena(rq), "partial write: %s dropped=0", why));
+}
+
+static void *begin_v2(void *ctx, struct kap_request *rq)
+{
+    const struct kap_write w = write_v2(ctx, rq);
+    return w.precision.n ? kap_write_intake(ctx, rq, &w) : NULL;
+}
+
+static const struct kap_intake intake_v2 = { begin_v2, kap_write_intake_piece, kap_write_intake_done,
+                                             kap_write_intake_held };
+
+static void serve_v2(void *ctx, struct kap_request *rq)
+{
+    const struct kap_write w = write_v2(ctx, rq);
+    if (w.db.n == 0)
+        refuse_v2(ctx, rq, &w, 400, "bucket is required: DATABASE/RETENTION-POLICY");
+    else if (w.precision.n == 0)
+        refuse_v2(ctx, rq, &w, 400, "precision must be ns, us, ms or s");
+    else
+        kap_api_write(ctx, rq, &w,
+                      &(struct kap_write_answers){ .refused = refuse_v2, .taken_partly = answer_partly_v2 });
+}
+
+/* --- version 3 --- */
+
+struct bad_line {
+    size_t number;
+    struct kap_str text;
+    const char *why;
+    struct bad_line *next;
+};
+
+enum { REPORTED_MAX = 1000, SHOWN_BYTES = 100 };
+
+struct bad_lines { /* of a request */
+    struct kap_arena *arena;
+    bool accept_partial;
+    size_t n;
+    struct bad_line *first, **last;
+};
+
+static void note_bad_line(void *ctx, size_t number, struct kap_str line, const char *why)
+{
+    struct bad_lines *all = ctx;
+    if (all->n++ < REPORTED_MAX) {
+        struct bad_line *l = KAP_ARENA_NEW(all->arena, struct bad_line);
+        l->number = number;
+        l->text = kap_arena_str(all->arena, kap_strn(line.p, KAP_MIN(line.n, (size_t)SHOWN_BYTES)));
+        l->why = kap_arena_strdup(all->arena, why);
+        *all->last = l;
+        all->last = &l->next;
+    }
+}
+
+static void write_bad_line(struct kap_json *j, const struct bad_line *l)
+{
+    kap_json_object(j);
+    kap_json_key(j, "original_line");
+    kap_json_str(j, l->text);
+    kap_json_key(j, "line_number");
+    kap_json_u64(j, l->number);
+    kap_json_key(j, "error_message");
+    kap_json_cstr(j, l->why);
+    kap_json_object_end(j);
+}
+
+/* 400 means that some lines are missing: https://docs.influxdata.com/influxdb3/core/write-data/http-api/v3-write-lp/ */
+static void answer_partly_v3(struct kap_request *rq, void *ctx, const char *why)
+{
+    const struct bad_lines *bad = ctx;
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "error");
+    kap_json_cstr(&j, "partial write of line protocol occurred");
+    kap_json_key(&j, "data");
+    kap_json_array(&j);
+    for (const struct bad_line *l = bad->first; l; l = l->next)
+        write_bad_line(&j, l);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 400, NULL);
+}
+
+static void refuse_v3(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
+                      const char *why)
+{
+    const struct bad_lines *bad = w->bad_line_ctx;
+    struct kap_json j;
+    if (status == 400 && bad->first && bad->accept_partial) {
+        answer_partly_v3(rq, w->bad_line_ctx, why);
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "error");
+    kap_json_str(&j, kap_str(why));
+    if (bad->first && status == 400) {
+        kap_json_key(&j, "data");
+        write_bad_line(&j, bad->first);
+    }
+    kap_json_object_end(&j);
+    kap_reply_body(rq, status, NULL);
+}
+
+static void serve_v3(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str precision = kap_request_query(rq, "precision");
+    struct bad_lines *bad = KAP_ARENA_NEW(kap_request_arena(rq), struct bad_lines);
+    struct kap_write w = { .body = kap_request_body(rq), .bad_line = note_bad_line, .bad_line_ctx = bad };
+    *bad = (struct bad_lines){ .arena = kap_request_arena(rq),
+                               .accept_partial = !kap_str_is(kap_request_query(rq, "accept_partial"), "false"),
+                               .last = &bad->first };
+    w.all_or_nothing = !bad->accept_partial;
+    set_bucket(ctx, &w, kap_request_query(rq, "db"));
+    w.precision = precision.n == 0 || kap_str_is_nocase(precision, "auto") ? KAP_STR("auto") : precision_of(precision);
+    if (w.precision.n == 0)
+        refuse_v3(ctx, rq, &w, 400, "precision must be auto, nanosecond, microsecond, millisecond or second");
+    else
+        kap_api_write(ctx, rq, &w, &(struct kap_write_answers){ refuse_v3, NULL, answer_partly_v3, bad });
+}
+
+const struct kap_route kap_routes_write_influxdb[] = {
+    { "POST", "//api/v2/write", serve_v2, FLAGS, 0, "bucket org orgID precision", NULL, &intake_v2 },
+    { "POST", "//api/v3/write_lp", serve_v3, FLAGS, 0, "db precision accept_partial no_sync" },
+    { 0 },
+};

@@ -1,0 +1,138 @@
+/* POST /api/v1/prom/write?db=DB&rp=RP: remote write 1.0 and 2.0 of Prometheus, which repeats what is answered with 429 or 5xx, and
+ * drops what is answered with 400. */
+#include "api/v1/write.h"
+
+#include "base/mem.h"
+#include "base/data/remote_write.h"
+#include "api/compat/routes.h"
+
+#include <inttypes.h>
+#include <snappy-c.h>
+
+enum { UNPACKED_BYTES = 128 << 20 };
+
+static enum kap_status unpack(struct kap_request *rq, struct kap_str body, struct kap_buf *out, struct kap_error *err)
+{
+    size_t n;
+    if (snappy_uncompressed_length(body.p, body.n, &n) != SNAPPY_OK)
+        return kap_fail(err, KAP_EINVAL, "the body is not packed with snappy");
+    if (n > UNPACKED_BYTES)
+        return kap_fail(err, KAP_ELIMIT, "the body has %zu bytes unpacked, more than %d", n, UNPACKED_BYTES);
+    if (!kap_request_hold(rq, n))
+        return kap_fail(err, KAP_ESTATE, KAP_HTTP_NO_ROOM);
+    char *to = kap_buf_reserve(out, n + 1);
+    if (snappy_uncompress(body.p, body.n, to, &n) != SNAPPY_OK)
+        return kap_fail(err, KAP_EINVAL, "the body is not packed with snappy");
+    out->n = n;
+    return KAP_OK;
+}
+
+/* --- which message it is: https://prometheus.io/docs/specs/prw/remote_write_spec_2_0 --- */
+
+enum message { REQUEST_1, REQUEST_2, UNKNOWN_REQUEST };
+
+static enum message message_of(const struct kap_request *rq)
+{
+    const char *type = kap_request_header(rq, "Content-Type"), *name = type ? strcasestr(type, "proto=") : NULL;
+    if (!name)
+        return REQUEST_1;
+    name += strlen("proto=");
+    name += *name == '"';
+    return strncmp(name, "prometheus.WriteRequest", 23) == 0          ? REQUEST_1
+           : strncmp(name, "io.prometheus.write.v2.Request", 30) == 0 ? REQUEST_2
+                                                                      : UNKNOWN_REQUEST;
+}
+
+/* Some series or samples were left out. 400: they will not be sent again. */
+static void answer_partly(struct kap_request *rq, void *ctx, const char *why)
+{
+    kap_reply_text(rq, 400, "%s", why);
+}
+
+/* --- what was written --- */
+
+struct written {
+    struct kap_remote_write_counts counts;
+    bool reports_counts; /* senders of 2.0 take it for a failure when the numbers are missing */
+};
+
+static void report_count(struct kap_request *rq, const char *name, uint64_t n)
+{
+    kap_reply_header(rq, name, kap_arena_printf(kap_request_arena(rq), "%" PRIu64, n));
+}
+
+/* The samples are. A part that is not must not be confirmed, and is not worth another attempt: that is 400. */
+static void confirm(struct kap_request *rq, void *ctx)
+{
+    const struct written *w = ctx;
+    if (w->reports_counts) {
+        report_count(rq, "X-Prometheus-Remote-Write-Samples-Written", w->counts.samples);
+        report_count(rq, "X-Prometheus-Remote-Write-Histograms-Written", 0);
+        report_count(rq, "X-Prometheus-Remote-Write-Exemplars-Written", 0);
+    }
+    if (w->counts.histograms || w->counts.exemplars)
+        kap_reply_text(rq, 400,
+                       "%" PRIu64 " native histograms and %" PRIu64
+                       " exemplars are not written, which have no place in "
+                       "line protocol; all samples are: set send_native_histograms and send_exemplars to false",
+                       w->counts.histograms, w->counts.exemplars);
+    else
+        kap_reply(rq, 204);
+}
+
+/* --- the route --- */
+
+static void refuse(const struct kap_api *api, struct kap_request *rq, const struct kap_write *w, int status,
+                   const char *why)
+{
+    kap_reply_text(rq, status, "%s", why);
+}
+
+static void write_any(const struct kap_api *api, struct kap_request *rq, struct kap_write *w, bool is_2)
+{
+    KAP_AUTO_BUF struct kap_buf body = { .max = UNPACKED_BYTES };
+    struct written *written = KAP_ARENA_NEW(kap_request_arena(rq), struct written);
+    struct kap_error err;
+    *written = (struct written){ .reports_counts = is_2 };
+    if (!is_2) {
+        written->counts.histograms = kap_remote_write_histograms(w->body);
+    } else if (kap_remote_write_2(w->body, &body, &written->counts, &err) == KAP_OK) {
+        w->body = kap_buf_str(&body);
+    } else {
+        refuse(api, rq, w, err.status == KAP_ELIMIT ? 413 : 400, err.msg);
+        return;
+    }
+    kap_api_write(api, rq, w,
+                  &(struct kap_write_answers){
+                      .refused = refuse, .taken = confirm, .taken_partly = answer_partly, .ctx = written });
+}
+
+static void serve(void *ctx, struct kap_request *rq)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    const enum message message = message_of(rq);
+    struct kap_error err;
+    struct kap_write w = { .db = kap_request_query(rq, "db"),
+                           .rp = kap_write_policy(ctx, kap_request_query(rq, "rp")),
+                           .precision = KAP_STR("ms"),
+                           .remote_write = true };
+    if (message == UNKNOWN_REQUEST) {
+        refuse(ctx, rq, &w, 415, "known here are prometheus.WriteRequest and io.prometheus.write.v2.Request");
+        return;
+    }
+    if (w.db.n == 0) {
+        refuse(ctx, rq, &w, 400, "say which database is meant: /api/v1/prom/write?db=NAME");
+        return;
+    }
+    if (unpack(rq, kap_request_body(rq), &body, &err) != KAP_OK) {
+        refuse(ctx, rq, &w, err.status == KAP_ELIMIT ? 413 : err.status == KAP_ESTATE ? 503 : 400, err.msg);
+        return;
+    }
+    w.body = kap_buf_str(&body);
+    write_any(ctx, rq, &w, message == REQUEST_2);
+}
+
+const struct kap_route kap_routes_write_prometheus[] = {
+    { "POST", "//api/v1/prom/write", serve, KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_LARGE, 0, "db rp" },
+    { 0 },
+};

@@ -1,0 +1,80 @@
+#include "api/console/alert_curve.h"
+
+#include "api/v1/resource.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+/* Before this the board does not know all. */
+static int64_t known_ns(const struct alert_curve *c)
+{
+    return c->now_ns - KAP_BOARD_ENDED_S * KAP_S;
+}
+
+static size_t point_of(const struct alert_curve *c, int64_t time_ns)
+{
+    if (time_ns <= c->from_ns)
+        return 0;
+    const int64_t i = (time_ns - c->from_ns + c->step_ns - 1) / c->step_ns;
+    return (size_t)KAP_MIN(i, (int64_t)ALERT_CURVE_POINTS);
+}
+
+static void add(struct alert_curve *c, const struct kap_board_alert *a, int64_t ended_ns)
+{
+    if (!alert_is_there(&c->place, a))
+        return;
+    c->changes[point_of(c, a->open_ns)]++;
+    if (ended_ns)
+        c->changes[point_of(c, ended_ns)]--;
+}
+
+static void add_alert(void *ctx, const struct kap_board_alert *a)
+{
+    struct alert_curve *c = ctx;
+    if (!a->ended_ns || a->ended_ns >= known_ns(c))
+        add(c, a, a->ended_ns);
+}
+
+static bool add_past(void *ctx, const struct kap_api_change *change)
+{
+    struct alert_curve *c = ctx;
+    const struct kap_board_alert *a = &change->alert;
+    if (a->level == KAP_LEVEL_OK && a->time_ns < known_ns(c))
+        add(c, a, a->time_ns);
+    return true;
+}
+
+/* From well before it began: what was usual is to be seen, too. */
+bool alert_curve_count(struct alert_curve *c, const struct alert_selection *s, struct kap_str key)
+{
+    *c = (struct alert_curve){ .now_ns = s->now_ns };
+    if (!s->api->board || !alert_fold_place(key, s->arena, &c->place))
+        return false;
+    const int64_t age_ns = KAP_MIN(KAP_MAX(s->now_ns / KAP_S - c->place.began_s, 0), INT64_MAX / KAP_S / 4) * KAP_S;
+    c->step_ns = KAP_MAX(age_ns / 2 * 5, 10 * KAP_MINUTE) / (ALERT_CURVE_POINTS - 1);
+    c->from_ns = s->now_ns - c->step_ns * (ALERT_CURVE_POINTS - 1);
+    kap_board_each(s->api->board, add_alert, c);
+    return true;
+}
+
+void alert_curve_write(struct alert_curve *c, const struct kap_api *api, struct kap_json *j)
+{
+    const struct kap_api_history_query q = { .from_ns = c->from_ns,
+                                             .to_ns = INT64_MAX,
+                                             .event = KAP_STR(""),
+                                             .topic = KAP_STR(""),
+                                             .task = c->place.task,
+                                             .handler = KAP_STR("") };
+    int64_t open = 0;
+    if (c->from_ns < known_ns(c) && api->history.read)
+        api->history.read(api->history.ctx, &q, c, add_past, NULL);
+    kap_json_key(j, "open");
+    kap_json_object(j);
+    kap_json_key(j, "from");
+    kap_json_time(j, c->from_ns);
+    kap_json_key(j, "counts");
+    kap_json_array(j);
+    for (size_t i = 0; i < ALERT_CURVE_POINTS; i++)
+        kap_json_i64(j, open += c->changes[i]);
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}

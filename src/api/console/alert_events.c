@@ -1,0 +1,105 @@
+/* /alerts/events: the alerts of all topics, and one of them. */
+#include "api/console/alert_select.h"
+#include "api/v1/resource.h"
+
+#include "alerts/state/topics.h"
+#include "api/v1/segments.h"
+#include "base/mem.h"
+#include "api/console/routes.h"
+
+/* A number from 0 on; false: answered. */
+static bool read_number(struct kap_request *rq, const char *name, size_t most, size_t *ret)
+{
+    int64_t n = 0;
+    if (!kap_query_int(rq, name, &n))
+        return false;
+    *ret = (size_t)n;
+    if (n >= 0 && (uint64_t)n <= most)
+        return true;
+    kap_reply_error(rq, 400, "%s must be a number from 0 to %zu", name, most);
+    return false;
+}
+
+static void list_events(void *ctx, struct kap_request *rq)
+{
+    struct kap_alert_query q = { .filter = kap_request_query(rq, "filter"),
+                                 .state = kap_request_query(rq, "state"),
+                                 .level = kap_request_query(rq, "level"),
+                                 .task = kap_request_query(rq, "task"),
+                                 .topic = kap_request_query(rq, "topic"),
+                                 .fold = kap_request_query(rq, "fold") };
+    struct kap_alert_list list;
+    struct kap_error err;
+    if (!read_number(rq, "offset", INT32_MAX, &q.offset) || !read_number(rq, "limit", KAP_ALERT_ROWS, &q.limit))
+        return;
+    if (kap_alert_list(ctx, &q, kap_request_arena(rq), &list, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    kap_buf_add(kap_request_out(rq), list.json);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* --- one --- */
+
+/* What the topic knows of an alert that the board has no more. */
+static struct kap_board_alert from_event(const struct kap_event *ev, uint64_t memo[2])
+{
+    return (struct kap_board_alert){ .task = ev->task,
+                                     .node = ev->node,
+                                     .id = ev->id,
+                                     .level = ev->level,
+                                     .previous = ev->previous,
+                                     .worst = KAP_MAX(ev->level, ev->previous),
+                                     .time_ns = ev->time_ns,
+                                     .open_ns = ev->time_ns - ev->duration_ns,
+                                     .level_ns = ev->time_ns,
+                                     .ended_ns = ev->level == KAP_LEVEL_OK ? ev->time_ns : 0,
+                                     .tags = ev->tags,
+                                     .name = ev->name,
+                                     .message = ev->message,
+                                     .fields = ev->fields,
+                                     .nfields = ev->nfields,
+                                     .topics = { kap_sym(ev->topic) },
+                                     .ntopics = 1,
+                                     .by = KAP_STR(""),
+                                     .note = KAP_STR(""),
+                                     .memo = memo };
+}
+
+static void show_event(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_str raw = kap_raw_tail(rq);
+    const struct kap_str topic = kap_cut_segment(rq, &raw, NULL), id = kap_unescaped(rq, raw);
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    struct kap_event *ev;
+    if (!kap_topics_pack(api->topics, topic, id, &packed) ||
+        kap_event_decode(kap_buf_str(&packed), &ev, NULL) != KAP_OK) {
+        kap_reply_error(rq, 404, "unknown event \"%.*s\" in topic \"%.*s\"", KAP_STR_ARG(id), KAP_STR_ARG(topic));
+        return;
+    }
+    struct alert_selection s;
+    struct kap_error err;
+    if (alert_select(api, NULL, kap_request_arena(rq), &s, &err) == KAP_OK) {
+        uint64_t memo[2] = { 0 };
+        const struct kap_board_alert known = from_event(ev, memo);
+        const struct kap_board_alert *a = api->board ? kap_board_find(api->board, topic, id) : NULL;
+        const struct kap_str details = kap_event_details(ev, kap_request_arena(rq));
+        struct alert_item it = alert_item_of(&s, a ? a : &known);
+        struct kap_json j;
+        kap_reply_json(rq, &j);
+        alert_row_json(&s, &(struct alert_row){ .items = &it, .n = 1 }, &details, &j);
+        alert_select_done(&s);
+        kap_reply_body(rq, 200, NULL);
+    } else {
+        kap_reply_failure(rq, err.status, &err);
+    }
+    kap_event_unref(ev);
+}
+
+const struct kap_route kap_routes_alert_events[] = {
+    { "GET", "/alerts/events", list_events, KAP_FOR_API, 0, "filter state level task topic fold offset limit" },
+    { "GET", "/alerts/events/", show_event, KAP_FOR_API, 0 },
+    { 0 },
+};

@@ -1,0 +1,87 @@
+#include "api/console/alert_incident.h"
+
+#include "base/mem.h"
+
+struct placed {
+    struct alert_item item;
+    const struct kap_incident *incident;
+};
+
+/* Open alerts before those that ended, and what nobody has taken before the rest. */
+static int rank(enum kap_alert_state state)
+{
+    static const int ranks[] = {
+        [KAP_ALERT_FREE] = 0, [KAP_ALERT_TAKEN] = 1, [KAP_ALERT_SILENCED] = 2, [KAP_ALERT_ENDED] = 3
+    };
+    return ranks[state];
+}
+
+static int64_t order(const struct alert_item *it)
+{
+    return it->state == KAP_ALERT_ENDED ? -it->a->ended_ns : it->a->open_ns;
+}
+
+static int placed_cmp(const void *x, const void *y)
+{
+    const struct placed *a = x, *b = y;
+    if (a->incident != b->incident)
+        return (uintptr_t)a->incident < (uintptr_t)b->incident ? -1 : 1;
+    if (a->item.state != b->item.state)
+        return rank(a->item.state) - rank(b->item.state);
+    if (a->item.level != b->item.level && a->item.state != KAP_ALERT_ENDED)
+        return a->item.level > b->item.level ? -1 : 1;
+    if (order(&a->item) != order(&b->item))
+        return order(&a->item) < order(&b->item) ? -1 : 1;
+    return kap_str_cmp(a->item.a->id, b->item.a->id);
+}
+
+static void lock_incidents(struct alert_selection *s)
+{
+    if (s->api->incidents && !s->has_incidents)
+        kap_incidents_lock(s->api->incidents);
+    s->has_incidents = s->api->incidents != NULL;
+}
+
+struct alert_row *alert_by_incident(struct alert_selection *s, size_t *ret_n)
+{
+    KAP_AUTO_FREE struct placed *v = KAP_ARRAY(struct placed, s->n + 1);
+    struct alert_row *rows = KAP_ARENA_ARRAY(s->arena, struct alert_row, s->n + 1);
+    size_t n = 0;
+    lock_incidents(s);
+    for (size_t i = 0; i < s->n; i++)
+        v[i] = (struct placed){ s->items[i],
+                                s->has_incidents ? kap_incidents_of(s->api->incidents, s->items[i].a) : NULL };
+    qsort(v, s->n, sizeof *v, placed_cmp);
+    for (size_t i = 0; i < s->n; i++) {
+        s->items[i] = v[i].item;
+        const bool is_first = i == 0 || !v[i].incident || v[i].incident != v[i - 1].incident;
+        n += is_first;
+        if (is_first)
+            rows[n - 1] = (struct alert_row){ .items = &s->items[i], .incident = v[i].incident };
+        rows[n - 1].n++;
+    }
+    *ret_n = n;
+    return rows;
+}
+
+bool alert_is_incident(struct kap_str key)
+{
+    size_t i = 0;
+    while (i < key.n && kap_hex_digit(key.p[i]) >= 0)
+        i++;
+    return i == key.n && key.n == KAP_INCIDENT_ID_LEN;
+}
+
+enum kap_status alert_incident_only(struct alert_selection *s, struct kap_str id, struct kap_error *err)
+{
+    size_t n = 0;
+    lock_incidents(s);
+    const struct kap_incident *in = s->has_incidents ? kap_incidents_find(s->api->incidents, id) : NULL;
+    if (!in)
+        return kap_fail(err, KAP_ENOTFOUND, "there is no incident \"%.*s\"", KAP_STR_ARG(id));
+    for (size_t i = 0; i < s->n; i++)
+        if (kap_incidents_of(s->api->incidents, s->items[i].a) == in)
+            s->items[n++] = s->items[i];
+    s->n = n;
+    return KAP_OK;
+}

@@ -1,0 +1,270 @@
+/* Rows of alerts as JSON. */
+#include "api/console/alert_select.h"
+#include "api/console/history.h"
+
+#include "alerts/state/topics.h"
+#include "base/mem.h"
+#include "config/definitions/silences.h"
+#include "alerts/incidents/incidents.h"
+
+static void text(struct kap_json *j, const char *key, struct kap_str s)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, s);
+}
+
+static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
+{
+    if (time_ns == 0)
+        return;
+    kap_json_key(j, key);
+    kap_json_time(j, time_ns);
+}
+
+static void number(struct kap_json *j, const char *key, size_t n)
+{
+    kap_json_key(j, key);
+    kap_json_u64(j, n);
+}
+
+static void value(struct kap_json *j, const struct kap_value *v)
+{
+    switch (v->type) {
+    case KAP_FLOAT: kap_json_f64(j, v->f); break;
+    case KAP_INT:
+    case KAP_TIME:
+    case KAP_DURATION: kap_json_i64(j, v->i); break;
+    case KAP_STRING: kap_json_str(j, v->s); break;
+    case KAP_BOOL: kap_json_bool(j, v->b); break;
+    case KAP_MISSING:
+    case KAP_REGEX: kap_json_null(j); break;
+    }
+}
+
+static void fields(struct kap_json *j, const struct kap_board_alert *a)
+{
+    kap_json_key(j, "fields");
+    kap_json_object(j);
+    for (size_t i = 0; i < a->nfields; i++) {
+        kap_json_keyn(j, kap_sym_str(a->fields[i].key));
+        value(j, &a->fields[i].v);
+    }
+    kap_json_object_end(j);
+}
+
+static void tags(struct kap_json *j, const struct kap_tags *t)
+{
+    kap_json_key(j, "tags");
+    kap_json_object(j);
+    for (uint32_t i = 0; i < t->n; i++)
+        text(j, kap_sym_str(t->v[i].key).p, t->v[i].val);
+    kap_json_object_end(j);
+}
+
+void kap_alert_data_json(const struct kap_board_alert *a, struct kap_json *j)
+{
+    tags(j, a->tags);
+    fields(j, a);
+}
+
+/* --- notifications, and the user who has taken the alert --- */
+
+static void told(const struct alert_selection *s, const struct kap_board_alert *a, struct kap_json *j)
+{
+    static const char *const results[] = {
+        [KAP_TOLD_SENT] = "sent", [KAP_TOLD_RETRYING] = "retrying", [KAP_TOLD_GIVEN_UP] = "given-up"
+    };
+    kap_json_key(j, "told");
+    kap_json_array(j);
+    for (size_t i = 0; i < a->ntold; i++) {
+        const struct kap_board_told *t = &a->told[i];
+        struct kap_handler *h = kap_topics_handler(s->api->topics, kap_sym_str(t->topic), kap_sym_str(t->handler));
+        kap_json_object(j);
+        text(j, "handler", kap_sym_str(t->handler));
+        if (h)
+            text(j, "kind", kap_str(h->type->kind));
+        text(j, "topic", kap_sym_str(t->topic));
+        text(j, "result", kap_str(results[t->result]));
+        time_member(j, "time", t->time_ns);
+        kap_json_object_end(j);
+        kap_handler_unref(h);
+    }
+    kap_json_array_end(j);
+}
+
+static void write_taken(void *ctx, const struct kap_silence *silence, const struct kap_silence_alert *a)
+{
+    struct kap_json *j = ctx;
+    kap_json_key(j, "by");
+    kap_json_object(j);
+    text(j, "name", silence->author);
+    time_member(j, "since", silence->created_ns);
+    if (silence->comment.n)
+        text(j, "note", silence->comment);
+    text(j, "silence", silence->id);
+    text(j, "up-to", kap_str(kap_level_name(a->level)));
+    kap_json_object_end(j);
+}
+
+static void by(const struct alert_selection *s, const struct alert_item *it, struct kap_json *j)
+{
+    const struct kap_board_alert *a = it->a;
+    if (it->state == KAP_ALERT_TAKEN) {
+        bool found = false;
+        for (size_t i = 0; i < a->ntopics && !found; i++)
+            found = kap_silences_taken(kap_stored_silences_registry(s->api->silences), kap_sym_str(a->topics[i]), a->id,
+                                       s->now_ns, write_taken, j);
+    } else if (it->state == KAP_ALERT_ENDED && a->by_ns) {
+        kap_json_key(j, "by");
+        kap_json_object(j);
+        text(j, "name", a->by);
+        time_member(j, "since", a->by_ns);
+        if (a->note.n)
+            text(j, "note", a->note);
+        kap_json_object_end(j);
+    }
+}
+
+struct silencers {
+    struct kap_json *j;
+    size_t n;
+};
+
+static void add_silencer(void *ctx, const struct kap_silence *silence)
+{
+    struct silencers *found = ctx;
+    if (silence->is_on_it)
+        return;
+    if (found->n++ == 0) {
+        kap_json_key(found->j, "silenced-by");
+        kap_json_array(found->j);
+    }
+    kap_json_str(found->j, silence->id);
+}
+
+static void silenced_by(const struct alert_selection *s, const struct kap_board_alert *a, struct kap_json *j)
+{
+    struct silencers found = { .j = j };
+    for (size_t i = 0; i < a->ntopics && found.n == 0 && s->api->silences && !a->ended_ns; i++) {
+        const struct kap_event ev = alert_as_event(a, a->topics[i]);
+        kap_silences_holding(kap_stored_silences_registry(s->api->silences), &ev, s->now_ns, add_silencer, &found);
+    }
+    if (found.n)
+        kap_json_array_end(j);
+}
+
+/* --- the row --- */
+
+static void shared(struct kap_json *j, const struct alert_fold_facts *f)
+{
+    kap_json_key(j, "shared");
+    kap_json_array(j);
+    for (size_t i = 0; i < f->nsome; i++) {
+        kap_json_object(j);
+        text(j, "tag", kap_sym_str(f->some[i].tag));
+        text(j, "value", f->some[i].value);
+        number(j, "count", f->some[i].count);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void fold(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
+{
+    struct alert_fold_facts f;
+    alert_fold_facts(row, &f);
+    kap_json_key(j, "tags");
+    kap_json_object(j);
+    for (size_t i = 0; i < f.nall; i++)
+        text(j, kap_sym_str(f.all[i].tag).p, f.all[i].value);
+    kap_json_object_end(j);
+    kap_json_key(j, "fold");
+    kap_json_object(j);
+    text(j, "key", alert_fold_key(row, s->arena));
+    text(j, "tag", kap_sym_str(f.tag));
+    text(j, "value", f.value);
+    if (f.of) {
+        text(j, "of", kap_sym_str(f.of));
+        number(j, "values", f.values);
+    }
+    time_member(j, "last", f.last_ns);
+    shared(j, &f);
+    kap_json_object_end(j);
+}
+
+/* The tags that all of them have. */
+static void common_tags(const struct alert_row *row, struct kap_json *j)
+{
+    const struct kap_tags *first = row->items[0].a->tags;
+    kap_json_key(j, "tags");
+    kap_json_object(j);
+    for (uint32_t t = 0; t < first->n; t++) {
+        bool all = true;
+        for (size_t i = 1; i < row->n && all; i++) {
+            const struct kap_str *value = kap_tags_get(row->items[i].a->tags, first->v[t].key);
+            all = value && kap_str_eq(*value, first->v[t].val);
+        }
+        if (all)
+            text(j, kap_sym_str(first->v[t].key).p, first->v[t].val);
+    }
+    kap_json_object_end(j);
+}
+
+static void incident(const struct alert_selection *s, const struct alert_row *row, struct kap_json *j)
+{
+    const struct kap_incident *in = row->incident;
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_incident_name(s->api->incidents, in, &name);
+    common_tags(row, j);
+    kap_json_key(j, "incident");
+    kap_json_object(j);
+    text(j, "id", kap_str(in->id));
+    text(j, "name", kap_buf_str(&name));
+    time_member(j, "begun", in->begun_ns);
+    number(j, "alerts", in->nalerts);
+    number(j, "times", in->times);
+    kap_json_object_end(j);
+}
+
+void alert_row_json(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,
+                    struct kap_json *j)
+{
+    static const char *const states[] = { "free", "taken", "ended", "silenced" };
+    const struct alert_item *it = &row->items[0];
+    const struct kap_board_alert *a = it->a;
+    kap_json_object(j);
+    text(j, "topic", kap_sym_str(a->topics[0]));
+    kap_json_key(j, "topics");
+    kap_json_array(j);
+    for (size_t i = 0; i < a->ntopics; i++)
+        kap_json_str(j, kap_sym_str(a->topics[i]));
+    kap_json_array_end(j);
+    text(j, "id", a->id);
+    text(j, "task", a->task);
+    text(j, "node", a->node);
+    text(j, "state", kap_str(states[it->state]));
+    text(j, "level", kap_str(kap_level_name(a->level)));
+    text(j, "previous", kap_str(kap_level_name(a->previous)));
+    if (a->ended_ns)
+        text(j, "was", kap_str(kap_level_name(a->worst)));
+    text(j, "name", a->name);
+    text(j, "message", a->message);
+    if (details)
+        text(j, "details", *details);
+    fields(j, a);
+    time_member(j, "open-since", a->open_ns);
+    time_member(j, "level-since", a->level_ns);
+    time_member(j, "ended", a->ended_ns);
+    time_member(j, "time", a->time_ns);
+    told(s, a, j);
+    by(s, it, j);
+    silenced_by(s, a, j);
+    number(j, "count", row->n);
+    if (row->incident)
+        incident(s, row, j);
+    else if (row->n > 1)
+        fold(s, row, j);
+    else
+        tags(j, a->tags);
+    kap_json_object_end(j);
+}

@@ -1,0 +1,187 @@
+#include "api/console/alert_select.h"
+
+#include "alerts/state/topics.h"
+#include "base/mem.h"
+#include "config/definitions/silences.h"
+#include "alerts/incidents/incidents.h"
+#include "tasks/task.h"
+
+struct kap_event alert_as_event(const struct kap_board_alert *a, const struct kap_sym *topic)
+{
+    return (struct kap_event){
+        .topic = kap_sym_str(topic), .task = a->task, .node = a->node, .id = a->id, .level = a->level, .tags = a->tags
+    };
+}
+
+/* --- states --- */
+
+static void count(void *ctx, const struct kap_silence *s)
+{
+    ++*(size_t *)ctx;
+}
+
+struct who {
+    struct kap_arena *arena;
+    struct alert_item *item;
+};
+
+static void note_who(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct who *w = ctx;
+    w->item->by = kap_arena_str(w->arena, s->author);
+    w->item->note = kap_arena_str(w->arena, s->comment);
+    w->item->by_ns = s->created_ns;
+}
+
+static bool is_taken(const struct alert_selection *s, struct alert_item *it)
+{
+    struct who who = { s->arena, it };
+    bool taken = false;
+    for (size_t i = 0; i < it->a->ntopics && !taken; i++)
+        taken = kap_silences_taken(kap_stored_silences_registry(s->api->silences), kap_sym_str(it->a->topics[i]),
+                                   it->a->id, s->now_ns, note_who, &who);
+    return taken;
+}
+
+/* A silence of one of its topics holds for all of them. */
+static bool is_silenced(const struct alert_selection *s, const struct kap_board_alert *a)
+{
+    bool silenced = false;
+    for (size_t i = 0; i < a->ntopics && !silenced; i++) {
+        const struct kap_event ev = alert_as_event(a, a->topics[i]);
+        size_t n = 0;
+        kap_silences_holding(kap_stored_silences_registry(s->api->silences), &ev, s->now_ns, count, &n);
+        silenced = n > 0;
+    }
+    return silenced;
+}
+
+/* What silences say is known as long as neither they nor the alert change. */
+struct alert_item alert_item_of(const struct alert_selection *s, const struct kap_board_alert *a)
+{
+    struct alert_item it = { .a = a, .level = a->level, .by = KAP_STR(""), .note = KAP_STR("") };
+    if (a->ended_ns)
+        return (struct alert_item){ a, KAP_ALERT_ENDED, a->worst, a->by, a->note, a->by_ns, NULL };
+    if (!s->api->silences)
+        return it;
+    if (a->memo[0] != s->revision || a->memo[1] == KAP_ALERT_TAKEN) {
+        a->memo[1] = is_taken(s, &it) ? KAP_ALERT_TAKEN : is_silenced(s, a) ? KAP_ALERT_SILENCED : KAP_ALERT_FREE;
+        a->memo[0] = s->revision;
+    }
+    it.state = (enum kap_alert_state)a->memo[1];
+    return it;
+}
+
+/* A disabled task raises and ends no alerts: those of its own handlers are over. */
+static bool is_shown(const struct alert_selection *s, const struct kap_board_alert *a)
+{
+    return a->ntopics && (!kap_topic_is_anonymous(kap_sym_str(a->topics[0])) || a->task.n == 0 || !s->api->tasks ||
+                          kap_tasks_enabled_run(s->api->tasks, a->task) != 0);
+}
+
+static bool topic_fits(struct kap_str pattern, const struct kap_board_alert *a)
+{
+    for (size_t i = 0; i < a->ntopics; i++)
+        if (kap_text_fits(pattern, kap_sym_str(a->topics[i])))
+            return true;
+    return pattern.n == 0;
+}
+
+static void consider(void *ctx, const struct kap_board_alert *a)
+{
+    struct alert_selection *s = ctx;
+    if ((s->task.n && !kap_text_fits(s->task, a->task)) || !topic_fits(s->topic, a) ||
+        !kap_alert_filter_fits(s->filter, a) || !is_shown(s, a))
+        return;
+    const struct alert_item it = alert_item_of(s, a);
+    s->counts[it.state][it.level]++;
+    if (!(s->states >> it.state & 1) || !(s->levels >> it.level & 1))
+        return;
+    KAP_GROW(s->items, s->cap, s->n + 1);
+    s->items[s->n++] = it;
+}
+
+/* --- the query --- */
+
+/* Bits of the names in a list with commas; `usual` where it is empty. False: one is unknown. */
+static bool read_list(struct kap_str list, bool (*read)(struct kap_str name, unsigned *ret), unsigned usual,
+                      unsigned *ret)
+{
+    unsigned bits = 0, bit;
+    while (list.n) {
+        const char *comma = memchr(list.p, ',', list.n);
+        const size_t n = comma ? (size_t)(comma - list.p) : list.n;
+        const struct kap_str name = kap_str_trim(kap_strn(list.p, n));
+        if (name.n && !read(name, &bit))
+            return false;
+        bits |= name.n ? 1U << bit : 0;
+        list = kap_strn(list.p + n + (comma != NULL), list.n - n - (comma != NULL));
+    }
+    *ret = bits ? bits : usual;
+    return true;
+}
+
+static bool read_state(struct kap_str name, unsigned *ret)
+{
+    static const char *const names[] = { "free", "taken", "ended", "silenced" };
+    for (*ret = 0; *ret < KAP_COUNT(names); ++*ret)
+        if (kap_str_is(name, names[*ret]))
+            return true;
+    return false;
+}
+
+static bool read_level(struct kap_str name, unsigned *ret)
+{
+    enum kap_level level;
+    const bool known = kap_level_parse(name, &level);
+    *ret = known ? (unsigned)level : 0;
+    return known;
+}
+
+enum { ALL = 15 };
+
+bool alert_is_key(struct kap_str fold)
+{
+    return fold.n && !kap_str_is(fold, "true") && !kap_str_is(fold, "false") && !kap_str_is(fold, "incident");
+}
+
+static enum kap_status read_query(const struct kap_alert_query *q, struct alert_selection *s, struct kap_error *err)
+{
+    const bool one_fold = alert_is_key(q->fold);
+    s->task = q->task;
+    s->topic = q->topic;
+    if (!read_list(q->state, read_state, one_fold ? ALL : 1U << KAP_ALERT_FREE | 1U << KAP_ALERT_TAKEN, &s->states))
+        return kap_fail(err, KAP_EINVAL, "state: a list of free, taken, ended and silenced, not \"%.*s\"",
+                        KAP_STR_ARG(q->state));
+    if (!read_list(q->level, read_level, ALL, &s->levels))
+        return kap_fail(err, KAP_EINVAL, "level: a list of INFO, WARNING and CRITICAL, not \"%.*s\"",
+                        KAP_STR_ARG(q->level));
+    return kap_alert_filter_new(q->filter, &s->filter, err);
+}
+
+enum kap_status alert_select(const struct kap_api *api, const struct kap_alert_query *q, struct kap_arena *arena,
+                             struct alert_selection *ret, struct kap_error *err)
+{
+    struct alert_selection s = { .api = api, .arena = arena, .now_ns = kap_clock_wall(api->clock) };
+    if (q)
+        KAP_TRY(read_query(q, &s, err));
+    if (api->silences)
+        s.revision = kap_silences_revision(kap_stored_silences_registry(api->silences), s.now_ns);
+    if (api->board) {
+        kap_board_lock(api->board);
+        if (q)
+            kap_board_each(api->board, consider, &s);
+    }
+    *ret = s;
+    return KAP_OK;
+}
+
+void alert_select_done(struct alert_selection *s)
+{
+    if (s->has_incidents)
+        kap_incidents_unlock(s->api->incidents);
+    if (s->api->board)
+        kap_board_unlock(s->api->board);
+    kap_alert_filter_free(s->filter);
+    kap_free(s->items);
+}

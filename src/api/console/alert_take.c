@@ -1,0 +1,447 @@
+/* /alerts/take and /alerts/release: a user takes alerts ("I'm on it"), or releases them. Taken alerts have a
+ * silence of the kind "on-it" with the user's name. */
+#include "api/console/alert_take.h"
+
+#include "api/console/alert_incident.h"
+#include "api/v1/resource.h"
+
+#include "base/gotime.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/uuid.h"
+#include "config/definitions/silences.h"
+#include "api/console/routes.h"
+
+#include <jansson.h>
+#include <openssl/evp.h>
+#include <pthread.h>
+
+enum { NOTE_MAX = 4000 }; /* bytes */
+
+static pthread_mutex_t taking = PTHREAD_MUTEX_INITIALIZER; /* one of two who take it at the same moment is second */
+
+struct targets {
+    const struct kap_api *api;
+    struct kap_request *rq;
+    json_t *alerts;  /* as silences have them: an entry for each topic */
+    size_t n;        /* alerts */
+    int64_t open_ns; /* since when the latest of them is not OK */
+};
+
+/* --- which alerts --- */
+
+static json_t *text(struct kap_str s)
+{
+    return json_stringn(s.p, s.n);
+}
+
+static void add_target(struct targets *t, const struct kap_board_alert *a)
+{
+    for (size_t i = 0; i < a->ntopics; i++) {
+        json_t *entry = json_object();
+        json_object_set_new(entry, "topic", text(kap_sym_str(a->topics[i])));
+        json_object_set_new(entry, "event", text(a->id));
+        json_object_set_new(entry, "level", json_string(kap_level_name(a->level)));
+        json_array_append_new(t->alerts, entry);
+    }
+    t->n++;
+    t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
+}
+
+static struct kap_str member(const json_t *object, const char *key)
+{
+    const json_t *v = json_object_get(object, key);
+    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
+}
+
+/* What is given, by topic and ID. False: answered. */
+static bool add_named(struct targets *t, const json_t *list, bool must_be_open)
+{
+    const json_t *v;
+    size_t i;
+    if (!json_is_array(list) || json_array_size(list) == 0) {
+        kap_reply_error(
+            t->rq, 400,
+            "\"alerts\" must be a list of {\"topic\": .., \"id\": ..}, \"incident\" the ID of one, or \"fold\" "
+            "the key of a row");
+        return false;
+    }
+    json_array_foreach(list, i, v)
+    {
+        const struct kap_str topic = member(v, "topic"), id = member(v, "id");
+        const struct kap_board_alert *a = t->api->board ? kap_board_find(t->api->board, topic, id) : NULL;
+        if (a && !a->ended_ns) {
+            add_target(t, a);
+        } else if (must_be_open) {
+            kap_reply_error(t->rq, 404, "there is no open alert \"%.*s\" in topic \"%.*s\"", KAP_STR_ARG(id),
+                            KAP_STR_ARG(topic));
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The alerts of a folded row, as a list with the same filter, state and level shows it. */
+static enum kap_status add_row(struct targets *t, struct alert_selection *s, const json_t *body, struct kap_str fold,
+                               struct kap_error *err)
+{
+    const struct kap_str taken_by = member(body, "taken-by");
+    size_t n = 0;
+    for (size_t i = 0; i < s->n; i++)
+        if (taken_by.n == 0 || kap_str_eq(s->items[i].by, taken_by))
+            s->items[n++] = s->items[i];
+    s->n = n;
+    if (alert_is_incident(fold) || member(body, "incident").n)
+        KAP_TRY(alert_incident_only(s, fold, err));
+    else
+        KAP_TRY(alert_fold_row(fold, s->items, &s->n, s->arena, err));
+    for (size_t i = 0; i < s->n; i++)
+        if (!s->items[i].a->ended_ns)
+            add_target(t, s->items[i].a);
+    return KAP_OK;
+}
+
+/* False: answered. */
+static bool find_targets(struct targets *t, const json_t *body, bool must_be_open)
+{
+    const struct kap_str incident = member(body, "incident"), fold = incident.n ? incident : member(body, "fold"),
+                         state = member(body, "state");
+    const struct kap_alert_query q = { .filter = member(body, "filter"),
+                                       .state = state.n ? state : KAP_STR("free,taken,silenced"),
+                                       .level = member(body, "level"),
+                                       .fold = fold };
+    struct alert_selection s;
+    struct kap_error err;
+    if (alert_select(t->api, fold.n ? &q : NULL, kap_request_arena(t->rq), &s, &err) != KAP_OK) {
+        kap_reply_failure(t->rq, err.status, &err);
+        return false;
+    }
+    bool good = true;
+    if (fold.n && add_row(t, &s, body, fold, &err) != KAP_OK) {
+        kap_reply_failure(t->rq, err.status, &err);
+        good = false;
+    } else if (!fold.n) {
+        good = add_named(t, json_object_get(body, "alerts"), must_be_open);
+    }
+    alert_select_done(&s);
+    if (good && t->n == 0 && must_be_open) {
+        kap_reply_error(t->rq, 404, "none of these alerts is open");
+        good = false;
+    }
+    return good;
+}
+
+/* Another user was faster. */
+struct rival {
+    struct kap_request *rq;
+    struct kap_str by; /* who asks */
+    bool found;
+};
+
+static void note_rival(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct rival *r = ctx;
+    if (r->found || kap_str_eq(s->author, r->by))
+        return;
+    r->found = true;
+    kap_reply_error(r->rq, 409, "%.*s is on \"%.*s\" already", KAP_STR_ARG(s->author), KAP_STR_ARG(a->event));
+}
+
+/* False: answered. */
+static bool are_free(const struct targets *t, struct kap_str by)
+{
+    struct rival r = { .rq = t->rq, .by = by };
+    json_t *v;
+    size_t i;
+    json_array_foreach(t->alerts, i, v)
+    {
+        (void)kap_silences_taken(kap_stored_silences_registry(t->api->silences), member(v, "topic"), member(v, "event"),
+                                 kap_clock_wall(t->api->clock), note_rival, &r);
+    }
+    return !r.found;
+}
+
+/* --- letting go --- */
+
+struct release {
+    struct kap_map *alerts; /* "topic\nevent" */
+    json_t *changed;        /* silences with what is left of them */
+};
+
+static struct kap_str key_of(struct kap_buf *b, struct kap_str topic, struct kap_str event)
+{
+    kap_buf_reset(b);
+    kap_buf_add(b, topic);
+    kap_buf_addc(b, '\n');
+    kap_buf_add(b, event);
+    return kap_buf_str(b);
+}
+
+static void take_out(void *ctx, const struct kap_silence *s)
+{
+    struct release *r = ctx;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct kap_json_tree tree;
+    struct kap_json j;
+    size_t gone = 0;
+    for (size_t i = 0; i < s->nalerts && s->is_on_it; i++)
+        gone += kap_map_get(r->alerts, key_of(&key, s->alerts[i].topic, s->alerts[i].event)) != NULL;
+    if (gone == 0)
+        return;
+    kap_json_tree_init(&j, &tree);
+    kap_silence_json(s, &j);
+    json_t *silence = kap_json_tree_done(&j), *alerts = json_object_get(silence, "alerts");
+    for (size_t i = s->nalerts; i-- > 0;)
+        if (kap_map_get(r->alerts, key_of(&key, s->alerts[i].topic, s->alerts[i].event)))
+            json_array_remove(alerts, i);
+    json_array_append_new(r->changed, silence);
+}
+
+static enum kap_status put(const struct kap_api *api, const json_t *json, struct kap_json *shown, struct kap_error *err)
+{
+    struct kap_silence s;
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    KAP_TRY(kap_silence_read(json, now_ns, &s, err));
+    if (shown)
+        kap_silence_json(&s, shown);
+    return kap_stored_silences_put(api->silences, &s, now_ns, err);
+}
+
+/* The alerts are not taken any more. */
+static enum kap_status release(const struct targets *t, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct release r = { .alerts = kap_map_new(), .changed = json_array() };
+    enum kap_status st = KAP_OK;
+    json_t *v;
+    size_t i;
+    json_array_foreach(t->alerts, i, v)
+    {
+        (void)kap_map_put(r.alerts, key_of(&key, member(v, "topic"), member(v, "event")), v);
+    }
+    kap_silences_each(kap_stored_silences_registry(t->api->silences), take_out, &r);
+    json_array_foreach(r.changed, i, v)
+    {
+        if (st != KAP_OK)
+            break;
+        st = json_array_size(json_object_get(v, "alerts"))
+                 ? put(t->api, v, NULL, err)
+                 : kap_stored_silences_drop(t->api->silences, member(v, "id"), err);
+        if (st == KAP_ENOTFOUND) /* another request was faster */
+            st = KAP_OK;
+    }
+    json_decref(r.changed);
+    kap_map_free(r.alerts);
+    return st;
+}
+
+/* --- the calls --- */
+
+/* NULL: answered. */
+static json_t *read_body(struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    if (json_is_object(json))
+        return json;
+    KAP_AUTO_BUF struct kap_buf problem = { 0 };
+    if (json)
+        kap_buf_adds(&problem, "an object is wanted");
+    else
+        kap_json_problem(body, &problem);
+    json_decref(json);
+    kap_reply_error(rq, 400, "invalid json: %s", problem.p);
+    return NULL;
+}
+
+/* The user who is logged in, else the name in the request. False: answered. */
+static bool read_name(struct kap_request *rq, const json_t *body, struct kap_str *ret)
+{
+    const struct kap_str user = kap_request_user(rq), by = kap_str_trim(member(body, "by"));
+    *ret = by.n ? by : user;
+    if (ret->n && (user.n == 0 || kap_request_is_admin(rq) || kap_str_eq(by.n ? by : user, user)))
+        return true;
+    if (ret->n)
+        kap_reply_error(rq, 403, "you are %.*s: only an admin takes alerts for others", KAP_STR_ARG(user));
+    else
+        kap_reply_error(rq, 400, "\"by\" is missing: who is on it?");
+    return false;
+}
+
+/* Who asks again, as the answer was lost or another member answers by now, has the same silence, not a second one. */
+static void name_it(const struct targets *t, struct kap_str by, const json_t *alerts, kap_uuid ret)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    struct kap_random r;
+    uint64_t seed;
+    json_t *v;
+    size_t i;
+    kap_buf_addf(&text, "%lld %zu:", (long long)t->open_ns, by.n);
+    kap_buf_add(&text, by);
+    json_array_foreach(alerts, i, v)
+    {
+        const struct kap_str topic = member(v, "topic"), event = member(v, "event");
+        kap_buf_addf(&text, "%zu %zu:", topic.n, event.n);
+        kap_buf_add(&text, topic);
+        kap_buf_add(&text, event);
+    }
+    EVP_Digest(text.p, text.n, digest, NULL, EVP_sha256(), NULL);
+    memcpy(&seed, digest, sizeof seed);
+    kap_random_seed(&r, seed);
+    kap_uuid_random(&r, ret);
+}
+
+struct since {
+    struct kap_str by;
+    int64_t time_ns; /* 0: they are not on it */
+};
+
+static void note_since(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct since *since = ctx;
+    if (kap_str_eq(s->author, since->by))
+        since->time_ns = s->created_ns;
+}
+
+/* A user who adds a note keeps the time when the alert was taken. */
+static int64_t since_when(const struct targets *t, struct kap_str by, const json_t *alerts)
+{
+    const json_t *first = json_array_get(alerts, 0);
+    const int64_t now_ns = kap_clock_wall(t->api->clock);
+    struct since since = { .by = by };
+    (void)kap_silences_taken(kap_stored_silences_registry(t->api->silences), member(first, "topic"),
+                             member(first, "event"), now_ns, note_since, &since);
+    return since.time_ns ? since.time_ns : now_ns;
+}
+
+static json_t *silence_of(const struct targets *t, struct kap_str by, struct kap_str note, size_t from, size_t to)
+{
+    json_t *silence = json_object(), *some = json_array();
+    KAP_AUTO_BUF struct kap_buf created = { 0 };
+    kap_uuid id;
+    for (size_t i = from; i < to; i++)
+        json_array_append(some, json_array_get(t->alerts, i));
+    name_it(t, by, some, id);
+    kap_time_rfc3339nano(&created, since_when(t, by, some));
+    json_object_set_new(silence, "id", json_string(id));
+    json_object_set_new(silence, "created", text(kap_buf_str(&created)));
+    json_object_set_new(silence, "kind", json_string("on-it"));
+    json_object_set_new(silence, "until", json_string("ok"));
+    json_object_set_new(silence, "author", text(by));
+    json_object_set_new(silence, "comment", text(note));
+    json_object_set_new(silence, "alerts", some);
+    return silence;
+}
+
+static enum kap_status take_all(const struct targets *t, struct kap_str by, struct kap_str note, struct kap_json *j,
+                                struct kap_error *err)
+{
+    const size_t n = json_array_size(t->alerts);
+    json_t *silences = json_array(), *v;
+    size_t i;
+    for (size_t from = 0; from < n; from += KAP_SILENCE_ALERTS)
+        json_array_append_new(silences, silence_of(t, by, note, from, KAP_MIN(n, from + KAP_SILENCE_ALERTS)));
+    enum kap_status st = release(t, err);
+    json_array_foreach(silences, i, v)
+    {
+        if (st == KAP_OK)
+            st = put(t->api, v, j, err);
+    }
+    json_decref(silences);
+    return st;
+}
+
+static void take(void *ctx, struct kap_request *rq)
+{
+    struct targets t = { .api = ctx, .rq = rq, .alerts = json_array() };
+    json_t *body = read_body(rq);
+    struct kap_str by, note;
+    struct kap_error err;
+    pthread_mutex_lock(&taking);
+    if (body && read_name(rq, body, &by) && find_targets(&t, body, true) &&
+        (!json_is_true(json_object_get(body, "if-free")) || are_free(&t, by))) {
+        note = member(body, "note");
+        KAP_AUTO_BUF struct kap_buf shown = { 0 };
+        struct kap_json j;
+        kap_json_init(&j, &shown, true);
+        kap_json_object(&j);
+        kap_json_key(&j, "silences");
+        kap_json_array(&j);
+        if (note.n > NOTE_MAX) {
+            kap_reply_error(rq, 400, "\"note\" is too long: at most %d bytes", NOTE_MAX);
+        } else if (take_all(&t, by, note, &j, &err) != KAP_OK) {
+            kap_reply_failure(rq, err.status, &err);
+        } else {
+            kap_json_array_end(&j);
+            kap_json_key(&j, "alerts");
+            kap_json_u64(&j, t.n);
+            kap_json_object_end(&j);
+            kap_buf_add(kap_request_out(rq), kap_buf_str(&shown));
+            kap_reply_body(rq, 200, NULL);
+        }
+    }
+    pthread_mutex_unlock(&taking);
+    json_decref(body);
+    json_decref(t.alerts);
+}
+
+static void let_go(void *ctx, struct kap_request *rq)
+{
+    struct targets t = { .api = ctx, .rq = rq, .alerts = json_array() };
+    json_t *body = read_body(rq);
+    struct kap_error err;
+    if (body && find_targets(&t, body, false)) {
+        if (release(&t, &err) == KAP_OK)
+            kap_reply(rq, 204);
+        else
+            kap_reply_failure(rq, err.status, &err);
+    }
+    json_decref(body);
+    json_decref(t.alerts);
+}
+
+/* --- a single alert --- */
+
+static enum kap_status find_one(struct targets *t, struct kap_str topic, struct kap_str id, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct alert_selection s;
+    KAP_TRY(alert_select(t->api, NULL, arena, &s, err));
+    const struct kap_board_alert *a = t->api->board ? kap_board_find(t->api->board, topic, id) : NULL;
+    if (a && !a->ended_ns)
+        add_target(t, a);
+    alert_select_done(&s);
+    return t->n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the alert is not open");
+}
+
+enum kap_status kap_alert_take(const struct kap_api *api, struct kap_str topic, struct kap_str id, struct kap_str by,
+                               struct kap_str note, struct kap_error *err)
+{
+    struct targets t = { .api = api, .alerts = json_array() };
+    pthread_mutex_lock(&taking);
+    enum kap_status st = find_one(&t, topic, id, err);
+    if (st == KAP_OK)
+        st = take_all(&t, by, note, NULL, err);
+    pthread_mutex_unlock(&taking);
+    json_decref(t.alerts);
+    return st;
+}
+
+enum kap_status kap_alert_release(const struct kap_api *api, struct kap_str topic, struct kap_str id,
+                                  struct kap_error *err)
+{
+    struct targets t = { .api = api, .alerts = json_array() };
+    enum kap_status st = find_one(&t, topic, id, err);
+    if (st == KAP_OK)
+        st = release(&t, err);
+    json_decref(t.alerts);
+    return st;
+}
+
+const struct kap_route kap_routes_alert_take[] = {
+    { "POST", "/alerts/take", take, KAP_FOR_API, 0, NULL,
+      "alerts incident fold filter state level taken-by by note if-free" },
+    { "POST", "/alerts/release", let_go, KAP_FOR_API, 0, NULL, "alerts incident fold filter state level taken-by" },
+    { 0 },
+};

@@ -1,0 +1,206 @@
+#include "api/console/alert_why.h"
+
+#include "api/v1/gather.h"
+#include "api/v1/resource.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "api/console/alert_select.h"
+
+enum { NOTIFICATIONS_MAX = 1000 };
+#define CLOCKS_NS KAP_MINUTE /* by which the clocks of members may differ */
+
+struct past {
+    int64_t at_ns; /* the time asked for */
+    struct kap_arena *arena;
+    bool found, silenced;
+    struct kap_board_alert alert; /* as it was, in the arena */
+    int64_t since_ns;             /* wall clock: when it reached this level */
+    int64_t next_ns;              /* time of the data that changed the level again */
+    struct kap_json notifications;
+    size_t n;
+};
+
+/* --- the state --- */
+
+static bool find_state(void *ctx, const struct kap_api_change *c)
+{
+    struct past *p = ctx;
+    const struct kap_board_alert *a = &c->alert;
+    if (c->at_ns > p->at_ns) {
+        p->next_ns = a->time_ns;
+        return true;
+    }
+    p->found = true;
+    p->silenced = c->silenced;
+    p->since_ns = c->at_ns;
+    p->alert = (struct kap_board_alert){
+        .task = kap_arena_str(p->arena, a->task),
+        .node = kap_arena_str(p->arena, a->node),
+        .id = kap_arena_str(p->arena, a->id),
+        .name = kap_arena_str(p->arena, a->name),
+        .level = a->level,
+        .previous = a->previous,
+        .time_ns = a->time_ns,
+        .open_ns = a->open_ns,
+        .tags = a->tags ? kap_tags_ref(a->tags) : NULL,
+        .topics = { a->topics[0] },
+        .ntopics = 1,
+    };
+    return false;
+}
+
+/* --- what was sent --- */
+
+static void text(struct kap_json *j, const char *key, struct kap_str s)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, s);
+}
+
+static bool add_notification(void *ctx, const struct kap_api_delivery *d)
+{
+    struct past *p = ctx;
+    if (d->level != p->alert.level || d->time_ns < p->alert.time_ns || d->time_ns >= p->next_ns ||
+        p->n == NOTIFICATIONS_MAX)
+        return true;
+    struct kap_json *j = &p->notifications;
+    kap_json_object(j);
+    text(j, "topic", d->topic);
+    text(j, "handler", d->handler);
+    text(j, "kind", d->kind);
+    text(j, "result", d->sent ? KAP_STR("sent") : KAP_STR("refused"));
+    kap_json_key(j, "time");
+    kap_json_time(j, d->last.at_ns);
+    kap_json_object_end(j);
+    p->n++;
+    return true;
+}
+
+static json_t *notifications_of(const struct kap_api *api, struct past *p)
+{
+    const struct kap_api_history_query q = { .from_ns = p->since_ns - CLOCKS_NS,
+                                             .to_ns = INT64_MAX,
+                                             .event = p->alert.id };
+    struct kap_json_tree tree;
+    kap_json_tree_init(&p->notifications, &tree);
+    kap_json_object(&p->notifications);
+    kap_json_key(&p->notifications, "notifications");
+    kap_json_array(&p->notifications);
+    api->history.read(api->history.ctx, &q, p, NULL, add_notification);
+    kap_json_array_end(&p->notifications);
+    kap_json_key(&p->notifications, "total");
+    kap_json_u64(&p->notifications, p->n);
+    kap_json_object_end(&p->notifications);
+    return kap_json_tree_done(&p->notifications);
+}
+
+/* --- the answer --- */
+
+struct answer {
+    struct kap_json j;
+    struct kap_str topic, silences;
+    json_t *notifications; /* the newest first; without those that are in the answer */
+};
+
+static struct kap_str member(const json_t *object, const char *key)
+{
+    const json_t *v = json_object_get(object, key);
+    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
+}
+
+/* Takes what was sent to a handler out of the list. Returns the first notification that was accepted, else the last
+ * one. Owned; NULL: there is none. */
+static json_t *take_notification(json_t *list, struct kap_str topic, struct kap_str handler)
+{
+    json_t *ret = NULL;
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        json_t *v = json_array_get(list, i);
+        if (!kap_str_eq(member(v, "topic"), topic) || !kap_str_eq(member(v, "handler"), handler))
+            continue;
+        if (!ret || !kap_str_is(member(ret, "result"), "sent")) {
+            json_decref(ret);
+            ret = json_incref(v);
+        }
+        (void)json_array_remove(list, i);
+    }
+    return ret;
+}
+
+static void show_receiver(void *ctx, const struct kap_topic_receiver *r)
+{
+    struct answer *a = ctx;
+    json_t *v = take_notification(a->notifications, a->topic, r->id);
+    const struct kap_alert_notified notified = { member(v, "result"), member(v, "time") };
+    kap_alert_why_receiver(&a->j, a->topic, r, v ? &notified : NULL, a->silences);
+    json_decref(v);
+}
+
+/* Handlers in the script belong to another topic, and some handlers were deleted since. */
+static void show_others(struct answer *a)
+{
+    while (json_array_size(a->notifications) > 0) {
+        json_t *first = json_incref(json_array_get(a->notifications, 0));
+        json_t *v = take_notification(a->notifications, member(first, "topic"), member(first, "handler"));
+        const struct kap_topic_receiver r = { .id = member(v, "handler"), .kind = member(v, "kind").p };
+        const struct kap_alert_notified notified = { member(v, "result"), member(v, "time") };
+        kap_alert_why_receiver(&a->j, member(v, "topic"), &r, &notified, KAP_STR(""));
+        json_decref(v);
+        json_decref(first);
+    }
+}
+
+static void show(const struct kap_api *api, struct kap_request *rq, const struct past *p, json_t *notifications)
+{
+    KAP_AUTO_BUF struct kap_buf silences = { 0 };
+    const struct kap_board_alert *alert = &p->alert;
+    struct kap_event ev = alert_as_event(alert, alert->topics[0]);
+    ev.before = ev.previous = alert->previous;
+    ev.name = alert->name;
+    ev.time_ns = alert->time_ns;
+    ev.duration_ns = alert->time_ns - alert->open_ns;
+    if (p->silenced) {
+        kap_alert_why_silences(api, alert, p->at_ns, &silences);
+        if (silences.n == 0)
+            kap_buf_adds(&silences, "it was silenced, acknowledged or inhibited");
+    }
+    struct answer a = { .topic = ev.topic, .silences = kap_buf_str(&silences), .notifications = notifications };
+    kap_reply_json(rq, &a.j);
+    kap_json_object(&a.j);
+    text(&a.j, "id", alert->id);
+    text(&a.j, "level", kap_str(kap_level_name(alert->level)));
+    kap_json_key(&a.j, "level-since");
+    kap_json_time(&a.j, alert->time_ns);
+    kap_json_key(&a.j, "receivers");
+    kap_json_array(&a.j);
+    kap_topics_each_past_receiver(api->topics, &ev, p->at_ns, show_receiver, &a);
+    show_others(&a);
+    kap_json_array_end(&a.j);
+    kap_json_object_end(&a.j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+void kap_alert_why_past(const struct kap_api *api, struct kap_request *rq, struct kap_str topic, struct kap_str id,
+                        int64_t at_ns)
+{
+    const struct kap_api_history_query q = { .to_ns = INT64_MAX, .event = id, .topic = topic };
+    const struct kap_gather g = { .list = "notifications", .time = "time", .limit = NOTIFICATIONS_MAX };
+    struct past p = { .at_ns = at_ns, .arena = kap_request_arena(rq), .next_ns = INT64_MAX };
+    if (api->history.read)
+        api->history.read(api->history.ctx, &q, &p, find_state, NULL);
+    if (!p.found) {
+        kap_reply_error(rq, 404,
+                        "the history of this member has no state of alert \"%.*s\" in topic \"%.*s\" at that time",
+                        KAP_STR_ARG(id), KAP_STR_ARG(topic));
+        return;
+    }
+    json_t *answer = notifications_of(api, &p);
+    if (kap_request_is_inner(rq)) {
+        kap_reply_tree(rq, answer);
+    } else {
+        kap_gather(api, rq, &g, answer);
+        show(api, rq, &p, json_object_get(answer, "notifications"));
+    }
+    json_decref(answer);
+    kap_tags_unref(p.alert.tags);
+}

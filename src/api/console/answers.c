@@ -1,0 +1,320 @@
+/* /a/TOKEN: answers an alert without a login. The links are in notifications (alerts/notify/link.h). GET and HEAD change nothing, as
+ * previews and scanners of mail open links too.
+ *
+ * A request states which state of the alert its sender has seen. If the alert was answered since, the request changes nothing:
+ * it is a repetition, or another user was faster. */
+#include "api/v1/resource.h"
+#include "api/v1/segments.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "config/config.h"
+#include "api/console/alert_select.h"
+#include "api/console/alert_take.h"
+#include "api/console/answer_page.h"
+#include "api/console/routes.h"
+#include "config/definitions/answers.h"
+#include "config/definitions/silences.h"
+#include "api/http/cookie.h"
+
+#include <pthread.h>
+#include <stdio.h>
+
+#define NAME_COOKIE "kapacitor-name"
+enum { NAME_BYTES = 200, FORM_BYTES = 4096 };
+
+struct visit {
+    const struct kap_api *api;
+    struct kap_request *rq;
+    struct kap_answer link;
+    struct answer_view view;
+    json_t *topics; /* of the alert, as silences name alerts */
+};
+
+/* --- the alert --- */
+
+struct search {
+    uint64_t number;
+    const struct kap_board_alert *alert;
+    const struct kap_sym *topic;
+};
+
+static void consider(void *ctx, const struct kap_board_alert *a)
+{
+    struct search *s = ctx;
+    for (size_t i = 0; i < a->ntopics; i++) {
+        if ((s->alert && a->ended_ns) || kap_answer_alert(kap_sym_str(a->topics[i]), a->id) != s->number)
+            continue;
+        s->alert = a;
+        s->topic = a->topics[i];
+    }
+}
+
+/* "a-0123456789abcdef": an alert has at most one silence that a link has made. */
+static const char *silence_id(const struct visit *v)
+{
+    return kap_arena_printf(kap_request_arena(v->rq), "a-%016llx", (unsigned long long)v->link.alert);
+}
+
+static void look_for_silence(void *ctx, const struct kap_silence *s)
+{
+    struct visit *v = ctx;
+    v->view.silenced |= kap_str_is(s->id, silence_id(v)) && kap_silence_holds_at(s, v->view.now_ns);
+}
+
+static void describe(struct visit *v, const struct alert_selection *s, const struct search *found)
+{
+    const struct kap_board_alert *a = found->alert;
+    const struct alert_item it = alert_item_of(s, a);
+    struct kap_arena *arena = kap_request_arena(v->rq);
+    v->view = (struct answer_view){ .topic = kap_sym_str(found->topic),
+                                    .id = kap_arena_str(arena, a->id),
+                                    .message = kap_arena_str(arena, a->message),
+                                    .level = a->level,
+                                    .state = it.state,
+                                    .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,
+                                    .by = kap_arena_str(arena, it.by),
+                                    .receiver = KAP_STR(""),
+                                    .now_ns = s->now_ns };
+    for (size_t i = 0; i < a->ntold; i++)
+        if (kap_answer_receiver(kap_sym_str(a->told[i].handler)) == v->link.receiver)
+            v->view.receiver = kap_sym_str(a->told[i].handler);
+    json_array_clear(v->topics);
+    for (size_t i = 0; i < a->ntopics; i++) {
+        json_t *entry = json_object();
+        json_object_set_new(entry, "topic", json_string(kap_sym_str(a->topics[i]).p));
+        json_object_set_new(entry, "event", json_stringn(a->id.p, a->id.n));
+        json_array_append_new(v->topics, entry);
+    }
+}
+
+/* False: the alert ended more than an hour ago. */
+static bool look(struct visit *v)
+{
+    struct kap_silences *silences = kap_stored_silences_registry(v->api->silences);
+    struct search found = { .number = v->link.alert };
+    struct alert_selection s;
+    if (!v->api->board || alert_select(v->api, NULL, kap_request_arena(v->rq), &s, NULL) != KAP_OK)
+        return false;
+    kap_board_each(v->api->board, consider, &found);
+    if (found.alert)
+        describe(v, &s, &found);
+    alert_select_done(&s);
+    if (!found.alert)
+        return false;
+    kap_silences_each(silences, look_for_silence, v);
+    v->view.answers = kap_answer_state(v->api->users, silences, v->view.topic, v->view.id, v->view.now_ns);
+    return true;
+}
+
+/* --- answers --- */
+
+static void reply(struct visit *v, int status)
+{
+    kap_reply_header(v->rq, "Content-Security-Policy", answer_page_policy());
+    kap_reply_header(v->rq, "Referrer-Policy", "no-referrer");
+    kap_reply_header(v->rq, "Cache-Control", "no-store");
+    kap_reply_body(v->rq, status, "text/html; charset=utf-8");
+}
+
+/* False: answered. */
+static bool open_link(struct visit *v)
+{
+    const struct kap_config_alert *alert = kap_config_section(v->api->config, "alert");
+    const struct kap_config_http *http = kap_config_section(v->api->config, "http");
+    const int64_t now_s = kap_clock_wall(v->api->clock) / KAP_S;
+    if (alert->answer_links && http->console_url.n &&
+        kap_answer_check(v->api->users, kap_request_tail(v->rq), now_s, &v->link) && look(v))
+        return true;
+    answer_page_ended(kap_request_out(v->rq));
+    reply(v, 404);
+    return false;
+}
+
+/* Who is logged in on this browser, or has answered with it before. */
+static struct kap_str known_name(struct visit *v)
+{
+    struct kap_str name;
+    if (kap_session_user(v->api->users, v->rq, v->view.now_ns, &name))
+        return name;
+    return kap_unescaped(v->rq, kap_request_cookie(v->rq, NAME_COOKIE));
+}
+
+static void show(void *ctx, struct kap_request *rq)
+{
+    struct visit v = { .api = ctx, .rq = rq, .topics = json_array() };
+    if (open_link(&v)) {
+        answer_page(&v.view, answer_action_of(kap_request_query(rq, "do")), known_name(&v), NULL, kap_request_out(rq));
+        reply(&v, 200);
+    }
+    json_decref(v.topics);
+}
+
+/* --- changes --- */
+
+static enum kap_status silence(const struct visit *v, struct kap_str by, struct kap_str note, struct kap_error *err)
+{
+    struct kap_silence s;
+    json_t *json = json_pack("{s:s, s:O, s:s, s:s%, s:s%}", "id", silence_id(v), "alerts", v->topics, "duration", "2h",
+                             "author", by.p, by.n, "comment", note.p, note.n);
+    enum kap_status st = kap_silence_make(json, v->view.now_ns, &s, err);
+    if (st == KAP_OK)
+        st = kap_stored_silences_put(v->api->silences, &s, v->view.now_ns, err);
+    json_decref(json);
+    return st;
+}
+
+static enum kap_status change(const struct visit *v, enum answer_action what, struct kap_str by, struct kap_error *err)
+{
+    const struct answer_view *a = &v->view;
+    const char *note = a->receiver.n ? kap_arena_printf(kap_request_arena(v->rq), "by a link that %.*s was sent",
+                                                        KAP_STR_ARG(a->receiver))
+                                     : "by a link";
+    switch (what) {
+    case ANSWER_TAKE: return kap_alert_take(v->api, a->topic, a->id, by, kap_str(note), err);
+    case ANSWER_RELEASE: return kap_alert_release(v->api, a->topic, a->id, err);
+    case ANSWER_SILENCE: return silence(v, by, kap_str(note), err);
+    case ANSWER_END_SILENCE: return kap_stored_silences_drop(v->api->silences, kap_str(silence_id(v)), err);
+    case ANSWER_NONE: break;
+    }
+    return KAP_EINVAL;
+}
+
+/* What the sender of the request saw: the page's form says it, a button in a notification has it in its link. */
+static struct kap_answer_state seen(const struct visit *v)
+{
+    unsigned taken, silenced;
+    const struct kap_str form = kap_request_form(v->rq, "seen");
+    if (form.n && sscanf(form.p, "%u.%u", &taken, &silenced) == 2) /* NOLINT(cert-err34-c): any number may come */
+        return (struct kap_answer_state){ (uint16_t)taken, (uint8_t)silenced };
+    return v->link.state;
+}
+
+static bool is_outdated(const struct visit *v, enum answer_action what)
+{
+    const struct kap_answer_state s = seen(v);
+    return what == ANSWER_SILENCE || what == ANSWER_END_SILENCE ? s.silenced != v->view.answers.silenced
+                                                                : s.taken != v->view.answers.taken;
+}
+
+/* Whether the alert is in the state that the request is for. */
+static bool is_done(const struct answer_view *v, enum answer_action what, struct kap_str by)
+{
+    switch (what) {
+    case ANSWER_TAKE: return kap_str_eq(v->by, by);
+    case ANSWER_RELEASE: return v->by.n == 0;
+    case ANSWER_SILENCE: return v->state == KAP_ALERT_SILENCED || v->silenced;
+    case ANSWER_END_SILENCE: return !v->silenced;
+    case ANSWER_NONE: break;
+    }
+    return false;
+}
+
+/* A notification's button sends no name: then it is that of the handler. */
+static struct kap_str name_of(struct visit *v)
+{
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    kap_text_add_valid(&valid, kap_utf8_cut(kap_str_trim(kap_request_form(v->rq, "by")), NAME_BYTES));
+    struct kap_str by = kap_arena_str(kap_request_arena(v->rq), kap_buf_str(&valid));
+    if (by.n == 0)
+        by = known_name(v);
+    return by.n ? by : v->view.receiver.n ? v->view.receiver : KAP_STR("a link");
+}
+
+static void remember(struct visit *v, struct kap_str by)
+{
+    KAP_AUTO_BUF struct kap_buf cookie = { 0 };
+    if (kap_request_form(v->rq, "by").n == 0)
+        return;
+    kap_buf_adds(&cookie, NAME_COOKIE "=");
+    for (size_t i = 0; i < by.n; i++)
+        kap_buf_addf(&cookie, "%%%02X", (unsigned char)by.p[i]);
+    kap_buf_adds(&cookie, "; Max-Age=31536000; HttpOnly; SameSite=Lax");
+    kap_reply_cookie(v->rq, kap_arena_str(kap_request_arena(v->rq), kap_buf_str(&cookie)).p);
+}
+
+/* People see the page, a notification's button a line of text. */
+static void reply_outcome(struct visit *v, enum answer_action what, struct kap_str by, int status, const char *outcome)
+{
+    const char *accept = kap_request_header(v->rq, "Accept");
+    if (accept && strstr(accept, "text/html")) {
+        answer_page(&v->view, what, by, outcome, kap_request_out(v->rq));
+        reply(v, status);
+        return;
+    }
+    kap_buf_addf(kap_request_out(v->rq), "%s\n", outcome);
+    kap_reply_body(v->rq, status, "text/plain; charset=utf-8");
+}
+
+static void conclude(struct visit *v, enum answer_action what, struct kap_str by, bool changed)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const bool good = changed || v->view.state == KAP_ALERT_ENDED || is_done(&v->view, what, by);
+    kap_buf_adds(&text, good ? "Done: " : "Nothing was changed: ");
+    answer_sentence(&v->view, &text);
+    kap_buf_addc(&text, '.');
+    reply_outcome(v, what, by, good ? 200 : 409, text.p);
+}
+
+static void act(struct visit *v, enum answer_action what)
+{
+    const struct kap_str by = name_of(v);
+    const bool silences = what == ANSWER_SILENCE || what == ANSWER_END_SILENCE;
+    struct kap_error err;
+    if (what == ANSWER_NONE) {
+        kap_reply_error(v->rq, 400, "do must be take, release, silence or end-silence");
+        return;
+    }
+    remember(v, by);
+    if (v->view.state == KAP_ALERT_ENDED || is_outdated(v, what)) {
+        conclude(v, what, by, false);
+        return;
+    }
+    enum kap_status st = change(v, what, by, &err);
+    if (st == KAP_OK)
+        st = kap_answer_count(v->api->users, v->link.alert, silences, v->view.now_ns / KAP_S, &err);
+    if (st != KAP_OK) {
+        kap_reply_failure(v->rq, st, &err);
+        return;
+    }
+    kap_log(KAP_LOG_INFO, "alert", "an alert was answered by a link", kap_kv_n("topic", v->view.topic),
+            kap_kv_n("event", v->view.id), kap_kv_n("by", by), kap_kv_n("handler", v->view.receiver));
+    (void)look(v);
+    conclude(v, what, by, true);
+}
+
+static void answer(void *ctx, struct kap_request *rq)
+{
+    static pthread_mutex_t lock =
+        PTHREAD_MUTEX_INITIALIZER; /* the second of two equal requests finds the first one's change */
+    struct visit v = { .api = ctx, .rq = rq, .topics = json_array() };
+    if (open_link(&v)) {
+        pthread_mutex_lock(&lock);
+        (void)look(&v);
+        act(&v, answer_action_of(kap_request_form(rq, "do")));
+        pthread_mutex_unlock(&lock);
+    }
+    json_decref(v.topics);
+}
+
+/* --- their end --- */
+
+static void end_links(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    const enum kap_status st = kap_answer_keys_drop(api->users, &err);
+    if (st == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_failure(rq, st, &err);
+}
+
+const struct kap_route kap_routes_answers[] = {
+    { "GET", "/" KAP_ANSWER_PATH, show, KAP_FOR_LINKS, 0, "do" },
+    { "HEAD", "/" KAP_ANSWER_PATH, show, KAP_FOR_LINKS, 0, "do" },
+    { "POST", "/" KAP_ANSWER_PATH, answer, KAP_FOR_LINKS, FORM_BYTES, "do seen by" },
+    { "DELETE", "/alerts/links", end_links, KAP_FOR_API, 0 },
+    { 0 },
+};

@@ -1,0 +1,267 @@
+#include "api/console/changes.h"
+
+#include "api/v1/resource.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "api/console/routes.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <time.h>
+
+enum {
+    GATHER_MS = 250,
+    SIGN_OF_LIFE_S = 8,
+    READERS_MAX = 256,
+    WAITING_MAX = 256 << 10, /* bytes that a reader may be behind */
+    REPORTED_MAX = 100,      /* of a kind at a time */
+    KINDS = KAP_CHANGE_MEMBERS + 1,
+};
+
+struct reader {
+    struct reader *next;
+    struct kap_changes *c;
+    struct kap_request *rq;
+    struct kap_buf waiting; /* guarded by the lock of kap_changes */
+    size_t sent;
+    bool missed;
+};
+
+struct kap_changes {
+    pthread_mutex_t lock;
+    pthread_cond_t some;
+    struct reader *readers;
+    _Atomic size_t nreaders;
+    struct {
+        struct kap_buf entries; /* with commas */
+        size_t n;
+    } gathered[KINDS];
+    bool any, ending;
+    pthread_t thread;
+    bool has_thread;
+};
+
+bool kap_changes_wanted(const struct kap_changes *c)
+{
+    return c && c->nreaders > 0;
+}
+
+void kap_changes_add(struct kap_changes *c, enum kap_change what, struct kap_str entry)
+{
+    if (!kap_changes_wanted(c))
+        return;
+    pthread_mutex_lock(&c->lock);
+    if (c->gathered[what].n++ < REPORTED_MAX) {
+        kap_buf_adds(&c->gathered[what].entries, c->gathered[what].n > 1 ? "," : "");
+        kap_buf_add(&c->gathered[what].entries, entry);
+    }
+    if (!c->any)
+        pthread_cond_signal(&c->some);
+    c->any = true;
+    pthread_mutex_unlock(&c->lock);
+}
+
+/* --- to the readers, with the lock held --- */
+
+static void give(struct reader *r, struct kap_str text)
+{
+    if (r->waiting.n - r->sent + text.n > WAITING_MAX) {
+        r->missed = true;
+        return;
+    }
+    kap_buf_add(&r->waiting, text);
+}
+
+static void give_all(struct kap_changes *c, struct kap_str text)
+{
+    for (struct reader *r = c->readers; r; r = r->next) {
+        give(r, text);
+        kap_stream_wake(r->rq);
+    }
+}
+
+static void report_gathered(struct kap_changes *c)
+{
+    static const struct {
+        const char *event, *list;
+    } kinds[KINDS] = {
+        [KAP_CHANGE_ALERTS] = { "alerts", "alerts" },  [KAP_CHANGE_DELIVERIES] = { "deliveries", "alerts" },
+        [KAP_CHANGE_SILENCES] = { "silences", "ids" }, [KAP_CHANGE_HANDLERS] = { "handlers", "ids" },
+        [KAP_CHANGE_MEMBERS] = { "members", NULL },
+    };
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (size_t i = 0; i < KINDS; i++) {
+        if (c->gathered[i].n == 0)
+            continue;
+        kap_buf_addf(&text, "event: %s\ndata: {", kinds[i].event);
+        if (kinds[i].list) {
+            kap_buf_addf(&text, "\"%s\":[", kinds[i].list);
+            kap_buf_add(&text, kap_buf_str(&c->gathered[i].entries));
+            kap_buf_adds(&text, c->gathered[i].n > REPORTED_MAX ? "],\"more\":true" : "]");
+        }
+        kap_buf_adds(&text, "}\n\n");
+        kap_buf_reset(&c->gathered[i].entries);
+        c->gathered[i].n = 0;
+    }
+    c->any = false;
+    give_all(c, kap_buf_str(&text));
+}
+
+/* --- the thread that gathers --- */
+
+/* Returns whether it was woken. */
+static bool wait_ms(struct kap_changes *c, int64_t ms)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_nsec += ms % 1000 * 1000000;
+    until.tv_sec += ms / 1000 + until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+    return pthread_cond_timedwait(&c->some, &c->lock, &until) != ETIMEDOUT;
+}
+
+static void *work(void *arg)
+{
+    struct kap_changes *c = arg;
+    pthread_mutex_lock(&c->lock);
+    while (!c->ending) {
+        if (c->any) {
+            while (!c->ending && wait_ms(c, GATHER_MS))
+                continue;
+            report_gathered(c);
+        } else if (!c->readers) {
+            pthread_cond_wait(&c->some, &c->lock);
+        } else if (!wait_ms(c, SIGN_OF_LIFE_S * 1000)) {
+            give_all(c, KAP_STR(": here\n\n"));
+        }
+    }
+    pthread_mutex_unlock(&c->lock);
+    return NULL;
+}
+
+/* --- readers --- */
+
+static int64_t read_events(void *ctx, uint64_t offset, char *buf, size_t max)
+{
+    struct reader *r = ctx;
+    pthread_mutex_lock(&r->c->lock);
+    const size_t n = KAP_MIN(r->waiting.n - r->sent, max);
+    if (n > 0)
+        memcpy(buf, r->waiting.p + r->sent, n);
+    r->sent += n;
+    if (r->sent == r->waiting.n) {
+        kap_buf_reset(&r->waiting);
+        r->sent = 0;
+        if (r->missed)
+            kap_buf_adds(&r->waiting, "event: missed\ndata: {}\n\n");
+        r->missed = false;
+    }
+    pthread_mutex_unlock(&r->c->lock);
+    return (int64_t)n;
+}
+
+static void done_reading(void *ctx)
+{
+    struct reader *r = ctx;
+    struct kap_changes *c = r->c;
+    pthread_mutex_lock(&c->lock);
+    struct reader **at = &c->readers;
+    while (*at != r)
+        at = &(*at)->next;
+    *at = r->next;
+    c->nreaders--;
+    pthread_mutex_unlock(&c->lock);
+    kap_buf_done(&r->waiting);
+    kap_free(r);
+}
+
+static void write_hello(const struct kap_api *api, struct kap_buf *out)
+{
+    char cluster[37] = "", server[37] = "";
+    struct kap_json j;
+    if (api->cluster)
+        api->cluster->ids(api->cluster->ctx, cluster, server);
+    kap_buf_adds(out, "retry: 2000\nevent: hello\ndata: ");
+    kap_json_init(&j, out, false);
+    kap_json_object(&j);
+    kap_json_key(&j, "member");
+    kap_json_cstr(&j, server);
+    kap_json_key(&j, "name");
+    kap_json_str(&j, api->hostname);
+    kap_json_key(&j, "time");
+    kap_json_time(&j, kap_clock_wall(api->clock));
+    kap_json_object_end(&j);
+    kap_buf_adds(out, "\n\n");
+}
+
+static void follow(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_changes *c = api->changes;
+    struct reader *r = KAP_NEW(struct reader);
+    *r = (struct reader){ .c = c, .rq = rq };
+    write_hello(api, &r->waiting);
+    if (c)
+        pthread_mutex_lock(&c->lock);
+    const bool room = c && c->nreaders < READERS_MAX;
+    if (room) {
+        r->next = c->readers;
+        c->readers = r;
+        c->nreaders++;
+        pthread_cond_signal(&c->some);
+    }
+    kap_reply_header(rq, "X-Accel-Buffering", "no"); /* nginx passes them on as they come */
+    /* before another thread can wake it */
+    if (room)
+        kap_reply_stream(rq, 200,
+                         &(struct kap_stream){ .ctx = r,
+                                               .size = UINT64_MAX,
+                                               .content_type = "text/event-stream",
+                                               .read = read_events,
+                                               .done = done_reading });
+    if (c)
+        pthread_mutex_unlock(&c->lock);
+    if (room)
+        return;
+    kap_buf_done(&r->waiting);
+    kap_free(r);
+    kap_reply_error(rq, 503, "too many pages follow the changes here");
+}
+
+const struct kap_route kap_routes_changes[] = {
+    { "GET", "/changes", follow, KAP_FOR_API | KAP_ROUTE_NO_GZIP, 0 },
+    { 0 },
+};
+
+/* --- life --- */
+
+struct kap_changes *kap_changes_new(void)
+{
+    struct kap_changes *c = KAP_NEW(struct kap_changes);
+    pthread_condattr_t attr;
+    pthread_mutex_init(&c->lock, NULL);
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&c->some, &attr);
+    pthread_condattr_destroy(&attr);
+    c->has_thread = kap_thread_start(&c->thread, "changes", work, c) == 0;
+    return c;
+}
+
+void kap_changes_free(struct kap_changes *c)
+{
+    if (!c)
+        return;
+    pthread_mutex_lock(&c->lock);
+    c->ending = true;
+    pthread_cond_signal(&c->some);
+    pthread_mutex_unlock(&c->lock);
+    if (c->has_thread)
+        pthread_join(c->thread, NULL);
+    for (size_t i = 0; i < KINDS; i++)
+        kap_buf_done(&c->gathered[i].entries);
+    pthread_mutex_destroy(&c->lock);
+    pthread_cond_destroy(&c->some);
+    kap_free(c);
+}

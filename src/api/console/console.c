@@ -1,0 +1,215 @@
+/* The console: a page at / and at the addresses of its screens, for requests that accept text/html; all others get
+ * 404, as before there was a page. Its script has a different name in each version, and browsers keep it
+ * permanently. */
+#include "api/console/console.h"
+
+#include "api/console/console_list.h"
+#include "api/console/console_page.h"
+#include "base/mem.h"
+#include "config/definitions/users.h"
+#include "tasks/task.h"
+
+#include <ctype.h>
+#include <zlib.h>
+
+enum { POLICY_BYTES = 1500 }; /* with the addresses of members */
+
+static bool accepts(const struct kap_request *rq, const char *header, const char *what)
+{
+    const char *value = kap_request_header(rq, header);
+    return value && strstr(value, what);
+}
+
+/* The address of an alert asks for it, that of the list for its filter: without a script there is as much to see. */
+static void first_rows(const struct kap_api *api, struct kap_request *rq, const char *root, struct kap_buf *out)
+{
+    struct kap_alert_query q = { .state = KAP_STR("free,taken,ended"), .fold = KAP_STR("incident") };
+    struct kap_alert_list list;
+    struct kap_error err;
+    const struct kap_str tail = kap_request_tail(rq);
+    const char *slash = tail.n ? memchr(tail.p, '/', tail.n) : NULL;
+    q.filter = kap_request_query(rq, "filter");
+    q.level = kap_request_query(rq, "level");
+    if (kap_request_query(rq, "fold").n)
+        q.fold = kap_request_query(rq, "fold");
+    if (slash && !memchr(slash, '"', tail.n - (size_t)(slash - tail.p))) {
+        q.filter = kap_str(kap_arena_printf(kap_request_arena(rq), "topic=\"%.*s\" event=\"%.*s\"",
+                                            (int)(slash - tail.p), tail.p, (int)(tail.n - (size_t)(slash + 1 - tail.p)),
+                                            slash + 1));
+        q.fold = KAP_STR("");
+    }
+    const char *nothing = q.filter.n || q.level.n                   ? "No open alert fits"
+                          : kap_tasks_count(api->tasks).enabled > 0 ? "Nothing is wrong"
+                                                                    : "No task runs: alerts cannot come";
+    if (kap_alert_list(api, &q, kap_request_arena(rq), &list, &err) == KAP_OK)
+        kap_console_list(out, &list, root, nothing, kap_clock_wall(api->clock));
+    else
+        kap_buf_adds(out, "<noscript><p>This page needs JavaScript.</p></noscript>");
+}
+
+/* Where the server has users, others see nothing. */
+static bool may_read(const struct kap_api *api, struct kap_request *rq)
+{
+    const struct kap_str name = kap_request_user(rq);
+    struct kap_user user;
+    return kap_request_is_admin(rq) ||
+           (name.n && kap_users_get(api->users, name, kap_request_arena(rq), &user, NULL) == KAP_OK &&
+            user.permissions & (KAP_PERMIT_API | KAP_PERMIT_READ));
+}
+
+/* The page may also ask the other members, to show whether they see the same, and when this one does not reach them. */
+static void add_source(void *ctx, const struct kap_api_member *m)
+{
+    struct kap_buf *policy = ctx;
+    for (size_t i = 0; i < m->api_address.n; i++)
+        if (!isalnum((unsigned char)m->api_address.p[i]) && !strchr(".-:", m->api_address.p[i]))
+            return; /* of an IPv6 address the policy knows no form */
+    if (m->api_address.n && policy->n < POLICY_BYTES)
+        kap_buf_addf(policy, " %.*s", KAP_STR_ARG(m->api_address));
+}
+
+static void reply_policy(const struct kap_api *api, struct kap_request *rq, bool reads)
+{
+    KAP_AUTO_BUF struct kap_buf policy = { 0 };
+    kap_buf_adds(&policy, kap_console_page.policy);
+    if (kap_console_page.nscripts)
+        kap_buf_adds(&policy, "; connect-src 'self'");
+    if (kap_console_page.nscripts && reads && api->cluster)
+        api->cluster->members(api->cluster->ctx, add_source, &policy);
+    kap_reply_header(rq, "Content-Security-Policy", policy.p);
+}
+
+/* From where the page is to its root, which may lie below a path of a reverse proxy. */
+static const char *up(size_t depth, struct kap_arena *arena)
+{
+    const char *root = "./";
+    while (depth-- > 0)
+        root = kap_arena_printf(arena, "%s../", root);
+    return root;
+}
+
+/* The address of an event contains slashes of its ID if a user typed it, or if nginx has unescaped it: one of two
+ * addresses is that of the script. */
+static const char *write_script(const struct kap_request *rq, struct kap_arena *arena, struct kap_buf *out)
+{
+    enum { DEEPEST = 2 }; /* /alerts/TOPIC/EVENT */
+    const char *name = kap_console_page.nscripts ? kap_console_page.scripts[0].name : NULL, *p = kap_request_target(rq);
+    size_t depth = 0;
+    for (p += *p == '/'; *p && *p != '?'; p++)
+        depth += *p == '/';
+    const char *root = up(KAP_MIN(depth, (size_t)DEEPEST), arena);
+    if (name)
+        kap_buf_addf(out, "%sconsole/%s", root, name);
+    if (name && depth > DEEPEST)
+        kap_buf_addf(out, "\"></script>\n<script type=\"module\" src=\"%sconsole/%s", up(depth, arena), name);
+    return root;
+}
+
+/* The browser fetches the imports of the first script together with it, not after it. */
+static void preload(struct kap_request *rq, const char *root)
+{
+    KAP_AUTO_BUF struct kap_buf links = { 0 };
+    for (size_t i = 1; i < kap_console_page.nscripts; i++)
+        if (kap_console_page.scripts[i].first)
+            kap_buf_addf(&links, "%s<%sconsole/%s>; rel=\"modulepreload\"", links.n ? ", " : "", root,
+                         kap_console_page.scripts[i].name);
+    if (links.n)
+        kap_reply_header(rq, "Link", links.p);
+}
+
+static void page(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_buf *out = kap_request_out(rq);
+    const bool reads = may_read(api, rq);
+    const char *refusal = kap_request_refusal(rq);
+    const bool unknown = kap_request_flags(rq) & KAP_ROUTE_NO_PAGE && kap_request_tail(rq).n;
+    if (!accepts(rq, "Accept", "text/html")) {
+        kap_reply_error(rq, refusal ? 401 : 404, "%s", refusal ? refusal : "Not Found");
+        return;
+    }
+    kap_buf_adds(out, kap_console_page.start);
+    const char *root = write_script(rq, kap_request_arena(rq), out);
+    kap_buf_adds(out, kap_console_page.before);
+    if (unknown)
+        kap_buf_adds(out, "<main><h1>There is no page at this address</h1></main>");
+    else if (reads)
+        first_rows(api, rq, root, out);
+    else
+        kap_buf_addf(out, "%s<noscript><p>To sign in needs JavaScript.</p></noscript>",
+                     refusal ? "<p role=\"alert\">The name, password or token that came with this request is wrong.</p>"
+                             : "");
+    kap_buf_adds(out, kap_console_page.after);
+    reply_policy(api, rq, reads);
+    preload(rq, root);
+    kap_reply_header(rq, "X-Content-Type-Options", "nosniff");
+    kap_reply_header(rq, "Referrer-Policy", "no-referrer");
+    kap_reply_header(rq, "Cache-Control", "private, no-cache");
+    kap_reply_header(rq, "Vary", "Accept, Accept-Encoding, Cookie");
+    kap_reply_body(rq, refusal ? 401 : unknown ? 404 : 200, "text/html; charset=utf-8");
+}
+
+/* For clients that do not accept gzip. */
+static bool unpack(const struct kap_console_script *s, struct kap_buf *out)
+{
+    z_stream z = { .next_in = (Bytef *)(uintptr_t)s->bytes,
+                   .avail_in = (uInt)s->n,
+                   .next_out = (Bytef *)kap_buf_reserve(out, s->unpacked),
+                   .avail_out = (uInt)s->unpacked };
+    if (inflateInit2(&z, 16 + MAX_WBITS) != Z_OK)
+        return false;
+    const bool good = inflate(&z, Z_FINISH) == Z_STREAM_END;
+    inflateEnd(&z);
+    out->n += s->unpacked - z.avail_out;
+    return good;
+}
+
+static const struct kap_console_script *find_script(struct kap_str name)
+{
+    for (size_t i = 0; i < kap_console_page.nscripts; i++)
+        if (kap_str_is(name, kap_console_page.scripts[i].name))
+            return &kap_console_page.scripts[i];
+    return NULL;
+}
+
+static void script(void *ctx, struct kap_request *rq)
+{
+    struct kap_buf *out = kap_request_out(rq);
+    const struct kap_console_script *s = find_script(kap_request_tail(rq));
+    if (!s) {
+        kap_reply_error(rq, 404, "Not Found");
+        return;
+    }
+    if (accepts(rq, "Accept-Encoding", "gzip")) {
+        kap_buf_addn(out, s->bytes, s->n);
+        kap_reply_header(rq, "Content-Encoding", "gzip");
+    } else if (!unpack(s, out)) {
+        kap_reply_error(rq, 500, "the script cannot be unpacked");
+        return;
+    }
+    kap_reply_header(rq, "Cache-Control", "public, max-age=31536000, immutable");
+    kap_reply_header(rq, "Vary", "Accept-Encoding");
+    kap_reply_header(rq, "X-Content-Type-Options", "nosniff");
+    kap_reply_body(rq, 200, "text/javascript; charset=utf-8");
+}
+
+/* The page asks for a login itself. */
+static const struct kap_route routes[] = {
+    { "GET", "//", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_NO_PAGE, 0, "*" },
+    { "GET", "//alerts/", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//silences", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//silences/new", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//timeline", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//tasks", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//tasks/", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//new", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//deliveries", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//cluster", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//console/", script, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE | KAP_ROUTE_NO_GZIP, 0 },
+    { 0 },
+};
+
+void kap_console_routes(struct kap_httpd *h, const struct kap_api *api)
+{
+    kap_httpd_add(h, routes, (void *)(uintptr_t)api);
+}

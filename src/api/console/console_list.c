@@ -1,0 +1,131 @@
+#include "api/console/console_list.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "api/console/html.h"
+
+enum { MESSAGE_BYTES = 160 }; /* the first answer is to be small; the script shows the rest */
+
+/* A shape for each level, so that colour is never alone. */
+static void mark(struct kap_buf *out, enum kap_level level)
+{
+    static const char *const shapes[] = {
+        [KAP_LEVEL_OK] = "OK\"><circle class=\"f-OK\" cx=\"8\" cy=\"8\" r=\"5\"/>",
+        [KAP_LEVEL_INFO] = "info\"><circle class=\"f-INFO\" cx=\"8\" cy=\"8\" r=\"5.2\"/>",
+        [KAP_LEVEL_WARNING] = "warning\"><path class=\"f-WARNING\" d=\"M8 1.6 15 14.4H1z\"/>",
+        [KAP_LEVEL_CRITICAL] =
+            ("critical\"><rect class=\"f-CRITICAL\" x=\"1\" y=\"1\" width=\".9rem\" height=\".9rem\" rx=\"1.5\"/>"
+             "<path class=\"on-c\" d=\"M8 4v5M8 11v1.6\"/>"),
+    };
+    kap_buf_addf(
+        out,
+        "<svg class=\"mk\" width=\".9rem\" height=\".9rem\" viewBox=\"0 0 16 16\" role=\"img\" aria-label=\"%s</svg>",
+        shapes[level]);
+}
+
+static void who(struct kap_buf *out, const struct kap_alert_row *r, int64_t now_ns)
+{
+    if (r->state == KAP_ALERT_ENDED) {
+        kap_buf_adds(out, r->was == KAP_LEVEL_CRITICAL  ? "critical, "
+                          : r->was == KAP_LEVEL_WARNING ? "warning, "
+                                                        : "info, ");
+        kap_html_span(out, r->ended_ns - r->open_ns);
+    } else if (r->by.n) {
+        kap_html_text(out, r->by);
+        kap_buf_adds(out, ", ");
+        kap_html_span(out, now_ns - r->by_ns);
+    } else if (r->told.n) {
+        kap_html_text(out, r->told);
+        kap_buf_adds(out, ", ");
+        kap_html_span(out, now_ns - r->told_ns);
+        kap_buf_adds(out, " ago");
+    }
+}
+
+static void row(struct kap_buf *out, const struct kap_alert_row *r, const char *root, int64_t now_ns)
+{
+    kap_buf_adds(out, "<li class=\"row\">");
+    mark(out, r->level);
+    kap_buf_addf(out, "<a class=\"id%s\" href=\"", r->incident.n ? " both" : "");
+    if (r->incident.n) {
+        kap_buf_addf(out, "%s?fold=", root);
+        kap_html_segment(out, r->incident);
+    } else {
+        kap_buf_addf(out, "%salerts/", root);
+        kap_html_segment(out, r->topic);
+        kap_buf_addc(out, '/');
+        kap_html_segment(out, r->id);
+    }
+    kap_buf_adds(out, "\">");
+    kap_html_text(out, r->incident.n ? r->name : kap_utf8_cut(r->id, MESSAGE_BYTES));
+    kap_buf_adds(out, "</a>");
+    if (!r->incident.n) {
+        kap_buf_adds(out, "<span class=\"msg\">");
+        kap_html_text(out, kap_utf8_cut(r->message, MESSAGE_BYTES));
+        kap_buf_adds(out, "</span>");
+    }
+    kap_buf_adds(out, "<span class=\"spark\"></span><span class=\"num\">");
+    kap_html_span(out, now_ns - (r->state == KAP_ALERT_ENDED ? r->ended_ns : r->level_ns));
+    kap_buf_adds(out, "</span><span class=\"who\">");
+    who(out, r, now_ns);
+    kap_buf_adds(out, "</span></li>");
+}
+
+/* Rows, or alerts where there are more rows than these. */
+static size_t how_many(const struct kap_alert_list *list, enum kap_alert_state state, enum kap_level level)
+{
+    size_t n = 0;
+    if (list->total > list->n)
+        return list->counts[state][level];
+    for (size_t i = 0; i < list->n; i++)
+        n += list->rows[i].state == state && list->rows[i].level == level;
+    return n;
+}
+
+/* "3 critical alerts, nobody is on 2 of them", with the words of web/src/verdict.ts. */
+static void verdict(struct kap_buf *out, const struct kap_alert_list *list, const char *nothing)
+{
+    static const char *const names[] = { "", "notice", "warning", "critical alert" };
+    size_t all = 0, nobody = 0;
+    enum kap_level worst = KAP_LEVEL_CRITICAL;
+    for (; worst > KAP_LEVEL_OK; worst--) {
+        nobody = how_many(list, KAP_ALERT_FREE, worst);
+        all = nobody + how_many(list, KAP_ALERT_TAKEN, worst);
+        if (all)
+            break;
+    }
+    if (all == 0) {
+        kap_buf_adds(out, nothing);
+        return;
+    }
+    kap_buf_addf(out, "%zu %s%s, ", all, names[worst], all == 1 ? "" : "s");
+    if (nobody == 0)
+        kap_buf_addf(out, "somebody is on %s", all == 1 ? "it" : "each");
+    else if (nobody == all)
+        kap_buf_addf(out, "nobody is on %s", all == 1 ? "it" : "them");
+    else
+        kap_buf_addf(out, "nobody is on %zu of them", nobody);
+}
+
+void kap_console_list(struct kap_buf *out, const struct kap_alert_list *list, const char *root, const char *nothing,
+                      int64_t now_ns)
+{
+    static const char *const sections[] = { [KAP_ALERT_FREE] = "Nobody is on it",
+                                            [KAP_ALERT_TAKEN] = "Somebody is on it",
+                                            [KAP_ALERT_ENDED] = "OK again",
+                                            [KAP_ALERT_SILENCED] = "Silenced" };
+    kap_buf_adds(out, "<main><div class=\"verdict\"><h1>");
+    verdict(out, list, nothing);
+    kap_buf_adds(out, "</h1></div>");
+    for (size_t i = 0; i < list->n; i++) {
+        const struct kap_alert_row *r = &list->rows[i];
+        if (i == 0 || r->state != list->rows[i - 1].state)
+            kap_buf_addf(out, "%s<div class=\"sec\"><h2>%s</h2></div><ul class=\"rows\">", i ? "</ul>" : "",
+                         sections[r->state]);
+        row(out, r, root, now_ns);
+    }
+    kap_buf_addf(out, "%s", list->n ? "</ul>" : "");
+    if (list->total > list->n)
+        kap_buf_addf(out, "<p class=\"pad\">%zu more</p>", list->total - list->n);
+    kap_buf_adds(out, "</main>");
+}

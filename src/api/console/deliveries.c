@@ -1,0 +1,404 @@
+/* /alerts/deliveries: what is on its way to handlers, and what became of the rest. /alerts/handlers: how each of them does. Every member has its
+ * own, and any of them answers for all. */
+#include "api/v1/gather.h"
+#include "api/console/history.h"
+#include "api/v1/proxy.h"
+#include "api/v1/resource.h"
+#include "api/console/sent_texts.h"
+
+#include "alerts/state/topics.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "api/console/routes.h"
+
+#include <stdlib.h>
+
+enum { SLOW_S = 5, SHOWN_MAX = 10000 };
+
+static void text(struct kap_json *j, const char *key, struct kap_str s)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, s);
+}
+
+static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
+{
+    kap_json_key(j, key);
+    kap_json_time(j, time_ns);
+}
+
+/* The end of an attempt: duration, status, answer, error. */
+static void write_last(struct kap_json *j, const struct kap_api_last *l)
+{
+    KAP_AUTO_BUF struct kap_buf took = { 0 };
+    kap_duration_format_go(&took, l->took_ns / KAP_MS * KAP_MS);
+    text(j, "duration", kap_buf_str(&took));
+    if (l->status) {
+        kap_json_key(j, "status");
+        kap_json_i64(j, l->status);
+    }
+    if (l->answer.n)
+        text(j, "answer", l->answer);
+    if (l->error.n)
+        text(j, "error", l->error);
+}
+
+/* --- deliveries under way: as stock clients know them --- */
+
+static void list_under_way(const struct kap_api *api, struct kap_request *rq)
+{
+    const struct kap_api_history_query all = { .topic = KAP_STR(""), .event = KAP_STR(""), .handler = KAP_STR("") };
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
+    kap_json_key(&j, "deliveries");
+    (void)api->dead_letters->under_way(api->dead_letters->ctx, &all, SHOWN_MAX, &j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+    kap_proxy_append_lists(api, rq);
+}
+
+/* --- and those that ended --- */
+
+struct listing {
+    struct kap_json j;
+    char self[37];
+    struct kap_str result;
+    size_t n, most;
+    json_t *letters;
+};
+
+static struct kap_str member(const json_t *object, const char *key)
+{
+    const json_t *v = json_object_get(object, key);
+    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
+}
+
+static int64_t time_of(const json_t *letter, const char *key)
+{
+    int64_t ns = 0;
+    return kap_time_parse_rfc3339(member(letter, key), &ns, NULL) == KAP_OK ? ns : 0;
+}
+
+static bool is_letter_of(const json_t *letter, const struct kap_api_delivery *d)
+{
+    return kap_str_eq(member(letter, "topic"), d->topic) && kap_str_eq(member(letter, "event"), d->event) &&
+           kap_str_eq(member(letter, "handler"), d->handler) &&
+           kap_str_is(member(letter, "level"), kap_level_name(d->level)) && time_of(letter, "event-time") == d->time_ns;
+}
+
+/* Takes the dead letter that a delivery became out of the list. 0: it was replayed or deleted since, or belongs to a newer delivery of the same
+ * event: who sends a dead letter again in vain makes a second delivery of it. */
+static json_int_t take_letter(const struct listing *l, const struct kap_api_delivery *d)
+{
+    const json_t *v;
+    size_t i;
+    json_array_foreach(l->letters, i, v)
+    {
+        if (!is_letter_of(v, d))
+            continue;
+        const json_int_t id = json_integer_value(json_object_get(v, "id"));
+        (void)json_array_remove(l->letters, i);
+        return id;
+    }
+    return 0;
+}
+
+static bool take(void *ctx, const struct kap_api_delivery *d)
+{
+    struct listing *l = ctx;
+    struct kap_json *j = &l->j;
+    const struct kap_str state = d->sent ? KAP_STR("sent") : KAP_STR("given-up");
+    if ((l->result.n && !kap_str_eq(l->result, state)) || l->n++ >= l->most)
+        return true;
+    const json_int_t letter = d->sent ? 0 : take_letter(l, d);
+    kap_json_object(j);
+    text(j, "topic", d->topic);
+    text(j, "handler", d->handler);
+    text(j, "kind", d->kind);
+    text(j, "event", d->event);
+    text(j, "level", kap_str(kap_level_name(d->level)));
+    text(j, "message", d->message);
+    time_member(j, "time", d->time_ns);
+    time_member(j, "since", d->since_ns);
+    text(j, "state", state);
+    kap_json_key(j, "attempts");
+    kap_json_u64(j, d->attempts);
+    time_member(j, "ended", d->last.at_ns);
+    write_last(j, &d->last);
+    text(j, "member", kap_str(l->self));
+    if (letter) {
+        kap_json_key(j, "dead-letter");
+        kap_json_i64(j, letter);
+    }
+    kap_json_object_end(j);
+    return true;
+}
+
+static json_t *dead_letters(const struct kap_api *api)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    kap_json_tree_init(&j, &tree);
+    api->dead_letters->list(api->dead_letters->ctx, &j);
+    return kap_json_tree_done(&j);
+}
+
+/* What is under way, in front of what has ended. */
+static void add_under_way(const struct kap_api *api, const struct kap_api_history_query *q, const struct listing *l,
+                          json_t *answer)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    json_t *v;
+    size_t i;
+    kap_json_tree_init(&j, &tree);
+    const size_t n = api->dead_letters->under_way(api->dead_letters->ctx, q, l->most, &j);
+    json_t *all = kap_json_tree_done(&j);
+    json_array_foreach(all, i, v) json_object_set_new(v, "member", json_string(l->self));
+    json_array_extend(all, json_object_get(answer, "deliveries"));
+    json_object_set_new(answer, "deliveries", all);
+    json_object_set_new(answer, "total", json_integer((json_int_t)l->n + (json_int_t)n));
+}
+
+/* With any parameter of its own: u and p are everybody's. */
+static bool looks_back(const struct kap_request *rq)
+{
+    struct kap_str name, value;
+    for (size_t i = 0; kap_request_query_at(rq, i, &name, &value); i++)
+        if (!kap_str_is(name, "u") && !kap_str_is(name, "p"))
+            return true;
+    return false;
+}
+
+static void list_deliveries(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    if (!looks_back(rq)) {
+        list_under_way(api, rq);
+        return;
+    }
+    struct kap_api_history_query q = { .event = kap_request_query(rq, "event"),
+                                       .handler = kap_request_query(rq, "handler"),
+                                       .topic = kap_request_query(rq, "topic") };
+    struct kap_gather g = { .list = "deliveries", .time = "ended" };
+    struct listing l = { .result = kap_request_query(rq, "result") };
+    char cluster[37];
+    bool done, body;
+    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_query_page(rq, &g.offset, &g.limit) ||
+        !kap_query_word(rq, "done", "false", "true", &done) || !kap_query_word(rq, "body", "false", "true", &body))
+        return;
+    if (api->cluster)
+        api->cluster->ids(api->cluster->ctx, cluster, l.self);
+    struct kap_json_tree tree;
+    l.most = g.offset + g.limit;
+    l.letters = dead_letters(api);
+    kap_json_tree_init(&l.j, &tree);
+    kap_json_object(&l.j);
+    kap_json_link(&l.j, "link", "self", KAP_HTTP_BASE "/alerts/deliveries");
+    kap_json_key(&l.j, "deliveries");
+    kap_json_array(&l.j);
+    if (api->history.read)
+        api->history.read(api->history.ctx, &q, &l, NULL, take);
+    kap_json_array_end(&l.j);
+    kap_json_key(&l.j, "total");
+    kap_json_u64(&l.j, l.n);
+    kap_json_object_end(&l.j);
+    json_t *answer = kap_json_tree_done(&l.j);
+    if (l.result.n == 0)
+        add_under_way(api, &q, &l, answer);
+    if (body)
+        kap_sent_texts_add(api, &q, json_object_get(answer, "deliveries"));
+    kap_gather(api, rq, &g, answer);
+    if (kap_request_is_reader(rq))
+        kap_sent_texts_remove(json_object_get(answer, "deliveries"));
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+    json_decref(l.letters);
+}
+
+/* --- handlers --- */
+
+struct handlers {
+    json_t *all;             /* by "topic\nhandler" */
+    json_int_t dead_letters; /* of all members */
+};
+
+static json_t *entry_of(const struct handlers *h, struct kap_str topic, struct kap_str handler)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_addf(&key, "%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(handler));
+    json_t *e = json_object_get(h->all, key.p);
+    if (e)
+        return e;
+    e = json_pack("{s:s%, s:s%, s:i, s:{s:i, s:i, s:[]}}", "topic", topic.p, topic.n, "handler", handler.p, handler.n,
+                  "waiting", 0, "day", "sent", 0, "given-up", 0, "hours");
+    json_object_set_new(h->all, key.p, e);
+    return e;
+}
+
+static void add_defined(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+{
+    json_object_set_new(entry_of(ctx, topic, id), "kind", json_string(kind));
+}
+
+static void set_count(json_t *object, const char *key, uint64_t more)
+{
+    json_object_set_new(object, key, json_integer(json_integer_value(json_object_get(object, key)) + (json_int_t)more));
+}
+
+/* Notifications of an hour: those that arrived, and those that were given up. */
+static void add_hour(json_t *day, size_t i, uint64_t sent, uint64_t given_up)
+{
+    json_t *hours = json_object_get(day, "hours");
+    while (json_array_size(hours) <= i)
+        json_array_append_new(hours, json_pack("[i, i]", 0, 0));
+    json_t *hour = json_array_get(hours, i);
+    json_array_set_new(hour, 0, json_integer(json_integer_value(json_array_get(hour, 0)) + (json_int_t)sent));
+    json_array_set_new(hour, 1, json_integer(json_integer_value(json_array_get(hour, 1)) + (json_int_t)given_up));
+    set_count(day, "sent", sent);
+    set_count(day, "given-up", given_up);
+}
+
+static void add_fare(void *ctx, const struct kap_api_fare *f)
+{
+    json_t *e = entry_of(ctx, f->topic, f->handler), *day = json_object_get(e, "day");
+    struct kap_json_tree last;
+    struct kap_json j;
+    kap_json_tree_init(&j, &last);
+    kap_json_object(&j);
+    time_member(&j, "time", f->last.at_ns);
+    kap_json_key(&j, "took-ms");
+    kap_json_i64(&j, f->last.took_ns / KAP_MS);
+    write_last(&j, &f->last);
+    if (f->failing_ns)
+        time_member(&j, "failing-since", f->failing_ns);
+    kap_json_object_end(&j);
+    json_object_set_new(e, "last", kap_json_tree_done(&j));
+    for (size_t i = 0; i < KAP_API_HOURS; i++)
+        add_hour(day, i, f->hours[i].sent, f->hours[i].given_up);
+}
+
+static void add_waiting(void *ctx, const struct kap_api_stuck *s)
+{
+    set_count(entry_of(ctx, s->topic, s->handler), "waiting", s->waiting);
+}
+
+/* What another member knows of the handlers: of the two last answers the later one counts. An event that waits may be
+ * known to several members, which have tried it in turn: it counts once. */
+static void add_others(struct handlers *h, const json_t *answer)
+{
+    const json_t *v;
+    size_t i;
+    h->dead_letters += json_integer_value(json_object_get(answer, "dead-letters"));
+    json_array_foreach(json_object_get(answer, "handlers"), i, v)
+    {
+        json_t *e = entry_of(h, member(v, "topic"), member(v, "handler")), *last = json_object_get(v, "last");
+        const json_t *hours = json_object_get(json_object_get(v, "day"), "hours"), *hour;
+        size_t k;
+        const json_int_t ours = json_integer_value(json_object_get(e, "waiting")),
+                         theirs = json_integer_value(json_object_get(v, "waiting"));
+        json_object_set_new(e, "waiting", json_integer(KAP_MAX(ours, theirs)));
+        json_array_foreach(hours, k, hour)
+            add_hour(json_object_get(e, "day"), k, (uint64_t)json_integer_value(json_array_get(hour, 0)),
+                     (uint64_t)json_integer_value(json_array_get(hour, 1)));
+        if (!json_object_get(e, "kind") && json_object_get(v, "kind"))
+            json_object_set(e, "kind", json_object_get(v, "kind"));
+        if (last && kap_str_cmp(member(last, "time"), member(json_object_get(e, "last"), "time")) > 0)
+            json_object_set(e, "last", last);
+    }
+}
+
+static const char *const states[] = { "failing", "slow", "works", "idle" };
+
+static size_t state_of(const json_t *e)
+{
+    const json_t *last = json_object_get(e, "last");
+    if (!last)
+        return 3;
+    if (json_object_get(last, "failing-since"))
+        return 0;
+    return json_integer_value(json_object_get(last, "took-ms")) > SLOW_S * 1000 ? 1 : 2;
+}
+
+static int worst_first(const void *x, const void *y)
+{
+    const json_t *a = *(json_t *const *)x, *b = *(json_t *const *)y;
+    const size_t s = state_of(a), t = state_of(b);
+    if (s != t)
+        return s < t ? -1 : 1;
+    const int c = kap_str_cmp(member(a, "handler"), member(b, "handler"));
+    return c ? c : kap_str_cmp(member(a, "topic"), member(b, "topic"));
+}
+
+static json_t *sorted(const struct handlers *h, bool is_inner)
+{
+    KAP_AUTO_FREE json_t **v = KAP_ARRAY(json_t *, json_object_size(h->all) + 1);
+    json_t *list = json_array(), *e;
+    const char *key;
+    size_t i = 0;
+    json_object_foreach(h->all, key, e)
+    {
+        /* It is not defined any more, and has nothing left to send. */
+        const bool is_gone = !json_object_get(e, "kind") && !json_integer_value(json_object_get(e, "waiting"));
+        if (is_inner || !is_gone)
+            v[i++] = e;
+    }
+    const size_t n = i;
+    qsort(v, n, sizeof *v, worst_first);
+    for (i = 0; i < n; i++) {
+        json_t *last = json_object_get(v[i], "last");
+        json_object_set_new(v[i], "state", json_string(states[state_of(v[i])]));
+        if (json_object_get(last, "failing-since"))
+            json_object_set(v[i], "failing-since", json_object_get(last, "failing-since"));
+        if (!is_inner) {
+            json_object_del(last, "took-ms");
+            json_object_del(last, "failing-since");
+        }
+        json_array_append(list, v[i]);
+    }
+    return list;
+}
+
+static void list_handlers(void *ctx, struct kap_request *rq)
+{
+    enum { MEMBERS = 128 };
+    const struct kap_api *api = ctx;
+    struct handlers h = { .all = json_object() };
+    char members[MEMBERS][37];
+    if (api->dead_letters && api->dead_letters->count)
+        h.dead_letters = (json_int_t)api->dead_letters->count(api->dead_letters->ctx);
+    kap_topics_each_handler(api->topics, add_defined, &h);
+    if (api->history.read)
+        api->history.handlers(api->history.ctx, add_fare, &h);
+    if (api->outbox.stuck)
+        api->outbox.stuck(api->outbox.ctx, add_waiting, &h);
+    const size_t n = api->peers && !kap_request_is_inner(rq) ? api->peers->others(api->peers->ctx, members, MEMBERS)
+                                                             : 0;
+    for (size_t i = 0; i < n; i++) {
+        struct kap_api_answer a = { 0 };
+        struct kap_error err;
+        if (api->peers->ask(api->peers->ctx, members[i], KAP_STR(KAP_HTTP_BASE "/alerts/handlers"), KAP_STR(""), &a,
+                            &err) == KAP_OK) {
+            json_t *theirs = a.status == 200 ? json_loadb(a.body.p, a.body.n, 0, NULL) : NULL;
+            add_others(&h, theirs);
+            json_decref(theirs);
+        }
+        kap_buf_done(&a.body);
+    }
+    json_t *answer = json_object();
+    json_object_set_new(answer, "handlers", sorted(&h, kap_request_is_inner(rq)));
+    json_object_set_new(answer, "dead-letters", json_integer(h.dead_letters));
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+    json_decref(h.all);
+}
+
+const struct kap_route kap_routes_deliveries[] = {
+    { "GET", "/alerts/deliveries", list_deliveries, KAP_FOR_API | KAP_ROUTE_WAITS, 0,
+      "done event handler topic result body from to offset limit" },
+    { "GET", "/alerts/handlers", list_handlers, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};

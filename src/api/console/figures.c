@@ -1,0 +1,415 @@
+/* /cluster/figures: what each member does, all of them in one answer. /cluster/log: what happened in the cluster. */
+#include "api/console/alert_select.h"
+#include "api/v1/gather.h"
+#include "api/console/history.h"
+#include "api/v1/problems.h"
+#include "api/v1/process.h"
+#include "api/v1/resource.h"
+#include "api/v1/stats.h"
+
+#include "alerts/state/topics.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/version.h"
+#include "stream/engine/engine.h"
+#include "tasks/task.h"
+#include "api/console/routes.h"
+
+#include <jansson.h>
+#include <pthread.h>
+
+enum { MEMBERS_MAX = 128, NAMED = 3 };
+#define LOOK_EVERY_NS (10 * KAP_S)
+
+/* --- this member --- */
+
+/* Rates cover the time since the previous request, a second at least. */
+struct rates {
+    int64_t at_ns, points;
+    double cpu_s, points_a_second, cpu;
+};
+
+static struct rates rates_now(const struct kap_api *api, int64_t points, double cpu_s)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static struct rates latest;
+    const int64_t now_ns = kap_clock_mono(api->clock);
+    pthread_mutex_lock(&lock);
+    if (latest.at_ns == 0) { /* since the start */
+        latest.at_ns = now_ns - (int64_t)(kap_api_uptime_s(api) * (double)KAP_S);
+    }
+    const double span_s = (double)(now_ns - latest.at_ns) / (double)KAP_S;
+    if (span_s >= 1)
+        latest = (struct rates){ now_ns, points, cpu_s, (double)(points - latest.points) / span_s,
+                                 (cpu_s - latest.cpu_s) / span_s };
+    const struct rates ret = latest;
+    pthread_mutex_unlock(&lock);
+    return ret;
+}
+
+static void integer(struct kap_json *j, const char *key, int64_t v)
+{
+    kap_json_key(j, key);
+    kap_json_i64(j, v);
+}
+
+static void real(struct kap_json *j, const char *key, double v)
+{
+    kap_json_key(j, key);
+    kap_json_f64(j, v);
+}
+
+struct counting {
+    const struct kap_api *api;
+    const char *self;
+    int64_t topics, delivering, waiting;
+    json_t *handlers; /* for which something waits */
+};
+
+static void count_topic(void *ctx, const struct kap_topic_stats *t)
+{
+    struct counting *c = ctx;
+    char first[1][37];
+    c->topics++;
+    c->delivering += c->api->cluster->topic_members(c->api->cluster->ctx, t->topic, first, 1) &&
+                     strcmp(first[0], c->self) == 0;
+}
+
+static void count_waiting(void *ctx, const struct kap_api_stuck *s)
+{
+    struct counting *c = ctx;
+    json_t *handler = json_stringn(s->handler.p, s->handler.n);
+    size_t i = 0;
+    c->waiting += (int64_t)s->waiting;
+    while (i < json_array_size(c->handlers) && !json_equal(json_array_get(c->handlers, i), handler))
+        i++;
+    if (s->waiting && i == json_array_size(c->handlers) && i < NAMED)
+        json_array_append(c->handlers, handler);
+    json_decref(handler);
+}
+
+/* Agents write every ten seconds or every minute: the last minute says more than the moment. Whole numbers are enough for the curve, and
+ * short. */
+static void write_points(const struct kap_api *api, double a_second, struct kap_json *j)
+{
+    double v[KAP_API_CURVE];
+    const size_t n = api->curve ? api->curve(api->curve_ctx, v) : 0;
+    real(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : a_second);
+    kap_json_key(j, "points-per-second-hour");
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++)
+        kap_json_i64(j, (int64_t)(v[i] + 0.5));
+    kap_json_array_end(j);
+}
+
+static void write_figures(const struct kap_api *api, const char *self, struct kap_json *j)
+{
+    struct kap_engine_stats engine;
+    struct kap_process_figures process;
+    struct counting c = { .api = api, .self = self, .handlers = json_array() };
+    const struct kap_task_counts tasks = kap_tasks_count(api->tasks);
+    KAP_AUTO_BUF struct kap_buf uptime = { 0 };
+    kap_engine_stats(api->engine, &engine);
+    kap_process_figures(&process);
+    const struct rates rates = rates_now(api, engine.points, process.cpu_s);
+    if (api->cluster->topic_members)
+        kap_topics_each_stats(api->topics, count_topic, &c);
+    if (api->outbox.stuck)
+        api->outbox.stuck(api->outbox.ctx, count_waiting, &c);
+    kap_duration_format_go(&uptime, (int64_t)kap_api_uptime_s(api) * KAP_S);
+    kap_json_key(j, "figures");
+    kap_json_object(j);
+    write_points(api, rates.points_a_second, j);
+    integer(j, "points", engine.points);
+    integer(j, "series", (int64_t)engine.series);
+    integer(j, "tasks", (int64_t)tasks.enabled);
+    integer(j, "stream-tasks", (int64_t)tasks.streams);
+    integer(j, "tasks-executing", (int64_t)tasks.executing);
+    integer(j, "topics", c.topics);
+    integer(j, "topics-delivering", c.delivering);
+    integer(j, "deliveries-waiting", c.waiting);
+    kap_json_key(j, "waiting-for");
+    kap_json_array(j);
+    for (size_t i = 0; i < json_array_size(c.handlers); i++)
+        kap_json_cstr(j, json_string_value(json_array_get(c.handlers, i)));
+    kap_json_array_end(j);
+    json_decref(c.handlers);
+    real(j, "cpu", rates.cpu);
+    integer(j, "memory-bytes", process.memory_bytes);
+    kap_json_key(j, "uptime");
+    kap_json_str(j, kap_buf_str(&uptime));
+    if (engine.came_ns) {
+        kap_json_key(j, "last-point");
+        kap_json_time(j, engine.came_ns);
+    }
+    kap_json_object_end(j);
+}
+
+/* Looked for now and then only: with thousands of tasks it takes a while, and every page that is open asks. */
+static json_t *problems(const struct kap_api *api)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static json_t *known;
+    static int64_t at_ns;
+    const int64_t now_ns = kap_clock_mono(api->clock);
+    pthread_mutex_lock(&lock);
+    if (!known || now_ns - at_ns > LOOK_EVERY_NS) {
+        json_decref(known);
+        known = kap_problems_here(api);
+        at_ns = now_ns;
+    }
+    json_t *copy = json_deep_copy(known);
+    pthread_mutex_unlock(&lock);
+    return copy;
+}
+
+/* What others compare with what they see: whom it reaches, and how many alerts are open. */
+static void add_view(const struct kap_api *api, json_t *own)
+{
+    char ids[MEMBERS_MAX][37];
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_alert_query all = { .filter = KAP_STR("") };
+    const size_t n = api->peers ? api->peers->others(api->peers->ctx, ids, MEMBERS_MAX) : 0;
+    struct alert_selection s;
+    json_t *reaches = json_array(), *open = json_object();
+    for (size_t i = 0; i < n; i++)
+        json_array_append_new(reaches, json_string(ids[i]));
+    json_object_set_new(own, "reaches", reaches);
+    json_object_set_new(own, "open", open);
+    if (alert_select(api, &all, arena, &s, NULL) != KAP_OK)
+        return;
+    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
+        json_object_set_new(
+            open, kap_level_name((enum kap_level)l),
+            json_integer((json_int_t)s.counts[KAP_ALERT_FREE][l] + (json_int_t)s.counts[KAP_ALERT_TAKEN][l]));
+    alert_select_done(&s);
+}
+
+static json_t *own_figures(const struct kap_api *api, const char *self)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    kap_json_tree_init(&j, &tree);
+    kap_json_object(&j);
+    kap_json_key(&j, "name");
+    kap_json_str(&j, api->hostname);
+    kap_json_key(&j, "version");
+    kap_json_cstr(&j, KAP_VERSION);
+    kap_json_key(&j, "answers");
+    kap_json_bool(&j, true);
+    write_figures(api, self, &j);
+    kap_json_object_end(&j);
+    json_t *own = kap_json_tree_done(&j);
+    json_object_set_new(own, "problems", problems(api));
+    add_view(api, own);
+    return own;
+}
+
+/* --- all members --- */
+
+struct listing {
+    json_t *members;
+    size_t n;
+};
+
+static void add_member(void *ctx, const struct kap_api_member *m)
+{
+    const struct listing *l = ctx;
+    json_array_append_new(l->members, json_pack("{s:s%, s:s%, s:s%, s:b, s:b}", "id", m->id.p, m->id.n, "api-address",
+                                                m->api_address.p, m->api_address.n, "status", m->status.p, m->status.n,
+                                                "asked", 0, "answers", 0));
+}
+
+/* NULL: it does not answer. The caller's. */
+static json_t *their_figures(const struct kap_api *api, const char *member)
+{
+    struct kap_api_answer a = { 0 };
+    struct kap_error err;
+    json_t *figures = NULL;
+    if (api->peers && api->peers->ask(api->peers->ctx, member, KAP_STR(KAP_HTTP_BASE "/cluster/figures"), KAP_STR(""),
+                                      &a, &err) == KAP_OK) {
+        json_t *answer = a.status == 200 ? json_loadb(a.body.p, a.body.n, 0, NULL) : NULL;
+        figures = json_incref(json_array_get(json_object_get(answer, "members"), 0));
+        json_decref(answer);
+    }
+    kap_buf_done(&a.body);
+    return figures;
+}
+
+/* When the member went away, by this member's log. */
+struct leaving {
+    const char *member;
+    int64_t at_ns; /* 0: the log does not know yet */
+    bool done;
+};
+
+/* The newest line comes first. Once the member was alive again, older lines are about earlier outages. */
+static bool find_leaving(void *ctx, const struct kap_api_note *n)
+{
+    struct leaving *l = ctx;
+    const bool is_alive = kap_str_is(n->text, "member is alive");
+    if (!is_alive && !kap_str_is(n->text, "member has failed") && !kap_str_is(n->text, "member has left"))
+        return true;
+    json_t *fields = json_loadb(n->fields.p, n->fields.n, 0, NULL);
+    const char *member = json_string_value(json_object_get(fields, "member"));
+    if (member && strcmp(member, l->member) == 0) {
+        l->at_ns = is_alive ? 0 : n->at_ns;
+        l->done = true;
+    }
+    json_decref(fields);
+    return !l->done;
+}
+
+static json_t *away_since(const struct kap_api *api, const char *member)
+{
+    struct leaving l = { .member = member };
+    struct kap_json_tree tree;
+    struct kap_json j;
+    if (api->history.log)
+        api->history.log(api->history.ctx, find_leaving, &l);
+    kap_json_tree_init(&j, &tree);
+    kap_json_time(&j, l.at_ns ? l.at_ns : kap_clock_wall(api->clock));
+    return kap_json_tree_done(&j);
+}
+
+/* Of one that is away, what it said last: name, version and figures. */
+static void recall(const struct kap_api *api, const char *id, json_t *m, const json_t *figures)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static json_t *known; /* by ID */
+    pthread_mutex_lock(&lock);
+    if (!known)
+        known = json_object();
+    json_t *k = json_object_get(known, id);
+    if (!k || (figures && json_object_get(k, "away-since"))) {
+        k = json_object();
+        json_object_set_new(known, id, k);
+    }
+    if (figures) {
+        json_object_set_new(k, "name", json_deep_copy(json_object_get(figures, "name")));
+        json_object_set_new(k, "version", json_deep_copy(json_object_get(figures, "version")));
+        json_object_set_new(k, "last", json_deep_copy(json_object_get(figures, "figures")));
+    } else {
+        if (!json_object_get(k, "away-since"))
+            json_object_set_new(k, "away-since", away_since(api, id));
+        json_t *copy = json_deep_copy(k);
+        json_object_update(m, copy);
+        json_decref(copy);
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+/* How many changes of definitions the others are not known to have. */
+static void add_behind(const struct kap_api *api, json_t *members)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    json_t *m, *known;
+    size_t i, k;
+    kap_json_tree_init(&j, &tree);
+    kap_json_object(&j);
+    api->cluster->status(api->cluster->ctx, &j);
+    kap_json_object_end(&j);
+    json_t *status = kap_json_tree_done(&j);
+    json_array_foreach(members, i, m) json_array_foreach(json_object_get(status, "members"), k, known)
+    {
+        json_t *behind = json_object_get(known, "definitions-behind");
+        if (behind && json_equal(json_object_get(known, "id"), json_object_get(m, "id")))
+            json_object_set(m, "definitions-behind", behind);
+    }
+    json_decref(status);
+}
+
+static void show_figures(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    char cluster[37] = "", self[37] = "";
+    json_t *answer = json_object(), *members = json_array(), *m;
+    size_t i;
+    api->cluster->ids(api->cluster->ctx, cluster, self);
+    if (kap_request_is_inner(rq))
+        json_array_append_new(members, own_figures(api, self));
+    else
+        api->cluster->members(api->cluster->ctx, add_member, &(struct listing){ .members = members });
+    json_array_foreach(members, i, m)
+    {
+        const char *id = json_string_value(json_object_get(m, "id"));
+        if (!id)
+            break;
+        const bool is_self = strcmp(id, self) == 0;
+        const bool lives = strcmp(json_string_value(json_object_get(m, "status")), "alive") == 0;
+        json_t *figures = is_self ? own_figures(api, self) : lives ? their_figures(api, id) : NULL;
+        if (!is_self)
+            recall(api, id, m, figures);
+        json_object_update(m, figures);
+        json_object_set_new(m, "asked", json_boolean(is_self));
+        json_decref(figures);
+    }
+    if (!kap_request_is_inner(rq))
+        add_behind(api, members);
+    json_object_set_new(answer, "members", members);
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+}
+
+/* --- the log --- */
+
+struct notes {
+    struct kap_json j;
+    char self[37];
+    struct kap_str name;
+    size_t n, most;
+};
+
+static bool add_note(void *ctx, const struct kap_api_note *n)
+{
+    struct notes *l = ctx;
+    if (l->n++ >= l->most)
+        return false;
+    kap_json_object(&l->j);
+    kap_json_key(&l->j, "time");
+    kap_json_time(&l->j, n->at_ns);
+    kap_json_key(&l->j, "member");
+    kap_json_cstr(&l->j, l->self);
+    kap_json_key(&l->j, "name");
+    kap_json_str(&l->j, l->name);
+    kap_json_key(&l->j, "level");
+    kap_json_str(&l->j, n->level);
+    kap_json_key(&l->j, "text");
+    kap_json_str(&l->j, n->text);
+    kap_json_key(&l->j, "fields");
+    kap_json_raw(&l->j, n->fields);
+    kap_json_object_end(&l->j);
+    return true;
+}
+
+static void show_log(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_gather g = { .list = "entries", .time = "time" };
+    struct kap_json_tree tree;
+    char cluster[37];
+    if (!kap_query_page(rq, &g.offset, &g.limit))
+        return;
+    struct notes l = { .name = api->hostname, .most = g.offset + g.limit };
+    api->cluster->ids(api->cluster->ctx, cluster, l.self);
+    kap_json_tree_init(&l.j, &tree);
+    kap_json_object(&l.j);
+    kap_json_key(&l.j, "entries");
+    kap_json_array(&l.j);
+    if (api->history.log)
+        api->history.log(api->history.ctx, add_note, &l);
+    kap_json_array_end(&l.j);
+    kap_json_object_end(&l.j);
+    json_t *answer = kap_json_tree_done(&l.j);
+    kap_gather(api, rq, &g, answer);
+    json_object_del(answer, "total");
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+}
+
+const struct kap_route kap_routes_figures[] = {
+    { "GET", "/cluster/figures", show_figures, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "GET", "/cluster/log", show_log, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "offset limit" },
+    { 0 },
+};

@@ -1,0 +1,81 @@
+/* POST /alerts/test/TOPIC/HANDLER: sends a test message by a handler as it is defined, so that a mistake shows before an alert
+ * does. */
+#include "api/console/handler_test.h"
+
+#include "alerts/notify/http_send.h"
+#include "alerts/state/topics.h"
+#include "api/v1/resource.h"
+#include "api/v1/segments.h"
+#include "base/mem.h"
+#include "api/console/routes.h"
+
+/* Its topic and ID belong to no alert. */
+static struct kap_event *test_event(const struct kap_api *api, const struct kap_handler *h)
+{
+    struct kap_event *ev = kap_event_new();
+    ev->topic = KAP_STR("test");
+    ev->task = ev->node = ev->run = ev->name = ev->group = ev->category = KAP_STR("");
+    ev->id = KAP_STR("test");
+    ev->message = kap_str(
+        kap_arena_printf(ev->arena, "Test message of Kapacitor to the handler %.*s", KAP_STR_ARG(h->id)));
+    ev->details = ev->message;
+    ev->level = KAP_LEVEL_CRITICAL;
+    ev->time_ns = kap_clock_wall(api->clock);
+    return ev;
+}
+
+static void reply_result(struct kap_request *rq, enum kap_verdict verdict, const struct kap_error *err)
+{
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "success");
+    kap_json_bool(&j, verdict == KAP_SENT);
+    kap_json_key(&j, "message");
+    kap_json_cstr(&j, verdict == KAP_SENT ? "" : err->msg);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* A service with incidents is sent the end of the one that this opens. */
+enum kap_verdict kap_handler_send_test(const struct kap_api *api, const struct kap_handler *h, struct kap_error *err)
+{
+    struct kap_handler_env env;
+    struct kap_event *ev = test_event(api, h);
+    kap_topics_env(api->topics, h->type, &env);
+    env.links.is_summary = true; /* there is no alert that a link could lead to */
+    enum kap_verdict verdict = kap_handler_attempt(h->type, h->options, &env, ev, err);
+    if (verdict == KAP_SENT && h->type->deliver == KAP_DELIVER_INCIDENT) {
+        ev->previous = ev->level;
+        ev->level = KAP_LEVEL_OK;
+        verdict = kap_handler_attempt(h->type, h->options, &env, ev, err);
+    }
+    kap_event_unref(ev);
+    return verdict;
+}
+
+static void test(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_str raw = kap_raw_tail(rq);
+    const struct kap_str topic = kap_cut_segment(rq, &raw, NULL), id = kap_unescaped(rq, raw);
+    struct kap_handler *h = kap_topics_handler(api->topics, topic, id);
+    if (!h) {
+        kap_reply_error(rq, 404, "topic \"%.*s\" has no handler \"%.*s\"", KAP_STR_ARG(topic), KAP_STR_ARG(id));
+    } else if (h->type->escalates) {
+        kap_reply_error(rq, 400, "test the people of the schedule instead: kapacitor oncall test PERSON");
+    } else if (h->type->internal) {
+        kap_reply_error(rq, 400,
+                        "a handler of the kind %s sends nothing itself: test those of the topic it publishes to",
+                        h->type->kind);
+    } else {
+        struct kap_error err = { 0 };
+        reply_result(rq, kap_handler_send_test(api, h, &err), &err);
+    }
+    kap_handler_unref(h);
+}
+
+const struct kap_route kap_routes_handler_test[] = {
+    { "POST", "/alerts/test/", test, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};

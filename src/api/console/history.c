@@ -1,0 +1,154 @@
+/* /alerts/history: changes of alerts, looking back. */
+#include "api/v1/gather.h"
+#include "api/console/history.h"
+#include "api/v1/resource.h"
+
+#include "alerts/state/filter.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "api/console/routes.h"
+
+enum { USUAL_ROWS = 50, MOST_ROWS = 1000, MOST_BACK = 100000 };
+
+/* --- parameters --- */
+
+static bool read_time(struct kap_request *rq, const char *name, int64_t *ret)
+{
+    const struct kap_str v = kap_request_query(rq, name);
+    struct kap_error err;
+    if (v.n == 0 || kap_time_parse_rfc3339(v, ret, &err) == KAP_OK)
+        return true;
+    kap_reply_error(rq, 400, "%s: %s", name, err.msg);
+    return false;
+}
+
+bool kap_query_page(struct kap_request *rq, size_t *offset, size_t *limit)
+{
+    int64_t from = 0, n = USUAL_ROWS;
+    if (!kap_query_int(rq, "offset", &from) || !kap_query_int(rq, "limit", &n))
+        return false;
+    *offset = (size_t)from;
+    *limit = (size_t)n;
+    if (from >= 0 && from <= MOST_BACK && n >= 0 && n <= (kap_request_is_inner(rq) ? MOST_BACK + MOST_ROWS : MOST_ROWS))
+        return true;
+    kap_reply_error(rq, 400, "offset must be from 0 to %d, limit from 0 to %d", MOST_BACK, MOST_ROWS);
+    return false;
+}
+
+bool kap_query_range(const struct kap_api *api, struct kap_request *rq, int64_t *from_ns, int64_t *to_ns)
+{
+    *from_ns = kap_clock_wall(api->clock) - 24 * KAP_HOUR;
+    *to_ns = INT64_MAX;
+    return read_time(rq, "from", from_ns) && read_time(rq, "to", to_ns);
+}
+
+/* --- the list --- */
+
+struct listing {
+    struct kap_json j;
+    const struct kap_alert_filter *filter;
+    size_t n, most;
+};
+
+static void text(struct kap_json *j, const char *key, struct kap_str s)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, s);
+}
+
+static void write_end(struct kap_json *j, const struct kap_board_alert *a)
+{
+    KAP_AUTO_BUF struct kap_buf open_for = { 0 };
+    kap_duration_format_go(&open_for, KAP_MAX(a->time_ns - a->open_ns, 0));
+    text(j, "open-for", kap_buf_str(&open_for));
+    text(j, "was", kap_str(kap_level_name(a->worst)));
+    if (a->by_ns == 0)
+        return;
+    kap_json_key(j, "by");
+    kap_json_object(j);
+    text(j, "name", a->by);
+    if (a->note.n)
+        text(j, "note", a->note);
+    kap_json_object_end(j);
+}
+
+static void write_change(struct kap_json *j, const struct kap_api_change *c)
+{
+    const struct kap_board_alert *a = &c->alert;
+    kap_json_object(j);
+    kap_json_key(j, "time");
+    kap_json_time(j, a->time_ns);
+    text(j, "topic", kap_sym_str(a->topics[0]));
+    text(j, "id", a->id);
+    text(j, "task", a->task);
+    text(j, "level", kap_str(kap_level_name(a->level)));
+    text(j, "previous", kap_str(kap_level_name(a->previous)));
+    text(j, "message", a->message);
+    kap_alert_data_json(a, j);
+    kap_json_key(j, "silenced");
+    kap_json_bool(j, c->silenced);
+    if (a->level == KAP_LEVEL_OK)
+        write_end(j, a);
+    kap_json_object_end(j);
+}
+
+static bool take(void *ctx, const struct kap_api_change *c)
+{
+    struct listing *l = ctx;
+    if (kap_alert_filter_fits(l->filter, &c->alert) && l->n++ < l->most)
+        write_change(&l->j, c);
+    return true;
+}
+
+static void list_changes(void *ctx, struct kap_request *rq)
+{
+    static const char *const same[] = { "topic", "id", "level", NULL };
+    const struct kap_api *api = ctx;
+    struct kap_api_history_query q = { .event = kap_request_query(rq, "event"),
+                                       .topic = kap_request_query(rq, "topic"),
+                                       .task = kap_request_query(rq, "task") };
+    struct kap_gather g = { .list = "changes", .time = "time", .same = same };
+    struct kap_alert_filter *filter;
+    struct kap_error err;
+    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_query_page(rq, &g.offset, &g.limit))
+        return;
+    if (kap_alert_filter_new(kap_request_query(rq, "filter"), &filter, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    struct kap_json_tree tree;
+    struct listing l = { .filter = filter, .most = g.offset + g.limit };
+    kap_json_tree_init(&l.j, &tree);
+    kap_json_object(&l.j);
+    kap_json_key(&l.j, "from");
+    kap_json_time(&l.j, q.from_ns);
+    if (q.to_ns != INT64_MAX) {
+        kap_json_key(&l.j, "to");
+        kap_json_time(&l.j, q.to_ns);
+    }
+    const int64_t since_ns = api->history.read ? api->history.known_since(api->history.ctx) : 0;
+    if (since_ns) {
+        kap_json_key(&l.j, "known-since");
+        kap_json_time(&l.j, since_ns);
+    }
+    kap_json_key(&l.j, "changes");
+    kap_json_array(&l.j);
+    if (api->history.read)
+        api->history.read(api->history.ctx, &q, &l, take, NULL);
+    kap_json_array_end(&l.j);
+    kap_json_key(&l.j, "total");
+    kap_json_u64(&l.j, l.n);
+    kap_json_object_end(&l.j);
+    kap_alert_filter_free(filter);
+    json_t *answer = kap_json_tree_done(&l.j);
+    kap_gather(api, rq, &g, answer);
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+}
+
+const struct kap_route kap_routes_history[] = {
+    { "GET", "/alerts/history", list_changes, KAP_FOR_API | KAP_ROUTE_WAITS, 0,
+      "event topic task filter from to offset limit" },
+    { 0 },
+};

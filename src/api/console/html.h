@@ -1,0 +1,12 @@
+/* Pieces of HTML that the server writes itself. Texts come from data: they stay text.
+ * Ownership: the buffer is the caller's. Threads: none of its own. */
+#ifndef KAP_API_CONSOLE_HTML_H
+#define KAP_API_CONSOLE_HTML_H
+
+#include "base/buf.h"
+
+void kap_html_text(struct kap_buf *out, struct kap_str s);    /* also for attributes */
+void kap_html_segment(struct kap_buf *out, struct kap_str s); /* of an address, as encodeURIComponent() writes it */
+void kap_html_span(struct kap_buf *out, int64_t ns);          /* "31 min" */
+
+#endif

@@ -1,0 +1,266 @@
+#include "api/console/incident_json.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+
+enum { PEOPLE = 16, NAMED = 3, POINTS = 61, LINES = 200 }; /* LINES: the latest ones of a timeline */
+#define TOGETHER_NS KAP_MINUTE                             /* what happens in this time is one line of the timeline */
+
+static void text(struct kap_json *j, const char *key, struct kap_str s)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, s);
+}
+
+static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
+{
+    if (time_ns == 0)
+        return;
+    kap_json_key(j, key);
+    kap_json_time(j, time_ns);
+}
+
+static void number(struct kap_json *j, const char *key, size_t n)
+{
+    kap_json_key(j, key);
+    kap_json_u64(j, n);
+}
+
+/* --- the alerts of the board --- */
+
+static bool has_alert(void *ctx, const struct kap_problem *p)
+{
+    const struct kap_board_alert *a = kap_board_find(ctx, kap_sym_str(p->topic), p->id);
+    return a && !a->ended_ns;
+}
+
+void incident_view(const struct kap_api *api, struct kap_arena *arena, struct incident_view *ret)
+{
+    const struct kap_alert_query every = { .state = KAP_STR("free,taken,ended,silenced") };
+    *ret = (struct incident_view){ .n = 0 };
+    (void)alert_select(api, &every, arena, &ret->alerts, NULL); /* cannot fail, as the query is right */
+    if (api->board)
+        kap_incidents_check(api->incidents, has_alert, api->board, ret->alerts.now_ns);
+    ret->rows = alert_by_incident(&ret->alerts, &ret->nrows);
+    ret->all = kap_incidents_all(api->incidents, &ret->n);
+}
+
+void incident_view_done(struct incident_view *v)
+{
+    alert_select_done(&v->alerts);
+}
+
+const struct alert_row *incident_row(const struct incident_view *v, const struct kap_incident *in)
+{
+    size_t low = 0, high = v->nrows;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if ((uintptr_t)v->rows[middle].incident < (uintptr_t)in)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low < v->nrows && v->rows[low].incident == in ? &v->rows[low] : NULL;
+}
+
+bool incident_is_open(const struct incident_view *v, const struct kap_incident *in)
+{
+    const struct alert_row *row = incident_row(v, in);
+    return row && row->items[0].state != KAP_ALERT_ENDED;
+}
+
+/* --- who took them --- */
+
+struct people {
+    struct person {
+        struct kap_str name, note;
+        int64_t since_ns;
+    } v[PEOPLE];
+    size_t n;
+};
+
+static void add_person(struct people *p, struct kap_str name, struct kap_str note, int64_t since_ns)
+{
+    size_t i = 0;
+    while (i < p->n && !kap_str_eq(p->v[i].name, name))
+        i++;
+    if (since_ns == 0 || i == PEOPLE)
+        return;
+    if (i == p->n)
+        p->v[p->n++] = (struct person){ name, note, since_ns };
+    p->v[i].since_ns = KAP_MIN(p->v[i].since_ns, since_ns);
+    p->v[i].note = note.n ? note : p->v[i].note;
+}
+
+static int earliest_first(const void *x, const void *y)
+{
+    const struct person *a = x, *b = y;
+    return (a->since_ns > b->since_ns) - (a->since_ns < b->since_ns);
+}
+
+static void find_people(const struct incident_view *v, const struct kap_incident *in, struct people *ret)
+{
+    const struct alert_row *row = incident_row(v, in);
+    ret->n = 0;
+    for (const struct kap_problem *p = in->first; p; p = p->next)
+        add_person(ret, p->by, p->note, p->by_ns);
+    for (size_t i = 0; row && i < row->n; i++)
+        add_person(ret, row->items[i].by, row->items[i].note, row->items[i].by_ns);
+    qsort(ret->v, ret->n, sizeof *ret->v, earliest_first);
+}
+
+/* --- the incident --- */
+
+void incident_json(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
+{
+    static const char *const states[] = { "free", "taken", "ended", "silenced" };
+    const struct alert_row *row = incident_row(v, in);
+    const bool is_open = incident_is_open(v, in);
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    struct people people;
+    size_t open = 0;
+    for (size_t i = 0; row && i < row->n; i++)
+        open += row->items[i].state != KAP_ALERT_ENDED;
+    kap_incident_name(v->alerts.api->incidents, in, &name);
+    kap_json_object(j);
+    text(j, "id", kap_str(in->id));
+    text(j, "name", kap_buf_str(&name));
+    text(j, "level", kap_str(kap_level_name(in->level)));
+    text(j, "state", kap_str(states[is_open ? row->items[0].state : KAP_ALERT_ENDED]));
+    time_member(j, "begun", in->begun_ns);
+    time_member(j, "ended", is_open ? 0 : in->ended_ns);
+    number(j, "alerts", in->nalerts);
+    number(j, "open", open);
+    number(j, "times", in->times);
+    find_people(v, in, &people);
+    kap_json_key(j, "by");
+    kap_json_array(j);
+    for (size_t i = 0; i < people.n; i++) {
+        kap_json_object(j);
+        text(j, "name", people.v[i].name);
+        time_member(j, "since", people.v[i].since_ns);
+        if (people.v[i].note.n)
+            text(j, "note", people.v[i].note);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+/* --- its timeline --- */
+
+struct moment { /* alerts that began or ended together */
+    int64_t time_ns;
+    enum kap_level level; /* OK: they ended */
+    struct kap_str id;
+};
+
+static int by_time(const void *x, const void *y)
+{
+    const struct moment *a = x, *b = y;
+    const bool a_ends = a->level == KAP_LEVEL_OK, b_ends = b->level == KAP_LEVEL_OK;
+    if (a->time_ns != b->time_ns)
+        return a->time_ns < b->time_ns ? -1 : 1;
+    return a_ends != b_ends ? (a_ends ? 1 : -1) : kap_str_cmp(a->id, b->id);
+}
+
+static void write_moments(const struct moment *v, size_t n, struct kap_json *j)
+{
+    enum kap_level level = KAP_LEVEL_OK;
+    for (size_t i = 0; i < n; i++)
+        level = KAP_MAX(level, v[i].level);
+    kap_json_object(j);
+    time_member(j, "time", v[0].time_ns);
+    text(j, "what", kap_str(level == KAP_LEVEL_OK ? "ended" : "began"));
+    text(j, "level", kap_str(kap_level_name(level)));
+    number(j, "count", n);
+    kap_json_key(j, "alerts");
+    kap_json_array(j);
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED); i++)
+        kap_json_str(j, v[i].id);
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}
+
+/* Those that begin or end within a minute, from the first one on. */
+static size_t count_together(const struct moment *v, size_t n)
+{
+    size_t i = 1;
+    while (i < n && (v[i].level == KAP_LEVEL_OK) == (v[0].level == KAP_LEVEL_OK) &&
+           v[i].time_ns - v[0].time_ns <= TOGETHER_NS)
+        i++;
+    return i;
+}
+
+static void write_people(const struct people *people, struct kap_json *j)
+{
+    for (size_t i = 0; i < people->n; i++) {
+        kap_json_object(j);
+        time_member(j, "time", people->v[i].since_ns);
+        text(j, "what", KAP_STR("taken"));
+        text(j, "by", people->v[i].name);
+        if (people->v[i].note.n)
+            text(j, "note", people->v[i].note);
+        kap_json_object_end(j);
+    }
+}
+
+void incident_timeline(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
+{
+    KAP_AUTO_FREE struct moment *all = KAP_ARRAY(struct moment, 2 * in->nproblems);
+    struct people people;
+    size_t n = 0, lines = 0;
+    for (const struct kap_problem *p = in->first; p; p = p->next) {
+        all[n++] = (struct moment){ p->begun_ns, p->level, p->id };
+        if (p->ended_ns)
+            all[n++] = (struct moment){ p->ended_ns, KAP_LEVEL_OK, p->id };
+    }
+    qsort(all, n, sizeof *all, by_time);
+    for (size_t i = 0; i < n; i += count_together(&all[i], n - i))
+        lines++;
+    kap_json_key(j, "timeline");
+    kap_json_array(j);
+    for (size_t i = 0, count; i < n; i += count, lines--) {
+        count = count_together(&all[i], n - i);
+        if (lines <= LINES)
+            write_moments(&all[i], count, j);
+    }
+    find_people(v, in, &people);
+    write_people(&people, j);
+    kap_json_array_end(j);
+}
+
+/* --- how it developed --- */
+
+struct curve {
+    int64_t from_ns, step_ns;
+    int64_t changes[POINTS + 1]; /* since the point before */
+};
+
+static void add_change(struct curve *c, int64_t time_ns, int64_t change)
+{
+    const int64_t i = (time_ns - c->from_ns + c->step_ns - 1) / c->step_ns;
+    c->changes[KAP_MIN(KAP_MAX(i, 0), (int64_t)POINTS)] += change;
+}
+
+void incident_curve(const struct incident_view *v, const struct kap_incident *in, struct kap_json *j)
+{
+    const int64_t to_ns = KAP_MAX(in->ended_ns ? in->ended_ns : v->alerts.now_ns, in->begun_ns);
+    struct curve c = { .step_ns = KAP_MAX((to_ns - in->begun_ns) / 10 * 11, KAP_MINUTE) / (POINTS - 1) };
+    int64_t open = 0;
+    c.from_ns = to_ns - c.step_ns * (POINTS - 1);
+    for (const struct kap_problem *p = in->first; p; p = p->next) {
+        add_change(&c, p->begun_ns, 1);
+        if (p->ended_ns)
+            add_change(&c, p->ended_ns, -1);
+    }
+    kap_json_key(j, "curve");
+    kap_json_object(j);
+    time_member(j, "from", c.from_ns);
+    time_member(j, "to", to_ns);
+    kap_json_key(j, "counts");
+    kap_json_array(j);
+    for (size_t i = 0; i < POINTS; i++)
+        kap_json_i64(j, open += c.changes[i]);
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}

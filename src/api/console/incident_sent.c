@@ -1,0 +1,145 @@
+#include "api/console/incident_sent.h"
+
+#include "alerts/state/topics.h"
+#include "base/json.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "alerts/incidents/incidents.h"
+
+enum { MOST = 100000 }; /* notifications that are looked at, the latest ones */
+
+struct notification {
+    struct kap_str event;
+    const struct kap_sym *topic, *handler;
+    const char *kind;
+    int64_t time_ns, at_ns;
+    bool sent;
+};
+
+struct reading {
+    struct kap_arena *arena;
+    struct notification *v;
+    size_t n, cap;
+};
+
+static bool take(void *ctx, const struct kap_api_delivery *d)
+{
+    struct reading *r = ctx;
+    KAP_GROW(r->v, r->cap, r->n + 1);
+    r->v[r->n++] = (struct notification){ .event = kap_arena_str(r->arena, d->event),
+                                          .topic = kap_sym(d->topic),
+                                          .handler = kap_sym(d->handler),
+                                          .kind = kap_sym(d->kind)->s,
+                                          .time_ns = d->time_ns,
+                                          .at_ns = d->last.at_ns,
+                                          .sent = d->sent };
+    return r->n < MOST;
+}
+
+struct entry { /* of an incident and a handler */
+    const struct notification *any;
+    char incident[KAP_INCIDENT_ID_LEN + 1];
+    int64_t first_ns, last_ns; /* those that were sent */
+    size_t messages, alerts, failed;
+};
+
+static struct entry *entry_of(struct kap_map *all, struct kap_arena *arena, const struct kap_incident *in,
+                              const struct notification *n)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_addf(&key, "%s %u %u", in->id, n->topic->id, n->handler->id);
+    struct entry *e = kap_map_get(all, kap_buf_str(&key));
+    if (e)
+        return e;
+    e = KAP_ARENA_NEW(arena, struct entry);
+    *e = (struct entry){ .any = n };
+    memcpy(e->incident, in->id, sizeof e->incident);
+    (void)kap_map_put(all, kap_buf_str(&key), e);
+    return e;
+}
+
+/* The newest are first. Alerts of one message have the same time. */
+static void count(struct entry *e, const struct notification *n)
+{
+    e->failed += !n->sent;
+    if (!n->sent)
+        return;
+    e->messages += e->messages == 0 || e->first_ns != n->at_ns;
+    e->alerts++;
+    e->first_ns = n->at_ns;
+    e->last_ns = e->last_ns ? e->last_ns : n->at_ns;
+}
+
+/* As the handler is defined now, else as its kind usually is. */
+static const char *receiver_of(const struct kap_api *api, const struct notification *n)
+{
+    struct kap_handler *h = kap_topics_handler(api->topics, kap_sym_str(n->topic), kap_sym_str(n->handler));
+    enum kap_deliver deliver = h ? h->rules.deliver : KAP_DELIVER_ALL;
+    for (const struct kap_handler_type *const *t = api->handler_types; t && *t && !h; t++)
+        deliver = strcmp((*t)->kind, n->kind) == 0 ? (*t)->deliver : deliver;
+    kap_handler_unref(h);
+    return deliver == KAP_DELIVER_NEWEST ? "people" : deliver == KAP_DELIVER_INCIDENT ? "on-call" : "programs";
+}
+
+static void write_entry(struct kap_json *j, const struct kap_api *api, const struct entry *e)
+{
+    const struct {
+        const char *key, *text;
+    } texts[] = { { "incident", e->incident },
+                  { "topic", e->any->topic->s },
+                  { "handler", e->any->handler->s },
+                  { "kind", e->any->kind },
+                  { "to", receiver_of(api, e->any) } };
+    const struct {
+        const char *key;
+        size_t n;
+    } numbers[] = { { "messages", e->messages }, { "alerts", e->alerts }, { "failed", e->failed } };
+    kap_json_object(j);
+    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
+        kap_json_key(j, texts[i].key);
+        kap_json_cstr(j, texts[i].text);
+    }
+    kap_json_key(j, "first");
+    kap_json_time(j, e->messages ? e->first_ns : e->any->at_ns);
+    kap_json_key(j, "last");
+    kap_json_time(j, e->messages ? e->last_ns : e->any->at_ns);
+    for (size_t i = 0; i < KAP_COUNT(numbers); i++) {
+        kap_json_key(j, numbers[i].key);
+        kap_json_u64(j, numbers[i].n);
+    }
+    kap_json_object_end(j);
+}
+
+json_t *kap_incident_sent(const struct kap_api *api, int64_t from_ns, struct kap_str only)
+{
+    const struct kap_api_history_query q = { .from_ns = from_ns,
+                                             .to_ns = INT64_MAX,
+                                             .event = KAP_STR(""),
+                                             .topic = KAP_STR(""),
+                                             .task = KAP_STR(""),
+                                             .handler = KAP_STR("") };
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct reading r = { .arena = arena };
+    struct kap_map *all = kap_map_new();
+    struct kap_json_tree tree;
+    struct kap_json j;
+    void *e;
+    if (api->history.read)
+        api->history.read(api->history.ctx, &q, &r, NULL, take);
+    kap_incidents_lock(api->incidents); /* not while the history is read, which may take long */
+    const struct kap_incident *wanted = only.n ? kap_incidents_find(api->incidents, only) : NULL;
+    for (size_t i = 0; i < r.n; i++) {
+        const struct kap_incident *in = kap_incidents_at(api->incidents, r.v[i].event, r.v[i].time_ns);
+        if (in && (only.n == 0 || in == wanted))
+            count(entry_of(all, arena, in, &r.v[i]), &r.v[i]);
+    }
+    kap_incidents_unlock(api->incidents);
+    kap_json_tree_init(&j, &tree);
+    kap_json_array(&j);
+    for (size_t i = 0; kap_map_next(all, &i, NULL, &e);)
+        write_entry(&j, api, e);
+    kap_json_array_end(&j);
+    kap_map_free(all);
+    kap_free(r.v);
+    return kap_json_tree_done(&j);
+}

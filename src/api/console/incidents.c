@@ -1,0 +1,272 @@
+/* /alerts/incidents: alerts that belong together, as one incident with a name. /alerts/report: what happened lately, for
+ * who comes on duty. */
+#include "api/v1/gather.h"
+#include "api/v1/resource.h"
+#include "api/console/incident_json.h"
+#include "api/console/incident_sent.h"
+#include "api/console/routes.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "config/definitions/silences.h"
+
+enum { USUAL = 100, MOST = 1000, SENT_MAX = 100000 };
+#define USUAL_LAST_NS (12 * KAP_HOUR)
+#define LAST_MAX_NS (7 * 24 * KAP_HOUR)
+
+/* --- parameters --- */
+
+/* False: answered. */
+static bool read_last(struct kap_request *rq, int64_t usual_ns, int64_t *ret)
+{
+    const struct kap_str last = kap_request_query(rq, "last");
+    struct kap_error err;
+    *ret = usual_ns;
+    if (last.n && kap_duration_parse_influx(last, ret, &err) != KAP_OK) {
+        kap_reply_error(rq, 400, "last: %s", err.msg);
+        return false;
+    }
+    if (*ret >= 0 && *ret <= LAST_MAX_NS)
+        return true;
+    kap_reply_error(rq, 400, "last must be a duration of at most 7d, such as 12h");
+    return false;
+}
+
+static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
+{
+    kap_json_key(j, key);
+    kap_json_time(j, time_ns);
+}
+
+/* --- the list --- */
+
+static void list(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct incident_view v;
+    struct kap_json j;
+    int64_t last_ns, limit = USUAL, offset = 0;
+    size_t total = 0;
+    if (!read_last(rq, 0, &last_ns) || !kap_query_int(rq, "limit", &limit) || !kap_query_int(rq, "offset", &offset))
+        return;
+    if (limit < 0 || limit > MOST || offset < 0) {
+        kap_reply_error(rq, 400, "offset must not be negative, limit must be from 0 to %d", MOST);
+        return;
+    }
+    incident_view(api, kap_request_arena(rq), &v);
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    time_member(&j, "time", v.alerts.now_ns);
+    kap_json_key(&j, "incidents");
+    kap_json_array(&j);
+    for (size_t i = v.n; i-- > 0;) {
+        const struct kap_incident *in = v.all[i];
+        const bool is_wanted = incident_is_open(&v, in) || (last_ns && in->ended_ns >= v.alerts.now_ns - last_ns);
+        total += is_wanted;
+        if (!is_wanted || total <= (size_t)offset || total > (size_t)(offset + limit))
+            continue;
+        incident_json(&v, in, &j);
+        kap_json_object_end(&j);
+    }
+    kap_json_array_end(&j);
+    kap_json_key(&j, "total");
+    kap_json_u64(&j, total);
+    kap_json_object_end(&j);
+    incident_view_done(&v);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* --- notifications, of which each member knows its own --- */
+
+static json_int_t number_in(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+static void add_number(json_t *object, const char *key, json_int_t n)
+{
+    json_object_set_new(object, key, json_integer(number_in(object, key) + n));
+}
+
+/* A request of another member is answered with the notifications of this one alone. */
+static void reply_own(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only)
+{
+    json_t *answer = json_object();
+    json_object_set_new(answer, "sent", kap_incident_sent(api, from_ns, only));
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+}
+
+/* Adds "sent", the list of all members. */
+static void gather_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only,
+                        json_t *answer)
+{
+    const struct kap_gather g = { .list = "sent", .time = "last", .limit = SENT_MAX };
+    json_t *sent = kap_incident_sent(api, from_ns, only);
+    json_object_set_new(answer, "total", json_integer((json_int_t)json_array_size(sent)));
+    json_object_set_new(answer, "sent", sent);
+    kap_gather(api, rq, &g, answer);
+    json_object_del(answer, "total");
+}
+
+/* Messages to people, calls of services with incidents, and notifications that failed. */
+static void count_sent(json_t *to, const json_t *entry)
+{
+    const char *receiver = json_string_value(json_object_get(entry, "to"));
+    if (receiver && strcmp(receiver, "people") == 0)
+        add_number(to, "messages", number_in(entry, "messages"));
+    if (receiver && strcmp(receiver, "on-call") == 0)
+        add_number(to, "pages", number_in(entry, "messages"));
+    add_number(to, "failed", number_in(entry, "failed"));
+}
+
+/* --- one --- */
+
+static bool answer_one(const struct kap_api *api, struct kap_request *rq, struct kap_str id, json_t **ret,
+                       int64_t *begun_ns)
+{
+    struct incident_view v;
+    struct kap_json_tree tree;
+    struct kap_json j;
+    incident_view(api, kap_request_arena(rq), &v);
+    const struct kap_incident *in = kap_incidents_find(api->incidents, id);
+    if (in) {
+        KAP_AUTO_BUF struct kap_buf reason = { 0 };
+        *begun_ns = in->begun_ns;
+        kap_json_tree_init(&j, &tree);
+        incident_json(&v, in, &j);
+        kap_incident_reason(api->incidents, in, &reason);
+        if (reason.n) {
+            kap_json_key(&j, "reason");
+            kap_json_str(&j, kap_buf_str(&reason));
+        }
+        incident_timeline(&v, in, &j);
+        incident_curve(&v, in, &j);
+        kap_json_object_end(&j);
+        *ret = kap_json_tree_done(&j);
+    }
+    incident_view_done(&v);
+    return in;
+}
+
+static void show(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str id = kap_request_tail(rq);
+    json_t *answer, *entry;
+    int64_t begun_ns;
+    size_t i;
+    if (!answer_one(api, rq, id, &answer, &begun_ns)) {
+        kap_reply_error(rq, 404, "there is no incident \"%.*s\"", KAP_STR_ARG(id));
+        return;
+    }
+    if (kap_request_is_inner(rq)) {
+        json_decref(answer);
+        reply_own(api, rq, begun_ns, id);
+        return;
+    }
+    gather_sent(api, rq, begun_ns, id, answer);
+    json_array_foreach(json_object_get(answer, "sent"), i, entry) count_sent(answer, entry);
+    kap_reply_tree(rq, answer);
+    json_decref(answer);
+}
+
+/* --- the report --- */
+
+struct ending {
+    int64_t now_ns, until_ns;
+    size_t n;
+};
+
+static void count_ending(void *ctx, const struct kap_silence *s)
+{
+    struct ending *e = ctx;
+    e->n += !s->is_on_it && s->expires_ns > e->now_ns && s->expires_ns <= e->until_ns;
+}
+
+/* Returns the incidents by their ID, to which the notifications are added. */
+static json_t *write_incidents(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, json_t *answer)
+{
+    struct incident_view v;
+    json_t *open = json_array(), *ended = json_array(), *by_id = json_object();
+    incident_view(api, kap_request_arena(rq), &v);
+    for (size_t i = v.n; i-- > 0;) {
+        const struct kap_incident *in = v.all[i];
+        const bool is_open = incident_is_open(&v, in);
+        struct kap_json_tree tree;
+        struct kap_json j;
+        if (!is_open && in->ended_ns < from_ns)
+            continue;
+        kap_json_tree_init(&j, &tree);
+        incident_json(&v, in, &j);
+        kap_json_object_end(&j);
+        json_t *object = kap_json_tree_done(&j);
+        json_object_set(by_id, in->id, object);
+        json_array_append_new(is_open ? open : ended, object);
+    }
+    incident_view_done(&v);
+    json_object_set_new(answer, "open", open);
+    json_object_set_new(answer, "ended", ended);
+    return by_id;
+}
+
+/* An incident may have had another ID at the member that reports the notification. */
+static json_t *incident_of(const struct kap_api *api, const json_t *by_id, const json_t *entry)
+{
+    const char *id = json_string_value(json_object_get(entry, "incident"));
+    json_t *object = id ? json_object_get(by_id, id) : NULL;
+    if (object || !id)
+        return object;
+    kap_incidents_lock(api->incidents);
+    const struct kap_incident *in = kap_incidents_find(api->incidents, kap_str(id));
+    object = in ? json_object_get(by_id, in->id) : NULL;
+    kap_incidents_unlock(api->incidents);
+    return object;
+}
+
+static void report(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    int64_t last_ns;
+    if (!read_last(rq, USUAL_LAST_NS, &last_ns))
+        return;
+    struct ending ending = { .now_ns = kap_clock_wall(api->clock) };
+    const int64_t from_ns = ending.now_ns - last_ns;
+    ending.until_ns = ending.now_ns + last_ns;
+    if (kap_request_is_inner(rq)) {
+        reply_own(api, rq, from_ns, KAP_STR(""));
+        return;
+    }
+    struct kap_json_tree tree;
+    struct kap_json j;
+    size_t i;
+    kap_json_tree_init(&j, &tree);
+    kap_json_object(&j);
+    time_member(&j, "from", from_ns);
+    time_member(&j, "to", ending.now_ns);
+    kap_json_object_end(&j);
+    json_t *answer = kap_json_tree_done(&j), *entry;
+    json_t *by_id = write_incidents(api, rq, from_ns, answer);
+    gather_sent(api, rq, from_ns, KAP_STR(""), answer);
+    json_array_foreach(json_object_get(answer, "sent"), i, entry)
+    {
+        json_t *incident = incident_of(api, by_id, entry);
+        if (incident)
+            count_sent(incident, entry);
+        count_sent(answer, entry);
+    }
+    json_object_del(answer, "sent");
+    if (api->silences)
+        kap_silences_each(kap_stored_silences_registry(api->silences), count_ending, &ending);
+    json_object_set_new(answer, "silences-ending", json_integer((json_int_t)ending.n));
+    kap_reply_tree(rq, answer);
+    json_decref(by_id);
+    json_decref(answer);
+}
+
+const struct kap_route kap_routes_incidents[] = {
+    { "GET", "/alerts/incidents", list, KAP_FOR_API, 0, "last offset limit" },
+    { "GET", "/alerts/incidents/", show, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "limit" },
+    { "GET", "/alerts/report", report, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "last limit" },
+    { 0 },
+};

@@ -1,0 +1,229 @@
+/* /oncall: who is on call; people, schedules and overrides. */
+#include "alerts/oncall/oncall.h"
+
+#include "api/v1/resource.h"
+#include "api/v1/segments.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "api/console/handler_test.h"
+#include "api/console/history.h"
+#include "api/console/routes.h"
+
+static const char *const folders[KAP_ONCALL_KINDS] = { "people", "schedules", "overrides" };
+
+static void overview(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_oncall_json(api->oncall, &j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* "/oncall/people/ann": the kind and "ann". False: answered. */
+static bool read_target(struct kap_request *rq, enum kap_oncall_kind *kind, struct kap_str *id, struct kap_str *more)
+{
+    struct kap_str raw = kap_raw_tail(rq);
+    const struct kap_str folder = kap_cut_segment(rq, &raw, NULL);
+    *id = kap_cut_segment(rq, &raw, NULL);
+    *more = kap_unescaped(rq, raw);
+    for (int k = 0; k < KAP_ONCALL_KINDS; k++)
+        if (kap_str_is(folder, folders[k])) {
+            *kind = (enum kap_oncall_kind)k;
+            return true;
+        }
+    kap_reply_error(rq, 404, "/oncall has people, schedules and overrides, not \"%.*s\"", KAP_STR_ARG(folder));
+    return false;
+}
+
+/* Options may contain the keys of services. */
+static void hide_options(const json_t *person)
+{
+    json_t *contact;
+    size_t i;
+    json_array_foreach(json_object_get(person, "contacts"), i, contact)
+        json_object_set_new(contact, "options", json_object());
+}
+
+static void show_definition(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind,
+                            struct kap_str id)
+{
+    json_t *json = kap_oncall_get(api->oncall, kind, id);
+    if (!json) {
+        kap_reply_error(rq, 404, "there is no \"%.*s\" in /oncall/%s", KAP_STR_ARG(id), folders[kind]);
+        return;
+    }
+    if (kap_request_is_reader(rq))
+        hide_options(json);
+    KAP_AUTO_FREE char *text = json_dumps(json, JSON_INDENT(4));
+    json_decref(json);
+    kap_buf_adds(kap_request_out(rq), text);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void show_shifts(const struct kap_api *api, struct kap_request *rq, struct kap_str schedule)
+{
+    const int64_t day_ns = 24 * KAP_HOUR, most_ns = 366 * day_ns;
+    int64_t from_ns, to_ns;
+    struct kap_json j;
+    if (!kap_query_range(api, rq, &from_ns, &to_ns))
+        return;
+    if (!kap_request_has_query(rq, "from"))
+        from_ns = kap_clock_wall(api->clock);
+    if (!kap_request_has_query(rq, "to"))
+        to_ns = from_ns + 14 * day_ns;
+    if (to_ns > from_ns && to_ns - from_ns > most_ns) {
+        kap_reply_error(rq, 400, "from and to may be a year apart at most");
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    const bool found = kap_oncall_shifts_json(api->oncall, schedule, from_ns, to_ns, &j);
+    kap_json_object_end(&j);
+    if (found)
+        kap_reply_body(rq, 200, NULL);
+    else
+        kap_reply_error(rq, 404, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));
+}
+
+static void show(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str ics = KAP_STR(".ics");
+    enum kap_oncall_kind kind;
+    struct kap_str id, more;
+    if (!read_target(rq, &kind, &id, &more))
+        return;
+    if (kind == KAP_ONCALL_SCHEDULE && kap_str_is(more, "shifts")) {
+        show_shifts(api, rq, id);
+    } else if (kind == KAP_ONCALL_SCHEDULE && kap_str_has_suffix(id, ics)) {
+        if (kap_oncall_calendar(api->oncall, kap_strn(id.p, id.n - ics.n), kap_request_out(rq)))
+            kap_reply_body(rq, 200, "text/calendar; charset=utf-8");
+        else
+            kap_reply_error(rq, 404, "there is no schedule \"%.*s\"", (int)(id.n - ics.n), id.p);
+    } else {
+        show_definition(api, rq, kind, id);
+    }
+}
+
+/* The user who is logged in makes an override, unless the request names one. */
+static void add_maker(struct kap_request *rq, json_t *json)
+{
+    const struct kap_str user = kap_request_user(rq);
+    if (user.n && json_is_object(json) && !json_object_get(json, "by"))
+        json_object_set_new(json, "by", json_stringn(user.p, user.n));
+}
+
+static void put(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind, json_t *json)
+{
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
+    struct kap_error err;
+    struct kap_json j;
+    if (kind == KAP_ONCALL_OVERRIDE)
+        add_maker(rq, json);
+    if (kap_request_is_bounded(rq) && kap_oncall_uses_host(json)) {
+        kap_reply_error(rq, 403,
+                        "this uses programs or files of the server, for which the user lacks the permission exec_api");
+        return;
+    }
+    if (kap_oncall_put(api->oncall, kind, json, &id, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "id");
+    kap_json_str(&j, kap_buf_str(&id));
+    if (kind == KAP_ONCALL_SCHEDULE)
+        kap_oncall_problems_json(api->oncall, kap_buf_str(&id), &j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void define(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    enum kap_oncall_kind kind;
+    struct kap_str id, more;
+    struct kap_error err;
+    json_t *json;
+    if (!read_target(rq, &kind, &id, &more))
+        return;
+    if (kap_json_read(body, &json, &err) != KAP_OK) {
+        kap_reply_error(rq, 400, "invalid json: %s", err.msg);
+        return;
+    }
+    put(ctx, rq, kind, json);
+    json_decref(json);
+}
+
+static void drop(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    enum kap_oncall_kind kind;
+    struct kap_str id, more;
+    struct kap_error err;
+    if (!read_target(rq, &kind, &id, &more))
+        return;
+    if (kap_oncall_drop(api->oncall, kind, id, &err) == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_failure(rq, err.status, &err);
+}
+
+/* ---- a test message to each contact of a person ---- */
+
+struct testing {
+    struct kap_arena *arena;
+    struct kap_str ids[16];
+    size_t n;
+};
+
+static void note_contact(void *ctx, struct kap_str contact)
+{
+    struct testing *t = ctx;
+    if (t->n < KAP_COUNT(t->ids))
+        t->ids[t->n++] = kap_arena_str(t->arena, contact);
+}
+
+static void test(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str person = kap_request_tail(rq);
+    struct testing t = { .arena = kap_request_arena(rq) };
+    struct kap_json j;
+    if (!kap_oncall_contacts(api->oncall, person, note_contact, &t)) {
+        kap_reply_error(rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(person));
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "contacts");
+    kap_json_array(&j);
+    for (size_t i = 0; i < t.n; i++) {
+        struct kap_error err = { 0 };
+        struct kap_handler *h = kap_topics_handler(api->topics, KAP_STR(""), t.ids[i]);
+        const bool sent = h && kap_handler_send_test(api, h, &err) == KAP_SENT;
+        kap_handler_unref(h);
+        kap_json_object(&j);
+        kap_json_key(&j, "contact");
+        kap_json_str(&j, t.ids[i]);
+        kap_json_key(&j, "success");
+        kap_json_bool(&j, sent);
+        kap_json_key(&j, "message");
+        kap_json_cstr(&j, sent ? "" : err.msg);
+        kap_json_object_end(&j);
+    }
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_oncall[] = {
+    { "GET", "/oncall", overview, KAP_FOR_API, 0 },
+    { "GET", "/oncall/", show, KAP_FOR_API, 0, "from to" },
+    { "POST", "/oncall/test/", test, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "POST", "/oncall/", define, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "DELETE", "/oncall/", drop, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};

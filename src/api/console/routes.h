@@ -1,0 +1,12 @@
+/* Routes of the API of the web page. They get the struct kap_api as context. */
+#ifndef KAP_API_CONSOLE_ROUTES_H
+#define KAP_API_CONSOLE_ROUTES_H
+
+#include "api/http/httpd.h"
+
+extern const struct kap_route kap_routes_silences[], kap_routes_alert_events[], kap_routes_alert_take[],
+    kap_routes_alert_why[], kap_routes_answers[], kap_routes_handler_test[], kap_routes_session[], kap_routes_changes[],
+    kap_routes_history[], kap_routes_deliveries[], kap_routes_figures[], kap_routes_activity[], kap_routes_watching[],
+    kap_routes_insight[], kap_routes_incidents[], kap_routes_oncall[];
+
+#endif

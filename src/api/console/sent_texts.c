@@ -1,0 +1,91 @@
+#include "api/console/sent_texts.h"
+
+#include "alerts/notify/sent.h"
+#include "base/gotime.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/text.h"
+
+struct rows { /* that have no text yet */
+    struct kap_map *all;
+    struct kap_buf key;
+};
+
+/* What has ended is found by the time of that, all else by that of its event. */
+static struct kap_str key_of(struct rows *r, struct kap_str topic, struct kap_str event, struct kap_str handler,
+                             bool ended, int64_t time_ns)
+{
+    const struct kap_str parts[] = { topic, event, handler };
+    kap_buf_reset(&r->key);
+    for (size_t i = 0; i < KAP_COUNT(parts); i++) {
+        kap_buf_add(&r->key, parts[i]);
+        kap_buf_addc(&r->key, '\0');
+    }
+    kap_buf_addf(&r->key, "%d%lld", ended, (long long)time_ns);
+    return kap_buf_str(&r->key);
+}
+
+static struct kap_str member(const json_t *row, const char *key)
+{
+    const json_t *v = json_object_get(row, key);
+    return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
+}
+
+static void set_text(json_t *row, const char *key, struct kap_str s)
+{
+    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    kap_text_add_valid(&valid, s);
+    json_object_set_new(row, key, json_stringn(valid.n ? valid.p : "", valid.n));
+}
+
+static bool take(void *ctx, const struct kap_api_sent *t)
+{
+    struct rows *r = ctx;
+    for (int ended = 0; ended < 2; ended++) {
+        const struct kap_str key = key_of(r, t->topic, t->event, t->handler, ended, ended ? t->ended_ns : t->time_ns);
+        json_t *row = kap_map_del(r->all, key);
+        if (!row)
+            continue;
+        if (t->to.n)
+            set_text(row, "to", t->to);
+        set_text(row, "body", t->text);
+        if (t->bytes > KAP_SENT_BYTES)
+            json_object_set_new(row, "body-bytes", json_integer((json_int_t)t->bytes));
+    }
+    return kap_map_len(r->all) > 0;
+}
+
+void kap_sent_texts_add(const struct kap_api *api, const struct kap_api_history_query *q, json_t *deliveries)
+{
+    struct rows r = { .all = kap_map_new() };
+    struct kap_api_history_query wanted = *q;
+    json_t *row;
+    size_t i;
+    json_array_foreach(deliveries, i, row)
+    {
+        int64_t time_ns = 0;
+        const bool ended = json_object_get(row, "ended") != NULL;
+        if (kap_time_parse_rfc3339(member(row, ended ? "ended" : "time"), &time_ns, NULL) != KAP_OK)
+            continue;
+        (void)kap_map_put(
+            r.all, key_of(&r, member(row, "topic"), member(row, "event"), member(row, "handler"), ended, time_ns), row);
+        if (!ended)
+            wanted.from_ns = 0; /* it may have been tried for days */
+    }
+    if (api->history.sent && kap_map_len(r.all))
+        api->history.sent(api->history.ctx, &wanted, take, &r);
+    kap_map_free(r.all);
+    kap_buf_done(&r.key);
+}
+
+void kap_sent_texts_remove(json_t *deliveries)
+{
+    json_t *row;
+    size_t i;
+    json_array_foreach(deliveries, i, row)
+    {
+        json_object_del(row, "to");
+        json_object_del(row, "body");
+        json_object_del(row, "body-bytes");
+    }
+}

@@ -1,0 +1,171 @@
+/* Signing in with a cookie, for pages: POST /login, POST /logout, GET /me. */
+#include "api/v1/resource.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/version.h"
+#include "config/config.h"
+#include "config/definitions/sessions.h"
+#include "api/http/cookie.h"
+#include "api/console/routes.h"
+
+#include <jansson.h>
+
+#define LASTS_NS (7 * 24 * KAP_HOUR)
+
+/* --- the calls --- */
+
+static const struct kap_config_http *http_config(const struct kap_api *api)
+{
+    return api->config ? kap_config_section(api->config, "http") : NULL;
+}
+
+static void write_rights(struct kap_json *j, const struct kap_user *u)
+{
+    const char *names[KAP_PERMISSIONS];
+    const size_t n = kap_permission_names(u->admin ? KAP_PERMIT_ALL | KAP_PERMIT_EXEC : u->permissions, names);
+    kap_json_key(j, "rights");
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++)
+        kap_json_cstr(j, names[i]);
+    kap_json_array_end(j);
+}
+
+static void member(struct kap_json *j, const char *key, struct kap_str value)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, value);
+}
+
+static void flag(struct kap_json *j, const char *key, bool value)
+{
+    kap_json_key(j, key);
+    kap_json_bool(j, value);
+}
+
+static void write_server(const struct kap_api *api, struct kap_json *j)
+{
+    char cluster[37] = "", server[37] = "";
+    if (api->cluster)
+        api->cluster->ids(api->cluster->ctx, cluster, server);
+    kap_json_key(j, "server");
+    kap_json_object(j);
+    member(j, "id", kap_str(server));
+    member(j, "cluster", kap_str(cluster));
+    member(j, "name", api->hostname);
+    member(j, "version", KAP_STR(KAP_VERSION));
+    kap_json_object_end(j);
+}
+
+static void answer_me(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
+{
+    const struct kap_config_http *http = http_config(api);
+    const bool asks = http && http->auth_enabled;
+    struct kap_user u = { .name = name, .admin = !asks };
+    const bool known = name.n && kap_users_get(api->users, name, kap_request_arena(rq), &u, NULL) == KAP_OK;
+    const bool may_change = !asks || (known && (u.admin || u.permissions & KAP_PERMIT_API));
+    const bool may_read = may_change || (known && u.permissions & KAP_PERMIT_READ);
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    flag(&j, "authentication", asks);
+    flag(&j, "signed-in", known);
+    member(&j, "name", known ? u.name : KAP_STR(""));
+    flag(&j, "admin", u.admin);
+    flag(&j, "may-change", may_change);
+    flag(&j, "may-read", may_read);
+    write_rights(&j, &u);
+    if (may_read)
+        write_server(api, &j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void show_me(void *ctx, struct kap_request *rq)
+{
+    if (kap_request_refusal(rq))
+        kap_reply_error(rq, 401, "%s", kap_request_refusal(rq));
+    else
+        answer_me(ctx, rq, kap_request_user(rq));
+}
+
+/* "name=..": an empty value takes it away. */
+static void set_cookie(const struct kap_api *api, struct kap_request *rq, const char *value, int64_t lasts_ns)
+{
+    const struct kap_config_http *http = http_config(api);
+    const bool secure = http && (http->https_enabled || kap_str_has_prefix(http->console_url, KAP_STR("https://")));
+    kap_reply_cookie(rq, kap_arena_printf(kap_request_arena(rq),
+                                          KAP_SESSION_COOKIE "=%s; Path=/; Max-Age=%lld; HttpOnly; SameSite=Strict%s",
+                                          value, (long long)(lasts_ns / KAP_S), secure ? "; Secure" : ""));
+}
+
+static void give_cookie(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
+{
+    const int64_t now_s = kap_clock_wall(api->clock) / KAP_S;
+    char token[KAP_SESSION_TOKEN + 1];
+    struct kap_error err;
+    if (kap_session_begin(api->users, name, now_s, now_s + LASTS_NS / KAP_S, token, &err) == KAP_OK) {
+        set_cookie(api, rq, token, LASTS_NS);
+        answer_me(api, rq, name);
+    } else {
+        kap_reply_error(rq, 500, "%s", err.msg);
+    }
+}
+
+struct attempt {
+    const struct kap_api *api;
+    struct kap_str name, password;
+};
+
+static bool check_password(struct kap_request *rq)
+{
+    const struct attempt *t = kap_request_data(rq);
+    const bool right = kap_users_check(t->api->users, t->name, t->password);
+    if (right) {
+        give_cookie(t->api, rq, t->name);
+    } else {
+        kap_httpd_stats(kap_request_server(rq))->auth_failed++;
+        kap_reply_error(rq, 401, "the name or the password is wrong");
+    }
+    return right;
+}
+
+/* "": it has none that is a text. */
+static struct kap_str text_of(const json_t *json, const char *key, struct kap_arena *arena)
+{
+    const json_t *v = json_object_get(json, key);
+    return json_is_string(v) ? kap_arena_str(arena, kap_strn(json_string_value(v), json_string_length(v)))
+                             : KAP_STR("");
+}
+
+static void login(void *ctx, struct kap_request *rq)
+{
+    struct kap_arena *arena = kap_request_arena(rq);
+    const struct kap_config_http *http = http_config(ctx);
+    const struct kap_str body = kap_request_body(rq);
+    struct attempt *t = KAP_ARENA_NEW(arena, struct attempt);
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    *t = (struct attempt){ ctx, text_of(json, "name", arena), text_of(json, "password", arena) };
+    json_decref(json);
+    if (!http || !http->auth_enabled) {
+        answer_me(ctx, rq, KAP_STR(""));
+    } else if (t->name.n == 0 || t->password.n == 0) {
+        kap_reply_error(rq, 400, "\"name\" and \"password\" are wanted");
+    } else {
+        kap_request_set_data(rq, t);
+        kap_request_check_password(rq, t->name, check_password);
+    }
+}
+
+static void logout(void *ctx, struct kap_request *rq)
+{
+    kap_session_end(((const struct kap_api *)ctx)->users, kap_session_token(rq));
+    set_cookie(ctx, rq, "", 0);
+    kap_reply(rq, 204);
+}
+
+const struct kap_route kap_routes_session[] = {
+    { "POST", "/login", login, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE, 65536, NULL, "name password" },
+    { "POST", "/logout", logout, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 65536 },
+    { "GET", "/me", show_me, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0 },
+    { 0 },
+};

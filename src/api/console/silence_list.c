@@ -1,0 +1,129 @@
+/* Silences as people look through them: a page of those that are not over, the one that ends first before the others. */
+#include "api/console/silence_preview.h"
+
+#include "alerts/silences/silences.h"
+#include "api/v1/resource.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "config/definitions/silences.h"
+
+#include <strings.h>
+
+enum { MOST = 1000 };
+
+struct entry {
+    struct kap_str id;
+    int64_t end_ns;
+    struct kap_buf json;
+};
+
+struct page {
+    struct kap_arena *arena;
+    const char *filter;
+    const struct alert_selection *open;
+    int64_t now_ns;
+    struct entry *v;
+    size_t n, cap;
+    struct kap_map *shown; /* entries by ID */
+};
+
+static void add(struct kap_buf *b, const char *name, struct kap_str value)
+{
+    if (value.n)
+        kap_buf_addf(b, "%s%.*s ", name, KAP_STR_ARG(value));
+}
+
+/* What people read of it, and may look for. */
+static bool is_found(const struct kap_silence *s, const char *filter)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    add(&b, "topic=", s->topic);
+    add(&b, "event=", s->event);
+    for (size_t i = 0; i < s->ntags; i++)
+        kap_buf_addf(&b, "%.*s=%.*s ", KAP_STR_ARG(s->tags[i].key), KAP_STR_ARG(s->tags[i].value));
+    for (size_t i = 0; i < s->nmatchers; i++)
+        kap_buf_addf(&b, "%.*s=%.*s ", KAP_STR_ARG(s->matchers[i].name), KAP_STR_ARG(s->matchers[i].value));
+    for (size_t i = 0; i < s->nalerts; i++)
+        add(&b, "", s->alerts[i].event);
+    add(&b, "", s->comment);
+    add(&b, "", s->author);
+    return b.n && strcasestr(b.p, filter);
+}
+
+static void consider(void *ctx, const struct kap_silence *s)
+{
+    struct page *p = ctx;
+    if (s->is_on_it || s->expires_ns <= p->now_ns || (*p->filter && !is_found(s, p->filter)))
+        return;
+    KAP_GROW(p->v, p->cap, p->n + 1);
+    p->v[p->n++] = (struct entry){ .id = kap_arena_str(p->arena, s->id), .end_ns = s->expires_ns };
+}
+
+static void write(void *ctx, const struct kap_silence *s)
+{
+    const struct page *p = ctx;
+    struct entry *e = kap_map_get(p->shown, s->id);
+    struct kap_json j;
+    if (!e)
+        return;
+    kap_json_init(&j, &e->json, false);
+    kap_json_object(&j);
+    kap_silence_members_json(s, &j);
+    kap_json_key(&j, "state");
+    kap_json_cstr(&j, kap_silence_holds_at(s, p->now_ns) ? "holds" : "pending");
+    kap_json_key(&j, "hits");
+    kap_json_u64(&j, silence_hits(s, p->open));
+    kap_json_object_end(&j);
+}
+
+static int first_to_end(const void *x, const void *y)
+{
+    const struct entry *a = x, *b = y;
+    return a->end_ns != b->end_ns ? (a->end_ns > b->end_ns) - (a->end_ns < b->end_ns) : kap_str_cmp(a->id, b->id);
+}
+
+void silence_list_page(const struct kap_api *api, struct kap_request *rq)
+{
+    struct kap_silences *all = kap_stored_silences_registry(api->silences);
+    struct kap_error err;
+    struct kap_json j;
+    int64_t offset = 0, limit = 0;
+    if (!kap_query_int(rq, "offset", &offset) || !kap_query_int(rq, "limit", &limit))
+        return;
+    if (offset < 0 || limit < 0 || limit > MOST) {
+        kap_reply_error(rq, 400, "offset must be from 0, limit from 0 to %d", MOST);
+        return;
+    }
+    struct alert_selection open;
+    if (alert_select(api, &silence_all_open, kap_request_arena(rq), &open, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    struct page p = { .arena = kap_request_arena(rq), .open = &open, .now_ns = kap_clock_wall(api->clock) };
+    p.filter = kap_arena_str(p.arena, kap_request_query(rq, "filter")).p;
+    kap_silences_each(all, consider, &p);
+    if (p.n)
+        qsort(p.v, p.n, sizeof *p.v, first_to_end);
+    const size_t from = KAP_MIN((size_t)offset, p.n), to = KAP_MIN(p.n, from + (size_t)limit);
+    p.shown = kap_map_new();
+    for (size_t i = from; i < to; i++)
+        (void)kap_map_put(p.shown, p.v[i].id, &p.v[i]);
+    kap_silences_each(all, write, &p);
+    alert_select_done(&open);
+    kap_json_init(&j, kap_request_out(rq), false);
+    kap_json_object(&j);
+    kap_json_key(&j, "total");
+    kap_json_u64(&j, p.n);
+    kap_json_key(&j, "silences");
+    kap_json_array(&j);
+    for (size_t i = from; i < to; i++) {
+        if (p.v[i].json.n) /* it is still there */
+            kap_json_raw(&j, kap_buf_str(&p.v[i].json));
+        kap_buf_done(&p.v[i].json);
+    }
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_map_free(p.shown);
+    kap_free(p.v);
+    kap_reply_body(rq, 200, NULL);
+}

@@ -1,0 +1,303 @@
+#include "api/console/silence_preview.h"
+
+#include "api/v1/resource.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+enum { SHOWN = 200 };
+
+const struct kap_alert_query silence_all_open = { .state = { "free,taken,silenced",
+                                                             sizeof "free,taken,silenced" - 1 } };
+
+/* --- one silence, one alert --- */
+
+enum fit { NO, ANY_LEVEL, YES };
+
+static enum fit fit_by_name(const struct kap_silence *s, const struct kap_board_alert *a, const struct kap_sym *topic)
+{
+    for (size_t i = 0; i < s->nalerts; i++)
+        if (kap_str_eq(s->alerts[i].event, a->id) && kap_str_eq(s->alerts[i].topic, kap_sym_str(topic)))
+            return a->level <= s->alerts[i].level ? YES : ANY_LEVEL;
+    return NO;
+}
+
+static enum fit fit_of(const struct kap_silence *s, const struct kap_board_alert *a)
+{
+    enum fit best = NO;
+    for (size_t i = 0; i < a->ntopics && best != YES; i++) {
+        const struct kap_event ev = alert_as_event(a, a->topics[i]);
+        const enum fit fit = s->nalerts                               ? fit_by_name(s, a, a->topics[i])
+                             : !kap_silence_matches_any_level(s, &ev) ? NO
+                             : kap_silence_matches(s, &ev)            ? YES
+                                                                      : ANY_LEVEL;
+        best = KAP_MAX(best, fit);
+    }
+    return best;
+}
+
+size_t silence_hits(const struct kap_silence *s, const struct alert_selection *open)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < open->n; i++)
+        n += fit_of(s, open->items[i].a) == YES;
+    return n;
+}
+
+/* --- until they are OK --- */
+
+static void name_alert(json_t *list, const struct kap_board_alert *a)
+{
+    for (size_t i = 0; i < a->ntopics; i++) {
+        json_t *entry = json_object();
+        json_object_set_new(entry, "topic", json_string(kap_sym_str(a->topics[i]).p));
+        json_object_set_new(entry, "event", json_stringn(a->id.p, a->id.n));
+        json_array_append_new(list, entry);
+    }
+}
+
+enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_silence *s, json_t *json,
+                                    struct kap_arena *arena, struct kap_error *err)
+{
+    struct alert_selection open;
+    KAP_TRY(alert_select(api, &silence_all_open, arena, &open, err));
+    json_t *list = json_array();
+    for (size_t i = 0; i < open.n; i++)
+        if (fit_of(s, open.items[i].a) == YES)
+            name_alert(list, open.items[i].a);
+    alert_select_done(&open);
+    const size_t n = json_array_size(list);
+    json_object_set_new(json, "alerts", list);
+    if (n == 0)
+        return kap_fail(err, KAP_ESTATE, "no open alert is hit that could become OK: say for how long instead");
+    if (n > KAP_SILENCE_ALERTS)
+        return kap_fail(err, KAP_ELIMIT,
+                        "it would hold until %zu alerts are OK, at most %d can be named: say for how long "
+                        "instead",
+                        n, KAP_SILENCE_ALERTS);
+    return KAP_OK;
+}
+
+/* --- the preview --- */
+
+/* The newest and worst first, as in the list. */
+static int item_cmp(const void *x, const void *y)
+{
+    const struct alert_item *a = x, *b = y;
+    if (a->level != b->level)
+        return a->level > b->level ? -1 : 1;
+    if (a->a->level_ns != b->a->level_ns)
+        return a->a->level_ns > b->a->level_ns ? -1 : 1;
+    return kap_str_cmp(a->a->id, b->a->id);
+}
+
+static void write_rows(const struct kap_silence *s, struct alert_selection *open, enum fit fit, const char *number,
+                       const char *rows, struct kap_json *j)
+{
+    size_t n = 0;
+    kap_json_key(j, rows);
+    kap_json_array(j);
+    for (size_t i = 0; i < open->n; i++) {
+        if (fit_of(s, open->items[i].a) != fit)
+            continue;
+        if (n++ < SHOWN)
+            alert_row_json(open, &(struct alert_row){ .items = &open->items[i], .n = 1 }, NULL, j);
+    }
+    kap_json_array_end(j);
+    kap_json_key(j, number);
+    kap_json_u64(j, n);
+}
+
+static size_t count_fits(const struct kap_silence *s, const struct alert_selection *open, enum fit fit)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < open->n; i++)
+        n += fit_of(s, open->items[i].a) == fit;
+    return n;
+}
+
+/* --- what it would have kept back in the last day --- */
+
+enum { HALF_HOURS = 48, KEPT_SHOWN = 20 };
+
+struct kept_back {
+    const struct kap_silence *s;
+    int64_t from_ns;
+    size_t count, levels[KAP_LEVEL_CRITICAL + 1], half_hours[HALF_HOURS];
+    json_t *alerts; /* by "topic\nid" */
+};
+
+static bool add_kept(void *ctx, const struct kap_api_delivery *d)
+{
+    struct kept_back *k = ctx;
+    const size_t at = (size_t)KAP_MIN((d->last.at_ns - k->from_ns) / (30 * KAP_MINUTE), HALF_HOURS - 1);
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_addf(&key, "%.*s\n%.*s", KAP_STR_ARG(d->topic), KAP_STR_ARG(d->event));
+    json_t *known = json_object_get(k->alerts, key.p);
+    if (!d->sent || !known || !(k->s->levels == 0 || k->s->levels >> d->level & 1))
+        return true;
+    k->count++;
+    k->levels[d->level]++;
+    k->half_hours[at]++;
+    json_object_set_new(known, "count", json_integer(json_integer_value(json_object_get(known, "count")) + 1));
+    return true;
+}
+
+/* Which alerts of the last day it is about: their tags stand with the changes of their levels. */
+static bool note_alert(void *ctx, const struct kap_api_change *c)
+{
+    struct kept_back *k = ctx;
+    if (fit_of(k->s, &c->alert) == NO)
+        return true;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    const struct kap_str topic = kap_sym_str(c->alert.topics[0]);
+    kap_buf_addf(&key, "%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(c->alert.id));
+    if (!json_object_get(k->alerts, key.p))
+        json_object_set_new(k->alerts, key.p,
+                            json_pack("{s:s%, s:s%, s:s%, s:i}", "topic", topic.p, topic.n, "id", c->alert.id.p,
+                                      c->alert.id.n, "message", c->alert.message.p, c->alert.message.n, "count", 0));
+    return true;
+}
+
+/* What another member has delivered; each knows its own. */
+static void add_theirs(struct kept_back *k, const json_t *theirs)
+{
+    const json_t *levels = json_object_get(theirs, "levels"), *halves = json_object_get(theirs, "half-hours"), *v;
+    size_t i;
+    k->count += (size_t)json_integer_value(json_object_get(theirs, "count"));
+    for (int l = KAP_LEVEL_OK; l <= KAP_LEVEL_CRITICAL; l++)
+        k->levels[l] += (size_t)json_integer_value(json_object_get(levels, kap_level_name((enum kap_level)l)));
+    for (i = 0; i < HALF_HOURS; i++)
+        k->half_hours[i] += (size_t)json_integer_value(json_array_get(halves, i));
+    json_array_foreach(json_object_get(theirs, "alerts"), i, v)
+    {
+        KAP_AUTO_BUF struct kap_buf key = { 0 };
+        const char *topic = json_string_value(json_object_get(v, "topic"));
+        const char *id = json_string_value(json_object_get(v, "id"));
+        kap_buf_addf(&key, "%s\n%s", topic ? topic : "", id ? id : "");
+        json_t *known = json_object_get(k->alerts, key.p);
+        const json_int_t n = json_integer_value(json_object_get(known, "count"));
+        if (!known)
+            json_object_set_new(k->alerts, key.p, json_deep_copy(v));
+        else
+            json_object_set_new(known, "count", json_integer(n + json_integer_value(json_object_get(v, "count"))));
+    }
+}
+
+static void ask_others(const struct kap_api *api, struct kap_request *rq, struct kept_back *k)
+{
+    enum { MEMBERS = 128 };
+    char members[MEMBERS][37];
+    const size_t n = api->peers && !kap_request_is_inner(rq) ? api->peers->others(api->peers->ctx, members, MEMBERS)
+                                                             : 0;
+    for (size_t i = 0; i < n; i++) {
+        struct kap_api_answer a = { 0 };
+        struct kap_error err;
+        if (api->peers->ask(api->peers->ctx, members[i], KAP_STR(KAP_HTTP_BASE "/alerts/silences?preview=true"),
+                            kap_request_body(rq), &a, &err) == KAP_OK &&
+            a.status == 200) {
+            json_t *answer = json_loadb(a.body.p ? a.body.p : "", a.body.n, 0, NULL);
+            add_theirs(k, json_object_get(answer, "kept-back"));
+            json_decref(answer);
+        }
+        kap_buf_done(&a.body);
+    }
+}
+
+static int most_first(const void *x, const void *y)
+{
+    const json_int_t a = json_integer_value(json_object_get(*(json_t *const *)x, "count")),
+                     b = json_integer_value(json_object_get(*(json_t *const *)y, "count"));
+    return (a < b) - (a > b);
+}
+
+static void write_most(const struct kept_back *k, struct kap_json *j)
+{
+    KAP_AUTO_FREE json_t **v = KAP_ARRAY(json_t *, json_object_size(k->alerts) + 1);
+    size_t n = 0;
+    const char *key;
+    json_t *one;
+    json_object_foreach(k->alerts, key, one)
+    {
+        if (json_integer_value(json_object_get(one, "count")))
+            v[n++] = one;
+    }
+    qsort(v, n, sizeof *v, most_first);
+    kap_json_key(j, "alerts");
+    kap_json_array(j);
+    for (size_t i = 0; i < KAP_MIN(n, (size_t)KEPT_SHOWN); i++) {
+        char *text = json_dumps(v[i], JSON_COMPACT);
+        kap_json_raw(j, kap_str(text));
+        free(text);
+    }
+    kap_json_array_end(j);
+}
+
+static void write_kept_back(const struct kap_api *api, struct kap_request *rq, const struct kap_silence *s,
+                            struct kap_json *j)
+{
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    struct kept_back k = { .s = s, .from_ns = now_ns - 24 * KAP_HOUR, .alerts = json_object() };
+    const struct kap_api_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
+    api->history.read(api->history.ctx, &q, &k, note_alert, NULL);
+    api->history.read(api->history.ctx, &q, &k, NULL, add_kept);
+    ask_others(api, rq, &k);
+    kap_json_key(j, "kept-back");
+    kap_json_object(j);
+    kap_json_key(j, "from");
+    kap_json_time(j, k.from_ns);
+    kap_json_key(j, "count");
+    kap_json_u64(j, k.count);
+    kap_json_key(j, "levels");
+    kap_json_object(j);
+    for (int l = KAP_LEVEL_CRITICAL; l >= KAP_LEVEL_OK; l--) {
+        kap_json_key(j, kap_level_name((enum kap_level)l));
+        kap_json_u64(j, k.levels[l]);
+    }
+    kap_json_object_end(j);
+    kap_json_key(j, "half-hours");
+    kap_json_array(j);
+    for (size_t i = 0; i < HALF_HOURS; i++)
+        kap_json_u64(j, k.half_hours[i]);
+    kap_json_array_end(j);
+    write_most(&k, j);
+    kap_json_object_end(j);
+    json_decref(k.alerts);
+}
+
+/* Its end does not matter here. */
+static void add_end(json_t *json)
+{
+    if (json_is_object(json) && !json_object_get(json, "expires") && !json_object_get(json, "duration"))
+        json_object_set_new(json, "duration", json_string("1h"));
+}
+
+void silence_preview(const struct kap_api *api, struct kap_request *rq, json_t *json)
+{
+    struct kap_silence s;
+    struct alert_selection open;
+    struct kap_error err;
+    struct kap_json j;
+    add_end(json);
+    if (kap_silence_make(json, kap_clock_wall(api->clock), &s, &err) != KAP_OK) {
+        kap_reply_error(rq, 400, "%s", err.msg);
+        return;
+    }
+    if (alert_select(api, &silence_all_open, kap_request_arena(rq), &open, &err) == KAP_OK) {
+        if (open.n)
+            qsort(open.items, open.n, sizeof *open.items, item_cmp);
+        kap_reply_json(rq, &j);
+        kap_json_object(&j);
+        write_rows(&s, &open, YES, "hits", "events", &j);
+        write_rows(&s, &open, ANY_LEVEL, "loud", "loud-events", &j);
+        kap_json_key(&j, "others");
+        kap_json_u64(&j, count_fits(&s, &open, NO));
+        alert_select_done(&open);
+        if (api->history.read)
+            write_kept_back(api, rq, &s, &j);
+        kap_json_object_end(&j);
+        kap_reply_body(rq, 200, NULL);
+    } else {
+        kap_reply_failure(rq, err.status, &err);
+    }
+    kap_silence_done(&s);
+}

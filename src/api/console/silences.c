@@ -1,0 +1,147 @@
+/* /alerts/silences: made, listed, taken away; and what one would hit before it is made (silence_preview.c). */
+#include "api/console/silence_preview.h"
+
+#include "alerts/silences/silences.h"
+#include "api/console/alert_select.h"
+#include "api/v1/resource.h"
+#include "base/mem.h"
+#include "config/definitions/silences.h"
+#include "api/console/routes.h"
+
+/* --- the list --- */
+
+struct listing {
+    struct kap_json *j;
+    struct alert_selection *open; /* all open alerts; NULL: hits are not asked for */
+    int64_t now_ns;
+};
+
+static void list_silence(void *ctx, const struct kap_silence *s)
+{
+    const struct listing *l = ctx;
+    kap_json_object(l->j);
+    kap_silence_members_json(s, l->j);
+    if (l->open) {
+        const bool over = s->expires_ns <= l->now_ns;
+        kap_json_key(l->j, "state");
+        kap_json_cstr(l->j, over ? "ended" : kap_silence_holds_at(s, l->now_ns) ? "holds" : "pending");
+        kap_json_key(l->j, "hits");
+        kap_json_u64(l->j, over ? 0 : silence_hits(s, l->open));
+    }
+    kap_json_object_end(l->j);
+}
+
+static void list_silences(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct alert_selection open;
+    struct kap_error err;
+    struct kap_json j;
+    struct listing l = { .j = &j, .now_ns = kap_clock_wall(api->clock) };
+    bool hits;
+    if (!kap_query_word(rq, "hits", "false", "true", &hits))
+        return;
+    if (kap_request_has_query(rq, "limit")) {
+        silence_list_page(api, rq);
+        return;
+    }
+    if (hits && alert_select(api, &silence_all_open, kap_request_arena(rq), &open, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    l.open = hits ? &open : NULL;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/alerts/silences");
+    kap_json_key(&j, "silences");
+    kap_json_array(&j);
+    kap_silences_each(kap_stored_silences_registry(api->silences), list_silence, &l);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    if (hits)
+        alert_select_done(&open);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* --- making one --- */
+
+/* The author is the user who is logged in, unless the request names one. */
+static void add_author(struct kap_request *rq, json_t *json)
+{
+    const struct kap_str user = kap_request_user(rq);
+    if (user.n && json_is_object(json) && !json_object_get(json, "author"))
+        json_object_set_new(json, "author", json_stringn(user.p, user.n));
+}
+
+static enum kap_status make(const struct kap_api *api, json_t *json, struct kap_arena *arena, struct kap_silence *ret,
+                            struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_wall(api->clock);
+    KAP_TRY(kap_silence_make(json, now_ns, ret, err));
+    if (!ret->until_ok || ret->nalerts)
+        return KAP_OK;
+    const enum kap_status st = silence_name_alerts(api, ret, json, arena, err);
+    kap_silence_done(ret);
+    KAP_TRY(st);
+    return kap_silence_make(json, now_ns, ret, err);
+}
+
+static void create(const struct kap_api *api, struct kap_request *rq, json_t *json)
+{
+    struct kap_silence s;
+    struct kap_error err;
+    add_author(rq, json);
+    const enum kap_status status = make(api, json, kap_request_arena(rq), &s, &err);
+    if (status != KAP_OK) {
+        kap_reply_failure(rq, status, &err);
+        return;
+    }
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &shown, false);
+    kap_silence_json(&s, &j);
+    if (kap_stored_silences_put(api->silences, &s, kap_clock_wall(api->clock), &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_raw(&j, kap_buf_str(&shown));
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void create_silence(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    bool preview;
+    if (!kap_query_word(rq, "preview", "false", "true", &preview))
+        return;
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    if (json == NULL) {
+        KAP_AUTO_BUF struct kap_buf problem = { 0 };
+        kap_json_problem(body, &problem);
+        kap_reply_error(rq, 400, "invalid silence json: %s", problem.p);
+        return;
+    }
+    if (preview)
+        silence_preview(ctx, rq, json);
+    else
+        create(ctx, rq, json);
+    json_decref(json);
+}
+
+static void delete_silence(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    if (kap_stored_silences_drop(api->silences, kap_request_tail(rq), &err) == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_failure(rq, err.status, &err);
+}
+
+const struct kap_route kap_routes_silences[] = {
+    { "GET", "/alerts/silences", list_silences, KAP_FOR_API, 0, "hits filter offset limit" },
+    { "POST", "/alerts/silences", create_silence, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "preview" },
+    { "DELETE", "/alerts/silences/", delete_silence, KAP_FOR_API, 0 },
+    { 0 },
+};

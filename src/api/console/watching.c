@@ -1,0 +1,191 @@
+/* /watching: which tasks watch the series with these tags, whether or not they have ever alerted. */
+#include "api/console/alert_select.h"
+#include "api/v1/resource.h"
+
+#include "base/escape.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "stream/engine/watched.h"
+#include "tasks/task.h"
+#include "api/console/routes.h"
+
+#include <jansson.h>
+
+enum { USUAL = 50, MOST = 1000, MEMBERS = 128 };
+
+struct row {
+    struct kap_str id;
+    size_t series;
+    size_t open[KAP_LEVEL_CRITICAL + 1];
+};
+
+struct watching {
+    const struct kap_api *api;
+    struct kap_arena *arena;
+    struct kap_alert_filter *filter;
+    struct kap_str task, node; /* "": any */
+    struct kap_map *by_id;
+    struct row **v;
+    size_t n, cap;
+};
+
+static bool fits(void *ctx, const struct kap_tags *tags)
+{
+    const struct watching *w = ctx;
+    const struct kap_str none = KAP_STR("");
+    return kap_alert_filter_fits(w->filter,
+                                 &(struct kap_board_alert){ .id = none, .task = none, .message = none, .tags = tags });
+}
+
+/* Several members may run it. */
+static void add(struct watching *w, struct kap_str id, size_t series)
+{
+    struct row *r = kap_map_get(w->by_id, id);
+    if (!r) {
+        r = KAP_ARENA_NEW(w->arena, struct row);
+        r->id = kap_arena_str(w->arena, id);
+        KAP_GROW(w->v, w->cap, w->n + 1);
+        w->v[w->n++] = r;
+        (void)kap_map_put(w->by_id, r->id, r);
+    }
+    r->series = KAP_MAX(r->series, series);
+}
+
+static void look_at_task(void *ctx, struct kap_str id)
+{
+    struct watching *w = ctx;
+    const struct kap_watched which = { .node = w->node, .fits = fits, .ctx = w };
+    size_t series;
+    if ((w->task.n == 0 || kap_str_eq(w->task, id)) &&
+        kap_engine_watched(w->api->engine, id, &which, &series, NULL) == KAP_OK && series > 0)
+        add(w, id, series);
+}
+
+/* --- tasks that run at other members --- */
+
+static void add_parameter(struct kap_buf *target, const char *name, struct kap_str value)
+{
+    kap_buf_addf(target, "&%s=", name);
+    kap_url_escape(target, value);
+}
+
+static void ask_others(struct watching *w, struct kap_request *rq)
+{
+    const struct kap_api_peers *peers = w->api->peers;
+    char members[MEMBERS][37];
+    struct kap_str *elsewhere;
+    if (!peers || kap_request_is_inner(rq) || peers->elsewhere(peers->ctx, w->arena, &elsewhere) == 0)
+        return;
+    KAP_AUTO_BUF struct kap_buf target = { 0 };
+    kap_buf_addf(&target, KAP_HTTP_BASE "/watching?limit=%d", MOST);
+    add_parameter(&target, "filter", kap_request_query(rq, "filter"));
+    add_parameter(&target, "task", w->task);
+    add_parameter(&target, "node", w->node);
+    const size_t n = peers->others(peers->ctx, members, MEMBERS);
+    for (size_t i = 0; i < n; i++) {
+        struct kap_api_answer a = { 0 };
+        json_t *answer = NULL, *t;
+        size_t k;
+        if (peers->ask(peers->ctx, members[i], kap_buf_str(&target), KAP_STR(""), &a, NULL) == KAP_OK &&
+            a.status == 200)
+            answer = json_loadb(a.body.p, a.body.n, 0, NULL);
+        json_array_foreach(json_object_get(answer, "tasks"), k, t)
+        {
+            const json_t *id = json_object_get(t, "id");
+            add(w, kap_strn(json_string_value(id), json_string_length(id)),
+                (size_t)json_integer_value(json_object_get(t, "series")));
+        }
+        json_decref(answer);
+        kap_buf_done(&a.body);
+    }
+}
+
+/* --- the list --- */
+
+static void count_open(struct watching *w)
+{
+    const struct kap_alert_query open = { .state = KAP_STR("free,taken,silenced") };
+    struct alert_selection s;
+    if (alert_select(w->api, &open, w->arena, &s, NULL) != KAP_OK)
+        return;
+    for (size_t i = 0; i < s.n; i++) {
+        struct row *r = kap_map_get(w->by_id, s.items[i].a->task);
+        if (r && fits(w, s.items[i].a->tags))
+            r->open[s.items[i].level]++;
+    }
+    alert_select_done(&s);
+}
+
+/* Those that alert, the worst first; then those that watch most. */
+static int row_cmp(const void *x, const void *y)
+{
+    const struct row *a = *(struct row *const *)x, *b = *(struct row *const *)y;
+    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
+        if (a->open[l] != b->open[l])
+            return a->open[l] > b->open[l] ? -1 : 1;
+    return a->series != b->series ? (a->series > b->series ? -1 : 1) : kap_str_cmp(a->id, b->id);
+}
+
+static void write_row(struct kap_json *j, const struct row *r)
+{
+    kap_json_object(j);
+    kap_json_key(j, "id");
+    kap_json_str(j, r->id);
+    kap_json_key(j, "series");
+    kap_json_u64(j, r->series);
+    kap_json_key(j, "open");
+    kap_json_object(j);
+    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--) {
+        kap_json_key(j, kap_level_name((enum kap_level)l));
+        kap_json_u64(j, r->open[l]);
+    }
+    kap_json_object_end(j);
+    kap_json_object_end(j);
+}
+
+static void list(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct watching w = { .api = api,
+                          .arena = kap_request_arena(rq),
+                          .task = kap_request_query(rq, "task"),
+                          .node = kap_request_query(rq, "node") };
+    struct kap_json j;
+    struct kap_error err;
+    int64_t limit = USUAL;
+    if (!kap_query_int(rq, "limit", &limit))
+        return;
+    if (limit < 0 || limit > MOST) {
+        kap_reply_error(rq, 400, "limit must be from 0 to %d", MOST);
+        return;
+    }
+    if (kap_alert_filter_new(kap_request_query(rq, "filter"), &w.filter, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    w.by_id = kap_map_new();
+    kap_tasks_each_running(api->tasks, look_at_task, &w);
+    ask_others(&w, rq);
+    count_open(&w);
+    if (w.n)
+        qsort(w.v, w.n, sizeof *w.v, row_cmp);
+    kap_json_init(&j, kap_request_out(rq), false);
+    kap_json_object(&j);
+    kap_json_key(&j, "total");
+    kap_json_u64(&j, w.n);
+    kap_json_key(&j, "tasks");
+    kap_json_array(&j);
+    for (size_t i = 0; i < KAP_MIN(w.n, (size_t)limit); i++)
+        write_row(&j, w.v[i]);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_free(w.v);
+    kap_map_free(w.by_id);
+    kap_alert_filter_free(w.filter);
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_watching[] = {
+    { "GET", "/watching", list, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "filter task node limit" },
+    { 0 },
+};

@@ -1,0 +1,266 @@
+#include "api/http/connections.h"
+
+#include "api/http/request.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdatomic.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define SOON_MS 1000  /* while a request does not get on */
+#define LATER_MS 5000 /* while connections are open */
+
+struct kap_connection {
+    struct kap_connections *watch;
+    int fd;
+    _Atomic int64_t since_ns; /* in this stage, or of the last piece */
+    _Atomic enum kap_connection_stage stage;
+    struct kap_request *rq; /* the rest is guarded by the lock */
+    bool hung_up, cut;
+    struct kap_connection *next, *prev;
+};
+
+struct kap_connections {
+    struct kap_connection_limits limits;
+    int epoll, wake;
+    pthread_t thread;
+    pthread_mutex_t lock; /* of all below */
+    struct kap_connection *first;
+    struct kap_connection **by_fd;
+    size_t nby_fd, n;
+    bool stopping;
+};
+
+static int64_t now_ns(void)
+{
+    return kap_clock_mono(&kap_clock_system);
+}
+
+/* --- what is wrong with a connection --- */
+
+/* The mark may be of an earlier connection with the same descriptor. */
+static bool peer_is_gone(struct kap_connection *c)
+{
+    struct pollfd p = { .fd = c->fd, .events = POLLRDHUP };
+    int unread = 0;
+    c->hung_up = poll(&p, 1, 0) == 1 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
+    return c->hung_up && ioctl(c->fd, FIONREAD, &unread) == 0 && unread == 0;
+}
+
+static bool took_too_long(const struct kap_connection_limits *l, enum kap_connection_stage stage, int64_t age_ns)
+{
+    switch (stage) {
+    case KAP_CONNECTION_IDLE: return age_ns > l->idle_ns;
+    case KAP_CONNECTION_HEAD: return age_ns > l->head_ns;
+    case KAP_CONNECTION_BODY: return age_ns > l->silence_ns;
+    case KAP_CONNECTION_BUSY:
+    case KAP_CONNECTION_STREAM: break;
+    }
+    return false;
+}
+
+static void cut(struct kap_connection *c, enum kap_connection_stage stage)
+{
+    c->cut = true;
+    shutdown(c->fd, SHUT_RDWR);
+    if (stage == KAP_CONNECTION_STREAM && c->rq)
+        kap_request_abandon(c->rq);
+}
+
+/* Returns whether the connection should be looked at again soon. */
+static bool look_at(struct kap_connection *c, int64_t now)
+{
+    const struct kap_connection_limits *l = &c->watch->limits;
+    const enum kap_connection_stage stage = c->stage;
+    const int64_t age_ns = now - c->since_ns;
+    if (c->cut)
+        return false;
+    if (took_too_long(l, stage, age_ns) ||
+        (c->hung_up && stage != KAP_CONNECTION_BUSY && age_ns > l->hung_up_ns && peer_is_gone(c)))
+        cut(c, stage);
+    return c->hung_up || stage == KAP_CONNECTION_HEAD || stage == KAP_CONNECTION_BODY;
+}
+
+/* --- the thread --- */
+
+static void note_hang_ups(struct kap_connections *w, const struct epoll_event *events, int n)
+{
+    for (int i = 0; i < n; i++) {
+        const int fd = events[i].data.fd;
+        uint64_t count;
+        if (fd == w->wake)
+            (void)!read(w->wake, &count, sizeof count);
+        else if ((size_t)fd < w->nby_fd && w->by_fd[fd])
+            w->by_fd[fd]->hung_up = true;
+    }
+}
+
+static int look_at_all(struct kap_connections *w)
+{
+    const int64_t now = now_ns();
+    bool soon = false;
+    for (struct kap_connection *c = w->first; c; c = c->next)
+        soon |= look_at(c, now);
+    return soon ? SOON_MS : w->first ? LATER_MS : -1;
+}
+
+static void *watch(void *arg)
+{
+    struct kap_connections *w = arg;
+    struct epoll_event events[64];
+    pthread_mutex_lock(&w->lock);
+    while (!w->stopping) {
+        const int timeout_ms = look_at_all(w);
+        pthread_mutex_unlock(&w->lock);
+        const int n = epoll_wait(w->epoll, events, KAP_COUNT(events), timeout_ms);
+        pthread_mutex_lock(&w->lock);
+        note_hang_ups(w, events, n);
+    }
+    pthread_mutex_unlock(&w->lock);
+    return NULL;
+}
+
+static void wake(struct kap_connections *w)
+{
+    const uint64_t one = 1;
+    (void)!write(w->wake, &one, sizeof one);
+}
+
+static bool add_fd(struct kap_connections *w, int fd, uint32_t events)
+{
+    struct epoll_event ev = { .events = events, .data.fd = fd };
+    return epoll_ctl(w->epoll, EPOLL_CTL_ADD, fd, &ev) == 0;
+}
+
+static void close_fds(struct kap_connections *w)
+{
+    if (w->epoll >= 0)
+        close(w->epoll);
+    if (w->wake >= 0)
+        close(w->wake);
+}
+
+enum kap_status kap_connections_new(const struct kap_connection_limits *limits, struct kap_connections **ret,
+                                    struct kap_error *err)
+{
+    struct kap_connections *w = KAP_NEW(struct kap_connections);
+    w->limits = *limits;
+    w->epoll = epoll_create1(EPOLL_CLOEXEC);
+    w->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    pthread_mutex_init(&w->lock, NULL);
+    if (w->epoll < 0 || w->wake < 0 || !add_fd(w, w->wake, EPOLLIN) ||
+        kap_thread_start(&w->thread, "http watch", watch, w) != 0) {
+        const enum kap_status st = kap_fail(err, KAP_EIO, "cannot watch HTTP connections: %s", strerror(errno));
+        close_fds(w);
+        pthread_mutex_destroy(&w->lock);
+        kap_free(w);
+        return st;
+    }
+    *ret = w;
+    return KAP_OK;
+}
+
+void kap_connections_free(struct kap_connections *w)
+{
+    if (w == NULL)
+        return;
+    pthread_mutex_lock(&w->lock);
+    w->stopping = true;
+    pthread_mutex_unlock(&w->lock);
+    wake(w);
+    pthread_join(w->thread, NULL);
+    close_fds(w);
+    pthread_mutex_destroy(&w->lock);
+    kap_free(w->by_fd);
+    kap_free(w);
+}
+
+size_t kap_connections_open(struct kap_connections *w)
+{
+    pthread_mutex_lock(&w->lock);
+    const size_t n = w->n;
+    pthread_mutex_unlock(&w->lock);
+    return n;
+}
+
+/* --- connections --- */
+
+static void index_fd(struct kap_connections *w, struct kap_connection *c)
+{
+    const size_t old = w->nby_fd;
+    if ((size_t)c->fd >= old) {
+        KAP_GROW(w->by_fd, w->nby_fd, (size_t)c->fd + 1);
+        memset(w->by_fd + old, 0, (w->nby_fd - old) * sizeof *w->by_fd);
+    }
+    w->by_fd[c->fd] = c;
+}
+
+struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
+{
+    struct kap_connection *c = KAP_NEW(struct kap_connection);
+    c->watch = w;
+    c->fd = fd;
+    c->since_ns = now_ns();
+    pthread_mutex_lock(&w->lock);
+    index_fd(w, c);
+    c->next = w->first;
+    if (w->first)
+        w->first->prev = c;
+    w->first = c;
+    const bool alone = w->n++ == 0;
+    /* the library's own epoll has it as well */
+    if (!add_fd(w, fd, EPOLLRDHUP | EPOLLET))
+        c->hung_up = true; /* looked at every second instead */
+    pthread_mutex_unlock(&w->lock);
+    if (alone)
+        wake(w);
+    return c;
+}
+
+void kap_connection_close(struct kap_connection *c)
+{
+    struct kap_connections *w = c->watch;
+    pthread_mutex_lock(&w->lock);
+    epoll_ctl(w->epoll, EPOLL_CTL_DEL, c->fd, NULL);
+    w->by_fd[c->fd] = NULL;
+    if (c->prev)
+        c->prev->next = c->next;
+    else
+        w->first = c->next;
+    if (c->next)
+        c->next->prev = c->prev;
+    w->n--;
+    pthread_mutex_unlock(&w->lock);
+    kap_free(c);
+}
+
+void kap_connection_refuse(struct kap_connection *c, const char *bytes)
+{
+    if (bytes)
+        (void)!send(c->fd, bytes, strlen(bytes), MSG_NOSIGNAL | MSG_DONTWAIT);
+    pthread_mutex_lock(&c->watch->lock);
+    c->cut = true;
+    pthread_mutex_unlock(&c->watch->lock);
+    shutdown(c->fd, SHUT_RDWR);
+}
+
+void kap_connection_is(struct kap_connection *c, enum kap_connection_stage stage, struct kap_request *rq)
+{
+    if (c == NULL)
+        return;
+    c->since_ns = now_ns();
+    const enum kap_connection_stage before = atomic_exchange(&c->stage, stage);
+    if (before != KAP_CONNECTION_STREAM && stage != KAP_CONNECTION_STREAM)
+        return;
+    pthread_mutex_lock(&c->watch->lock);
+    c->rq = stage == KAP_CONNECTION_STREAM ? rq : NULL;
+    pthread_mutex_unlock(&c->watch->lock);
+}

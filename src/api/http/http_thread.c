@@ -1,0 +1,98 @@
+#include "api/http/http_thread.h"
+
+#include "base/mem.h"
+#include "base/thread.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+struct kap_http_thread {
+    struct MHD_Daemon *daemon;
+    pthread_t thread;
+    int wake;
+    _Atomic bool stopping;
+};
+
+static _Thread_local struct kap_http_thread *current;
+
+/* For poll(). */
+static int patience_ms(struct MHD_Daemon *daemon)
+{
+    MHD_UNSIGNED_LONG_LONG ms;
+    if (MHD_get_timeout(daemon, &ms) == MHD_NO)
+        return -1;
+    return ms < INT_MAX ? (int)ms : INT_MAX;
+}
+
+/* The library only wakes threads of its own. */
+static void wake(struct kap_http_thread *t)
+{
+    const uint64_t one = 1;
+    (void)!write(t->wake, &one, sizeof one);
+}
+
+static void wait_for_work(struct kap_http_thread *t, int ready)
+{
+    struct pollfd fds[] = { { .fd = ready, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
+    const int ms = patience_ms(t->daemon);
+    uint64_t count;
+    if (ms != 0 && poll(fds, KAP_COUNT(fds), ms) > 0 && fds[1].revents != 0)
+        (void)!read(t->wake, &count, sizeof count);
+}
+
+static void *serve(void *arg)
+{
+    struct kap_http_thread *t = current = arg;
+    const int ready = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+    while (!t->stopping) {
+        MHD_run(t->daemon);
+        wait_for_work(t, ready);
+    }
+    return NULL;
+}
+
+static void thread_free(struct kap_http_thread *t)
+{
+    MHD_stop_daemon(t->daemon);
+    if (t->wake >= 0)
+        close(t->wake);
+    kap_free(t);
+}
+
+enum kap_status kap_http_thread_start(struct MHD_Daemon *daemon, struct kap_http_thread **ret, struct kap_error *err)
+{
+    struct kap_http_thread *t = KAP_NEW(struct kap_http_thread);
+    t->daemon = daemon;
+    t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    const int error = t->wake < 0 ? errno : kap_thread_start(&t->thread, "http", serve, t);
+    if (error != 0) {
+        thread_free(t);
+        return kap_fail(err, KAP_EIO, "cannot start a thread for HTTP: %s", strerror(error));
+    }
+    *ret = t;
+    return KAP_OK;
+}
+
+void kap_http_thread_stop(struct kap_http_thread *t)
+{
+    t->stopping = true;
+    wake(t);
+    pthread_join(t->thread, NULL);
+    thread_free(t);
+}
+
+struct kap_http_thread *kap_http_thread_current(void)
+{
+    return current;
+}
+
+void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn)
+{
+    MHD_resume_connection(conn);
+    wake(t);
+}

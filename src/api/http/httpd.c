@@ -1,0 +1,797 @@
+/* The server: routes, threads, start and stop. Requests are request.c. */
+#include "api/http/httpd.h"
+
+#include "api/http/certificate.h"
+#include "api/http/origin.h"
+#include "api/http/request.h"
+#include "api/http/workers.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/version.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+/* Bounds the request line and headers as well. The library writes to all of it, so that 10,000 connections cost ten
+ * thousand times this; above 32 KiB it maps the memory, so that it goes back to the system. */
+#define CONNECTION_MEMORY_BYTES 36864
+/* Of that as much as can be had for a body: fewer calls of the kernel. */
+#define READ_AT_ONCE_BYTES CONNECTION_MEMORY_BYTES
+#define IDLE_SECONDS 300
+
+#define MAX_URI_BYTES 16384
+static const char too_long_answer[] =
+    "HTTP/1.1 414 URI Too Long\r\nContent-Type: application/json; charset=utf-8\r\nConnection: close\r\n\r\n"
+    "{\n    \"error\": \"the path with its parameters is too long, the limit is 16384 bytes and 256 parameters\"\n}";
+
+/* The request line and the headers arrive at once, except from clients that are slow on purpose; a body may arrive
+ * over a slow connection. */
+static const struct kap_connection_limits patience = {
+    .idle_ns = (IDLE_SECONDS + 15) * KAP_S, .head_ns = 20 * KAP_S, .silence_ns = 60 * KAP_S, .hung_up_ns = 2 * KAP_S
+};
+enum { THREADS_FOR_OTHERS = 64 };
+
+struct route_entry {
+    const struct kap_route *route;
+    void *ctx;
+    char *pattern; /* whole */
+    size_t n;
+    bool below; /* takes what is below it */
+};
+
+struct kap_httpd {
+    struct kap_httpd_options options;
+    char *address, *version, *certificate, *key, *tls_priorities;
+    struct route_entry *routes;
+    size_t nroutes, routes_cap;
+    kap_gate_fn gate;
+    void *gate_ctx;
+    kap_remark_fn remark;
+    void *remark_ctx;
+    struct kap_httpd_watcher watcher; /* before NULL: there is none */
+    struct kap_http_thread **threads;
+    unsigned nthreads;
+    struct kap_connections *connections;
+    int listener;
+    uint16_t port;
+    struct kap_httpd_stats stats;
+    struct kap_workers *workers;
+    struct kap_guesses *guesses;
+    struct kap_bodies *bodies;
+    pthread_mutex_t lock; /* of the three below */
+    pthread_cond_t idle;
+    size_t nactive;
+    struct kap_request *active; /* every request that is under way */
+    _Atomic bool stopping;
+    _Atomic size_t nsuspended; /* by kap_request_suspend() */
+};
+
+/* --- set up --- */
+
+/* On two processors one thread receives while a worker has the other: with a second one each point costs half as much again. */
+static unsigned usual_threads(void)
+{
+    return sysconf(_SC_NPROCESSORS_ONLN) > 2 ? 2 : 1;
+}
+
+struct kap_httpd *kap_httpd_new(const struct kap_httpd_options *options)
+{
+    struct kap_httpd *h = KAP_NEW(struct kap_httpd);
+    h->options = *options;
+    h->address = kap_strndup(options->bind_address.p, options->bind_address.n);
+    h->version = kap_strdup(options->version ? options->version : KAP_HTTP_VERSION);
+    h->certificate = kap_strdup(options->certificate_file ? options->certificate_file : "");
+    h->key = kap_strdup(options->private_key_file ? options->private_key_file : "");
+    h->tls_priorities = kap_strdup(options->tls_priorities ? options->tls_priorities : "");
+    h->options.threads = options->threads ? options->threads : usual_threads();
+    h->options.workers = options->workers ? options->workers : 4;
+    h->options.max_connections = options->max_connections ? options->max_connections : 16384;
+    h->options.max_body_bytes = options->max_body_bytes ? options->max_body_bytes : 25 << 20;
+    h->options.max_large_bytes = options->max_large_bytes ? options->max_large_bytes : 128 << 20;
+    h->listener = -1;
+    h->bodies = kap_bodies_new();
+    pthread_mutex_init(&h->lock, NULL);
+    pthread_condattr_t attr;
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&h->idle, &attr);
+    pthread_condattr_destroy(&attr);
+    return h;
+}
+
+void kap_httpd_add(struct kap_httpd *h, const struct kap_route *routes, void *ctx)
+{
+    for (; routes->method; routes++) {
+        KAP_GROW(h->routes, h->routes_cap, h->nroutes + 1);
+        const bool root = strncmp(routes->pattern, "//", 2) == 0;
+        struct route_entry *e = &h->routes[h->nroutes++];
+        e->route = routes;
+        e->ctx = ctx;
+        e->pattern = root ? kap_strdup(routes->pattern + 1) : kap_asprintf("%s%s", KAP_HTTP_BASE, routes->pattern);
+        e->n = strlen(e->pattern);
+        e->below = e->n > 1 && e->pattern[e->n - 1] == '/';
+    }
+}
+
+void kap_httpd_each_route(const struct kap_httpd *h,
+                          void (*fn)(void *ctx, const struct kap_route *route, const char *pattern), void *ctx)
+{
+    for (size_t i = 0; i < h->nroutes; i++)
+        fn(ctx, h->routes[i].route, h->routes[i].pattern);
+}
+
+void kap_httpd_guard(struct kap_httpd *h, kap_gate_fn fn, void *ctx)
+{
+    h->gate = fn;
+    h->gate_ctx = ctx;
+}
+
+void kap_httpd_remark(struct kap_httpd *h, kap_remark_fn fn, void *ctx)
+{
+    h->remark = fn;
+    h->remark_ctx = ctx;
+}
+
+void kap_httpd_watch(struct kap_httpd *h, const struct kap_httpd_watcher *watcher)
+{
+    h->watcher = *watcher;
+}
+
+const char *kap_httpd_version(const struct kap_httpd *h)
+{
+    return h->version;
+}
+
+const struct kap_origins *kap_httpd_origins(const struct kap_httpd *h)
+{
+    return h->options.origins;
+}
+
+uint16_t kap_httpd_port(const struct kap_httpd *h)
+{
+    return h->port;
+}
+
+struct kap_httpd_stats *kap_httpd_stats(struct kap_httpd *h)
+{
+    return &h->stats;
+}
+
+size_t kap_httpd_connections(const struct kap_httpd *h)
+{
+    return h->connections ? kap_connections_open(h->connections) : 0;
+}
+
+/* --- routes --- */
+
+/* NULL: none fits. */
+static const struct route_entry *find_route(const struct kap_httpd *h, const char *method, struct kap_str path)
+{
+    const struct route_entry *best = NULL;
+    for (size_t i = 0; i < h->nroutes; i++) {
+        const struct route_entry *e = &h->routes[i];
+        if (strcmp(e->route->method, method) != 0)
+            continue;
+        if (path.n < e->n || memcmp(path.p, e->pattern, e->n) != 0 || (!e->below && path.n != e->n))
+            continue;
+        if (best == NULL || e->n > best->n)
+            best = e;
+    }
+    return best;
+}
+
+/* NULL: nobody asks for a page. */
+static const struct route_entry *find_no_page(const struct kap_httpd *h, const struct kap_request *rq)
+{
+    const char *accept = kap_request_header(rq, "Accept");
+    size_t i = 0;
+    if (strcmp(rq->method, "GET") != 0 || !accept || !strstr(accept, "text/html") ||
+        kap_str_has_prefix(rq->path, KAP_STR("/kapacitor/")))
+        return NULL;
+    while (i < h->nroutes && !(h->routes[i].route->flags & KAP_ROUTE_NO_PAGE))
+        i++;
+    return i < h->nroutes ? &h->routes[i] : NULL;
+}
+
+/* Whatever the method. */
+const char *kap_httpd_secret_below(const struct kap_httpd *h, struct kap_str path)
+{
+    const char *found = NULL;
+    for (size_t i = 0; i < h->nroutes && !found; i++)
+        if (h->routes[i].route->flags & KAP_FOR_LINKS && kap_str_has_prefix(path, kap_str(h->routes[i].pattern)))
+            found = h->routes[i].pattern;
+    return found;
+}
+
+void kap_httpd_route(struct kap_request *rq)
+{
+    const struct kap_httpd *h = rq->server;
+    const struct route_entry *e = find_route(h, rq->method, rq->path);
+    if (e == NULL)
+        e = find_no_page(h, rq);
+    rq->max_body = h->options.max_body_bytes;
+    if (e == NULL)
+        return;
+    rq->route = e->route;
+    rq->route_ctx = e->ctx;
+    rq->tail = kap_strn(rq->path.p + e->n, rq->path.n - e->n);
+    if (e->route->flags & KAP_ROUTE_LARGE)
+        rq->max_body = h->options.max_large_bytes;
+    else if (e->route->max_body_bytes)
+        rq->max_body = e->route->max_body_bytes;
+    rq->body.max = rq->max_body;
+}
+
+/* --- bodies --- */
+
+struct kap_bodies *kap_httpd_bodies(struct kap_httpd *h)
+{
+    return h->bodies;
+}
+
+void kap_httpd_body_give(struct kap_httpd *h, struct kap_buf *body)
+{
+    if (kap_bodies_give(h->bodies, body) && h->workers)
+        kap_workers_call_quiet(h->workers);
+}
+
+static void tidy_bodies(void *ctx)
+{
+    struct kap_httpd *h = ctx;
+    if (kap_bodies_tidy(h->bodies))
+        kap_workers_call_quiet(h->workers);
+}
+
+static struct timespec in_future(int64_t wait_ns)
+{
+    struct timespec ts;
+    clock_gettime(CLOCK_MONOTONIC, &ts);
+    ts.tv_sec += wait_ns / 1000000000;
+    ts.tv_nsec += wait_ns % 1000000000;
+    if (ts.tv_nsec >= 1000000000) {
+        ts.tv_sec++;
+        ts.tv_nsec -= 1000000000;
+    }
+    return ts;
+}
+
+/* --- threads that may wait --- */
+
+static void enqueue(struct kap_request *rq)
+{
+    const unsigned flags = rq->later || !rq->route ? 0 : rq->route->flags;
+    kap_workers_add(rq->server->workers,
+                    flags & KAP_ROUTE_WAITS   ? KAP_LANE_OTHERS
+                    : flags & KAP_ROUTE_PROBE ? KAP_LANE_PROBE
+                                              : KAP_LANE_OWN,
+                    rq);
+}
+
+static void run_route(struct kap_request *rq)
+{
+    kap_request_find_unknown(rq);
+    if (rq->unknown && rq->route->flags & KAP_ROUTE_STRICT)
+        kap_reply_error(rq, 400, "the request is not understood");
+    else
+        rq->route->fn(rq->route_ctx, rq);
+}
+
+static void add_remark(const struct kap_httpd *h, struct kap_request *rq)
+{
+    char text[512];
+    const bool changes = strcmp(rq->method, "GET") != 0 && strcmp(rq->method, "HEAD") != 0;
+    if (changes && h->remark && h->remark(h->remark_ctx, text, sizeof text))
+        rq->remark = kap_arena_strdup(kap_request_arena(rq), text);
+}
+
+static void run_call(struct kap_request *rq)
+{
+    const struct kap_httpd_watcher w = rq->server->watcher;
+    const bool later = rq->later;
+    if (w.before)
+        w.before(w.ctx, rq);
+    if (later)
+        rq->later(rq->route_ctx, rq); /* the request may be gone afterwards */
+    else
+        run_route(rq);
+    if (w.before)
+        w.after(w.ctx, later ? NULL : rq);
+    if (later)
+        return;
+    add_remark(rq->server, rq);
+    kap_request_resume(rq);
+}
+
+void kap_request_later(struct kap_request *rq, kap_route_fn fn)
+{
+    rq->later = fn;
+    enqueue(rq);
+}
+
+void kap_request_suspend(struct kap_request *rq)
+{
+    rq->suspended = true;
+    rq->server->nsuspended++;
+    MHD_suspend_connection(rq->conn);
+}
+
+void kap_request_resume(struct kap_request *rq)
+{
+    struct kap_httpd *h = rq->server;
+    kap_http_thread_resume(rq->thread, rq->conn);
+    h->nsuspended--;
+}
+
+/* --- libmicrohttpd's callbacks --- */
+
+static void connection_changes(void *ctx, struct MHD_Connection *conn, void **socket_ctx,
+                               enum MHD_ConnectionNotificationCode what)
+{
+    struct kap_httpd *h = ctx;
+    if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
+        if (*socket_ctx)
+            kap_connection_close(*socket_ctx);
+        *socket_ctx = NULL;
+        return;
+    }
+    const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_CONNECTION_FD);
+    *socket_ctx = info ? kap_connection_open(h->connections, info->connect_fd) : NULL;
+}
+
+/* The library would find out while it parses, have no memory left for its answer, and leave the client waiting. */
+static bool is_too_long(const char *uri)
+{
+    size_t parameters = 0;
+    for (const char *p = strchr(uri, '?'); p; p = strchr(p + 1, '&'))
+        parameters++;
+    return parameters > KAP_QUERY_MAX || strlen(uri) > MAX_URI_BYTES;
+}
+
+static void *request_begins(void *ctx, const char *uri, struct MHD_Connection *conn)
+{
+    struct kap_httpd *h = ctx;
+    struct kap_request *rq = kap_request_new(h, conn, uri);
+    rq->thread = kap_http_thread_current();
+    const union MHD_ConnectionInfo *info = MHD_get_connection_info(conn, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+    rq->connection = info ? info->socket_context : NULL;
+    kap_connection_is(rq->connection, KAP_CONNECTION_HEAD, rq);
+    if (rq->connection && is_too_long(uri))
+        kap_connection_refuse(rq->connection, h->options.https ? NULL : too_long_answer);
+    pthread_mutex_lock(&h->lock);
+    h->nactive++;
+    rq->next_active = h->active;
+    if (h->active)
+        h->active->prev_active = rq;
+    h->active = rq;
+    pthread_mutex_unlock(&h->lock);
+    return rq;
+}
+
+static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls, enum MHD_RequestTerminationCode why)
+{
+    struct kap_httpd *h = ctx;
+    struct kap_request *rq = *con_cls;
+    if (rq == NULL)
+        return;
+    *con_cls = NULL;
+    kap_connection_is(rq->connection, KAP_CONNECTION_IDLE, NULL);
+    if (h->options.log_requests && rq->status != 0)
+        kap_request_log(rq);
+    pthread_mutex_lock(&h->lock);
+    if (rq->prev_active)
+        rq->prev_active->next_active = rq->next_active;
+    else
+        h->active = rq->next_active;
+    if (rq->next_active)
+        rq->next_active->prev_active = rq->prev_active;
+    if (--h->nactive == 0)
+        pthread_cond_broadcast(&h->idle);
+    pthread_mutex_unlock(&h->lock);
+    kap_request_free(rq);
+}
+
+static enum MHD_Result answer(struct kap_request *rq)
+{
+    struct kap_httpd_stats *st = &rq->server->stats;
+    if (rq->status >= 500)
+        st->server_errors++;
+    else if (rq->status >= 400)
+        st->client_errors++;
+    return kap_request_answer(rq);
+}
+
+/* --- the gate --- */
+
+/* Returns whether it is decided. */
+static bool judge(struct kap_request *rq, bool may_wait)
+{
+    struct kap_httpd *h = rq->server;
+    enum kap_gate gate = KAP_GATE_OPEN;
+    if (h->gate == NULL)
+        rq->admin = true;
+    else if (strcmp(rq->method, "OPTIONS") != 0)
+        gate = h->gate(h->gate_ctx, rq, may_wait);
+    if (gate != KAP_GATE_LATER)
+        rq->judged = gate == KAP_GATE_OPEN ? ADMITTED : REFUSED;
+    return gate != KAP_GATE_LATER;
+}
+
+/* --- passwords --- */
+
+static struct kap_request *request_of(struct kap_guess *g)
+{
+    return (struct kap_request *)(void *)((char *)g - offsetof(struct kap_request, guess));
+}
+
+static void guessed(struct kap_guess *g, enum kap_guess_result result)
+{
+    struct kap_request *rq = request_of(g);
+    if (result == KAP_GUESS_REFUSED) {
+        const bool ends = rq->server->stopping;
+        kap_reply_header(rq, "Retry-After", "5");
+        kap_reply_error(rq, ends ? 503 : 429, ends ? "the server is stopping" : "too many wrong passwords: try again");
+        rq->judged = REFUSED;
+    }
+    kap_request_resume(rq);
+}
+
+/* Checks are counted by address and name: guesses from another address delay no one else. */
+static void guess(struct kap_request *rq, struct kap_str name, bool (*check)(struct kap_guess *g))
+{
+    char address[INET6_ADDRSTRLEN];
+    const char *from = kap_request_peer(rq, address);
+    rq->guess = (struct kap_guess){ .who = kap_arena_printf(rq->arena, "%s %.*s", from, KAP_STR_ARG(name)),
+                                    .check = check,
+                                    .done = guessed };
+    kap_request_suspend(rq);
+    kap_guesses_add(rq->server->guesses, &rq->guess);
+}
+
+static bool check_by_route(struct kap_guess *g)
+{
+    struct kap_request *rq = request_of(g);
+    const bool right = rq->check_password(rq);
+    if (!right)
+        kap_request_drop_body(rq);
+    return right;
+}
+
+void kap_request_check_password(struct kap_request *rq, struct kap_str name, bool (*check)(struct kap_request *rq))
+{
+    rq->check_password = check;
+    guess(rq, name, check_by_route);
+}
+
+static bool check_by_gate(struct kap_guess *g)
+{
+    struct kap_request *rq = request_of(g);
+    (void)judge(rq, true);
+    if (rq->judged == REFUSED)
+        kap_request_drop_body(rq);
+    return !rq->wrong_password;
+}
+
+static void suspend_to_judge(struct kap_request *rq)
+{
+    rq->judging = true;
+    guess(rq, rq->tried_name, check_by_gate);
+}
+
+/* Before authentication: another site's page must not use the rights of the user who has it open. */
+static bool admit_page(struct kap_request *rq)
+{
+    const struct kap_origins *origins = rq->server->options.origins;
+    KAP_AUTO_BUF struct kap_buf why = { 0 };
+    const struct kap_browser_call call = { .method = rq->method,
+                                           .host = kap_request_header(rq, "Host"),
+                                           .origin = kap_request_header(rq, "Origin"),
+                                           .site = kap_request_header(rq, "Sec-Fetch-Site"),
+                                           .mode = kap_request_header(rq, "Sec-Fetch-Mode"),
+                                           .language = kap_request_header(rq, "Accept-Language"),
+                                           .forwarded_for = kap_request_header(rq, "X-Forwarded-For"),
+                                           .connection = kap_request_header(rq, "Connection"),
+                                           .content_type = kap_request_header(rq, "Content-Type"),
+                                           .for_proxied_pages = kap_request_flags(rq) & KAP_FOR_PROXIED_PAGES,
+                                           .for_links = kap_request_flags(rq) & KAP_FOR_LINKS,
+                                           .asks_for = kap_request_header(rq, "Access-Control-Request-Method") };
+    if (!origins || kap_origins_admit(origins, &call, &why))
+        return true;
+    kap_reply_error(rq, 403, "%s", why.p);
+    rq->judged = REFUSED;
+    return false;
+}
+
+/* Headers are there, the body is not. Answering now closes the connection. */
+static enum MHD_Result headers_complete(struct kap_request *rq, const char *url, const char *method,
+                                        const char *protocol)
+{
+    rq->seen_headers = true;
+    rq->server->stats.requests++;
+    kap_connection_is(rq->connection, KAP_CONNECTION_BODY, rq);
+    kap_request_parse(rq, url, method, protocol);
+    kap_httpd_route(rq);
+    if (admit_page(rq))
+        (void)judge(rq, false);
+    const char *length = kap_request_header(rq, "Content-Length");
+    int64_t n;
+    if (rq->route == NULL || length == NULL || !kap_str_to_i64(kap_str(length), &n))
+        return MHD_YES;
+    rq->too_large = (uint64_t)n > rq->max_body;
+    if ((uint64_t)n > kap_request_drain_limit(rq)) {
+        kap_reply_error(rq, 413, "request body is too large, the limit is %zu bytes", rq->max_body);
+        return answer(rq);
+    }
+    return MHD_YES;
+}
+
+static enum MHD_Result body_complete(struct kap_request *rq)
+{
+    int status;
+    kap_connection_is(rq->connection, KAP_CONNECTION_BUSY, rq);
+    const char *wrong = kap_request_body_error(rq, &status);
+    if (rq->judged == NOT_JUDGED && rq->server->stopping)
+        kap_reply_error(rq, 503, "the server is stopping");
+    else if (rq->judged == NOT_JUDGED)
+        suspend_to_judge(rq);
+    else if (rq->judged == REFUSED)
+        return answer(rq);
+    else if (strcmp(rq->method, "OPTIONS") == 0)
+        kap_reply(rq, 200);
+    else if (rq->route == NULL)
+        kap_reply_error(rq, 404, "Not Found");
+    else if (rq->server->stopping)
+        kap_reply_error(rq, 503, "the server is stopping");
+    else if (wrong && rq->route->flags & KAP_ROUTE_TEXT_ERRORS)
+        kap_reply_text(rq, status, "%s", wrong);
+    else if (wrong)
+        kap_reply_error(rq, status, "%s", wrong);
+    else if (rq->route->flags & KAP_ROUTE_INLINE)
+        run_route(rq);
+    else {
+        kap_request_suspend(rq);
+        enqueue(rq);
+    }
+    /* a suspended request is another thread's now */
+    return rq->suspended ? MHD_YES : answer(rq);
+}
+
+static enum MHD_Result handle(void *ctx, struct MHD_Connection *conn, const char *url, const char *method,
+                              const char *protocol, const char *data, size_t *n, void **con_cls)
+{
+    struct kap_request *rq = *con_cls;
+    if (rq == NULL)
+        return MHD_NO;
+    if (!rq->seen_headers)
+        return headers_complete(rq, url, method, protocol);
+    if (*n > 0) {
+        kap_connection_is(rq->connection, KAP_CONNECTION_BODY, rq);
+        const bool go_on = kap_request_take(rq, data, *n);
+        *n = 0;
+        return go_on ? MHD_YES : MHD_NO;
+    }
+    if (rq->suspended && !rq->judging)
+        return answer(rq);
+    if (rq->judging) {
+        rq->judging = rq->suspended = false;
+        rq->later = NULL;
+    }
+    return body_complete(rq);
+}
+
+static void library_says(void *ctx, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
+static void library_says(void *ctx, const char *fmt, va_list ap)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_buf_vaddf(&b, fmt, ap);
+    kap_log(KAP_LOG_DEBUG, "http", "connection", kap_kv_n("err", kap_str_trim(kap_buf_str(&b))));
+}
+
+/* --- start and stop --- */
+
+static int listen_at(const struct addrinfo *ai)
+{
+    const int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0)
+        return -1;
+    const int on = 1, off = 0;
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (ai->ai_family == AF_INET6)
+        setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    if (bind(fd, ai->ai_addr, ai->ai_addrlen) == 0 && listen(fd, 1024) == 0)
+        return fd;
+    const int error = errno;
+    close(fd);
+    errno = error;
+    return -1;
+}
+
+static uint16_t port_of(int fd)
+{
+    struct sockaddr_in6 sa = { 0 }; /* the port stands in the same place in an IPv4 address */
+    socklen_t n = sizeof sa;
+    return getsockname(fd, (struct sockaddr *)&sa, &n) == 0 ? ntohs(sa.sin6_port) : 0;
+}
+
+/* "host:port", "[v6]:port", ":port". */
+static enum kap_status bind_address(struct kap_httpd *h, struct kap_error *err)
+{
+    char *colon = strrchr(h->address, ':');
+    if (colon == NULL)
+        return kap_fail(err, KAP_EINVAL, "HTTP bind-address \"%s\" has no port, write \"host:port\" or \":port\"",
+                        h->address);
+    KAP_AUTO_FREE char *host = kap_strndup(h->address, (size_t)(colon - h->address));
+    char *name = host;
+    const size_t n = strlen(name);
+    if (n > 1 && name[0] == '[' && name[n - 1] == ']') {
+        name[n - 1] = '\0';
+        name++;
+    }
+    const struct addrinfo hints = { .ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM };
+    struct addrinfo *list = NULL;
+    const int failed = getaddrinfo(*name ? name : "::", colon + 1, &hints, &list);
+    if (failed != 0)
+        return kap_fail(err, KAP_EIO, "cannot listen on HTTP address %s: %s", h->address, gai_strerror(failed));
+    for (const struct addrinfo *ai = list; ai && h->listener < 0; ai = ai->ai_next)
+        h->listener = listen_at(ai);
+    int error = errno;
+    freeaddrinfo(list);
+    if (h->listener < 0 && *name == '\0' && error == EAFNOSUPPORT) { /* no IPv6 here */
+        struct sockaddr_in any = { .sin_family = AF_INET, .sin_port = htons((uint16_t)strtoul(colon + 1, NULL, 10)) };
+        const struct addrinfo ai = { .ai_family = AF_INET,
+                                     .ai_addr = (struct sockaddr *)&any,
+                                     .ai_addrlen = sizeof any };
+        h->listener = listen_at(&ai);
+        error = errno;
+    }
+    if (h->listener < 0)
+        return kap_fail(err, KAP_EIO, "cannot listen on HTTP address %s: %s", h->address, strerror(error));
+    h->port = port_of(h->listener);
+    return KAP_OK;
+}
+
+/* No new connections once it stops. */
+static enum MHD_Result accepts(void *ctx, const struct sockaddr *address, socklen_t n)
+{
+    const struct kap_httpd *h = ctx;
+    return h->stopping ? MHD_NO : MHD_YES;
+}
+
+enum kap_status kap_httpd_renew(struct kap_httpd *h, struct kap_error *err)
+{
+    struct kap_certificate *c;
+    if (!h->options.https)
+        return KAP_OK;
+    KAP_TRY(kap_certificate_read(h->certificate, h->key, &c, err));
+    kap_certificate_use(c);
+    return KAP_OK;
+}
+
+/* `listener` is the daemon's from then on. */
+static struct MHD_Daemon *new_daemon(struct kap_httpd *h, int listener)
+{
+    struct MHD_OptionItem tls[3] = { { MHD_OPTION_END, 0, NULL } };
+    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG;
+    if (h->options.https) {
+        flags |= MHD_USE_TLS;
+        tls[0] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_CERT_CALLBACK, 0,
+                                          (void *)(uintptr_t)kap_certificate_current };
+        tls[1] = (struct MHD_OptionItem){ MHD_OPTION_END, 0, NULL };
+        if (h->tls_priorities[0])
+            tls[1] = (struct MHD_OptionItem){ MHD_OPTION_HTTPS_PRIORITIES, 0, h->tls_priorities };
+        tls[2] = (struct MHD_OptionItem){ MHD_OPTION_END, 0, NULL };
+    }
+    const unsigned share = (h->options.max_connections + h->options.threads - 1) / h->options.threads;
+    return MHD_start_daemon(flags, 0, accepts, h, handle, h, MHD_OPTION_EXTERNAL_LOGGER, library_says, h,
+                            MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_CONNECTION_LIMIT, share,
+                            MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY_BYTES,
+                            MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)READ_AT_ONCE_BYTES,
+                            MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_SECONDS, MHD_OPTION_URI_LOG_CALLBACK,
+                            request_begins, h, MHD_OPTION_NOTIFY_COMPLETED, request_ends, h,
+                            MHD_OPTION_NOTIFY_CONNECTION, connection_changes, h, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+}
+
+/* All accept from one socket, each by a descriptor of its own, which the library closes (in most cases where it fails,
+ * too, so it is never closed here). */
+static enum kap_status start_thread(struct kap_httpd *h, struct kap_error *err)
+{
+    const int listener = fcntl(h->listener, F_DUPFD_CLOEXEC, 0);
+    struct MHD_Daemon *daemon = listener < 0 ? NULL : new_daemon(h, listener);
+    if (daemon == NULL)
+        return kap_fail(err, KAP_EIO, "cannot serve HTTP on %s", h->address);
+    KAP_TRY(kap_http_thread_start(daemon, &h->threads[h->nthreads], err));
+    h->nthreads++;
+    return KAP_OK;
+}
+
+enum kap_status kap_httpd_start(struct kap_httpd *h, struct kap_error *err)
+{
+    KAP_TRY(bind_address(h, err));
+    KAP_TRY(kap_connections_new(&patience, &h->connections, err));
+    const struct kap_workers_options workers = {
+        .most = { [KAP_LANE_OWN] = h->options.workers, [KAP_LANE_OTHERS] = THREADS_FOR_OTHERS, [KAP_LANE_PROBE] = 1 },
+        .run = run_call,
+        .quiet = tidy_bodies,
+        .ctx = h
+    };
+    KAP_TRY(kap_workers_new(&workers, &h->workers, err));
+    KAP_TRY(kap_guesses_new(usual_threads(), &h->guesses, err));
+    KAP_TRY(kap_httpd_renew(h, err));
+    h->threads = KAP_ARRAY(struct kap_http_thread *, h->options.threads);
+    while (h->nthreads < h->options.threads)
+        KAP_TRY(start_thread(h, err));
+    return KAP_OK;
+}
+
+/* Streams end when they are asked for more after `stopping`. */
+static void wake_streams(struct kap_httpd *h)
+{
+    for (struct kap_request *rq = h->active; rq; rq = rq->next_active) {
+        if (rq->has_stream)
+            kap_stream_wake(rq);
+    }
+}
+
+bool kap_request_stopping(const struct kap_request *rq)
+{
+    return rq->server->stopping;
+}
+
+static void wait_idle(struct kap_httpd *h, int64_t timeout_ns)
+{
+    const struct timespec until = in_future(timeout_ns);
+    while (h->nactive > 0) {
+        if (pthread_cond_timedwait(&h->idle, &h->lock, &until) == ETIMEDOUT)
+            break;
+    }
+}
+
+void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns)
+{
+    pthread_mutex_lock(&h->lock);
+    h->stopping = true;
+    if (h->guesses)
+        kap_guesses_end(h->guesses);
+    wake_streams(h);
+    wait_idle(h, timeout_ns);
+    pthread_mutex_unlock(&h->lock);
+    /* The library must not stop over a suspended connection, so these are waited for without a limit: what
+     * answers them (workers, the engine, other members) always comes to an end. */
+    while (h->nsuspended > 0)
+        nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
+    while (h->nthreads > 0)
+        kap_http_thread_stop(h->threads[--h->nthreads]);
+    kap_guesses_free(KAP_STEAL(h->guesses));
+    kap_workers_free(h->workers); /* until it returns, tidy_bodies() may run and use it */
+    h->workers = NULL;
+    kap_connections_free(h->connections);
+    h->connections = NULL;
+    if (h->listener >= 0)
+        close(h->listener);
+    h->listener = -1;
+}
+
+void kap_httpd_free(struct kap_httpd *h)
+{
+    if (h == NULL)
+        return;
+    kap_httpd_stop(h, 0);
+    kap_bodies_free(h->bodies);
+    for (size_t i = 0; i < h->nroutes; i++)
+        kap_free(h->routes[i].pattern);
+    kap_free(h->routes);
+    kap_free(h->threads);
+    kap_free(h->address);
+    kap_free(h->version);
+    kap_free(h->certificate);
+    kap_free(h->key);
+    kap_free(h->tls_priorities);
+    pthread_mutex_destroy(&h->lock);
+    pthread_cond_destroy(&h->idle);
+    kap_free(h);
+}

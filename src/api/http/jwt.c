@@ -1,0 +1,147 @@
+#include "api/http/jwt.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+
+#include <jansson.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+
+#define MAX_TOKEN_BYTES 16384
+
+/* --- base64, the alphabet for URLs, without padding --- */
+
+static int sextet(char c)
+{
+    if (c >= 'A' && c <= 'Z')
+        return c - 'A';
+    if (c >= 'a' && c <= 'z')
+        return c - 'a' + 26;
+    if (c >= '0' && c <= '9')
+        return c - '0' + 52;
+    return c == '-' ? 62 : c == '_' ? 63 : -1;
+}
+
+static bool decode(struct kap_str s, struct kap_buf *out)
+{
+    uint32_t bits = 0;
+    unsigned n = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        const int v = sextet(s.p[i]);
+        if (v < 0)
+            return false;
+        bits = bits << 6 | (uint32_t)v;
+        n += 6;
+        if (n >= 8) {
+            n -= 8;
+            kap_buf_addc(out, (char)(bits >> n & 0xff));
+        }
+    }
+    return n != 6;
+}
+
+static json_t *decode_json(struct kap_str s)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    json_t *json = decode(s, &text) ? json_loadb(text.n ? text.p : "", text.n, 0, NULL) : NULL;
+    if (json_is_object(json))
+        return json;
+    json_decref(json);
+    return NULL;
+}
+
+/* --- the parts --- */
+
+struct token {
+    struct kap_str signed_part, signature; /* in the text */
+    json_t *header, *claims;
+};
+
+static enum kap_status split(struct kap_str text, struct token *t, struct kap_error *err)
+{
+    const char *dot = memchr(text.p, '.', text.n);
+    const size_t rest = dot ? text.n - (size_t)(dot + 1 - text.p) : 0;
+    const char *second = dot ? memchr(dot + 1, '.', rest) : NULL;
+    const char *end = text.p + text.n;
+    if (second == NULL || memchr(second + 1, '.', (size_t)(end - second - 1)) || text.n > MAX_TOKEN_BYTES)
+        return kap_fail(err, KAP_EINVAL, "invalid token: token contains an invalid number of segments");
+    t->signed_part = kap_strn(text.p, (size_t)(second - text.p));
+    t->signature = kap_strn(second + 1, (size_t)(end - second - 1));
+    t->header = decode_json(kap_strn(text.p, (size_t)(dot - text.p)));
+    t->claims = decode_json(kap_strn(dot + 1, (size_t)(second - dot - 1)));
+    return t->header && t->claims ? KAP_OK
+                                  : kap_fail(err, KAP_EINVAL, "invalid token: its parts must be JSON in base64url");
+}
+
+static enum kap_status check_signature(const struct token *t, struct kap_str secret, struct kap_error *err)
+{
+    static const struct {
+        const char *name, *digest;
+    } methods[] = { { "HS256", "SHA256" }, { "HS384", "SHA384" }, { "HS512", "SHA512" } };
+    const char *alg = json_string_value(json_object_get(t->header, "alg"));
+    const char *name = NULL;
+    for (size_t i = 0; alg && i < KAP_COUNT(methods); i++) {
+        if (strcmp(alg, methods[i].name) == 0)
+            name = methods[i].digest;
+    }
+    if (name == NULL)
+        return kap_fail(err, KAP_EINVAL, "invalid token: unexpected signing method: %s", alg ? alg : "<nil>");
+    KAP_AUTO_BUF struct kap_buf given = { 0 };
+    unsigned char want[EVP_MAX_MD_SIZE];
+    unsigned n = 0;
+    const bool made = secret.n > 0 && secret.n <= INT32_MAX && decode(t->signature, &given) &&
+                      HMAC(EVP_get_digestbyname(name), secret.p, (int)secret.n, (const unsigned char *)t->signed_part.p,
+                           t->signed_part.n, want, &n) != NULL;
+    return made && given.n == n && CRYPTO_memcmp(given.p, want, n) == 0
+               ? KAP_OK
+               : kap_fail(err, KAP_EINVAL, "invalid token: signature is invalid");
+}
+
+/* Seconds since the epoch; 0: not there, or no number. */
+static double seconds(const json_t *claims, const char *name)
+{
+    const json_t *v = json_object_get(claims, name);
+    return json_is_number(v) ? json_number_value(v) : 0;
+}
+
+static enum kap_status check_times(const json_t *claims, int64_t now_ns, struct kap_error *err)
+{
+    const double now = (double)now_ns / 1e9;
+    const double exp = seconds(claims, "exp"), nbf = seconds(claims, "nbf"), iat = seconds(claims, "iat");
+    if (exp > 0 && now > exp)
+        return kap_fail(err, KAP_EINVAL, "invalid token: Token is expired");
+    if (iat > 0 && now < iat)
+        return kap_fail(err, KAP_EINVAL, "invalid token: Token used before issued");
+    if (nbf > 0 && now < nbf)
+        return kap_fail(err, KAP_EINVAL, "invalid token: Token is not valid yet");
+    return exp > 0 ? KAP_OK : kap_fail(err, KAP_EINVAL, "token expiration required");
+}
+
+static enum kap_status read_username(const json_t *claims, struct kap_arena *arena, struct kap_str *ret,
+                                     struct kap_error *err)
+{
+    const json_t *name = json_object_get(claims, "username");
+    if (!json_is_string(name))
+        return kap_fail(err, KAP_EINVAL, "username in token must be a string");
+    if (json_string_length(name) == 0)
+        return kap_fail(err, KAP_EINVAL, "token must contain a username");
+    *ret = kap_arena_str(arena, kap_strn(json_string_value(name), json_string_length(name)));
+    return KAP_OK;
+}
+
+enum kap_status kap_jwt_username(struct kap_str token, struct kap_str secret, int64_t now_ns, struct kap_arena *arena,
+                                 struct kap_str *ret, struct kap_error *err)
+{
+    struct token t = { 0 };
+    enum kap_status st = split(token, &t, err);
+    if (st == KAP_OK)
+        st = check_signature(&t, secret, err);
+    if (st == KAP_OK)
+        st = check_times(t.claims, now_ns, err);
+    if (st == KAP_OK)
+        st = read_username(t.claims, arena, ret, err);
+    json_decref(t.header);
+    json_decref(t.claims);
+    return st;
+}

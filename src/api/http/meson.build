@@ -1,0 +1,18 @@
+sources += files(
+    'auth.c',
+    'bodies.c',
+    'certificate.c',
+    'connections.c',
+    'cookie.c',
+    'first_admin.c',
+    'guesses.c',
+    'http_thread.c',
+    'httpd.c',
+    'jwt.c',
+    'origin.c',
+    'request.c',
+    'request_body.c',
+    'request_log.c',
+    'unknown.c',
+    'workers.c',
+)

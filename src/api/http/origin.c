@@ -1,0 +1,273 @@
+#include "api/http/origin.h"
+
+#include "base/mem.h"
+#include "lang/pipeline/descriptor.h"
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <resolv.h>
+#include <strings.h>
+#include <unistd.h>
+
+enum { NAME_BYTES = 256 };
+
+/* "https://Example.org:443/x" in parts; the port is empty where it is the scheme's usual one. */
+struct origin {
+    struct kap_str scheme, host, port; /* no scheme: any */
+};
+
+struct kap_origins {
+    struct origin *known; /* allowed ones and that of console-url */
+    size_t nknown, known_cap;
+    bool any; /* page */
+    char *hostname;
+    char machine[NAME_BYTES];    /* its name */
+    struct __res_state resolver; /* for its search domains */
+    bool (*is_member)(void *ctx, struct kap_str address);
+    void *ctx;
+};
+
+/* --- names --- */
+
+static bool same(struct kap_str a, struct kap_str b)
+{
+    return a.n == b.n && (a.n == 0 || strncasecmp(a.p, b.p, a.n) == 0);
+}
+
+static bool is_usual_port(struct kap_str scheme, struct kap_str port)
+{
+    return (kap_str_is_nocase(scheme, "http") && kap_str_is(port, "80")) ||
+           (kap_str_is_nocase(scheme, "https") && kap_str_is(port, "443"));
+}
+
+/* "host:port", "[v6]:port" */
+static void split_port(struct kap_str address, struct kap_str *ret_host, struct kap_str *ret_port)
+{
+    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
+    const bool is_v6 = address.n && (address.p[0] == '[' ? address.p[address.n - 1] == ']'
+                                                         : memchr(address.p, ':', address.n) != colon);
+    const size_t n = colon && !is_v6 ? (size_t)(colon - address.p) : address.n;
+    *ret_host = kap_strn(address.p, n);
+    *ret_port = n < address.n ? kap_strn(colon + 1, address.n - n - 1) : KAP_STR("");
+    if (ret_host->n > 2 && ret_host->p[0] == '[' && ret_host->p[ret_host->n - 1] == ']')
+        *ret_host = kap_strn(ret_host->p + 1, ret_host->n - 2);
+    if (ret_host->n > 1 && ret_host->p[ret_host->n - 1] == '.')
+        ret_host->n--;
+}
+
+static struct origin read_origin(struct kap_str url)
+{
+    struct origin o = { .scheme = KAP_STR("") };
+    const char *colon = url.n ? memmem(url.p, url.n, "://", 3) : NULL;
+    struct kap_str rest = url;
+    if (colon) {
+        o.scheme = kap_strn(url.p, (size_t)(colon - url.p));
+        rest = kap_strn(colon + 3, url.n - o.scheme.n - 3);
+    }
+    const char *path = rest.n ? memchr(rest.p, '/', rest.n) : NULL;
+    split_port(kap_strn(rest.p, path ? (size_t)(path - rest.p) : rest.n), &o.host, &o.port);
+    if (is_usual_port(o.scheme, o.port))
+        o.port = KAP_STR("");
+    return o;
+}
+
+static bool fits(const struct origin *known, const struct origin *o)
+{
+    return same(known->host, o->host) &&
+           (known->scheme.n == 0 ? known->port.n == 0 || kap_str_eq(known->port, o->port)
+                                 : same(known->scheme, o->scheme) && kap_str_eq(known->port, o->port));
+}
+
+/* --- life --- */
+
+static void add_known(struct kap_origins *o, struct kap_str url)
+{
+    url = kap_str_trim(url);
+    if (kap_str_is(url, "*")) {
+        o->any = true;
+    } else if (url.n) {
+        KAP_GROW(o->known, o->known_cap, o->nknown + 1);
+        o->known[o->nknown++] = read_origin(url);
+    }
+}
+
+struct kap_origins *kap_origins_new(const struct kap_origins_options *options)
+{
+    struct kap_origins *o = KAP_NEW(struct kap_origins);
+    struct kap_str consoles = options->console_url;
+    for (size_t i = 0; options->allowed && i < options->allowed->n; i++)
+        add_known(o, options->allowed->v[i]);
+    while (consoles.n)
+        add_known(o, kap_str_item(&consoles));
+    o->hostname = kap_strndup(options->hostname.p, options->hostname.n);
+    if (gethostname(o->machine, sizeof o->machine - 1) != 0)
+        o->machine[0] = '\0';
+    (void)res_ninit(&o->resolver); /* reads resolv.conf; without one there are no domains */
+    o->is_member = options->is_member;
+    o->ctx = options->ctx;
+    return o;
+}
+
+void kap_origins_free(struct kap_origins *o)
+{
+    if (!o)
+        return;
+    kap_free(o->known);
+    kap_free(o->hostname);
+    res_nclose(&o->resolver);
+    kap_free(o);
+}
+
+/* --- whose page --- */
+
+static bool is_known(const struct kap_origins *o, const char *origin)
+{
+    const struct origin from = read_origin(kap_str(origin));
+    bool found = o->any;
+    for (size_t i = 0; i < o->nknown && !found; i++)
+        found = fits(&o->known[i], &from);
+    return found && from.host.n > 0;
+}
+
+static bool is_members(const struct kap_origins *o, struct kap_str address)
+{
+    return o->is_member && address.n > 0 && o->is_member(o->ctx, address);
+}
+
+/* "http://host:9092" -> "host:9092" */
+static struct kap_str authority(const char *origin)
+{
+    const char *slashes = strstr(origin, "://");
+    return slashes ? kap_str(slashes + 3) : KAP_STR("");
+}
+
+bool kap_origins_may_read(const struct kap_origins *o, const char *origin)
+{
+    return is_known(o, origin) || is_members(o, authority(origin));
+}
+
+/* The page was read from where the request goes, by the same name or by that of this server. */
+static bool is_of_this_server(const struct kap_origins *o, const struct kap_browser_call *c)
+{
+    const struct origin from = read_origin(kap_str(c->origin));
+    struct kap_str host, port;
+    split_port(kap_str(c->host ? c->host : ""), &host, &port);
+    const bool same_port = kap_str_eq(from.port, is_usual_port(from.scheme, port) ? KAP_STR("") : port);
+    return from.scheme.n && from.host.n && same_port &&
+           (same(from.host, host) || same(from.host, kap_str(o->hostname)));
+}
+
+/* A page sends such a request to another origin only after a preflight. */
+static bool needs_preflight(const struct kap_browser_call *c)
+{
+    const char *type = c->content_type ? c->content_type : "";
+    return strcmp(c->method, "POST") != 0 ||
+           kap_str_is_nocase(kap_str_trim(kap_strn(type, strcspn(type, ";"))), "application/json");
+}
+
+/* Browsers send Sec-Fetch-Site to HTTPS and to this machine only. */
+static bool may_change(const struct kap_origins *o, const struct kap_browser_call *c)
+{
+    if (c->origin && is_known(o, c->origin))
+        return true;
+    if (c->site)
+        return strcasecmp(c->site, "same-origin") == 0 || strcasecmp(c->site, "none") == 0;
+    return !c->origin || is_of_this_server(o, c) || (c->forwarded_for && (c->for_proxied_pages || needs_preflight(c)));
+}
+
+/* --- which server --- */
+
+static bool is_ip(struct kap_str host)
+{
+    char text[INET6_ADDRSTRLEN];
+    struct in6_addr address;
+    if (host.n == 0 || host.n >= sizeof text)
+        return false;
+    memcpy(text, host.p, host.n);
+    text[host.n] = '\0';
+    return inet_pton(AF_INET, text, &address) == 1 || inet_pton(AF_INET6, text, &address) == 1;
+}
+
+static bool is_below(struct kap_str host, struct kap_str domain)
+{
+    while (domain.n && domain.p[domain.n - 1] == '.') /* "search ." names no domain */
+        domain.n--;
+    return domain.n > 0 && host.n > domain.n + 1 && host.p[host.n - domain.n - 1] == '.' &&
+           same(kap_strn(host.p + host.n - domain.n, domain.n), domain);
+}
+
+/* Names that cannot be registered outside of this network: below a search domain of the resolver, below a private
+ * top-level domain (RFC 6762 with appendix G, RFC 8375), or below that of services in Kubernetes. */
+static bool is_of_this_network(const struct kap_origins *o, struct kap_str host)
+{
+    static const char *const private[] = { "corp",  "home",      "home.arpa",   "internal", "intranet", "lan",
+                                           "local", "localhost", "localdomain", "private",  "svc" };
+    bool found = false;
+    for (char *const *domain = o->resolver.dnsrch; *domain && !found; domain++)
+        found = is_below(host, kap_str(*domain));
+    for (size_t i = 0; i < KAP_COUNT(private) && !found; i++)
+        found = is_below(host, kap_str(private[i]));
+    return found;
+}
+
+/* A name without a dot is local (a container's, an upstream's of nginx): it cannot be pointed here from outside. */
+static bool is_our_name(const struct kap_origins *o, const char *header)
+{
+    struct kap_str host, port;
+    split_port(kap_str(header), &host, &port);
+    bool ours = host.n > 0 &&
+                (o->any || !memchr(host.p, '.', host.n) || is_ip(host) || same(host, kap_str(o->hostname)) ||
+                 same(host, kap_str(o->machine)) || is_of_this_network(o, host) || is_members(o, host));
+    for (size_t i = 0; i < o->nknown && !ours; i++)
+        ours = same(host, o->known[i].host);
+    return ours;
+}
+
+/* A page that asks the address it came from sends no Origin with a GET, and over plain HTTP no Sec-Fetch-Site, but always a
+ * language. So does fetch() of Node.js, which sends Sec-Fetch-Mode alone: no browser does that. */
+static bool is_browser(const struct kap_browser_call *c)
+{
+    return c->origin || c->site || (c->language && !c->mode);
+}
+
+/* Each browser sends "Connection: keep-alive", and no script can change that; proxies do not forward it. */
+static bool came_through_proxy(const struct kap_browser_call *c)
+{
+    return c->forwarded_for && !(c->connection && strcasestr(c->connection, "keep-alive"));
+}
+
+/* May a page have sent this to a foreign name that is pointed at this server? Not with Sec-Fetch-Site: over TLS the certificate
+ * would not fit. Not through Chronograf, which calls the server by a name of its own configuration: that is not the page's. */
+static bool may_be_rebound(const struct kap_origins *o, const struct kap_browser_call *c)
+{
+    if (c->site || (c->host && is_our_name(o, c->host)))
+        return false;
+    return !came_through_proxy(c) || (c->origin && is_of_this_server(o, c));
+}
+
+static bool only_reads(const char *method)
+{
+    return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+}
+
+bool kap_origins_admit(const struct kap_origins *o, const struct kap_browser_call *c, struct kap_buf *why)
+{
+    if (c->for_links || !is_browser(c))
+        return true;
+    if (may_be_rebound(o, c)) {
+        kap_buf_addf(
+            why,
+            "Host \"%.200s\" is no name of this server that browsers may use: add it to [http] allowed-origins, "
+            "or set hostname",
+            c->host ? c->host : "");
+        return false;
+    }
+    const bool asks = strcmp(c->method, "OPTIONS") == 0;
+    if (only_reads(c->method) ||
+        (asks ? !c->asks_for || !c->origin || kap_origins_may_read(o, c->origin) : may_change(o, c)))
+        return true;
+    kap_buf_addf(
+        why, "a page of another origin (%.200s) may not change anything: [http] allowed-origins lists those that may",
+        c->origin ? c->origin : "not named");
+    return false;
+}

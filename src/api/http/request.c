@@ -1,0 +1,507 @@
+/* Requests: parameters and answers. Bodies are request_body.c, the access log request_log.c, routes and threads httpd.c. */
+#include "api/http/request.h"
+
+#include "api/http/origin.h"
+#include "base/clock.h"
+#include "base/gzip.h"
+#include "base/json.h"
+#include "base/mem.h"
+
+#include <arpa/inet.h>
+#include <assert.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <strings.h>
+
+#define JSON_TYPE "application/json; charset=utf-8"
+
+struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *conn, const char *uri)
+{
+    struct kap_request *rq = KAP_NEW(struct kap_request);
+    rq->server = h;
+    rq->conn = conn;
+    rq->arena = kap_arena_new();
+    rq->uri = kap_arena_strdup(rq->arena, uri);
+    rq->start_wall = kap_clock_system.wall_ns(NULL);
+    rq->start_mono = kap_clock_system.mono_ns(NULL);
+    kap_uuid_new(rq->id);
+    pthread_mutex_init(&rq->stream_lock, NULL);
+    pthread_cond_init(&rq->stream_wakes, NULL);
+    return rq;
+}
+
+void kap_request_free(struct kap_request *rq)
+{
+    if (rq->has_stream && rq->stream.done)
+        rq->stream.done(rq->stream.ctx);
+    if (rq->packed)
+        inflateEnd(&rq->z);
+    if (rq->intake)
+        rq->route->intake->done(rq->intake);
+    kap_httpd_body_give(rq->server, &rq->body);
+    (void)kap_bodies_hold(kap_httpd_bodies(rq->server), &rq->share, 0);
+    kap_buf_done(&rq->out);
+    pthread_cond_destroy(&rq->stream_wakes);
+    pthread_mutex_destroy(&rq->stream_lock);
+    kap_arena_free(rq->arena);
+    kap_free(rq);
+}
+
+static enum MHD_Result add_parameter(void *ctx, enum MHD_ValueKind kind, const char *name, size_t name_n,
+                                     const char *value, size_t value_n)
+{
+    struct kap_request *rq = ctx;
+    if (rq->nquery == KAP_QUERY_MAX)
+        return MHD_NO;
+    rq->query[rq->nquery++] = (struct kap_query_pair){
+        kap_arena_str(rq->arena, kap_strn(name, name_n)),
+        kap_arena_str(rq->arena, value ? kap_strn(value, value_n) : KAP_STR("")),
+    };
+    return MHD_YES;
+}
+
+void kap_request_set_path(struct kap_request *rq, const char *url, const char *method, const char *protocol)
+{
+    rq->method = kap_arena_strdup(rq->arena, method);
+    rq->protocol = kap_arena_strdup(rq->arena, protocol);
+    const size_t preview = sizeof KAP_HTTP_PREVIEW - 1;
+    if (strncmp(url, KAP_HTTP_PREVIEW, preview) == 0 && (url[preview] == '/' || url[preview] == '\0'))
+        rq->path = kap_str(kap_arena_printf(rq->arena, "%s%s", KAP_HTTP_BASE, url + preview));
+    else
+        rq->path = kap_str(kap_arena_strdup(rq->arena, url));
+}
+
+void kap_request_parse(struct kap_request *rq, const char *url, const char *method, const char *protocol)
+{
+    kap_request_set_path(rq, url, method, protocol);
+    const int n = MHD_get_connection_values_n(rq->conn, MHD_GET_ARGUMENT_KIND, NULL, NULL);
+    if (n > 0) {
+        rq->query = KAP_ARENA_ARRAY(rq->arena, struct kap_query_pair, KAP_MIN((size_t)n, (size_t)KAP_QUERY_MAX));
+        MHD_get_connection_values_n(rq->conn, MHD_GET_ARGUMENT_KIND, add_parameter, rq);
+    }
+    const char *encoding = kap_request_header(rq, "Content-Encoding");
+    if (encoding && (strcasecmp(encoding, "gzip") == 0 || strcasecmp(encoding, "x-gzip") == 0))
+        rq->packed = inflateInit2(&rq->z, 16 + MAX_WBITS) == Z_OK;
+}
+
+/* --- what handlers read --- */
+
+const char *kap_request_peer(const struct kap_request *rq, char out[INET6_ADDRSTRLEN])
+{
+    const union MHD_ConnectionInfo *info = MHD_get_connection_info(rq->conn, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    out[0] = '\0';
+    if (info == NULL || info->client_addr == NULL)
+        return out;
+    const struct sockaddr *sa = info->client_addr;
+    if (sa->sa_family == AF_INET)
+        inet_ntop(AF_INET, &((const struct sockaddr_in *)(const void *)sa)->sin_addr, out, INET6_ADDRSTRLEN);
+    else if (sa->sa_family == AF_INET6)
+        inet_ntop(AF_INET6, &((const struct sockaddr_in6 *)(const void *)sa)->sin6_addr, out, INET6_ADDRSTRLEN);
+    return strncmp(out, "::ffff:", 7) == 0 ? out + 7 : out;
+}
+
+const char *kap_request_method(const struct kap_request *rq)
+{
+    return rq->method;
+}
+
+const char *kap_request_target(const struct kap_request *rq)
+{
+    return rq->uri;
+}
+
+bool kap_request_is_inner(const struct kap_request *rq)
+{
+    return rq->inner;
+}
+
+unsigned kap_request_flags(const struct kap_request *rq)
+{
+    return rq->route ? rq->route->flags : KAP_FOR_API;
+}
+
+struct kap_str kap_request_path(const struct kap_request *rq)
+{
+    return rq->path;
+}
+
+struct kap_str kap_request_tail(const struct kap_request *rq)
+{
+    return rq->tail;
+}
+
+struct kap_str kap_request_body(const struct kap_request *rq)
+{
+    return kap_buf_str(&rq->body);
+}
+
+/* A route names its parameters, so that the description of the API can be held against them. */
+__attribute__((unused)) static bool is_named(const struct kap_route *route, const char *name) /* in assertions */
+{
+    return route == NULL || (route->query && *route->query == '*') || strcmp(name, "u") == 0 ||
+           strcmp(name, "p") == 0 || kap_name_is_among(route->query, kap_str(name));
+}
+
+void *kap_request_intake(const struct kap_request *rq)
+{
+    return rq->intake;
+}
+
+struct kap_str kap_request_query(const struct kap_request *rq, const char *name)
+{
+    assert(is_named(rq->route, name));
+    for (size_t i = 0; i < rq->nquery; i++) {
+        if (kap_str_is(rq->query[i].name, name))
+            return rq->query[i].value;
+    }
+    return KAP_STR("");
+}
+
+bool kap_request_has_query(const struct kap_request *rq, const char *name)
+{
+    assert(is_named(rq->route, name));
+    for (size_t i = 0; i < rq->nquery; i++) {
+        if (kap_str_is(rq->query[i].name, name))
+            return true;
+    }
+    return false;
+}
+
+size_t kap_request_query_all(const struct kap_request *rq, const char *name, const struct kap_str **ret)
+{
+    assert(is_named(rq->route, name));
+    struct kap_str *values = KAP_ARENA_ARRAY(rq->arena, struct kap_str, rq->nquery + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < rq->nquery; i++) {
+        if (kap_str_is(rq->query[i].name, name))
+            values[n++] = rq->query[i].value;
+    }
+    *ret = values;
+    return n;
+}
+
+bool kap_request_query_at(const struct kap_request *rq, size_t i, struct kap_str *ret_name, struct kap_str *ret_value)
+{
+    if (i >= rq->nquery)
+        return false;
+    *ret_name = rq->query[i].name;
+    *ret_value = rq->query[i].value;
+    return true;
+}
+
+const char *kap_request_header(const struct kap_request *rq, const char *name)
+{
+    if (rq->inner)
+        return strcasecmp(name, "Accept") == 0 && rq->accept[0] ? rq->accept : NULL;
+    return MHD_lookup_connection_value(rq->conn, MHD_HEADER_KIND, name);
+}
+
+static enum MHD_Result look_for_relay(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value)
+{
+    static const char *const names[] = { "X-Forwarded-", "Forwarded", "Origin", "Sec-Fetch-", "X-Real-IP", "Via" };
+    for (size_t i = 0; i < KAP_COUNT(names); i++)
+        if (strncasecmp(name, names[i], strlen(names[i])) == 0)
+            *(bool *)ctx = true;
+    return *(bool *)ctx ? MHD_NO : MHD_YES;
+}
+
+bool kap_request_is_relayed(const struct kap_request *rq)
+{
+    bool found = false;
+    if (!rq->inner)
+        MHD_get_connection_values(rq->conn, MHD_HEADER_KIND, look_for_relay, &found);
+    return found;
+}
+
+struct kap_arena *kap_request_arena(struct kap_request *rq)
+{
+    return rq->arena;
+}
+
+struct kap_httpd *kap_request_server(struct kap_request *rq)
+{
+    return rq->server;
+}
+
+void kap_request_set_user(struct kap_request *rq, struct kap_str name, bool admin)
+{
+    rq->user = name;
+    rq->admin = admin;
+}
+
+struct kap_str kap_request_user(const struct kap_request *rq)
+{
+    return rq->user.p ? rq->user : KAP_STR("");
+}
+
+bool kap_request_is_admin(const struct kap_request *rq)
+{
+    return rq->admin;
+}
+
+void kap_request_set_reader(struct kap_request *rq)
+{
+    rq->reader = true;
+}
+
+void kap_request_set_refusal(struct kap_request *rq, const char *why)
+{
+    rq->refusal = why;
+}
+
+const char *kap_request_refusal(const struct kap_request *rq)
+{
+    return rq->refusal;
+}
+
+void kap_request_set_bounded(struct kap_request *rq)
+{
+    rq->bounded = true;
+}
+
+bool kap_request_is_bounded(const struct kap_request *rq)
+{
+    return rq->bounded;
+}
+
+void kap_request_restrict(struct kap_request *rq, struct kap_str db)
+{
+    rq->only_db = db;
+}
+
+bool kap_request_may_write(const struct kap_request *rq, struct kap_str db)
+{
+    return rq->only_db.n == 0 || kap_str_eq(rq->only_db, db);
+}
+
+void kap_request_try_password(struct kap_request *rq, struct kap_str name)
+{
+    rq->tried_name = name;
+}
+
+void kap_request_set_wrong_password(struct kap_request *rq)
+{
+    rq->wrong_password = true;
+}
+
+bool kap_request_is_reader(const struct kap_request *rq)
+{
+    return rq->reader;
+}
+
+bool kap_request_is_local(const struct kap_request *rq)
+{
+    char address[INET6_ADDRSTRLEN];
+    const char *from = kap_request_peer(rq, address);
+    return strncmp(from, "127.", 4) == 0 || strcmp(from, "::1") == 0;
+}
+
+void kap_request_set_data(struct kap_request *rq, void *data)
+{
+    rq->data = data;
+}
+
+void *kap_request_data(const struct kap_request *rq)
+{
+    return rq->data;
+}
+
+/* --- what handlers answer --- */
+
+void kap_reply(struct kap_request *rq, int status)
+{
+    kap_buf_reset(&rq->out);
+    rq->status = status;
+    rq->replied = true;
+}
+
+void kap_reply_cookie(struct kap_request *rq, const char *value)
+{
+    rq->cookie = value;
+}
+
+struct kap_buf *kap_request_out(struct kap_request *rq)
+{
+    return &rq->out;
+}
+
+void kap_reply_body(struct kap_request *rq, int status, const char *content_type)
+{
+    rq->status = status;
+    rq->content_type = content_type;
+    rq->replied = true;
+}
+
+void kap_reply_header(struct kap_request *rq, const char *name, const char *value)
+{
+    struct kap_reply_header *h = KAP_ARENA_NEW(rq->arena, struct kap_reply_header);
+    *h = (struct kap_reply_header){ kap_arena_strdup(rq->arena, name), kap_arena_strdup(rq->arena, value),
+                                    rq->headers };
+    rq->headers = h;
+}
+
+static void vformat(struct kap_buf *b, const char *fmt, va_list ap) __attribute__((format(printf, 2, 0)));
+static void vformat(struct kap_buf *b, const char *fmt, va_list ap)
+{
+    kap_buf_reset(b);
+    kap_buf_vaddf(b, fmt, ap);
+}
+
+void kap_reply_error(struct kap_request *rq, int status, const char *fmt, ...)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    va_list ap;
+    va_start(ap, fmt);
+    vformat(&text, fmt, ap);
+    va_end(ap);
+    if (rq->unknown)
+        kap_buf_addf(&text, " (%s)", rq->unknown);
+    struct kap_json j;
+    kap_buf_reset(&rq->out);
+    kap_json_init(&j, &rq->out, true);
+    kap_json_object(&j);
+    kap_json_key(&j, "error");
+    kap_json_str(&j, kap_buf_str(&text));
+    kap_json_object_end(&j);
+    kap_reply_body(rq, status, NULL);
+}
+
+void kap_reply_text(struct kap_request *rq, int status, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    vformat(&rq->out, fmt, ap);
+    va_end(ap);
+    if (rq->unknown)
+        kap_buf_addf(&rq->out, " (%s)", rq->unknown);
+    kap_buf_addc(&rq->out, '\n');
+    kap_reply_body(rq, status, NULL);
+}
+
+void kap_reply_stream(struct kap_request *rq, int status, const struct kap_stream *stream)
+{
+    rq->stream = *stream;
+    rq->has_stream = true;
+    kap_reply_body(rq, status, stream->content_type);
+}
+
+/* --- to libmicrohttpd --- */
+
+static ssize_t read_stream(void *ctx, uint64_t pos, char *buf, size_t max)
+{
+    struct kap_request *rq = ctx;
+    for (;;) {
+        /* The lock is not held over read(): those who wake it may hold locks that read() takes. */
+        pthread_mutex_lock(&rq->stream_lock);
+        rq->stream_woken = false;
+        pthread_mutex_unlock(&rq->stream_lock);
+        const int64_t n = kap_request_stopping(rq) || rq->abandoned ? -1
+                                                                    : rq->stream.read(rq->stream.ctx, pos, buf, max);
+        if (n != 0)
+            return n < 0 ? MHD_CONTENT_READER_END_OF_STREAM : (ssize_t)n;
+        pthread_mutex_lock(&rq->stream_lock);
+        const bool waits = !rq->stream_woken;
+        if (waits) {
+            rq->stream_waits = true;
+            MHD_suspend_connection(rq->conn);
+        }
+        pthread_mutex_unlock(&rq->stream_lock);
+        if (waits)
+            return 0;
+    }
+}
+
+void kap_stream_wake(struct kap_request *rq)
+{
+    pthread_mutex_lock(&rq->stream_lock);
+    if (rq->stream_waits) {
+        rq->stream_waits = false;
+        kap_http_thread_resume(rq->thread, rq->conn);
+    }
+    rq->stream_woken = true;
+    pthread_cond_signal(&rq->stream_wakes);
+    pthread_mutex_unlock(&rq->stream_lock);
+}
+
+void kap_request_abandon(struct kap_request *rq)
+{
+    rq->abandoned = true;
+    kap_stream_wake(rq);
+}
+
+static void pack(struct kap_request *rq)
+{
+    struct kap_buf packed = { 0 };
+    kap_gzip(kap_buf_str(&rq->out), &packed);
+    kap_buf_done(&rq->out);
+    rq->out = packed;
+}
+
+static bool wants_gzip(const struct kap_request *rq)
+{
+    const char *accept = kap_request_header(rq, "Accept-Encoding");
+    return accept && strstr(accept, "gzip") && rq->out.n > 0 && !rq->has_stream &&
+           !(rq->route && rq->route->flags & KAP_ROUTE_NO_GZIP);
+}
+
+/* Without an Access-Control-Allow-Origin browsers keep the answer from the page, and take a preflight as refused. */
+static void add_cors(const struct kap_request *rq, struct MHD_Response *response)
+{
+    const char *origin = kap_request_header(rq, "Origin");
+    const struct kap_origins *origins = kap_httpd_origins(rq->server);
+    if (!origin || *origin == '\0')
+        return;
+    if (kap_request_flags(rq) & KAP_FOR_LINKS || (origins && kap_origins_may_read(origins, origin)))
+        MHD_add_response_header(response, "Access-Control-Allow-Origin", origin);
+    MHD_add_response_header(response, "Vary", "Origin");
+    MHD_add_response_header(response, "Access-Control-Allow-Methods", "DELETE, GET, OPTIONS, POST, PATCH");
+    MHD_add_response_header(response, "Access-Control-Allow-Headers",
+                            "Accept, Accept-Encoding, Authorization, Content-Length, Content-Type, X-CSRF-Token, "
+                            "X-HTTP-Method-Override");
+}
+
+enum MHD_Result kap_request_answer(struct kap_request *rq)
+{
+    if (!rq->replied)
+        kap_reply_error(rq, 500, "the call gave no answer");
+    kap_connection_is(rq->connection, rq->has_stream ? KAP_CONNECTION_STREAM : KAP_CONNECTION_BUSY, rq);
+    const bool gzip = wants_gzip(rq);
+    if (gzip)
+        pack(rq);
+    struct MHD_Response *response;
+    if (rq->has_stream) {
+        const uint64_t size = rq->stream.size == UINT64_MAX ? MHD_SIZE_UNKNOWN : rq->stream.size;
+        const size_t part = rq->stream.size == UINT64_MAX ? 16384 : 131072; /* few calls for what is there already */
+        response = MHD_create_response_from_callback(size, part, read_stream, rq, NULL);
+    } else {
+        const size_t n = rq->out.n;
+        char *body = kap_buf_take(&rq->out);
+        response = MHD_create_response_from_buffer_with_free_callback(n, body, kap_free);
+    }
+    if (response == NULL)
+        return MHD_NO;
+    MHD_add_response_header(response, "Content-Type", rq->content_type ? rq->content_type : JSON_TYPE);
+    if (gzip)
+        MHD_add_response_header(response, "Content-Encoding", "gzip");
+    if (rq->has_stream && rq->stream.file_name) {
+        KAP_AUTO_FREE char *disposition = kap_asprintf("attachment; filename=\"%s\"", rq->stream.file_name);
+        MHD_add_response_header(response, "Content-Disposition", disposition);
+    }
+    MHD_add_response_header(response, "X-Kapacitor-Version", kap_httpd_version(rq->server));
+    MHD_add_response_header(response, "Request-Id", rq->id);
+    if (rq->cookie)
+        MHD_add_response_header(response, "Set-Cookie", rq->cookie);
+    if (rq->unknown)
+        MHD_add_response_header(response, "X-Kapacitor-Warning", rq->unknown);
+    if (rq->remark)
+        MHD_add_response_header(response, "X-Kapacitor-Warning", rq->remark);
+    for (const struct kap_reply_header *h = rq->headers; h; h = h->next)
+        MHD_add_response_header(response, h->name, h->value);
+    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+    if (!MHD_get_response_header(response, "Cache-Control"))
+        MHD_add_response_header(response, "Cache-Control", "no-store");
+    add_cors(rq, response);
+    const enum MHD_Result st = MHD_queue_response(rq->conn, (unsigned)rq->status, response);
+    MHD_destroy_response(response);
+    return st;
+}

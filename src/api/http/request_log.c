@@ -1,0 +1,67 @@
+/* The access log: a line for each request, without passwords. */
+#include "api/http/request.h"
+
+#include "base/clock.h"
+#include "base/gotime.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <strings.h>
+
+/* Is it "p", whatever of it is escaped? */
+static bool is_password(struct kap_str name)
+{
+    char plain[8];
+    if (name.n >= sizeof plain)
+        return false;
+    memcpy(plain, name.p, name.n);
+    plain[name.n] = '\0';
+    MHD_http_unescape(plain);
+    return strcmp(plain, "p") == 0;
+}
+
+/* A URL without the passwords that its parameters `p` may carry. */
+static struct kap_str without_passwords(const struct kap_request *rq, const char *url)
+{
+    struct kap_buf out = { 0 };
+    const char *at = url + strcspn(url, "?");
+    kap_buf_addn(&out, url, (size_t)(at - url));
+    while (*at) {
+        const size_t n = 1 + strcspn(at + 1, "&"), name = 1 + strcspn(at + 1, "=&");
+        const bool hide = name < n && is_password(kap_strn(at + 1, name - 1));
+        kap_buf_addn(&out, at, hide ? name + 1 : n);
+        kap_buf_adds(&out, hide ? "[REDACTED]" : "");
+        at += n;
+    }
+    const struct kap_str safe = kap_arena_str(rq->arena, kap_buf_str(&out));
+    kap_buf_done(&out);
+    return safe;
+}
+
+static struct kap_str address_of(const struct kap_request *rq)
+{
+    const char *secret = kap_httpd_secret_below(rq->server, rq->path);
+    return secret ? kap_str(kap_arena_printf(rq->arena, "%s[REDACTED]", secret)) : without_passwords(rq, rq->uri);
+}
+
+static const char *or_dash(const char *s)
+{
+    return s && *s ? s : "-";
+}
+
+void kap_request_log(const struct kap_request *rq)
+{
+    if (!kap_log_enabled(KAP_LOG_INFO))
+        return;
+    char address[INET6_ADDRSTRLEN];
+    KAP_AUTO_BUF struct kap_buf start = { 0 };
+    kap_time_rfc3339nano(&start, rq->start_wall);
+    const struct kap_str user = rq->user.n ? rq->user : kap_request_query(rq, "u");
+    kap_log(KAP_LOG_INFO, "http", "http request", kap_kv_s("host", kap_request_peer(rq, address)),
+            kap_kv_n("username", user.n ? user : KAP_STR("-")), kap_kv_n("start", kap_buf_str(&start)),
+            kap_kv_s("method", rq->method), kap_kv_n("uri", address_of(rq)), kap_kv_s("protocol", rq->protocol),
+            kap_kv_i("status", rq->status),
+            kap_kv_n("referer", without_passwords(rq, or_dash(kap_request_header(rq, "Referer")))),
+            kap_kv_s("user-agent", or_dash(kap_request_header(rq, "User-Agent"))), kap_kv_s("request-id", rq->id),
+            kap_kv_d("duration", kap_clock_system.mono_ns(NULL) - rq->start_mono));
+}

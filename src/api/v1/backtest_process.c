@@ -1,0 +1,253 @@
+#include "api/v1/backtest_process.h"
+
+#include "base/mem.h"
+#include "base/thread.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define WAITING_MAX 8
+#define LOOK_NS (200 * INT64_C(1000000))
+
+extern char **environ;
+
+struct run {
+    atomic_uint refs; /* of the request and of the thread */
+    char *input;
+    size_t ninput;
+    pthread_mutex_t lock;   /* of what follows */
+    struct kap_request *rq; /* NULL: nobody listens any more */
+    struct kap_buf waiting; /* lines that were not sent */
+    size_t sent;
+    bool over;
+    pid_t pid; /* 0: it does not run */
+};
+
+static struct {
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    bool busy;
+    unsigned waiting;
+} turn = { .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER };
+
+static void unref(struct run *r)
+{
+    if (atomic_fetch_sub(&r->refs, 1) != 1)
+        return;
+    pthread_mutex_destroy(&r->lock);
+    kap_buf_done(&r->waiting);
+    kap_free(r->input);
+    kap_free(r);
+}
+
+/* --- the answer --- */
+
+static void add(struct run *r, struct kap_str text, bool over)
+{
+    pthread_mutex_lock(&r->lock);
+    kap_buf_add(&r->waiting, text);
+    r->over |= over;
+    if (r->rq)
+        kap_stream_wake(r->rq);
+    pthread_mutex_unlock(&r->lock);
+}
+
+static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
+{
+    struct run *r = ctx;
+    pthread_mutex_lock(&r->lock);
+    const size_t n = KAP_MIN(r->waiting.n - r->sent, max);
+    if (n)
+        memcpy(buf, r->waiting.p + r->sent, n);
+    r->sent += n;
+    const bool ends = n == 0 && (r->over || kap_request_stopping(r->rq));
+    if (r->sent == r->waiting.n) {
+        kap_buf_reset(&r->waiting);
+        r->sent = 0;
+    }
+    pthread_mutex_unlock(&r->lock);
+    return ends ? -1 : (int64_t)n;
+}
+
+static void stop_listening(void *ctx)
+{
+    struct run *r = ctx;
+    pthread_mutex_lock(&r->lock);
+    r->rq = NULL;
+    if (r->pid)
+        (void)kill(r->pid, SIGKILL);
+    pthread_mutex_unlock(&r->lock);
+    unref(r);
+}
+
+static bool is_wanted(struct run *r)
+{
+    pthread_mutex_lock(&r->lock);
+    const bool wanted = r->rq != NULL;
+    pthread_mutex_unlock(&r->lock);
+    return wanted;
+}
+
+/* --- the process --- */
+
+/* The program of this server, also when an upgrade has replaced its file. */
+static int spawn(int in, int out, pid_t *pid)
+{
+    char program[] = "kapacitord", command[] = "backtest";
+    char *const argv[] = { program, command, NULL };
+    posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attr;
+    sigset_t none, all;
+    sigemptyset(&none);
+    sigfillset(&all);
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, in, STDIN_FILENO);
+    posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
+    posix_spawnattr_init(&attr);
+    posix_spawnattr_setsigmask(&attr, &none);
+    posix_spawnattr_setsigdefault(&attr, &all);
+    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+    const int rc = posix_spawn(pid, "/proc/self/exe", &actions, &attr, argv, environ);
+    posix_spawnattr_destroy(&attr);
+    posix_spawn_file_actions_destroy(&actions);
+    return rc;
+}
+
+/* Its input is read as a whole before it answers. */
+static void write_input(const struct run *r, int to)
+{
+    size_t done = 0;
+    while (done < r->ninput) {
+        const ssize_t n = write(to, r->input + done, r->ninput - done);
+        if (n < 0 && errno != EINTR)
+            return;
+        done += n > 0 ? (size_t)n : 0;
+    }
+}
+
+static void pass_on(struct run *r, int from)
+{
+    char piece[16384];
+    ssize_t n;
+    while ((n = read(from, piece, sizeof piece)) > 0 || (n < 0 && errno == EINTR))
+        if (n > 0)
+            add(r, kap_strn(piece, (size_t)n), false);
+}
+
+/* What its last line did not say. */
+static void await_end(struct run *r)
+{
+    int status = 0;
+    while (waitpid(r->pid, &status, 0) < 0 && errno == EINTR)
+        continue;
+    pthread_mutex_lock(&r->lock);
+    r->pid = 0;
+    pthread_mutex_unlock(&r->lock);
+    if (WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == KAP_BACKTEST_FAILED))
+        return;
+    const bool is_slow = WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU;
+    add(r,
+        is_slow ? KAP_STR("{\"error\":\"the backtest took too much processor time: choose a shorter range\"}\n")
+                : KAP_STR("{\"error\":\"the backtest was ended, or ran out of memory: choose a shorter range\"}\n"),
+        false);
+}
+
+static void run_process(struct run *r)
+{
+    int in[2] = { -1, -1 }, out[2] = { -1, -1 }, rc = -1;
+    if (pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0) {
+        pthread_mutex_lock(&r->lock);
+        rc = r->rq ? spawn(in[0], out[1], &r->pid) : ECANCELED;
+        pthread_mutex_unlock(&r->lock);
+    }
+    close(in[0]);
+    close(out[1]);
+    if (rc == 0)
+        write_input(r, in[1]);
+    close(in[1]);
+    if (rc == 0) {
+        pass_on(r, out[0]);
+        await_end(r);
+    } else {
+        add(r, KAP_STR("{\"error\":\"the process of the backtest cannot be started\"}\n"), false);
+    }
+    close(out[0]);
+}
+
+/* --- turns --- */
+
+static bool take_turn(struct run *r)
+{
+    pthread_mutex_lock(&turn.lock);
+    while (turn.busy && is_wanted(r))
+        kap_cond_wait_for(&turn.changed, &turn.lock, LOOK_NS);
+    const bool mine = !turn.busy;
+    turn.busy |= mine;
+    turn.waiting--;
+    pthread_mutex_unlock(&turn.lock);
+    return mine;
+}
+
+static void end_turn(void)
+{
+    pthread_mutex_lock(&turn.lock);
+    turn.busy = false;
+    pthread_cond_broadcast(&turn.changed);
+    pthread_mutex_unlock(&turn.lock);
+}
+
+static void *work(void *arg)
+{
+    struct run *r = arg;
+    sigset_t pipe;
+    sigemptyset(&pipe);
+    sigaddset(&pipe, SIGPIPE);
+    pthread_sigmask(SIG_BLOCK, &pipe, NULL); /* the process may not read its input */
+    if (take_turn(r)) {
+        run_process(r);
+        end_turn();
+    }
+    add(r, KAP_STR(""), true);
+    unref(r);
+    return NULL;
+}
+
+static bool may_wait(void)
+{
+    pthread_mutex_lock(&turn.lock);
+    const bool may = turn.waiting < WAITING_MAX;
+    turn.waiting += may;
+    pthread_mutex_unlock(&turn.lock);
+    return may;
+}
+
+void kap_backtest_answer(struct kap_request *rq, struct kap_str input)
+{
+    pthread_t thread;
+    if (!may_wait()) {
+        kap_reply_error(rq, 503, "%d backtests wait already: try again", WAITING_MAX);
+        return;
+    }
+    struct run *r = KAP_NEW(struct run);
+    atomic_init(&r->refs, 2);
+    r->input = kap_strndup(input.p, input.n);
+    r->ninput = input.n;
+    r->rq = rq;
+    pthread_mutex_init(&r->lock, NULL);
+    const struct kap_stream stream = {
+        .ctx = r, .size = UINT64_MAX, .content_type = "application/x-ndjson", .read = read_lines, .done = stop_listening
+    };
+    kap_reply_stream(rq, 200, &stream);
+    if (kap_thread_start(&thread, "backtest", work, r) == 0) {
+        pthread_detach(thread);
+        return;
+    }
+    add(r, KAP_STR("{\"error\":\"the thread of the backtest cannot be started\"}\n"), true);
+    unref(r);
+}

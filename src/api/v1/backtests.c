@@ -1,0 +1,258 @@
+/* POST /backtests: what a rule would have sent. The rule is a script or a task of this server. */
+#include "api/v1/backtest_process.h"
+#include "api/v1/recording.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "config/config.h"
+#include "config/definitions/handlers.h"
+#include "config/definitions/overrides.h"
+#include "tasks/task.h"
+
+#define USUAL_NS (24 * KAP_HOUR)
+#define USUAL_LONG "5m"
+#define RAISED_MAX 5000
+
+struct making { /* of the request for the process */
+    const struct kap_api *api;
+    struct kap_request *rq;
+    const json_t *body;
+    json_t *to;
+    int64_t from_ns, to_ns;
+};
+
+static void put_time(json_t *to, const char *key, int64_t time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_time_rfc3339nano(&text, time_ns);
+    json_object_set_new(to, key, json_string(text.p));
+}
+
+/* --- scripts --- */
+
+/* {"script", "vars", "dbrps", ..} of a task; NULL: answered with 404. */
+static json_t *find_task(const struct making *m, struct kap_str id)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error err;
+    if (kap_task_show(m->api->tasks, id, &(struct kap_task_view){ .raw_script = true }, &text, &err) == KAP_OK)
+        return json_loadb(text.p, text.n, 0, NULL);
+    kap_reply_error(m->rq, 404, "unknown task: %.*s", KAP_STR_ARG(id));
+    return NULL;
+}
+
+static void add_script(const struct making *m, struct kap_str name, const json_t *from, json_t *vars)
+{
+    json_t *script = json_object(), *list = json_object_get(m->to, "scripts");
+    json_object_set_new(script, "name", json_stringn(name.p, name.n));
+    json_object_set(script, "script", json_object_get(from, "script"));
+    if (json_is_object(vars))
+        json_object_set(script, "vars", vars);
+    json_array_append_new(list, script);
+}
+
+/* Vars that are given lie over those of the task. */
+static json_t *merged_vars(const json_t *task, const json_t *body)
+{
+    json_t *vars = json_copy(json_object_get(task, "vars"));
+    json_t *given = json_object_get(body, "vars");
+    if (!vars)
+        vars = json_object();
+    if (json_is_object(given))
+        json_object_update(vars, given);
+    return vars;
+}
+
+/* A script of the body, or a task with its databases. False: answered. */
+static bool add_rule(const struct making *m)
+{
+    const struct kap_str id = kap_body_str(m->body, "task"), name = kap_body_str(m->body, "name");
+    const bool has_script = kap_body_str(m->body, "script").n > 0;
+    if (!has_script && id.n == 0) {
+        kap_reply_error(m->rq, 400, "must provide a script or a task");
+        return false;
+    }
+    json_t *task = id.n ? find_task(m, id) : NULL;
+    if (id.n && !task)
+        return false;
+    json_t *vars = merged_vars(has_script ? NULL : task, m->body);
+    add_script(m, name.n ? name : id.n ? id : KAP_STR("script"), has_script ? m->body : task, vars);
+    json_decref(vars);
+    json_object_set(m->to, "dbrps", json_object_get(task, "dbrps"));
+    json_decref(task);
+    return true;
+}
+
+/* "compare": the ID of a task, or {"name", "script", "vars"}. */
+static bool add_other(const struct making *m)
+{
+    const json_t *other = json_object_get(m->body, "compare");
+    if (json_is_object(other) && kap_body_str(other, "script").n) {
+        add_script(m, kap_body_str(other, "name"), other, json_object_get(other, "vars"));
+        return true;
+    }
+    const struct kap_str id = kap_body_str(m->body, "compare");
+    json_t *task = id.n ? find_task(m, id) : NULL;
+    if (task) {
+        add_script(m, id, task, json_object_get(task, "vars"));
+        if (json_array_size(json_object_get(m->to, "dbrps")) == 0)
+            json_object_set(m->to, "dbrps", json_object_get(task, "dbrps"));
+    }
+    const bool ok = id.n == 0 || task;
+    json_decref(task);
+    return ok;
+}
+
+/* --- the range --- */
+
+static bool add_range(struct making *m)
+{
+    if (!kap_body_time(m->rq, m->body, "from", &m->from_ns) || !kap_body_time(m->rq, m->body, "to", &m->to_ns))
+        return false;
+    if (m->to_ns == KAP_NO_TIME)
+        m->to_ns = kap_clock_wall(m->api->clock);
+    if (m->from_ns == KAP_NO_TIME && __builtin_sub_overflow(m->to_ns, USUAL_NS, &m->from_ns))
+        m->from_ns = INT64_MIN + 1;
+    if (m->from_ns >= m->to_ns) {
+        kap_reply_error(m->rq, 400, "the range ends before it begins");
+        return false;
+    }
+    put_time(m->to, "from", m->from_ns);
+    put_time(m->to, "to", m->to_ns);
+    return true;
+}
+
+/* --- topic handlers --- */
+
+struct handler_list {
+    struct kap_arena *arena;
+    struct kap_str (*v)[2];
+    size_t n, cap;
+};
+
+static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+{
+    struct handler_list *l = ctx;
+    if (kap_topic_is_anonymous(topic))
+        return;
+    KAP_GROW(l->v, l->cap, l->n + 1);
+    l->v[l->n][0] = kap_arena_str(l->arena, topic);
+    l->v[l->n++][1] = kap_arena_str(l->arena, id);
+}
+
+static json_t *spec_json(const struct kap_handler_spec *s)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &text, false);
+    kap_handler_spec_json(s, &j);
+    json_t *spec = json_loadb(text.p, text.n, 0, NULL);
+    json_object_set_new(spec, "topic", json_string(s->topic));
+    return spec;
+}
+
+static void add_handlers(const struct making *m)
+{
+    struct handler_list all = { .arena = kap_request_arena(m->rq) };
+    json_t *list = json_array();
+    kap_topics_each_handler(m->api->topics, note_handler, &all);
+    for (size_t i = 0; i < all.n; i++) {
+        struct kap_handler_spec spec;
+        struct kap_error err;
+        if (kap_topic_handlers_get(m->api->handlers, all.v[i][0], all.v[i][1], &spec, &err) != KAP_OK)
+            continue; /* it is gone */
+        json_array_append_new(list, spec_json(&spec));
+        kap_handler_spec_done(&spec);
+    }
+    kap_free(all.v);
+    json_object_set_new(m->to, "handlers", list);
+}
+
+/* --- what was raised --- */
+
+static bool note_raised(void *ctx, const struct kap_api_change *c)
+{
+    json_t *list = ctx;
+    if (c->alert.level == KAP_LEVEL_OK || c->alert.previous != KAP_LEVEL_OK)
+        return true;
+    json_t *one = json_object();
+    json_object_set_new(one, "id", json_stringn(c->alert.id.p, c->alert.id.n));
+    put_time(one, "time", c->alert.time_ns);
+    json_array_append_new(list, one);
+    return json_array_size(list) < RAISED_MAX;
+}
+
+/* Of the task that is compared with, else of the one that is run as it is. The data of an alert may be somewhat older than the
+ * alert itself; those from outside the range would count as missed. */
+static void add_raised(const struct making *m)
+{
+    const struct kap_str other = kap_body_str(m->body, "compare"), id = kap_body_str(m->body, "task");
+    const bool as_it_is = id.n && !json_object_get(m->body, "script") && !json_object_get(m->body, "vars");
+    if ((!other.n && !as_it_is) || !m->api->history.read)
+        return;
+    json_t *list = json_array();
+    const struct kap_api_history_query q = { .from_ns = m->from_ns, .to_ns = m->to_ns, .task = other.n ? other : id };
+    m->api->history.read(m->api->history.ctx, &q, list, note_raised, NULL);
+    json_object_set_new(m->to, "raised", json_pack("{s:i,s:o}", "script", other.n ? 1 : 0, "alerts", list));
+}
+
+/* --- the whole --- */
+
+static void add_config(const struct making *m)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const struct kap_config *config = m->api->overrides ? kap_overrides_config(m->api->overrides) : m->api->config;
+    const struct kap_config_root *root = kap_config_section(m->api->config, "");
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/past", root->data_dir.n ? root->data_dir.p : "/var/lib/kapacitor");
+    kap_config_print(config, &text);
+    json_object_set_new(m->to, "config", json_stringn(text.p, text.n));
+    json_object_set_new(m->to, "folder", json_string(folder));
+}
+
+static void copy_texts(const struct making *m)
+{
+    static const char *const keys[] = { "values", "influxdb" };
+    const json_t *dbrps = json_object_get(m->body, "dbrps"), *longer = json_object_get(m->body, "long");
+    for (size_t i = 0; i < KAP_COUNT(keys); i++)
+        json_object_set(m->to, keys[i], json_object_get(m->body, keys[i]));
+    if (json_array_size(dbrps))
+        json_object_set(m->to, "dbrps", (json_t *)(uintptr_t)dbrps);
+    json_object_set_new(m->to, "long", longer ? json_deep_copy(longer) : json_string(USUAL_LONG));
+}
+
+static void answer(struct making *m)
+{
+    if (!add_rule(m) || !add_other(m) || !add_range(m))
+        return;
+    copy_texts(m);
+    add_handlers(m);
+    add_raised(m);
+    add_config(m);
+    char *text = json_dumps(m->to, JSON_COMPACT);
+    if (text)
+        kap_backtest_answer(m->rq, kap_str(text));
+    else
+        kap_reply_error(m->rq, 400, "the request holds text that is no UTF-8");
+    free(text);
+}
+
+static void run_backtest(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_config_backtest *settings = kap_config_section(api->config, "backtest");
+    json_t *body = kap_body_object(rq);
+    struct making m = { .api = api, .rq = rq, .body = body, .to = json_pack("{s:[]}", "scripts") };
+    if (body && !settings->enabled)
+        kap_reply_error(rq, 403, "[backtest] enabled is false on this server");
+    else if (body)
+        answer(&m);
+    json_decref(m.to);
+    json_decref(body);
+}
+
+const struct kap_route kap_routes_backtests[] = {
+    { "POST", "/backtests", run_backtest, KAP_FOR_API | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, NULL,
+      "script name task vars dbrps compare values long from to influxdb" },
+    { 0 },
+};

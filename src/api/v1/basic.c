@@ -1,0 +1,172 @@
+/* /ping, /health, /ready, /loglevel and other small ones. */
+#include "api/v1/resource.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/version.h"
+#include "tasks/task.h"
+
+#include <jansson.h>
+
+static void ping(void *ctx, struct kap_request *rq)
+{
+    kap_httpd_stats(kap_request_server(rq))->ping_requests++;
+    kap_reply(rq, 204);
+}
+
+/* Clients of InfluxDB look here for the version, by which they know how to write. */
+static void ping_as_influxdb(void *ctx, struct kap_request *rq)
+{
+    kap_reply_header(rq, "X-Influxdb-Version", "1.8.0");
+    ping(ctx, rq);
+}
+
+/* --- for load balancers and the like, as InfluxDB has them --- */
+
+static void health(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "name");
+    kap_json_cstr(&j, "kapacitor");
+    kap_json_key(&j, "message");
+    kap_json_cstr(&j, "the server answers");
+    kap_json_key(&j, "status");
+    kap_json_cstr(&j, "pass");
+    kap_json_key(&j, "version");
+    kap_json_cstr(&j, KAP_VERSION);
+    if (cluster && cluster->rpc_port) { /* members are added by the RPC port, and users often type this one instead */
+        kap_json_key(&j, "rpc-port");
+        kap_json_i64(&j, cluster->rpc_port(cluster->ctx));
+    }
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void count_seeking(void *ctx, const struct kap_task_input *in)
+{
+    *(size_t *)ctx += in->presence == KAP_TASK_SEEKING;
+}
+
+/* Tasks are restored, and data is taken: also while the disk is full. */
+static void ready(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    size_t seeking = 0;
+    struct kap_json j;
+    KAP_AUTO_BUF struct kap_buf disk = { 0 };
+    const bool full = api->disk_problem && api->disk_problem(api->disk_ctx, &disk);
+    kap_tasks_each_enabled(api->tasks, count_seeking, &seeking);
+    const char *why = seeking ? "tasks wait for their state"
+                      : api->cluster && api->cluster->joins && api->cluster->joins(api->cluster->ctx)
+                          ? "this server joins its cluster"
+                          : NULL;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "status");
+    kap_json_cstr(&j, why ? "not ready" : "ready");
+    if (full || why) {
+        kap_json_key(&j, "message");
+        kap_json_cstr(&j, why ? why : disk.p);
+    }
+    kap_json_object_end(&j);
+    kap_reply_body(rq, why ? 503 : 200, NULL);
+}
+
+/* The levels that the reference knows. */
+static bool known_level(struct kap_str name, enum kap_log_level *ret)
+{
+    return kap_log_level_parse(name, ret) && *ret != KAP_LOG_WARN && *ret != KAP_LOG_OFF;
+}
+
+static void set_log_level(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK, NULL);
+    const json_t *v = json_object_get(json, "level");
+    enum kap_log_level level;
+    if (!json_is_object(json)) {
+        KAP_AUTO_BUF struct kap_buf problem = { 0 };
+        kap_json_problem(body, &problem);
+        kap_reply_error(rq, 400, "invalid json: %s", problem.p);
+    } else if (v && !json_is_string(v)) {
+        kap_reply_error(
+            rq, 400,
+            "invalid json: json: cannot unmarshal %s into Go struct field LogLevelOptions.level of type string",
+            kap_json_type(v));
+    } else if (!v || !known_level(kap_str(json_string_value(v)), &level)) {
+        kap_reply_error(rq, 400, "invalid log level");
+    } else {
+        kap_log_set_level(level);
+        kap_reply(rq, 204);
+    }
+    json_decref(json);
+}
+
+static void reload_sideload(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    if (api->reload_sideload)
+        api->reload_sideload();
+    kap_reply(rq, 204);
+}
+
+/* --- /:routes: every pattern with its methods --- */
+
+struct routes {
+    struct pattern {
+        const char *pattern, *method;
+    } * v;
+    size_t n, cap;
+};
+
+static void note_route(void *ctx, const struct kap_route *route, const char *pattern)
+{
+    struct routes *all = ctx;
+    KAP_GROW(all->v, all->cap, all->n + 1);
+    all->v[all->n++] = (struct pattern){ pattern, route->method };
+}
+
+static int by_pattern(const void *a, const void *b)
+{
+    const struct pattern *x = a, *y = b;
+    const int order = strcmp(x->pattern, y->pattern);
+    return order ? order : strcmp(x->method, y->method);
+}
+
+static void list_routes(void *ctx, struct kap_request *rq)
+{
+    struct routes all = { 0 };
+    struct kap_json j;
+    kap_httpd_each_route(kap_request_server(rq), note_route, &all);
+    qsort(all.v, all.n, sizeof *all.v, by_pattern);
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    for (size_t i = 0; i < all.n;) {
+        const char *pattern = all.v[i].pattern;
+        kap_json_key(&j, pattern);
+        kap_json_array(&j);
+        for (; i < all.n && strcmp(all.v[i].pattern, pattern) == 0; i++)
+            kap_json_cstr(&j, all.v[i].method);
+        kap_json_array_end(&j);
+    }
+    kap_json_object_end(&j);
+    kap_free(all.v);
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_basic[] = {
+    { "GET", "/ping", ping, KAP_FOR_USERS | KAP_ROUTE_INLINE, 0 }, /* by which clients test a login */
+    { "HEAD", "/ping", ping, KAP_FOR_USERS | KAP_ROUTE_INLINE, 0 },
+    { "GET", "//ping", ping_as_influxdb, KAP_FOR_ANYBODY | KAP_ROUTE_INLINE, 0 },
+    { "HEAD", "//ping", ping_as_influxdb, KAP_FOR_ANYBODY | KAP_ROUTE_INLINE, 0 },
+    { "GET", "//health", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
+    { "HEAD", "//health", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
+    { "GET", "//ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
+    { "HEAD", "//ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
+    { "POST", "/loglevel", set_log_level, KAP_FOR_API | KAP_ROUTE_INLINE, 65536, NULL, "level" },
+    { "POST", "/sideload/reload", reload_sideload, KAP_FOR_API | KAP_ROUTE_WAITS, 65536 },
+    { "GET", "/:routes", list_routes, KAP_FOR_API, 0 },
+    { 0 },
+};

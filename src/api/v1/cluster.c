@@ -1,0 +1,218 @@
+/* /cluster: the members, adding and removing. Ours: the reference has no clustering.
+ *   GET    /cluster               {"state", "cluster-id", "local-member-id", "members": [..], "observers": [..]}
+ *   POST   /cluster/members       {"rpc-address": "host:9091", "fingerprint": ".."}: the member, when it has joined; the
+ *                                 fingerprint may be left out: the first key that answers is trusted then
+ *   DELETE /cluster/members/ID    204; with ?report=true the member as it was listed, with "heard": whether it knows of its
+ *                                 removal, else "why" not */
+#include "api/v1/recording.h"
+#include "base/mem.h"
+
+#include <jansson.h>
+
+/* Members of the object that is open. */
+static void write_texts(struct kap_json *j, const struct kap_api_member *m)
+{
+    const struct {
+        const char *key;
+        struct kap_str value;
+    } texts[] = {
+        { "id", m->id },
+        { "gossip-address", m->gossip_address },
+        { "rpc-address", m->rpc_address },
+        { "api-address", m->api_address },
+        { "roles", m->roles },
+        { "status", m->status },
+        { "fingerprint", m->fingerprint },
+    };
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        kap_json_key(j, texts[i].key);
+        kap_json_str(j, texts[i].value);
+    }
+}
+
+static void write_member(void *ctx, const struct kap_api_member *m)
+{
+    kap_json_object(ctx);
+    write_texts(ctx, m);
+    kap_json_object_end(ctx);
+}
+
+static void write_observer(void *ctx, const struct kap_api_observer *o)
+{
+    struct kap_json *j = ctx;
+    kap_json_object(j);
+    kap_json_key(j, "name");
+    kap_json_str(j, o->name);
+    kap_json_key(j, "gossip-address");
+    kap_json_str(j, o->gossip_address);
+    kap_json_key(j, "status");
+    kap_json_str(j, o->status);
+    kap_json_object_end(j);
+}
+
+static void show_cluster(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    char cluster_id[37], member_id[37];
+    cluster->ids(cluster->ctx, cluster_id, member_id);
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster");
+    kap_json_key(&j, "state");
+    kap_json_cstr(&j, cluster->initialized(cluster->ctx) ? "initialized" : "uninitialized");
+    kap_json_key(&j, "cluster-id");
+    kap_json_cstr(&j, cluster_id);
+    kap_json_key(&j, "local-member-id");
+    kap_json_cstr(&j, member_id);
+    kap_json_key(&j, "members");
+    kap_json_array(&j);
+    cluster->members(cluster->ctx, write_member, &j);
+    kap_json_array_end(&j);
+    kap_json_key(&j, "observers");
+    kap_json_array(&j);
+    if (cluster->observers)
+        cluster->observers(cluster->ctx, write_observer, &j);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+struct wanted_member {
+    struct kap_request *rq;
+    struct kap_str id;
+    bool found;
+};
+
+static void reply_if_wanted(void *ctx, const struct kap_api_member *m)
+{
+    struct wanted_member *w = ctx;
+    struct kap_json j;
+    if (w->found || !kap_str_eq(m->id, w->id))
+        return;
+    w->found = true;
+    kap_reply_json(w->rq, &j);
+    write_member(&j, m);
+    kap_reply_body(w->rq, 200, NULL);
+}
+
+static void show_member(struct kap_request *rq, const struct kap_api_cluster *cluster, const char *id)
+{
+    struct wanted_member w = { rq, kap_str(id), false };
+    cluster->members(cluster->ctx, reply_if_wanted, &w);
+    if (!w.found)
+        kap_reply(rq, 204); /* removed again meanwhile */
+}
+
+static void added(struct kap_request *rq, const struct kap_api_cluster *cluster, struct kap_str address,
+                  const json_t *body)
+{
+    struct kap_error err;
+    char id[37];
+    const enum kap_status st = cluster->add(cluster->ctx, address, kap_body_str(body, "fingerprint"),
+                                            kap_body_str(body, "join-token"), id, &err);
+    if (st == KAP_OK)
+        show_member(rq, cluster, id);
+    else
+        kap_reply_failure(rq, st, &err);
+}
+
+static void add_named(struct kap_request *rq, const struct kap_api_cluster *cluster, const json_t *body)
+{
+    const struct kap_str address = kap_body_str(body, "rpc-address");
+    if (address.n == 0)
+        kap_reply_error(rq, 400, "must provide \"rpc-address\", the RPC address of the member to add (\"host:9091\")");
+    else
+        added(rq, cluster, address, body);
+}
+
+static void add_member(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str body = kap_request_body(rq);
+    json_t *json = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
+    if (json_is_object(json))
+        add_named(rq, api->cluster, json);
+    else
+        kap_reply_error(rq, 400, "invalid JSON");
+    json_decref(json);
+}
+
+/* For admins: the holder of the token decides who is admin here. */
+static void make_join_token(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    char token[KAP_API_JOIN_TOKEN];
+    struct kap_json j;
+    if (!kap_request_is_admin(rq)) {
+        kap_reply_error(rq, 403, "only an admin can let this server join another cluster");
+        return;
+    }
+    cluster->join_token(cluster->ctx, token);
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "join-token");
+    kap_json_cstr(&j, token);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+struct report {
+    struct kap_json j;
+    struct kap_str id;
+};
+
+static void begin_report(void *ctx, const struct kap_api_member *m)
+{
+    struct report *r = ctx;
+    if (kap_str_eq(m->id, r->id))
+        write_texts(&r->j, m);
+}
+
+/* What the list had of the member is only there before it is removed. */
+static void remove_and_report(struct kap_request *rq, const struct kap_api_cluster *cluster, struct kap_str id)
+{
+    struct report r = { .id = id };
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_json_init(&r.j, &text, false);
+    kap_json_object(&r.j);
+    cluster->members(cluster->ctx, begin_report, &r);
+    if (cluster->remove(cluster->ctx, id, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
+        return;
+    }
+    kap_json_key(&r.j, "heard");
+    kap_json_bool(&r.j, !err.msg[0]);
+    kap_json_key(&r.j, "why");
+    kap_json_cstr(&r.j, err.msg);
+    kap_json_object_end(&r.j);
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_raw(&j, kap_buf_str(&text));
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void remove_member(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    const struct kap_str id = kap_request_tail(rq);
+    struct kap_error err;
+    if (id.n == 0)
+        kap_reply_error(rq, 400, "must specify member id on path");
+    else if (kap_str_is(kap_request_query(rq, "report"), "true"))
+        remove_and_report(rq, cluster, id);
+    else if (cluster->remove(cluster->ctx, id, &err) == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_failure(rq, err.status, &err);
+}
+
+const struct kap_route kap_routes_cluster[] = {
+    { "GET", "/cluster", show_cluster, KAP_FOR_API, 0 },
+    { "POST", "/cluster/members", add_member, KAP_FOR_API | KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
+      "rpc-address fingerprint join-token" },
+    { "POST", "/cluster/join-token", make_join_token, KAP_FOR_API | KAP_ROUTE_STRICT, 4096 },
+    { "DELETE", "/cluster/members/", remove_member, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "report" },
+    { 0 },
+};

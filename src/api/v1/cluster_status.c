@@ -1,0 +1,251 @@
+/* /cluster, looked at more closely. Ours: the reference has no clustering.
+ *   GET  /cluster/status              how it is, as this member finds it: {"health": "ok", .., "members": [..], "problems": [..]}
+ *   GET  /cluster/topics[?topic=T]    the members that accept the events of topics; the first one delivers
+ *   GET  /cluster/tasks[?task=T]      the members that run tasks, best first
+ *   GET  /cluster/gossip-key          the keys, in the clear: only for admins on the member itself
+ *   POST /cluster/gossip-key/rotate   204 when the rotation has begun */
+#include "api/v1/resource.h"
+
+#include "alerts/state/topics.h"
+#include "api/v1/gather.h"
+#include "api/v1/problems.h"
+#include "api/v1/stats.h"
+#include "base/mem.h"
+#include "tasks/task.h"
+
+#include <jansson.h>
+
+enum { MEMBERS_MAX = 128 };
+
+/* --- members of topics and tasks --- */
+
+/* The members' addresses, read once for a whole answer. */
+struct addresses {
+    struct kap_arena *arena;
+    struct kap_str ids[MEMBERS_MAX], api[MEMBERS_MAX];
+    size_t n;
+};
+
+static void add_address(void *ctx, const struct kap_api_member *m)
+{
+    struct addresses *a = ctx;
+    if (a->n == MEMBERS_MAX)
+        return;
+    a->ids[a->n] = kap_arena_str(a->arena, m->id);
+    a->api[a->n++] = kap_arena_str(a->arena, m->api_address);
+}
+
+struct listing {
+    const struct kap_api_cluster *cluster;
+    struct kap_json *j;
+    struct addresses addresses;
+    const char *key; /* "topic", "task" */
+    const char *list_key;
+    size_t (*members)(void *ctx, struct kap_str name, char (*ret)[37], size_t max);
+};
+
+static void write_members(struct listing *l, struct kap_str name)
+{
+    char ids[MEMBERS_MAX][37];
+    const size_t n = l->members(l->cluster->ctx, name, ids, MEMBERS_MAX);
+    kap_json_object(l->j);
+    kap_json_key(l->j, l->key);
+    kap_json_str(l->j, name);
+    kap_json_key(l->j, l->list_key);
+    kap_json_array(l->j);
+    for (size_t i = 0; i < n; i++) {
+        kap_json_object(l->j);
+        kap_json_key(l->j, "id");
+        kap_json_cstr(l->j, ids[i]);
+        for (size_t k = 0; k < l->addresses.n; k++) {
+            if (!kap_str_is(l->addresses.ids[k], ids[i]))
+                continue;
+            kap_json_key(l->j, "api-address");
+            kap_json_str(l->j, l->addresses.api[k]);
+        }
+        kap_json_object_end(l->j);
+    }
+    kap_json_array_end(l->j);
+    kap_json_object_end(l->j);
+}
+
+static void begin(struct listing *l, struct kap_request *rq, const struct kap_api *api, struct kap_json *j,
+                  const char *list)
+{
+    l->cluster = api->cluster;
+    l->j = j;
+    l->addresses.arena = kap_request_arena(rq);
+    api->cluster->members(api->cluster->ctx, add_address, &l->addresses);
+    kap_reply_json(rq, j);
+    kap_json_object(j);
+    kap_json_key(j, list);
+    kap_json_array(j);
+}
+
+static void end(struct kap_request *rq, struct kap_json *j)
+{
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void write_topic(void *ctx, const struct kap_topic_stats *st)
+{
+    write_members(ctx, st->topic);
+}
+
+static void show_topics(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_json j;
+    struct listing l = { .key = "topic", .list_key = "owners", .members = api->cluster->topic_members };
+    const struct kap_str one = kap_request_query(rq, "topic");
+    begin(&l, rq, api, &j, "topics");
+    if (one.n)
+        write_members(&l, one); /* also a topic without events */
+    else
+        kap_topics_each_stats(api->topics, write_topic, &l);
+    end(rq, &j);
+}
+
+static void write_task(void *ctx, const struct kap_task_input *in)
+{
+    write_members(ctx, in->id);
+}
+
+static void show_tasks(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_json j;
+    struct listing l = { .key = "task", .list_key = "members", .members = api->cluster->task_members };
+    KAP_AUTO_FREE char *one = kap_strndup(kap_request_query(rq, "task").p, kap_request_query(rq, "task").n);
+    if (one[0] && !kap_task_exists(api->tasks, kap_str(one))) {
+        kap_reply_error(rq, 404, "no task exists");
+        return;
+    }
+    begin(&l, rq, api, &j, "tasks");
+    if (one[0])
+        write_members(&l, kap_str(one));
+    else
+        kap_tasks_each_enabled(api->tasks, write_task, &l);
+    end(rq, &j);
+}
+
+/* --- status --- */
+
+/* Of all figures, how much waits to be delivered. */
+struct pending {
+    bool here;
+    int64_t events;
+};
+
+static void stat_begin(void *ctx, const char *name, const char *const *tags)
+{
+    (void)tags;
+    ((struct pending *)ctx)->here = strcmp(name, "kapacitor_alerts") == 0;
+}
+static void stat_value(void *ctx, const char *name, int64_t v)
+{
+    struct pending *p = ctx;
+    if (p->here && strcmp(name, "pending") == 0)
+        p->events = v;
+}
+static void stat_end(void *ctx)
+{
+    (void)ctx;
+}
+
+/* A part of the answer, written as jansson has it. */
+static void write_json(struct kap_json *j, const char *key, const json_t *value)
+{
+    char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+    kap_json_key(j, key);
+    kap_json_raw(j, kap_str(text ? text : "null"));
+    free(text);
+}
+
+static void find_task_alerts(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+{
+    *(bool *)ctx |= kap_str_is(topic, KAP_TASK_ALERTS_TOPIC);
+}
+
+/* What is no fault, and may become one. */
+static void write_warnings(const struct kap_api *api, struct kap_json *j)
+{
+    bool has_handler = false;
+    kap_topics_each_handler(api->topics, find_task_alerts, &has_handler);
+    kap_json_key(j, "warnings");
+    kap_json_array(j);
+    if (!has_handler && kap_tasks_count(api->tasks).enabled)
+        kap_json_cstr(j, "topic " KAP_TASK_ALERTS_TOPIC
+                         " has no handler: nobody is notified when a task cannot run (see docs/alerts.md)");
+    kap_json_array_end(j);
+}
+
+static void show_status(void *ctx, struct kap_request *rq)
+{
+    static const struct kap_stats_form form = { stat_begin, stat_value, stat_end };
+    const struct kap_api *api = ctx;
+    struct pending pending = { false, 0 };
+    struct kap_json j;
+    if (kap_request_is_inner(rq)) {
+        json_t *own = kap_problems_own(api);
+        kap_reply_tree(rq, own);
+        json_decref(own);
+        return;
+    }
+    json_t *problems = kap_problems(api, rq);
+    const json_t *texts = json_object_get(problems, "problems");
+    kap_api_each_stat(api, kap_request_server(rq), &form, &pending);
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster/status");
+    kap_json_key(&j, "health");
+    kap_json_cstr(&j, json_array_size(texts) ? "degraded" : "ok");
+    api->cluster->status(api->cluster->ctx, &j);
+    kap_json_key(&j, "events-pending");
+    kap_json_i64(&j, pending.events);
+    write_json(&j, "handlers", json_object_get(problems, "handlers"));
+    write_json(&j, "problems", texts);
+    write_warnings(api, &j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+    json_decref(problems);
+}
+
+/* --- the key of gossip --- */
+
+static void show_key(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_json j;
+    if (!kap_request_is_local(rq) || !kap_request_is_admin(rq)) {
+        kap_reply_error(rq, 403, "the gossip key is shown to admins on the member's own machine only");
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    cluster->gossip_keys(cluster->ctx, &j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void rotate_key(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    struct kap_error err;
+    const enum kap_status st = cluster->rotate_gossip_key(cluster->ctx, &err);
+    if (st == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_failure(rq, st, &err);
+}
+
+const struct kap_route kap_routes_cluster_status[] = {
+    { "GET", "/cluster/status", show_status, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "GET", "/cluster/topics", show_topics, KAP_FOR_API, 0, "topic" },
+    { "GET", "/cluster/tasks", show_tasks, KAP_FOR_API, 0, "task" },
+    { "GET", "/cluster/gossip-key", show_key, KAP_FOR_API, 0 },
+    { "POST", "/cluster/gossip-key/rotate", rotate_key, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};

@@ -1,0 +1,76 @@
+/* /cluster/databases: those whose writes are forwarded to every member that needs them. Ours: the reference has no
+ * clustering.
+ *   GET    /cluster/databases         {"databases": [{"name": "telegraf", "forward": true}]}
+ *   POST   /cluster/databases         {"name": "telegraf", "forward": true}: 204; false switches it off
+ *   DELETE /cluster/databases/NAME    204 */
+#include "api/v1/resource.h"
+
+#include <jansson.h>
+
+static void write_database(void *ctx, struct kap_str database)
+{
+    struct kap_json *j = ctx;
+    kap_json_object(j);
+    kap_json_key(j, "name");
+    kap_json_str(j, database);
+    kap_json_key(j, "forward");
+    kap_json_bool(j, true);
+    kap_json_object_end(j);
+}
+
+static void list(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api_forwarding *forwarding = ((const struct kap_api *)ctx)->forwarding;
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster/databases");
+    kap_json_key(&j, "databases");
+    kap_json_array(&j);
+    forwarding->list(forwarding->ctx, write_database, &j);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void set(const struct kap_api *api, struct kap_request *rq, struct kap_str name, bool on)
+{
+    struct kap_error err;
+    const enum kap_status st = api->forwarding->set(api->forwarding->ctx, name, on, &err);
+    if (st == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_failure(rq, st, &err);
+}
+
+static void change(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    const json_t *name = json_object_get(json, "name"), *forward = json_object_get(json, "forward");
+    if (!json_is_object(json))
+        kap_reply_error(rq, 400, "invalid JSON");
+    else if (!json_is_string(name) || json_string_length(name) == 0)
+        kap_reply_error(rq, 400, "must provide \"name\", the name of a database");
+    else if (!json_is_boolean(forward))
+        kap_reply_error(rq, 400, "must provide \"forward\", true or false");
+    else
+        set(ctx, rq, kap_str(json_string_value(name)), json_is_true(forward));
+    json_decref(json);
+}
+
+static void drop(void *ctx, struct kap_request *rq)
+{
+    if (kap_request_tail(rq).n == 0)
+        kap_reply_error(rq, 400, "must specify database on path");
+    else
+        set(ctx, rq, kap_request_tail(rq), false);
+}
+
+const struct kap_route kap_routes_databases[] = {
+    { "GET", "/cluster/databases", list, KAP_FOR_API, 0 },
+    { "POST", "/cluster/databases", change, KAP_FOR_API | KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
+      "name forward" },
+    { "DELETE", "/cluster/databases/", drop, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};

@@ -1,0 +1,26 @@
+/* Lists that are distributed over the members: each of them can answer for all. The others are asked for their
+ * first entries, which are merged in order with those of this one. Threads: those of routes that may wait. A
+ * request of another member is answered with this member's part only. */
+#ifndef KAP_API_V1_GATHER_H
+#define KAP_API_V1_GATHER_H
+
+#include "api/v1/api.h"
+
+#include <jansson.h>
+
+struct kap_gather {
+    const char *list; /* name of the list in the answer */
+    const char *time; /* member of its entries: the newest comes first */
+    /* Entries that several members have: the fields that identify an entry, NULL at the end; NULL: each member has
+     * its own entries. */
+    const char *const *same;
+    size_t offset, limit;
+};
+
+/* `answer` has the first offset + limit entries of this member, and "total", how many it has. It becomes the page that was asked for, with a
+ * "missing" for members that did not answer. */
+void kap_gather(const struct kap_api *api, struct kap_request *rq, const struct kap_gather *g, json_t *answer);
+/* Replies with it. */
+void kap_reply_tree(struct kap_request *rq, const json_t *answer);
+
+#endif

@@ -1,0 +1,106 @@
+#include "api/v1/peer_call.h"
+
+#include "api/http/request.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+enum { PIECE_BYTES = 16384 };
+
+static struct kap_str unescape(struct kap_request *rq, struct kap_str s, bool plus)
+{
+    char *text = kap_arena_printf(rq->arena, "%.*s", KAP_STR_ARG(s));
+    for (char *p = text; plus && *p; p++)
+        if (*p == '+')
+            *p = ' ';
+    return kap_strn(text, MHD_http_unescape(text));
+}
+
+static void read_query(struct kap_request *rq, struct kap_str query)
+{
+    rq->query = KAP_ARENA_ARRAY(rq->arena, struct kap_query_pair, KAP_QUERY_MAX);
+    while (query.n > 0 && rq->nquery < KAP_QUERY_MAX) {
+        const char *amp = memchr(query.p, '&', query.n);
+        const struct kap_str pair = kap_strn(query.p, amp ? (size_t)(amp - query.p) : query.n);
+        const char *eq = memchr(pair.p, '=', pair.n);
+        const size_t n = eq ? (size_t)(eq - pair.p) : pair.n;
+        const struct kap_str value = eq ? kap_strn(eq + 1, pair.n - n - 1) : KAP_STR("");
+        if (pair.n > 0)
+            rq->query[rq->nquery++] = (struct kap_query_pair){ unescape(rq, kap_strn(pair.p, n), true),
+                                                               unescape(rq, value, true) };
+        query = kap_strn(query.p + pair.n + (amp != NULL), query.n - pair.n - (amp != NULL));
+    }
+}
+
+struct kap_request *kap_inner_begin(struct kap_httpd *h, const struct kap_peer_call *call)
+{
+    KAP_AUTO_FREE char *uri = kap_strndup(call->target.p, call->target.n);
+    KAP_AUTO_FREE char *method = kap_strndup(call->method.p, call->method.n);
+    struct kap_request *rq = kap_request_new(h, NULL, uri);
+    const char *mark = memchr(call->target.p, '?', call->target.n);
+    const size_t n = mark ? (size_t)(mark - call->target.p) : call->target.n;
+    rq->inner = true;
+    rq->admin = true;
+    rq->accept = kap_arena_str(rq->arena, call->accept).p;
+    kap_request_set_path(rq, unescape(rq, kap_strn(call->target.p, n), false).p, method, "RPC");
+    if (mark)
+        read_query(rq, kap_strn(mark + 1, call->target.n - n - 1));
+    kap_httpd_route(rq);
+    kap_buf_add(&rq->body, call->body);
+    if (rq->route == NULL || rq->route->flags & KAP_ROUTE_INLINE)
+        kap_reply_error(rq, 404, "Not Found"); /* what may suspend its connection is not for members */
+    else
+        rq->route->fn(rq->route_ctx, rq);
+    if (!rq->replied)
+        kap_reply_error(rq, 500, "the call gave no answer");
+    return rq;
+}
+
+int kap_inner_status(const struct kap_request *rq)
+{
+    return rq->status;
+}
+
+const char *kap_inner_content_type(const struct kap_request *rq)
+{
+    return rq->content_type ? rq->content_type : "";
+}
+
+struct kap_str kap_inner_body(const struct kap_request *rq)
+{
+    return kap_buf_str(&rq->out);
+}
+
+bool kap_inner_streams(const struct kap_request *rq)
+{
+    return rq->has_stream;
+}
+
+/* Until kap_stream_wake(), for a second at most. */
+static void wait_for_piece(struct kap_request *rq)
+{
+    pthread_mutex_lock(&rq->stream_lock);
+    if (!rq->stream_woken)
+        kap_cond_wait_for(&rq->stream_wakes, &rq->stream_lock, KAP_S);
+    rq->stream_woken = false;
+    pthread_mutex_unlock(&rq->stream_lock);
+}
+
+void kap_inner_pump(struct kap_request *rq, bool (*fn)(void *ctx, struct kap_str piece), void *ctx)
+{
+    char buf[PIECE_BYTES];
+    uint64_t offset = 0;
+    while (!kap_request_stopping(rq)) {
+        const int64_t n = rq->stream.read(rq->stream.ctx, offset, buf, sizeof buf);
+        if (n < 0 || !fn(ctx, kap_strn(buf, (size_t)n)))
+            return;
+        offset += (uint64_t)n;
+        if (n == 0)
+            wait_for_piece(rq);
+    }
+}
+
+void kap_inner_end(struct kap_request *rq)
+{
+    kap_request_free(rq);
+}

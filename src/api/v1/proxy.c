@@ -1,0 +1,113 @@
+#include "api/v1/proxy.h"
+
+#include "base/mem.h"
+#include "stream/engine/engine.h"
+
+enum { MEMBERS = 128 };
+
+static bool passes_on(const struct kap_api *api, const struct kap_request *rq)
+{
+    return api->peers && !kap_request_is_inner(rq);
+}
+
+static void answer_with(struct kap_request *rq, struct kap_api_answer *a)
+{
+    const char *type = a->content_type[0] ? kap_arena_strdup(kap_request_arena(rq), a->content_type) : NULL;
+    if (a->streams) {
+        a->stream.content_type = type;
+        kap_reply_stream(rq, a->status, &a->stream);
+    } else if (a->body.n == 0) {
+        kap_reply(rq, a->status);
+    } else {
+        kap_buf_reset(kap_request_out(rq));
+        kap_buf_add(kap_request_out(rq), kap_buf_str(&a->body));
+        kap_reply_body(rq, a->status, type);
+    }
+    kap_buf_done(&a->body);
+}
+
+bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struct kap_str task)
+{
+    char member[37];
+    struct kap_api_answer a = { 0 };
+    struct kap_error err;
+    if (!passes_on(api, rq) || kap_engine_executing(api->engine, task) ||
+        !api->peers->runs(api->peers->ctx, task, member))
+        return false;
+    if (api->peers->call(api->peers->ctx, member, rq, &a, &err) != KAP_OK)
+        return false; /* what is known here is the next best */
+    answer_with(rq, &a);
+    return true;
+}
+
+bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq)
+{
+    char members[MEMBERS][37];
+    struct kap_error err;
+    const size_t n = passes_on(api, rq) ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
+    for (size_t i = 0; i < n; i++) {
+        struct kap_api_answer a = { 0 };
+        if (api->peers->call(api->peers->ctx, members[i], rq, &a, &err) != KAP_OK)
+            continue;
+        if (a.status / 100 == 2) {
+            answer_with(rq, &a);
+            return true;
+        }
+        kap_buf_done(&a.body);
+    }
+    return false;
+}
+
+void kap_proxy_to_all(const struct kap_api *api, struct kap_request *rq)
+{
+    char members[MEMBERS][37];
+    struct kap_error err;
+    const size_t n = passes_on(api, rq) ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
+    for (size_t i = 0; i < n; i++) {
+        struct kap_api_answer a = { 0 };
+        if (api->peers->call(api->peers->ctx, members[i], rq, &a, &err) == KAP_OK)
+            kap_buf_done(&a.body);
+    }
+}
+
+/* What stands between the brackets of {"key": [..]}, without blanks around it. */
+static struct kap_str entries_of(struct kap_str body)
+{
+    const char *from = memchr(body.p, '[', body.n), *to = from ? memrchr(body.p, ']', body.n) : NULL;
+    return to ? kap_str_trim(kap_strn(from + 1, (size_t)(to - from - 1))) : KAP_STR("");
+}
+
+void kap_proxy_append_lists(const struct kap_api *api, struct kap_request *rq)
+{
+    char members[MEMBERS][37];
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf all = { 0 };
+    const size_t n = passes_on(api, rq) ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
+    for (size_t i = 0; i < n; i++) {
+        struct kap_api_answer a = { 0 };
+        if (api->peers->call(api->peers->ctx, members[i], rq, &a, &err) != KAP_OK)
+            continue;
+        const struct kap_str more = a.status == 200 ? entries_of(kap_buf_str(&a.body)) : KAP_STR("");
+        if (more.n > 0) {
+            kap_buf_adds(&all, all.n ? ",\n        " : "");
+            kap_buf_add(&all, more);
+        }
+        kap_buf_done(&a.body);
+    }
+    struct kap_buf *out = kap_request_out(rq);
+    const struct kap_str mine = kap_buf_str(out);
+    const char *end = all.n > 0 ? memrchr(mine.p, ']', mine.n) : NULL;
+    if (!end)
+        return;
+    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    size_t head = (size_t)(end - mine.p);
+    while (head > 0 && (mine.p[head - 1] == ' ' || mine.p[head - 1] == '\n'))
+        head--;
+    kap_buf_addn(&whole, mine.p, head);
+    kap_buf_adds(&whole, entries_of(mine).n ? ",\n        " : "\n        ");
+    kap_buf_add(&whole, kap_buf_str(&all));
+    kap_buf_adds(&whole, "\n    ");
+    kap_buf_addn(&whole, end, mine.n - (size_t)(end - mine.p));
+    kap_buf_reset(out);
+    kap_buf_add(out, kap_buf_str(&whole));
+}

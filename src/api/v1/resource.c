@@ -1,0 +1,149 @@
+#include "api/v1/resource.h"
+
+#include "base/escape.h"
+#include "base/mem.h"
+
+#include <jansson.h>
+#include <microhttpd.h>
+
+int kap_api_http_status(enum kap_status st)
+{
+    switch (st) {
+    case KAP_OK: return 200;
+    case KAP_EINVAL:
+    case KAP_EEXIST:
+    case KAP_ELIMIT: return 400;
+    case KAP_ENOTFOUND: return 404;
+    case KAP_ESTATE: return 409;
+    case KAP_EDENIED: return 403;
+    default: return 500;
+    }
+}
+
+void kap_reply_failure(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
+{
+    kap_reply_error(rq, kap_api_http_status(st), "%s", err->msg);
+}
+
+/* A word that begins like null, true or false and continues differently. */
+static bool misspelt_literal(struct kap_str s, struct kap_buf *out)
+{
+    static const char *const words[] = { "null", "true", "false" };
+    for (size_t w = 0; w < KAP_COUNT(words); w++) {
+        const size_t n = strlen(words[w]);
+        size_t same = 0;
+        while (same < n && same < s.n && s.p[same] == words[w][same])
+            same++;
+        if (same == 0)
+            continue;
+        if (same == s.n)
+            kap_buf_adds(out, "unexpected EOF");
+        else if (same < n)
+            kap_buf_addf(out, "invalid character '%c' in literal %s (expecting '%c')", s.p[same], words[w],
+                         words[w][same]);
+        return same < n;
+    }
+    return false;
+}
+
+static bool ends_early(struct kap_str s)
+{
+    json_error_t why;
+    json_t *root = json_loadb(s.p, s.n, JSON_ALLOW_NUL | JSON_DECODE_ANY, &why);
+    json_decref(root);
+    return root == NULL && json_error_code(&why) == json_error_premature_end_of_input;
+}
+
+static bool has_null(struct kap_str s)
+{
+    json_error_t why;
+    json_t *root = json_loadb(s.p, s.n, JSON_DECODE_ANY, &why);
+    json_decref(root);
+    return root == NULL && json_error_code(&why) == json_error_null_character;
+}
+
+void kap_json_problem(struct kap_str text, struct kap_buf *out)
+{
+    const struct kap_str s = kap_str_trim(text);
+    if (s.n == 0) {
+        kap_buf_adds(out, "EOF");
+        return;
+    }
+    if (misspelt_literal(s, out))
+        return;
+    if (has_null(s)) {
+        kap_buf_adds(out, "a text has a null character (\\u0000)");
+        return;
+    }
+    if (s.p[0] == '\0' || strchr("{[\"-0123456789ntf", s.p[0]) == NULL)
+        kap_buf_addf(out, "invalid character '%c' looking for beginning of value", s.p[0]);
+    else
+        kap_buf_adds(out, ends_early(s) ? "unexpected EOF" : "the value is malformed or of a wrong kind");
+}
+
+void kap_reply_json(struct kap_request *rq, struct kap_json *j)
+{
+    kap_json_init(j, kap_request_out(rq), true);
+}
+
+void kap_json_link(struct kap_json *j, const char *key, const char *rel, const char *href)
+{
+    kap_json_key(j, key);
+    kap_json_object(j);
+    kap_json_key(j, "rel");
+    kap_json_cstr(j, rel);
+    kap_json_key(j, "href");
+    kap_json_cstr(j, href);
+    kap_json_object_end(j);
+}
+
+void kap_json_link_to(struct kap_json *j, const char *key, const char *list, struct kap_str name)
+{
+    KAP_AUTO_BUF struct kap_buf href = { 0 };
+    kap_buf_adds(&href, list);
+    kap_link_escape(&href, name);
+    kap_json_link(j, key, "self", href.p);
+}
+
+struct kap_str kap_request_form(struct kap_request *rq, const char *name)
+{
+    const size_t n = strlen(name);
+    struct kap_str rest = kap_request_body(rq);
+    while (rest.n) {
+        const char *end = memchr(rest.p, '&', rest.n);
+        const struct kap_str pair = kap_strn(rest.p, end ? (size_t)(end - rest.p) : rest.n);
+        rest = kap_strn(rest.p + pair.n + (end != NULL), rest.n - pair.n - (end != NULL));
+        if (pair.n <= n || memcmp(pair.p, name, n) != 0 || pair.p[n] != '=')
+            continue;
+        char *text = kap_arena_alloc(kap_request_arena(rq), pair.n - n);
+        for (size_t i = n + 1; i < pair.n; i++)
+            text[i - n - 1] = pair.p[i] == '+' ? ' ' : pair.p[i];
+        text[pair.n - n - 1] = '\0';
+        return kap_strn(text, MHD_http_unescape(text));
+    }
+    return kap_request_query(rq, name);
+}
+
+bool kap_query_int(struct kap_request *rq, const char *name, int64_t *ret)
+{
+    const struct kap_str v = kap_request_query(rq, name);
+    if (v.n == 0 || kap_str_to_i64(v, ret))
+        return true;
+    KAP_AUTO_BUF struct kap_buf quoted = { 0 };
+    kap_buf_addq(&quoted, v);
+    kap_reply_error(rq, 400, "invalid %s parameter %s must be an integer: strconv.ParseInt: parsing %s: invalid syntax",
+                    name, quoted.p, quoted.p);
+    return false;
+}
+
+bool kap_query_word(struct kap_request *rq, const char *name, const char *usual, const char *other, bool *ret_other)
+{
+    const struct kap_str v = kap_request_query(rq, name);
+    *ret_other = kap_str_is(v, other);
+    if (v.n == 0 || *ret_other || kap_str_is(v, usual))
+        return true;
+    KAP_AUTO_BUF struct kap_buf quoted = { 0 };
+    kap_buf_addq(&quoted, v);
+    kap_reply_error(rq, 400, "invalid %s parameter %s", name, quoted.p);
+    return false;
+}

@@ -1,0 +1,179 @@
+/* /scripts: for editors. What is wrong in a TICKscript, the values that it contains, and the words of the language. */
+#include "api/v1/recording.h"
+
+#include "base/mem.h"
+#include "lang/pipeline/graph.h"
+#include "tasks/task.h"
+#include "lang/tick/tick.h"
+
+struct checking {
+    struct kap_str script;
+    struct kap_json *j;
+};
+
+static struct kap_str line_at(struct kap_str script, int line)
+{
+    const char *end;
+    while (--line > 0 && (end = memchr(script.p, '\n', script.n)) != NULL)
+        script = kap_strn(end + 1, script.n - (size_t)(end + 1 - script.p));
+    end = memchr(script.p, '\n', script.n);
+    return kap_strn(script.p, end ? (size_t)(end - script.p) : script.n);
+}
+
+/* Editors count UTF-16 code units: those of 4 bytes in UTF-8 are two. */
+static int64_t units(struct kap_str s)
+{
+    int64_t n = 0;
+    for (size_t i = 0; i < s.n; i++) {
+        const unsigned char c = (unsigned char)s.p[i];
+        n += ((c & 0xc0) != 0x80) + (c >= 0xf0);
+    }
+    return n;
+}
+
+static void write_place(const struct checking *c, int line, int character, size_t length)
+{
+    const struct kap_str text = line_at(c->script, line);
+    const size_t from = KAP_MIN((size_t)character - 1, text.n), to = KAP_MIN(from + length, text.n);
+    kap_json_key(c->j, "line");
+    kap_json_i64(c->j, line);
+    kap_json_key(c->j, "column");
+    kap_json_i64(c->j, units(kap_strn(text.p, from)) + 1);
+    kap_json_key(c->j, "length");
+    kap_json_i64(c->j, KAP_MAX(units(kap_strn(text.p + from, to - from)), 1));
+}
+
+static void write_mistake(const struct checking *c, const char *message, const struct kap_tick_hint *hint)
+{
+    struct kap_tick_mistake m;
+    kap_tick_find_mistake(c->script, message, hint, &m);
+    kap_json_object(c->j);
+    if (m.line)
+        write_place(c, m.line, m.character, m.length);
+    kap_json_key(c->j, "message");
+    kap_json_cstr(c->j, message);
+    if (hint->text[0]) {
+        kap_json_key(c->j, "hint");
+        kap_json_cstr(c->j, hint->text);
+    }
+    if (m.correction[0]) {
+        kap_json_key(c->j, "correction");
+        kap_json_cstr(c->j, m.correction);
+    }
+    kap_json_object_end(c->j);
+}
+
+static void write_warning(void *ctx, int line, int character, const char *message)
+{
+    write_mistake(ctx, message, &(struct kap_tick_hint){ .line = line, .character = character });
+}
+
+static void write_values(const struct checking *c, const struct kap_tick_script *script, struct kap_arena *arena)
+{
+    const struct kap_tick_value *v;
+    const size_t n = kap_tick_values(script, arena, &v);
+    kap_json_key(c->j, "values");
+    kap_json_array(c->j);
+    for (size_t i = 0; i < n; i++) {
+        kap_json_object(c->j);
+        kap_json_key(c->j, v[i].level ? "level" : "name");
+        kap_json_str(c->j, v[i].level ? kap_str(v[i].level) : v[i].name);
+        kap_json_key(c->j, "label");
+        kap_json_str(c->j, v[i].label);
+        kap_json_key(c->j, "type");
+        kap_json_cstr(c->j, kap_type_name(v[i].type));
+        kap_json_key(c->j, "text");
+        kap_json_str(c->j, v[i].text);
+        write_place(c, v[i].line, v[i].character, v[i].text.n);
+        kap_json_object_end(c->j);
+    }
+    kap_json_array_end(c->j);
+}
+
+static void write_dbrps(struct kap_json *j, const struct kap_tick_script *script)
+{
+    const struct kap_dbrp *dbrps;
+    const size_t n = kap_tick_dbrps(script, &dbrps);
+    kap_json_key(j, "dbrps");
+    kap_json_array(j);
+    for (size_t i = 0; i < n; i++) {
+        kap_json_object(j);
+        kap_json_key(j, "db");
+        kap_json_str(j, dbrps[i].db);
+        kap_json_key(j, "rp");
+        kap_json_str(j, dbrps[i].rp);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+/* Writes the warnings; the error is returned. */
+static enum kap_status evaluate(struct checking *c, const struct kap_tasks *tasks, struct kap_tick_script *script,
+                                const json_t *body, struct kap_tick_hint *hint, struct kap_error *err)
+{
+    struct kap_tick_vars vars = { 0 };
+    KAP_TRY(kap_tick_vars_from_json(json_object_get(body, "vars"), &vars, err));
+    struct kap_tick_options opt = { .registry = kap_tasks_registry(tasks),
+                                    .type = KAP_TASK_INVALID,
+                                    .vars = &vars,
+                                    .is_template = json_is_true(json_object_get(body, "template")),
+                                    .warn = write_warning,
+                                    .warn_ctx = c };
+    struct kap_graph *graph = NULL;
+    const enum kap_status st = kap_tick_eval(script, &opt, &graph, NULL, hint, err);
+    kap_graph_unref(graph);
+    kap_tick_vars_done(&vars);
+    return st;
+}
+
+static void check_script(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    json_t *body = kap_body_object(rq);
+    if (!body)
+        return;
+    struct kap_json j;
+    struct kap_error err;
+    struct kap_tick_hint hint = { 0 };
+    struct kap_tick_script *script = NULL;
+    struct checking c = { .script = kap_body_str(body, "script"), .j = &j };
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    enum kap_status st = kap_tick_parse(c.script, &script, &err);
+    if (st == KAP_OK) {
+        kap_json_key(&j, "warnings");
+        kap_json_array(&j);
+        st = evaluate(&c, api->tasks, script, body, &hint, &err);
+        kap_json_array_end(&j);
+        write_values(&c, script, kap_request_arena(rq));
+        write_dbrps(&j, script);
+        kap_json_key(&j, "type");
+        const enum kap_task_type type = kap_tick_task_type(script);
+        kap_json_cstr(&j, type == KAP_TASK_BATCH ? "batch" : type == KAP_TASK_STREAM ? "stream" : "invalid");
+        kap_tick_script_free(script);
+    }
+    kap_json_key(&j, "errors");
+    kap_json_array(&j);
+    if (st != KAP_OK)
+        write_mistake(&c, err.msg, &hint);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    json_decref(body);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void show_words(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_json j;
+    kap_json_init(&j, kap_request_out(rq), false);
+    kap_tick_words(kap_tasks_registry(api->tasks), &j);
+    kap_reply_header(rq, "Cache-Control", "private, max-age=86400");
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_scripts[] = {
+    { "POST", "/scripts/check", check_script, KAP_FOR_API | KAP_FOR_READERS, 4 << 20, NULL, "script vars template" },
+    { "GET", "/scripts/words", show_words, KAP_FOR_API, 0 },
+    { 0 },
+};

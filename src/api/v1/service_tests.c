@@ -1,0 +1,480 @@
+/* /service-tests: one attempt at a service with what is configured, so that a mistake shows before an alert
+ * does. */
+#include "api/v1/resource.h"
+
+#include "alerts/notify/http_send.h"
+#include "alerts/state/topics.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "config/config.h"
+#include "net/influxdb/influxdb.h"
+#include "config/definitions/overrides.h"
+
+#include <jansson.h>
+
+/* The services that the stock server lists, by name. Tests of those that are not supported report that. */
+static const char *const stock_services[] = {
+    "alerta",   "azure",          "consul",     "discord",          "dns",
+    "ec2",      "file-discovery", "gce",        "hipchat",          "httppost",
+    "influxdb", "kafka",          "kubernetes", "marathon",         "mqtt",
+    "nerve",    "opsgenie",       "opsgenie2",  "pagerduty",        "pagerduty2",
+    "pushover", "scraper",        "sensu",      "serverset",        "servicenow",
+    "slack",    "smtp",           "snmptrap",   "static-discovery", "swarm",
+    "talk",     "teams",          "telegram",   "triton",           "victorops",
+};
+static const struct kap_handler_type *type_of(const struct kap_api *api, const char *name)
+{
+    for (const struct kap_handler_type *const *t = api->handler_types; *t; t++) {
+        if ((*t)->section && strcmp((*t)->section, name) == 0)
+            return *t;
+    }
+    return NULL;
+}
+
+static bool comes_next(const char *name, const char *at, const char *next)
+{
+    return strcmp(name, at) > 0 && (!next || strcmp(name, next) < 0);
+}
+
+/* The i-th service, in byte order; NULL past the end. Those that the stock server does not have are listed where the
+ * configuration has them. */
+static const char *service_at(const struct kap_api *api, size_t i)
+{
+    const char *at = "";
+    for (size_t rank = 0; rank <= i; rank++) {
+        const char *next = NULL;
+        for (size_t k = 0; k < KAP_COUNT(stock_services); k++) {
+            if (comes_next(stock_services[k], at, next))
+                next = stock_services[k];
+        }
+        for (const struct kap_handler_type *const *t = api->handler_types; *t; t++) {
+            if ((*t)->tests && comes_next((*t)->section, at, next) &&
+                kap_config_given(kap_overrides_config(api->overrides), (*t)->section))
+                next = (*t)->section;
+        }
+        if (next == NULL)
+            return NULL;
+        at = next;
+    }
+    return at;
+}
+
+static const char *find_service(const struct kap_api *api, struct kap_str name)
+{
+    const char *service;
+    for (size_t i = 0; (service = service_at(api, i)) != NULL; i++) {
+        if (kap_str_is(name, service))
+            return service;
+    }
+    return NULL;
+}
+
+/* --- options --- */
+
+static void show_text(struct kap_json *j, struct kap_str text)
+{
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    kap_config_hide(text, &shown);
+    kap_json_str(j, kap_buf_str(&shown));
+}
+
+static void show_option(struct kap_json *j, const struct kap_prop *p, const void *at)
+{
+    switch (p->kind) {
+    case KAP_PROP_INT:
+    case KAP_PROP_DURATION: kap_json_i64(j, *(const int64_t *)at); break;
+    case KAP_PROP_FLOAT: kap_json_f64(j, *(const double *)at); break;
+    case KAP_PROP_STRING: show_text(j, *(const struct kap_str *)at); break;
+    case KAP_PROP_BOOL:
+    case KAP_PROP_FLAG: kap_json_bool(j, *(const bool *)at); break;
+    default: {
+        const struct kap_strings *list = at;
+        if (list->v == NULL) {
+            kap_json_null(j);
+            break;
+        }
+        kap_json_array(j);
+        for (size_t i = 0; i < list->n; i++)
+            show_text(j, list->v[i]);
+        kap_json_array_end(j);
+        break;
+    }
+    }
+}
+
+static const struct kap_prop *find_option(const struct kap_prop *props, const char *name)
+{
+    for (const struct kap_prop *p = props; name && p && p->kind != KAP_PROP_END; p++)
+        if (p->option && strcmp(p->option, name) == 0 && !p->secret && p->kind != KAP_PROP_CALL)
+            return p;
+    return NULL;
+}
+
+/* What is tested unless the caller says otherwise: an object. */
+static void show_defaults(struct kap_json *j, const struct kap_api *api, const struct kap_handler_type *type)
+{
+    struct kap_handler_env env;
+    KAP_AUTO_FREE char *options = kap_calloc(1, type->options_size);
+    if (type->init)
+        type->init(options);
+    kap_topics_env(api->topics, type, &env);
+    kap_json_object(j);
+    for (const struct kap_handler_test *t = type->tests; t && t->name; t++) {
+        const char *option = t->sets ? t->sets : t->name;
+        const struct kap_prop *configured = find_option(type->config_props, t->name);
+        if (!configured)
+            configured = find_option(type->config_props, option);
+        const struct kap_prop *own = find_option(type->props, option);
+        if (!configured && own && type->config_name && own->offset == type->named_by)
+            configured = find_option(type->config_props, type->config_name);
+        kap_json_key(j, t->name);
+        if (t->value)
+            kap_json_raw(j, kap_str(t->value));
+        else if (configured && env.config)
+            show_option(j, configured, (const char *)env.config + configured->offset);
+        else if (own)
+            show_option(j, own, options + own->offset);
+        else
+            kap_json_cstr(j, "");
+    }
+    kap_json_object_end(j);
+}
+
+/* Of what is no handler: an element of its section. */
+static struct kap_str element_option(const char *name)
+{
+    if (strcmp(name, "influxdb") == 0)
+        return KAP_STR("{\"cluster\":\"\"}");
+    return strcmp(name, "scraper") == 0 ? KAP_STR("{\"name\":\"\"}") : KAP_STR("{\"id\":\"\"}");
+}
+
+static void show_options(struct kap_json *j, const struct kap_api *api, const char *name)
+{
+    const struct kap_handler_type *type = type_of(api, name);
+    if (type)
+        show_defaults(j, api, type);
+    else
+        kap_json_raw(j, element_option(name));
+}
+
+static void show_service(struct kap_json *j, const struct kap_api *api, const char *name)
+{
+    KAP_AUTO_BUF struct kap_buf href = { 0 };
+    kap_buf_addf(&href, KAP_HTTP_BASE "/service-tests/%s", name);
+    kap_json_object(j);
+    kap_json_link(j, "link", "self", href.p);
+    kap_json_key(j, "name");
+    kap_json_cstr(j, name);
+    kap_json_key(j, "options");
+    show_options(j, api, name);
+    kap_json_object_end(j);
+}
+
+/* --- testing --- */
+
+static enum kap_status set_event(struct kap_event *ev, const char *part, const json_t *value, struct kap_error *err)
+{
+    const struct {
+        const char *part;
+        struct kap_str *at;
+    } texts[] = {
+        { ".id", &ev->id }, { ".message", &ev->message }, { ".details", &ev->details }, { ".topic", &ev->topic }
+    };
+    if (!json_is_string(value))
+        return kap_fail(err, KAP_EINVAL, "must be a string");
+    const struct kap_str text = kap_strn(json_string_value(value), json_string_length(value));
+    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
+        if (strcmp(part, texts[i].part) != 0)
+            continue;
+        *texts[i].at = kap_arena_str(ev->arena, text);
+        return KAP_OK;
+    }
+    if (strcmp(part, ".time") == 0)
+        return kap_time_parse_rfc3339(text, &ev->time_ns, err);
+    return kap_level_parse(text, &ev->level)
+               ? KAP_OK
+               : kap_fail(err, KAP_EINVAL, "unknown level \"%.*s\": use OK, INFO, WARNING or CRITICAL",
+                          KAP_STR_ARG(text));
+}
+
+/* Durations are texts here ("24h0m0s") and nanoseconds in handlers' options. */
+static enum kap_status read_duration(const struct kap_handler_type *type, const char *option, json_t **value,
+                                     struct kap_error *err)
+{
+    const struct kap_prop *p = find_option(type->props, option);
+    int64_t ns;
+    if (!p || p->kind != KAP_PROP_DURATION || !json_is_string(*value))
+        return KAP_OK;
+    KAP_TRY(kap_duration_parse_go(kap_str(json_string_value(*value)), &ns, err));
+    json_decref(*value);
+    *value = json_integer(ns);
+    return KAP_OK;
+}
+
+static enum kap_status set_one(const struct kap_handler_type *type, const struct kap_handler_test *t, json_t *options,
+                               json_t **value, struct kap_event *ev, struct kap_error *err)
+{
+    const char *sets = t->sets ? t->sets : t->name;
+    if (sets[0] == '.')
+        return set_event(ev, sets, *value, err);
+    KAP_TRY(read_duration(type, sets, value, err));
+    if (sets[0])
+        json_object_set(options, sets, *value);
+    return KAP_OK;
+}
+
+/* Moves each option of the test to where it belongs: what is left is for the handler. */
+static enum kap_status set_options(const struct kap_handler_type *type, json_t *options, struct kap_event *ev,
+                                   struct kap_error *err)
+{
+    for (const struct kap_handler_test *t = type->tests; t && t->name; t++) {
+        json_t *value = json_incref(json_object_get(options, t->name));
+        if (!value)
+            continue;
+        json_object_del(options, t->name);
+        const enum kap_status st = set_one(type, t, options, &value, ev, err);
+        json_decref(value);
+        if (st != KAP_OK)
+            return kap_wrap(err, "'%s'", t->name);
+    }
+    return KAP_OK;
+}
+
+static enum kap_status attempt(const struct kap_api *api, const struct kap_handler_type *type, json_t *options,
+                               struct kap_event *ev, struct kap_error *err)
+{
+    struct kap_handler_env env;
+    void *filled = kap_arena_alloc(ev->arena, KAP_MAX(type->options_size, (size_t)1));
+    if (type->init)
+        type->init(filled);
+    ev->topic = ev->name = KAP_STR("service-test");
+    ev->task = ev->node = ev->run = ev->group = ev->category = ev->message = ev->details = KAP_STR("");
+    ev->id = KAP_STR("testID");
+    ev->level = KAP_LEVEL_CRITICAL;
+    ev->time_ns = kap_clock_wall(api->clock);
+    KAP_TRY(set_options(type, options, ev, err));
+    KAP_TRY(kap_handler_options_read(type, options, filled, ev->arena, err));
+    kap_topics_env(api->topics, type, &env);
+    if (type->check)
+        KAP_TRY(type->check(filled, &env, err));
+    return kap_handler_attempt(type, filled, &env, ev, err) == KAP_SENT ? KAP_OK : KAP_EIO;
+}
+
+static enum kap_status test_handler(const struct kap_api *api, const struct kap_handler_type *type, json_t *options,
+                                    struct kap_error *err)
+{
+    struct kap_event *ev = kap_event_new();
+    const enum kap_status st = attempt(api, type, options, ev, err);
+    kap_event_unref(ev);
+    return st;
+}
+
+static enum kap_status test_influxdb(const struct kap_api *api, const json_t *options, struct kap_error *err)
+{
+    const json_t *name = json_object_get(options, "cluster");
+    const struct kap_str cluster = json_is_string(name) ? kap_str(json_string_value(name)) : KAP_STR("");
+    if (kap_influxdb_check(api->influxdb, cluster, NULL) != KAP_OK)
+        return kap_fail(err, KAP_EINVAL, "cluster \"%.*s\" is not enabled or does not exist", KAP_STR_ARG(cluster));
+    if (kap_influxdb_ping(api->influxdb, cluster, err) != KAP_OK)
+        return kap_wrap(err, "failed to ping the influxdb cluster \"%.*s\"", KAP_STR_ARG(cluster));
+    return KAP_OK;
+}
+
+static enum kap_status test_service(const struct kap_api *api, const char *name, json_t *options, struct kap_error *err)
+{
+    const struct kap_handler_type *type = type_of(api, name);
+    if (strcmp(name, "influxdb") == 0)
+        return test_influxdb(api, options, err);
+    if (type)
+        return test_handler(api, type, options, err);
+    const char *id = json_string_value(json_object_get(options, "id"));
+    return strcmp(name, "scraper") == 0
+               ? KAP_OK
+               : api->try_discovery(kap_overrides_config(api->overrides), kap_str(name), kap_str(id ? id : ""), err);
+}
+
+/* --- what is asked for --- */
+
+/* Go's type of what can stand where `usual` does; NULL: `v` can. */
+static const char *wanted_type(const char *name, const json_t *usual, const json_t *v)
+{
+    if (json_is_null(v))
+        return NULL;
+    switch (json_typeof(usual)) {
+    case JSON_STRING: return json_is_string(v) ? NULL : strcmp(name, "level") == 0 ? "alert.Level" : "string";
+    case JSON_TRUE:
+    case JSON_FALSE: return json_is_boolean(v) ? NULL : "bool";
+    case JSON_INTEGER:
+    case JSON_REAL: return json_is_number(v) ? NULL : "int64";
+    case JSON_OBJECT: return json_is_object(v) ? NULL : "map[string]string";
+    default: return json_is_array(v) ? NULL : "[]string";
+    }
+}
+
+/* In a list of texts; NULL: there is none. */
+static const json_t *find_other(const json_t *usual, const json_t *v)
+{
+    size_t i = 0;
+    while (i < json_array_size(v) && json_is_string(json_array_get(v, i)))
+        i++;
+    return json_is_object(json_array_get(usual, 0)) ? NULL : json_array_get(v, i);
+}
+
+static bool check_option(const char *name, const json_t *usual, const json_t *v, struct kap_buf *problem)
+{
+    enum kap_level level;
+    const char *wanted = wanted_type(name, usual, v);
+    const json_t *wrong = wanted ? v : find_other(usual, v);
+    if (wrong)
+        kap_buf_addf(problem, "json: cannot unmarshal %s into Go struct field testOptions.%s of type %s",
+                     kap_json_type(wrong), name, wanted ? wanted : "string");
+    else if (strcmp(name, "level") == 0 && json_is_string(v) && !kap_level_parse(kap_str(json_string_value(v)), &level))
+        kap_buf_addf(problem, "unknown alert level '%s'", json_string_value(v));
+    return problem->n == 0;
+}
+
+static bool check_options(const json_t *usual, const json_t *options, struct kap_buf *problem)
+{
+    const char *name;
+    const json_t *v;
+    bool good = true;
+    json_object_foreach((json_t *)(uintptr_t)options, name, v)
+    {
+        good = good && check_option(name, json_object_get(usual, name), v, problem);
+    }
+    return good;
+}
+
+/* As Kapacitor does: the page of an alert rule in Chronograf sends all fields of the handler, with `true` for secrets. */
+static void remove_unknown(json_t *options, const json_t *usual)
+{
+    const char *name;
+    json_t *v;
+    void *next;
+    json_object_foreach_safe(options, next, name, v)
+    {
+        if (!json_object_get(usual, name))
+            json_object_del(options, name);
+    }
+}
+
+/* What is to be tested: what the caller did not say is as the list of services shows it. NULL: *problem says why. */
+static json_t *read_options(const struct kap_api *api, const char *name, struct kap_str body, struct kap_buf *problem)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    json_t *options = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY, NULL);
+    if (json_is_null(options))
+        options = json_object(); /* the usual ones: what the stock client sends */
+    kap_json_tree_init(&j, &tree);
+    show_options(&j, api, name);
+    json_t *usual = kap_json_tree_done(&j);
+    bool good = false;
+    remove_unknown(options, usual);
+    if (options == NULL)
+        kap_json_problem(body, problem);
+    else if (json_is_object(options))
+        good = check_options(usual, options, problem);
+    else
+        kap_buf_addf(problem, "json: cannot unmarshal %s into Go value of type %s.testOptions", kap_json_type(options),
+                     name);
+    if (json_object_get(options, "url") && strcmp(name, "httppost") == 0)
+        json_object_del(usual, "endpoint"); /* the example's; a URL is tested as it is */
+    if (good)
+        json_object_update_missing(options, usual);
+    json_decref(usual);
+    if (!good)
+        json_decref(options);
+    return good ? options : NULL;
+}
+
+/* --- routes --- */
+
+static void list(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str given = kap_request_query(rq, "pattern");
+    const struct kap_str pattern = given.n > 0 ? given : KAP_STR("*");
+    const char *name;
+    struct kap_json j;
+    bool any = false;
+    if (kap_glob(pattern, KAP_STR("alerta")) < 0) {
+        kap_reply_error(rq, 400, "bad pattern: syntax error in pattern");
+        return;
+    }
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/service-tests");
+    kap_json_key(&j, "services");
+    for (size_t i = 0; (name = service_at(api, i)) != NULL; i++) {
+        if (kap_glob(pattern, kap_str(name)) != 1)
+            continue;
+        if (!any)
+            kap_json_array(&j);
+        any = true;
+        show_service(&j, api, name);
+    }
+    if (any)
+        kap_json_array_end(&j);
+    else
+        kap_json_null(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* NULL: answered. */
+static const char *named_service(const struct kap_api *api, struct kap_request *rq)
+{
+    const struct kap_str name = kap_request_tail(rq);
+    const char *service = find_service(api, name);
+    if (name.n == 0)
+        kap_reply_error(rq, 400, "must provide service name");
+    else if (service == NULL)
+        kap_reply_error(rq, 404, "service \"%.*s\" not found", KAP_STR_ARG(name));
+    return service;
+}
+
+static void show(void *ctx, struct kap_request *rq)
+{
+    const char *name = named_service(ctx, rq);
+    struct kap_json j;
+    if (name == NULL)
+        return;
+    kap_reply_json(rq, &j);
+    show_service(&j, ctx, name);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void test(void *ctx, struct kap_request *rq)
+{
+    const char *name = named_service(ctx, rq);
+    const struct kap_str body = kap_request_body(rq);
+    struct kap_error err = { 0 };
+    struct kap_json j;
+    if (name == NULL)
+        return;
+    KAP_AUTO_BUF struct kap_buf problem = { 0 };
+    json_t *options = read_options(ctx, name, body, &problem);
+    if (options == NULL) {
+        kap_reply_error(rq, 400, "failed to decode JSON body:%s", problem.p);
+        return;
+    }
+    const enum kap_status st = test_service(ctx, name, options, &err);
+    json_decref(options);
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "success");
+    kap_json_bool(&j, st == KAP_OK);
+    kap_json_key(&j, "message");
+    kap_json_cstr(&j, st == KAP_OK ? "" : err.msg);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_service_tests[] = {
+    { "GET", "/service-tests", list, KAP_FOR_API, 0, "pattern" },
+    { "GET", "/service-tests/", show, KAP_FOR_API, 0 },
+    { "POST", "/service-tests/", test, KAP_FOR_API | KAP_FOR_PROXIED_PAGES | KAP_ROUTE_WAITS, 0 },
+    { NULL, NULL, NULL, 0, 0 },
+};

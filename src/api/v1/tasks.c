@@ -1,0 +1,287 @@
+/* /tasks and /templates: the parameters of requests; all else is the task room's. */
+#include "api/v1/activity_known.h"
+#include "api/v1/proxy.h"
+#include "api/v1/resource.h"
+#include "base/actor.h"
+#include "stream/engine/outputs.h"
+#include "stream/runtime/stats.h"
+#include "tasks/offline/replay/replay.h"
+#include "tasks/task.h"
+
+#define TASK_MEMBERS "id template-id type dbrps script status vars reload note by if-version restore-version"
+#define TEMPLATE_MEMBERS "id type script note by"
+#define MAX_BODY_BYTES (4 << 20) /* a script may have 1 MiB, and JSON escapes it */
+
+/* script-format and dot-view; false: answered. */
+static bool read_view(struct kap_request *rq, struct kap_task_view *view)
+{
+    *view = (struct kap_task_view){ .pattern = KAP_STR(""), .limit = 100 };
+    return kap_query_word(rq, "script-format", "formatted", "raw", &view->raw_script) &&
+           kap_query_word(rq, "dot-view", "attributes", "labels", &view->dot_labels);
+}
+
+static bool read_list_view(struct kap_request *rq, struct kap_task_view *view)
+{
+    if (!read_view(rq, view) || !kap_query_int(rq, "offset", &view->offset) ||
+        !kap_query_int(rq, "limit", &view->limit))
+        return false;
+    view->pattern = kap_request_query(rq, "pattern");
+    view->nfields = kap_request_query_all(rq, "fields", &view->fields);
+    return true;
+}
+
+static void answer(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
+{
+    if (st == KAP_OK)
+        kap_reply_body(rq, 200, NULL);
+    else
+        kap_reply_failure(rq, st, err);
+}
+
+static bool has_id(struct kap_request *rq, const char *what)
+{
+    if (kap_request_tail(rq).n > 0)
+        return true;
+    kap_reply_error(rq, 400, "must specify %s id on path", what);
+    return false;
+}
+
+/* --- tasks --- */
+
+static bool is_asked_for(const struct kap_task_view *view, const char *field)
+{
+    for (size_t i = 0; i < view->nfields; i++)
+        if (kap_str_is(view->fields[i], field))
+            return true;
+    return false;
+}
+
+static void list_tasks(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_task_view view;
+    struct kap_error err;
+    if (!read_list_view(rq, &view))
+        return;
+    struct kap_str *elsewhere = NULL;
+    if (api->peers && !kap_request_is_inner(rq))
+        view.nelsewhere = api->peers->elsewhere(api->peers->ctx, kap_request_arena(rq), &elsewhere);
+    view.elsewhere = elsewhere;
+    struct activity_known *known = NULL;
+    if (is_asked_for(&view, "activity")) {
+        view.known_ctx = known = activity_known_new(api, kap_request_is_inner(rq));
+        view.known = activity_known_find;
+    }
+    answer(rq, kap_task_list(api->tasks, &view, kap_request_out(rq), &err), &err);
+    if (known)
+        activity_known_free(known);
+}
+
+/* The name of the program is the User-Agent up to its version. All browsers are "Mozilla". */
+static struct kap_task_author author_of(const struct kap_request *rq)
+{
+    const char *agent = kap_request_header(rq, "User-Agent");
+    const struct kap_str program = kap_strn(agent ? agent : "", agent ? strcspn(agent, "/ ") : 0);
+    return (struct kap_task_author){ .may_exec = !kap_request_is_bounded(rq),
+                                     .user = kap_actor() ? kap_actor()->user : kap_request_user(rq),
+                                     .program = kap_str_is(program, "Mozilla")           ? KAP_STR("console")
+                                                : kap_str_is(program, "KapacitorClient") ? KAP_STR("kapacitor")
+                                                                                         : program };
+}
+
+static void create_task(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_task_author author = author_of(rq);
+    struct kap_error err;
+    answer(rq, kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err), &err);
+}
+
+/* tasks/ID/ENDPOINT */
+static void show_output(const struct kap_api *api, struct kap_request *rq, size_t slash)
+{
+    const struct kap_str tail = kap_request_tail(rq);
+    struct kap_error err;
+    if (kap_proxy_for_task(api, rq, kap_strn(tail.p, slash)))
+        return;
+    kap_outputs_refresh(api->engine, kap_strn(tail.p, slash));
+    const enum kap_status st = kap_outputs_get(api->outputs, kap_strn(tail.p, slash),
+                                               kap_strn(tail.p + slash + 1, tail.n - slash - 1), kap_request_out(rq),
+                                               &err);
+    if (st == KAP_ENOTFOUND)
+        kap_reply_error(rq, 404, "no task exists");
+    else
+        answer(rq, st, &err);
+}
+
+/* An httpOut node of the task has this endpoint. */
+static bool has_output(const struct kap_api *api, struct kap_str id, struct kap_str endpoint)
+{
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    return api->outputs && kap_outputs_get(api->outputs, id, endpoint, &ignored, NULL) != KAP_ENOTFOUND;
+}
+
+/* tasks/ID/versions, tasks/ID/versions/N. False: it asks for something else. */
+static bool show_versions(const struct kap_api *api, struct kap_request *rq, size_t slash)
+{
+    const struct kap_str tail = kap_request_tail(rq), id = kap_strn(tail.p, slash);
+    const struct kap_str rest = kap_strn(tail.p + slash + 1, tail.n - slash - 1);
+    const size_t n = strlen("versions");
+    struct kap_error err;
+    if (rest.n < n || memcmp(rest.p, "versions", n) != 0 || (rest.n > n && rest.p[n] != '/') ||
+        has_output(api, id, rest))
+        return false;
+    int64_t number = 0;
+    for (size_t i = n + 1; i < rest.n && number >= 0; i++)
+        number = rest.p[i] >= '0' && rest.p[i] <= '9' && i < n + 10 ? number * 10 + (rest.p[i] - '0') : -1;
+    if (number < 0 || (rest.n > n && number == 0))
+        kap_reply_error(rq, 400, "the number of a version is wanted after versions/");
+    else
+        answer(rq, kap_task_versions(api->tasks, id, number, kap_request_out(rq), &err), &err);
+    return true;
+}
+
+/* A task as it runs in a replay. */
+static void show_replayed(const struct kap_api *api, struct kap_request *rq, const struct kap_task_view *view,
+                          struct kap_str replay)
+{
+    const struct kap_str id = kap_request_tail(rq);
+    struct kap_task_view of_run = *view;
+    struct kap_task_stats stats;
+    struct kap_error err;
+    if (!api->replays || !kap_replay_running(api->replays, replay, id, &stats, &of_run.run_graph)) {
+        kap_reply_error(rq, 400, "no running replay with ID: %.*s", KAP_STR_ARG(replay));
+        return;
+    }
+    of_run.run_stats = &stats;
+    answer(rq, kap_task_show(api->tasks, id, &of_run, kap_request_out(rq), &err), &err);
+    kap_graph_unref(of_run.run_graph);
+    kap_task_stats_done(&stats);
+}
+
+static void show_task(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_str id = kap_request_tail(rq), replay = kap_request_query(rq, "replay-id");
+    const char *slash = memchr(id.p, '/', id.n);
+    struct kap_task_view view;
+    struct kap_error err;
+    if (!has_id(rq, "task"))
+        return;
+    if (slash && show_versions(api, rq, (size_t)(slash - id.p)))
+        return;
+    if (slash && api->outputs)
+        show_output(api, rq, (size_t)(slash - id.p));
+    else if (!kap_task_exists(api->tasks, id))
+        kap_reply_error(rq, 404, "no task exists");
+    else if (!read_view(rq, &view) || !kap_query_word(rq, "warnings", "false", "true", &view.warnings) ||
+             !kap_query_word(rq, "cost", "false", "true", &view.cost))
+        return;
+    else if (kap_proxy_for_task(api, rq, id))
+        return;
+    else if (replay.n > 0)
+        show_replayed(api, rq, &view, replay);
+    else
+        answer(rq, kap_task_show(api->tasks, id, &view, kap_request_out(rq), &err), &err);
+}
+
+static void update_task(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_task_author author = author_of(rq);
+    struct kap_buf *out = kap_request_out(rq);
+    struct kap_error err;
+    if (!has_id(rq, "task"))
+        return;
+    const enum kap_status st = kap_task_update_by(api->tasks, &author, kap_request_tail(rq), kap_request_body(rq), out,
+                                                  &err);
+    if (st == KAP_ESTATE && out->n > 0) /* the newer version */
+        kap_reply_body(rq, 409, NULL);
+    else
+        answer(rq, st, &err);
+}
+
+static void delete_task(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    if (!has_id(rq, "task"))
+        return;
+    if (kap_task_delete(api->tasks, kap_request_tail(rq), &err) == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_error(rq, 500, "%s", err.msg);
+}
+
+const struct kap_route kap_routes_tasks[] = {
+    { "GET", "/tasks", list_tasks, KAP_FOR_API | KAP_ROUTE_WAITS, 0,
+      "pattern fields offset limit script-format dot-view" },
+    { "POST", "/tasks", create_task, KAP_FOR_API | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL, TASK_MEMBERS },
+    { "GET", "/tasks/", show_task, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "script-format dot-view replay-id warnings cost" },
+    { "PATCH", "/tasks/", update_task, KAP_FOR_API | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL, TASK_MEMBERS },
+    { "DELETE", "/tasks/", delete_task, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};
+
+/* --- templates --- */
+
+static void list_templates(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_task_view view;
+    struct kap_error err;
+    if (read_list_view(rq, &view))
+        answer(rq, kap_template_list(api->tasks, &view, kap_request_out(rq), &err), &err);
+}
+
+static void create_template(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    answer(
+        rq,
+        kap_template_create(api->tasks, kap_request_body(rq), !kap_request_is_bounded(rq), kap_request_out(rq), &err),
+        &err);
+}
+
+static void show_template(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_task_view view;
+    struct kap_error err;
+    if (has_id(rq, "template") && read_view(rq, &view))
+        answer(rq, kap_template_show(api->tasks, kap_request_tail(rq), &view, kap_request_out(rq), &err), &err);
+}
+
+static void update_template(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct kap_task_author author = author_of(rq);
+    struct kap_error err;
+    if (has_id(rq, "template"))
+        answer(rq,
+               kap_template_update_by(api->tasks, &author, kap_request_tail(rq), kap_request_body(rq),
+                                      kap_request_out(rq), &err),
+               &err);
+}
+
+static void delete_template(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_error err;
+    if (!has_id(rq, "template"))
+        return;
+    if (kap_template_delete(api->tasks, kap_request_tail(rq), &err) == KAP_OK)
+        kap_reply(rq, 204);
+    else
+        kap_reply_error(rq, 500, "%s", err.msg);
+}
+
+const struct kap_route kap_routes_templates[] = {
+    { "GET", "/templates", list_templates, KAP_FOR_API, 0, "pattern fields offset limit script-format dot-view" },
+    { "POST", "/templates", create_template, KAP_FOR_API | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL, TEMPLATE_MEMBERS },
+    { "GET", "/templates/", show_template, KAP_FOR_API, 0, "script-format dot-view" },
+    { "PATCH", "/templates/", update_template, KAP_FOR_API | KAP_ROUTE_WAITS, MAX_BODY_BYTES, NULL, TEMPLATE_MEMBERS },
+    { "DELETE", "/templates/", delete_template, KAP_FOR_API, 0 },
+    { 0 },
+};

@@ -1,0 +1,320 @@
+/* /alerts/topics: topics, their events and their handlers. */
+#include "api/v1/resource.h"
+
+#include "alerts/state/topics.h"
+#include "api/v1/patch.h"
+#include "api/v1/segments.h"
+#include "base/mem.h"
+#include "config/definitions/handlers.h"
+#include "lang/pipeline/handler.h"
+
+/* T, T/events, T/events/E, T/handlers, T/handlers/H; anything else below T is T itself, as in the reference.
+ */
+struct target {
+    struct kap_str topic;
+    enum { THE_TOPIC, EVENTS, ONE_EVENT, HANDLERS, ONE_HANDLER } what;
+    struct kap_str id;
+};
+
+/* Clients that take a link for a path escape it once more. */
+static struct kap_str topic_meant(const struct kap_api *api, struct kap_request *rq, struct kap_str name)
+{
+    if (!memchr(name.p, '%', name.n) || kap_topics_knows(api->topics, name))
+        return name;
+    const struct kap_str again = kap_unescaped(rq, name);
+    return kap_topics_knows(api->topics, again) ? again : name;
+}
+
+static struct target read_target(const struct kap_api *api, struct kap_request *rq)
+{
+    struct kap_str raw = kap_raw_tail(rq);
+    bool more;
+    struct target t = { .topic = topic_meant(api, rq, kap_cut_segment(rq, &raw, NULL)), .id = KAP_STR("") };
+    const struct kap_str kind = kap_cut_segment(rq, &raw, &more);
+    t.id = kap_unescaped(rq, raw);
+    if (memchr(t.id.p, '/', t.id.n))
+        return t;
+    if (kap_str_is(kind, "events"))
+        t.what = more && t.id.n > 0 ? ONE_EVENT : EVENTS;
+    else if (kap_str_is(kind, "handlers"))
+        t.what = more && t.id.n > 0 ? ONE_HANDLER : HANDLERS;
+    return t;
+}
+
+static void answer(struct kap_request *rq, enum kap_status st, const struct kap_error *err)
+{
+    if (st == KAP_OK)
+        kap_reply_body(rq, 200, NULL);
+    else
+        kap_reply_failure(rq, st, err);
+}
+
+/* Lists name themselves as they were asked for. */
+static const char *self_link(struct kap_request *rq)
+{
+    const char *query = strchr(kap_request_target(rq), '?');
+    KAP_AUTO_BUF struct kap_buf link = { 0 };
+    kap_buf_addf(&link, "%.*s%s", KAP_STR_ARG(kap_request_path(rq)), query ? query : "");
+    return kap_arena_str(kap_request_arena(rq), kap_buf_str(&link)).p;
+}
+
+static void list_topics(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_json j;
+    struct kap_error err;
+    kap_reply_json(rq, &j);
+    answer(rq,
+           kap_topics_list_json(api->topics, self_link(rq), kap_request_query(rq, "pattern"),
+                                kap_request_query(rq, "min-level"), &j, &err),
+           &err);
+}
+
+/* Options may contain the keys of services: users with read access do not see them. */
+static void write_without_options(struct kap_buf *out, json_t *answer)
+{
+    json_t *h;
+    size_t i;
+    json_array_foreach(json_object_get(answer, "handlers"), i, h) json_object_set_new(h, "options", json_object());
+    if (json_object_get(answer, "options"))
+        json_object_set_new(answer, "options", json_object());
+    char *text = json_dumps(answer, JSON_INDENT(4));
+    kap_buf_adds(out, text ? text : "{}");
+    free(text);
+    json_decref(answer);
+}
+
+/* Kapacitor's client for Go escapes the links of events once more. */
+static enum kap_status show_event(struct kap_topics *topics, struct kap_request *rq, const struct target *t,
+                                  struct kap_json *j, struct kap_error *err)
+{
+    const enum kap_status st = kap_topics_event_json(topics, t->topic, t->id, j, err);
+    if (st != KAP_ENOTFOUND || !memchr(t->id.p, '%', t->id.n))
+        return st;
+    return kap_topics_event_json(topics, t->topic, kap_unescaped(rq, t->id), j, NULL) == KAP_OK ? KAP_OK : st;
+}
+
+static void show(void *ctx, struct kap_request *rq)
+{
+    struct kap_topics *topics = ((const struct kap_api *)ctx)->topics;
+    const struct target t = read_target(ctx, rq);
+    enum kap_status st = KAP_EINTERNAL;
+    const bool hides_options = kap_request_is_reader(rq) && (t.what == HANDLERS || t.what == ONE_HANDLER);
+    struct kap_json_tree tree;
+    struct kap_json j;
+    struct kap_error err = { 0 };
+    bool brief;
+    if (!kap_query_word(rq, "details", "true", "false", &brief))
+        return;
+    if (hides_options)
+        kap_json_tree_init(&j, &tree);
+    else
+        kap_reply_json(rq, &j);
+    switch (t.what) {
+    case THE_TOPIC: st = kap_topics_topic_json(topics, t.topic, &j, &err); break;
+    case EVENTS:
+        st = kap_topics_events_json(topics, t.topic, kap_request_query(rq, "min-level"), !brief, &j, &err);
+        break;
+    case ONE_EVENT: st = show_event(topics, rq, &t, &j, &err); break;
+    case HANDLERS:
+        st = kap_topics_handlers_json(topics, self_link(rq), t.topic, kap_request_query(rq, "pattern"), &j, &err);
+        break;
+    case ONE_HANDLER: st = kap_topics_handler_json(topics, t.topic, t.id, &j, &err); break;
+    }
+    if (hides_options)
+        write_without_options(kap_request_out(rq), kap_json_tree_done(&j));
+    answer(rq, st, &err);
+}
+
+/* --- handlers --- */
+
+static void show_spec(struct kap_request *rq, const struct kap_handler_spec *spec)
+{
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_handler_spec_json(spec, &j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+/* The spec in a body; false: answered. */
+static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *complaint, struct kap_handler_spec *ret)
+{
+    const struct kap_str body = kap_request_body(rq);
+    KAP_AUTO_FREE char *name = kap_strndup(topic.p, topic.n);
+    struct kap_error err;
+    json_t *json = json_loadb(body.p, body.n, JSON_DISABLE_EOF_CHECK, NULL);
+    if (json == NULL) {
+        KAP_AUTO_BUF struct kap_buf problem = { 0 };
+        kap_json_problem(body, &problem);
+        kap_reply_error(rq, 400, "%s: %s", complaint, problem.p);
+        return false;
+    }
+    const enum kap_status st = kap_handler_spec_read(json, name, ret, &err);
+    json_decref(json);
+    if (st != KAP_OK) {
+        kap_reply_error(rq, 400, "%s: %s", complaint, err.msg);
+        return false;
+    }
+    if (kap_handler_spec_check(ret, &err) != KAP_OK) {
+        kap_handler_spec_done(ret);
+        kap_reply_error(rq, 400, "%s", err.msg);
+        return false;
+    }
+    return true;
+}
+
+static bool uses_host(const struct kap_api *api, const char *kind)
+{
+    const struct kap_handler_type *const *t = api->handler_types;
+    while (t && *t && strcmp((*t)->kind, kind) != 0)
+        t++;
+    return t && *t && (*t)->uses_host;
+}
+
+static void put_spec(const struct kap_api *api, struct kap_request *rq, struct kap_handler_spec *spec,
+                     const char *old_id)
+{
+    struct kap_error err;
+    if (kap_request_is_bounded(rq) && uses_host(api, spec->kind)) {
+        kap_reply_error(rq, 403,
+                        "a handler of the kind %s runs programs or writes files of the server: this user lacks the "
+                        "permission exec_api",
+                        spec->kind);
+        kap_handler_spec_done(spec);
+        return;
+    }
+    if (kap_topic_handlers_put(api->handlers, spec, old_id, &err) == KAP_OK)
+        show_spec(rq, spec);
+    else
+        kap_reply_error(rq, 500, "failed to %s handler: %s", old_id ? "update" : "create", err.msg);
+    kap_handler_spec_done(spec);
+}
+
+static void create_handler(void *ctx, struct kap_request *rq)
+{
+    const struct target t = read_target(ctx, rq);
+    struct kap_handler_spec spec;
+    if (read_spec(rq, t.topic, "invalid handler json", &spec))
+        put_spec(ctx, rq, &spec, NULL);
+}
+
+/* The stored one; false: answered. */
+static bool find_spec(const struct kap_api *api, struct kap_request *rq, const struct target *t,
+                      struct kap_handler_spec *ret)
+{
+    struct kap_error err;
+    const enum kap_status st = kap_topic_handlers_get(api->handlers, t->topic, t->id, ret, &err);
+    if (st == KAP_OK)
+        return true;
+    KAP_AUTO_BUF struct kap_buf quoted = { 0 };
+    kap_buf_addq(&quoted, t->id);
+    if (st == KAP_ENOTFOUND)
+        kap_reply_error(rq, 404, "unknown handler: %s", quoted.p);
+    else
+        kap_reply_error(rq, 500, "failed to get handler %s: %s", quoted.p, err.msg);
+    return false;
+}
+
+static void replace_handler(void *ctx, struct kap_request *rq)
+{
+    const struct target t = read_target(ctx, rq);
+    struct kap_handler_spec old, spec;
+    if (!find_spec(ctx, rq, &t, &old))
+        return;
+    if (read_spec(rq, t.topic, "failed to unmarshal JSON", &spec))
+        put_spec(ctx, rq, &spec, old.id);
+    kap_handler_spec_done(&old);
+}
+
+/* The patch in a body; NULL: answered. */
+static json_t *read_patch(struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_t *patch = json_loadb(body.p, body.n, JSON_DECODE_ANY, NULL);
+    if (json_is_array(patch))
+        return patch;
+    KAP_AUTO_BUF struct kap_buf problem = { 0 };
+    if (patch)
+        kap_buf_addf(&problem, "json: cannot unmarshal %s into Go value of type jsonpatch.Patch", kap_json_type(patch));
+    else
+        kap_json_problem(body, &problem);
+    json_decref(patch);
+    kap_reply_error(rq, 400, "invalid patch json: %s", problem.p);
+    return NULL;
+}
+
+/* The spec with a patch applied; `code` is that of a failure. */
+static enum kap_status apply_patch(const struct kap_handler_spec *old, const json_t *patch,
+                                   struct kap_handler_spec *ret, int *code, struct kap_error *err)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    kap_json_tree_init(&j, &tree);
+    kap_handler_spec_json(old, &j);
+    json_t *doc = kap_json_tree_done(&j), *result = NULL;
+    *code = 400;
+    enum kap_status st = kap_json_patch(doc, patch, &result, err);
+    json_decref(doc);
+    if (st != KAP_OK)
+        return kap_wrap(err, "failed to apply patch");
+    st = kap_handler_spec_read(result, old->topic, ret, err);
+    json_decref(result);
+    if (st != KAP_OK) {
+        *code = 500;
+        return kap_wrap(err, "failed to unmarshal patched json");
+    }
+    st = kap_handler_spec_check(ret, err);
+    if (st != KAP_OK)
+        kap_handler_spec_done(ret);
+    return st;
+}
+
+/* false: answered. */
+static bool patched(struct kap_request *rq, const struct kap_handler_spec *old, struct kap_handler_spec *ret)
+{
+    int code;
+    struct kap_error err;
+    json_t *patch = read_patch(rq);
+    if (patch == NULL)
+        return false;
+    const enum kap_status st = apply_patch(old, patch, ret, &code, &err);
+    json_decref(patch);
+    if (st != KAP_OK)
+        kap_reply_error(rq, code, "%s", err.msg);
+    return st == KAP_OK;
+}
+
+static void patch_handler(void *ctx, struct kap_request *rq)
+{
+    const struct target t = read_target(ctx, rq);
+    struct kap_handler_spec old, spec;
+    if (!find_spec(ctx, rq, &t, &old))
+        return;
+    if (patched(rq, &old, &spec))
+        put_spec(ctx, rq, &spec, old.id);
+    kap_handler_spec_done(&old);
+}
+
+static void delete_any(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    const struct target t = read_target(ctx, rq);
+    struct kap_error err;
+    if (t.what != ONE_HANDLER)
+        kap_topics_delete(api->topics, t.topic);
+    else if (kap_topic_handlers_drop(api->handlers, t.topic, t.id, &err) != KAP_OK) {
+        kap_reply_error(rq, 500, "failed to delete handler: %s", err.msg);
+        return;
+    }
+    kap_reply(rq, 204);
+}
+
+const struct kap_route kap_routes_topics[] = {
+    { "GET", "/alerts/topics", list_topics, KAP_FOR_API, 0, "pattern min-level" },
+    { "GET", "/alerts/topics/", show, KAP_FOR_API, 0, "pattern min-level details" },
+    { "POST", "/alerts/topics/", create_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "PUT", "/alerts/topics/", replace_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "PATCH", "/alerts/topics/", patch_handler, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "DELETE", "/alerts/topics/", delete_any, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { 0 },
+};

@@ -1,0 +1,138 @@
+/* /debug/vars: the server's figures, as Telegraf's kapacitor input reads them. */
+#include "api/v1/resource.h"
+#include "api/v1/stats.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/version.h"
+#include "tasks/task.h"
+
+struct vars {
+    struct kap_json *j;
+    size_t n; /* of statistics written */
+};
+
+/* A statistic: {"name", "tags": {..}, "values": {..}} under a key of its own. */
+static void put_begin(void *ctx, const char *name, const char *const *tags)
+{
+    struct vars *v = ctx;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_addf(&key, "%s-%zu", name, v->n++);
+    kap_json_keyn(v->j, kap_buf_str(&key));
+    kap_json_object(v->j);
+    kap_json_key(v->j, "name");
+    kap_json_cstr(v->j, name);
+    kap_json_key(v->j, "tags");
+    kap_json_object(v->j);
+    for (; *tags; tags += 2) {
+        kap_json_key(v->j, tags[0]);
+        kap_json_cstr(v->j, tags[1]);
+    }
+    kap_json_object_end(v->j);
+    kap_json_key(v->j, "values");
+    kap_json_object(v->j);
+}
+
+static void put_value(void *ctx, const char *name, int64_t value)
+{
+    const struct vars *v = ctx;
+    kap_json_key(v->j, name);
+    kap_json_i64(v->j, value);
+}
+
+static void put_real(void *ctx, const char *name, double value)
+{
+    const struct vars *v = ctx;
+    kap_json_key(v->j, name);
+    kap_json_f64(v->j, value);
+}
+
+/* "28.5µs": Telegraf's input ends the whole agent when it finds anything but such a text. */
+static void put_time(void *ctx, const char *name, int64_t ns)
+{
+    const struct vars *v = ctx;
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_duration_format_go(&text, ns);
+    kap_json_key(v->j, name);
+    kap_json_str(v->j, kap_buf_str(&text));
+}
+
+static void put_end(void *ctx)
+{
+    const struct vars *v = ctx;
+    kap_json_object_end(v->j);
+    kap_json_object_end(v->j);
+}
+
+static void write_memory(struct vars *v)
+{
+    struct kap_process_figures p;
+    kap_process_figures(&p);
+    kap_json_key(v->j, "memstats");
+    kap_json_object(v->j);
+    kap_api_each_memory(&p, "HeapInuse", put_value, v);
+    static const char *const of_go[] = { "StackInuse", "StackSys", "MSpanInuse", "MSpanSys", "MCacheInuse", "MCacheSys",
+                                         "GCSys",      "OtherSys", "NextGC",     "LastGC",   "BuckHashSys" };
+    for (size_t i = 0; i < KAP_COUNT(of_go); i++)
+        put_value(v, of_go[i], 0);
+    put_real(v, "GCCPUFraction", 0);
+    kap_json_object_end(v->j);
+}
+
+static void write_texts(const struct kap_api *api, struct kap_json *j)
+{
+    char cluster_id[37] = "", server_id[37] = "";
+    KAP_AUTO_BUF struct kap_buf cmdline = { 0 };
+    kap_process_file("/proc/self/cmdline", &cmdline);
+    if (api->cluster)
+        api->cluster->ids(api->cluster->ctx, cluster_id, server_id);
+    const struct {
+        const char *key, *v;
+    } texts[] = {
+        { "cluster_id", cluster_id },    { "server_id", server_id }, { "product", "kapacitor" },
+        { "version", KAP_HTTP_VERSION }, { "platform", "OSS" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
+        kap_json_key(j, texts[i].key);
+        kap_json_cstr(j, texts[i].v);
+    }
+    kap_json_key(j, "host");
+    kap_json_str(j, api->hostname);
+    kap_json_key(j, "cmdline");
+    kap_json_array(j);
+    for (const char *at = cmdline.p; at && at < cmdline.p + cmdline.n; at += strlen(at) + 1)
+        kap_json_cstr(j, at);
+    kap_json_array_end(j);
+}
+
+static void write_count(struct kap_json *j, const char *name, size_t n)
+{
+    kap_json_key(j, name);
+    kap_json_u64(j, n);
+}
+
+static void show_vars(void *ctx, struct kap_request *rq)
+{
+    static const struct kap_stats_form form = { put_begin, put_value, put_end, put_real, put_time };
+    const struct kap_api *api = ctx;
+    const struct kap_task_counts counts = kap_tasks_count(api->tasks);
+    struct kap_json j;
+    struct vars v = { .j = &j };
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    write_texts(api, &j);
+    write_count(&j, "num_tasks", counts.tasks);
+    write_count(&j, "num_enabled_tasks", counts.enabled);
+    write_count(&j, "num_subscriptions", kap_api_subscription_count(api));
+    write_memory(&v);
+    kap_json_key(&j, "kapacitor");
+    kap_json_object(&j);
+    kap_api_each_stat(api, kap_request_server(rq), &form, &v);
+    kap_json_object_end(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_vars[] = {
+    { "GET", "/debug/vars", show_vars, KAP_FOR_API, 0 },
+    { NULL, NULL, NULL, 0, 0, NULL },
+};

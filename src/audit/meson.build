@@ -1,1 +1,0 @@
-module_sources = files('audit.c', 'caller.c', 'difference.c', 'routes.c')

@@ -1,0 +1,186 @@
+/* Building blocks of the binary forms of points, events and alerts: unsigned LEB128 numbers (zigzag if signed), length-prefixed
+ * bytes, and values with their type. Writers reserve the space before they write. Readers check all input; after the
+ * first error every read fails. */
+#ifndef KAP_BASE_DATA_BINARY_H
+#define KAP_BASE_DATA_BINARY_H
+
+#include "base/arena.h"
+#include "base/data/value.h"
+
+enum { KAP_U64_BYTES = 10 }; /* of the longest number */
+
+/* --- writing: returns the position after the written bytes --- */
+
+static inline char *kap_put_u64(char *to, uint64_t u)
+{
+    for (; u >= 0x80; u >>= 7)
+        *to++ = (char)(0x80 | (u & 0x7f));
+    *to++ = (char)u;
+    return to;
+}
+
+static inline char *kap_put_i64(char *to, int64_t i)
+{
+    return kap_put_u64(to, ((uint64_t)i << 1) ^ (i < 0 ? UINT64_MAX : 0));
+}
+
+/* Most strings are so short that a call of memcpy() takes longer than the copy. They are copied as two words that may
+ * overlap. */
+static inline char *kap_put_bytes(char *to, const char *from, size_t n)
+{
+    if (n >= 8 && n <= 16) {
+        uint64_t first, last;
+        memcpy(&first, from, 8);
+        memcpy(&last, from + n - 8, 8);
+        memcpy(to, &first, 8);
+        memcpy(to + n - 8, &last, 8);
+    } else if (n >= 4 && n < 8) {
+        uint32_t first, last;
+        memcpy(&first, from, 4);
+        memcpy(&last, from + n - 4, 4);
+        memcpy(to, &first, 4);
+        memcpy(to + n - 4, &last, 4);
+    } else if (n) {
+        memcpy(to, from, n);
+    }
+    return to + n;
+}
+
+static inline char *kap_put_str(char *to, struct kap_str s)
+{
+    return kap_put_bytes(kap_put_u64(to, s.n), s.p, s.n);
+}
+
+/* Upper bound of the encoded size. */
+static inline size_t kap_value_room(const struct kap_value *v)
+{
+    return 1 + KAP_U64_BYTES + (v->type == KAP_STRING ? v->s.n : 0);
+}
+
+static inline char *kap_put_value(char *to, const struct kap_value *v)
+{
+    const enum kap_type type = v->type == KAP_REGEX ? KAP_MISSING : v->type;
+    *to++ = (char)type;
+    switch (type) {
+    case KAP_FLOAT: memcpy(to, &v->f, sizeof v->f); return to + sizeof v->f;
+    case KAP_INT:
+    case KAP_TIME:
+    case KAP_DURATION: return kap_put_i64(to, v->i);
+    case KAP_STRING: return kap_put_str(to, v->s);
+    case KAP_BOOL: *to++ = (char)v->b; return to;
+    case KAP_MISSING:
+    case KAP_REGEX: break;
+    }
+    return to;
+}
+
+/* --- reading --- */
+
+struct kap_reader {
+    struct kap_str in;
+    const char *bad; /* what was being read at the first error; NULL: no error */
+};
+
+static inline void kap_reader_fail(struct kap_reader *r, const char *what)
+{
+    if (!r->bad)
+        r->bad = what;
+    r->in.n = 0;
+}
+
+static inline uint8_t kap_get_byte(struct kap_reader *r, const char *what)
+{
+    if (r->in.n == 0) {
+        kap_reader_fail(r, what);
+        return 0;
+    }
+    const uint8_t c = (uint8_t)*r->in.p;
+    r->in.p++;
+    r->in.n--;
+    return c;
+}
+
+static inline uint64_t kap_get_u64(struct kap_reader *r, const char *what)
+{
+    if (r->in.n > 0 && (uint8_t)*r->in.p < 0x80)
+        return kap_get_byte(r, what);
+    uint64_t u = 0;
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+        const uint8_t c = kap_get_byte(r, what);
+        if (shift == 63 && c > 1)
+            break;
+        u |= (uint64_t)(c & 0x7f) << shift;
+        if (c < 0x80)
+            return r->bad ? 0 : u;
+    }
+    kap_reader_fail(r, what);
+    return 0;
+}
+
+static inline int64_t kap_get_i64(struct kap_reader *r, const char *what)
+{
+    const uint64_t u = kap_get_u64(r, what);
+    return (int64_t)(u >> 1) ^ -(int64_t)(u & 1);
+}
+
+static inline double kap_get_f64(struct kap_reader *r, const char *what)
+{
+    double f = 0;
+    if (r->in.n < sizeof f) {
+        kap_reader_fail(r, what);
+        return f;
+    }
+    memcpy(&f, r->in.p, sizeof f);
+    r->in = kap_strn(r->in.p + sizeof f, r->in.n - sizeof f);
+    return f;
+}
+
+/* The number of items that follow, each of at least one byte. */
+static inline size_t kap_get_count(struct kap_reader *r, const char *what)
+{
+    const uint64_t n = kap_get_u64(r, what);
+    if (n > r->in.n) {
+        kap_reader_fail(r, what);
+        return 0;
+    }
+    return (size_t)n;
+}
+
+/* Borrowed from the input. */
+static inline struct kap_str kap_get_bytes(struct kap_reader *r, const char *what)
+{
+    const size_t n = kap_get_count(r, what);
+    if (r->bad)
+        return KAP_STR("");
+    const struct kap_str s = kap_strn(r->in.p, n);
+    r->in.p += n;
+    r->in.n -= n;
+    return s;
+}
+
+static inline struct kap_str kap_get_str(struct kap_reader *r, struct kap_arena *arena, const char *what)
+{
+    return kap_arena_str(arena, kap_get_bytes(r, what));
+}
+
+static inline struct kap_value kap_get_value(struct kap_reader *r, struct kap_arena *arena)
+{
+    struct kap_value v = { .type = (enum kap_type)kap_get_byte(r, "value") };
+    switch (v.type) {
+    case KAP_MISSING: break;
+    case KAP_FLOAT: v.f = kap_get_f64(r, "value"); break;
+    case KAP_INT:
+    case KAP_TIME:
+    case KAP_DURATION: v.i = kap_get_i64(r, "value"); break;
+    case KAP_STRING: v.s = kap_get_str(r, arena, "value"); break;
+    case KAP_BOOL: v.b = kap_get_byte(r, "value") != 0; break;
+    case KAP_REGEX:
+    default:
+        kap_reader_fail(r, "type of a value");
+        v = (struct kap_value){ .type = KAP_MISSING };
+        break;
+    }
+    return v;
+}
+
+#endif

@@ -1,0 +1,208 @@
+#include "base/data/group.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "base/small.h"
+#include "base/table.h"
+#include "base/data/tags_private.h"
+
+/* Dimensions are kept once for each distinct list (and measurement, where that is one), so that groups of one groupBy share
+ * them and compare by pointer. */
+struct dims {
+    uint64_t hash;
+    struct kap_dims d;
+    const struct kap_sym *names[];
+};
+
+struct kap_groups {
+    struct kap_table groups, dims;
+    uint32_t limit;   /* indices handed out so far */
+    uint32_t *unused; /* indices given back, the last one is taken first */
+    uint32_t nunused, cap_unused;
+};
+
+struct kap_groups *kap_groups_new(void)
+{
+    return KAP_NEW(struct kap_groups);
+}
+
+/* Tags that no point has in this form stand before the group, in one piece with it, and their values are parts of its id. */
+static void free_group(struct kap_group *g)
+{
+    const struct kap_tags *tags = g->tags;
+    if ((const void *)(tags->v + tags->n) != g)
+        kap_small_free(g);
+    kap_tags_unref(tags);
+}
+
+void kap_groups_free(struct kap_groups *gs)
+{
+    void *thing;
+    if (!gs)
+        return;
+    for (size_t i = 0; (thing = kap_table_next(&gs->groups, &i));)
+        free_group(thing);
+    for (size_t i = 0; (thing = kap_table_next(&gs->dims, &i));)
+        kap_free(thing);
+    kap_table_done(&gs->groups);
+    kap_table_done(&gs->dims);
+    kap_free(gs->unused);
+    kap_free(gs);
+}
+
+static const struct dims *intern_dims(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name)
+{
+    uint64_t hash = dims->by_name ? name->hash : 0;
+    for (uint32_t i = 0; i < dims->n; i++)
+        hash = hash * 31 + dims->names[i]->hash;
+    struct dims *d;
+    for (size_t at = 0; (d = kap_table_match(&gs->dims, hash, &at));)
+        if (d->hash == hash && d->d.name == (dims->by_name ? name : NULL) && d->d.n == dims->n &&
+            (dims->n == 0 ||
+             memcmp((const void *)d->names, (const void *)dims->names, dims->n * sizeof *d->names) == 0))
+            return d;
+    d = (struct dims *)kap_alloc(sizeof *d + dims->n * sizeof *d->names);
+    d->hash = hash;
+    d->d = (struct kap_dims){ dims->by_name, dims->n, d->names, dims->by_name ? name : NULL };
+    if (dims->n)
+        memcpy((void *)d->names, (const void *)dims->names, dims->n * sizeof *d->names);
+    kap_table_add(&gs->dims, hash, d);
+    return d;
+}
+
+static struct kap_str value_of(const struct kap_tags *tags, const struct kap_sym *key)
+{
+    const struct kap_str *v = kap_tags_get(tags, key);
+    return v ? *v : kap_strn("", 0);
+}
+
+static uint64_t group_hash(const struct dims *d, const struct kap_tags *tags)
+{
+    uint64_t h = d->hash;
+    for (uint32_t i = 0; i < d->d.n; i++) {
+        h ^= kap_str_hash(value_of(tags, d->d.names[i]));
+        h *= UINT64_C(0x9e3779b97f4a7c15);
+        h ^= h >> 29;
+    }
+    return h;
+}
+
+static bool is_group(const struct kap_group *g, const struct dims *d, const struct kap_tags *tags)
+{
+    if (g->dims != &d->d)
+        return false;
+    for (uint32_t i = 0; i < d->d.n; i++)
+        if (!kap_str_eq(value_of(g->tags, d->d.names[i]), value_of(tags, d->d.names[i])))
+            return false;
+    return true;
+}
+
+static void group_id(struct kap_buf *b, const struct kap_dims *d, const struct kap_tags *tags)
+{
+    if (d->by_name) {
+        kap_buf_add(b, kap_sym_str(d->name));
+        if (d->n)
+            kap_buf_addc(b, '\n');
+    } else if (d->n == 0) {
+        kap_buf_adds(b, "nil");
+    }
+    for (uint32_t i = 0; i < d->n; i++) {
+        if (i)
+            kap_buf_addc(b, ',');
+        kap_buf_add(b, kap_sym_str(d->names[i]));
+        kap_buf_addc(b, '=');
+        kap_buf_add(b, value_of(tags, d->names[i]));
+    }
+}
+
+/* The values of the dimensions as parts of the id, which stands at `text`. */
+static void find_values(const struct kap_dims *d, const struct kap_tags *tags, const char *text, struct kap_tag *v)
+{
+    if (d->by_name)
+        text += d->name->n + 1;
+    for (uint32_t i = 0; i < d->n; i++) {
+        text += (i > 0) + d->names[i]->n + 1;
+        v[i] = (struct kap_tag){ d->names[i], kap_strn(text, value_of(tags, d->names[i]).n) };
+        text += v[i].val.n;
+    }
+}
+
+/* The point's own tags are those of the group when they are the dimensions. */
+static bool fits(const struct kap_dims *d, const struct kap_tags *tags)
+{
+    if (d->n != tags->n)
+        return false;
+    for (uint32_t i = 0; i < d->n; i++)
+        if (!kap_tags_get(tags, d->names[i]))
+            return false;
+    return true;
+}
+
+static struct kap_group *new_group(const struct kap_dims *d, const struct kap_tags *tags)
+{
+    KAP_AUTO_BUF struct kap_buf id = { 0 };
+    group_id(&id, d, tags);
+    const bool own = d->n > 0 && !fits(d, tags);
+    const size_t before = own ? kap_tags_room(d->n) : 0;
+    char *piece = kap_small_alloc(before + KAP_MAX(offsetof(struct kap_group, id) + id.n, sizeof(struct kap_group)));
+    struct kap_group *g = (struct kap_group *)(void *)(piece + before);
+    *g = (struct kap_group){ .refs = 1, .dims = d, .nid = (uint32_t)id.n };
+    if (id.n)
+        memcpy(g->id, id.p, id.n);
+    if (own) {
+        struct kap_tag few[16];
+        struct kap_tag *v = d->n <= KAP_COUNT(few) ? few : KAP_ARRAY(struct kap_tag, d->n);
+        find_values(d, tags, g->id, v);
+        kap_tags_place(piece, v, d->n);
+        g->tags = (const struct kap_tags *)(const void *)piece;
+        if (v != few)
+            kap_free(v);
+    } else {
+        g->tags = d->n ? kap_tags_ref(tags) : kap_tags_empty;
+    }
+    return g;
+}
+
+static uint32_t take_index(struct kap_groups *gs)
+{
+    if (gs->nunused == 0)
+        return gs->limit++;
+    return gs->unused[--gs->nunused];
+}
+
+struct kap_group *kap_groups_get(struct kap_groups *gs, const struct kap_dims *dims, const struct kap_sym *name,
+                                 const struct kap_tags *tags)
+{
+    const struct dims *d = intern_dims(gs, dims, name);
+    const uint64_t hash = group_hash(d, tags);
+    struct kap_group *g;
+    for (size_t at = 0; (g = kap_table_match(&gs->groups, hash, &at));)
+        if (is_group(g, d, tags))
+            return kap_group_ref(g);
+    g = new_group(&d->d, tags);
+    g->index = take_index(gs);
+    kap_table_add(&gs->groups, hash, g);
+    return g;
+}
+
+struct kap_group *kap_group_ref(struct kap_group *g)
+{
+    g->refs++;
+    return g;
+}
+
+void kap_group_unref(struct kap_groups *gs, struct kap_group *g)
+{
+    if (!g || --g->refs > 0)
+        return;
+    const struct dims *d = (const struct dims *)(const void *)((const char *)g->dims - offsetof(struct dims, d));
+    kap_table_remove(&gs->groups, group_hash(d, g->tags), g);
+    KAP_GROW(gs->unused, gs->cap_unused, gs->nunused + 1);
+    gs->unused[gs->nunused++] = g->index;
+    free_group(g);
+}
+
+uint32_t kap_groups_limit(const struct kap_groups *gs)
+{
+    return gs->limit;
+}

@@ -1,0 +1,316 @@
+#include "base/data/cell.h"
+#include "base/data/line_private.h"
+
+#include "base/mem.h"
+
+#include <stdio.h>
+
+enum {
+    SHOWN_LINE_MAX = 1700,
+    MORE_BYTES = 32, /* "and N more" */
+    SHORT_LINE_BYTES = 48,
+    EXPECTED_MOST = 1 << 20, /* of what is announced may come less */
+};
+
+/* ---- batches ---- */
+
+void kap_line_batch_clear(struct kap_line_batch *b)
+{
+    if (b->pin)
+        kap_series_unpin(b->cache, b->pin);
+    b->pin = NULL;
+    b->n = b->ncells = 0;
+    b->capped = NULL;
+    if (b->arena)
+        kap_arena_reset(b->arena);
+}
+
+void kap_line_batch_done(struct kap_line_batch *b)
+{
+    kap_line_batch_clear(b);
+    kap_free(b->points);
+    kap_free(b->cells);
+    kap_arena_free(b->arena);
+    *b = (struct kap_line_batch){ 0 };
+}
+
+size_t kap_line_batch_bytes(const struct kap_line_batch *b)
+{
+    return b->cap * sizeof *b->points + b->cap_cells * sizeof *b->cells + (b->arena ? kap_arena_bytes(b->arena) : 0);
+}
+
+size_t kap_line_batch_used(const struct kap_line_batch *b)
+{
+    return b->n * sizeof *b->points + b->ncells * sizeof *b->cells + (b->arena ? kap_arena_bytes(b->arena) : 0);
+}
+
+void kap_line_batch_point(const struct kap_line_batch *b, size_t i, struct kap_line_room *room, struct kap_point *ret)
+{
+    const struct kap_line_point *p = &b->points[i];
+    const struct kap_series *s = p->series;
+    const struct kap_line_shape *shape = p->shape;
+    *ret = (struct kap_point){
+        .time_ns = p->time_ns,
+        .db = s->family->source->db,
+        .rp = s->family->source->rp,
+        .name = s->family->name,
+        .tags = kap_series_tags(s),
+        .nfields = shape->n,
+        .fields = shape->whole ? shape->fields : room->fields,
+    };
+    if (shape->whole)
+        return;
+    const union kap_cell *cells = b->cells + p->first;
+    for (uint32_t k = 0; k < shape->n; k++) {
+        room->fields[k].key = shape->fields[k].key;
+        kap_cell_get(shape->fields[k].v.type, cells[k], &room->fields[k].v);
+    }
+}
+
+static struct kap_arena *arena_of(struct kap_line_batch *b)
+{
+    if (!b->arena)
+        b->arena = kap_arena_new();
+    return b->arena;
+}
+
+struct kap_str kap_line_text(struct kap_line_batch *b, struct kap_str s)
+{
+    return kap_arena_str(arena_of(b), s);
+}
+
+const struct kap_str *kap_line_string(struct kap_line_batch *b, struct kap_str s)
+{
+    struct kap_str *own = KAP_ARENA_NEW(arena_of(b), struct kap_str);
+    *own = s;
+    return own;
+}
+
+const struct kap_line_shape kap_line_no_fields = { .whole = true };
+
+struct kap_line_shape *kap_line_shape_new(struct kap_line_batch *b, size_t n)
+{
+    struct kap_line_shape *shape = kap_arena_alloc(arena_of(b), sizeof *shape + n * sizeof *shape->fields);
+    shape->n = (uint32_t)n;
+    return shape;
+}
+
+void kap_line_push_whole(struct kap_line_parser *lp, struct kap_series *s, int64_t time_ns,
+                         const struct kap_field *fields, size_t n)
+{
+    struct kap_line_batch *b = lp->out;
+    const struct kap_line_shape *shape = &kap_line_no_fields;
+    if (n && !lp->opts->discard) {
+        struct kap_line_shape *own = kap_line_shape_new(b, n);
+        own->whole = true;
+        memcpy(own->fields, fields, n * sizeof *fields);
+        shape = own;
+    }
+    KAP_GROW(b->points, b->cap, b->n + 1);
+    b->points[b->n++] = (struct kap_line_point){ s, time_ns, shape, 0, s->id };
+}
+
+/* ---- series ---- */
+
+enum kap_status kap_line_series(struct kap_line_parser *lp, struct kap_str key, struct kap_series **ret,
+                                struct kap_error *err)
+{
+    const uint64_t hash = kap_series_hash(lp->source, key);
+    struct kap_series *s = kap_series_find(lp->cache, lp->source, key, hash);
+    if (!s)
+        KAP_TRY(kap_series_add(lp->cache, lp->source, key, hash, &s, err));
+    kap_line_remember(lp, s);
+    *ret = s;
+    return KAP_OK;
+}
+
+/* ---- bodies ---- */
+
+struct kap_line_parser *kap_line_parser_new(void)
+{
+    return KAP_NEW(struct kap_line_parser);
+}
+
+void kap_line_parser_free(struct kap_line_parser *lp)
+{
+    if (!lp)
+        return;
+    kap_buf_done(&lp->scratch);
+    kap_free(lp->fields.v);
+    kap_free(lp->places);
+    kap_line_pieces_free(lp->pieces);
+    for (size_t i = 0; i < KAP_COUNT(lp->forms); i++)
+        kap_free(lp->forms[i]);
+    kap_free(lp);
+}
+
+/* The first name of a unit is that of InfluxDB 1. */
+static const struct {
+    const char *name;
+    int64_t ns;
+} units[] = {
+    { "n", 1 },
+    { "ns", 1 },
+    { "", 1 },
+    { "nanosecond", 1 },
+    { "nanoseconds", 1 },
+    { "u", 1000 },
+    { "us", 1000 },
+    { "\xc2\xb5", 1000 }, /* the micro sign */
+    { "\xc2\xb5s", 1000 },
+    { "\xce\xbc", 1000 }, /* the Greek letter */
+    { "\xce\xbcs", 1000 },
+    { "microsecond", 1000 },
+    { "microseconds", 1000 },
+    { "ms", 1000000 },
+    { "millisecond", 1000000 },
+    { "milliseconds", 1000000 },
+    { "s", 1000000000 },
+    { "sec", 1000000000 },
+    { "second", 1000000000 },
+    { "seconds", 1000000000 },
+    { "m", 60000000000 },
+    { "min", 60000000000 },
+    { "minute", 60000000000 },
+    { "minutes", 60000000000 },
+    { "h", 3600000000000 },
+    { "hour", 3600000000000 },
+    { "hours", 3600000000000 },
+};
+
+int64_t kap_line_precision(struct kap_str precision)
+{
+    for (size_t i = 0; i < KAP_COUNT(units); i++)
+        if (kap_str_is_nocase(precision, units[i].name))
+            return units[i].ns;
+    return 0;
+}
+
+const char *kap_line_precision_name(int64_t unit_ns)
+{
+    size_t i = 0;
+    while (i + 1 < KAP_COUNT(units) && units[i].ns != unit_ns)
+        i++;
+    return units[i].name;
+}
+
+static int64_t cut_to_unit(int64_t t_ns, int64_t unit_ns)
+{
+    const int64_t rest = t_ns % unit_ns;
+    return t_ns - (rest < 0 ? rest + unit_ns : rest);
+}
+
+static enum kap_status name_line(struct kap_str line, const struct kap_error *why, struct kap_error *err)
+{
+    const struct kap_str shown = kap_strn(line.p, KAP_MIN(line.n, (size_t)SHOWN_LINE_MAX));
+    return kap_fail(err, why->status, "unable to parse '%.*s%s': %.*s", KAP_STR_ARG(shown),
+                    shown.n < line.n ? "..." : "", KAP_ERROR_BYTES - SHOWN_LINE_MAX - 40, why->msg);
+}
+
+/* Each bad line has one of the message, until there is no room for all of the next. */
+static void name_failure(struct kap_line_failures *f, struct kap_str line, const struct kap_error *why)
+{
+    struct kap_error named;
+    f->st = name_line(line, why, &named);
+    if (!f->err || f->named + 1 < f->n)
+        return;
+    const size_t used = f->named ? strlen(f->err->msg) : 0, n = strlen(named.msg);
+    if (f->named && used + 1 + n + MORE_BYTES > sizeof f->err->msg)
+        return;
+    snprintf(f->err->msg + used, sizeof f->err->msg - used, "%s%s", f->named ? "\n" : "", named.msg);
+    f->err->status = f->st;
+    f->named++;
+}
+
+void kap_line_failed(struct kap_line_parser *lp, struct kap_str text, const struct kap_error *why)
+{
+    const struct kap_line_options *o = lp->opts;
+    struct kap_line_failures *f = &lp->failures;
+    f->n++;
+    name_failure(f, text, why);
+    if (o->bad_line)
+        o->bad_line(o->bad_line_ctx, lp->out->n + f->n, text, why->msg);
+}
+
+/* Any line. */
+static void careful_line(struct kap_line_parser *lp, struct kap_str line)
+{
+    struct kap_error why;
+    line.n -= line.n > 0 && line.p[line.n - 1] == '\r'; /* half of a line end of Windows */
+    if (line.n && line.p[0] != '#' && kap_line_careful(lp, line, &why) != KAP_OK)
+        kap_line_failed(lp, line, &why);
+}
+
+const char *kap_line_read(struct kap_line_parser *lp, struct kap_str text, bool more)
+{
+    const char *p = text.p, *end = text.p + text.n;
+    kap_line_usual_begin(lp, text);
+    for (; p < end; p++) {
+        if (!lp->opts->careful && (p = kap_line_usual(lp, p)) >= end)
+            break;
+        const char *start = p;
+        while (p < end && (*p == ' ' || *p == '\t' || *p == '\0'))
+            p++;
+        if (p == end || *p == '\n')
+            continue;
+        const char *next = kap_line_end(start, end);
+        if (more && next == end)
+            return start;
+        careful_line(lp, kap_strn(p, (size_t)(KAP_MAX(next, p) - p)));
+        p = next;
+    }
+    return end;
+}
+
+/* Arrays that grow with the points are copied, and what they leave behind was touched in vain. Of what is not used nothing is touched:
+ * the system gives memory by the page. */
+static void make_room(struct kap_line_batch *b, size_t body_bytes)
+{
+    const size_t lines = KAP_MIN(body_bytes, (size_t)EXPECTED_MOST) / SHORT_LINE_BYTES;
+    if (b->cap || lines < 64)
+        return;
+    KAP_GROW(b->points, b->cap, lines);
+    KAP_GROW(b->cells, b->cap_cells, 2 * lines);
+}
+
+void kap_line_begin(struct kap_line_parser *lp, struct kap_series_cache *cache, const struct kap_source *source,
+                    const struct kap_line_options *opts, struct kap_line_batch *out)
+{
+    kap_line_batch_clear(out);
+    out->cache = cache;
+    out->pin = kap_series_pin(cache);
+    lp->cache = cache;
+    lp->source = source;
+    lp->opts = opts;
+    lp->out = out;
+    lp->ids = kap_series_ids(cache);
+    lp->last = lp->next = NULL;
+    lp->family = NULL;
+    lp->nbatches++;
+    lp->most_units = KAP_LINE_TIME_MAX / KAP_MAX(opts->unit_ns, 1);
+    lp->default_ns = cut_to_unit(opts->now_ns, KAP_MAX(opts->unit_ns, 1));
+    lp->failures = (struct kap_line_failures){ 0 };
+    make_room(out, opts->expected);
+    kap_series_lock(cache);
+}
+
+enum kap_status kap_line_done(struct kap_line_parser *lp)
+{
+    const struct kap_line_failures *f = &lp->failures;
+    kap_series_unlock(lp->cache);
+    if (f->err && f->named < f->n) {
+        const size_t used = strlen(f->err->msg);
+        snprintf(f->err->msg + used, sizeof f->err->msg - used, "\nand %zu more", f->n - f->named);
+    }
+    return f->st;
+}
+
+enum kap_status kap_line_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,
+                               const struct kap_source *source, struct kap_str body,
+                               const struct kap_line_options *opts, struct kap_line_batch *out, struct kap_error *err)
+{
+    kap_line_begin(lp, cache, source, opts, out);
+    lp->failures.err = err;
+    (void)kap_line_read(lp, body, false);
+    return kap_line_done(lp);
+}

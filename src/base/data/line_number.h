@@ -1,0 +1,217 @@
+/* Numbers in line protocol, up to eight characters at a time. For line_usual.c.
+ *
+ * A word of eight characters, each minus '0', has a byte below 10 for each digit. See D. Lemire, "Quickly parsing
+ * eight digits" (2018), for the conversion of such a word into a number. Big-endian machines examine each
+ * character. */
+#ifndef KAP_BASE_DATA_LINE_NUMBER_H
+#define KAP_BASE_DATA_LINE_NUMBER_H
+
+#include "base/number.h"
+#include "base/data/value.h"
+
+#include <string.h>
+#ifdef __x86_64__
+#include <immintrin.h>
+#define KAP_LINE_VECTORS 1
+#endif
+
+#define KAP_EIGHT(byte) (UINT64_C(0x0101010101010101) * (byte))
+
+/* Powers of ten that a double holds exactly. */
+static const double kap_exact_power[] = { 1e0,  1e1,  1e2,  1e3,  1e4,  1e5,  1e6,  1e7,  1e8,  1e9,  1e10, 1e11,
+                                          1e12, 1e13, 1e14, 1e15, 1e16, 1e17, 1e18, 1e19, 1e20, 1e21, 1e22 };
+
+/* `end` NULL: a newline comes before the end of the text, and enough behind it. */
+static inline __attribute__((always_inline)) bool kap_at_end(const char *p, const char *end)
+{
+    return end && p == end;
+}
+static inline __attribute__((always_inline)) bool kap_has(const char *p, const char *end, ptrdiff_t n)
+{
+    return !end || end - p >= n;
+}
+
+static inline bool kap_ends_value(const char *p, const char *end)
+{
+    return kap_at_end(p, end) || *p == ',' || *p == ' ' || *p == '\n';
+}
+
+static inline uint64_t kap_load_eight(const char *p)
+{
+    uint64_t word;
+    memcpy(&word, p, sizeof word);
+    return word;
+}
+
+/* The lowest bit that is set is in the first byte that is no digit; 0: all are. */
+static inline uint64_t kap_not_digits(uint64_t word)
+{
+    return ((word + KAP_EIGHT(0x06)) | word) & KAP_EIGHT(0xf0);
+}
+
+/* Of eight digits, the first in the lowest byte. */
+static inline uint64_t kap_eight_digits(uint64_t word)
+{
+    word = word * 2561 >> 8;
+    word = (word & UINT64_C(0x00ff00ff00ff00ff)) * 6553601 >> 16;
+    return (word & UINT64_C(0x0000ffff0000ffff)) * UINT64_C(42949672960001) >> 32;
+}
+
+/* Behind the digits that begin at p; *m wraps around after 19 of them. */
+static inline const char *kap_line_digits(const char *p, const char *end, uint64_t *m)
+{
+#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+    static const uint32_t power[] = { 1, 10, 100, 1000, 10000, 100000, 1000000, 10000000 };
+    while (end - p >= 8) {
+        const uint64_t word = kap_load_eight(p) ^ KAP_EIGHT('0'), other = kap_not_digits(word);
+        if (other) {
+            const unsigned n = (unsigned)__builtin_ctzll(other) / 8;
+            if (n)
+                *m = *m * power[n] + kap_eight_digits(word << (64 - 8 * n)); /* zeros in front */
+            return p + n;
+        }
+        *m = *m * 100000000 + kap_eight_digits(word);
+        p += 8;
+    }
+#endif
+    for (; p < end && (unsigned char)(*p - '0') < 10; p++)
+        *m = *m * 10 + (unsigned char)(*p - '0');
+    return p;
+}
+
+/* By members: a value that is made whole is copied over the stack, and waits for it. */
+static inline void kap_value_put_f(struct kap_value *to, double f)
+{
+    to->type = KAP_FLOAT;
+    to->f = f;
+}
+static inline void kap_value_put_i(struct kap_value *to, int64_t i)
+{
+    to->type = KAP_INT;
+    to->i = i;
+}
+
+/* Most numbers: up to seven digits and perhaps a point, no sign. Ten characters can be read. Returns the position
+ * after them, where the number may continue: the caller has to check. NULL: another form. */
+static inline __attribute__((always_inline)) const char *kap_line_short_number(const char *p, struct kap_value *ret)
+{
+#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+    uint64_t word = kap_load_eight(p) ^ KAP_EIGHT('0');
+    const uint64_t other = kap_not_digits(word);
+    if (!other)
+        return NULL;
+    const unsigned whole = (unsigned)__builtin_ctzll(other) & ~7u; /* in bits */
+    p += whole / 8;
+    if (*p == '.') { /* the digits behind it move up to those in front */
+        const uint64_t front = (UINT64_C(1) << whole) - 1;
+        word = (word & front) | (word >> 8 & ~front);
+        const unsigned n = (unsigned)__builtin_ctzll(kap_not_digits(word) | UINT64_C(0xf0) << 56) & ~7u;
+        p += (n - whole) / 8 + 1;
+        if (n == 0)
+            return NULL;
+        kap_value_put_f(ret, (double)(int64_t)kap_eight_digits(word << (64 - n)) / kap_exact_power[(n - whole) / 8]);
+        return p;
+    }
+    if (whole == 0)
+        return NULL;
+    const int64_t m = (int64_t)kap_eight_digits(word << (64 - whole));
+    if (*p == 'i') {
+        kap_value_put_i(ret, m);
+        return p + 1;
+    }
+    kap_value_put_f(ret, (double)m);
+    return p;
+#else
+    return NULL;
+#endif
+}
+
+#ifdef KAP_LINE_VECTORS
+#define KAP_WITH_AVX2 __attribute__((target("avx2,bmi,bmi2,prfchw"), always_inline)) static inline
+
+/* The number of `n` digits, and perhaps a point behind the first `whole`, in characters that are less '0'. */
+KAP_WITH_AVX2 uint64_t kap_digits_value(__m128i text, unsigned whole, size_t n)
+{
+    /* Which character goes where, so that the last digit is the last of sixteen; -1 puts a zero. */
+    static const signed char order[32] = { -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1, -1,
+                                           0,  1,  2,  3,  4,  5,  6,  7,  8,  9,  10, 11, 12, 13, 14, 15 };
+    __m128i from = _mm_loadu_si128((const __m128i *)(const void *)(order + n));
+    from = _mm_sub_epi8(from, _mm_cmpgt_epi8(from, _mm_set1_epi8((char)(whole - 1)))); /* past the point */
+    const __m128i digits = _mm_shuffle_epi8(text, from);
+    const __m128i twos = _mm_maddubs_epi16(digits, _mm_set1_epi16(1 << 8 | 10));
+    const __m128i fours = _mm_madd_epi16(twos, _mm_set1_epi32(1 << 16 | 100));
+    const __m128i eights = _mm_madd_epi16(_mm_packus_epi32(fours, fours), _mm_set1_epi32(1 << 16 | 10000));
+    const uint64_t both = (uint64_t)_mm_cvtsi128_si64(eights);
+    return (both & UINT32_MAX) * 100000000 + (both >> 32);
+}
+
+/* Most numbers: up to fifteen characters, no sign, that end at `end`. Sixteen can be read. With `wanted` false it is only looked
+ * whether it is one. Returns FLOAT or INT; MISSING: another form. */
+KAP_WITH_AVX2 enum kap_type kap_line_number_to(const char *p, const char *end, bool wanted, union kap_cell *ret)
+{
+    const size_t n = (size_t)(end - p);
+    const __m128i text = _mm_sub_epi8(_mm_loadu_si128((const __m128i *)(const void *)p), _mm_set1_epi8('0'));
+    const __m128i is_other = _mm_cmpeq_epi8(_mm_max_epu8(text, _mm_set1_epi8(10)), text);
+    const unsigned other = _bzhi_u32((unsigned)_mm_movemask_epi8(is_other), (unsigned)n);
+    const size_t ndigits = n - (other != 0);
+    if (n > 15 || ndigits == 0 || (other & (other - 1)) != 0)
+        return KAP_MISSING;
+    const unsigned whole = _tzcnt_u32(other | 1U << n); /* digits in front of what is none */
+    const bool is_float = (other == 0) | (p[whole] == '.');
+    if (!is_float && (p[whole] != 'i' || whole != ndigits))
+        return KAP_MISSING;
+    if (wanted && is_float)
+        ret->f = (double)(int64_t)kap_digits_value(text, whole, ndigits) / kap_exact_power[ndigits - whole];
+    else if (wanted)
+        ret->i = (int64_t)kap_digits_value(text, whole, ndigits);
+    return is_float ? KAP_FLOAT : KAP_INT;
+}
+
+/* The places, lowest bit first, of all among the next 64 characters that can end a value, and of others up to ','. */
+KAP_WITH_AVX2 uint64_t kap_line_find_ends(const char *p)
+{
+    const __m256i most = _mm256_set1_epi8(',');
+    const __m256i a = _mm256_loadu_si256((const __m256i *)(const void *)p);
+    const __m256i b = _mm256_loadu_si256((const __m256i *)(const void *)(p + 32));
+    const uint32_t low = (uint32_t)_mm256_movemask_epi8(_mm256_cmpeq_epi8(_mm256_min_epu8(a, most), a));
+    const uint32_t high = (uint32_t)_mm256_movemask_epi8(_mm256_cmpeq_epi8(_mm256_min_epu8(b, most), b));
+    return (uint64_t)high << 32 | low;
+}
+#endif
+
+/* [-]digits[.digits], [-]digits followed by i, or digits followed by u, without an exponent, at most 19 digits, with the end of a value behind it. A
+ * double made of two exact ones by one division is correctly rounded (W. Clinger, "How to read floating point numbers
+ * accurately", 1990). NULL: another form, or no number. */
+static inline const char *kap_line_number(const char *p, const char *end, struct kap_value *ret)
+{
+    const char *start = p;
+    const bool negative = *p == '-';
+    p += negative;
+    uint64_t m = 0;
+    const char *first = p;
+    p = kap_line_digits(p, end, &m);
+    ptrdiff_t n = p - first, fraction = 0;
+    if (p < end && (*p == 'i' || (*p == 'u' && !negative))) {
+        if (n == 0 || n > 18 || !kap_ends_value(p + 1, end))
+            return NULL;
+        kap_value_put_i(ret, negative ? -(int64_t)m : (int64_t)m);
+        return p + 1;
+    }
+    if (p < end && *p == '.') {
+        first = ++p;
+        p = kap_line_digits(p, end, &m);
+        fraction = p - first;
+        n += fraction;
+    }
+    if (n == 0 || n > 19 || !kap_ends_value(p, end))
+        return NULL;
+    double f;
+    if (m <= UINT64_C(1) << 53)
+        f = negative ? -((double)m / kap_exact_power[fraction]) : (double)m / kap_exact_power[fraction];
+    else if (!kap_number_parse(start, (size_t)(p - start), &f))
+        return NULL;
+    kap_value_put_f(ret, f);
+    return p;
+}
+
+#endif

@@ -1,0 +1,428 @@
+/* The form that nearly all lines have, in one pass. It guesses from the previous lines: the next series, the names
+ * of the fields and their order, the time.
+ *
+ * Most functions exist several times. One form is for lines with others after them: reading stops at their newline
+ * at the latest, so the end of the body need not be checked (`end` is NULL, and the compiler omits the checks).
+ * Others are for processors with AVX2, and for the last lines.
+ *
+ * With AVX2 the ends of all values of a line are found at once. This makes it fast: the beginning of the next value
+ * or line is known long before the previous one has been read, and the processor works on several at a time. */
+#include "base/data/line_number.h"
+#include "base/data/line_private.h"
+
+#include "base/mem.h"
+
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
+enum {
+    KEY_MAX = 30000,
+    WRITE_AHEAD = 12, /* points */
+    /* characters that can be read behind the newline of a line without `end`: more than any of these reads at once */
+    BEHIND = 96,
+};
+#define IN_EACH static inline __attribute__((always_inline))
+
+/* ---- series ---- */
+
+/* First space, backslash or newline from p on; end if there is none. */
+static const char *find_key_end(const char *p, const char *end)
+{
+#ifdef __SSE2__
+    const __m128i space = _mm_set1_epi8(' '), backslash = _mm_set1_epi8('\\'), newline = _mm_set1_epi8('\n');
+    for (; end - p >= 16; p += 16) {
+        const __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
+        const __m128i hit = _mm_or_si128(_mm_or_si128(_mm_cmpeq_epi8(v, space), _mm_cmpeq_epi8(v, backslash)),
+                                         _mm_cmpeq_epi8(v, newline));
+        const int mask = _mm_movemask_epi8(hit);
+        if (mask)
+            return p + __builtin_ctz((unsigned)mask);
+    }
+#endif
+    while (p < end && *p != ' ' && *p != '\\' && *p != '\n')
+        p++;
+    return p;
+}
+
+static struct kap_series *other_series(struct kap_line_parser *lp, const char *p)
+{
+    const char *stop = find_key_end(p, lp->end);
+    if (stop == lp->end || *stop != ' ')
+        return NULL;
+    const struct kap_str key = kap_strn(p, (size_t)(stop - p));
+    return kap_series_find(lp->cache, lp->source, key, kap_series_hash(lp->source, key));
+}
+
+static __attribute__((noinline)) bool change_form(struct kap_line_parser *lp, const struct kap_family *family)
+{
+    struct kap_line_form **at = &lp->forms[(uintptr_t)family / 32 % KAP_LINE_FORMS];
+    if (family->source != lp->source)
+        return false;
+    if (!*at) {
+        *at = KAP_NEW(struct kap_line_form);
+        for (size_t i = 0; i < KAP_LINE_FIELDS; i++)
+            (*at)->keys[i].text[0] = UINT64_MAX;
+    }
+    if ((*at)->family != family || (*at)->batch != lp->nbatches) {
+        (*at)->family = family;
+        (*at)->batch = lp->nbatches;
+        (*at)->made = 0;
+    }
+    lp->family = family;
+    lp->form = *at;
+    return true;
+}
+
+/* Whether the text begins with the key of `s`, and a space. */
+IN_EACH bool is_of(const struct kap_series *s, const char *p, const char *end)
+{
+    return end - p > s->nkey && p[s->nkey] == ' ' && kap_line_is(kap_strn(s->key, s->nkey), p);
+}
+
+IN_EACH struct kap_series *series(struct kap_line_parser *lp, const char *p)
+{
+    struct kap_series *s = lp->next;
+    if (s && is_of(s, p, lp->end) && (s->family == lp->family || change_form(lp, s->family))) {
+        kap_line_go_on(lp, s);
+    } else {
+        s = other_series(lp, p);
+        if (!s || !change_form(lp, s->family))
+            return NULL;
+        kap_line_remember(lp, s);
+    }
+    return s->odd || s->nkey > KEY_MAX ? NULL : s;
+}
+
+/* ---- keys of fields ---- */
+
+/* A key without any character that means something: NULL for the others. */
+static const struct kap_sym *plain_key(struct kap_line_parser *lp, const char *p)
+{
+    const char *start = p, *end = lp->end;
+    for (; p < end && *p != '='; p++)
+        if (*p == '\\' || *p == ' ' || *p == ',' || *p == '"' || *p == '\n' || *p == '\t' || *p == '\0')
+            return NULL;
+    if (p == end || p == start || p - start > KEY_MAX)
+        return NULL;
+    return kap_series_name(lp->cache, kap_strn(start, (size_t)(p - start)));
+}
+
+/* The first words of `text`, which are to be compared. */
+static void set_guess(struct kap_line_guess *g, const struct kap_sym *key)
+{
+    char text[16] = { 0 }, mask[16] = { 0 };
+    *g = (struct kap_line_guess){ .key = key, .n = key->n + 1, .text = { UINT64_MAX } };
+    if (g->n > sizeof text)
+        return;
+    memcpy(text, key->s, key->n);
+    text[key->n] = '=';
+    memset(mask, 0xff, g->n);
+    memcpy(g->text, text, sizeof text);
+    memcpy(g->mask, mask, sizeof mask);
+}
+
+/* Whether the text at p is the key with its '='. */
+IN_EACH bool is_guess(const struct kap_line_guess *g, const char *p, const char *end)
+{
+    return kap_has(p, end, 16) &&
+           (((kap_load_eight(p) & g->mask[0]) ^ g->text[0]) | ((kap_load_eight(p + 8) & g->mask[1]) ^ g->text[1])) == 0;
+}
+
+/* A long one, or at the end of the text, or not the same as last time. */
+static __attribute__((noinline)) bool other_key(struct kap_line_parser *lp, uint32_t number, const char *p)
+{
+    struct kap_line_form *form = lp->form;
+    struct kap_line_guess *g = &form->keys[number];
+    if (g->n && (size_t)(lp->end - p) >= g->n && p[g->n - 1] == '=' && memcmp(p, g->key->s, g->n - 1) == 0)
+        return true;
+    const struct kap_sym *key = plain_key(lp, p);
+    if (!key)
+        return false;
+    set_guess(g, key);
+    form->made = 0;
+    return true;
+}
+
+static __attribute__((noinline)) void change_type(struct kap_line_form *form, uint32_t number, enum kap_type type)
+{
+    form->keys[number].type = type;
+    form->made = 0;
+}
+
+/* NULL: a key is there twice. */
+static __attribute__((noinline)) const struct kap_line_shape *make_shape(struct kap_line_parser *lp, uint32_t n)
+{
+    struct kap_line_form *form = lp->form;
+    const struct kap_line_guess *g = form->keys;
+    for (uint32_t i = 1; i < n; i++)
+        for (uint32_t k = 0; k < i; k++)
+            if (g[i].key == g[k].key)
+                return NULL;
+    struct kap_line_shape *shape = kap_line_shape_new(lp->out, n);
+    shape->family = form->family;
+    for (uint32_t i = 0; i < n; i++)
+        shape->fields[i] = (struct kap_field){ g[i].key, { .type = g[i].type } };
+    form->shapes[n - 1] = shape;
+    form->made |= UINT64_C(1) << (n - 1);
+    return shape;
+}
+
+/* Of a line with the first n fields. */
+IN_EACH const struct kap_line_shape *shape_of(struct kap_line_parser *lp, uint32_t n)
+{
+    return lp->form->made >> (n - 1) & 1 ? lp->form->shapes[n - 1] : make_shape(lp, n);
+}
+
+/* ---- values ---- */
+
+static const char *string(struct kap_line_parser *lp, const char *p, struct kap_value *v)
+{
+    const char *start = ++p, *end = lp->end;
+    while (p < end && *p != '"' && *p != '\\' && *p != '\n')
+        p++;
+    if (p == end || *p != '"' || !kap_ends_value(p + 1, end))
+        return NULL;
+    const struct kap_str s = kap_strn(start, (size_t)(p - start));
+    *v = kap_value_s(lp->opts->discard ? kap_strn("", 0) : kap_line_text(lp->out, s));
+    return p + 1;
+}
+
+static const char *boolean(struct kap_line_parser *lp, const char *p, struct kap_value *v)
+{
+    const char *end = lp->end;
+    const bool yes = *p == 't' || *p == 'T';
+    *v = kap_value_b(yes);
+    if (kap_ends_value(p + 1, end))
+        return p + 1;
+    const ptrdiff_t n = yes ? 4 : 5;
+    if (end - p < n || !kap_ends_value(p + n, end))
+        return NULL;
+    const bool known = yes ? !memcmp(p, "true", 4) || !memcmp(p, "True", 4) || !memcmp(p, "TRUE", 4)
+                           : !memcmp(p, "false", 5) || !memcmp(p, "False", 5) || !memcmp(p, "FALSE", 5);
+    return known ? p + n : NULL;
+}
+
+/* Any value. Returns its end. */
+static const char *other_value(struct kap_line_parser *lp, uint32_t number, const char *p, union kap_cell *ret)
+{
+    struct kap_value v;
+    if (p == lp->end)
+        return NULL;
+    switch (*p) {
+    case '0' ... '9':
+    case '-':
+    case '.': p = kap_line_number(p, lp->end, &v); break;
+    case '"': p = string(lp, p, &v); break;
+    case 't':
+    case 'T':
+    case 'f':
+    case 'F': p = boolean(lp, p, &v); break;
+    default: return NULL;
+    }
+    if (!p || lp->opts->discard)
+        return p;
+    if (v.type == KAP_STRING)
+        ret->s = kap_line_string(lp->out, v.s);
+    else
+        ret->i = v.type == KAP_BOOL ? v.b : v.i;
+    if (v.type != lp->form->keys[number].type)
+        change_type(lp->form, number, v.type);
+    return p;
+}
+
+/* ---- lines ---- */
+
+/* Up to the space, newline or end behind the fields. Returns how many there are, 0: the line has another form. */
+typedef uint32_t fields_fn(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret);
+
+IN_EACH uint32_t fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+{
+    const struct kap_line_guess *g = lp->form->keys;
+    const char *p = *line;
+    for (uint32_t n = 0; n < KAP_LINE_FIELDS; p++, g++) {
+        if (!is_guess(g, p, end) && !other_key(lp, n, p))
+            return 0;
+        p += g->n;
+        struct kap_value v;
+        const char *stop = kap_has(p, end, 10) ? kap_line_short_number(p, &v) : NULL;
+        if (stop && kap_ends_value(stop, end) && (v.type == g->type || lp->opts->discard))
+            ret[n].i = v.i;
+        else if (!(stop = other_value(lp, n, p, &ret[n])))
+            return 0;
+        n++;
+        p = stop;
+        if (kap_at_end(p, end) || *p != ',') {
+            *line = p;
+            return n;
+        }
+    }
+    return 0;
+}
+
+#ifdef KAP_LINE_VECTORS
+KAP_WITH_AVX2 uint32_t fields_between(struct kap_line_parser *lp, const char **line, bool wanted, union kap_cell *ret)
+{
+    const struct kap_line_guess *g = lp->form->keys;
+    const char *p = *line, *from = p;
+    uint64_t ends = kap_line_find_ends(from);
+    for (uint32_t n = 0; n < KAP_LINE_FIELDS; p++, g++) {
+        if (!is_guess(g, p, NULL) && !other_key(lp, n, p))
+            return 0;
+        p += g->n;
+        if (ends == 0)
+            ends = kap_line_find_ends(from = p);
+        const char *stop = from + _tzcnt_u64(ends);
+        const enum kap_type type = kap_line_number_to(p, stop, wanted, &ret[n]);
+        if (type == KAP_MISSING || (wanted && type != g->type)) {
+            const char *end = other_value(lp, n, p, &ret[n]);
+            if (!end)
+                return 0;
+            if (end != stop) /* a string with a space, or the value is longer than what was looked at */
+                ends = kap_line_find_ends(from = stop = end);
+        }
+        ends = _blsr_u64(ends);
+        p = stop;
+        n++;
+        if (*p != ',') {
+            *line = p;
+            return *p == ' ' || *p == '\n' ? n : 0;
+        }
+    }
+    return 0;
+}
+
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
+wanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+{
+    return fields_between(lp, line, true, ret);
+}
+
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static inline uint32_t
+unwanted_fields(struct kap_line_parser *lp, const char **line, const char *end, union kap_cell *ret)
+{
+    return fields_between(lp, line, false, ret);
+}
+#endif
+
+static const char *other_time(struct kap_line_parser *lp, const char *p, int64_t *ret_ns)
+{
+    uint64_t m = 0;
+    const char *stop = kap_line_digits(p, lp->end, &m);
+    const size_t n = (size_t)(stop - p);
+    if (n == 0 || n > 19 || m > (uint64_t)lp->most_units || (stop < lp->end && *stop != '\n'))
+        return NULL;
+    *ret_ns = (int64_t)m * (lp->opts->unit_ns ? lp->opts->unit_ns : kap_line_guess_unit(m));
+    if (stop < lp->end && n >= 8) {
+        lp->time.first = kap_load_eight(p);
+        lp->time.ninth = n >= 16 ? kap_load_eight(p + 8) : 0;
+        lp->time.last = kap_load_eight(stop - 7);
+        lp->time.n = (uint32_t)n + 1;
+        lp->time.ns = *ret_ns;
+    }
+    return stop;
+}
+
+/* Writers send many points of one moment. */
+IN_EACH const char *timestamp(struct kap_line_parser *lp, const char *p, const char *end, int64_t *ret_ns)
+{
+    const uint32_t n = lp->time.n;
+    if (n && kap_has(p, end, 20) && kap_load_eight(p) == lp->time.first && kap_load_eight(p + n - 8) == lp->time.last &&
+        (n <= 16 || kap_load_eight(p + 8) == lp->time.ninth)) {
+        *ret_ns = lp->time.ns;
+        return p + n - 1;
+    }
+    return other_time(lp, p, ret_ns);
+}
+
+/* Returns the line's end; NULL: it has another form, or is wrong. */
+IN_EACH const char *line(struct kap_line_parser *lp, const char *p, const char *end, bool wanted,
+                         fields_fn *read_fields)
+{
+    struct kap_series *s = series(lp, p);
+    if (!s)
+        return NULL;
+    p += s->nkey + 1;
+    struct kap_line_batch *b = lp->out;
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + KAP_LINE_FIELDS);
+    KAP_GROW(b->points, b->cap, b->n + 1);
+    __builtin_prefetch(b->points + b->n + WRITE_AHEAD, 1); /* a worker had it last */
+    __builtin_prefetch(b->cells + b->ncells + WRITE_AHEAD * 2, 1);
+    const uint32_t n = read_fields(lp, &p, end, b->cells + b->ncells);
+    const struct kap_line_shape *shape = n == 0 ? NULL : wanted ? shape_of(lp, n) : &kap_line_no_fields;
+    if (!shape)
+        return NULL;
+    int64_t time_ns = lp->default_ns;
+    if (!kap_at_end(p, end) && *p == ' ') {
+        p = timestamp(lp, p + 1, end, &time_ns);
+        if (!p)
+            return NULL;
+    }
+    b->points[b->n++] = (struct kap_line_point){ s, time_ns, shape, (uint32_t)b->ncells, s->id };
+    b->ncells += wanted ? n : 0;
+    return p;
+}
+
+/* Lines that begin before `limit`. Blank ones, comments and white space in front are for the careful parser. */
+IN_EACH const char *lines(struct kap_line_parser *lp, const char *p, const char *end, const char *limit, bool wanted,
+                          fields_fn *read_fields)
+{
+    while (p < limit && (unsigned char)*p > '#') {
+        const char *next = line(lp, p, end, wanted, read_fields);
+        if (!next)
+            break;
+        p = next + 1;
+    }
+    return p;
+}
+
+static const char *lines_before_others(struct kap_line_parser *lp, const char *p, const char *limit)
+{
+    return lines(lp, p, NULL, limit, !lp->opts->discard, fields);
+}
+
+#ifdef KAP_LINE_VECTORS
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static const char *lines_with_avx2(struct kap_line_parser *lp,
+                                                                                   const char *p, const char *limit)
+{
+    return lines(lp, p, NULL, limit, true, wanted_fields);
+}
+
+__attribute__((target("avx2,bmi,bmi2,prfchw"))) static const char *unwanted_lines(struct kap_line_parser *lp,
+                                                                                  const char *p, const char *limit)
+{
+    return lines(lp, p, NULL, limit, false, unwanted_fields);
+}
+
+static bool has_avx2(void)
+{
+    return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("bmi") && __builtin_cpu_supports("bmi2");
+}
+#endif
+
+static const char *last_lines(struct kap_line_parser *lp, const char *p)
+{
+    return lines(lp, p, lp->end, lp->end, !lp->opts->discard, fields);
+}
+
+void kap_line_usual_begin(struct kap_line_parser *lp, struct kap_str body)
+{
+    lp->end = body.p + body.n;
+    lp->last_newline = body.n > BEHIND ? memrchr(body.p, '\n', body.n - BEHIND) : NULL;
+    lp->time.n = 0;
+}
+
+const char *kap_line_usual(struct kap_line_parser *lp, const char *p)
+{
+    if (lp->last_newline && p <= lp->last_newline) {
+#ifdef KAP_LINE_VECTORS
+        if (!lp->opts->portable && has_avx2())
+            p = lp->opts->discard ? unwanted_lines(lp, p, lp->last_newline) : lines_with_avx2(lp, p, lp->last_newline);
+        else
+#endif
+            p = lines_before_others(lp, p, lp->last_newline);
+        if (p <= lp->last_newline)
+            return p;
+    }
+    return last_lines(lp, p);
+}

@@ -1,0 +1,426 @@
+#include "base/data/packed.h"
+
+#include "base/expect.h"
+#include "base/mem.h"
+#include "base/data/binary.h"
+#include "base/data/cell.h"
+#include "base/data/line_private.h"
+
+enum { HAS_TIME = 1, HAS_SHAPE = 2, SERIES_SHIFT = 2, NEXT_SERIES = 1 << SERIES_SHIFT };
+enum { USUAL_AT_A_TIME = 256, FETCH_AHEAD = 64 /* points */ };
+
+/* ---- writing ---- */
+
+/* The series or shapes that were written, in their order. */
+struct written {
+    const void **v;
+    size_t n;
+    uint32_t *slots; /* 1 + an index of `v`, by the hash of the pointer; 0: free */
+    unsigned bits;
+};
+
+static uint32_t *slot_of(const struct written *w, const void *item)
+{
+    const size_t mask = ((size_t)1 << w->bits) - 1;
+    size_t i = (size_t)((uint64_t)(uintptr_t)item * UINT64_C(0x9e3779b97f4a7c15) >> (64 - w->bits));
+    while (w->slots[i] && w->v[w->slots[i] - 1] != item)
+        i = (i + 1) & mask;
+    return &w->slots[i];
+}
+
+static void written_grow(struct written *w)
+{
+    w->bits = w->bits ? w->bits + 2 : 6;
+    w->v = kap_realloc((void *)w->v, ((size_t)1 << (w->bits - 1)) * sizeof *w->v);
+    kap_free(w->slots);
+    w->slots = KAP_ARRAY(uint32_t, (size_t)1 << w->bits);
+    for (size_t i = 0; i < w->n; i++)
+        *slot_of(w, w->v[i]) = (uint32_t)i + 1;
+}
+
+/* Returns the index of the item. *ret_is_new: it was added. */
+static size_t written_index(struct written *w, const void *item, bool *ret_is_new)
+{
+    if (2 * w->n >= (size_t)1 << w->bits || !w->slots)
+        written_grow(w);
+    uint32_t *slot = slot_of(w, item);
+    *ret_is_new = *slot == 0;
+    if (*ret_is_new) {
+        w->v[w->n] = item;
+        *slot = (uint32_t)++w->n;
+    }
+    return *slot - 1;
+}
+
+static void written_done(struct written *w)
+{
+    kap_free((void *)w->v);
+    kap_free(w->slots);
+}
+
+struct writer {
+    struct written series, shapes;
+    size_t next_series; /* the index after that of the previous point */
+    const struct kap_line_shape *shape;
+    int64_t time_ns;
+    size_t shape_bytes; /* the most that the present shape and its values take, without the text of strings */
+    bool has_strings;
+};
+
+static void use_shape(struct writer *w, const struct kap_line_shape *shape)
+{
+    w->shape = shape;
+    w->shape_bytes = (size_t)2 * KAP_U64_BYTES;
+    w->has_strings = false;
+    for (uint32_t k = 0; k < shape->n; k++) {
+        w->shape_bytes += shape->fields[k].key->n + (size_t)2 * KAP_U64_BYTES + 1;
+        w->has_strings |= shape->fields[k].v.type == KAP_STRING;
+    }
+}
+
+static union kap_cell cell_of(const struct kap_line_batch *b, const struct kap_line_point *p, uint32_t k)
+{
+    if (!p->shape->whole)
+        return b->cells[p->first + k];
+    const struct kap_value *v = &p->shape->fields[k].v;
+    if (v->type == KAP_STRING)
+        return (union kap_cell){ .s = &v->s };
+    return (union kap_cell){ .i = v->type == KAP_BOOL ? v->b : v->i };
+}
+
+static size_t string_bytes(const struct kap_line_batch *b, const struct kap_line_point *p)
+{
+    size_t n = 0;
+    for (uint32_t k = 0; k < p->shape->n; k++)
+        n += p->shape->fields[k].v.type == KAP_STRING ? cell_of(b, p, k).s->n : 0;
+    return n;
+}
+
+static char *put_head(struct writer *w, char *to, const struct kap_series *s, unsigned flags)
+{
+    bool is_new = false;
+    const bool is_next = w->next_series < w->series.n && w->series.v[w->next_series] == s;
+    const size_t index = is_next ? w->next_series : written_index(&w->series, s, &is_new);
+    const uint64_t distance = index >= w->next_series ? 2 * (index - w->next_series) : 2 * (w->next_series - index) - 1;
+    w->next_series = index + 1;
+    to = kap_put_u64(to, (is_new ? 0 : 1 + distance) << SERIES_SHIFT | flags);
+    return is_new ? kap_put_str(to, kap_strn(s->key, s->nkey)) : to;
+}
+
+static char *put_shape(struct writer *w, char *to, const struct kap_line_shape *shape)
+{
+    bool is_new;
+    const size_t index = written_index(&w->shapes, shape, &is_new);
+    to = kap_put_u64(to, is_new ? 0 : 1 + index);
+    if (!is_new)
+        return to;
+    to = kap_put_u64(to, shape->n);
+    for (uint32_t k = 0; k < shape->n; k++) {
+        to = kap_put_str(to, kap_sym_str(shape->fields[k].key));
+        *to++ = (char)shape->fields[k].v.type;
+    }
+    return to;
+}
+
+static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
+{
+    switch (type) {
+    case KAP_FLOAT: memcpy(to, &c.f, sizeof c.f); return to + sizeof c.f;
+    case KAP_STRING: return kap_put_str(to, *c.s);
+    case KAP_BOOL: *to = (char)(c.i != 0); return to + 1;
+    default: return kap_put_i64(to, c.i);
+    }
+}
+
+static char *put_values(char *to, const struct kap_line_batch *b, const struct kap_line_point *p)
+{
+    const struct kap_field *fields = p->shape->fields;
+    const union kap_cell *cells = p->shape->whole || !b->cells ? NULL : b->cells + p->first;
+    for (uint32_t k = 0, n = p->shape->n; k < n; k++)
+        to = put_cell(to, fields[k].v.type, cells ? cells[k] : cell_of(b, p, k));
+    return to;
+}
+
+/* The usual points from the i-th on: each is of the series after the previous one's, with the same time and shape, and
+ * without strings. Returns their number. */
+static size_t put_usual_points(struct writer *w, const struct kap_line_batch *b, size_t i, struct kap_buf *out)
+{
+    const struct kap_line_shape *shape = w->shape;
+    const size_t most = KAP_MIN(KAP_MIN(b->n - i, w->series.n - w->next_series), (size_t)USUAL_AT_A_TIME);
+    if (most == 0 || w->has_strings || shape->whole || b->points[i].shape != shape)
+        return 0;
+    const uint32_t nfields = shape->n;
+    char *to = kap_buf_reserve(out, most * (1 + (size_t)nfields * KAP_U64_BYTES));
+    if (!to)
+        return 0;
+    const struct kap_line_point *p = b->points + i; /* copies of what the compiler could not keep in registers */
+    const void *const *series = w->series.v + w->next_series;
+    const union kap_cell *cells = b->cells;
+    const int64_t time_ns = w->time_ns;
+    size_t n = 0;
+    for (; n < most && p[n].series == series[n] && p[n].shape == shape && p[n].time_ns == time_ns; n++) {
+        const union kap_cell *values = cells + p[n].first;
+        *to++ = NEXT_SERIES;
+        for (uint32_t k = 0; k < nfields; k++)
+            to = put_cell(to, shape->fields[k].v.type, values[k]);
+    }
+    *to = '\0';
+    out->n = (size_t)(to - out->p);
+    w->next_series += n;
+    return n;
+}
+
+void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
+{
+    struct writer w = { 0 };
+    for (size_t i = 0; i < b->n; i++) {
+        const struct kap_line_point *p = &b->points[i];
+        const unsigned flags = (p->shape != w.shape ? HAS_SHAPE : 0) | (p->time_ns != w.time_ns ? HAS_TIME : 0);
+        if (flags & HAS_SHAPE)
+            use_shape(&w, p->shape);
+        char *to = kap_buf_reserve(out, (size_t)3 * KAP_U64_BYTES + p->series->nkey + w.shape_bytes +
+                                            (w.has_strings ? string_bytes(b, p) : 0));
+        if (!to)
+            break;
+        to = put_head(&w, to, p->series, flags);
+        if (flags & HAS_SHAPE)
+            to = put_shape(&w, to, p->shape);
+        if (flags & HAS_TIME)
+            to = kap_put_i64(to, (int64_t)((uint64_t)p->time_ns - (uint64_t)w.time_ns));
+        w.time_ns = p->time_ns;
+        to = put_values(to, b, p);
+        *to = '\0';
+        out->n = (size_t)(to - out->p);
+        i += put_usual_points(&w, b, i + 1, out);
+    }
+    written_done(&w.series);
+    written_done(&w.shapes);
+}
+
+/* ---- reading ---- */
+
+struct read_shape {
+    struct kap_line_shape *shape;
+    uint64_t floats; /* a bit for each of the first 64 fields that is a float */
+    bool is_used, only_numbers;
+    bool is_refused; /* a name is beyond the limit */
+};
+
+struct reader {
+    struct kap_line_parser *lp;
+    struct kap_reader in;
+    struct kap_series **series; /* NULL: it was refused */
+    size_t nseries, series_cap, next_series;
+    struct read_shape *shapes;
+    size_t nshapes, shapes_cap, shape;
+    int64_t time_ns;
+};
+
+static struct kap_series *find_series(struct kap_line_parser *lp, struct kap_str key)
+{
+    struct kap_series *s = lp->next;
+    struct kap_error why;
+    if (s && s->family->source == lp->source && s->nkey == key.n && kap_line_is(key, s->key)) {
+        kap_line_go_on(lp, s);
+        return s;
+    }
+    if (kap_line_series(lp, key, &s, &why) == KAP_OK)
+        return s;
+    kap_line_failed(lp, key, &why);
+    return NULL;
+}
+
+static struct kap_series *get_series(struct reader *r, uint64_t number)
+{
+    if (number == 0) {
+        const struct kap_str key = kap_get_bytes(&r->in, "series");
+        if (key.n == 0 || key.n > KAP_LINE_KEY_MAX) {
+            kap_reader_fail(&r->in, "series");
+            return NULL;
+        }
+        KAP_GROW(r->series, r->series_cap, r->nseries + 1);
+        r->next_series = r->nseries + 1;
+        return r->series[r->nseries++] = find_series(r->lp, key);
+    }
+    const uint64_t distance = number - 1;
+    const uint64_t index = distance % 2 ? r->next_series - (distance + 1) / 2 : r->next_series + distance / 2;
+    if (index >= r->nseries) {
+        kap_reader_fail(&r->in, "series");
+        return NULL;
+    }
+    r->next_series = (size_t)index + 1;
+    return r->series[index];
+}
+
+static struct read_shape get_new_shape(struct reader *r)
+{
+    const size_t n = kap_get_count(&r->in, "fields");
+    struct read_shape new = { .shape = kap_line_shape_new(r->lp->out, n), .only_numbers = n > 0 };
+    for (size_t k = 0; k < n && !r->in.bad; k++) {
+        const struct kap_str name = kap_get_bytes(&r->in, "field");
+        const enum kap_type type = (enum kap_type)kap_get_byte(&r->in, "type");
+        if (type != KAP_FLOAT && type != KAP_INT && type != KAP_BOOL && type != KAP_STRING)
+            kap_reader_fail(&r->in, "type");
+        new.only_numbers &= type == KAP_FLOAT || type == KAP_INT;
+        new.floats |= type == KAP_FLOAT &&k < 64 ? UINT64_C(1) << k : 0;
+        const struct kap_sym *key = r->in.bad ? NULL : kap_series_name(r->lp->cache, name);
+        new.shape->fields[k] = (struct kap_field){ key, { .type = type } };
+        if (!key && !r->in.bad && !new.is_refused) {
+            struct kap_error why;
+            (void)kap_fail(&why, KAP_ELIMIT, "too many distinct names");
+            kap_line_failed(r->lp, name, &why);
+            new.is_refused = true;
+        }
+    }
+    return new;
+}
+
+static void get_shape(struct reader *r)
+{
+    const uint64_t number = kap_get_u64(&r->in, "shape");
+    if (number > r->nshapes) {
+        kap_reader_fail(&r->in, "shape");
+    } else if (number > 0) {
+        r->shape = (size_t)number - 1;
+    } else {
+        KAP_GROW(r->shapes, r->shapes_cap, r->nshapes + 1);
+        r->shape = r->nshapes++;
+        r->shapes[r->shape] = get_new_shape(r);
+    }
+}
+
+static inline union kap_cell get_cell(struct reader *r, enum kap_type type)
+{
+    struct kap_line_batch *b = r->lp->out;
+    switch (type) {
+    case KAP_FLOAT: return (union kap_cell){ .f = kap_get_f64(&r->in, "value") };
+    case KAP_STRING:
+        return (union kap_cell){ .s = kap_line_string(b, kap_line_text(b, kap_get_bytes(&r->in, "value"))) };
+    case KAP_BOOL: return (union kap_cell){ .i = kap_get_byte(&r->in, "value") != 0 };
+    default: return (union kap_cell){ .i = kap_get_i64(&r->in, "value") };
+    }
+}
+
+/* A point with too many fields for cells. Its values are behind the cells of the batch. */
+static void push_whole(struct reader *r, struct kap_series *s, const struct kap_line_shape *shape)
+{
+    struct kap_line_parser *lp = r->lp;
+    KAP_GROW(lp->fields.v, lp->fields.cap, shape->n);
+    for (uint32_t k = 0; k < shape->n; k++) {
+        lp->fields.v[k].key = shape->fields[k].key;
+        kap_cell_get(shape->fields[k].v.type, lp->out->cells[lp->out->ncells + k], &lp->fields.v[k].v);
+    }
+    kap_line_push_whole(lp, s, r->time_ns, lp->fields.v, shape->n);
+}
+
+static void get_point(struct reader *r)
+{
+    struct kap_line_batch *b = r->lp->out;
+    const uint64_t head = kap_get_u64(&r->in, "point");
+    struct kap_series *s = get_series(r, head >> SERIES_SHIFT);
+    if (head & HAS_SHAPE)
+        get_shape(r);
+    if (head & HAS_TIME)
+        r->time_ns = (int64_t)((uint64_t)r->time_ns + (uint64_t)kap_get_i64(&r->in, "time"));
+    if (r->nshapes == 0 || r->in.bad) {
+        kap_reader_fail(&r->in, "shape");
+        return;
+    }
+    struct read_shape *read = &r->shapes[r->shape];
+    struct kap_line_shape *shape = read->shape;
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + shape->n + 1); /* cells exist also for a point without fields */
+    for (uint32_t k = 0; k < shape->n; k++)
+        b->cells[b->ncells + k] = get_cell(r, shape->fields[k].v.type);
+    if (!s || read->is_refused)
+        return;
+    if (shape->n > KAP_LINE_FIELDS) {
+        push_whole(r, s, shape);
+        return;
+    }
+    shape->family = !read->is_used || shape->family == s->family ? s->family : NULL;
+    read->is_used = true;
+    KAP_GROW(b->points, b->cap, b->n + 1);
+    b->points[b->n++] = (struct kap_line_point){ s, r->time_ns, shape, (uint32_t)b->ncells, s->id };
+    b->ncells += shape->n;
+}
+
+/* Reads the values of a point that has only numbers; `floats` has a bit for each float. The input has KAP_U64_BYTES for
+ * each. Returns the position after them; NULL: a number is damaged. */
+static inline const char *get_numbers(const char *from, uint64_t floats, union kap_cell *to, const union kap_cell *end)
+{
+    for (; to < end; to++, floats >>= 1) {
+        if (floats & 1) {
+            memcpy(&to->f, from, sizeof to->f);
+            from += sizeof to->f;
+            continue;
+        }
+        struct kap_reader in = { .in = kap_strn(from, KAP_U64_BYTES) };
+        to->i = kap_get_i64(&in, "value");
+        if (in.bad)
+            return NULL;
+        from = in.in.p;
+    }
+    return from;
+}
+
+/* The usual points: each is of the series after the previous one's, with the same time and shape, and its values are
+ * numbers. Stops at the first other one. */
+static __attribute__((noinline)) void get_usual_points(struct reader *r)
+{
+    const struct read_shape *read = &r->shapes[r->shape];
+    const struct kap_line_shape *shape = read->shape;
+    struct kap_line_batch *b = r->lp->out;
+    const char *from = r->in.in.p;
+    if (r->next_series == r->nseries || r->in.in.n == 0 || *from != NEXT_SERIES || !read->only_numbers ||
+        !shape->family)
+        return;
+    const uint32_t nfields = shape->n;
+    const size_t most = KAP_MIN(KAP_MIN(r->nseries - r->next_series, (size_t)USUAL_AT_A_TIME),
+                                r->in.in.n / (1 + (size_t)nfields * KAP_U64_BYTES));
+    KAP_GROW(b->cells, b->cap_cells, b->ncells + most * nfields);
+    KAP_GROW(b->points, b->cap, b->n + most);
+    struct kap_series *const *series = r->series + r->next_series; /* copies, to be kept in registers */
+    const struct kap_family *family = shape->family;
+    struct kap_line_point *p = b->points + b->n, *const end = p + most;
+    union kap_cell *cells = b->cells + b->ncells;
+    uint32_t first = (uint32_t)b->ncells;
+    const uint64_t floats = read->floats;
+    const int64_t time_ns = r->time_ns;
+    for (; p < end && *from == NEXT_SERIES && *series && (*series)->family == family; p++, series++) {
+        const char *next = get_numbers(from + 1, floats, cells, cells + nfields);
+        if (!next)
+            break;
+        kap_expect_change(p + FETCH_AHEAD); /* a worker had it last */
+        kap_expect_change(cells + (size_t)2 * FETCH_AHEAD);
+        kap_expect(from + (size_t)8 * FETCH_AHEAD);
+        *p = (struct kap_line_point){ *series, time_ns, shape, first, (*series)->id };
+        from = next;
+        cells += nfields;
+        first += nfields;
+    }
+    r->in.in = kap_strn(from, r->in.in.n - (size_t)(from - r->in.in.p));
+    r->next_series = (size_t)(series - r->series);
+    b->n = (size_t)(p - b->points);
+    b->ncells = (size_t)(cells - b->cells);
+}
+
+enum kap_status kap_packed_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,
+                                 const struct kap_source *source, struct kap_str body,
+                                 const struct kap_line_options *opts, struct kap_line_batch *out, struct kap_error *err)
+{
+    struct reader r = { .lp = lp, .in = { .in = body } };
+    kap_line_begin(lp, cache, source, opts, out);
+    lp->failures.err = err;
+    while (r.in.in.n > 0) {
+        get_point(&r);
+        if (!r.in.bad)
+            get_usual_points(&r);
+    }
+    const enum kap_status st = kap_line_done(lp);
+    kap_free((void *)r.series);
+    kap_free(r.shapes);
+    if (!r.in.bad)
+        return st;
+    kap_line_batch_clear(out);
+    return kap_fail(err, KAP_EINVAL, "packed points are damaged: bad %s", r.in.bad);
+}

@@ -1,0 +1,78 @@
+/* Messages of protocol buffers, field by field and without a copy: https://protobuf.dev/programming-guides/encoding/ */
+#ifndef KAP_BASE_DATA_PROTOBUF_H
+#define KAP_BASE_DATA_PROTOBUF_H
+
+#include "base/str.h"
+
+#include <stdint.h>
+#include <string.h>
+
+enum { KAP_PB_NUMBER = 0, KAP_PB_EIGHT_BYTES = 1, KAP_PB_BYTES = 2, KAP_PB_FOUR_BYTES = 5 };
+
+/* A message that is read field by field. */
+struct kap_pb_message {
+    const char *p, *end;
+    bool broken;
+};
+
+struct kap_pb_field {
+    uint64_t key;    /* its number and type */
+    uint64_t number; /* of KAP_PB_NUMBER and KAP_PB_EIGHT_BYTES */
+    struct kap_pb_message bytes;
+};
+
+#define KAP_PB_FIELD(number, type) ((number) << 3 | (type))
+
+static inline bool kap_pb_number(struct kap_pb_message *m, uint64_t *ret)
+{
+    *ret = 0;
+    for (unsigned shift = 0; m->p < m->end && shift < 64; shift += 7) {
+        const uint64_t c = (unsigned char)*m->p++;
+        *ret |= (c & 127) << shift;
+        if (c < 128)
+            return true;
+    }
+    return false;
+}
+
+static inline bool kap_pb_read(struct kap_pb_message *m, struct kap_pb_field *f)
+{
+    uint64_t n = 0;
+    *f = (struct kap_pb_field){ .key = 0 };
+    if (!kap_pb_number(m, &f->key))
+        return false;
+    switch (f->key & 7) {
+    case KAP_PB_NUMBER: return kap_pb_number(m, &f->number);
+    case KAP_PB_EIGHT_BYTES: n = 8; break;
+    case KAP_PB_FOUR_BYTES: n = 4; break;
+    case KAP_PB_BYTES:
+        if (!kap_pb_number(m, &n))
+            return false;
+        break;
+    default: return false;
+    }
+    if (n > (uint64_t)(m->end - m->p))
+        return false;
+    f->bytes = (struct kap_pb_message){ m->p, m->p + n, false };
+    m->p += n;
+    if (n == 8)
+        memcpy(&f->number, f->bytes.p, 8);
+    return true;
+}
+
+/* False: there is none left, or it cannot be read. */
+static inline bool kap_pb_next(struct kap_pb_message *m, struct kap_pb_field *f)
+{
+    *f = (struct kap_pb_field){ 0 };
+    if (m->p == m->end || m->broken)
+        return false;
+    m->broken = !kap_pb_read(m, f);
+    return !m->broken;
+}
+
+static inline struct kap_str kap_pb_text(const struct kap_pb_message *m)
+{
+    return kap_strn(m->p, (size_t)(m->end - m->p));
+}
+
+#endif

@@ -1,0 +1,252 @@
+#include "base/data/remote_write.h"
+
+#include "base/mem.h"
+#include "base/number.h"
+#include "base/data/line_private.h"
+#include "base/data/protobuf.h"
+
+#include <endian.h>
+#include <math.h>
+
+#define MS_NS INT64_C(1000000)
+
+/* --- prompb/remote.proto and types.proto of Prometheus --- */
+
+enum { REQUEST_SERIES = KAP_PB_FIELD(1, KAP_PB_BYTES) };
+enum { SERIES_LABEL = KAP_PB_FIELD(1, KAP_PB_BYTES), SERIES_SAMPLE = KAP_PB_FIELD(2, KAP_PB_BYTES) };
+enum { SERIES_HISTOGRAM = KAP_PB_FIELD(4, KAP_PB_BYTES) };
+enum { LABEL_NAME = KAP_PB_FIELD(1, KAP_PB_BYTES), LABEL_VALUE = KAP_PB_FIELD(2, KAP_PB_BYTES) };
+enum { SAMPLE_VALUE = KAP_PB_FIELD(1, KAP_PB_EIGHT_BYTES), SAMPLE_TIME = KAP_PB_FIELD(2, KAP_PB_NUMBER) };
+
+struct label {
+    struct kap_str name, value;
+};
+
+static bool next_label(struct kap_pb_message *series, struct label *ret)
+{
+    struct kap_pb_field f = { 0 }, part = { 0 };
+    while (kap_pb_next(series, &f)) {
+        if (f.key != SERIES_LABEL)
+            continue;
+        *ret = (struct label){ KAP_STR(""), KAP_STR("") };
+        while (kap_pb_next(&f.bytes, &part))
+            if (part.key == LABEL_NAME)
+                ret->name = kap_pb_text(&part.bytes);
+            else if (part.key == LABEL_VALUE)
+                ret->value = kap_pb_text(&part.bytes);
+        series->broken = f.bytes.broken;
+        return !series->broken;
+    }
+    return false;
+}
+
+/* Samples of a request mostly have one time. */
+struct stamp {
+    struct kap_str bytes;
+    int64_t ms;
+};
+
+/* Value and time in a message below 128 bytes, as all senders write them. */
+static inline bool usual_sample(struct kap_pb_message *series, double *value, struct stamp *time)
+{
+    enum { AT_TIME = 11 }; /* after three keys, a length and the value */
+    const char *p = series->p;
+    const size_t left = (size_t)(series->end - p);
+    uint64_t bits, ms;
+    if (left < AT_TIME + 2 || p[0] != SERIES_SAMPLE || p[1] < AT_TIME || (size_t)p[1] + 2 > left ||
+        p[2] != SAMPLE_VALUE || p[AT_TIME] != SAMPLE_TIME)
+        return false;
+    const struct kap_str bytes = kap_strn(p + AT_TIME + 1, (size_t)p[1] + 1 - AT_TIME);
+    if (bytes.n != time->bytes.n || memcmp(bytes.p, time->bytes.p, bytes.n) != 0) {
+        struct kap_pb_message m = { bytes.p, bytes.p + bytes.n, false };
+        if (!kap_pb_number(&m, &ms) || m.p != m.end)
+            return false;
+        *time = (struct stamp){ bytes, (int64_t)ms };
+    }
+    memcpy(&bits, p + 3, sizeof bits);
+    bits = le64toh(bits);
+    memcpy(value, &bits, sizeof bits);
+    series->p = bytes.p + bytes.n;
+    return true;
+}
+
+/* The next one that is a number. */
+static inline bool next_sample(struct kap_pb_message *series, double *value, struct stamp *time)
+{
+    struct kap_pb_field f = { 0 }, part = { 0 };
+    while (usual_sample(series, value, time))
+        if (isfinite(*value))
+            return true;
+    while (kap_pb_next(series, &f)) {
+        uint64_t bits = 0;
+        if (f.key != SERIES_SAMPLE)
+            continue;
+        *time = (struct stamp){ KAP_STR(""), 0 };
+        while (kap_pb_next(&f.bytes, &part))
+            if (part.key == SAMPLE_VALUE)
+                bits = le64toh(part.number);
+            else if (part.key == SAMPLE_TIME)
+                time->ms = (int64_t)part.number;
+        series->broken = f.bytes.broken;
+        memcpy(value, &bits, sizeof bits);
+        if (series->broken || isfinite(*value))
+            return !series->broken;
+    }
+    return false;
+}
+
+/* --- as line protocol has it --- */
+
+/* The measurement and tags of a series, and a space. False: it has no name. */
+static bool write_key(struct kap_pb_message *series, struct kap_buf *key)
+{
+    struct kap_pb_message labels = *series;
+    struct label l = { KAP_STR(""), KAP_STR("") };
+    kap_buf_reset(key);
+    while (!kap_str_eq(l.name, KAP_STR("__name__"))) /* most often the first one */
+        if (!next_label(&labels, &l)) {
+            series->broken = labels.broken;
+            return false;
+        }
+    if (!kap_line_has_name(l.value))
+        return false;
+    kap_line_write_name(key, l.value, KAP_LINE_MEASUREMENT);
+    for (labels = *series; next_label(&labels, &l);) {
+        if (kap_str_eq(l.name, KAP_STR("__name__")) || !kap_line_has_name(l.name) || !kap_line_has_name(l.value))
+            continue;
+        kap_buf_addc(key, ',');
+        kap_line_write_name(key, l.name, KAP_LINE_TAG);
+        kap_buf_addc(key, '=');
+        kap_line_write_name(key, l.value, KAP_LINE_TAG);
+    }
+    kap_buf_addc(key, ' ');
+    series->broken = labels.broken;
+    return !series->broken;
+}
+
+uint64_t kap_remote_write_histograms(struct kap_str body)
+{
+    struct kap_pb_message request = { body.p, body.p + body.n, false };
+    struct kap_pb_field series = { 0 }, f = { 0 };
+    uint64_t n = 0;
+    while (kap_pb_next(&request, &series))
+        while (series.key == REQUEST_SERIES && kap_pb_next(&series.bytes, &f))
+            n += f.key == SERIES_HISTOGRAM;
+    return n;
+}
+
+static enum kap_status end(const struct kap_pb_message *request, struct kap_error *err)
+{
+    return request->broken ? kap_fail(err, KAP_EINVAL, "the body is no WriteRequest of Prometheus") : KAP_OK;
+}
+
+/* --- the usual series: all parts are short, its labels are those of the series that was guessed --- */
+
+/* Skips a label if its name is `name`, in a message below 128 bytes. */
+static inline bool has_label(struct kap_pb_message *m, struct kap_str name, struct kap_str value)
+{
+    const size_t n = name.n + value.n + 4;
+    const char *p = m->p;
+    if (n > 127 || (size_t)(m->end - p) < n + 2 || p[0] != SERIES_LABEL || (size_t)p[1] != n || p[2] != LABEL_NAME ||
+        (size_t)p[3] != name.n || p[name.n + 4] != LABEL_VALUE || (size_t)p[name.n + 5] != value.n ||
+        !kap_line_is(name, p + 4) || !kap_line_is(value, p + name.n + 6))
+        return false;
+    m->p = p + n + 2;
+    return true;
+}
+
+/* Goes past the labels if they are those of s. */
+static bool has_labels_of(const struct kap_series *s, struct kap_pb_message *series)
+{
+    const struct kap_tags *tags = kap_series_tags(s);
+    struct kap_pb_message m = *series;
+    if (!has_label(&m, KAP_STR("__name__"), kap_sym_str(s->family->name)))
+        return false;
+    for (uint32_t i = 0; i < tags->n; i++)
+        if (!has_label(&m, kap_sym_str(tags->v[i].key), tags->v[i].val))
+            return false;
+    if (m.p < m.end && *m.p == SERIES_LABEL) /* it has more */
+        return false;
+    *series = m;
+    return true;
+}
+
+/* --- as points --- */
+
+static enum kap_status find_series(struct kap_line_parser *lp, struct kap_pb_message *series, struct kap_series **ret,
+                                   struct kap_error *err)
+{
+    *ret = lp->next;
+    if (*ret && (*ret)->family->source == lp->source && has_labels_of(*ret, series)) {
+        kap_line_go_on(lp, *ret);
+        return KAP_OK;
+    }
+    *ret = NULL;
+    if (!write_key(series, &lp->scratch))
+        return KAP_OK;
+    const struct kap_str key = kap_strn(lp->scratch.p, lp->scratch.n - 1);
+    if (key.n > KAP_LINE_KEY_MAX)
+        return kap_fail(err, KAP_EINVAL, "max key length exceeded: %zu > %d", key.n, KAP_LINE_KEY_MAX);
+    return kap_line_series(lp, key, ret, err);
+}
+
+/* All of these are in the range of times. */
+#define USUAL_MS INT64_C(9000000000000)
+
+/* A series that cannot be taken, or a sample whose time is out of range, costs itself alone. */
+static void take_series(struct kap_line_parser *lp, struct kap_pb_message *series, const struct kap_line_shape *shape,
+                        struct stamp *time)
+{
+    struct kap_line_batch *b = lp->out;
+    struct kap_series *s;
+    struct kap_error why;
+    double value;
+    int64_t time_ns;
+    if (find_series(lp, series, &s, &why) != KAP_OK) {
+        kap_line_failed(lp, kap_strn(lp->scratch.p, lp->scratch.n - 1), &why);
+        return;
+    }
+    while (s && next_sample(series, &value, time)) {
+        if (time->ms > -USUAL_MS && time->ms < USUAL_MS) {
+            time_ns = time->ms * MS_NS;
+        } else if (kap_line_time(time->ms, MS_NS, &time_ns, &why) != KAP_OK) {
+            kap_line_failed(lp, kap_strn(s->key, s->nkey), &why);
+            continue;
+        }
+        KAP_GROW(b->cells, b->cap_cells, b->ncells + 1);
+        b->cells[b->ncells].f = value;
+        KAP_GROW(b->points, b->cap, b->n + 1);
+        b->points[b->n++] = (struct kap_line_point){ s, time_ns, shape, (uint32_t)b->ncells, s->id };
+        b->ncells += shape->n;
+    }
+}
+
+static enum kap_status take_all(struct kap_line_parser *lp, struct kap_str body, struct kap_error *err)
+{
+    struct kap_line_shape *one = kap_line_shape_new(lp->out, 1);
+    one->fields[0] = (struct kap_field){ kap_sym_c("value"), { .type = KAP_FLOAT } };
+    const struct kap_line_shape *shape = lp->opts->discard ? &kap_line_no_fields : one;
+    struct kap_pb_message request = { body.p, body.p + body.n, false };
+    struct stamp time = { .ms = 0 };
+    struct kap_pb_field f = { 0 };
+    while (kap_pb_next(&request, &f)) {
+        if (f.key != REQUEST_SERIES)
+            continue;
+        take_series(lp, &f.bytes, shape, &time);
+        request.broken = f.bytes.broken;
+    }
+    return end(&request, err);
+}
+
+enum kap_status kap_remote_write_parse(struct kap_line_parser *lp, struct kap_series_cache *cache,
+                                       const struct kap_source *source, struct kap_str body,
+                                       const struct kap_line_options *opts, struct kap_line_batch *out,
+                                       struct kap_error *err)
+{
+    kap_line_begin(lp, cache, source, opts, out);
+    lp->failures.err = err;
+    const enum kap_status whole = take_all(lp, body, err), good = kap_line_done(lp);
+    if (whole != KAP_OK)
+        kap_line_batch_clear(out);
+    return whole != KAP_OK ? whole : good;
+}

@@ -1,0 +1,230 @@
+#include "base/data/result.h"
+
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "base/number.h"
+#include "base/sort.h"
+
+#include <math.h>
+
+static int column_cmp(const void *a, const void *b)
+{
+    return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
+}
+
+/* arena NULL: it gets one of its own. */
+static struct kap_row *new_row(struct kap_arena *arena, const struct kap_sym *name, const struct kap_tags *tags)
+{
+    struct kap_row *r = arena ? KAP_ARENA_NEW(arena, struct kap_row) : KAP_NEW(struct kap_row);
+    r->arena = arena ? arena : kap_arena_new();
+    r->in_arena = arena;
+    r->name = name;
+    r->tags = kap_tags_ref(tags);
+    return r;
+}
+
+/* The columns are those of the first point: its fields, and its tags that are not in the row's tags. */
+static void set_columns(struct kap_row *r, const struct kap_point *p)
+{
+    r->columns = KAP_ARENA_ARRAY(r->arena, struct kap_str, 1 + p->nfields + p->tags->n);
+    r->columns[0] = KAP_STR("time");
+    size_t n = 1;
+    for (uint32_t i = 0; i < p->nfields; i++)
+        r->columns[n++] = kap_sym_str(p->fields[i].key);
+    for (uint32_t i = 0; i < p->tags->n; i++)
+        if (!kap_tags_get(r->tags, p->tags->v[i].key))
+            r->columns[n++] = kap_sym_str(p->tags->v[i].key);
+    kap_sort(r->columns + 1, n - 1, sizeof *r->columns, column_cmp);
+    r->ncolumns = n;
+}
+
+static struct kap_value kept(struct kap_row *r, struct kap_value v)
+{
+    if (v.type == KAP_STRING)
+        v.s = kap_arena_str(r->arena, v.s);
+    return v;
+}
+
+static struct kap_value tag_cell(struct kap_row *r, const struct kap_point *p, struct kap_str column)
+{
+    for (uint32_t i = 0; i < p->tags->n; i++)
+        if (kap_str_eq(kap_sym_str(p->tags->v[i].key), column))
+            return kap_value_s(kap_arena_str(r->arena, p->tags->v[i].val));
+    return (struct kap_value){ .type = KAP_MISSING };
+}
+
+static struct kap_value cell(struct kap_row *r, const struct kap_point *p, struct kap_str column)
+{
+    for (uint32_t i = 0; i < p->nfields; i++)
+        if (kap_str_eq(kap_sym_str(p->fields[i].key), column))
+            return kept(r, p->fields[i].v);
+    return tag_cell(r, p, column);
+}
+
+enum { FEW_FIELDS = 32 };
+
+static int field_cmp(const void *a, const void *b)
+{
+    const struct kap_field *const *x = a, *const *y = b;
+    return kap_str_cmp(kap_sym_str((*x)->key), kap_sym_str((*y)->key));
+}
+
+/* Fields in the order of the columns, so that each is looked at once. */
+static void set_many_values(struct kap_row *r, const struct kap_point *p, struct kap_value *to)
+{
+    const struct kap_field **sorted = KAP_ARRAY(const struct kap_field *, p->nfields);
+    for (uint32_t i = 0; i < p->nfields; i++)
+        sorted[i] = &p->fields[i];
+    kap_sort((void *)sorted, p->nfields, sizeof *sorted, field_cmp);
+    size_t at = 0;
+    for (size_t i = 1; i < r->ncolumns; i++) {
+        int order = -1;
+        while (at < p->nfields && (order = kap_str_cmp(kap_sym_str(sorted[at]->key), r->columns[i])) < 0)
+            at++;
+        if (at < p->nfields && order == 0)
+            to[i] = kept(r, sorted[at]->v);
+        else
+            to[i] = tag_cell(r, p, r->columns[i]);
+    }
+    kap_free((void *)sorted);
+}
+
+static void set_values(struct kap_row *r, const struct kap_point *p, struct kap_value *to)
+{
+    to[0] = kap_value_time(p->time_ns);
+    if (p->nfields > FEW_FIELDS) {
+        set_many_values(r, p, to);
+        return;
+    }
+    for (size_t i = 1; i < r->ncolumns; i++)
+        to[i] = cell(r, p, r->columns[i]);
+}
+
+struct kap_row *kap_row_from_point_in(struct kap_arena *arena, const struct kap_point *p)
+{
+    struct kap_row *r = new_row(arena, p->name, p->tags);
+    set_columns(r, p);
+    r->nvalues = 1;
+    r->values = KAP_ARENA_ARRAY(r->arena, struct kap_value, r->ncolumns);
+    set_values(r, p, r->values);
+    return r;
+}
+
+struct kap_row *kap_row_from_point(const struct kap_point *p)
+{
+    return kap_row_from_point_in(NULL, p);
+}
+
+struct kap_row *kap_row_from_batch_in(struct kap_arena *arena, const struct kap_batch *b)
+{
+    struct kap_row *r = new_row(arena, b->begin.name, b->begin.group->tags);
+    if (b->n == 0)
+        return r;
+    set_columns(r, b->points[0]);
+    r->nvalues = b->n;
+    r->values = KAP_ARENA_ARRAY(r->arena, struct kap_value, r->ncolumns * b->n);
+    for (size_t i = 0; i < b->n; i++)
+        set_values(r, b->points[i], r->values + i * r->ncolumns);
+    return r;
+}
+
+struct kap_row *kap_row_from_batch(const struct kap_batch *b)
+{
+    return kap_row_from_batch_in(NULL, b);
+}
+
+void kap_row_free(struct kap_row *r)
+{
+    if (!r)
+        return;
+    kap_tags_unref(r->tags);
+    if (r->in_arena)
+        return;
+    kap_arena_free(r->arena);
+    kap_free(r);
+}
+
+/* False: JSON has no number for it. */
+static bool add_value(struct kap_buf *out, const struct kap_value *v)
+{
+    switch (v->type) {
+    case KAP_FLOAT:
+        if (isfinite(v->f))
+            kap_number_json(out, v->f);
+        else
+            kap_buf_add(out, KAP_STR("null"));
+        return isfinite(v->f);
+    case KAP_INT:
+    case KAP_DURATION: kap_number_i64(out, v->i); return true;
+    case KAP_STRING: kap_json_escape(out, v->s, true); return true;
+    case KAP_BOOL: kap_buf_add(out, v->b ? KAP_STR("true") : KAP_STR("false")); return true;
+    case KAP_TIME:
+        kap_buf_addc(out, '"');
+        kap_time_rfc3339nano(out, v->i);
+        kap_buf_addc(out, '"');
+        return true;
+    case KAP_MISSING:
+    case KAP_REGEX: break;
+    }
+    kap_buf_add(out, KAP_STR("null"));
+    return true;
+}
+
+static void add_tags(struct kap_buf *out, const struct kap_tags *tags)
+{
+    kap_buf_add(out, KAP_STR("\"tags\":{"));
+    for (uint32_t i = 0; i < tags->n; i++) {
+        if (i)
+            kap_buf_addc(out, ',');
+        kap_json_escape(out, kap_sym_str(tags->v[i].key), true);
+        kap_buf_addc(out, ':');
+        kap_json_escape(out, tags->v[i].val, true);
+    }
+    kap_buf_addc(out, '}');
+}
+
+static bool add_table(struct kap_buf *out, const struct kap_row *r)
+{
+    bool ok = true;
+    kap_buf_add(out, KAP_STR("\"columns\":["));
+    for (size_t i = 0; i < r->ncolumns; i++) {
+        if (i)
+            kap_buf_addc(out, ',');
+        kap_json_escape(out, r->columns[i], true);
+    }
+    kap_buf_add(out, KAP_STR("],\"values\":["));
+    for (size_t i = 0; i < r->nvalues * r->ncolumns; i++) {
+        const bool is_first = i % r->ncolumns == 0;
+        kap_buf_add(out, !is_first ? KAP_STR(",") : i ? KAP_STR("],[") : KAP_STR("["));
+        ok &= add_value(out, &r->values[i]);
+    }
+    kap_buf_add(out, r->nvalues ? KAP_STR("]]") : KAP_STR("]"));
+    return ok;
+}
+
+bool kap_row_write(const struct kap_row *r, struct kap_buf *out)
+{
+    bool ok = true;
+    kap_buf_addc(out, '{');
+    if (r->name && r->name->n) {
+        kap_buf_add(out, KAP_STR("\"name\":"));
+        kap_json_escape(out, kap_sym_str(r->name), true);
+        kap_buf_addc(out, ',');
+    }
+    if (r->tags->n) {
+        add_tags(out, r->tags);
+        kap_buf_addc(out, ',');
+    }
+    if (r->ncolumns)
+        ok = add_table(out, r);
+    else if (out->p[out->n - 1] == ',')
+        out->n--;
+    kap_buf_addc(out, '}');
+    return ok;
+}
+
+bool kap_row_json(const struct kap_row *r, struct kap_json *j)
+{
+    kap_json_raw(j, KAP_STR(""));
+    return kap_row_write(r, j->out);
+}

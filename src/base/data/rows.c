@@ -1,0 +1,66 @@
+#include "base/data/rows.h"
+
+#include "base/data/cell.h"
+
+enum { ALIGN = 32 };
+
+void *kap_rows_alloc(const struct kap_rows *r, size_t bytes)
+{
+    struct kap_rows_room *room = r->points->room;
+    bytes = (bytes + ALIGN - 1) & ~(size_t)(ALIGN - 1);
+    if (sizeof room->bytes - room->used < bytes)
+        return NULL;
+    void *p = room->bytes + room->used;
+    room->used += bytes;
+    return p;
+}
+
+int kap_rows_find(const struct kap_rows *r, const struct kap_sym *key)
+{
+    int i = (int)r->nfields - 1;
+    while (i >= 0 && r->fields[i].key != key)
+        i--;
+    return i;
+}
+
+bool kap_rows_has_tag(const struct kap_rows *r, const struct kap_sym *key)
+{
+    return kap_tags_get(r->points->tags[0], key) != NULL;
+}
+
+const union kap_cell *kap_rows_cells(const struct kap_rows *r, uint32_t field)
+{
+    const struct kap_rows_field *f = &r->fields[field];
+    if (f->v || f->source == KAP_ROWS_LATER)
+        return f->v;
+    const struct kap_row_points *p = r->points;
+    if (p->loaded[f->source])
+        return p->loaded[f->source];
+    union kap_cell *v = kap_rows_column(r);
+    if (!v)
+        return NULL;
+    for (uint32_t i = 0; i < p->n; i++)
+        v[i] = p->cells[i][f->source];
+    return p->loaded[f->source] = v;
+}
+
+void kap_rows_point(const struct kap_rows *r, uint32_t place, struct kap_field *fields, struct kap_point *ret)
+{
+    const struct kap_row_points *p = r->points;
+    *ret = (struct kap_point){
+        .time_ns = p->time_ns[place],
+        .db = p->db,
+        .rp = p->rp,
+        .name = p->name,
+        .tags = p->tags[place],
+        .group = p->groups[place],
+        .nfields = r->nfields,
+        .decided = p->decided,
+        .fields = fields,
+    };
+    for (uint32_t i = 0; i < r->nfields; i++) {
+        const struct kap_rows_field *f = &r->fields[i];
+        fields[i].key = f->key;
+        kap_cell_get(f->type, f->v ? f->v[place] : p->cells[place][f->source], &fields[i].v);
+    }
+}

@@ -1,0 +1,459 @@
+#include "base/data/series.h"
+
+#include "base/buf.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/small.h"
+#include "base/table.h"
+#include "base/data/tags_private.h"
+
+/* A pin marks a period. It ends when series leave the cache. The series that left in a period are freed when
+ * neither this period nor an earlier one is pinned. */
+struct kap_series_pin {
+    _Atomic size_t holders;
+    struct kap_series *left;     /* linked by `retired` */
+    struct kap_series_pin *next; /* later */
+};
+
+struct kap_series_cache {
+    pthread_rwlock_t lock;
+    struct kap_table series;
+    size_t max;
+    struct kap_series_ids ids;
+    uint32_t cap_ids;
+    uint32_t hand; /* of the clock, an id */
+    _Atomic size_t bytes;
+    size_t max_names;
+    struct kap_map *families; /* by the addresses of source and name */
+    struct kap_series_hooks hooks;
+    struct kap_series_pin *oldest, *current;
+    pthread_mutex_t ids_lock; /* ids are given back from anywhere */
+    uint32_t *unused;
+    uint32_t nunused, cap_unused;
+};
+
+struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_series_hooks *hooks)
+{
+    struct kap_series_cache *c = KAP_NEW(struct kap_series_cache);
+    /* Parsers overlap all the time: a new series would wait for ever if readers went first. */
+    pthread_rwlockattr_t attr;
+    pthread_rwlockattr_init(&attr);
+    pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(&c->lock, &attr);
+    pthread_rwlockattr_destroy(&attr);
+    pthread_mutex_init(&c->ids_lock, NULL);
+    c->max = KAP_MAX(max, (size_t)16);
+    c->families = kap_map_new();
+    c->oldest = c->current = KAP_NEW(struct kap_series_pin);
+    if (hooks)
+        c->hooks = *hooks;
+    return c;
+}
+
+static size_t series_bytes(const struct kap_series *s)
+{
+    return s->before + sizeof *s + s->nkey;
+}
+
+void kap_series_free(struct kap_series_cache *c, struct kap_series *s)
+{
+    atomic_fetch_sub(&c->bytes, series_bytes(s));
+    pthread_mutex_lock(&c->ids_lock);
+    KAP_GROW(c->unused, c->cap_unused, c->nunused + 1);
+    c->unused[c->nunused++] = s->id;
+    pthread_mutex_unlock(&c->ids_lock);
+    kap_tags_unref(kap_series_tags(s));
+}
+
+static void free_list(struct kap_series_cache *c, struct kap_series *list)
+{
+    while (list) {
+        struct kap_series *next = list->retired;
+        kap_series_free(c, list);
+        list = next;
+    }
+}
+
+void kap_series_cache_free(struct kap_series_cache *c)
+{
+    if (!c)
+        return;
+    for (uint32_t id = 0; id < c->ids.n; id++)
+        if (c->ids.v[id])
+            kap_series_free(c, c->ids.v[id]);
+    for (struct kap_series_pin *p = c->oldest, *next; p; p = next) {
+        next = p->next;
+        free_list(c, p->left);
+        kap_free(p);
+    }
+    size_t i = 0;
+    void *family;
+    while (kap_map_next(c->families, &i, NULL, &family))
+        kap_free(family);
+    kap_map_free(c->families);
+    kap_table_done(&c->series);
+    kap_free((void *)c->ids.v);
+    kap_free(c->unused);
+    pthread_mutex_destroy(&c->ids_lock);
+    pthread_rwlock_destroy(&c->lock);
+    kap_free(c);
+}
+
+size_t kap_series_cache_len(struct kap_series_cache *c)
+{
+    kap_series_lock(c);
+    const size_t n = c->series.n;
+    kap_series_unlock(c);
+    return n;
+}
+
+size_t kap_series_cache_bytes(struct kap_series_cache *c)
+{
+    kap_series_lock(c);
+    const size_t tables = c->series.nplaces * sizeof *c->series.places + c->cap_ids * sizeof *c->ids.v;
+    kap_series_unlock(c);
+    return tables + atomic_load(&c->bytes);
+}
+
+void kap_series_lock(struct kap_series_cache *c)
+{
+    pthread_rwlock_rdlock(&c->lock);
+}
+
+void kap_series_unlock(struct kap_series_cache *c)
+{
+    pthread_rwlock_unlock(&c->lock);
+}
+
+struct kap_series_pin *kap_series_pin(struct kap_series_cache *c)
+{
+    kap_series_lock(c);
+    struct kap_series_pin *p = c->current;
+    atomic_fetch_add(&p->holders, 1);
+    kap_series_unlock(c);
+    return p;
+}
+
+/* Removes series from the list that cannot be in use: those of the oldest ended periods without pins. */
+static struct kap_series *take_free(struct kap_series_cache *c)
+{
+    struct kap_series *list = NULL;
+    while (c->oldest != c->current && atomic_load(&c->oldest->holders) == 0) {
+        struct kap_series_pin *p = c->oldest;
+        c->oldest = p->next;
+        while (p->left) {
+            struct kap_series *s = p->left;
+            p->left = s->retired;
+            s->retired = list;
+            list = s;
+        }
+        kap_free(p);
+    }
+    return list;
+}
+
+static void hand_over(struct kap_series_cache *c, struct kap_series *list)
+{
+    if (!list)
+        return;
+    if (c->hooks.retired)
+        c->hooks.retired(c->hooks.ctx, list);
+    else
+        free_list(c, list);
+}
+
+void kap_series_unpin(struct kap_series_cache *c, struct kap_series_pin *pin)
+{
+    kap_series_lock(c);
+    const bool last = atomic_fetch_sub(&pin->holders, 1) == 1 && pin != c->current;
+    kap_series_unlock(c);
+    if (!last)
+        return;
+    pthread_rwlock_wrlock(&c->lock);
+    struct kap_series *list = take_free(c);
+    pthread_rwlock_unlock(&c->lock);
+    hand_over(c, list);
+}
+
+uint64_t kap_series_hash(const struct kap_source *source, struct kap_str key)
+{
+    return kap_str_hash(key) ^ (source->id * UINT64_C(0x9e3779b97f4a7c15));
+}
+
+const struct kap_series_ids *kap_series_ids(const struct kap_series_cache *c)
+{
+    return &c->ids;
+}
+
+struct kap_series *kap_series_find(struct kap_series_cache *c, const struct kap_source *source, struct kap_str key,
+                                   uint64_t hash)
+{
+    struct kap_series *s;
+    for (size_t at = 0; (s = kap_table_match(&c->series, hash, &at));)
+        if (s->family->source == source && s->nkey == key.n && memcmp(s->key, key.p, key.n) == 0) {
+            kap_series_use(s);
+            return s;
+        }
+    return NULL;
+}
+
+/* Under the write lock: series leave that were not used since the hand came by, until few enough are left. */
+static void move_hand(struct kap_series_cache *c, size_t steps, size_t keep)
+{
+    const size_t before = c->series.n;
+    for (; c->series.n > keep && steps > 0; steps--) {
+        c->hand = c->hand + 1 < c->ids.n ? c->hand + 1 : 0;
+        struct kap_series *s = c->ids.v[c->hand];
+        if (!s || atomic_exchange_explicit(&s->used, false, memory_order_relaxed))
+            continue;
+        kap_table_remove(&c->series, s->hash, s);
+        c->ids.v[s->id] = NULL;
+        s->retired = c->current->left;
+        c->current->left = s;
+    }
+    if (c->series.n == before)
+        return;
+    struct kap_series_pin *p = KAP_NEW(struct kap_series_pin);
+    c->current->next = p;
+    c->current = p;
+}
+
+/* Makes room: an eighth of the series leaves. */
+static void evict(struct kap_series_cache *c)
+{
+    move_hand(c, 2 * (size_t)c->ids.n, c->max - c->max / 8);
+}
+
+void kap_series_age(struct kap_series_cache *c, size_t n)
+{
+    pthread_rwlock_wrlock(&c->lock);
+    move_hand(c, KAP_MIN(n, c->ids.n), 0);
+    struct kap_series *left = take_free(c);
+    pthread_rwlock_unlock(&c->lock);
+    hand_over(c, left);
+}
+
+static uint32_t take_id(struct kap_series_cache *c)
+{
+    pthread_mutex_lock(&c->ids_lock);
+    const bool reuse = c->nunused > 0;
+    const uint32_t id = reuse ? c->unused[--c->nunused] : c->ids.n;
+    pthread_mutex_unlock(&c->ids_lock);
+    if (!reuse) {
+        KAP_GROW(c->ids.v, c->cap_ids, c->ids.n + 1);
+        c->ids.v[c->ids.n++] = NULL;
+    }
+    return id;
+}
+
+/* ---- the key part of a line ---- */
+
+void kap_series_limit_names(struct kap_series_cache *c, size_t max_names)
+{
+    c->max_names = max_names;
+}
+
+const struct kap_sym *kap_series_name(struct kap_series_cache *c, struct kap_str name)
+{
+    if (c->max_names == 0)
+        return kap_sym(name);
+    const struct kap_sym *y = kap_sym_find(name);
+    if (y)
+        return y;
+    /* IDs are consecutive, so the newest one is the number of series. */
+    static _Atomic uint32_t newest;
+    if (atomic_load_explicit(&newest, memory_order_relaxed) >= c->max_names)
+        return NULL;
+    y = kap_sym(name);
+    atomic_store_explicit(&newest, y->id, memory_order_relaxed);
+    return y;
+}
+
+/* End of the part of s from i on that `stop` ends, where it is not escaped. */
+static size_t scan_to(struct kap_str s, size_t i, char stop)
+{
+    while (i < s.n && !(s.p[i] == stop && (i == 0 || s.p[i - 1] != '\\')))
+        i++;
+    return i;
+}
+
+/* Undoes \, \= \<space> and, in measurements and field keys, \" ; every other backslash stays. */
+static struct kap_str unescape(struct kap_str s, bool quotes, struct kap_buf *buf)
+{
+    if (!memchr(s.p, '\\', s.n))
+        return s;
+    kap_buf_reset(buf);
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] == '\\' && i + 1 < s.n &&
+            (s.p[i + 1] == ',' || s.p[i + 1] == '=' || s.p[i + 1] == ' ' || (quotes && s.p[i + 1] == '"')))
+            i++;
+        kap_buf_addc(buf, s.p[i]);
+    }
+    return kap_buf_str(buf);
+}
+
+struct raw_tag {
+    struct kap_str key, val;
+};
+
+static int raw_cmp(const void *a, const void *b)
+{
+    return kap_str_cmp(((const struct raw_tag *)a)->key, ((const struct raw_tag *)b)->key);
+}
+
+struct key_parts {
+    struct raw_tag *raw;
+    struct kap_tag *tags;
+    size_t n, cap;
+    struct kap_buf *vals; /* unescaped values, which tags[] points into */
+};
+
+static void split_tags(struct kap_str key, size_t i, struct key_parts *k)
+{
+    while (i < key.n) {
+        const size_t eq = scan_to(key, i, '=');
+        const size_t end = KAP_MIN(eq, key.n) < key.n ? scan_to(key, eq + 1, ',') : key.n;
+        if (k->n == k->cap)
+            KAP_GROW(k->raw, k->cap, k->n + 1);
+        k->raw[k->n++] = (struct raw_tag){ kap_strn(key.p + i, eq - i),
+                                           kap_strn(key.p + KAP_MIN(eq + 1, key.n), end - KAP_MIN(eq + 1, end)) };
+        i = end + 1;
+    }
+}
+
+static enum kap_status too_many_names(struct kap_error *err)
+{
+    return kap_fail(err, KAP_ELIMIT, "too many distinct names of measurements, tags and fields");
+}
+
+static enum kap_status make_tags(struct kap_series_cache *c, struct key_parts *k, struct kap_error *err)
+{
+    if (k->n == 0)
+        return KAP_OK;
+    qsort(k->raw, k->n, sizeof *k->raw, raw_cmp);
+    for (size_t i = 1; i < k->n; i++)
+        if (kap_str_eq(k->raw[i - 1].key, k->raw[i].key))
+            return kap_fail(err, KAP_EINVAL, "duplicate tags");
+    k->tags = KAP_ARRAY(struct kap_tag, k->n);
+    k->vals = KAP_ARRAY(struct kap_buf, k->n + 1);
+    for (size_t i = 0; i < k->n; i++) {
+        k->tags[i].key = kap_series_name(c, unescape(k->raw[i].key, false, &k->vals[k->n]));
+        if (!k->tags[i].key)
+            return too_many_names(err);
+        k->tags[i].val = unescape(k->raw[i].val, false, &k->vals[i]);
+    }
+    return KAP_OK;
+}
+
+static void parts_done(struct key_parts *k)
+{
+    for (size_t i = 0; k->vals && i < k->n + 1; i++)
+        kap_buf_done(&k->vals[i]);
+    kap_free(k->vals);
+    kap_free(k->tags);
+    kap_free(k->raw);
+}
+
+static enum kap_status parse_key(struct kap_series_cache *c, struct kap_str key, const struct kap_sym **name,
+                                 struct key_parts *k, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf buf = { 0 };
+    const size_t i = scan_to(key, 1, ',');
+    *name = kap_series_name(c, unescape(kap_strn(key.p, i), true, &buf));
+    if (!*name)
+        return too_many_names(err);
+    split_tags(key, i + 1, k);
+    return make_tags(c, k, err);
+}
+
+static bool is_part(struct kap_str part, struct kap_str of)
+{
+    return part.p >= of.p && part.p + part.n <= of.p + of.n;
+}
+
+/* Values that stand in the key as they are are found there; others follow it. */
+static struct kap_series *new_series(const struct kap_family *f, struct kap_str key, uint64_t hash,
+                                     const struct key_parts *k)
+{
+    size_t unescaped = 0;
+    for (size_t i = 0; i < k->n; i++)
+        unescaped += is_part(k->tags[i].val, key) ? 0 : k->tags[i].val.n;
+    const size_t before = kap_tags_room(k->n);
+    char *piece = kap_small_alloc(before + sizeof(struct kap_series) + key.n + unescaped);
+    struct kap_series *s = (struct kap_series *)(void *)(piece + before);
+    *s = (struct kap_series){ .family = f, .hash = (uint32_t)hash, .next_id = UINT32_MAX, .used = true };
+    s->before = (uint32_t)before;
+    s->nkey = (uint16_t)key.n;
+    s->odd = memmem(key.p, key.n, "\\\\ ", 3) != NULL || memchr(key.p, '\n', key.n);
+    memcpy(s->key, key.p, key.n);
+    char *more = s->key + key.n;
+    for (size_t i = 0; i < k->n; i++) {
+        struct kap_str *val = &k->tags[i].val;
+        if (is_part(*val, key)) {
+            val->p = s->key + (val->p - key.p);
+            continue;
+        }
+        memcpy(more, val->p, val->n);
+        val->p = more;
+        more += val->n;
+    }
+    kap_tags_place(piece, k->tags, k->n);
+    return s;
+}
+
+static const struct kap_family *family_of(struct kap_series_cache *c, const struct kap_source *source,
+                                          const struct kap_sym *name)
+{
+    const void *const both[] = { source, name };
+    const struct kap_str key = kap_strn((const char *)both, sizeof both);
+    struct kap_family *f = kap_map_get(c->families, key);
+    if (f)
+        return f;
+    f = KAP_NEW(struct kap_family);
+    *f = (struct kap_family){ .source = source, .name = name };
+    kap_map_put(c->families, key, f);
+    if (c->hooks.met)
+        c->hooks.met(c->hooks.ctx, f);
+    return f;
+}
+
+/* Under the write lock. */
+static struct kap_series *add(struct kap_series_cache *c, const struct kap_family *f, struct kap_str key, uint64_t hash,
+                              const struct key_parts *k)
+{
+    struct kap_series *s = new_series(f, key, hash, k);
+    s->id = take_id(c);
+    c->ids.v[s->id] = s;
+    kap_table_add(&c->series, hash, s);
+    atomic_fetch_add(&c->bytes, series_bytes(s));
+    return s;
+}
+
+enum kap_status kap_series_add(struct kap_series_cache *c, const struct kap_source *source, struct kap_str key,
+                               uint64_t hash, struct kap_series **ret, struct kap_error *err)
+{
+    const struct kap_sym *name = NULL;
+    struct key_parts k = { 0 };
+    const enum kap_status st = parse_key(c, key, &name, &k, err);
+    if (st != KAP_OK) {
+        parts_done(&k);
+        return st;
+    }
+    kap_series_unlock(c);
+
+    struct kap_series *left = NULL;
+    pthread_rwlock_wrlock(&c->lock);
+    struct kap_series *s = kap_series_find(c, source, key, hash);
+    if (!s) {
+        if (c->series.n >= c->max)
+            evict(c);
+        left = take_free(c);
+        s = add(c, family_of(c, source, name), key, hash, &k);
+    }
+    pthread_rwlock_unlock(&c->lock);
+    parts_done(&k);
+    hand_over(c, left);
+    kap_series_lock(c);
+    *ret = s;
+    return KAP_OK;
+}

@@ -1,1 +1,0 @@
-module_sources = files('batch.c', 'source.c')

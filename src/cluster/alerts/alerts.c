@@ -1,0 +1,676 @@
+#include "cluster/alerts/alerts_impl.h"
+
+#include "alerts/notify/burst.h"
+#include "base/duration.h"
+#include "base/expect.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "cluster/alerts/dead_letters.h"
+#include "alerts/handlers/handlers.h"
+#include "storage/alert_db.h"
+#include <pthread.h>
+
+#define ON_THE_WAY_MAX 128 /* most events queued for the loop, which processes them within milliseconds */
+#define BUNDLE 128         /* events that a worker passes on at a time */
+
+static void settle(void *arg);
+static void read_inbox(void *arg);
+
+static void touch(struct kap_alerts *a)
+{
+    if (a->touched || a->closed)
+        return;
+    a->touched = true;
+    kap_loop_post(a->opts.loop, settle, a);
+}
+
+/* --- topic states in the format of the cluster and the store --- */
+
+enum { STATE_VERSION = 2 };
+
+void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret)
+{
+    KAP_AUTO_BUF struct kap_buf event = { 0 };
+    kap_buf_addc(&event, STATE_VERSION);
+    kap_event_encode(last, &event);
+    const uint64_t version = kap_str_hash(kap_buf_str(&event)); /* equal on all members with the same state */
+    kap_buf_addn(ret, (const char *)&version, sizeof version);
+    kap_buf_add(ret, kap_buf_str(&event));
+}
+
+bool alerts_state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
+{
+    const struct kap_alerts *a = ctx;
+    const size_t before = ret->n;
+    kap_buf_addc(ret, STATE_VERSION);
+    if (kap_topics_pack(a->topics, topic, id, ret))
+        return true;
+    ret->n = before;
+    return false;
+}
+
+void alerts_state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob)
+{
+    const struct kap_alerts *a = ctx;
+    struct kap_event *ev;
+    struct kap_error err;
+    if (blob.n == 0 || blob.p[0] != STATE_VERSION ||
+        kap_event_decode(kap_strn(blob.p + 1, blob.n - 1), &ev, &err) != KAP_OK)
+        return;
+    ev->id = kap_arena_str(ev->arena, id);
+    kap_topics_load(a->topics, topic, ev);
+    kap_event_unref(ev);
+}
+
+/* A topic that another member has deleted is deleted here without a message to the others. */
+static _Thread_local bool dropping_for_peer;
+
+void alerts_topic_drop(void *ctx, struct kap_str topic)
+{
+    struct kap_alerts *a = ctx;
+    dropping_for_peer = true;
+    kap_topics_delete(a->topics, topic);
+    dropping_for_peer = false;
+}
+
+struct topic_call {
+    struct kap_alerts *a;
+    char *topic;
+};
+
+static void drop_on_loop(void *arg)
+{
+    struct topic_call *call = arg;
+    kap_delivery_drop_topic(call->a->delivery, kap_str(call->topic));
+    touch(call->a);
+    kap_free(call->topic);
+    kap_free(call);
+}
+
+static void on_forgotten(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    struct kap_alerts *a = ctx;
+    kap_delivery_forget(a->delivery, topic, id);
+    if (a->db)
+        kap_alert_db_drop_state(a->db, topic, id);
+}
+
+static void forget_handler(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    struct kap_alerts *a = ctx;
+    kap_dispatch_forget(a->dispatch, topic, id);
+    kap_console_forget(a->opts.console, topic, id);
+}
+
+static bool all_delivered(void *ctx)
+{
+    const struct kap_delivery_stats stats = kap_delivery_stats(((const struct kap_alerts *)ctx)->delivery);
+    return stats.pending + stats.proposals + stats.busy == 0;
+}
+
+static void on_topic_deleted(void *ctx, struct kap_str topic)
+{
+    struct kap_alerts *a = ctx;
+    if (dropping_for_peer)
+        return;
+    struct topic_call *call = KAP_NEW(struct topic_call);
+    *call = (struct topic_call){ a, kap_strndup(topic.p, topic.n) };
+    kap_loop_post(a->opts.loop, drop_on_loop, call);
+}
+
+/* With the lock held. */
+static void post_inbox(struct kap_alerts *a)
+{
+    if (a->inbox.posted)
+        return;
+    a->inbox.posted = true;
+    kap_loop_post(a->opts.loop, read_inbox, a);
+}
+
+void alerts_announce(struct kap_alerts *a, const struct kap_event *ev, uint64_t order)
+{
+    for (size_t i = 0; i < a->matches.nin_order; i++) {
+        KAP_GROW(a->places, a->places_cap, a->nplaces + 1);
+        struct kap_dispatch_place *p = &a->places[a->nplaces++], *before = a->nplaces > 1 ? p - 1 : NULL;
+        const struct kap_str handler = a->matches.in_order[i];
+        const bool is_same = before && kap_str_eq(before->handler, handler) && kap_str_eq(before->topic, ev->topic);
+        *p = (struct kap_dispatch_place){ is_same ? before->topic : kap_arena_str(a->names, ev->topic),
+                                          is_same ? before->handler : kap_arena_str(a->names, handler), order };
+    }
+}
+
+/* --- outcomes from the dispatcher --- */
+
+static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
+{
+    if (o->verdict == KAP_RETRY)
+        kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
+    if (o->verdict == KAP_GIVE_UP)
+        kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));
+    if (o->verdict != KAP_RETRY)
+        kap_topics_answered(a->topics, o->ev, o->handler, o->verdict == KAP_GIVE_UP);
+    alerts_delivery_outcome(a, o);
+}
+
+static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
+{
+    if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error))
+        report_outcome(a, o);
+    KAP_GROW(a->answered, a->answered_cap, a->nanswered + 1);
+    a->answered[a->nanswered++] = *o;
+}
+
+/* Called on a thread of the dispatcher. */
+static void on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n)
+{
+    struct kap_alerts *a = ctx;
+    for (size_t i = 0; i < n; i++) /* before taking the lock, on which others wait */
+        kap_event_ref(outcomes[i].ev);
+    pthread_mutex_lock(&a->lock);
+    struct inbox *in = &a->inbox;
+    KAP_GROW(in->outcomes, in->outcomes_cap, in->noutcomes + n);
+    for (size_t i = 0; i < n; i++) {
+        struct kap_dispatch_outcome *o = &in->outcomes[in->noutcomes++];
+        *o = outcomes[i];
+        o->error = o->error ? kap_strdup(o->error) : NULL;
+    }
+    post_inbox(a);
+    pthread_mutex_unlock(&a->lock);
+}
+
+static void drop_answered(struct kap_alerts *a)
+{
+    for (size_t i = 0; i < a->nanswered; i++) {
+        kap_event_unref(a->answered[i].ev);
+        kap_free((void *)(uintptr_t)a->answered[i].error);
+    }
+    a->nanswered = 0;
+}
+
+/* Passes on what the inputs since the last call have requested. */
+void alerts_dispatch_all(struct kap_alerts *a)
+{
+    if (a->dispatch && a->nplaces)
+        kap_dispatch_announce(a->dispatch, a->places, a->nplaces);
+    if (a->nplaces)
+        kap_arena_reset(a->names);
+    a->nplaces = 0;
+    if (a->dispatch && (a->ndeliveries || a->nanswered))
+        kap_dispatch_send_all(a->dispatch, a->deliveries, a->ndeliveries, a->answered, a->nanswered);
+    for (size_t i = 0; i < a->ndeliveries; i++)
+        kap_event_unref(a->deliveries[i].ev);
+    a->ndeliveries = 0;
+    drop_answered(a);
+}
+
+/* --- from nodes --- */
+
+/* Processes and frees the outcomes. */
+static void process_outcomes(struct kap_alerts *a, struct kap_dispatch_outcome *outcomes, size_t n)
+{
+    kap_clock_hold();
+    for (size_t i = 0; i < n; i++) {
+        if (i + 1 < n)
+            kap_expect_change(outcomes[i + 1].ev);
+        process_outcome(a, &outcomes[i]);
+    }
+    kap_clock_let_go();
+    kap_free(outcomes);
+    if (n && !a->closed)
+        kap_delivery_tick(a->delivery); /* starts deliveries that waited for these outcomes */
+    alerts_dispatch_all(a);
+}
+
+/* Outcomes are sent to the other members before anything else is processed. If this member fails before that, the
+ * events are delivered twice. */
+static void read_outcomes(struct kap_alerts *a)
+{
+    pthread_mutex_lock(&a->lock);
+    struct inbox *in = &a->inbox;
+    struct kap_dispatch_outcome *outcomes = KAP_STEAL(in->outcomes);
+    const size_t n = in->noutcomes;
+    in->noutcomes = 0;
+    in->outcomes_cap = 0;
+    pthread_mutex_unlock(&a->lock);
+    if (n)
+        process_outcomes(a, outcomes, n);
+    else
+        kap_free(outcomes);
+}
+
+/* Processes the events and releases their references. */
+static void process_events(struct kap_alerts *a, struct kap_event *first)
+{
+    kap_clock_hold();
+    kap_board_bundle(a->board, true);
+    for (struct kap_event *ev = first, *next; ev; ev = next) {
+        next = ev->next;
+        if (next)
+            kap_event_expect(next);
+        if (!a->closed)
+            alerts_delivery_submit(a, ev);
+        kap_event_unref(ev);
+    }
+    kap_board_bundle(a->board, false);
+    kap_clock_let_go();
+}
+
+static void read_inbox(void *arg)
+{
+    struct kap_alerts *a = arg;
+    pthread_mutex_lock(&a->lock);
+    const struct inbox in = a->inbox;
+    a->inbox = (struct inbox){ 0 };
+    if (in.events.n >= ON_THE_WAY_MAX)
+        pthread_cond_broadcast(&a->room);
+    pthread_mutex_unlock(&a->lock);
+    process_outcomes(a, in.outcomes, in.noutcomes); /* so that handlers continue while the events are processed */
+    process_events(a, in.events.first);
+    touch(a);
+}
+
+/* Adds an event; takes its reference. */
+static void events_add(struct events *to, struct kap_event *ev)
+{
+    ev->next = NULL;
+    if (to->n++)
+        to->last->next = ev;
+    else
+        to->first = ev;
+    to->last = kap_event_ref(ev);
+}
+
+/* Moves all events to the inbox. */
+static void queue_events(struct kap_alerts *a, struct events *from, bool may_wait)
+{
+    pthread_mutex_lock(&a->lock);
+    struct events *to = &a->inbox.events;
+    while (may_wait && (to->n >= ON_THE_WAY_MAX || a->blocks_tasks) && !a->closed)
+        pthread_cond_wait(&a->room, &a->lock);
+    if (to->n)
+        to->last->next = from->first;
+    else
+        to->first = from->first;
+    to->last = from->last;
+    to->n += from->n;
+    post_inbox(a);
+    pthread_mutex_unlock(&a->lock);
+    *from = (struct events){ 0 };
+}
+
+/* Events that this worker has collected while it processes one message. */
+static _Thread_local struct bundle {
+    bool open;
+    struct events events;
+} bundle;
+
+void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev)
+{
+    events_add(&bundle.events, ev);
+    if (!bundle.open || bundle.events.n >= BUNDLE)
+        queue_events(a, &bundle.events, true);
+}
+
+void kap_alerts_bundle(struct kap_alerts *a, bool open)
+{
+    bundle.open = open;
+    if (!open && bundle.events.n)
+        queue_events(a, &bundle.events, true);
+}
+
+void kap_alerts_raise(struct kap_alerts *a, struct kap_event *ev)
+{
+    struct events one = { 0 };
+    events_add(&one, ev);
+    queue_events(a, &one, false);
+}
+
+bool kap_alerts_leads(const struct kap_alerts *a)
+{
+    return kap_delivery_stats(a->delivery).leads;
+}
+
+/* A publish handler sends an event to another topic. Every member creates this event, and it is accepted once. On the
+ * loop's thread. */
+static void publish(void *ctx, struct kap_str topic, struct kap_event *ev)
+{
+    struct kap_alerts *a = ctx;
+    struct kap_event *derived = kap_event_derive(ev, topic);
+    kap_alerts_raise(a, derived); /* without blocking, as the loop itself empties the queue */
+    kap_event_unref(derived);
+}
+
+struct forget_call {
+    struct kap_alerts *a;
+    struct kap_str task;
+    int64_t last_run_ns;
+};
+
+static void forget_on_loop(void *arg)
+{
+    const struct forget_call *c = arg;
+    read_inbox(c->a);                                 /* processes its last events */
+    if (!kap_topics_owes_ends(c->a->topics, c->task)) /* otherwise the topics are deleted later: see alerts_removed.c */
+        kap_topics_forget_task(c->a->topics, c->task, c->last_run_ns);
+}
+
+void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns)
+{
+    kap_loop_call(a->opts.loop, forget_on_loop, &(struct forget_call){ a, task, last_run_ns });
+}
+
+static void handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
+{
+    struct kap_alerts *a = ctx;
+    *ret = (struct kap_handler_env){ .hostname = a->opts.hostname,
+                                     .server_id = kap_str(a->opts.identity->server_id),
+                                     .cluster_id = kap_str(a->opts.identity->cluster_id),
+                                     .has_peers = atomic_load(&a->members) > 1,
+                                     .ctx = a,
+                                     .publish = publish };
+    ret->api_url = kap_buf_str(&a->api_url);
+    alerts_links_env(a, type, ret);
+    const struct kap_config_root *root = kap_config_section(a->opts.config, "");
+    for (size_t i = 0; i < root->disable_handlers.n; i++)
+        ret->disabled |= kap_str_is(root->disable_handlers.v[i], type->kind);
+    if (type->section)
+        ret->config = kap_config_elements(a->overrides ? kap_overrides_config(a->overrides) : a->opts.config,
+                                          type->section, &ret->nconfigs);
+}
+
+void kap_alerts_overrides(struct kap_alerts *a, const struct kap_overrides *overrides)
+{
+    a->overrides = overrides;
+}
+
+/* --- timers --- */
+
+static void on_timer(uv_timer_t *timer)
+{
+    touch(timer->data);
+}
+
+static void finish_drain(struct kap_alerts *a)
+{
+    if (!a->drained)
+        return;
+    void (*drained)(void *) = a->drained;
+    a->drained = NULL;
+    uv_timer_stop(&a->drain_timer);
+    kap_loop_post(a->opts.loop, drained, a->drained_ctx);
+}
+
+static void set_owners(struct kap_alerts *a)
+{
+    struct kap_str ids[KAP_DELIVERY_MEMBERS];
+    const uint64_t views = kap_delivery_stats(a->delivery).views; /* their numbers may be equal */
+    if (views == a->shown_views)
+        return;
+    a->shown_views = views;
+    kap_cluster_set_owners(a->cluster, ids, kap_delivery_view(a->delivery, ids, KAP_COUNT(ids)));
+}
+
+/* The last member that stops publishes what `aggregate` handlers have collected. Until then the other members do. */
+static void finish_topics(struct kap_alerts *a)
+{
+    struct kap_str ids[KAP_DELIVERY_MEMBERS];
+    if (!a->drained || a->finished || !kap_delivery_stats(a->delivery).leads ||
+        kap_delivery_view(a->delivery, ids, KAP_COUNT(ids)) > 1)
+        return;
+    a->finished = true;
+    kap_topics_finish(a->topics);
+}
+
+static void settle(void *arg)
+{
+    struct kap_alerts *a = arg;
+    a->touched = false;
+    if (a->closed || !a->started)
+        return;
+    const int64_t now = kap_clock_mono(a->opts.clock);
+    if (kap_delivery_deadline(a->delivery) <= now) {
+        kap_delivery_tick(a->delivery);
+        alerts_lease(a);
+    }
+    if (kap_topics_next(a->topics) <= now)
+        kap_topics_tick(a->topics, now);
+    finish_topics(a);
+    const int64_t later = alerts_send_later(a, now);
+    alerts_dispatch_all(a);
+    const int64_t released = alerts_limit_tasks(a, now);
+    set_owners(a);
+    if (a->drained && kap_delivery_stats(a->delivery).busy == 0)
+        finish_drain(a);
+    int64_t deadline = KAP_MIN(kap_delivery_deadline(a->delivery), KAP_MIN(kap_topics_next(a->topics), later));
+    deadline = KAP_MIN(deadline, released);
+    if (deadline == INT64_MAX) {
+        uv_timer_stop(&a->timer);
+        return;
+    }
+    const int64_t wait_ms = deadline <= now ? 0 : (deadline - now) / 1000000 + 1;
+    uv_timer_start(&a->timer, on_timer, (uint64_t)wait_ms, 0);
+}
+
+/* --- life --- */
+
+static void on_foreseen(void *ctx, struct kap_str topic, const struct kap_handler *h, const char *why)
+{
+    kap_log(KAP_LOG_WARN, "alert", why, kap_kv_n("topic", topic), kap_kv_n("handler", h->id));
+}
+
+static void make_topics(struct kap_alerts *a, bool persist)
+{
+    const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
+    const struct kap_topics_options options = {
+        .types = kap_handler_types,
+        .persist = persist,
+        .env = handler_env,
+        .env_ctx = a,
+        .foreseen = on_foreseen,
+        .clock = a->opts.clock,
+        .store = { .ctx = a,
+                   .delete_topic = on_topic_deleted,
+                   .forget = on_forgotten,
+                   .forget_handler = forget_handler,
+                   .notified = alerts_notified,
+                   .all_delivered = all_delivered },
+        .forget_after_ns = alert->forget_after_ns,
+        .board = a->board = alerts_board_new(a),
+    };
+    a->topics = kap_topics_new(&options);
+    const struct kap_dispatch_options dispatch = { .topics = a->topics,
+                                                   .clock = a->opts.clock,
+                                                   .seed = kap_random_system_seed(),
+                                                   .done = on_outcomes,
+                                                   .tried = alerts_tried,
+                                                   .describe = alerts_describe,
+                                                   .ctx = a,
+                                                   .confirm = true,
+                                                   .single_messages = (unsigned)KAP_MIN(
+                                                       KAP_MAX(alert->single_messages, 0), KAP_BURST_SINGLES),
+                                                   .give_up_after_ns = alert->give_up_after_ns };
+    a->dispatch = kap_dispatch_new(&dispatch);
+    a->dead_letters = kap_dead_letters_new(a->db, a->dispatch, kap_str(a->opts.identity->server_id));
+}
+
+/* "http://serverA:9092/kapacitor/v1": the base of links in notifications. */
+static void add_api_url(struct kap_alerts *a)
+{
+    const struct kap_config_http *http = kap_config_section(a->opts.config, "http");
+    kap_buf_adds(&a->api_url, http->https_enabled ? "https://" : "http://");
+    if (http->bind_address.n > 0 && http->bind_address.p[0] != ':' && http->advertise_address.n == 0)
+        kap_buf_add(&a->api_url, http->bind_address);
+    else
+        kap_config_advertise(http->advertise_address, http->bind_address, a->opts.hostname, &a->api_url);
+    const size_t n = a->api_url.n;
+    kap_buf_adds(&a->api_url, KAP_HTTP_BASE);
+    a->console_url = a->links.consoles.n ? a->links.consoles.v[0] : kap_strn(a->api_url.p, n);
+}
+
+struct kap_str kap_alerts_console_url(const struct kap_alerts *a)
+{
+    return a->console_url;
+}
+
+enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap_alerts **ret, struct kap_error *err)
+{
+    struct kap_alerts *a = KAP_NEW(struct kap_alerts);
+    *ret = a; /* the caller closes it even if this function fails */
+    a->opts = *opts;
+    a->failing = kap_failing_new();
+    a->notified = kap_map_new();
+    a->names = kap_arena_new_small();
+    pthread_mutex_init(&a->lock, NULL);
+    pthread_cond_init(&a->room, NULL);
+    uv_timer_init(kap_loop_uv(opts->loop), &a->timer);
+    uv_timer_init(kap_loop_uv(opts->loop), &a->drain_timer);
+    a->timer.data = a->drain_timer.data = a;
+    alerts_links_new(a);
+    add_api_url(a);
+    KAP_TRY(kap_alert_db_open(opts->data_dir, &a->db, err));
+
+    const struct kap_config_alert *alert = kap_config_section(opts->config, "alert");
+    a->silences = kap_silences_new();
+    make_topics(a, alert->persist_topics);
+    alerts_delivery_new(a);
+    return alerts_delivery_load(a, err);
+}
+
+void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster)
+{
+    a->cluster = cluster;
+    a->started = true;
+    touch(a);
+}
+
+static void on_drain_timer(uv_timer_t *timer)
+{
+    finish_drain(timer->data);
+}
+
+void kap_alerts_detach(struct kap_alerts *a)
+{
+    kap_delivery_detach(a->delivery);
+    kap_alerts_stay(a);
+}
+
+void kap_alerts_stay(struct kap_alerts *a)
+{
+    kap_delivery_stay(a->delivery);
+    touch(a);
+}
+
+void kap_alerts_renewed(struct kap_alerts *a)
+{
+    kap_delivery_renewed(a->delivery);
+    touch(a);
+}
+
+struct took_call {
+    struct kap_alerts *a;
+    const char *member;
+};
+
+static void take_on_loop(void *arg)
+{
+    const struct took_call *c = arg;
+    kap_delivery_took_state(c->a->delivery, kap_str(c->member));
+    touch(c->a);
+}
+
+void kap_alerts_took_state(struct kap_alerts *a, const char *member)
+{
+    kap_loop_call(a->opts.loop, take_on_loop, &(struct took_call){ a, member });
+}
+
+void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx)
+{
+    finish_drain(a); /* ends an earlier drain */
+    a->drained = done;
+    a->drained_ctx = ctx;
+    a->finished = false;
+    kap_delivery_leave(a->delivery);
+    uv_timer_start(&a->drain_timer, on_drain_timer, (uint64_t)(for_ns / 1000000), 0);
+    touch(a);
+}
+
+void kap_alerts_close(struct kap_alerts *a)
+{
+    if (!a || a->closed)
+        return;
+    pthread_mutex_lock(&a->lock);
+    a->closed = true;
+    a->tasks = NULL;
+    pthread_cond_broadcast(&a->room);
+    pthread_mutex_unlock(&a->lock);
+    uv_close((uv_handle_t *)&a->timer, NULL);
+    uv_close((uv_handle_t *)&a->drain_timer, NULL);
+    if (a->dispatch)
+        kap_dispatch_stop(a->dispatch);
+    if (a->delivery && a->db) {
+        read_outcomes(a);
+        kap_delivery_save(a->delivery);
+    }
+    kap_dispatch_free(a->dispatch);
+    a->dispatch = NULL;
+    if (a->db)
+        kap_alert_db_close(a->db);
+    a->db = NULL;
+}
+
+void kap_alerts_free(struct kap_alerts *a)
+{
+    if (!a)
+        return;
+    alerts_dispatch_all(a);
+    kap_topic_matches_done(&a->matches);
+    kap_map_free(a->pending_topics);
+    alerts_removed_done(a);
+    alerts_escalation_done(a);
+    kap_free(a->deliveries);
+    kap_free(a->places);
+    kap_arena_free(a->names);
+    kap_free(a->answered);
+    alerts_links_free(a);
+    kap_delivery_free(a->delivery);
+    kap_topics_free(a->topics);
+    kap_board_free(a->board);
+    kap_failing_free(a->failing);
+    kap_silences_free(a->silences);
+    kap_dead_letters_free(a->dead_letters);
+    kap_buf_done(&a->api_url);
+    kap_buf_done(&a->blob);
+    pthread_mutex_destroy(&a->lock);
+    pthread_cond_destroy(&a->room);
+    kap_free(a);
+}
+
+struct kap_topics *kap_alerts_topics(struct kap_alerts *a)
+{
+    return a->topics;
+}
+
+struct kap_silences *kap_alerts_silences(struct kap_alerts *a)
+{
+    return a->silences;
+}
+
+struct kap_board *kap_alerts_board(struct kap_alerts *a)
+{
+    return a->board;
+}
+
+void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
+{
+    atomic_store(&a->members, n);
+    kap_delivery_members(a->delivery, members, n);
+    alerts_links_members(a);
+    touch(a);
+}
+
+void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
+{
+    read_inbox(a); /* the member that has loaded the state also needs the events from before */
+    kap_delivery_message(a->delivery, member, bytes);
+    touch(a);
+}

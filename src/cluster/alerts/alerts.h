@@ -1,0 +1,88 @@
+/* The path of alert events in this process: from alert nodes through the log of the leader, the durable outbox and the
+ * topics to the dispatcher, and the results of deliveries back. Connects alert/, delivery/ and store/alert_db on the
+ * control loop. Threads: as documented for each function. Ownership: owned by the daemon; options are borrowed until
+ * freed. */
+#ifndef KAP_CLUSTER_ALERTS_ALERTS_H
+#define KAP_CLUSTER_ALERTS_ALERTS_H
+
+#include "alerts/notify/dispatch.h"
+#include "alerts/state/board.h"
+#include "alerts/silences/silences.h"
+#include "base/liveness.h"
+#include "config/config.h"
+#include "cluster/membership/cluster.h"
+#include "cluster/history/console.h"
+#include "base/loop.h"
+#include "config/definitions/overrides.h"
+
+struct kap_alerts;
+
+struct kap_alerts_options {
+    struct kap_loop *loop;
+    const struct kap_clock *clock;
+    const struct kap_config *config;
+    const struct kap_identity *identity;
+    const char *data_dir;
+    struct kap_str hostname;
+    struct kap_console *console; /* receives all changes */
+};
+
+/* Opens the outbox and loads its events. Nothing is delivered before kap_alerts_start(). */
+enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap_alerts **ret, struct kap_error *err);
+/* The state after an event, in the format of the store. */
+void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
+void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
+/* Hands over pending deliveries to other members, then calls done(ctx), after for_ns at most. The loop's thread. */
+void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx);
+void kap_alerts_stay(struct kap_alerts *a); /* after a drain: the member stays in the cluster */
+void kap_alerts_renewed(
+    struct kap_alerts *a); /* tasks of this member load their states from other members; the loop's thread */
+/* A task has loaded its state from that member, and does not run yet. Any thread but the loop's. */
+void kap_alerts_took_state(struct kap_alerts *a, const char *member);
+void kap_alerts_close(struct kap_alerts *a); /* timers; the loop's thread */
+void kap_alerts_free(struct kap_alerts *a);  /* after the loop has drained; NULL is fine */
+
+/* The configuration overrides for handlers. To be called before handlers are defined. Borrowed. */
+void kap_alerts_overrides(struct kap_alerts *a, const struct kap_overrides *overrides);
+
+/* To be called before the start, when the tasks are loaded: events may be for handlers in the scripts of tasks that do
+ * not run here. */
+struct kap_tasks;
+void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks);
+
+struct kap_topics *kap_alerts_topics(struct kap_alerts *a);
+struct kap_str kap_alerts_console_url(const struct kap_alerts *a); /* the base of links in notifications */
+struct kap_api_outbox kap_alerts_outbox(struct kap_alerts *a);
+bool kap_alerts_store_fails(void *alerts); /* the store cannot be written at present; any thread, cheap */
+void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_api_dead_letters *ret);
+struct kap_silences *kap_alerts_silences(struct kap_alerts *a);
+struct kap_board *kap_alerts_board(struct kap_alerts *a);
+struct kap_stored_silences; /* config/definitions/silences.h */
+/* The store from which silences are removed that end with their alerts. NULL: stops that, and waits for a removal in
+ * progress. To be called while the loop runs. */
+void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences *stored);
+
+/* The users beside whom the keys of links in notifications are stored. NULL: notifications get no links to answer. */
+struct kap_users; /* config/definitions/users.h */
+void kap_alerts_answers(struct kap_alerts *a, struct kap_users *users);
+
+/* For nodes, on any worker. Blocks while too many events are pending. */
+void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev);
+/* The same for any thread, without blocking: for rare events. */
+void kap_alerts_raise(struct kap_alerts *a, struct kap_event *ev);
+bool kap_alerts_leads(const struct kap_alerts *a); /* whether this member delivers; the loop's thread */
+/* While the bundle is open, events of this thread may be passed on in batches, the last one when the bundle is
+ * closed. */
+void kap_alerts_bundle(struct kap_alerts *a, bool open);
+
+/* Deletes the alert state of a deleted task, whose last run began at `last_run_ns`. Any thread. */
+void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns);
+
+/* For the cluster, on the loop's thread. */
+void kap_alerts_detach(struct kap_alerts *a); /* this member was removed: the others deliver pending events */
+void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
+void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes);
+
+void kap_alerts_stats(struct kap_alerts *a, struct kap_api_stats *w); /* statistics; any thread but the loop's */
+
+#endif

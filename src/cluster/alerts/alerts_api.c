@@ -1,0 +1,255 @@
+/* The API of alerts: pending deliveries, dead letters, stuck handlers and statistics. */
+#include "cluster/alerts/alerts_impl.h"
+
+#include "base/mem.h"
+
+/* --- pending deliveries, for the API --- */
+
+enum { LOOKED_AT = 100000 }; /* deliveries that are checked if there is a filter; the dispatcher is blocked meanwhile */
+
+struct under_way {
+    const struct kap_api_history_query *q;
+    struct kap_json *j;
+    size_t most, n;
+};
+
+static bool fits(struct kap_str wanted, struct kap_str text)
+{
+    return wanted.n == 0 || kap_str_eq(wanted, text);
+}
+
+static void write_text(struct kap_json *j, const char *key, struct kap_str text)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, text);
+}
+
+static void write_delivery(void *ctx, const struct kap_delivery_info *i)
+{
+    static const char *const states[] = {
+        [KAP_DELIVERY_WAITING] = "waiting", [KAP_DELIVERY_RUNNING] = "running", [KAP_DELIVERY_RETRYING] = "retrying"
+    };
+    struct under_way *w = ctx;
+    struct kap_json *j = w->j;
+    if (!fits(w->q->topic, i->topic) || !fits(w->q->handler, i->handler) || !fits(w->q->event, i->event) ||
+        w->n++ >= w->most)
+        return;
+    kap_json_object(j);
+    write_text(j, "topic", i->topic);
+    write_text(j, "handler", i->handler);
+    write_text(j, "event", i->event);
+    write_text(j, "level", kap_str(kap_level_name(i->level)));
+    kap_json_key(j, "time");
+    kap_json_time(j, i->time_ns);
+    write_text(j, "state", kap_str(states[i->state]));
+    kap_json_key(j, "since");
+    kap_json_time(j, i->since_ns);
+    kap_json_key(j, "attempts");
+    kap_json_i64(j, i->failed);
+    write_text(j, "error", kap_str(i->error));
+    kap_json_object_end(j);
+}
+
+static size_t list_deliveries(void *ctx, const struct kap_api_history_query *q, size_t most, struct kap_json *j)
+{
+    const struct kap_alerts *a = ctx;
+    const bool all = !q->topic.n && !q->handler.n && !q->event.n;
+    struct under_way w = { .q = q, .j = j, .most = most };
+    size_t n = 0;
+    kap_json_array(j);
+    if (a->dispatch)
+        n = kap_dispatch_each(a->dispatch, all ? most : LOOKED_AT, write_delivery, &w);
+    kap_json_array_end(j);
+    return all ? n : w.n;
+}
+
+/* --- dead letters, for the API --- */
+
+struct letter_call {
+    struct kap_alerts *a;
+    uint64_t id;
+    bool drop;
+    struct kap_json *j;
+    struct kap_error *err;
+    enum kap_status status;
+};
+
+static void list_on_loop(void *arg)
+{
+    const struct letter_call *c = arg;
+    kap_dead_letters_json(c->a->dead_letters, c->j);
+}
+
+static void list_letters(void *ctx, struct kap_json *j)
+{
+    struct letter_call c = { .a = ctx, .j = j };
+    if (kap_loop_call(c.a->opts.loop, list_on_loop, &c))
+        return;
+    kap_json_array(j); /* the server is shutting down */
+    kap_json_array_end(j);
+}
+
+struct letters {
+    const struct kap_alerts *a;
+    size_t n;
+};
+
+static void count_on_loop(void *arg)
+{
+    struct letters *l = arg;
+    l->n = kap_dead_letters_len(l->a->dead_letters);
+}
+
+static size_t count_letters(void *ctx)
+{
+    struct letters l = { .a = ctx };
+    (void)kap_loop_call(l.a->opts.loop, count_on_loop, &l);
+    return l.n;
+}
+
+static void change_on_loop(void *arg)
+{
+    struct letter_call *c = arg;
+    c->status = c->drop ? kap_dead_letters_delete(c->a->dead_letters, c->id, c->err)
+                        : kap_dead_letters_replay(c->a->dead_letters, c->id, c->err);
+}
+
+static enum kap_status change_letter(struct letter_call *c)
+{
+    if (!kap_loop_call(c->a->opts.loop, change_on_loop, c))
+        return kap_fail(c->err, KAP_ESTATE, "the server is shutting down");
+    return c->status;
+}
+
+static enum kap_status replay_letter(void *ctx, uint64_t id, struct kap_error *err)
+{
+    return change_letter(&(struct letter_call){ .a = ctx, .id = id, .err = err });
+}
+
+static enum kap_status drop_letter(void *ctx, uint64_t id, struct kap_error *err)
+{
+    return change_letter(&(struct letter_call){ .a = ctx, .id = id, .drop = true, .err = err });
+}
+
+bool kap_alerts_store_fails(void *alerts)
+{
+    const struct kap_alerts *a = alerts;
+    return a->db && kap_alert_db_failing(a->db);
+}
+
+struct stuck_call {
+    const struct kap_alerts *a;
+    void (*fn)(void *ctx, const struct kap_api_stuck *s);
+    void *ctx;
+};
+
+static void report_stuck(void *ctx, const struct kap_dispatch_stats *s)
+{
+    const struct stuck_call *call = ctx;
+    const int64_t now_ns = kap_clock_wall(call->a->opts.clock);
+    int64_t since_ns = now_ns;
+    /* Between two attempts the dispatcher does not have the event, and another member may have it. */
+    const size_t failing = s->failing_ns ? kap_failing_find(call->a->failing, s->topic, s->handler, now_ns, &since_ns)
+                                         : 0;
+    const int64_t for_ns = KAP_MAX(s->stuck_ns, failing ? KAP_MIN(now_ns - since_ns, s->failing_ns) : 0);
+    if (for_ns > 0)
+        call->fn(call->ctx, &(struct kap_api_stuck){ .topic = s->topic,
+                                                     .handler = s->handler,
+                                                     .waiting = KAP_MAX(s->pending + s->running, failing),
+                                                     .for_ns = for_ns,
+                                                     .error = s->error });
+}
+
+static void outbox_stuck(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_stuck *s), void *fn_ctx)
+{
+    const struct kap_alerts *a = ctx;
+    kap_dispatch_each_stats(a->dispatch, report_stuck, &(struct stuck_call){ a, fn, fn_ctx });
+}
+
+struct kap_api_outbox kap_alerts_outbox(struct kap_alerts *a)
+{
+    return (struct kap_api_outbox){ a, outbox_stuck };
+}
+
+void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_api_dead_letters *ret)
+{
+    *ret = (struct kap_api_dead_letters){ .ctx = a,
+                                          .under_way = list_deliveries,
+                                          .list = list_letters,
+                                          .count = count_letters,
+                                          .replay = replay_letter,
+                                          .drop = drop_letter };
+}
+
+/* --- statistics --- */
+
+struct stats {
+    struct kap_alerts *a;
+    struct kap_delivery_stats core;
+    uint64_t silenced;
+    size_t dead_letters;
+};
+
+static void stats_on_loop(void *arg)
+{
+    struct stats *s = arg;
+    s->core = kap_delivery_stats(s->a->delivery);
+    s->silenced = s->a->silenced;
+    s->dead_letters = kap_dead_letters_len(s->a->dead_letters);
+}
+
+static void write_handler(void *ctx, const struct kap_dispatch_stats *s)
+{
+    struct kap_api_stats *w = ctx;
+    KAP_AUTO_FREE char *topic = kap_strndup(s->topic.p, s->topic.n);
+    KAP_AUTO_FREE char *handler = kap_strndup(s->handler.p, s->handler.n);
+    const char *const tags[] = { "topic", topic, "handler", handler, NULL };
+    kap_api_stat_begin(w, "handlers", tags);
+    kap_api_stat_value(w, "pending", (int64_t)s->pending);
+    kap_api_stat_value(w, "running", (int64_t)s->running);
+    kap_api_stat_value(w, "sent", (int64_t)s->sent);
+    kap_api_stat_value(w, "retries", (int64_t)s->failed);
+    kap_api_stat_value(w, "given_up", (int64_t)s->given_up);
+    kap_api_stat_value(w, "circuit_open", s->open);
+    kap_api_stat_end(w);
+}
+
+void kap_alerts_stats(struct kap_alerts *a, struct kap_api_stats *w)
+{
+    struct stats s = { .a = a };
+    if (!kap_loop_call(a->opts.loop, stats_on_loop, &s))
+        return;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } figures[] = {
+        { "pending", s.core.pending },
+        { "pending_bytes", s.core.pending_bytes },
+        { "busy", s.core.busy },
+        { "submitted", s.core.submitted },
+        { "received", s.core.received },
+        { "accepted", s.core.counted },
+        { "merged", s.core.old },
+        { "delivered", s.core.delivered },
+        { "retries", s.core.failed },
+        { "gave_up", s.core.gave_up },
+        { "superseded", s.core.settled },
+        { "take_overs", s.core.take_overs },
+        { "hand_overs", s.core.hand_overs },
+        { "refused", s.core.refused },
+        { "held", s.core.proposals },
+        { "repeated", s.core.repeated },
+        { "leads", s.core.leads },
+        { "event_ids", s.core.states },
+        { "link_bytes", s.core.link_bytes },
+        { "view", s.core.view },
+        { "outbox_failing", kap_alert_db_failing(a->db) },
+        { "silenced", s.silenced },
+        { "dead_letters", s.dead_letters },
+    };
+    kap_api_stat_begin(w, "kapacitor_alerts", NULL);
+    for (size_t i = 0; i < KAP_COUNT(figures); i++)
+        kap_api_stat_value(w, figures[i].name, (int64_t)figures[i].value);
+    kap_api_stat_end(w);
+    kap_dispatch_each_stats(a->dispatch, write_handler, w);
+}

@@ -1,0 +1,129 @@
+/* Connects the board of alerts with silences, the console and the topics. */
+#include "cluster/alerts/alerts_impl.h"
+
+#include "base/mem.h"
+#include "alerts/incidents/incidents.h"
+
+struct acknowledgement {
+    struct kap_arena *arena;
+    struct kap_board_taken *ret;
+};
+
+static void note_acknowledgement(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    const struct acknowledgement *t = ctx;
+    *t->ret = (struct kap_board_taken){ .by = kap_arena_str(t->arena, s->author),
+                                        .note = kap_arena_str(t->arena, s->comment),
+                                        .since_ns = s->created_ns };
+}
+
+static bool find_acknowledgement(void *ctx, struct kap_str topic, struct kap_str id, struct kap_arena *arena,
+                                 struct kap_board_taken *ret)
+{
+    const struct kap_alerts *a = ctx;
+    return kap_silences_taken(a->silences, topic, id, 0, note_acknowledgement, &(struct acknowledgement){ arena, ret });
+}
+
+static void changed(void *ctx, const struct kap_board_alert *alert, bool silenced, bool stored)
+{
+    const struct kap_alerts *a = ctx;
+    kap_console_changed(a->opts.console, alert, silenced, stored);
+    for (size_t i = 0; i < alert->ntopics && alert->level == KAP_LEVEL_OK; i++) /* also from other members */
+        kap_silences_end(a->silences, kap_sym_str(alert->topics[i]), alert->id, kap_clock_wall(a->opts.clock));
+}
+
+static void notified(void *ctx, const struct kap_board_alert *alert, const struct kap_board_told *t)
+{
+    kap_console_told(((struct kap_alerts *)ctx)->opts.console, alert, t);
+}
+
+static void past(void *ctx, const struct kap_event *ev)
+{
+    kap_console_past_alert(((struct kap_alerts *)ctx)->opts.console, ev);
+}
+
+/* 0: never */
+static int64_t earlier(int64_t a, int64_t b)
+{
+    return a && b ? KAP_MIN(a, b) : a + b;
+}
+
+/* Called on the thread of the board or of a reader, never on the loop's. */
+static int64_t settled(void *ctx)
+{
+    struct kap_alerts *a = ctx;
+    const int64_t history_ms = kap_console_settled(a->opts.console);
+    int64_t again_ms = 0, keys_ms = 0;
+    pthread_mutex_lock(&a->stored_lock);
+    if (a->stored && a->sweeps) {
+        again_ms = kap_stored_silences_sweep(a->stored, kap_clock_wall(a->opts.clock));
+        keys_ms = alerts_links_store(a);
+    }
+    pthread_mutex_unlock(&a->stored_lock);
+    return earlier(history_ms, earlier(again_ms, keys_ms));
+}
+
+struct kap_board *alerts_board_new(struct kap_alerts *a)
+{
+    pthread_mutex_init(&a->stored_lock, NULL);
+    return kap_board_new(&(struct kap_board_options){ .clock = a->opts.clock,
+                                                      .ctx = a,
+                                                      .taken = find_acknowledgement,
+                                                      .changed = changed,
+                                                      .told = notified,
+                                                      .past = past,
+                                                      .settled = settled });
+}
+
+/* Called on a thread of the dispatcher. */
+void alerts_tried(void *ctx, const struct kap_dispatch_try *t)
+{
+    static const enum kap_told results[] = {
+        [KAP_SENT] = KAP_TOLD_SENT, [KAP_RETRY] = KAP_TOLD_RETRYING, [KAP_GIVE_UP] = KAP_TOLD_GIVEN_UP
+    };
+    struct kap_alerts *a = ctx;
+    kap_clock_hold();
+    kap_board_bundle(a->board, true);
+    for (size_t i = 0; i < t->n; i++)
+        kap_board_told(a->board, t->outcomes[i].ev, t->outcomes[i].handler, results[t->outcomes[i].verdict]);
+    kap_board_bundle(a->board, false);
+    kap_clock_let_go();
+    kap_console_tried(a->opts.console, t);
+}
+
+/* Called on a thread of the dispatcher. */
+void alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)
+{
+    const struct kap_alerts *a = ctx;
+    kap_incidents_name_of(kap_console_incidents(a->opts.console), events, n, out);
+}
+
+/* --- silences that end with their alerts --- */
+
+/* Ends the silence of alerts that became OK while this member was not running. */
+static void end_if_ok(void *ctx, const struct kap_silence *s)
+{
+    struct kap_alerts *a = ctx;
+    struct kap_event_state st;
+    for (size_t i = 0; i < s->nalerts && s->until_ok; i++)
+        if (kap_topics_state(a->topics, s->alerts[i].topic, s->alerts[i].event, &st, NULL) && st.level == KAP_LEVEL_OK)
+            kap_silences_end(a->silences, s->alerts[i].topic, s->alerts[i].event, 0);
+}
+
+/* Definitions are changed through the loop, so removal starts when the loop runs. */
+static void begin_to_sweep(void *ctx)
+{
+    struct kap_alerts *a = ctx;
+    a->sweeps = true;
+}
+
+void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences *stored)
+{
+    pthread_mutex_lock(&a->stored_lock);
+    a->stored = stored;
+    pthread_mutex_unlock(&a->stored_lock);
+    if (!stored)
+        return;
+    kap_silences_each(a->silences, end_if_ok, a);
+    kap_loop_post(a->opts.loop, begin_to_sweep, a);
+}

@@ -1,0 +1,169 @@
+/* Notifies the contacts whose turn it is, as the leader: see alerts/notify/escalation.h. */
+#include "cluster/alerts/alerts_impl.h"
+
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "stream/runtime/snapshot.h"
+
+#define HELD_BACK_NS (5 * KAP_S) /* silences are looked at again after this time */
+
+/* ---- what contacts were sent; stored beside the states of topics ---- */
+
+#define FORGOTTEN_NS (30 * 24 * KAP_HOUR) /* alerts that nobody ended, as their topic was deleted */
+enum { NOTIFIED_VERSION = 1 };
+
+static void key_of(struct kap_str topic, struct kap_str id, struct kap_str contact, struct kap_buf *ret)
+{
+    kap_buf_addf(ret, "%.*s\n%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(id), KAP_STR_ARG(contact));
+}
+
+void alerts_notified(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str contact,
+                     const struct kap_contact_known *k)
+{
+    struct kap_alerts *a = ctx;
+    KAP_AUTO_BUF struct kap_buf key = { 0 }, blob = { 0 };
+    key_of(topic, id, contact, &key);
+    kap_free(kap_map_del(a->notified, kap_buf_str(&key)));
+    if (a->db && k->level == KAP_LEVEL_OK) {
+        kap_alert_db_drop_state(a->db, KAP_STR(ALERTS_NOTIFIED), kap_buf_str(&key));
+    } else if (a->db) {
+        struct kap_snap w = kap_snap_writer(&blob, NOTIFIED_VERSION);
+        kap_snap_byte(&w, (uint8_t)k->level);
+        kap_snap_i64(&w, k->at_ns);
+        kap_alert_db_put_state(a->db, KAP_STR(ALERTS_NOTIFIED), kap_buf_str(&key), 0, kap_buf_str(&blob));
+    }
+}
+
+void alerts_load_notified(struct kap_alerts *a, struct kap_str key, struct kap_str blob)
+{
+    struct kap_snap r;
+    if (kap_snap_reader(&r, blob, NOTIFIED_VERSION, NULL) != KAP_OK)
+        return;
+    struct kap_contact_known *k = KAP_NEW(struct kap_contact_known);
+    *k = (struct kap_contact_known){ .any = true, .level = (enum kap_level)(kap_snap_get_byte(&r) % 4) };
+    k->at_ns = kap_snap_get_i64(&r);
+    if (r.bad || kap_clock_wall(a->opts.clock) - k->at_ns > FORGOTTEN_NS) {
+        kap_alert_db_drop_state(a->db, KAP_STR(ALERTS_NOTIFIED), key);
+        kap_free(k);
+        return;
+    }
+    kap_free(kap_map_put(a->notified, key, k));
+}
+
+/* Another member has notified the contact since the alert has its level. */
+static bool was_reported(struct kap_alerts *a, const struct kap_topic_due *d, struct kap_str contact, int64_t *ret_ns)
+{
+    bool found = false;
+    kap_board_lock(a->board);
+    const struct kap_board_alert *alert = kap_board_find(a->board, d->topic, d->id);
+    for (size_t i = 0; alert && alert->level == d->level && i < alert->ntold && !found; i++) {
+        found = kap_str_eq(kap_sym_str(alert->told[i].handler), contact) && alert->told[i].result != KAP_TOLD_GIVEN_UP;
+        *ret_ns = alert->told[i].time_ns;
+    }
+    kap_board_unlock(a->board);
+    return found;
+}
+
+static struct kap_contact_known known_of(struct kap_alerts *a, const struct kap_topic_due *d, struct kap_str contact)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    const struct kap_contact_known known = kap_topics_contact(a->topics, d->topic, contact, d->id);
+    int64_t at_ns;
+    if (known.any)
+        return known;
+    if (was_reported(a, d, contact, &at_ns))
+        return (struct kap_contact_known){ true, d->level, at_ns };
+    key_of(d->topic, d->id, contact, &key);
+    const struct kap_contact_known *before = kap_map_get(a->notified, kap_buf_str(&key)); /* the start */
+    return before ? *before : known;
+}
+
+void alerts_escalation_done(struct kap_alerts *a)
+{
+    size_t i = 0;
+    void *k;
+    while (kap_map_next(a->notified, &i, NULL, &k))
+        kap_free(k);
+    kap_map_free(a->notified);
+}
+
+/* ---- notifying ---- */
+
+struct due_contacts { /* of one alert */
+    struct kap_alerts *a;
+    const struct kap_topic_due *d;
+    struct kap_arena *arena;
+    struct {
+        struct kap_str id;
+        int64_t since_ns;
+    } * v;
+    size_t n, cap;
+};
+
+static void add_turn(void *ctx, struct kap_str contact, int64_t since_ns)
+{
+    struct due_contacts *c = ctx;
+    KAP_GROW(c->v, c->cap, c->n + 1);
+    c->v[c->n].id = kap_arena_str(c->arena, contact);
+    c->v[c->n++].since_ns = since_ns;
+}
+
+static void add_contact(void *ctx, struct kap_str contact)
+{
+    add_turn(ctx, contact, 0);
+}
+
+/* Keeps those that do not know the present state. Of an alert that is OK, those that were notified of a problem. */
+static void drop_informed(struct due_contacts *c)
+{
+    const bool is_over = c->d->level == KAP_LEVEL_OK;
+    size_t n = 0;
+    for (size_t i = 0; i < c->n; i++) {
+        const struct kap_contact_known k = known_of(c->a, c->d, c->v[i].id);
+        const bool knows = k.any && k.level == c->d->level && k.at_ns >= c->v[i].since_ns;
+        if (is_over ? k.any && k.level != KAP_LEVEL_OK : !knows)
+            c->v[n++] = c->v[i];
+    }
+    c->n = n;
+}
+
+static bool is_held_back(struct kap_alerts *a, const struct kap_topic_due *d)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    struct kap_event *ev;
+    if (!kap_topics_pack(a->topics, d->topic, d->id, &packed) ||
+        kap_event_decode(kap_buf_str(&packed), &ev, NULL) != KAP_OK)
+        return true; /* the topic was deleted */
+    ev->is_late = true;
+    const bool held = alerts_is_silenced(a, ev);
+    kap_event_unref(ev);
+    return held;
+}
+
+void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *d, const struct kap_escalation *e)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct due_contacts c = { .a = a, .d = d, .arena = arena };
+    const struct kap_escalated alert = { d->topic, d->id, d->schedule, d->level };
+    const bool is_over = d->level == KAP_LEVEL_OK;
+    int64_t again_ns = 0;
+    if (is_over)
+        e->contacts(e->ctx, d->schedule, add_contact, &c);
+    else
+        again_ns = e->turns(e->ctx, &alert, add_turn, &c);
+    drop_informed(&c);
+    if (c.n && is_held_back(a, d)) {
+        c.n = 0;
+        again_ns = kap_clock_wall(a->opts.clock) + HELD_BACK_NS;
+    }
+    for (size_t i = 0; i < c.n; i++) {
+        a->only = c.v[i].id;
+        kap_delivery_send_latest(a->delivery, d->topic, d->id);
+    }
+    a->only = KAP_STR("");
+    kap_topics_escalate_at(a->topics, d, again_ns);
+    if (again_ns == 0)
+        e->over(e->ctx, &alert);
+    kap_free(c.v);
+}

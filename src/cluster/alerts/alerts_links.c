@@ -1,0 +1,99 @@
+/* What notifications need for their links: which members serve the web page, and tokens to answer alerts. */
+#include "cluster/alerts/alerts_impl.h"
+
+#include "alerts/notify/link.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "config/definitions/answers.h"
+
+#define AGAIN_NS KAP_MINUTE /* after the store has refused a key */
+
+void alerts_links_new(struct kap_alerts *a)
+{
+    const struct kap_config_http *http = kap_config_section(a->opts.config, "http");
+    const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
+    pthread_mutex_init(&a->links.lock, NULL);
+    a->links.arena = kap_arena_new_small();
+    a->links.consoles = kap_console_urls(http->console_url, a->links.arena);
+    a->links.has_answers = alert->answer_links;
+}
+
+void alerts_links_free(struct kap_alerts *a)
+{
+    if (!a->links.arena)
+        return;
+    kap_arena_free(a->links.arena);
+    pthread_mutex_destroy(&a->links.lock);
+}
+
+void alerts_links_members(struct kap_alerts *a)
+{
+    unsigned down = 0;
+    for (size_t i = 0; i < a->links.consoles.n && a->cluster; i++)
+        if (kap_cluster_is_down_at(a->cluster, kap_link_host(a->links.consoles.v[i])))
+            down |= 1U << i;
+    atomic_store(&a->links.down, down);
+}
+
+/* --- tokens --- */
+
+/* Tests of a handler are no alerts: they have no ID of a handler. */
+static bool make_token(void *ctx, struct kap_str handler, const struct kap_event *ev, char *ret)
+{
+    struct kap_alerts *a = ctx;
+    const int64_t now_ns = kap_clock_wall(a->opts.clock);
+    struct kap_answer answer = { .receiver = kap_answer_receiver(handler) };
+    pthread_mutex_lock(&a->links.lock);
+    struct kap_users *users = handler.n ? a->links.users : NULL;
+    if (users) {
+        answer.alert = kap_answer_alert(ev->topic, ev->id);
+        answer.state = kap_answer_state(users, a->silences, ev->topic, ev->id, now_ns);
+        if (!kap_answer_sign(users, &answer, now_ns / KAP_S, ret))
+            a->links.has_new_key = true;
+    }
+    pthread_mutex_unlock(&a->links.lock);
+    return users != NULL;
+}
+
+void alerts_links_env(struct kap_alerts *a, const struct kap_handler_type *type, struct kap_handler_env *ret)
+{
+    const unsigned down = atomic_load(&a->links.down);
+    const bool for_people = type->deliver == KAP_DELIVER_NEWEST;
+    ret->console_url = a->console_url;
+    for (size_t i = a->links.consoles.n; i-- > 0;)
+        if (!(down >> i & 1))
+            ret->console_url = a->links.consoles.v[i];
+    ret->links = (struct kap_link_env){ .consoles = a->links.consoles,
+                                        .down = down,
+                                        .handler = KAP_STR(""),
+                                        .token = for_people && a->links.has_answers ? make_token : NULL };
+}
+
+/* Waits for the store. */
+int64_t alerts_links_store(struct kap_alerts *a)
+{
+    const int64_t now_ns = kap_clock_mono(a->opts.clock);
+    struct kap_error err;
+    if (!a->links.has_new_key || !a->links.users)
+        return 0;
+    if (now_ns < a->links.again_ns)
+        return (a->links.again_ns - now_ns) / KAP_MS + 1;
+    a->links.has_new_key = false;
+    if (kap_answer_keys_store(a->links.users, kap_clock_wall(a->opts.clock) / KAP_S, &err) == KAP_OK)
+        return 0;
+    kap_log(KAP_LOG_WARN, "alert", "links in notifications work on this member only: the store refuses their key",
+            kap_kv_s("err", err.msg));
+    a->links.has_new_key = true;
+    a->links.again_ns = now_ns + AGAIN_NS;
+    return AGAIN_NS / KAP_MS;
+}
+
+void kap_alerts_answers(struct kap_alerts *a, struct kap_users *users)
+{
+    pthread_mutex_lock(&a->stored_lock); /* a key may be about to be stored */
+    pthread_mutex_lock(&a->links.lock);
+    a->links.users = users;
+    pthread_mutex_unlock(&a->links.lock);
+    pthread_mutex_unlock(&a->stored_lock);
+}

@@ -1,0 +1,58 @@
+/* Handlers in the script of a task that does not run here. The task runs on other members, whose events this one may
+ * have to deliver, or it was disabled while events were pending. */
+#include "cluster/alerts/alerts_impl.h"
+
+#include "base/map.h"
+#include "base/mem.h"
+#include "tasks/task.h"
+
+void alerts_note_pending(struct kap_alerts *a, struct kap_str packed)
+{
+    struct kap_str topic;
+    if (!kap_event_packed_topic(packed, &topic) || !kap_topic_is_anonymous(topic))
+        return;
+    if (!a->pending_topics)
+        a->pending_topics = kap_map_new();
+    kap_map_put(a->pending_topics, topic, a);
+}
+
+/* topic: "main:TASK:NODE" */
+static enum kap_status recall(struct kap_alerts *a, struct kap_str topic, struct kap_error *err)
+{
+    const char *task = topic.p + 5, *end = topic.p + topic.n, *colon = memchr(task, ':', (size_t)(end - task));
+    const struct kap_str node = kap_strn(colon + 1, (size_t)(end - colon - 1));
+    struct kap_task_copy copy;
+    KAP_TRY(kap_task_copy(a->tasks, kap_strn(task, (size_t)(colon - task)), &copy, err));
+    enum kap_status status = KAP_OK;
+    for (size_t i = 0; i < copy.graph->n && status == KAP_OK; i++)
+        if (kap_str_is(node, copy.graph->nodes[i]->name))
+            status = kap_topics_recall(a->topics, topic, copy.graph->nodes[i], copy.run_ns, err);
+    kap_task_copy_done(&copy);
+    return status;
+}
+
+bool alerts_recall_script(struct kap_alerts *a, const struct kap_event *ev)
+{
+    struct kap_error err;
+    if (!a->tasks || !kap_topics_lacks_script(a->topics, ev))
+        return false;
+    if (recall(a, ev->topic, &err) == KAP_OK)
+        return true;
+    kap_log_often(KAP_LOG_WARN, "alert", "received an alert of an unknown task", kap_kv_n("topic", ev->topic),
+                  kap_kv_s("err", err.msg));
+    return false;
+}
+
+void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks)
+{
+    size_t i = 0;
+    struct kap_str topic;
+    struct kap_error err;
+    a->tasks = tasks;
+    while (a->pending_topics && kap_map_next(a->pending_topics, &i, &topic, NULL))
+        if (recall(a, topic, &err) != KAP_OK)
+            kap_log(KAP_LOG_WARN, "alert", "alerts of a deleted task are pending", kap_kv_n("topic", topic),
+                    kap_kv_s("err", err.msg));
+    kap_map_free(a->pending_topics);
+    a->pending_topics = NULL;
+}

@@ -1,0 +1,414 @@
+#include "cluster/forwarding/once.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/timeouts.h"
+#include "base/thread.h"
+#include "protocol/forwarding/claims.h"
+#include "cluster/forwarding/once_results.h"
+
+#define LOOK_NS (250 * KAP_MS) /* the coordinator is asked again, in case the replica that does the work is gone */
+enum { PIECE_BYTES = 1 << 20 };
+#define UNSHARED UINT64_MAX /* size of data that is too large to share */
+
+struct silent {
+    kap_uuid id;
+    int64_t until_ns;
+};
+
+struct kap_once_service {
+    struct kap_once_service_options opts;
+    pthread_mutex_t lock; /* all below */
+    pthread_cond_t news;
+    struct kap_claims *claims;
+    struct kap_once_results *results;
+    struct silent silent[KAP_MEMBERS_MAX];
+    size_t nsilent;
+};
+
+struct work { /* under way */
+    struct kap_once_service *s;
+    const struct kap_once_work *w;
+    uint64_t key;
+};
+
+static int64_t now(const struct kap_once_service *s)
+{
+    return kap_clock_mono(s->opts.clock);
+}
+
+/* --- the other members --- */
+
+static bool is_reached(const struct kap_once_service *s, const char *member)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(s->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(peers[i].id, member) == 0)
+            return peers[i].lives && peers[i].linked;
+    return false;
+}
+
+static bool is_self(const struct kap_once_service *s, const char *member)
+{
+    return strcmp(member, s->opts.self) == 0;
+}
+
+static bool lives(void *ctx, const char *member)
+{
+    return is_self(ctx, member) || is_reached(ctx, member);
+}
+
+static bool is_alone(const struct kap_once_service *s)
+{
+    struct kap_peer any;
+    return kap_peers_list(s->opts.peers, &any, 1) == 0;
+}
+
+static bool is_silent(struct kap_once_service *s, const char *member)
+{
+    const int64_t now_ns = now(s);
+    bool found = false;
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 0; i < s->nsilent; i++)
+        found = found || (now_ns < s->silent[i].until_ns && strcmp(s->silent[i].id, member) == 0);
+    pthread_mutex_unlock(&s->lock);
+    return found;
+}
+
+static void remember_silent(struct kap_once_service *s, const char *member)
+{
+    pthread_mutex_lock(&s->lock);
+    size_t i = 0;
+    while (i < s->nsilent && strcmp(s->silent[i].id, member) != 0 && now(s) < s->silent[i].until_ns)
+        i++;
+    if (i < KAP_COUNT(s->silent)) {
+        memcpy(s->silent[i].id, member, sizeof s->silent[i].id);
+        s->silent[i].until_ns = now(s) + KAP_ONCE_RETRY_NS;
+        s->nsilent = KAP_MAX(s->nsilent, i + 1);
+    }
+    pthread_mutex_unlock(&s->lock);
+}
+
+static void coordinator_of(struct kap_once_service *s, struct kap_str task, kap_uuid ret)
+{
+    uint32_t order[KAP_MEMBERS_MAX];
+    const struct kap_placement p = kap_cluster_placement(s->opts.cluster);
+    const size_t n = kap_placement_rank(&p, task, order);
+    memcpy(ret, s->opts.self, sizeof(kap_uuid));
+    for (size_t i = 0; i < n; i++) {
+        const char *member = p.members[order[i]];
+        if (!is_self(s, member) && (!is_reached(s, member) || is_silent(s, member)))
+            continue;
+        memcpy(ret, member, sizeof(kap_uuid));
+        return;
+    }
+}
+
+bool kap_once_service_is_first(struct kap_once_service *s, struct kap_str name)
+{
+    kap_uuid member;
+    coordinator_of(s, name, member);
+    return is_self(s, member);
+}
+
+/* --- claims --- */
+
+static enum kap_claim ask_here(const struct work *w, struct kap_claim_result *ret)
+{
+    struct kap_once_service *s = w->s;
+    pthread_mutex_lock(&s->lock);
+    const enum kap_claim claim = kap_claims_ask(s->claims, w->key, s->opts.self, w->w->most_ns, now(s), ret);
+    pthread_mutex_unlock(&s->lock);
+    return claim;
+}
+
+static void read_result(const Kap__Rpc__Claim *c, struct kap_claim_result *ret)
+{
+    *ret = (struct kap_claim_result){ .code = c->code, .size = c->size };
+    if (c->owner.len)
+        memcpy(ret->owner, c->owner.data, KAP_MIN(c->owner.len, (size_t)KAP_UUID_LEN));
+}
+
+static enum kap_claim ask_member(const struct work *w, const char *member, struct kap_claim_result *ret)
+{
+    Kap__Rpc__Claim claim = KAP__RPC__CLAIM__INIT;
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    Kap__Rpc__PeerAnswer *answer = NULL;
+    struct kap_error err;
+    claim.key = w->key;
+    claim.most_ms = (uint64_t)(w->w->most_ns / KAP_MS);
+    call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
+    call.claim = &claim;
+    const enum kap_status st = kap_peers_call(w->s->opts.peers, member, &call, KAP_ONCE_CALL_NS, &answer, &err);
+    enum kap_claim claimed = KAP_CLAIM_TAKEN; /* no answer: the next member is asked */
+    if (st == KAP_OK && answer->claim && answer->claim->answer <= KAP_CLAIM_DONE) {
+        claimed = answer->claim->answer;
+        read_result(answer->claim, ret);
+    } else {
+        remember_silent(w->s, member);
+    }
+    if (answer)
+        kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    return claimed;
+}
+
+static bool is_known(const struct work *w, struct kap_claim_result *ret)
+{
+    pthread_mutex_lock(&w->s->lock);
+    const bool known = kap_claims_find(w->s->claims, w->key, ret);
+    pthread_mutex_unlock(&w->s->lock);
+    return known;
+}
+
+static enum kap_claim ask(const struct work *w, struct kap_claim_result *ret)
+{
+    kap_uuid member;
+    if (is_known(w, ret))
+        return KAP_CLAIM_DONE;
+    coordinator_of(w->s, w->w->task, member);
+    return is_self(w->s, member) ? ask_here(w, ret) : ask_member(w, member, ret);
+}
+
+static void wait_for_results(const struct work *w)
+{
+    struct kap_once_service *s = w->s;
+    struct kap_claim_result result;
+    pthread_mutex_lock(&s->lock);
+    if (!kap_claims_find(s->claims, w->key, &result))
+        kap_cond_wait_for(&s->news, &s->lock, LOOK_NS);
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* --- the end of work that was done here --- */
+
+struct telling { /* on the loop */
+    struct kap_once_service *s;
+    Kap__Rpc__Claim claim;
+    struct kap_placement placement;
+    char *task;
+};
+
+static void report_members(void *arg)
+{
+    struct telling *t = arg;
+    struct kap_once_service *s = t->s;
+    uint32_t order[KAP_MEMBERS_MAX];
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
+    call.claim = &t->claim;
+    (void)kap_placement_rank(&t->placement, kap_str(t->task), order);
+    for (size_t i = 0; i < kap_placement_copies(&t->placement); i++) {
+        const char *member = t->placement.members[order[i]];
+        if (!is_self(s, member) && is_reached(s, member))
+            kap_peers_send(s->opts.peers, member, &call, KAP_ONCE_CALL_NS);
+    }
+    kap_free(t->task);
+    kap_free(t);
+}
+
+static void report(const struct work *w, Kap__Rpc__Claim__What what, const struct kap_claim_result *result)
+{
+    struct telling *t = KAP_NEW(struct telling);
+    t->s = w->s;
+    t->placement = kap_cluster_placement(w->s->opts.cluster);
+    t->task = kap_strndup(w->w->task.p, w->w->task.n);
+    kap__rpc__claim__init(&t->claim);
+    t->claim.what = what;
+    t->claim.key = w->key;
+    t->claim.code = result->code;
+    t->claim.size = result->size;
+    kap_loop_post(w->s->opts.loop, report_members, t);
+}
+
+static void keep_result(const struct work *w, struct kap_once_result *r, struct kap_claim_result *known)
+{
+    struct kap_once_service *s = w->s;
+    known->code = r->code;
+    known->size = r->data.failed ? UNSHARED : r->data.n;
+    memcpy(known->owner, s->opts.self, sizeof known->owner);
+    pthread_mutex_lock(&s->lock);
+    kap_claims_done(s->claims, w->key, known, now(s));
+    if (r->data.n && !r->data.failed)
+        kap_once_results_put(s->results, w->key, &r->data, now(s));
+    pthread_cond_broadcast(&s->news);
+    pthread_mutex_unlock(&s->lock);
+}
+
+static void give_back(const struct work *w)
+{
+    struct kap_once_service *s = w->s;
+    pthread_mutex_lock(&s->lock);
+    kap_claims_release(s->claims, w->key, s->opts.self);
+    pthread_cond_broadcast(&s->news);
+    pthread_mutex_unlock(&s->lock);
+}
+
+static enum kap_once_end do_it(const struct work *w)
+{
+    struct kap_once_result r = { .data.max = KAP_ONCE_BYTES };
+    struct kap_claim_result known = { 0 };
+    const bool done = w->w->run(w->w->ctx, &r);
+    if (done)
+        keep_result(w, &r, &known);
+    else
+        give_back(w);
+    report(w, done ? KAP__RPC__CLAIM__WHAT__DONE : KAP__RPC__CLAIM__WHAT__FAIL, &known);
+    kap_buf_done(&r.data);
+    return KAP_ONCE_RAN;
+}
+
+/* --- the result of another replica --- */
+
+static bool read_piece(const struct work *w, const char *owner, struct kap_buf *out)
+{
+    Kap__Rpc__Claim claim = KAP__RPC__CLAIM__INIT;
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    Kap__Rpc__PeerAnswer *answer = NULL;
+    struct kap_error err;
+    const size_t before = out->n;
+    claim.what = KAP__RPC__CLAIM__WHAT__READ;
+    claim.key = w->key;
+    claim.offset = out->n;
+    call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
+    call.claim = &claim;
+    if (kap_peers_call(w->s->opts.peers, owner, &call, KAP_ONCE_CALL_NS, &answer, &err) != KAP_OK)
+        return false;
+    if (answer->claim)
+        kap_buf_addn(out, answer->claim->data.data, answer->claim->data.len);
+    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    return out->n > before;
+}
+
+static bool take_result(const struct work *w, const struct kap_claim_result *known, struct kap_once_result *ret)
+{
+    *ret = (struct kap_once_result){ .code = known->code };
+    if (known->size == UNSHARED)
+        return false;
+    while (ret->data.n < known->size)
+        if (!read_piece(w, known->owner, &ret->data)) {
+            kap_buf_done(&ret->data);
+            return false;
+        }
+    return true;
+}
+
+/* --- public --- */
+
+static uint64_t next_key(struct kap_once_service *s, const struct kap_once_work *w)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_buf_add(&b, w->task);
+    kap_buf_addc(&b, '\0');
+    kap_buf_add(&b, w->name);
+    pthread_mutex_lock(&s->lock);
+    const uint64_t key = kap_claims_next(s->claims, kap_str_hash(kap_buf_str(&b)), now(s));
+    pthread_mutex_unlock(&s->lock);
+    return key;
+}
+
+static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
+{
+    struct kap_once_service *s = ctx;
+    struct kap_claim_result known;
+    if (is_alone(s)) {
+        (void)work->run(work->ctx, NULL);
+        return KAP_ONCE_RAN;
+    }
+    const struct work w = { s, work, next_key(s, work) };
+    while (!work->cancel || !atomic_load(work->cancel)) {
+        const enum kap_claim claim = ask(&w, &known);
+        if (claim == KAP_CLAIM_GRANTED || (claim == KAP_CLAIM_DONE && !take_result(&w, &known, ret)))
+            return do_it(&w);
+        if (claim == KAP_CLAIM_DONE)
+            return KAP_ONCE_KNOWN;
+        wait_for_results(&w);
+    }
+    return KAP_ONCE_CANCELLED;
+}
+
+struct kap_once kap_once_service_api(struct kap_once_service *s)
+{
+    return (struct kap_once){ s, run_once };
+}
+
+/* --- calls of other members, on the loop --- */
+
+static void serve_ask(struct kap_once_service *s, const Kap__Rpc__Claim *c, const char *from, Kap__Rpc__Claim *ret,
+                      struct kap_claim_result *result)
+{
+    const int64_t most_ns = (int64_t)KAP_MIN(c->most_ms, (uint64_t)(KAP_CLAIMS_NS / KAP_MS)) * KAP_MS;
+    ret->answer = kap_claims_ask(s->claims, c->key, from, most_ns, now(s), result);
+    if (ret->answer != KAP_CLAIM_DONE)
+        return;
+    ret->code = result->code;
+    ret->size = result->size;
+    ret->owner.data = (uint8_t *)result->owner;
+    ret->owner.len = KAP_UUID_LEN;
+}
+
+static void serve_read(const struct kap_once_service *s, const Kap__Rpc__Claim *c, Kap__Rpc__Claim *ret)
+{
+    const struct kap_str piece = kap_once_results_read(s->results, c->key, c->offset, PIECE_BYTES);
+    ret->data.data = (uint8_t *)(uintptr_t)piece.p;
+    ret->data.len = piece.n;
+}
+
+static void serve(struct kap_once_service *s, const Kap__Rpc__Claim *c, const char *from, Kap__Rpc__Claim *ret,
+                  struct kap_claim_result *result)
+{
+    switch (c->what) {
+    case KAP__RPC__CLAIM__WHAT__READ: serve_read(s, c, ret); return;
+    case KAP__RPC__CLAIM__WHAT__ASK: serve_ask(s, c, from, ret, result); return;
+    case KAP__RPC__CLAIM__WHAT__DONE:
+        *result = (struct kap_claim_result){ .code = c->code, .size = c->size };
+        memcpy(result->owner, from, sizeof result->owner);
+        kap_claims_done(s->claims, c->key, result, now(s));
+        break;
+    default: kap_claims_release(s->claims, c->key, from); break;
+    }
+    pthread_cond_broadcast(&s->news);
+}
+
+static void on_claim(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, uint64_t number)
+{
+    struct kap_once_service *s = ctx;
+    Kap__Rpc__Claim claim = KAP__RPC__CLAIM__INIT;
+    Kap__Rpc__PeerAnswer answer = KAP__RPC__PEER_ANSWER__INIT;
+    struct kap_claim_result result;
+    kap_uuid member = "";
+    memcpy(member, from.p, KAP_MIN(from.n, (size_t)KAP_UUID_LEN));
+    answer.claim = &claim;
+    pthread_mutex_lock(&s->lock);
+    kap_once_results_expire(s->results, now(s));
+    if (call->claim)
+        serve(s, call->claim, member, &claim, &result);
+    kap_peers_reply_with(s->opts.peers, number, &answer);
+    pthread_mutex_unlock(&s->lock);
+    kap__rpc__peer_call__free_unpacked(call, NULL);
+}
+
+/* --- life --- */
+
+struct kap_once_service *kap_once_service_new(const struct kap_once_service_options *opts)
+{
+    struct kap_once_service *s = KAP_NEW(struct kap_once_service);
+    s->opts = *opts;
+    s->claims = kap_claims_new(&(struct kap_claims_options){ lives, s });
+    s->results = kap_once_results_new();
+    pthread_mutex_init(&s->lock, NULL);
+    pthread_cond_init(&s->news, NULL);
+    kap_peers_serve_on_loop(opts->peers, KAP__RPC__PEER_CALL__KIND__CLAIM, on_claim, s);
+    return s;
+}
+
+void kap_once_service_free(struct kap_once_service *s)
+{
+    if (!s)
+        return;
+    kap_claims_free(s->claims);
+    kap_once_results_free(s->results);
+    pthread_cond_destroy(&s->news);
+    pthread_mutex_destroy(&s->lock);
+    kap_free(s);
+}

@@ -1,0 +1,28 @@
+/* The replicas of a task do some work once for all of them: requests of httpPost nodes, queries of batch tasks. Which
+ * replica does it: protocol/forwarding/claims.h. The coordinator is the first member of the task's placement that this one reaches.
+ * Members of version 0.1 know no claims: they do all of the work themselves, and coordinate nothing.
+ * Ownership: owned by the daemon; all options are borrowed. */
+#ifndef KAP_CLUSTER_FORWARDING_ONCE_H
+#define KAP_CLUSTER_FORWARDING_ONCE_H
+
+#include "base/once.h"
+#include "cluster/membership/peers.h"
+
+struct kap_once_service;
+
+struct kap_once_service_options {
+    const char *self; /* the member's ID */
+    struct kap_loop *loop;
+    struct kap_cluster *cluster;
+    struct kap_peers *peers;
+    const struct kap_clock *clock;
+};
+
+/* Before the cluster starts. */
+struct kap_once_service *kap_once_service_new(const struct kap_once_service_options *opts);
+void kap_once_service_free(struct kap_once_service *s); /* after the loop has drained; NULL is fine */
+struct kap_once kap_once_service_api(struct kap_once_service *s);
+/* This member is the first one for work of that name that it reaches. Any thread. */
+bool kap_once_service_is_first(struct kap_once_service *s, struct kap_str name);
+
+#endif

@@ -1,0 +1,188 @@
+#include "cluster/forwarding/standby.h"
+
+#include "base/mem.h"
+#include "base/thread.h"
+#include "net/influxdb/standby.h"
+
+#define MS INT64_C(1000000)
+#define MARGIN_NS (5000 * MS) /* for the other member's request, and its report */
+#define REPORT_NS (200 * MS)
+#define CALL_NS (1000 * MS)
+enum { HELD_BYTES = 64 << 20, REPORTED_BYTES = 512 << 10, LATE_MS = 600000 }; /* TOLD_BYTES: in one message */
+
+struct kap_standby_service {
+    struct kap_standby_service_options opts;
+    struct kap_standby *held;
+    pthread_t thread;
+    bool running;
+    pthread_mutex_t lock; /* all below */
+    pthread_cond_t news;
+    struct kap_buf written; /* hashes that the others are to know */
+    int64_t late_ns;        /* the longest that one of these waited for InfluxDB */
+    bool stopping, members_changed, holds;
+};
+
+static void write_now(void *ctx, const struct kap_influxdb_write *w)
+{
+    struct kap_standby_service *s = ctx;
+    struct kap_error err;
+    if (kap_influxdb_write(s->opts.influxdb, w, &err) != KAP_OK)
+        kap_log_often(KAP_LOG_ERROR, "influxdb", "points are lost", kap_kv_s("err", err.msg),
+                      kap_kv_i("points", w->points));
+}
+
+static bool leads(void *ctx, struct kap_str task)
+{
+    const struct kap_standby_service *s = ctx;
+    const struct kap_placement p = kap_cluster_placement(s->opts.cluster);
+    const char *first = kap_placement_first(&p, task);
+    return !first || kap_cluster_is_self(s->opts.cluster, kap_str(first));
+}
+
+/* --- what this member has written --- */
+
+/* On a thread that sends to InfluxDB. */
+static void on_end(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns)
+{
+    struct kap_standby_service *s = ctx;
+    pthread_mutex_lock(&s->lock);
+    kap_standby_hashes(w, &s->written);
+    s->late_ns = KAP_MAX(s->late_ns, kap_clock_mono(s->opts.clock) - ready_ns);
+    pthread_cond_signal(&s->news);
+    pthread_mutex_unlock(&s->lock);
+}
+
+static void report(const struct kap_standby_service *s, struct kap_str hashes, int64_t late_ns)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(s->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t at = 0; at < hashes.n; at += REPORTED_BYTES) {
+        Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+        call.kind = KAP__RPC__PEER_CALL__KIND__WRITTEN;
+        call.late_ms = (uint64_t)(late_ns / MS);
+        call.hashes.data = (uint8_t *)(uintptr_t)hashes.p + at;
+        call.hashes.len = KAP_MIN(hashes.n - at, (size_t)REPORTED_BYTES);
+        for (size_t i = 0; i < n; i++) {
+            Kap__Rpc__PeerAnswer *answer = NULL;
+            struct kap_error err; /* a member that does not receive it writes the points again */
+            if (peers[i].lives && peers[i].linked &&
+                kap_peers_call(s->opts.peers, peers[i].id, &call, CALL_NS, &answer, &err) == KAP_OK)
+                kap__rpc__peer_answer__free_unpacked(answer, NULL);
+        }
+    }
+}
+
+static enum kap_status on_written(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                  struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+{
+    struct kap_standby_service *s = ctx;
+    kap_standby_written(s->held, kap_strn((const char *)call->hashes.data, call->hashes.len),
+                        (int64_t)KAP_MIN(call->late_ms, (uint64_t)LATE_MS) * MS, kap_clock_mono(s->opts.clock));
+    return KAP_OK;
+}
+
+/* --- the thread --- */
+
+static void *run(void *arg)
+{
+    struct kap_standby_service *s = arg;
+    KAP_AUTO_BUF struct kap_buf hashes = { 0 };
+    pthread_mutex_lock(&s->lock);
+    while (!s->stopping) {
+        const struct kap_buf written = s->written;
+        const bool changed = s->members_changed;
+        const int64_t late_ns = s->late_ns;
+        s->late_ns = 0;
+        s->written = hashes;
+        s->members_changed = s->holds = false;
+        hashes = written;
+        pthread_mutex_unlock(&s->lock);
+        report(s, kap_buf_str(&hashes), late_ns);
+        kap_buf_reset(&hashes);
+        const int64_t next_ns = kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), changed ? leads : NULL, s);
+        pthread_mutex_lock(&s->lock);
+        s->holds |= next_ns != INT64_MAX; /* something may have come since */
+        while (!s->stopping && !s->holds && !s->written.n && !s->members_changed)
+            pthread_cond_wait(&s->news, &s->lock);
+        if (!s->stopping && !s->members_changed)
+            kap_cond_wait_for(&s->news, &s->lock, REPORT_NS); /* so that one message reports more points */
+    }
+    pthread_mutex_unlock(&s->lock);
+    return NULL;
+}
+
+/* --- public --- */
+
+struct kap_standby_service *kap_standby_service_new(const struct kap_standby_service_options *opts)
+{
+    struct kap_standby_service *s = KAP_NEW(struct kap_standby_service);
+    s->opts = *opts;
+    pthread_mutex_init(&s->lock, NULL);
+    pthread_cond_init(&s->news, NULL);
+    s->held = kap_standby_new(&(struct kap_standby_options){ .write = write_now, .ctx = s, .max_bytes = HELD_BYTES });
+    kap_influxdb_on_end(opts->influxdb, on_end, s);
+    kap_peers_serve(opts->peers, KAP__RPC__PEER_CALL__KIND__WRITTEN, on_written, s);
+    s->running = kap_thread_start(&s->thread, "influxdb copies", run, s) == 0;
+    return s;
+}
+
+void kap_standby_service_stop(struct kap_standby_service *s)
+{
+    if (!s || !s->running)
+        return;
+    pthread_mutex_lock(&s->lock);
+    s->stopping = true;
+    pthread_cond_signal(&s->news);
+    pthread_mutex_unlock(&s->lock);
+    pthread_join(s->thread, NULL);
+    s->running = false;
+    (void)kap_standby_tick(s->held, INT64_MAX, NULL, NULL);
+}
+
+void kap_standby_service_free(struct kap_standby_service *s)
+{
+    if (!s)
+        return;
+    kap_standby_free(s->held);
+    kap_buf_done(&s->written);
+    pthread_cond_destroy(&s->news);
+    pthread_mutex_destroy(&s->lock);
+    kap_free(s);
+}
+
+/* Do several members produce these points, and another one writes them? */
+static bool is_for_another(const struct kap_standby_service *s, struct kap_str task, bool single, bool *ret_shared)
+{
+    *ret_shared = false;
+    if (!s->running || single)
+        return false;
+    const struct kap_placement p = kap_cluster_placement(s->opts.cluster);
+    const char *first = kap_placement_first(&p, task);
+    *ret_shared = kap_placement_copies(&p) > 1;
+    return *ret_shared && first && !kap_cluster_is_self(s->opts.cluster, kap_str(first));
+}
+
+enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct kap_str task, bool single,
+                                          int64_t flush_ns, struct kap_influxdb_write *w, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    if (!is_for_another(s, task, single, &w->shared) || !kap_influxdb_name(s->opts.influxdb, w->cluster, &name))
+        return kap_influxdb_write(s->opts.influxdb, w, err);
+    w->cluster = kap_buf_str(&name);
+    if (w->lines.n)
+        kap_standby_hold(s->held, task, w, kap_clock_mono(s->opts.clock) + flush_ns + MARGIN_NS);
+    pthread_mutex_lock(&s->lock);
+    if (!s->holds)
+        pthread_cond_signal(&s->news);
+    s->holds = true;
+    pthread_mutex_unlock(&s->lock);
+    return KAP_OK;
+}
+
+void kap_standby_service_members_changed(struct kap_standby_service *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->members_changed = true;
+    pthread_cond_signal(&s->news);
+    pthread_mutex_unlock(&s->lock);
+}

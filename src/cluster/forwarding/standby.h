@@ -1,0 +1,30 @@
+/* All replicas of a task produce the same points for InfluxDB, and each is to be written once. The first member
+ * that runs the task writes them and reports them to the others, which hold theirs until then (net/influxdb/standby.h).
+ * Ownership: owned by the daemon; all options are borrowed. Threads: as said. */
+#ifndef KAP_CLUSTER_FORWARDING_STANDBY_H
+#define KAP_CLUSTER_FORWARDING_STANDBY_H
+
+#include "cluster/membership/peers.h"
+#include "net/influxdb/influxdb.h"
+
+struct kap_standby_service;
+
+struct kap_standby_service_options {
+    struct kap_cluster *cluster;
+    struct kap_peers *peers;
+    struct kap_influxdb *influxdb;
+    const struct kap_clock *clock;
+};
+
+/* Before the cluster starts and before anything is written. */
+struct kap_standby_service *kap_standby_service_new(const struct kap_standby_service_options *opts);
+/* Writes what is held, and waits for calls under way. Any thread but the loop's, while the loop runs. */
+void kap_standby_service_stop(struct kap_standby_service *s);
+void kap_standby_service_free(struct kap_standby_service *s); /* after the InfluxDB; NULL is fine */
+
+/* Takes points to InfluxDB, or holds them. `task`: whose they are; `single`: no other member makes them; `flush_ns`: so much later the other copies may send them. Any thread. */
+enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct kap_str task, bool single,
+                                          int64_t flush_ns, struct kap_influxdb_write *w, struct kap_error *err);
+void kap_standby_service_members_changed(struct kap_standby_service *s); /* any thread */
+
+#endif

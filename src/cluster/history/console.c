@@ -1,0 +1,676 @@
+#include "cluster/history/console.h"
+
+#include "cluster/history/console_past.h"
+#include "cluster/history/console_sent.h"
+#include "cluster/history/console_share.h"
+#include "cluster/history/history.h"
+#include "cluster/history/locator.h"
+
+#include "api/console/changes.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+enum { HOURS = KAP_API_HOURS, ANSWER_BYTES = 1000 };
+enum { RECORD_VERSION = 2 };
+enum { LONG = 255 };
+enum record { NOTE = 3, PAST = 4, PROBLEM = 5, MESSAGE = 6 };
+enum { NOTES_MAX = 256 }; /* maximum number of lines waiting to be written */
+
+struct notes { /* log lines about the cluster, queued because the thread that logs must not wait */
+    pthread_mutex_t lock;
+    struct kap_buf lines; /* length-prefixed */
+    size_t n;
+};
+
+struct hour {
+    int64_t number; /* since the epoch */
+    uint32_t sent, given_up;
+};
+
+struct handler_stats { /* statistics of a handler on this member */
+    char *topic, *handler;
+    struct kap_api_last last;
+    char *answer, *error;
+    int64_t failing_ns;
+    struct hour hours[HOURS];
+};
+
+struct kap_console {
+    const struct kap_clock *clock;
+    struct kap_journal *journal;   /* NULL: no history */
+    bool journal_fails;            /* its last flush failed, which was logged */
+    struct kap_history *history;   /* in the journal; NULL: no history */
+    struct kap_console_sent *sent; /* NULL: texts are not stored */
+    struct kap_console_past *past;
+    struct kap_changes *changes;
+    struct kap_incidents *incidents;
+    pthread_mutex_t locator_lock;
+    struct kap_locator *locator; /* NULL: the places of alerts are not looked for */
+    _Atomic(struct kap_console_share *) share;
+    struct notes notes;
+    pthread_mutex_t lock; /* for the scratch buffer and the handlers */
+    struct kap_buf scratch;
+    struct kap_map *handlers;     /* by topic and handler */
+    struct handler_stats *latest; /* the result of the latest search, as the next one is often for the same handler */
+};
+
+/* --- notes --- */
+
+/* Short strings, which are the most frequent, have a length of one byte. */
+static void put(struct kap_snap *w, struct kap_str s)
+{
+    kap_snap_byte(w, (uint8_t)KAP_MIN(s.n, (size_t)LONG));
+    if (s.n < LONG)
+        kap_buf_add(w->out, s);
+    else
+        kap_snap_bytes(w, s);
+}
+
+struct reading {
+    void *ctx;
+    bool (*note)(void *ctx, const struct kap_api_note *n);
+};
+
+static bool read_note(void *ctx, int64_t time_ns, struct kap_str record)
+{
+    const struct reading *rd = ctx;
+    struct kap_snap r;
+    if (kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) != KAP_OK || kap_snap_get_byte(&r) != NOTE)
+        return true;
+    struct kap_api_note n = { .at_ns = kap_snap_get_i64(&r) };
+    n.level = kap_history_text(&r);
+    n.text = kap_history_text(&r);
+    n.fields = kap_history_text(&r);
+    return r.bad || rd->note(rd->ctx, &n);
+}
+
+/* --- the history --- */
+
+static void read_history(void *ctx, const struct kap_api_history_query *q, void *fn_ctx,
+                         bool (*change)(void *fn_ctx, const struct kap_api_change *c),
+                         bool (*delivery)(void *fn_ctx, const struct kap_api_delivery *d))
+{
+    const struct kap_console *c = ctx;
+    if (c->history)
+        kap_history_read(c->history, &(struct kap_history_reader){ q, fn_ctx, change, delivery });
+}
+
+static bool recall(void *ctx, const struct kap_api_change *c)
+{
+    return kap_board_recall(ctx, &c->alert) > 0;
+}
+
+void kap_console_recall(struct kap_console *c, struct kap_board *board)
+{
+    const struct kap_board_alert nothing = { .topics = { kap_sym_empty }, .id = KAP_STR("") };
+    kap_board_lock(board);
+    if (kap_board_recall(board, &nothing) > 0)
+        read_history(c, &(struct kap_api_history_query){ .to_ns = INT64_MAX }, board, recall, NULL);
+    kap_board_unlock(board);
+}
+
+static int64_t known_since(void *ctx)
+{
+    const struct kap_console *c = ctx;
+    return c->journal ? kap_journal_oldest(c->journal) : 0;
+}
+
+/* --- statistics of tasks --- */
+
+static void keep_past(void *ctx, struct kap_str part)
+{
+    struct kap_console *c = ctx;
+    KAP_AUTO_BUF struct kap_buf record = { 0 };
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, PAST);
+    kap_buf_add(&record, part);
+    kap_journal_add(c->journal, kap_clock_wall(c->clock), kap_buf_str(&record));
+}
+
+static bool count_change(void *ctx, const struct kap_api_change *c)
+{
+    const struct kap_board_alert *a = &c->alert;
+    kap_console_past_changed(ctx, a->task, a->level, c->at_ns, a->time_ns - a->open_ns);
+    return true;
+}
+
+/* Reads the journal backwards, up to the latest complete record of the statistics. */
+static bool recall_past(void *ctx, int64_t at_ns, struct kap_str record)
+{
+    static const struct kap_api_history_query all = { .to_ns = INT64_MAX };
+    const struct kap_console *c = ctx;
+    struct kap_snap r;
+    const bool is_known = kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) == KAP_OK;
+    const uint8_t kind = is_known ? kap_snap_get_byte(&r) : 0;
+    if (kind == PAST)
+        return kap_console_past_read(c->past, r.in);
+    if (kind == MESSAGE) {
+        kap_console_past_notified(c->past, kap_snap_get_bytes(&r), at_ns);
+        return true;
+    }
+    return kap_history_read_record(&(struct kap_history_reader){ &all, c->past, count_change, NULL }, at_ns, record);
+}
+
+void kap_console_past_alert(struct kap_console *c, const struct kap_event *ev)
+{
+    kap_console_past_known(c->past, ev->task, ev->time_ns);
+}
+
+/* --- incidents --- */
+
+enum { PROBLEMS_MAX = 20000 }; /* that are read at the start */
+#define PROBLEMS_NS (7 * 24 * KAP_HOUR)
+
+struct recalling {
+    struct kap_incidents *incidents;
+    size_t n;
+};
+
+static bool recall_change(void *ctx, const struct kap_api_change *c)
+{
+    struct recalling *r = ctx;
+    r->n += kap_incidents_note(r->incidents, &c->alert);
+    return r->n < PROBLEMS_MAX;
+}
+
+static bool recall_problem(void *ctx, int64_t at_ns, struct kap_str record)
+{
+    static const struct kap_api_history_query all = { .to_ns = INT64_MAX };
+    struct recalling *r = ctx;
+    struct kap_snap in;
+    if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) == KAP_OK && kap_snap_get_byte(&in) == PROBLEM) {
+        (void)kap_incidents_unpack(r->incidents, &in.in, 1);
+        return true;
+    }
+    return kap_history_read_record(&(struct kap_history_reader){ &all, r, recall_change, NULL }, at_ns, record);
+}
+
+static void recall_problems(struct kap_console *c)
+{
+    struct recalling r = { .incidents = c->incidents };
+    if (c->journal)
+        kap_journal_read(c->journal, kap_clock_wall(c->clock) - PROBLEMS_NS, recall_problem, &r);
+}
+
+/* Called on the locator's thread. */
+static void keep_place(void *ctx, struct kap_str packed)
+{
+    struct kap_console *c = ctx;
+    struct kap_console_share *share = atomic_load(&c->share);
+    KAP_AUTO_BUF struct kap_buf record = { 0 };
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, PROBLEM);
+    kap_buf_add(&record, packed);
+    if (c->journal)
+        kap_journal_add(c->journal, kap_clock_wall(c->clock), kap_buf_str(&record));
+    if (share)
+        kap_console_share_problem(share, packed);
+}
+
+void kap_console_locate(struct kap_console *c, struct kap_engine *engine)
+{
+    const struct kap_locator_options opts = {
+        .engine = engine, .incidents = c->incidents, .clock = c->clock, .found = keep_place, .ctx = c
+    };
+    struct kap_locator *now = engine ? kap_locator_new(&opts) : NULL;
+    pthread_mutex_lock(&c->locator_lock);
+    struct kap_locator *before = c->locator;
+    c->locator = now;
+    pthread_mutex_unlock(&c->locator_lock);
+    kap_locator_free(before);
+}
+
+struct kap_incidents *kap_console_incidents(struct kap_console *c)
+{
+    return c->incidents;
+}
+
+static void note_problem(struct kap_console *c, const struct kap_board_alert *a)
+{
+    if (a->ntopics == 0 || !kap_incidents_note(c->incidents, a))
+        return;
+    pthread_mutex_lock(&c->locator_lock);
+    if (c->locator)
+        kap_locator_wake(c->locator);
+    pthread_mutex_unlock(&c->locator_lock);
+}
+
+/* --- the log --- */
+
+static void add_value(struct kap_json *j, const struct kap_kv *kv)
+{
+    kap_json_key(j, kv->key);
+    switch (kv->kind) {
+    case KAP_KV_STR: kap_json_str(j, kv->s); break;
+    case KAP_KV_FLOAT: kap_json_f64(j, kv->f); break;
+    case KAP_KV_BOOL: kap_json_bool(j, kv->i != 0); break;
+    case KAP_KV_INT:
+    case KAP_KV_DURATION:
+    case KAP_KV_END: kap_json_i64(j, kv->i); break;
+    }
+}
+
+/* Called on the thread that logs, which must not wait. */
+static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
+                    const struct kap_kv *kvs)
+{
+    static const char *const wanted[] = { "cluster", "run", "load" };
+    static const char *const levels[] = { "debug", "info", "warn", "error", "off" };
+    struct kap_console *c = ctx;
+    size_t i = 0;
+    while (i < KAP_COUNT(wanted) && strcmp(service, wanted[i]) != 0)
+        i++;
+    if (i == KAP_COUNT(wanted))
+        return;
+    KAP_AUTO_BUF struct kap_buf fields = { 0 }, record = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &fields, false);
+    kap_json_object(&j);
+    for (const struct kap_kv *kv = kvs; kv && kv->kind != KAP_KV_END; kv++)
+        add_value(&j, kv);
+    kap_json_object_end(&j);
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, NOTE);
+    kap_snap_i64(&w, time_ns); /* the time is stored, as the line is written later */
+    put(&w, kap_str(levels[level]));
+    put(&w, kap_str(msg));
+    put(&w, kap_buf_str(&fields));
+    pthread_mutex_lock(&c->notes.lock);
+    if (c->notes.n < NOTES_MAX) {
+        kap_buf_addn(&c->notes.lines, &record.n, sizeof record.n);
+        kap_buf_add(&c->notes.lines, kap_buf_str(&record));
+        c->notes.n++;
+    }
+    pthread_mutex_unlock(&c->notes.lock);
+}
+
+/* Writes the queued lines. Called on any other thread. */
+static void keep_notes(struct kap_console *c)
+{
+    pthread_mutex_lock(&c->notes.lock);
+    struct kap_buf lines = c->notes.lines;
+    c->notes.lines = (struct kap_buf){ 0 };
+    c->notes.n = 0;
+    pthread_mutex_unlock(&c->notes.lock);
+    size_t n;
+    for (size_t at = 0; at < lines.n; at += sizeof n + n) {
+        memcpy(&n, lines.p + at, sizeof n);
+        if (c->journal)
+            kap_journal_add(c->journal, kap_clock_wall(c->clock), kap_strn(lines.p + at + sizeof n, n));
+    }
+    kap_buf_done(&lines);
+}
+
+static void read_notes(void *ctx, bool (*fn)(void *fn_ctx, const struct kap_api_note *n), void *fn_ctx)
+{
+    struct kap_console *c = ctx;
+    keep_notes(c);
+    if (c->journal)
+        kap_journal_read(c->journal, 0, read_note, &(struct reading){ fn_ctx, fn });
+}
+
+/* --- the feed --- */
+
+static void text(struct kap_json *j, const char *key, struct kap_str s)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, s);
+}
+
+static void report_change(struct kap_console *c, const struct kap_board_alert *a)
+{
+    KAP_AUTO_BUF struct kap_buf entry = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &entry, false);
+    kap_json_object(&j);
+    text(&j, "topic", a->ntopics ? kap_sym_str(a->topics[0]) : KAP_STR(""));
+    text(&j, "id", a->id);
+    text(&j, "task", a->task);
+    text(&j, "level", kap_str(kap_level_name(a->level)));
+    text(&j, "previous", kap_str(kap_level_name(a->previous)));
+    text(&j, "message", a->message);
+    kap_json_object_end(&j);
+    kap_changes_add(c->changes, KAP_CHANGE_ALERTS, kap_buf_str(&entry));
+}
+
+void kap_console_defined(struct kap_console *c, bool is_silence, bool is_handler, struct kap_str id)
+{
+    if ((!is_silence && !is_handler) || !kap_changes_wanted(c->changes))
+        return;
+    KAP_AUTO_BUF struct kap_buf entry = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &entry, false);
+    kap_json_str(&j, id);
+    kap_changes_add(c->changes, is_silence ? KAP_CHANGE_SILENCES : KAP_CHANGE_HANDLERS, kap_buf_str(&entry));
+}
+
+/* --- from the board --- */
+
+void kap_console_changed(struct kap_console *c, const struct kap_board_alert *a, bool silenced, bool stored)
+{
+    struct kap_console_share *share = atomic_load(&c->share);
+    if (kap_changes_wanted(c->changes))
+        report_change(c, a);
+    note_problem(c, a);
+    if (share && !stored)
+        kap_console_share_changed(share, a);
+    if (stored)
+        kap_console_past_known(c->past, a->task, a->time_ns);
+    else
+        kap_console_past_changed(c->past, a->task, a->level, a->changed_ns, a->time_ns - a->open_ns);
+    if (stored || !c->history || a->ntopics == 0)
+        return;
+    kap_history_change(c->history, a, silenced, a->changed_ns);
+    if (!kap_console_past_is_due(c->past, a->changed_ns))
+        return;
+    kap_history_end_chapter(c->history); /* the board is locked, so there is no change in between */
+    kap_console_past_write(c->past, a->changed_ns, keep_past, c);
+}
+
+void kap_console_told(struct kap_console *c, const struct kap_board_alert *a, const struct kap_board_told *t)
+{
+    static const char *const results[] = {
+        [KAP_TOLD_SENT] = "sent", [KAP_TOLD_RETRYING] = "retrying", [KAP_TOLD_GIVEN_UP] = "given-up"
+    };
+    struct kap_console_share *share = atomic_load(&c->share);
+    if (share)
+        kap_console_share_notified(share, a, t);
+    if (!kap_changes_wanted(c->changes))
+        return;
+    KAP_AUTO_BUF struct kap_buf entry = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &entry, false);
+    kap_json_object(&j);
+    text(&j, "topic", kap_sym_str(t->topic));
+    text(&j, "id", a->id);
+    text(&j, "handler", kap_sym_str(t->handler));
+    text(&j, "result", kap_str(results[t->result]));
+    kap_json_object_end(&j);
+    kap_changes_add(c->changes, KAP_CHANGE_DELIVERIES, kap_buf_str(&entry));
+}
+
+int64_t kap_console_settled(struct kap_console *c)
+{
+    struct kap_error err;
+    const int64_t again_ms = c->history ? kap_history_tick(c->history, kap_clock_wall(c->clock)) : 0;
+    keep_notes(c);
+    kap_console_sent_flush(c->sent);
+    const bool fails = c->journal && kap_journal_flush(c->journal, &err) != KAP_OK;
+    if (fails && !c->journal_fails)
+        kap_log(KAP_LOG_WARN, "alert", "cannot write the history of alerts, it is kept in memory",
+                kap_kv_s("err", err.msg));
+    c->journal_fails = fails;
+    return again_ms;
+}
+
+/* --- handlers --- */
+
+static void keep_text(char **to, struct kap_str *view, struct kap_str s)
+{
+    if (*to && kap_str_is(s, *to)) { /* the usual case */
+        *view = kap_strn(*to, s.n);
+        return;
+    }
+    kap_free(*to);
+    *to = kap_strndup(s.p, s.n);
+    *view = kap_strn(*to, s.n);
+}
+
+static void stats_free(struct handler_stats *f)
+{
+    kap_free(f->topic);
+    kap_free(f->handler);
+    kap_free(f->answer);
+    kap_free(f->error);
+    kap_free(f);
+}
+
+void kap_console_forget(struct kap_console *c, struct kap_str topic, struct kap_str handler)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    kap_buf_add(&key, topic);
+    kap_buf_addc(&key, '\0');
+    kap_buf_add(&key, handler);
+    if (!c)
+        return;
+    pthread_mutex_lock(&c->lock);
+    struct handler_stats *f = kap_map_del(c->handlers, kap_buf_str(&key));
+    if (f && c->latest == f)
+        c->latest = NULL;
+    if (f)
+        stats_free(f);
+    pthread_mutex_unlock(&c->lock);
+}
+
+/* With the lock held. */
+static struct handler_stats *stats_of(struct kap_console *c, struct kap_str topic, struct kap_str handler)
+{
+    if (c->latest && kap_str_is(handler, c->latest->handler) && kap_str_is(topic, c->latest->topic))
+        return c->latest;
+    struct kap_buf *key = &c->scratch;
+    kap_buf_add(key, topic);
+    kap_buf_addc(key, '\0');
+    kap_buf_add(key, handler);
+    struct handler_stats *f = kap_map_get(c->handlers, kap_buf_str(key));
+    if (!f) {
+        f = KAP_NEW(struct handler_stats);
+        f->topic = kap_strndup(topic.p, topic.n);
+        f->handler = kap_strndup(handler.p, handler.n);
+        (void)kap_map_put(c->handlers, kap_buf_str(key), f);
+    }
+    kap_buf_reset(key);
+    return c->latest = f;
+}
+
+static void count(struct handler_stats *f, int64_t at_ns, bool sent)
+{
+    const int64_t number = at_ns / KAP_HOUR;
+    struct hour *h = &f->hours[number % HOURS];
+    if (h->number != number)
+        *h = (struct hour){ .number = number };
+    h->sent += sent;
+    h->given_up += !sent;
+}
+
+static struct kap_str shortened(struct kap_str s)
+{
+    return kap_strn(s.p, KAP_MIN(s.n, (size_t)ANSWER_BYTES));
+}
+
+/* With the lock held. */
+static void take_outcome(struct kap_console *c, const struct kap_dispatch_try *t, const struct kap_dispatch_outcome *o,
+                         int64_t at_ns)
+{
+    const struct kap_api_delivery d = { .topic = o->ev->topic,
+                                        .event = o->ev->id,
+                                        .handler = o->handler,
+                                        .kind = kap_str(t->kind ? t->kind : ""),
+                                        .message = shortened(o->ev->message),
+                                        .level = o->ev->level,
+                                        .time_ns = o->ev->time_ns,
+                                        .since_ns = o->born_ns,
+                                        .attempts = o->attempts,
+                                        .sent = o->verdict == KAP_SENT,
+                                        .last = { .at_ns = at_ns,
+                                                  .took_ns = t->took_ns,
+                                                  .status = (int)t->status,
+                                                  .answer = shortened(t->answer),
+                                                  .error = kap_str(o->error ? o->error : "") } };
+    struct handler_stats *f = stats_of(c, d.topic, d.handler);
+    const struct kap_str answer = d.last.answer, error = d.last.error;
+    f->last = d.last;
+    keep_text(&f->answer, &f->last.answer, answer);
+    keep_text(&f->error, &f->last.error, error);
+    f->failing_ns = d.sent ? 0 : f->failing_ns ? f->failing_ns : at_ns;
+    if (o->verdict != KAP_RETRY)
+        count(f, at_ns, d.sent);
+    int64_t ended_ns = at_ns;
+    if (o->verdict != KAP_RETRY && c->history)
+        ended_ns = kap_history_delivery(c->history, &d);
+    if (o->verdict != KAP_RETRY || o->attempts == 1) /* retries have the same text */
+        kap_console_sent_add(c->sent, t, o, ended_ns);
+}
+
+/* A message may be about thousands of alerts, most of them of few tasks. */
+static bool is_first_of_task(const struct kap_dispatch_try *t, size_t i)
+{
+    const struct kap_str task = t->outcomes[i].ev->task;
+    for (size_t k = 0; k < i; k++)
+        if (kap_str_eq(t->outcomes[k].ev->task, task))
+            return false;
+    return true;
+}
+
+/* A message about alerts of the task reached people. */
+static void count_message(struct kap_console *c, struct kap_str task, int64_t at_ns)
+{
+    kap_console_past_notified(c->past, task, at_ns);
+    if (!c->journal)
+        return;
+    KAP_AUTO_BUF struct kap_buf record = { 0 };
+    struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
+    kap_snap_byte(&w, MESSAGE);
+    kap_snap_bytes(&w, task);
+    kap_journal_add(c->journal, at_ns, kap_buf_str(&record));
+}
+
+void kap_console_tried(struct kap_console *c, const struct kap_dispatch_try *t)
+{
+    const int64_t at_ns = kap_clock_wall(c->clock);
+    pthread_mutex_lock(&c->lock);
+    for (size_t i = 0; i < t->n; i++)
+        take_outcome(c, t, &t->outcomes[i], at_ns);
+    pthread_mutex_unlock(&c->lock);
+    for (size_t i = 0; i < t->n && t->to_people; i++)
+        if (t->outcomes[i].verdict == KAP_SENT && is_first_of_task(t, i))
+            count_message(c, t->outcomes[i].ev->task, at_ns);
+}
+
+static void each_handler(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_fare *f), void *fn_ctx)
+{
+    struct kap_console *c = ctx;
+    const int64_t first = kap_clock_wall(c->clock) / KAP_HOUR - HOURS + 1;
+    size_t i = 0;
+    void *value;
+    pthread_mutex_lock(&c->lock);
+    while (kap_map_next(c->handlers, &i, NULL, &value)) {
+        const struct handler_stats *f = value;
+        struct kap_api_fare out = {
+            .topic = kap_str(f->topic), .handler = kap_str(f->handler), .last = f->last, .failing_ns = f->failing_ns
+        };
+        for (size_t h = 0; h < HOURS; h++)
+            if (f->hours[h].number >= first && f->hours[h].number < first + HOURS)
+                out.hours[f->hours[h].number - first] = (struct kap_api_hour){ f->hours[h].sent, f->hours[h].given_up };
+        fn(fn_ctx, &out);
+    }
+    pthread_mutex_unlock(&c->lock);
+}
+
+/* --- life --- */
+
+static bool count_stored(void *ctx, const struct kap_api_delivery *d)
+{
+    struct handler_stats *f = stats_of(ctx, d->topic, d->handler);
+    count(f, d->last.at_ns, d->sent);
+    if (f->last.at_ns)
+        return true; /* the newest record is read first */
+    f->last = d->last;
+    keep_text(&f->answer, &f->last.answer, d->last.answer);
+    keep_text(&f->error, &f->last.error, d->last.error);
+    f->failing_ns = d->sent ? 0 : d->last.at_ns;
+    return true;
+}
+
+struct kap_console *kap_console_new(const struct kap_config *config, const struct kap_clock *clock,
+                                    const char *data_dir)
+{
+    const struct kap_config_alert *alert = kap_config_section(config, "alert");
+    struct kap_console *c = KAP_NEW(struct kap_console);
+    struct kap_error err;
+    c->clock = clock;
+    c->handlers = kap_map_new();
+    c->changes = kap_changes_new();
+    pthread_mutex_init(&c->lock, NULL);
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/history", data_dir);
+    const struct kap_journal_options journal = { .folder = folder,
+                                                 .most_bytes = (uint64_t)KAP_MAX(alert->history_size, 0),
+                                                 .age_ns = alert->history_age_ns };
+    if (alert->history_size > 0 && kap_journal_open(&journal, &c->journal, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "alert", "cannot open the history of alerts", kap_kv_s("err", err.msg));
+    KAP_AUTO_FREE char *texts = kap_asprintf("%s/sent", folder);
+    if (c->journal)
+        c->sent = kap_console_sent_new(texts, (uint64_t)alert->history_size / 4, alert->history_age_ns);
+    c->past = kap_console_past_new();
+    c->incidents = kap_incidents_new();
+    pthread_mutex_init(&c->locator_lock, NULL);
+    if (c->journal) {
+        c->history = kap_history_new(c->journal);
+        kap_journal_read(c->journal, 0, recall_past, c);
+    }
+    pthread_mutex_init(&c->notes.lock, NULL);
+    kap_log_keep(on_line, c);
+    const int64_t now_ns = kap_clock_wall(clock);
+    read_history(c, &(struct kap_api_history_query){ .from_ns = now_ns - HOURS * KAP_HOUR, .to_ns = INT64_MAX }, c,
+                 NULL, count_stored);
+    recall_problems(c);
+    return c;
+}
+
+void kap_console_free(struct kap_console *c)
+{
+    if (!c)
+        return;
+    size_t i = 0;
+    void *value;
+    kap_log_keep(NULL, NULL);
+    keep_notes(c);
+    kap_history_free(c->history);
+    if (c->journal)
+        kap_console_past_write(c->past, kap_clock_wall(c->clock), keep_past, c);
+    kap_console_past_free(c->past);
+    kap_console_sent_free(c->sent);
+    while (kap_map_next(c->handlers, &i, NULL, &value)) {
+        stats_free(value);
+    }
+    kap_map_free(c->handlers);
+    kap_changes_free(c->changes);
+    kap_incidents_free(c->incidents);
+    pthread_mutex_destroy(&c->locator_lock);
+    kap_journal_close(c->journal);
+    kap_buf_done(&c->scratch);
+    pthread_mutex_destroy(&c->lock);
+    kap_free(c);
+}
+
+void kap_console_set_share(struct kap_console *c, struct kap_console_share *share)
+{
+    if (share)
+        kap_console_share_incidents(share, c->incidents);
+    atomic_store(&c->share, share);
+}
+
+struct kap_changes *kap_console_changes(struct kap_console *c)
+{
+    return c->changes;
+}
+
+static void read_sent(void *ctx, const struct kap_api_history_query *q,
+                      bool (*fn)(void *fn_ctx, const struct kap_api_sent *t), void *fn_ctx)
+{
+    kap_console_sent_read(((struct kap_console *)ctx)->sent, q, fn, fn_ctx);
+}
+
+static void each_past(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_past *t), void *fn_ctx)
+{
+    kap_console_past_each(((struct kap_console *)ctx)->past, fn, fn_ctx);
+}
+
+struct kap_api_history kap_console_history(struct kap_console *c)
+{
+    return (struct kap_api_history){ c, read_history, known_since, each_handler, read_notes, read_sent, each_past };
+}

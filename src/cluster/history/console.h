@@ -1,0 +1,47 @@
+/* Data for the console that other modules do not have: the history of alerts and deliveries on disk, the state of
+ * handlers, and the stream of changes. Alert events are recorded on separate threads, so that they delay no processing.
+ * Ownership: owned by the daemon; options are borrowed until freed. Threads: all. */
+#ifndef KAP_CLUSTER_HISTORY_CONSOLE_H
+#define KAP_CLUSTER_HISTORY_CONSOLE_H
+
+#include "alerts/state/board.h"
+#include "alerts/notify/dispatch.h"
+#include "api/v1/api.h"
+#include "config/config.h"
+
+struct kap_console;
+struct kap_incidents; /* alerts/incidents/incidents.h */
+
+/* If the history cannot be opened, this is logged, and there is no history. */
+struct kap_console *kap_console_new(const struct kap_config *config, const struct kap_clock *clock,
+                                    const char *data_dir);
+void kap_console_free(struct kap_console *c); /* NULL is fine */
+/* At the start, after the board has loaded the stored states: sets since when alerts have their levels. */
+void kap_console_recall(struct kap_console *c, struct kap_board *board);
+
+/* Called by the board, see its options. */
+void kap_console_changed(struct kap_console *c, const struct kap_board_alert *a, bool silenced, bool stored);
+void kap_console_told(struct kap_console *c, const struct kap_board_alert *a, const struct kap_board_told *t);
+void kap_console_past_alert(struct kap_console *c, const struct kap_event *ev);
+/* Returns the milliseconds until the next call; 0: none. */
+int64_t kap_console_settled(struct kap_console *c);
+/* An attempt to deliver has ended. */
+void kap_console_tried(struct kap_console *c, const struct kap_dispatch_try *t);
+/* A handler was removed. */
+void kap_console_forget(struct kap_console *c, struct kap_str topic, struct kap_str handler);
+
+/* A definition was changed, on this or another member. */
+void kap_console_defined(struct kap_console *c, bool is_silence, bool is_handler, struct kap_str id);
+
+/* `share` sends changes to the other members; NULL: they are not sent. */
+struct kap_console_share;
+void kap_console_set_share(struct kap_console *c, struct kap_console_share *share);
+
+/* From now on the places of alerts are looked for in the engine's data; NULL: not any more. */
+void kap_console_locate(struct kap_console *c, struct kap_engine *engine);
+struct kap_incidents *kap_console_incidents(struct kap_console *c);
+
+struct kap_changes *kap_console_changes(struct kap_console *c);
+struct kap_api_history kap_console_history(struct kap_console *c);
+
+#endif

@@ -1,0 +1,233 @@
+#include "cluster/history/console_past.h"
+
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "stream/runtime/snapshot.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define DAY (24 * KAP_HOUR)
+#define BRIEF_NS (5 * KAP_MINUTE)
+enum { OLDEST = 1, VERSION = 2, DAYS = KAP_API_DAYS, PART = 500, MANY_CHANGES = 20000 };
+
+struct day {
+    int64_t number; /* since the epoch */
+    uint32_t alerts, ended, brief, messages;
+};
+
+struct past {
+    uint64_t alerts;
+    int64_t last_ns;
+    struct day days[DAYS];
+};
+
+struct kap_console_past {
+    pthread_mutex_t lock;
+    struct kap_map *tasks;  /* task ID -> struct past */
+    _Atomic size_t changes; /* since the latest record; read without the lock, like the next member */
+    _Atomic int64_t written_ns;
+};
+
+/* --- counting; with the lock held --- */
+
+static struct past *past_of(struct kap_console_past *p, struct kap_str task)
+{
+    struct past *t = kap_map_get(p->tasks, task);
+    if (!t) {
+        t = KAP_NEW(struct past);
+        (void)kap_map_put(p->tasks, task, t);
+    }
+    return t;
+}
+
+/* NULL: the day is too long ago. */
+static struct day *day_of(struct past *t, int64_t number)
+{
+    struct day *d = &t->days[number % DAYS];
+    if (d->number < number)
+        *d = (struct day){ .number = number };
+    return d->number == number ? d : NULL;
+}
+
+void kap_console_past_changed(struct kap_console_past *p, struct kap_str task, enum kap_level level, int64_t at_ns,
+                              int64_t open_ns)
+{
+    if (task.n == 0 || at_ns < 0)
+        return;
+    pthread_mutex_lock(&p->lock);
+    struct past *t = past_of(p, task);
+    struct day *d = day_of(t, at_ns / DAY);
+    const bool is_over = level == KAP_LEVEL_OK;
+    atomic_store_explicit(&p->changes, p->changes + 1, memory_order_relaxed);
+    t->alerts += !is_over;
+    t->last_ns = is_over ? t->last_ns : KAP_MAX(t->last_ns, at_ns);
+    if (d) {
+        d->alerts += !is_over;
+        d->ended += is_over;
+        d->brief += is_over && open_ns < BRIEF_NS;
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+void kap_console_past_notified(struct kap_console_past *p, struct kap_str task, int64_t at_ns)
+{
+    if (task.n == 0 || at_ns < 0)
+        return;
+    pthread_mutex_lock(&p->lock);
+    struct day *d = day_of(past_of(p, task), at_ns / DAY);
+    if (d)
+        d->messages++;
+    pthread_mutex_unlock(&p->lock);
+}
+
+void kap_console_past_known(struct kap_console_past *p, struct kap_str task, int64_t at_ns)
+{
+    if (task.n == 0)
+        return;
+    pthread_mutex_lock(&p->lock);
+    struct past *t = past_of(p, task);
+    t->alerts = KAP_MAX(t->alerts, (uint64_t)1);
+    t->last_ns = KAP_MAX(t->last_ns, at_ns);
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* --- storing --- */
+
+bool kap_console_past_is_due(struct kap_console_past *p, int64_t now_ns)
+{
+    if (!p->written_ns)
+        p->written_ns = now_ns;
+    return p->changes >= MANY_CHANGES || now_ns - p->written_ns > DAY;
+}
+
+static void write_one(struct kap_snap *w, struct kap_str task, const struct past *t)
+{
+    kap_snap_bytes(w, task);
+    kap_snap_u64(w, t->alerts);
+    kap_snap_i64(w, t->last_ns);
+    uint8_t n = 0;
+    for (size_t i = 0; i < DAYS; i++)
+        n += t->days[i].number != 0;
+    kap_snap_byte(w, n);
+    for (size_t i = 0; i < DAYS; i++) {
+        const struct day *d = &t->days[i];
+        if (!d->number)
+            continue;
+        kap_snap_i64(w, d->number);
+        kap_snap_u64(w, d->alerts);
+        kap_snap_u64(w, d->ended);
+        kap_snap_u64(w, d->brief);
+        kap_snap_u64(w, d->messages);
+    }
+}
+
+void kap_console_past_write(struct kap_console_past *p, int64_t now_ns, void (*fn)(void *ctx, struct kap_str part),
+                            void *ctx)
+{
+    KAP_AUTO_BUF struct kap_buf part = { 0 };
+    struct kap_str task;
+    void *value;
+    size_t i = 0, n = 0;
+    pthread_mutex_lock(&p->lock);
+    struct kap_snap w = kap_snap_writer(&part, VERSION);
+    kap_snap_byte(&w, true); /* marks the first part */
+    while (kap_map_next(p->tasks, &i, &task, &value)) {
+        if (n == PART) {
+            fn(ctx, kap_buf_str(&part));
+            kap_buf_reset(&part);
+            w = kap_snap_writer(&part, VERSION);
+            kap_snap_byte(&w, false);
+            n = 0;
+        }
+        write_one(&w, task, value);
+        n++;
+    }
+    fn(ctx, kap_buf_str(&part));
+    p->changes = 0;
+    p->written_ns = now_ns;
+    pthread_mutex_unlock(&p->lock);
+}
+
+static void read_one(struct kap_console_past *p, struct kap_snap *r)
+{
+    const struct kap_str task = kap_snap_get_bytes(r);
+    const uint64_t alerts = kap_snap_get_u64(r);
+    const int64_t last_ns = kap_snap_get_i64(r);
+    if (r->bad)
+        return;
+    struct past *t = past_of(p, task);
+    t->alerts += alerts;
+    t->last_ns = KAP_MAX(t->last_ns, last_ns);
+    for (uint8_t n = kap_snap_get_byte(r); n > 0 && !r->bad; n--) {
+        struct day old = { .number = kap_snap_get_i64(r) };
+        old.alerts = (uint32_t)kap_snap_get_u64(r);
+        old.ended = (uint32_t)kap_snap_get_u64(r);
+        old.brief = (uint32_t)kap_snap_get_u64(r);
+        old.messages = r->version > 1 ? (uint32_t)kap_snap_get_u64(r) : 0;
+        struct day *d = old.number > 0 ? day_of(t, old.number) : NULL;
+        if (!d)
+            continue;
+        d->alerts += old.alerts;
+        d->ended += old.ended;
+        d->brief += old.brief;
+        d->messages += old.messages;
+    }
+}
+
+bool kap_console_past_read(struct kap_console_past *p, struct kap_str part)
+{
+    struct kap_snap r;
+    if (kap_snap_reader_since(&r, part, OLDEST, VERSION, NULL) != KAP_OK)
+        return true;
+    const bool is_first = kap_snap_get_byte(&r);
+    pthread_mutex_lock(&p->lock);
+    while (r.in.n && !r.bad)
+        read_one(p, &r);
+    pthread_mutex_unlock(&p->lock);
+    return !is_first;
+}
+
+/* --- queries --- */
+
+void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, const struct kap_api_past *t), void *ctx)
+{
+    size_t i = 0;
+    void *value;
+    struct kap_api_past out;
+    pthread_mutex_lock(&p->lock);
+    while (kap_map_next(p->tasks, &i, &out.task, &value)) {
+        const struct past *t = value;
+        out.alerts = t->alerts;
+        out.last_ns = t->last_ns;
+        for (size_t d = 0; d < DAYS; d++)
+            out.days[d] = (struct kap_api_day){ t->days[d].number, t->days[d].alerts, t->days[d].ended,
+                                                t->days[d].brief, t->days[d].messages };
+        fn(ctx, &out);
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* --- life --- */
+
+struct kap_console_past *kap_console_past_new(void)
+{
+    struct kap_console_past *p = KAP_NEW(struct kap_console_past);
+    pthread_mutex_init(&p->lock, NULL);
+    p->tasks = kap_map_new();
+    return p;
+}
+
+void kap_console_past_free(struct kap_console_past *p)
+{
+    size_t i = 0;
+    void *value;
+    if (!p)
+        return;
+    while (kap_map_next(p->tasks, &i, NULL, &value))
+        kap_free(value);
+    kap_map_free(p->tasks);
+    pthread_mutex_destroy(&p->lock);
+    kap_free(p);
+}

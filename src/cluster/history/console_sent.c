@@ -1,0 +1,179 @@
+#include "cluster/history/console_sent.h"
+
+#include "base/data/binary.h"
+#include "base/duration.h"
+#include "base/json.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "storage/journal.h"
+
+enum { RECORD_VERSION = 1 };
+enum { MOST_A_SECOND = 100 }; /* if there are more, their texts are mostly similar */
+enum form { TEXT, EVENT };    /* the binary form of an event takes a quarter of its JSON */
+
+struct kap_console_sent {
+    struct kap_journal *journal;
+    bool fails;            /* the last flush failed, which was logged */
+    struct kap_buf record; /* scratch */
+    int64_t second;
+    unsigned in_second;
+};
+
+/* --- writing --- */
+
+static void write_event_json(const struct kap_event *ev, struct kap_buf *out)
+{
+    struct kap_json j;
+    kap_json_init(&j, out, false);
+    kap_event_json(ev, &j);
+}
+
+/* Writes everything except the text, which is the rest of the record. */
+static void write_head(struct kap_buf *out, const struct kap_dispatch_outcome *o, struct kap_str to_whom,
+                       int64_t ended_ns, enum form form, size_t bytes)
+{
+    const struct kap_str strings[] = { o->ev->topic, o->ev->id, o->handler, to_whom };
+    size_t room = 2 + (KAP_COUNT(strings) + 3) * KAP_U64_BYTES;
+    for (size_t i = 0; i < KAP_COUNT(strings); i++)
+        room += strings[i].n;
+    char *to = kap_buf_reserve(out, room);
+    *to++ = RECORD_VERSION;
+    *to++ = (char)form;
+    for (size_t i = 0; i < KAP_COUNT(strings); i++)
+        to = kap_put_str(to, strings[i]);
+    to = kap_put_i64(to, ended_ns);
+    to = kap_put_i64(to, o->ev->time_ns);
+    to = kap_put_u64(to, bytes);
+    out->n = (size_t)(to - out->p);
+}
+
+static void write_text(struct kap_buf *out, const struct kap_dispatch_outcome *o, struct kap_str to_whom,
+                       int64_t ended_ns, struct kap_str text, size_t bytes)
+{
+    kap_buf_reset(out);
+    write_head(out, o, to_whom, ended_ns, TEXT, bytes);
+    kap_buf_add(out, text);
+}
+
+static bool is_one_of_few(struct kap_console_sent *s, int64_t now_ns)
+{
+    if (now_ns / KAP_S != s->second) {
+        s->second = now_ns / KAP_S;
+        s->in_second = 0;
+    }
+    return s->in_second++ < MOST_A_SECOND;
+}
+
+/* Called for every notification, so an event is encoded directly into the record. */
+void kap_console_sent_add(struct kap_console_sent *s, const struct kap_dispatch_try *t,
+                          const struct kap_dispatch_outcome *o, int64_t ended_ns)
+{
+    if (!s || (!t->sent.bytes && !t->sent.is_event) || !is_one_of_few(s, ended_ns))
+        return;
+    struct kap_buf *record = &s->record;
+    if (t->sent.is_event) {
+        kap_buf_reset(record);
+        write_head(record, o, t->sent.to, ended_ns, EVENT, 0);
+        kap_event_encode(o->ev, record);
+    } else {
+        write_text(record, o, t->sent.to, ended_ns, t->sent.text, t->sent.bytes);
+    }
+    if (t->sent.is_event && record->n > 2 * KAP_SENT_BYTES) { /* a window of data: its beginning is enough */
+        KAP_AUTO_BUF struct kap_buf json = { 0 };
+        write_event_json(o->ev, &json);
+        write_text(record, o, t->sent.to, ended_ns, kap_sent_cut(kap_buf_str(&json)), json.n);
+    }
+    kap_journal_add(s->journal, ended_ns, kap_buf_str(record));
+}
+
+void kap_console_sent_flush(struct kap_console_sent *s)
+{
+    struct kap_error err;
+    if (!s)
+        return;
+    const bool fails = kap_journal_flush(s->journal, &err) != KAP_OK;
+    if (fails && !s->fails)
+        kap_log(KAP_LOG_WARN, "alert", "cannot write the texts of notifications, they are kept in memory",
+                kap_kv_s("err", err.msg));
+    s->fails = fails;
+}
+
+/* --- reading --- */
+
+struct reading {
+    const struct kap_api_history_query *q;
+    bool (*fn)(void *ctx, const struct kap_api_sent *t);
+    void *ctx;
+};
+
+static bool fits(struct kap_str wanted, struct kap_str text)
+{
+    return wanted.n == 0 || kap_str_eq(wanted, text);
+}
+
+static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
+{
+    const struct reading *rd = ctx;
+    struct kap_reader r = { .in = record };
+    struct kap_event *ev;
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    if (kap_get_byte(&r, "version") != RECORD_VERSION)
+        return true;
+    const uint8_t form = kap_get_byte(&r, "form");
+    struct kap_api_sent t = { .topic = kap_get_bytes(&r, "topic") };
+    t.event = kap_get_bytes(&r, "event");
+    t.handler = kap_get_bytes(&r, "handler");
+    if (!fits(rd->q->topic, t.topic) || !fits(rd->q->event, t.event) || !fits(rd->q->handler, t.handler))
+        return true;
+    t.to = kap_get_bytes(&r, "to");
+    t.ended_ns = kap_get_i64(&r, "end");
+    t.time_ns = kap_get_i64(&r, "time");
+    t.bytes = kap_get_u64(&r, "bytes");
+    t.text = r.in;
+    if (r.bad)
+        return true;
+    if (form == EVENT) {
+        if (kap_event_decode(t.text, &ev, &err) != KAP_OK)
+            return true;
+        write_event_json(ev, &json);
+        kap_event_unref(ev);
+        t.bytes = json.n;
+        t.text = kap_sent_cut(kap_buf_str(&json));
+    }
+    return rd->fn(rd->ctx, &t);
+}
+
+void kap_console_sent_read(struct kap_console_sent *s, const struct kap_api_history_query *q,
+                           bool (*fn)(void *ctx, const struct kap_api_sent *t), void *ctx)
+{
+    struct reading rd = { q, fn, ctx };
+    if (s)
+        kap_journal_read(s->journal, q->from_ns, read_record, &rd);
+}
+
+/* --- life --- */
+
+struct kap_console_sent *kap_console_sent_new(const char *folder, uint64_t most_bytes, int64_t age_ns)
+{
+    const struct kap_journal_options options = { .folder = folder, .most_bytes = most_bytes, .age_ns = age_ns };
+    struct kap_journal *journal;
+    struct kap_error err;
+    if (kap_journal_open(&options, &journal, &err) != KAP_OK) {
+        kap_log(KAP_LOG_ERROR, "alert", "cannot open the texts of notifications, they are not stored",
+                kap_kv_s("err", err.msg));
+        return NULL;
+    }
+    struct kap_console_sent *s = KAP_NEW(struct kap_console_sent);
+    s->journal = journal;
+    return s;
+}
+
+void kap_console_sent_free(struct kap_console_sent *s)
+{
+    if (!s)
+        return;
+    kap_journal_close(s->journal);
+    kap_buf_done(&s->record);
+    kap_free(s);
+}

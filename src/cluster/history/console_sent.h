@@ -1,0 +1,22 @@
+/* The texts of sent notifications. They have a journal of their own, as texts are large and would displace the rest of
+ * the history. Ownership: the caller's. Threads: adding from one at a time; all else from any. */
+#ifndef KAP_CLUSTER_HISTORY_CONSOLE_SENT_H
+#define KAP_CLUSTER_HISTORY_CONSOLE_SENT_H
+
+#include "alerts/notify/dispatch.h"
+#include "api/v1/api.h"
+
+struct kap_console_sent;
+
+/* NULL: the folder cannot be used; the error is logged. */
+struct kap_console_sent *kap_console_sent_new(const char *folder, uint64_t most_bytes, int64_t age_ns);
+void kap_console_sent_free(struct kap_console_sent *s); /* NULL is fine, here and below */
+/* Adds the text of an attempt. It is found by `ended_ns`, the time at which the attempt ended. */
+void kap_console_sent_add(struct kap_console_sent *s, const struct kap_dispatch_try *t,
+                          const struct kap_dispatch_outcome *o, int64_t ended_ns);
+void kap_console_sent_flush(struct kap_console_sent *s);
+/* The newest first, until fn returns false. */
+void kap_console_sent_read(struct kap_console_sent *s, const struct kap_api_history_query *q,
+                           bool (*fn)(void *ctx, const struct kap_api_sent *t), void *ctx);
+
+#endif

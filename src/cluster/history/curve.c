@@ -1,0 +1,83 @@
+#include "cluster/history/curve.h"
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "stream/engine/engine.h"
+
+#include <pthread.h>
+
+struct count {
+    int64_t at_ns, points;
+};
+
+struct kap_curve {
+    uv_timer_t timer;
+    struct kap_engine *engine;
+    pthread_mutex_t lock;
+    struct count v[KAP_API_CURVE]; /* a ring with one value every KAP_API_CURVE_S seconds */
+    size_t n;
+};
+
+static struct count count_now(const struct kap_curve *c)
+{
+    struct kap_engine_stats st;
+    kap_engine_stats(c->engine, &st);
+    return (struct count){ kap_clock_mono(&kap_clock_system), st.points };
+}
+
+static void take(struct kap_curve *c)
+{
+    const struct count now = count_now(c);
+    pthread_mutex_lock(&c->lock);
+    c->v[c->n++ % KAP_API_CURVE] = now;
+    pthread_mutex_unlock(&c->lock);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    take(timer->data);
+}
+
+static double rate(struct count from, struct count to)
+{
+    return (double)(to.points - from.points) * (double)KAP_S / (double)KAP_MAX(to.at_ns - from.at_ns, KAP_MS);
+}
+
+size_t kap_curve_read(void *curve, double ret[KAP_API_CURVE])
+{
+    struct kap_curve *c = curve;
+    const struct count now = count_now(c);
+    size_t n = 0;
+    pthread_mutex_lock(&c->lock);
+    for (size_t i = c->n > KAP_API_CURVE ? c->n - KAP_API_CURVE : 0; i < c->n; i++)
+        ret[n++] = rate(c->v[i % KAP_API_CURVE], i + 1 < c->n ? c->v[(i + 1) % KAP_API_CURVE] : now);
+    pthread_mutex_unlock(&c->lock);
+    return n;
+}
+
+struct kap_curve *kap_curve_new(struct kap_loop *loop, struct kap_engine *engine)
+{
+    struct kap_curve *c = KAP_NEW(struct kap_curve);
+    c->engine = engine;
+    pthread_mutex_init(&c->lock, NULL);
+    uv_timer_init(kap_loop_uv(loop), &c->timer);
+    c->timer.data = c;
+    take(c);
+    uv_timer_start(&c->timer, on_timer, KAP_API_CURVE_S * 1000, KAP_API_CURVE_S * 1000);
+    return c;
+}
+
+void kap_curve_close(struct kap_curve *c)
+{
+    if (c)
+        uv_close((uv_handle_t *)&c->timer, NULL);
+}
+
+void kap_curve_free(struct kap_curve *c)
+{
+    if (!c)
+        return;
+    pthread_mutex_destroy(&c->lock);
+    kap_free(c);
+}

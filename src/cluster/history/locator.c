@@ -1,0 +1,302 @@
+#include "cluster/history/locator.h"
+
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "stream/engine/watched.h"
+#include "alerts/incidents/inventory.h"
+
+#include <pthread.h>
+
+#define SURVEY_NS (4 * KAP_MINUTE) /* silent series stay in the engine's cache for at least 5 minutes */
+#define GATHER_NS (50 * KAP_MS)    /* alerts that begin together are looked at together; longer if that takes long, */
+#define GATHER_MAX_NS \
+    (250 * KAP_MS)              /* but a message about many alerts, which leaves after a second, names their place */
+#define COUNTED_NS (10 * KAP_S) /* how long the number of hosts of a task is used again */
+/* BUSY: the part of the time, 1 in 10, that the work may take. */
+enum { BUSY = 10, HOSTS_MAX = 200000, LEAST = 3 };
+
+struct watched { /* the hosts of a task */
+    int64_t at_ns;
+    uint32_t hosts;
+    struct kap_map *places; /* number of hosts by tag and value, as a pointer */
+};
+
+struct kap_locator {
+    struct kap_locator_options opts;
+    pthread_mutex_t lock;
+    pthread_cond_t wake;
+    bool is_wanted, ending;
+    pthread_t thread;
+    bool has_thread;
+    /* the thread's own */
+    struct kap_inventory *inventory;
+    struct kap_map *watched; /* by task and tag */
+    struct kap_buf key;
+    int64_t surveyed_ns, survey_took_ns;
+};
+
+/* --- surveys --- */
+
+static void add_series(void *ctx, const struct kap_tags *tags)
+{
+    kap_inventory_add(((struct kap_locator *)ctx)->inventory, tags);
+}
+
+static void end_survey(void *ctx)
+{
+    struct kap_locator *l = ctx;
+    kap_inventory_end(l->inventory, kap_clock_mono(l->opts.clock));
+}
+
+static void survey(struct kap_locator *l)
+{
+    const int64_t begun_ns = kap_clock_mono(l->opts.clock);
+    kap_inventory_begin(l->inventory);
+    kap_engine_each_series(l->opts.engine, add_series, end_survey, l);
+    l->surveyed_ns = kap_clock_mono(l->opts.clock);
+    l->survey_took_ns = l->surveyed_ns - begun_ns;
+}
+
+static int64_t until_survey(const struct kap_locator *l)
+{
+    return l->surveyed_ns + SURVEY_NS - kap_clock_mono(l->opts.clock);
+}
+
+static bool may_survey(const struct kap_locator *l)
+{
+    return kap_clock_mono(l->opts.clock) - l->surveyed_ns >= KAP_MAX(BUSY * l->survey_took_ns, KAP_S);
+}
+
+/* --- the hosts that a task watches --- */
+
+struct hosts {
+    const struct kap_sym *tag;
+    struct kap_map *all; /* a set */
+};
+
+static bool add_host(void *ctx, const struct kap_tags *group)
+{
+    const struct hosts *h = ctx;
+    const struct kap_str *name = kap_tags_get(group, h->tag);
+    if (name && name->n && kap_map_len(h->all) < HOSTS_MAX && !kap_map_get(h->all, *name))
+        (void)kap_map_put(h->all, *name, (void *)1);
+    return true;
+}
+
+static struct kap_str key_of(struct kap_buf *b, struct kap_str a, struct kap_str c)
+{
+    kap_buf_reset(b);
+    kap_buf_add(b, a);
+    kap_buf_addc(b, '\0');
+    kap_buf_add(b, c);
+    return kap_buf_str(b);
+}
+
+static uint32_t hosts_at(const struct kap_map *places, struct kap_str place)
+{
+    return (uint32_t)(uintptr_t)kap_map_get(places, place);
+}
+
+static void count_places(struct kap_locator *l, struct watched *w, const struct hosts *h)
+{
+    size_t i = 0;
+    struct kap_str host;
+    while (kap_map_next(h->all, &i, &host, NULL)) {
+        const struct kap_tags *tags = kap_inventory_find(l->inventory, h->tag, host);
+        for (uint32_t t = 0; tags && t < tags->n; t++) {
+            const struct kap_str place = key_of(&l->key, kap_sym_str(tags->v[t].key), tags->v[t].val);
+            (void)kap_map_put(w->places, place, (void *)((uintptr_t)hosts_at(w->places, place) + 1));
+        }
+    }
+}
+
+static void free_watched(struct watched *w)
+{
+    kap_map_free(w->places);
+    kap_free(w);
+}
+
+/* NULL: the task does not run here. */
+static const struct watched *watched_by(struct kap_locator *l, const struct kap_sym *task, const struct kap_sym *tag)
+{
+    const int64_t now_ns = kap_clock_mono(l->opts.clock);
+    struct watched *w = kap_map_get(l->watched, key_of(&l->key, kap_sym_str(task), kap_sym_str(tag)));
+    if (w && now_ns - w->at_ns < COUNTED_NS && w->at_ns >= l->surveyed_ns)
+        return w;
+    struct hosts hosts = { tag, kap_map_new() };
+    const struct kap_watched which = { .node = KAP_STR(""), .fits = add_host, .ctx = &hosts };
+    size_t groups;
+    if (kap_engine_watched(l->opts.engine, kap_sym_str(task), &which, &groups, NULL) != KAP_OK) {
+        kap_map_free(hosts.all);
+        return NULL;
+    }
+    struct watched *now = KAP_NEW(struct watched);
+    *now = (struct watched){ now_ns, (uint32_t)kap_map_len(hosts.all), kap_map_new() };
+    count_places(l, now, &hosts);
+    kap_map_free(hosts.all);
+    w = kap_map_put(l->watched, key_of(&l->key, kap_sym_str(task), kap_sym_str(tag)), now);
+    if (w)
+        free_watched(w);
+    return now;
+}
+
+static void forget_watched(struct kap_locator *l, bool all)
+{
+    const int64_t now_ns = kap_clock_mono(l->opts.clock);
+    size_t i = 0;
+    struct kap_str key;
+    void *w;
+    while (kap_map_next(l->watched, &i, &key, &w)) {
+        if (!all && now_ns - ((const struct watched *)w)->at_ns < COUNTED_NS)
+            continue;
+        (void)kap_map_del(l->watched, key);
+        free_watched(w);
+    }
+}
+
+/* --- new problems --- */
+
+struct found {
+    struct kap_arena *arena;
+    struct kap_problem *v;
+    size_t n, cap;
+};
+
+static void add_problem(void *ctx, const struct kap_problem *p)
+{
+    struct found *f = ctx;
+    KAP_GROW(f->v, f->cap, f->n + 1);
+    struct kap_problem *copy = &f->v[f->n++];
+    *copy = *p;
+    copy->id = kap_arena_str(f->arena, p->id);
+    copy->host = kap_arena_str(f->arena, p->host);
+    copy->by = copy->note = KAP_STR("");
+    copy->by_ns = 0; /* its end, if there is one, was reported to all */
+    copy->places = NULL;
+    copy->nplaces = 0;
+}
+
+static bool has_unknown(struct kap_locator *l, const struct found *f)
+{
+    bool is_new = false;
+    for (size_t i = 0; i < f->n; i++)
+        is_new |= kap_inventory_add_tag(l->inventory, f->v[i].host_tag) ||
+                  !kap_inventory_find(l->inventory, f->v[i].host_tag, f->v[i].host);
+    return is_new;
+}
+
+/* Places with few hosts, and those where all hosts are, are none. Returns the problem in binary form; "": its task does not
+ * run here. */
+static struct kap_str locate(struct kap_locator *l, struct kap_problem *p, struct kap_arena *arena)
+{
+    struct kap_place places[KAP_PROBLEM_PLACES];
+    const struct watched *w = watched_by(l, p->task, p->host_tag);
+    const struct kap_tags *tags = kap_inventory_find(l->inventory, p->host_tag, p->host);
+    if (!w || w->hosts == 0)
+        return KAP_STR("");
+    p->hosts = w->hosts;
+    p->places = places;
+    for (uint32_t i = 0; tags && i < tags->n && p->nplaces < KAP_PROBLEM_PLACES; i++) {
+        const struct kap_str tag = kap_sym_str(tags->v[i].key), value = tags->v[i].val;
+        const uint32_t hosts = hosts_at(w->places, key_of(&l->key, tag, value));
+        if (hosts >= LEAST && hosts < w->hosts)
+            places[p->nplaces++] = (struct kap_place){ tag, value, hosts };
+    }
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    kap_problem_pack(p, &packed);
+    return kap_arena_str(arena, kap_buf_str(&packed));
+}
+
+static void locate_new(struct kap_locator *l)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct found f = { .arena = arena };
+    size_t n = 0;
+    kap_incidents_unplaced(l->opts.incidents, add_problem, &f);
+    if (f.n && has_unknown(l, &f) && may_survey(l))
+        survey(l);
+    struct kap_str *packed = KAP_ARENA_ARRAY(arena, struct kap_str, f.n + 1);
+    for (size_t i = 0; i < f.n; i++) {
+        packed[n] = locate(l, &f.v[i], arena);
+        n += packed[n].n > 0;
+    }
+    (void)kap_incidents_unpack(l->opts.incidents, packed, n);
+    for (size_t i = 0; i < n; i++)
+        l->opts.found(l->opts.ctx, packed[i]);
+    kap_free(f.v);
+    forget_watched(l, false);
+}
+
+/* --- the thread --- */
+
+static void *work(void *arg)
+{
+    struct kap_locator *l = arg;
+    int64_t took_ns = 0;
+    pthread_mutex_lock(&l->lock);
+    while (!l->ending) {
+        if (!l->is_wanted)
+            (void)kap_cond_wait_for(&l->wake, &l->lock, KAP_MAX(until_survey(l), 1));
+        const bool is_wanted = l->is_wanted;
+        if (is_wanted && !l->ending)
+            (void)kap_cond_wait_for(&l->wake, &l->lock, KAP_MAX(GATHER_NS, KAP_MIN(BUSY * took_ns, GATHER_MAX_NS)));
+        l->is_wanted = false;
+        if (l->ending)
+            break;
+        pthread_mutex_unlock(&l->lock);
+        const int64_t begun_ns = kap_clock_mono(l->opts.clock);
+        if (is_wanted)
+            locate_new(l);
+        if (until_survey(l) <= 0)
+            survey(l);
+        took_ns = kap_clock_mono(l->opts.clock) - begun_ns;
+        pthread_mutex_lock(&l->lock);
+    }
+    pthread_mutex_unlock(&l->lock);
+    return NULL;
+}
+
+void kap_locator_wake(struct kap_locator *l)
+{
+    pthread_mutex_lock(&l->lock);
+    if (!l->is_wanted)
+        pthread_cond_signal(&l->wake);
+    l->is_wanted = true;
+    pthread_mutex_unlock(&l->lock);
+}
+
+struct kap_locator *kap_locator_new(const struct kap_locator_options *opts)
+{
+    struct kap_locator *l = KAP_NEW(struct kap_locator);
+    l->opts = *opts;
+    l->surveyed_ns = kap_clock_mono(opts->clock); /* there are no series yet */
+    l->inventory = kap_inventory_new();
+    l->watched = kap_map_new();
+    l->is_wanted = true; /* problems of the time before the start */
+    pthread_mutex_init(&l->lock, NULL);
+    pthread_cond_init(&l->wake, NULL);
+    l->has_thread = kap_thread_start(&l->thread, "alert places", work, l) ==
+                    0; /* else incidents are about single hosts */
+    return l;
+}
+
+void kap_locator_free(struct kap_locator *l)
+{
+    if (!l)
+        return;
+    pthread_mutex_lock(&l->lock);
+    l->ending = true;
+    pthread_cond_signal(&l->wake);
+    pthread_mutex_unlock(&l->lock);
+    if (l->has_thread)
+        pthread_join(l->thread, NULL);
+    forget_watched(l, true);
+    kap_map_free(l->watched);
+    kap_inventory_free(l->inventory);
+    kap_buf_done(&l->key);
+    pthread_mutex_destroy(&l->lock);
+    pthread_cond_destroy(&l->wake);
+    kap_free(l);
+}

@@ -1,0 +1,10 @@
+sources += files(
+    'console.c',
+    'console_past.c',
+    'console_sent.c',
+    'console_share.c',
+    'curve.c',
+    'history.c',
+    'history_single.c',
+    'locator.c',
+)

@@ -1,0 +1,136 @@
+/* The addresses at which others reach this member, and this one reaches them. What is learned from connections is
+ * sent to all members that need it. */
+#include "cluster/membership/cluster_impl.h"
+
+#include "base/mem.h"
+#include "net/gossip/addr.h"
+
+#include <strings.h>
+
+unsigned kap_cluster_fixed_addresses(const struct kap_cluster *c)
+{
+    const struct kap_config_cluster *cluster = kap_config_section(c->opts.config, "cluster");
+    const struct kap_config_rpc *rpc = kap_config_section(c->opts.config, "rpc");
+    const struct kap_config_http *http = kap_config_section(c->opts.config, "http");
+    return (cluster->advertise_address.n ? KAP_FIXED_GOSSIP : 0U) | (rpc->advertise_address.n ? KAP_FIXED_RPC : 0U) |
+           (http->advertise_address.n ? KAP_FIXED_API : 0U);
+}
+
+static bool update(struct kap_buf *to, struct kap_str from)
+{
+    if (kap_str_eq(kap_buf_str(to), from))
+        return false;
+    kap_buf_reset(to);
+    kap_buf_add(to, from);
+    return true;
+}
+
+void kap_cluster_announce_addresses(struct kap_cluster *c)
+{
+    const struct kap_member_info *self = kap_members_at(c->members, 0);
+    struct kap_wire_tag tags[3];
+    struct kap_error err;
+    if (!self)
+        return;
+    update(&c->gossip_address, self->gossip_address);
+    const bool rpc = update(&c->rpc_address, self->rpc_address);
+    const bool api = update(&c->api_address, self->api_address);
+    if (!rpc && !api)
+        return;
+    kap_log(KAP_LOG_INFO, "cluster", "others reach this member at", kap_kv_n("rpc", self->rpc_address),
+            kap_kv_n("api", self->api_address));
+    kap_rpc_net_set_advertise(c->rpc, self->rpc_address);
+    if (kap_gossip_set_tags(c->gossip, tags, kap_cluster_gossip_tags(c, tags), &err) != KAP_OK)
+        kap_log(KAP_LOG_WARN, "cluster", "the addresses are too long for gossip", kap_kv_s("err", err.msg));
+}
+
+/* The list has an IP address of this machine that it does not have any more. */
+static bool is_outdated(struct kap_str rpc_address)
+{
+    char host[KAP_GOSSIP_HOST_BYTES], port[KAP_GOSSIP_PORT_BYTES];
+    struct kap_swim_addr listed;
+    KAP_AUTO_FREE char *text = kap_strndup(rpc_address.p, rpc_address.n);
+    return kap_gossip_addr_split(text, host, port) && kap_gossip_addr_of_text(host, &listed) &&
+           !kap_gossip_addr_is_here(&listed);
+}
+
+void kap_cluster_follow_own_address(struct kap_cluster *c, struct kap_str member)
+{
+    char ip[KAP_IP_BYTES];
+    struct kap_swim_addr seen;
+    const struct kap_member_info *self = kap_members_at(c->members, 0);
+    if (!self || !kap_rpc_net_seen_at(c->rpc, member, ip) || !kap_gossip_addr_of_text(ip, &seen))
+        return;
+    kap_gossip_seen_at(c->gossip, ip);
+    if (!kap_gossip_addr_is_loopback(&seen) && kap_gossip_addr_is_here(&seen) && is_outdated(self->rpc_address))
+        kap_members_moved(c->members, kap_str(ip));
+}
+
+void kap_cluster_hint_address(struct kap_cluster *c, const struct kap_swim_member *seen)
+{
+    const struct kap_member_info *m = kap_members_find(c->members, kap_str(seen->name));
+    char host[KAP_GOSSIP_HOST_BYTES], port[KAP_GOSSIP_PORT_BYTES], text[KAP_SWIM_ADDR_TEXT];
+    int64_t number;
+    if (!m)
+        return;
+    KAP_AUTO_FREE char *rpc_address = kap_strndup(m->rpc_address.p, m->rpc_address.n);
+    if (!kap_gossip_addr_split(rpc_address, host, port) || !kap_str_to_i64(kap_str(port), &number))
+        return;
+    struct kap_swim_addr at = seen->addr;
+    at.port = (uint16_t)number;
+    kap_rpc_net_hint(c->rpc, kap_str(seen->name), kap_swim_addr_text(&at, text));
+}
+
+/* Where a colon stands in front of the port; all of it: there is none. */
+static size_t host_bytes(struct kap_str address)
+{
+    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
+    return colon ? (size_t)(colon - address.p) : address.n;
+}
+
+static bool runs(const struct kap_cluster *c, size_t member)
+{
+    return member == 0 || member > c->nothers || (c->others[member - 1].lives && !c->others[member - 1].presumed);
+}
+
+/* People open a page by any name of the machine: those of the other addresses count as well. */
+void kap_cluster_note_api_addresses(struct kap_cluster *c)
+{
+    kap_buf_reset(&c->api_addresses);
+    for (size_t i = 0; i < kap_members_count(c->members); i++) {
+        const struct kap_member_info *m = kap_members_at(c->members, i);
+        if (!m || m->api_address.n == 0)
+            continue;
+        const struct kap_str all[] = { m->api_address, m->rpc_address, m->gossip_address };
+        const size_t port = host_bytes(m->api_address);
+        for (size_t k = 0; k < KAP_COUNT(all); k++)
+            kap_buf_addf(&c->api_addresses, "%c%.*s%.*s ", runs(c, i) ? '+' : '-', (int)host_bytes(all[k]), all[k].p,
+                         (int)(m->api_address.n - port), m->api_address.p + port);
+    }
+}
+
+/* '+': of a member that runs; '-': of members that do not; '\0': of none. */
+static char look_up(struct kap_cluster *c, struct kap_str address)
+{
+    char found = '\0';
+    pthread_mutex_lock(&c->lock);
+    for (struct kap_str rest = kap_buf_str(&c->api_addresses); rest.n && found != '+';) {
+        const size_t n = (size_t)((const char *)memchr(rest.p, ' ', rest.n) - rest.p);
+        const struct kap_str known = kap_strn(rest.p + 1, n - 1);
+        if ((address.n == known.n || address.n == host_bytes(known)) && strncasecmp(address.p, known.p, address.n) == 0)
+            found = rest.p[0];
+        rest = kap_strn(rest.p + n + 1, rest.n - n - 1);
+    }
+    pthread_mutex_unlock(&c->lock);
+    return found;
+}
+
+bool kap_cluster_has_api_address(void *cluster, struct kap_str address)
+{
+    return look_up(cluster, address) != '\0';
+}
+
+bool kap_cluster_is_down_at(struct kap_cluster *c, struct kap_str address)
+{
+    return look_up(c, address) == '-';
+}

@@ -1,0 +1,316 @@
+/* What other threads ask of the cluster: operators' commands, the list of members, figures. */
+#include "cluster/membership/cluster_impl.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "cluster/membership/http_client.h"
+#include <jansson.h>
+#include <stdio.h>
+
+/* --- operators' commands, from other threads --- */
+
+struct kap_cluster_command { /* on the stack of the thread that waits for it */
+    struct kap_cluster *c;
+    struct kap_str argument, fingerprint, join_token;
+    bool remove;
+    kap_uuid member; /* whom it was about */
+    uint64_t token;
+    bool finished;
+    enum kap_status status;
+    struct kap_error *err;
+    struct kap_cluster_command *next;
+};
+
+void kap_cluster_command_finished(void *ctx, uint64_t token, enum kap_status status, struct kap_str member,
+                                  const struct kap_error *err)
+{
+    struct kap_cluster *c = ctx;
+    for (struct kap_cluster_command **at = &c->commands; *at; at = &(*at)->next) {
+        struct kap_cluster_command *cmd = *at;
+        if (cmd->token != token)
+            continue;
+        *at = cmd->next;
+        pthread_mutex_lock(&c->lock);
+        if (err && cmd->err)
+            *cmd->err = *err;
+        cmd->status = status;
+        snprintf(cmd->member, sizeof cmd->member, "%.*s", KAP_STR_ARG(member));
+        cmd->finished = true;
+        pthread_cond_broadcast(&c->finished);
+        pthread_mutex_unlock(&c->lock);
+        return;
+    }
+}
+
+static void command_on_loop(void *arg)
+{
+    struct kap_cluster_command *cmd = arg;
+    struct kap_cluster *c = cmd->c;
+    cmd->token = ++c->next_token;
+    cmd->next = c->commands;
+    c->commands = cmd;
+    if (cmd->remove)
+        kap_members_remove(c->members, cmd->argument, cmd->token);
+    else
+        kap_members_add_with_token(c->members, cmd->argument, cmd->fingerprint, cmd->join_token, cmd->token);
+    kap_cluster_touch(c);
+}
+
+static enum kap_status run_command(struct kap_cluster_command *cmd)
+{
+    struct kap_cluster *c = cmd->c;
+    if (!kap_loop_call(c->opts.loop, command_on_loop, cmd))
+        return kap_fail(cmd->err, KAP_ESTATE, "the server is shutting down");
+    pthread_mutex_lock(&c->lock);
+    while (!cmd->finished)
+        pthread_cond_wait(&c->finished, &c->lock);
+    pthread_mutex_unlock(&c->lock);
+    return cmd->status;
+}
+
+/* --- what the API shows --- */
+
+struct listing {
+    struct kap_cluster *c;
+    struct kap_arena *arena;
+    struct kap_api_member members[KAP_MEMBERS_MAX];
+    size_t n;
+    bool initialized;
+};
+
+const char *kap_cluster_status_of(const struct kap_cluster *c, const struct kap_member_info *m)
+{
+    const struct kap_swim_member *s = kap_cluster_seen(c, m->id);
+    if (s)
+        return kap_swim_status_name(s->status);
+    return kap_rpc_net_linked(c->rpc, kap_str(m->id)) ? "alive" : "failed";
+}
+
+static void list_on_loop(void *arg)
+{
+    char shown[KAP_FINGERPRINT_BYTES];
+    struct listing *l = arg;
+    const struct kap_cluster *c = l->c;
+    l->initialized = kap_members_initialized(c->members);
+    l->n = KAP_MIN(kap_members_count(c->members), (size_t)KAP_MEMBERS_MAX);
+    size_t order[KAP_MEMBERS_MAX];
+    kap_members_order(c->members, order);
+    for (size_t i = 0; i < l->n; i++) {
+        const struct kap_member_info *m = kap_members_at(c->members, order[i]);
+        l->members[i] = (struct kap_api_member){
+            .id = kap_arena_str(l->arena, kap_str(m->id)),
+            .gossip_address = kap_arena_str(l->arena, m->gossip_address),
+            .rpc_address = kap_arena_str(l->arena, m->rpc_address),
+            .api_address = kap_arena_str(l->arena, m->api_address),
+            .roles = kap_arena_str(l->arena, m->roles),
+            .fingerprint = kap_arena_str(l->arena, kap_str(kap_key_fingerprint(m->key, shown))),
+            .status = kap_str(order[i] == 0 ? "alive" : kap_cluster_status_of(c, m)),
+        };
+    }
+}
+
+static void api_members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_member *m), void *fn_ctx)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct listing l = { .c = ctx, .arena = arena };
+    kap_loop_call(l.c->opts.loop, list_on_loop, &l);
+    for (size_t i = 0; i < l.n; i++)
+        fn(fn_ctx, &l.members[i]);
+}
+
+static bool api_initialized(void *ctx)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct listing l = { .c = ctx, .arena = arena };
+    kap_loop_call(l.c->opts.loop, list_on_loop, &l);
+    return l.initialized;
+}
+
+static void api_ids(void *ctx, char cluster_id[37], char server_id[37])
+{
+    struct kap_cluster *c = ctx;
+    pthread_mutex_lock(&c->lock);
+    memcpy(cluster_id, c->cluster_id, sizeof c->cluster_id);
+    pthread_mutex_unlock(&c->lock);
+    memcpy(server_id, c->opts.identity->server_id, sizeof c->opts.identity->server_id);
+}
+
+struct removal {
+    struct kap_cluster *c;
+    struct kap_str id;
+    bool found;
+};
+
+static void removal_on_loop(void *arg)
+{
+    struct removal *r = arg;
+    r->found = kap_catalog_was_dropped(r->c->catalog, KAP_CATALOG_MEMBER, r->id);
+}
+
+static bool api_was_removed(void *ctx, struct kap_str member_id)
+{
+    struct removal r = { .c = ctx, .id = member_id };
+    kap_loop_call(r.c->opts.loop, removal_on_loop, &r);
+    return r.found;
+}
+
+/* No member answered there. Every other port of a member says by HTTP what it is. */
+static void name_port(struct kap_str address, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
+    const struct kap_http_request rq = { .method = "GET",
+                                         .url = kap_str(
+                                             kap_arena_printf(arena, "http://%.*s/health", KAP_STR_ARG(address))),
+                                         .timeout_ns = 2 * KAP_S };
+    struct kap_http_reply reply;
+    if (!colon)
+        return;
+    kap_http_client_request(&rq, &reply, arena);
+    json_t *who = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
+    const json_int_t port = json_integer_value(json_object_get(who, "rpc-port"));
+    const char *is = json_string_value(json_object_get(who, "port"));
+    if (port > 0)
+        kap_fail(err, KAP_EINVAL, "%.*s is the port of %s: members are added by their RPC port, here %.*s:%d",
+                 KAP_STR_ARG(address), is ? is : "the HTTP API", (int)(colon - address.p), address.p, (int)port);
+    json_decref(who);
+}
+
+static bool api_joins(void *ctx)
+{
+    return ((struct kap_cluster *)ctx)->joins;
+}
+
+static int api_rpc_port(void *ctx)
+{
+    return kap_rpc_net_port(((struct kap_cluster *)ctx)->rpc);
+}
+
+static enum kap_status api_add(void *ctx, struct kap_str rpc_address, struct kap_str fingerprint,
+                               struct kap_str join_token, char ret_id[37], struct kap_error *err)
+{
+    struct kap_cluster_command cmd = {
+        .c = ctx, .argument = rpc_address, .fingerprint = fingerprint, .join_token = join_token, .err = err
+    };
+    if (run_command(&cmd) != KAP_OK) {
+        if (cmd.status == KAP_EIO || cmd.status == KAP_ETIMEOUT)
+            name_port(rpc_address, err);
+        return err->status;
+    }
+    memcpy(ret_id, cmd.member, sizeof cmd.member);
+    return KAP_OK;
+}
+
+static void api_join_token(void *ctx, char ret[KAP_API_JOIN_TOKEN])
+{
+    _Static_assert(KAP_API_JOIN_TOKEN == KAP_JOIN_TOKEN_LEN + 1, "they are the same");
+    kap_consents_token(((struct kap_cluster *)ctx)->consents, ret);
+}
+
+static enum kap_status api_remove(void *ctx, struct kap_str member_id, struct kap_error *err)
+{
+    struct kap_cluster_command cmd = { .c = ctx, .argument = member_id, .remove = true, .err = err };
+    *err = (struct kap_error){ .status = KAP_OK };
+    cmd.c->io.before_removal(cmd.c->io.ctx, member_id);
+    return run_command(&cmd);
+}
+
+void kap_cluster_api(struct kap_cluster *c, struct kap_api_cluster *ret)
+{
+    *ret = (struct kap_api_cluster){ .ctx = c,
+                                     .members = api_members,
+                                     .initialized = api_initialized,
+                                     .ids = api_ids,
+                                     .was_removed = api_was_removed,
+                                     .add = api_add,
+                                     .join_token = api_join_token,
+                                     .rpc_port = api_rpc_port,
+                                     .joins = api_joins,
+                                     .remove = api_remove };
+    kap_cluster_status_api(ret);
+}
+
+struct stats {
+    struct kap_cluster *c;
+    struct kap_catalog_stats catalog;
+    struct kap_rpc_net_stats rpc;
+    struct kap_swim_stats swim;
+    size_t members, alive, linked, observers;
+};
+
+static void count_members(struct stats *s)
+{
+    const struct kap_swim_member *seen;
+    size_t i = 0;
+    s->members = kap_members_count(s->c->members);
+    s->alive = 1;
+    for (size_t k = 1; k < s->members; k++) {
+        const struct kap_member_info *m = kap_members_at(s->c->members, k);
+        s->alive += strcmp(kap_cluster_status_of(s->c, m), "alive") == 0;
+        s->linked += kap_rpc_net_linked(s->c->rpc, kap_str(m->id));
+    }
+    while ((seen = kap_swim_next(kap_gossip_core(s->c->gossip), &i)))
+        s->observers += seen->role == KAP_SWIM_OBSERVER;
+}
+
+static void stats_on_loop(void *arg)
+{
+    struct stats *s = arg;
+    s->catalog = kap_catalog_stats(s->c->catalog);
+    s->rpc = kap_rpc_net_stats(s->c->rpc);
+    s->swim = kap_swim_stats(kap_gossip_core(s->c->gossip));
+    count_members(s);
+}
+
+void kap_cluster_stats(struct kap_cluster *c, struct kap_api_stats *w)
+{
+    struct stats s = { .c = c };
+    if (!kap_loop_call(c->opts.loop, stats_on_loop, &s))
+        return;
+    const struct {
+        const char *name;
+        uint64_t value;
+    } figures[] = {
+        { "members", s.members },
+        { "members_alive", s.alive },
+        { "members_linked", s.linked },
+        { "observers", s.observers },
+        { "definitions", s.catalog.entries },
+        { "tombstones", s.catalog.tombstones },
+        { "definitions_unstored", s.catalog.unstored },
+        { "members_behind", s.catalog.peers_behind },
+        { "catalog_pushes", s.catalog.pushes },
+        { "catalog_repairs", s.catalog.repairs },
+        { "rpc_links", s.rpc.links },
+        { "rpc_connections", s.rpc.connections },
+        { "rpc_handshakes", s.rpc.handshakes },
+        { "rpc_bad_handshakes", s.rpc.bad_handshakes },
+        { "rpc_refused", s.rpc.refused },
+        { "rpc_bad_frames", s.rpc.bad_frames },
+        { "rpc_reconnects", s.rpc.reconnects },
+        { "rpc_calls_in", s.rpc.calls_in },
+        { "rpc_calls_out", s.rpc.calls_out },
+        { "rpc_bytes_in", s.rpc.bytes_in },
+        { "rpc_bytes_out", s.rpc.bytes_out },
+        { "rpc_messages_in", s.rpc.messages_in },
+        { "rpc_messages_out", s.rpc.messages_out },
+        { "rpc_dropped", s.rpc.dropped },
+        { "gossip_bytes_in", s.swim.bytes_in },
+        { "gossip_bytes_out", s.swim.bytes_out },
+        { "gossip_bad_datagrams", s.swim.bad_datagrams },
+        { "gossip_bad_streams", s.swim.bad_streams },
+        { "gossip_unsealed", s.swim.unsealed },
+        { "gossip_health", s.swim.health },
+        { "gossip_rounds", s.swim.rounds },
+        { "gossip_told", s.swim.told },
+        { "gossip_exchanges", s.swim.push_pulls },
+        { "gossip_refused", s.swim.refused },
+        { "probes", s.swim.probes },
+        { "probes_failed", s.swim.probes_failed },
+        { "suspicions", s.swim.suspicions },
+        { "failures", s.swim.failures },
+    };
+    kap_api_stat_begin(w, "kapacitor_cluster", NULL);
+    for (size_t i = 0; i < KAP_COUNT(figures); i++)
+        kap_api_stat_value(w, figures[i].name, (int64_t)figures[i].value);
+    kap_api_stat_end(w);
+}

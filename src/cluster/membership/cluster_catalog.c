@@ -1,0 +1,180 @@
+/* The cluster's end at the catalog: its changes go to the other members, to the database and to whom they concern. */
+#include "cluster/membership/cluster_impl.h"
+#include "base/mem.h"
+#include <jansson.h>
+
+/* --- its outputs --- */
+
+static void catalog_send(void *ctx, struct kap_str member, struct kap_str bytes)
+{
+    struct kap_cluster *c = ctx;
+    kap_rpc_net_send(c->rpc, member, KAP_RPC_CATALOG, bytes);
+}
+
+struct stored {
+    struct kap_cluster *c;
+    uint64_t token;
+    bool ok;
+};
+
+static void stored_on_loop(void *arg)
+{
+    struct stored *s = arg;
+    kap_catalog_stored(s->c->catalog, s->token, s->ok);
+    kap_cluster_touch(s->c);
+    kap_free(s);
+}
+
+/* On the store's thread. */
+static void on_stored(void *ctx, uint64_t token, enum kap_status status, const struct kap_error *err)
+{
+    struct kap_cluster *c = ctx;
+    if (status != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "store", "a definition could not be stored", kap_kv_s("err", err->msg));
+    struct stored *s = KAP_NEW(struct stored);
+    *s = (struct stored){ c, token, status == KAP_OK };
+    kap_loop_post(c->opts.loop, stored_on_loop, s);
+}
+
+static struct kap_catalog_row row_of(const struct kap_catalog_entry *e)
+{
+    return (struct kap_catalog_row){ .kind = (int)e->kind,
+                                     .id = e->id,
+                                     .blob = e->blob,
+                                     .origin = e->origin,
+                                     .deleted = e->deleted,
+                                     .foreign = e->foreign,
+                                     .stamp = e->stamp };
+}
+
+static void catalog_store(void *ctx, const struct kap_catalog_entry *e, uint64_t token)
+{
+    struct kap_cluster *c = ctx;
+    const struct kap_catalog_row row = row_of(e);
+    kap_catalog_db_put(c->db, &row, on_stored, c, token);
+}
+
+static void catalog_forget(void *ctx, enum kap_catalog_kind kind, struct kap_str id)
+{
+    struct kap_cluster *c = ctx;
+    kap_catalog_db_forget(c->db, (int)kind, id);
+}
+
+static void catalog_set_watermark(void *ctx, uint64_t watermark)
+{
+    struct kap_cluster *c = ctx;
+    kap_catalog_db_set_watermark(c->db, watermark);
+}
+
+static void catalog_changed(void *ctx, const struct kap_catalog_entry *e, bool local)
+{
+    struct kap_cluster *c = ctx;
+    if (e->kind == KAP_CATALOG_MEMBER)
+        kap_members_changed(c->members, e);
+    else if (e->kind == KAP_CATALOG_KEYRING)
+        c->list_dirty = true;
+    else
+        c->io.definition_changed(c->io.ctx, e, local);
+    kap_cluster_touch(c);
+}
+
+static bool is_enabled(struct kap_str task)
+{
+    json_t *json = json_loadb(task.p ? task.p : "", task.n, 0, NULL);
+    const char *status = json_string_value(json_object_get(json, "status"));
+    const bool enabled = status && strcmp(status, "enabled") == 0;
+    json_decref(json);
+    return enabled;
+}
+
+/* Tasks continue on a member that is added: the adding member may be one that was removed, whose tasks are disabled. */
+static bool catalog_keeps(void *ctx, const struct kap_catalog_entry *mine, const struct kap_catalog_entry *theirs)
+{
+    (void)ctx;
+    return mine->kind == KAP_CATALOG_TASK && is_enabled(mine->blob) && !(is_enabled(theirs->blob) && !theirs->deleted);
+}
+
+static void catalog_done(void *ctx, uint64_t token, enum kap_status status)
+{
+    struct kap_cluster *c = ctx;
+    if (c->durable)
+        c->durable(c->durable_ctx, token, status);
+}
+
+static void catalog_notice(void *ctx, const struct kap_catalog_notice *n)
+{
+    struct kap_cluster *c = ctx;
+    switch (n->kind) {
+    case KAP_CATALOG_CLOCK_AHEAD:
+        kap_log(KAP_LOG_ERROR, "cluster", "a change was refused: the clock of the member that made it is too far ahead",
+                kap_kv_n("member", n->member), kap_kv_s("detail", n->text));
+        break;
+    case KAP_CATALOG_CONFLICT: {
+        const struct kap_catalog_row row = row_of(n->loser);
+        if (kap_cluster_says_the_same(n->loser, n->winner))
+            break;
+        kap_catalog_db_backup(c->db, &row, kap_clock_wall(c->opts.clock));
+        kap_log(KAP_LOG_WARN, "cluster", "a definition was replaced by another member's, a copy is kept",
+                kap_kv_s("kind", kap_catalog_kind_name(n->loser->kind)), kap_kv_n("id", n->loser->id),
+                kap_kv_n("winner", n->winner->origin));
+        break;
+    }
+    case KAP_CATALOG_BAD_MESSAGE:
+        kap_log(KAP_LOG_WARN, "cluster", "bad catalog message", kap_kv_n("member", n->member),
+                kap_kv_s("err", n->text));
+        break;
+    case KAP_CATALOG_STORE_FAILED:
+        kap_log(KAP_LOG_ERROR, "cluster", "a change could not be stored, trying again", kap_kv_s("err", n->text));
+        break;
+    case KAP_CATALOG_FULL:
+        kap_log(KAP_LOG_ERROR, "cluster", "a change was refused: the catalog is full", kap_kv_n("member", n->member));
+        break;
+    case KAP_CATALOG_IN_SYNC:
+        kap_log(KAP_LOG_INFO, "cluster", "the definitions of all members are equal again",
+                kap_kv_n("member", n->member));
+        break;
+    }
+}
+
+/* --- life --- */
+
+static void load_row(void *ctx, const struct kap_catalog_row *row)
+{
+    struct kap_cluster *c = ctx;
+    const struct kap_catalog_entry e = { .kind = (enum kap_catalog_kind)row->kind,
+                                         .id = row->id,
+                                         .blob = row->blob,
+                                         .deleted = row->deleted,
+                                         .foreign = row->foreign,
+                                         .stamp = row->stamp,
+                                         .origin = row->origin };
+    kap_catalog_load(c->catalog, &e);
+}
+
+enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error *err)
+{
+    const struct kap_config_alert *alert = kap_config_section(c->opts.config, "alert");
+    const struct kap_catalog_config config = { .self = kap_str(c->opts.identity->server_id),
+                                               .clock = c->opts.clock,
+                                               .full_sync_ns = alert->full_sync_interval_ns,
+                                               .keeps = catalog_keeps };
+    const struct kap_catalog_io io = { .send = catalog_send,
+                                       .store = catalog_store,
+                                       .forget = catalog_forget,
+                                       .set_watermark = catalog_set_watermark,
+                                       .changed = catalog_changed,
+                                       .done = catalog_done,
+                                       .notice = catalog_notice,
+                                       .ctx = c };
+    KAP_TRY(kap_catalog_db_open(c->opts.data_dir, &c->db, err));
+    c->catalog = kap_catalog_new(&config, &io);
+    uint64_t watermark = 0;
+    KAP_TRY(kap_catalog_db_load(c->db, load_row, c, &watermark, err));
+    kap_catalog_load_watermark(c->catalog, watermark);
+    return KAP_OK;
+}
+
+enum kap_status kap_cluster_copy_definitions(struct kap_cluster *c, const char *path, struct kap_error *err)
+{
+    return kap_catalog_db_copy(c->db, path, err);
+}

@@ -1,0 +1,146 @@
+/* [cluster] join and gossip-join: servers that should be members of this cluster and are not. */
+#include "cluster/membership/cluster_impl.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "cluster/membership/http_client.h"
+
+#include <jansson.h>
+
+#define LOOK_NS (2 * KAP_S)        /* for all addresses of gossip-join together */
+#define LOOK_AGAIN_NS (30 * KAP_S) /* at one of them */
+
+/* ---- what definitions say ---- */
+
+/* Without what differs between two servers that were given the same definition: its times and earlier versions. */
+static uint64_t hash_of(const struct kap_catalog_entry *e, bool with_status)
+{
+    static const char *const others[] = { "created", "modified", "last-enabled", "run", "reloading", "versions" };
+    if (e->kind == KAP_CATALOG_USER && e->id.n && e->id.p[0] == '_')
+        return 0; /* tokens and sessions, under random names */
+    json_t *json = json_loadb(e->blob.p ? e->blob.p : "", e->blob.n, JSON_DECODE_ANY, NULL);
+    if (!json)
+        return kap_str_hash(e->blob) | 1;
+    for (size_t i = 0; i < KAP_COUNT(others) && json_is_object(json); i++)
+        json_object_del(json, others[i]);
+    if (!with_status)
+        json_object_del(json, "status");
+    char *text = json_dumps(json, JSON_SORT_KEYS | JSON_COMPACT | JSON_ENCODE_ANY);
+    const uint64_t hash = kap_str_hash(kap_str(text ? text : "")) | 1;
+    free(text);
+    json_decref(json);
+    return hash;
+}
+
+/* A task that runs on one of them runs when they have joined. */
+static uint64_t contents(void *ctx, const struct kap_catalog_entry *e)
+{
+    (void)ctx;
+    return hash_of(e, false);
+}
+
+bool kap_cluster_says_the_same(const struct kap_catalog_entry *a, const struct kap_catalog_entry *b)
+{
+    return a->deleted == b->deleted && hash_of(a, true) == hash_of(b, true);
+}
+
+/* ---- joining ---- */
+
+static bool is_gone(void *ctx, const char *member)
+{
+    struct kap_cluster *c = ctx;
+    const struct kap_member_info *m = kap_members_find(c->members, kap_str(member));
+    if (!m || kap_rpc_net_linked(c->rpc, kap_str(member)))
+        return false;
+    return kap_life_is_gone(kap_cluster_life_of(c, member).life, kap_clock_mono(c->opts.clock) < c->silent_at_ns);
+}
+
+static void event(void *ctx, const char *text, struct kap_str member)
+{
+    if (kap_cluster_may_log(ctx, text, member))
+        kap_log(KAP_LOG_INFO, "cluster", text, kap_kv_n("member", member));
+}
+
+void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_config *config, struct kap_members_io *io)
+{
+    const struct kap_config_cluster *cluster = kap_config_section(c->opts.config, "cluster");
+    config->join = (struct kap_members_join){ .addresses = cluster->join.v,
+                                              .n = cluster->join.n,
+                                              .secret = cluster->shared_secret,
+                                              .has_ca = c->tls && kap_tls_key(c->tls).n == 0 };
+    io->is_gone = is_gone;
+    io->event = event;
+    io->contents = contents;
+}
+
+/* ---- observers that are none ---- */
+
+struct seen {
+    struct kap_cluster *c;
+    struct kap_str id;
+    bool belongs;
+};
+
+static void find_on_loop(void *arg)
+{
+    struct seen *s = arg;
+    s->belongs = kap_members_find(s->c->members, s->id) != NULL;
+}
+
+/* The ports of a member say by HTTP what they are; a serf agent does not. Empty: no Kapacitor answers. */
+static void look_at(struct kap_str address, struct kap_cluster_observed *o)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    const struct kap_http_request rq = { .method = "GET",
+                                         .url = kap_str(
+                                             kap_arena_printf(arena, "http://%.*s/health", KAP_STR_ARG(address))),
+                                         .timeout_ns = LOOK_NS / 2 };
+    struct kap_http_reply reply;
+    kap_http_client_request(&rq, &reply, arena);
+    json_t *who = reply.status == 200 ? json_loadb(reply.body.p, reply.body.n, 0, NULL) : NULL;
+    const char *name = json_string_value(json_object_get(who, "name"));
+    const char *id = json_string_value(json_object_get(who, "member-id"));
+    const bool is_ours = name && strcmp(name, "kapacitor") == 0 && id && kap_uuid_valid(kap_str(id));
+    o->rpc_port = is_ours ? (int)json_integer_value(json_object_get(who, "rpc-port")) : 0;
+    snprintf(o->id, sizeof o->id, "%s", is_ours ? id : "");
+    json_decref(who);
+}
+
+static struct kap_cluster_observed observed(struct kap_cluster *c, size_t i, struct kap_str address)
+{
+    const int64_t now_ns = kap_clock_mono(c->opts.clock);
+    pthread_mutex_lock(&c->lock);
+    struct kap_cluster_observed o = c->observed[i];
+    pthread_mutex_unlock(&c->lock);
+    if (o.at_ns && now_ns - o.at_ns < LOOK_AGAIN_NS)
+        return o;
+    look_at(address, &o);
+    o.at_ns = now_ns;
+    pthread_mutex_lock(&c->lock);
+    c->observed[i] = o;
+    pthread_mutex_unlock(&c->lock);
+    return o;
+}
+
+void kap_cluster_observer_problems(struct kap_cluster *c, void (*fn)(void *ctx, const char *text, bool may_pass),
+                                   void *ctx)
+{
+    const struct kap_config_cluster *config = kap_config_section(c->opts.config, "cluster");
+    const int64_t end_ns = kap_clock_mono(c->opts.clock) + LOOK_NS;
+    for (size_t i = 0; i < config->gossip_join.n && i < KAP_CLUSTER_OBSERVERS; i++) {
+        const struct kap_str address = config->gossip_join.v[i];
+        const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
+        if (!colon || kap_clock_mono(c->opts.clock) > end_ns)
+            continue;
+        const struct kap_cluster_observed o = observed(c, i, address);
+        struct seen s = { .c = c, .id = kap_str(o.id) };
+        if (!o.id[0] || !kap_loop_call(c->opts.loop, find_on_loop, &s) || s.belongs)
+            continue;
+        KAP_AUTO_FREE char *text = kap_asprintf(
+            "%.*s is in [cluster] gossip-join, but is a Kapacitor server and no member of this cluster: both send "
+            "every "
+            "alert; add it with 'kapacitor-ctl member add %.*s:%d' or [cluster] join",
+            KAP_STR_ARG(address), (int)(colon - address.p), address.p, o.rpc_port);
+        fn(ctx, text, false);
+    }
+}

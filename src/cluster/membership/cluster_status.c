@@ -1,0 +1,449 @@
+/* How the cluster looks from here: what the API shows of it beyond the list of members. */
+#include "cluster/membership/cluster_impl.h"
+#include "base/duration.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "base/version.h"
+#include "protocol/members/keyring.h"
+#include <openssl/evp.h>
+#include <stdio.h>
+
+/* Work on the loop that writes into what the waiting caller holds. */
+struct look {
+    struct kap_cluster *c;
+    struct kap_json *j;
+    void (*observer)(void *ctx, const struct kap_api_observer *o);
+    void (*problem)(void *ctx, const char *text, bool may_pass);
+    void *ctx;
+};
+
+/* --- observers --- */
+
+static void observers_on_loop(void *arg)
+{
+    struct look *l = arg;
+    const struct kap_swim_member *m;
+    char addr[KAP_SWIM_ADDR_TEXT];
+    size_t i = 0;
+    while ((m = kap_swim_next(kap_gossip_core(l->c->gossip), &i))) {
+        if (m->role != KAP_SWIM_OBSERVER)
+            continue;
+        const struct kap_api_observer o = { .name = kap_str(m->name),
+                                            .gossip_address = kap_str(kap_swim_addr_text(&m->addr, addr)),
+                                            .status = kap_str(kap_swim_status_name(m->status)) };
+        l->observer(l->ctx, &o);
+    }
+}
+
+static void api_observers(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_observer *o), void *fn_ctx)
+{
+    struct look l = { .c = ctx, .observer = fn, .ctx = fn_ctx };
+    kap_loop_call(l.c->opts.loop, observers_on_loop, &l);
+}
+
+/* --- distribution of topics and tasks --- */
+
+/* Whose work others do already does not count, although it is not certain yet that it is dead. */
+static struct kap_placement who_works(struct kap_cluster *c)
+{
+    size_t n = 0;
+    pthread_mutex_lock(&c->lock);
+    struct kap_placement p = c->placement;
+    for (size_t i = 0; i < p.n; i++) {
+        bool presumed = false;
+        for (size_t k = 0; k < c->nothers; k++)
+            presumed = presumed || (c->others[k].presumed && strcmp(c->others[k].id, p.members[i]) == 0);
+        if (!presumed)
+            memmove(p.members[n++], p.members[i], sizeof p.members[0]);
+    }
+    pthread_mutex_unlock(&c->lock);
+    p.n = n;
+    return p;
+}
+
+void kap_cluster_set_owners(struct kap_cluster *c, const struct kap_str *ids, size_t n)
+{
+    pthread_mutex_lock(&c->lock);
+    c->nalert_members = KAP_MIN(n, (size_t)KAP_MEMBERS_MAX);
+    for (size_t i = 0; i < c->nalert_members; i++)
+        snprintf(c->alert_members[i], sizeof c->alert_members[i], "%.*s", KAP_STR_ARG(ids[i]));
+    pthread_mutex_unlock(&c->lock);
+}
+
+static size_t api_topic_members(void *ctx, struct kap_str topic, char (*ret)[37], size_t max)
+{
+    struct kap_cluster *c = ctx;
+    const struct kap_config_alert *alert = kap_config_section(c->opts.config, "alert");
+    pthread_mutex_lock(&c->lock);
+    size_t n = KAP_MIN(c->nalert_members, max);
+    if (alert->redundancy > 0)
+        n = KAP_MIN(n, (size_t)alert->redundancy);
+    for (size_t i = 0; i < n; i++)
+        memcpy(ret[i], c->alert_members[i], sizeof ret[i]);
+    pthread_mutex_unlock(&c->lock);
+    return n;
+}
+
+static size_t api_task_members(void *ctx, struct kap_str task, char (*ret)[37], size_t max)
+{
+    const struct kap_placement all = kap_cluster_placement(ctx), p = who_works(ctx);
+    uint32_t rank[KAP_MEMBERS_MAX] = { 0 };
+    size_t n = 0;
+    kap_placement_rank(&all, task, rank);
+    for (size_t i = 0; i < kap_placement_copies(&all) && n < max; i++)
+        for (size_t k = 0; k < p.n; k++)
+            if (strcmp(p.members[k], all.members[rank[i]]) == 0)
+                memcpy(ret[n++], p.members[k], sizeof ret[0]);
+    return n;
+}
+
+/* --- status --- */
+
+static void write_text(struct kap_json *j, const char *key, struct kap_str value)
+{
+    kap_json_key(j, key);
+    kap_json_str(j, value);
+}
+
+static void write_number(struct kap_json *j, const char *key, uint64_t value)
+{
+    kap_json_key(j, key);
+    kap_json_u64(j, value);
+}
+
+static const char *rpc_security(const struct kap_cluster *c)
+{
+    return !c->tls ? "none" : kap_tls_key(c->tls).n ? "keys" : "ca";
+}
+
+static const char *gossip_security(const struct kap_cluster *c)
+{
+    return c->own_ring ? "cluster" : kap_gossip_seal(c->gossip)->n_keys ? "configured" : "none";
+}
+
+static void write_member(struct look *l, size_t i)
+{
+    struct kap_cluster *c = l->c;
+    const struct kap_member_info *m = kap_members_at(c->members, i);
+    struct kap_rpc_version v = { .max = KAP_RPC_PROTOCOL_MAX, .program = KAP_VERSION };
+    if (i != 0)
+        kap_rpc_net_version(c->rpc, kap_str(m->id), &v);
+    kap_json_object(l->j);
+    write_text(l->j, "id", kap_str(m->id));
+    write_text(l->j, "rpc-address", m->rpc_address);
+    write_text(l->j, "api-address", m->api_address);
+    write_text(l->j, "status", kap_str(i == 0 ? "alive" : kap_cluster_status_of(c, m)));
+    kap_json_key(l->j, "linked");
+    kap_json_bool(l->j, i == 0 || kap_rpc_net_linked(c->rpc, kap_str(m->id)));
+    write_number(l->j, "definitions-behind", i == 0 ? 0 : kap_catalog_lag(c->catalog, kap_str(m->id)));
+    write_text(l->j, "version", kap_str(v.program));
+    write_number(l->j, "protocol", v.max);
+    kap_json_object_end(l->j);
+}
+
+static void status_on_loop(void *arg)
+{
+    struct look *l = arg;
+    struct kap_cluster *c = l->c;
+    const struct kap_catalog_stats catalog = kap_catalog_stats(c->catalog);
+    struct kap_keyring ring = { .n = 0 };
+    write_text(l->j, "state", kap_str(kap_members_initialized(c->members) ? "initialized" : "uninitialized"));
+    write_text(l->j, "cluster-id", kap_str(kap_members_cluster_id(c->members)));
+    write_text(l->j, "local-member-id", kap_str(kap_members_self(c->members)));
+    write_text(l->j, "rpc-security", kap_str(rpc_security(c)));
+    write_text(l->j, "gossip-security", kap_str(gossip_security(c)));
+    if (c->own_ring && kap_keyring_get(c->catalog, &ring))
+        write_text(l->j, "gossip-key-stage", kap_str(kap_keyring_stage_name(ring.stage)));
+    write_number(l->j, "gossip-health", kap_swim_stats(kap_gossip_core(c->gossip)).health);
+    write_number(l->j, "definitions", catalog.entries);
+    write_number(l->j, "definitions-unstored", catalog.unstored);
+    kap_json_key(l->j, "members");
+    kap_json_array(l->j);
+    size_t order[KAP_MEMBERS_MAX];
+    kap_members_order(c->members, order);
+    for (size_t i = 0; i < kap_members_count(c->members); i++)
+        write_member(l, order[i]);
+    kap_json_array_end(l->j);
+}
+
+static void api_status(void *ctx, struct kap_json *j)
+{
+    struct look l = { .c = ctx, .j = j };
+    kap_loop_call(l.c->opts.loop, status_on_loop, &l);
+}
+
+/* --- problems --- */
+
+enum { DETOURS = 3 };
+#define SETTLE_NS (30 * KAP_S) /* after which definitions have reached every member that is well */
+
+static void report(struct look *l, bool may_pass, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+static void report(struct look *l, bool may_pass, const char *fmt, ...)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    va_list ap;
+    va_start(ap, fmt);
+    kap_buf_vaddf(&b, fmt, ap);
+    va_end(ap);
+    l->problem(l->ctx, b.p ? b.p : "", may_pass);
+}
+
+/* " for 43s", of gossip's status. */
+static void add_time(const struct kap_cluster *c, const struct kap_swim_member *seen, struct kap_buf *out)
+{
+    const int64_t ns = seen ? kap_clock_mono(c->opts.clock) - seen->since_ns : 0;
+    if (ns < KAP_S)
+        return;
+    kap_buf_adds(out, " for ");
+    kap_duration_format_go(out, ns / KAP_S * KAP_S);
+}
+
+static struct kap_str port_of(struct kap_str address)
+{
+    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
+    return colon ? kap_strn(colon + 1, (size_t)(address.p + address.n - colon - 1)) : address;
+}
+
+/* Gossip says that it is not there. */
+static void report_gone(struct look *l, const struct kap_member_info *m, const char *status, bool linked)
+{
+    const struct kap_cluster *c = l->c;
+    const struct kap_swim_member *seen = kap_cluster_seen(c, m->id);
+    const bool begins = kap_clock_mono(c->opts.clock) < c->silent_at_ns; /* we have not met everybody yet */
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    add_time(c, seen, &time);
+    if (strcmp(status, "left") == 0)
+        report(l, false, "member %s (%.*s) is left%s: it was stopped", m->id, KAP_STR_ARG(m->rpc_address),
+               time.p ? time.p : "");
+    else if (linked)
+        report(l, begins || strcmp(status, "failed") != 0,
+               "member %s (%.*s) answers by RPC, but gossip does not reach it%s: is its port %.*s blocked, UDP or TCP?",
+               m->id, KAP_STR_ARG(m->rpc_address), time.p ? time.p : "", KAP_STR_ARG(port_of(m->gossip_address)));
+    else
+        report(l, begins || strcmp(status, "failed") != 0, "member %s (%.*s) is %s%s: it does not answer", m->id,
+               KAP_STR_ARG(m->rpc_address), status, time.p ? time.p : "");
+}
+
+/* Its messages are refused here, or ours there. False: no such member answers now. */
+static bool report_other_protocol(struct look *l, const struct kap_member_info *m)
+{
+    struct kap_rpc_version v;
+    if (!kap_rpc_net_version(l->c->rpc, kap_str(m->id), &v) || v.protocol != 0)
+        return false;
+    report(
+        l, false,
+        "member %s (%.*s) runs Kapacitor %s with version %u of the protocol between members, this one runs " KAP_VERSION
+        " with versions %d to %d: they do not work together; see \"Upgrading\" in docs/repair.md",
+        m->id, KAP_STR_ARG(m->rpc_address), v.program, v.max, KAP_RPC_PROTOCOL_MIN, KAP_RPC_PROTOCOL_MAX);
+    return true;
+}
+
+static void member_problems(struct look *l, const struct kap_member_info *m)
+{
+    struct kap_cluster *c = l->c;
+    const char *status = kap_cluster_status_of(c, m);
+    const struct kap_swim_member *seen = kap_cluster_seen(c, m->id);
+    const bool linked = kap_rpc_net_linked(c->rpc, kap_str(m->id));
+    const bool lags = linked && kap_catalog_lags_for(c->catalog, kap_str(m->id)) > SETTLE_NS;
+    if (strcmp(status, "alive") != 0)
+        report_gone(l, m, status, linked);
+    else if (!linked && report_other_protocol(l, m))
+        return;
+    else if (!linked)
+        report(l, kap_clock_mono(c->opts.clock) < kap_cluster_link_due(c, m->id),
+               "member %s (%.*s) gossips, but there is no RPC connection to it: is port %.*s blocked (TCP)?", m->id,
+               KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(port_of(m->rpc_address)));
+    else if (seen && seen->detours >= DETOURS)
+        report(l, false,
+               "member %s (%.*s) gets no gossip from this one directly, or does not answer it: is port %.*s blocked "
+               "(UDP)?",
+               m->id, KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(port_of(m->gossip_address)));
+    if (lags)
+        report(l, true, "member %s (%.*s) lacks %llu changes of definitions", m->id, KAP_STR_ARG(m->rpc_address),
+               (unsigned long long)kap_catalog_lag(c->catalog, kap_str(m->id)));
+}
+
+#define CLOCK_NS (10 * KAP_S)
+
+/* "300s ahead of"; false: it is right. */
+static bool clock_is_off(const struct kap_cluster *c, const char *member, struct kap_buf *out)
+{
+    const int64_t ahead = kap_catalog_clock_ahead(c->catalog, kap_str(member));
+    if (ahead > -CLOCK_NS && ahead < CLOCK_NS)
+        return false;
+    kap_duration_format_influx(out, ((ahead < 0 ? -ahead : ahead) + KAP_S / 2) / KAP_S * KAP_S);
+    kap_buf_adds(out, ahead > 0 ? " ahead of" : " behind");
+    return true;
+}
+
+/* If two clocks differ, it is not known which one is wrong. */
+static bool clocks_differ(const struct kap_cluster *c, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf off = { 0 };
+    const struct kap_member_info *other = kap_members_at(c->members, 1);
+    const bool own = clock_is_off(c, kap_members_self(c->members), &off);
+    if (kap_members_count(c->members) != 2 || !other || (!own && !clock_is_off(c, other->id, &off)))
+        return false;
+    if (own)
+        kap_buf_addf(out, "the clock of this member is %s that of %.*s: correct the one that is wrong", off.p,
+                     KAP_STR_ARG(other->rpc_address));
+    else
+        kap_buf_addf(out, "the clock of %.*s is %s that of this member: correct the one that is wrong",
+                     KAP_STR_ARG(other->rpc_address), off.p);
+    return true;
+}
+
+static bool own_clock(const struct kap_cluster *c, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf off = { 0 };
+    if (kap_members_count(c->members) <= 2)
+        return clocks_differ(c, out);
+    if (!clock_is_off(c, kap_members_self(c->members), &off))
+        return false;
+    kap_buf_addf(out, "the clock of this member is %s those of the others: correct it", off.p);
+    return true;
+}
+
+static void clock_problems(struct look *l)
+{
+    const struct kap_cluster *c = l->c;
+    KAP_AUTO_BUF struct kap_buf own = { 0 };
+    if (own_clock(c, &own))
+        report(l, false, "%s", own.p);
+    for (size_t i = 1; i < kap_members_count(c->members) && kap_members_count(c->members) > 2; i++) {
+        const struct kap_member_info *m = kap_members_at(c->members, i);
+        KAP_AUTO_BUF struct kap_buf off = { 0 };
+        if (clock_is_off(c, m->id, &off))
+            report(l, false, "the clock of member %s (%.*s) is %s those of the others: correct it", m->id,
+                   KAP_STR_ARG(m->rpc_address), off.p);
+    }
+}
+
+struct clock_look {
+    struct kap_cluster *c;
+    struct kap_buf text;
+};
+
+static void clock_on_loop(void *arg)
+{
+    struct clock_look *l = arg;
+    own_clock(l->c, &l->text);
+}
+
+static bool api_clock_warning(void *ctx, char *ret, size_t size)
+{
+    struct clock_look l = { .c = ctx };
+    kap_loop_call(l.c->opts.loop, clock_on_loop, &l);
+    const bool any = l.text.n > 0;
+    snprintf(ret, size, "%s", any ? l.text.p : "");
+    kap_buf_done(&l.text);
+    return any;
+}
+
+static void problems_on_loop(void *arg)
+{
+    struct look *l = arg;
+    struct kap_cluster *c = l->c;
+    for (size_t i = 1; i < kap_members_count(c->members); i++)
+        member_problems(l, kap_members_at(c->members, i));
+    clock_problems(l);
+    kap_members_join_problems(c->members, kap_clock_mono(c->opts.clock), l->problem, l->ctx);
+    if (kap_members_initialized(c->members) && !kap_swim_enabled(kap_gossip_core(c->gossip)))
+        report(l, true, "this member does not gossip: it has no key, or no address that others reach ('%s')",
+               c->gossip_address.p);
+}
+
+static void storage_on_loop(void *arg)
+{
+    struct look *l = arg;
+    if (kap_catalog_stats(l->c->catalog).unstored)
+        report(l, true, "definitions cannot be stored here: is the disk full?");
+}
+
+static void api_problems(void *ctx, bool own, void (*fn)(void *fn_ctx, const char *text, bool may_pass), void *fn_ctx)
+{
+    struct look l = { .c = ctx, .problem = fn, .ctx = fn_ctx };
+    kap_loop_call(l.c->opts.loop, own ? storage_on_loop : problems_on_loop, &l);
+    if (!own)
+        kap_cluster_observer_problems(l.c, fn, fn_ctx);
+}
+
+/* --- gossip keys --- */
+
+static void write_key(struct kap_json *j, const struct kap_seal_key *key)
+{
+    char text[64];
+    EVP_EncodeBlock((unsigned char *)text, key->bytes, key->n);
+    kap_json_cstr(j, text);
+    OPENSSL_cleanse(text, sizeof text);
+}
+
+static void keys_on_loop(void *arg)
+{
+    struct look *l = arg;
+    struct kap_cluster *c = l->c;
+    struct kap_keyring ring = { .n = 0 };
+    const struct kap_seal *seal = kap_gossip_seal(c->gossip);
+    kap_keyring_get(c->catalog, &ring);
+    write_text(l->j, "cluster-id", kap_str(kap_members_cluster_id(c->members)));
+    write_text(l->j, "gossip-address", kap_buf_str(&c->gossip_address));
+    write_text(l->j, "gossip-security", kap_str(gossip_security(c)));
+    write_text(l->j, "stage", kap_str(kap_keyring_stage_name(ring.stage)));
+    kap_json_key(l->j, "keys"); /* the first one seals */
+    kap_json_array(l->j);
+    for (size_t i = 0; i < (c->own_ring ? ring.n : seal->n_keys); i++)
+        write_key(l->j, c->own_ring ? &ring.keys[i] : &seal->keys[i]);
+    kap_json_array_end(l->j);
+}
+
+static void api_gossip_keys(void *ctx, struct kap_json *j)
+{
+    struct look l = { .c = ctx, .j = j };
+    kap_loop_call(l.c->opts.loop, keys_on_loop, &l);
+}
+
+struct rotation {
+    struct kap_cluster *c;
+    enum kap_status status;
+    struct kap_error *err;
+};
+
+static void rotate_on_loop(void *arg)
+{
+    struct rotation *r = arg;
+    struct kap_cluster *c = r->c;
+    if (!c->own_ring) {
+        r->status = kap_fail(r->err, KAP_ESTATE, "%s",
+                             kap_gossip_seal(c->gossip)->n_keys
+                                 ? "the gossip keys are configured: change [cluster] gossip-keys on every member"
+                                 : "gossip is not encrypted: [cluster] gossip-plain-text is set");
+        return;
+    }
+    if (!kap_members_initialized(c->members)) {
+        r->status = kap_fail(r->err, KAP_ESTATE, "this member is alone: it has no gossip key in use");
+        return;
+    }
+    kap_log(KAP_LOG_INFO, "cluster", "rotation of the gossip key begins");
+    kap_keyring_rotate(c->catalog, false, NULL);
+    kap_cluster_touch(c);
+}
+
+static enum kap_status api_rotate(void *ctx, struct kap_error *err)
+{
+    struct rotation r = { .c = ctx, .err = err };
+    if (!kap_loop_call(r.c->opts.loop, rotate_on_loop, &r))
+        return kap_fail(err, KAP_ESTATE, "the server is shutting down");
+    return r.status;
+}
+
+void kap_cluster_status_api(struct kap_api_cluster *ret)
+{
+    ret->observers = api_observers;
+    ret->topic_members = api_topic_members;
+    ret->task_members = api_task_members;
+    ret->status = api_status;
+    ret->problems = api_problems;
+    ret->clock_warning = api_clock_warning;
+    ret->gossip_keys = api_gossip_keys;
+    ret->rotate_gossip_key = api_rotate;
+}

@@ -1,0 +1,369 @@
+#include "cluster/membership/peers.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "net/rpc/wire.h"
+#include "cluster/membership/cluster_impl.h"
+
+enum { THREADS = 4, KINDS = 16, WAITING_MAX = 1024, SPARE_BYTES = 1 << 20 };
+#define MEET_NS (3 * KAP_S)
+
+struct waiting { /* a call that a thread is to answer */
+    uint64_t number;
+    kap_uuid from;
+    Kap__Rpc__PeerCall *call;
+    struct waiting *next;
+};
+
+struct service {
+    kap_peer_fn fn;
+    kap_peer_later_fn later;
+    void *ctx;
+};
+
+struct kap_peers {
+    struct kap_loop *loop;
+    struct kap_cluster *cluster;
+    struct service services[KINDS];
+    struct kap_buf spare; /* the loop's, for the next call: fresh memory costs page faults */
+    pthread_t threads[THREADS];
+    unsigned nthreads;
+    pthread_mutex_t lock;
+    pthread_cond_t wanted;
+    struct waiting *queue, **queue_end;
+    size_t nwaiting;
+    bool stopping;
+};
+
+/* --- answering --- */
+
+struct reply {
+    struct kap_peers *p;
+    uint64_t number;
+    enum kap_status status;
+    struct kap_buf bytes;
+    struct kap_error err;
+};
+
+static void reply_on_loop(void *arg)
+{
+    struct reply *r = arg;
+    if (!r->p->cluster->closed)
+        kap_rpc_net_reply(r->p->cluster->rpc, r->number, r->status, kap_buf_str(&r->bytes), &r->err);
+    kap_buf_done(&r->bytes);
+    kap_free(r);
+}
+
+static void answer(struct kap_peers *p, struct waiting *w)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    Kap__Rpc__PeerAnswer ans = KAP__RPC__PEER_ANSWER__INIT;
+    const struct service *s = &p->services[w->call->kind];
+    struct reply *r = KAP_NEW(struct reply);
+    r->p = p;
+    r->number = w->number;
+    r->status = s->fn(s->ctx, kap_str(w->from), w->call, arena, &ans, &r->err);
+    if (r->status == KAP_OK)
+        kap_rpc_pack(&r->bytes, &ans.base);
+    kap_loop_post(p->loop, reply_on_loop, r);
+}
+
+static void waiting_free(struct waiting *w)
+{
+    kap__rpc__peer_call__free_unpacked(w->call, NULL);
+    kap_free(w);
+}
+
+static void *work(void *arg)
+{
+    struct kap_peers *p = arg;
+    pthread_mutex_lock(&p->lock);
+    for (;;) {
+        while (!p->queue && !p->stopping)
+            pthread_cond_wait(&p->wanted, &p->lock);
+        struct waiting *w = p->queue;
+        if (!w)
+            break;
+        p->queue = w->next;
+        p->nwaiting--;
+        if (!p->queue)
+            p->queue_end = &p->queue;
+        const bool late = p->stopping;
+        pthread_mutex_unlock(&p->lock);
+        if (!late)
+            answer(p, w);
+        waiting_free(w);
+        pthread_mutex_lock(&p->lock);
+    }
+    pthread_mutex_unlock(&p->lock);
+    return NULL;
+}
+
+static bool enqueue(struct kap_peers *p, struct waiting *w)
+{
+    pthread_mutex_lock(&p->lock);
+    const bool room = p->nwaiting < WAITING_MAX && !p->stopping;
+    if (room) {
+        *p->queue_end = w;
+        p->queue_end = &w->next;
+        p->nwaiting++;
+        pthread_cond_signal(&p->wanted);
+    }
+    pthread_mutex_unlock(&p->lock);
+    return room;
+}
+
+void kap_peers_reply(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err)
+{
+    kap_rpc_net_reply(p->cluster->rpc, number, status, KAP_STR(""), err);
+}
+
+void kap_peers_reply_with(struct kap_peers *p, uint64_t number, const Kap__Rpc__PeerAnswer *answer)
+{
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    kap_rpc_pack(&bytes, &answer->base);
+    kap_rpc_net_reply(p->cluster->rpc, number, KAP_OK, kap_buf_str(&bytes), NULL);
+}
+
+void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number, struct kap_str bytes)
+{
+    struct kap_error err;
+    Kap__Rpc__PeerCall *call = kap__rpc__peer_call__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
+    const bool known = call && (unsigned)call->kind < KINDS;
+    const struct service *s = &p->services[known ? call->kind : 0];
+    if (!known || (!s->fn && !s->later)) {
+        kap_peers_reply(p, number, kap_fail(&err, KAP_EINVAL, "unknown call; is that member newer?"), &err);
+    } else if (s->later) {
+        s->later(s->ctx, from, call, number);
+        return;
+    } else {
+        struct waiting *w = KAP_NEW(struct waiting);
+        *w = (struct waiting){ .number = number, .call = call };
+        memcpy(w->from, from.p, KAP_MIN(from.n, (size_t)KAP_UUID_LEN));
+        if (enqueue(p, w))
+            return;
+        kap_peers_reply(p, number, kap_fail(&err, KAP_ELIMIT, "too many calls wait here"), &err);
+        kap_free(w);
+    }
+    if (call)
+        kap__rpc__peer_call__free_unpacked(call, NULL);
+}
+
+void kap_peers_reply_soon(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err)
+{
+    struct reply *r = KAP_NEW(struct reply);
+    r->p = p;
+    r->number = number;
+    r->status = status;
+    if (status != KAP_OK)
+        r->err = *err;
+    kap_loop_post(p->loop, reply_on_loop, r);
+}
+
+/* --- asking --- */
+
+struct later {
+    kap_peers_answer_fn fn;
+    void *ctx;
+};
+
+static void on_later_answer(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
+{
+    struct later *l = ctx;
+    Kap__Rpc__PeerAnswer *answer = status == KAP_OK
+                                       ? kap__rpc__peer_answer__unpack(NULL, bytes.n, (const uint8_t *)bytes.p)
+                                       : NULL;
+    l->fn(l->ctx, status == KAP_OK && !answer ? KAP_EIO : status, answer);
+    if (answer)
+        kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    kap_free(l);
+}
+
+unsigned kap_peers_protocol(const struct kap_peers *p, const char *member)
+{
+    struct kap_rpc_version version;
+    return kap_rpc_net_version(p->cluster->rpc, kap_str(member), &version) ? version.protocol : 0;
+}
+
+void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
+                          kap_peers_answer_fn fn, void *ctx)
+{
+    struct kap_buf bytes = p->spare; /* the call may end a connection, whose callbacks make calls */
+    p->spare = (struct kap_buf){ 0 };
+    kap_buf_reset(&bytes);
+    kap_rpc_pack(&bytes, &call->base);
+    struct later *l = KAP_NEW(struct later);
+    *l = (struct later){ fn, ctx };
+    kap_rpc_net_call(p->cluster->rpc, kap_str(member), KAP_RPC_DAEMON, kap_buf_str(&bytes), timeout_ns, on_later_answer,
+                     l);
+    if (bytes.cap <= SPARE_BYTES && !p->spare.p)
+        p->spare = bytes;
+    else
+        kap_buf_done(&bytes);
+}
+
+static void ignore(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *answer)
+{
+}
+
+void kap_peers_send(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns)
+{
+    kap_peers_call_later(p, member, call, timeout_ns, ignore, NULL);
+}
+
+struct asking { /* shared by the thread that waits and the loop; the last one frees it */
+    struct kap_peers *p;
+    kap_uuid member;
+    struct kap_buf bytes, answer;
+    int64_t timeout_ns;
+    enum kap_status status;
+    struct kap_error err;
+    bool done;
+    pthread_mutex_t lock;
+    pthread_cond_t finished;
+};
+
+static void asking_done(struct asking *a)
+{
+    kap_buf_done(&a->bytes);
+    kap_buf_done(&a->answer);
+    pthread_mutex_destroy(&a->lock);
+    pthread_cond_destroy(&a->finished);
+}
+
+static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
+{
+    struct asking *a = ctx;
+    pthread_mutex_lock(&a->lock);
+    a->status = status;
+    if (status == KAP_OK)
+        kap_buf_add(&a->answer, bytes);
+    else if (err)
+        a->err = *err;
+    a->done = true;
+    pthread_cond_signal(&a->finished);
+    pthread_mutex_unlock(&a->lock);
+}
+
+static void ask_on_loop(void *arg)
+{
+    struct asking *a = arg;
+    struct kap_error err;
+    if (a->p->cluster->closed)
+        on_answer(a, kap_fail(&err, KAP_ESTATE, "the server is shutting down"), KAP_STR(""), &err);
+    else
+        kap_rpc_net_call(a->p->cluster->rpc, kap_str(a->member), KAP_RPC_DAEMON, kap_buf_str(&a->bytes), a->timeout_ns,
+                         on_answer, a);
+}
+
+/* The call always ends: answered, refused, out of time, or with the loop's end. */
+enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
+                               int64_t timeout_ns, Kap__Rpc__PeerAnswer **ret, struct kap_error *err)
+{
+    struct asking a = { .p = p, .timeout_ns = timeout_ns };
+    memcpy(a.member, member, sizeof a.member);
+    kap_rpc_pack(&a.bytes, &call->base);
+    pthread_mutex_init(&a.lock, NULL);
+    pthread_cond_init(&a.finished, NULL);
+    if (!kap_loop_call(p->loop, ask_on_loop, &a)) {
+        asking_done(&a);
+        return kap_fail(err, KAP_ESTATE, "the server is shutting down");
+    }
+    pthread_mutex_lock(&a.lock);
+    while (!a.done)
+        pthread_cond_wait(&a.finished, &a.lock);
+    pthread_mutex_unlock(&a.lock);
+    enum kap_status st = a.status;
+    *ret = NULL;
+    if (st != KAP_OK)
+        st = kap_fail(err, a.status, "%s", a.err.msg);
+    else if (!(*ret = kap__rpc__peer_answer__unpack(NULL, a.answer.n, (const uint8_t *)a.answer.p)))
+        st = kap_fail(err, KAP_EIO, "member %s did not answer as a member does", member);
+    asking_done(&a);
+    return st;
+}
+
+static bool is_somebody_due(struct kap_cluster *c)
+{
+    const int64_t now_ns = kap_clock_mono(c->opts.clock);
+    bool due = false;
+    pthread_mutex_lock(&c->lock);
+    for (size_t i = 0; i < c->nothers; i++)
+        due = due || now_ns < c->others[i].link_due_ns;
+    pthread_mutex_unlock(&c->lock);
+    return due;
+}
+
+void kap_peers_meet(struct kap_peers *p)
+{
+    const struct kap_clock *clock = p->cluster->opts.clock;
+    const int64_t end_ns = kap_clock_mono(clock) + MEET_NS;
+    while (is_somebody_due(p->cluster) && kap_clock_mono(clock) < end_ns)
+        nanosleep(&(struct timespec){ .tv_nsec = 20 * KAP_MS }, NULL);
+}
+
+size_t kap_peers_list(struct kap_peers *p, struct kap_peer *ret, size_t max)
+{
+    struct kap_cluster *c = p->cluster;
+    pthread_mutex_lock(&c->lock);
+    const size_t n = KAP_MIN(c->nothers, max);
+    for (size_t i = 0; i < n; i++) {
+        memcpy(ret[i].id, c->others[i].id, sizeof ret[i].id);
+        ret[i].lives = c->others[i].lives;
+        ret[i].linked = c->others[i].linked;
+    }
+    pthread_mutex_unlock(&c->lock);
+    return n;
+}
+
+/* --- life --- */
+
+struct kap_peers *kap_peers_new(struct kap_loop *loop, struct kap_cluster *cluster)
+{
+    struct kap_peers *p = KAP_NEW(struct kap_peers);
+    p->loop = loop;
+    p->cluster = cluster;
+    p->queue_end = &p->queue;
+    pthread_mutex_init(&p->lock, NULL);
+    pthread_cond_init(&p->wanted, NULL);
+    while (p->nthreads < THREADS && kap_thread_start(&p->threads[p->nthreads], "peer call", work, p) == 0)
+        p->nthreads++;
+    return p;
+}
+
+void kap_peers_serve(struct kap_peers *p, int kind, kap_peer_fn fn, void *ctx)
+{
+    p->services[kind] = (struct service){ .fn = fn, .ctx = ctx };
+}
+
+void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_later_fn fn, void *ctx)
+{
+    p->services[kind] = (struct service){ .later = fn, .ctx = ctx };
+}
+
+void kap_peers_stop(struct kap_peers *p)
+{
+    pthread_mutex_lock(&p->lock);
+    p->stopping = true;
+    pthread_cond_broadcast(&p->wanted);
+    pthread_mutex_unlock(&p->lock);
+    while (p->nthreads > 0)
+        pthread_join(p->threads[--p->nthreads], NULL);
+}
+
+void kap_peers_free(struct kap_peers *p)
+{
+    if (!p)
+        return;
+    kap_peers_stop(p);
+    while (p->queue) {
+        struct waiting *w = p->queue;
+        p->queue = w->next;
+        waiting_free(w);
+    }
+    pthread_mutex_destroy(&p->lock);
+    pthread_cond_destroy(&p->wanted);
+    kap_buf_done(&p->spare);
+    kap_free(p);
+}

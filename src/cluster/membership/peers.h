@@ -1,0 +1,62 @@
+/* What the daemons of a cluster ask each other over RPC (channel DAEMON, messages PeerCall and PeerAnswer of rpc.proto):
+ * state of tasks that move, forwarded writes, requests for what another member runs or holds.
+ *
+ * Calls arrive on the control loop. Those that may wait are answered on threads of this service, so that no slow one
+ * holds up the loop; the others are answered there. Ownership: owned by the daemon. Threads: as each function says. */
+#ifndef KAP_CLUSTER_MEMBERSHIP_PEERS_H
+#define KAP_CLUSTER_MEMBERSHIP_PEERS_H
+
+#include "net/rpc/rpc.pb-c.h"
+#include "cluster/membership/cluster.h"
+
+struct kap_peers;
+
+struct kap_peer {
+    kap_uuid id;
+    bool lives;  /* as far as is known */
+    bool linked; /* there is a connection */
+};
+
+/* Answers a call: `answer` is sent with what the function puts into it (borrowed from `arena` or static). Any status but
+ * KAP_OK is sent as an error with the text of err. */
+typedef enum kap_status (*kap_peer_fn)(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                       struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err);
+/* An answer that comes later: kap_peers_reply(p, number, ..). The call is the function's to free. */
+typedef void (*kap_peer_later_fn)(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, uint64_t number);
+
+struct kap_peers *kap_peers_new(struct kap_loop *loop, struct kap_cluster *cluster);
+/* No calls are answered any more, those under way are waited for. Any thread but the loop's, while the loop runs. */
+void kap_peers_stop(struct kap_peers *p);
+void kap_peers_free(struct kap_peers *p); /* NULL is fine */
+
+/* Before the cluster starts. */
+void kap_peers_serve(struct kap_peers *p, int kind, kap_peer_fn fn, void *ctx);
+void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_later_fn fn, void *ctx);
+/* The loop's thread. */
+void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number, struct kap_str bytes);
+void kap_peers_reply(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err);
+void kap_peers_reply_with(struct kap_peers *p, uint64_t number, const Kap__Rpc__PeerAnswer *answer);
+/* The first one from any thread. */
+void kap_peers_reply_soon(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err);
+/* A call from the loop, without waiting: fn() has the answer, on the loop; NULL unless the status is KAP_OK. */
+typedef void (*kap_peers_answer_fn)(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *answer);
+void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns,
+                          kap_peers_answer_fn fn, void *ctx);
+
+/* The protocol version in use with a member; 0: not known. The loop's thread. */
+unsigned kap_peers_protocol(const struct kap_peers *p, const char *member);
+
+/* A call from the loop whose answer is not waited for. */
+void kap_peers_send(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns);
+
+/* Waits until there is a connection to each member that gossip sees, where one may be expected, for example right
+ * after a partition. For answers on behalf of all members. Bounded; returns at once in most cases. Any thread but
+ * the loop's. */
+void kap_peers_meet(struct kap_peers *p);
+/* The other members; at most `max`. Any thread. */
+size_t kap_peers_list(struct kap_peers *p, struct kap_peer *ret, size_t max);
+/* Waits for the answer, which is the caller's: kap__rpc__peer_answer__free_unpacked(). Any thread but the loop's. */
+enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
+                               int64_t timeout_ns, Kap__Rpc__PeerAnswer **ret, struct kap_error *err);
+
+#endif

@@ -1,0 +1,523 @@
+/* The thread that moves tasks, and what makes them move: members that come and go, and points that were missed. */
+#include "cluster/transfer/handover_impl.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "net/rpc/wire.h"
+
+#define ROUND_NS (250 * HANDOVER_MS)
+#define KEEP_POINTS_NS (60000 * HANDOVER_MS)
+#define LEAVE_AGAIN_NS (30000 * HANDOVER_MS) /* a member whose removal failed takes tasks again */
+
+/* --- tasks that leave --- */
+
+bool kap_handover_gives(struct kap_handover *h, struct kap_str id)
+{
+    struct kap_peer peers[1];
+    pthread_mutex_lock(&h->lock);
+    const bool goes = h->running && !h->stopping;
+    pthread_mutex_unlock(&h->lock);
+    return goes && kap_peers_list(h->opts.peers, peers, 1) > 0;
+}
+
+struct leaver {
+    struct seeker as_asked; /* ID and run */
+    bool taken;             /* by all that are to run it; by one, when this member leaves */
+};
+
+struct leavers {
+    struct leaver *v;
+    size_t n, cap;
+};
+
+static void note_leaver(void *ctx, const struct kap_task_input *in)
+{
+    struct leavers *l = ctx;
+    if (in->presence != KAP_TASK_LEAVING)
+        return;
+    KAP_GROW(l->v, l->cap, l->n + 1);
+    l->v[l->n++] = (struct leaver){ .as_asked = { .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns } };
+}
+
+/* Asks those who are to run the tasks; `any`: one of them is enough. */
+static void ask_takers(struct kap_handover *h, struct leavers *l, bool any)
+{
+    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    const size_t copies = kap_placement_copies(&p);
+    struct presence presence;
+    for (size_t i = 0; i < l->n; i++) {
+        uint32_t order[KAP_MEMBERS_MAX];
+        struct seeker *s = &l->v[i].as_asked;
+        size_t have = 0;
+        kap_placement_rank(&p, kap_str(s->id), order);
+        for (size_t k = 0; k < copies; k++)
+            have += handover_who(h, p.members[order[k]], &s, 1, &presence) && presence.presence == KAP_TASK_PRESENT;
+        l->v[i].taken = copies > 0 && have >= (any ? 1 : copies);
+    }
+}
+
+/* Returns how many have not been taken yet: by all that are to run them, or by `any` of them. */
+static size_t release(struct kap_handover *h, bool let_go, bool any)
+{
+    struct leavers l = { 0 };
+    size_t left = 0;
+    kap_tasks_each_enabled(h->tasks, note_leaver, &l);
+    ask_takers(h, &l, any);
+    for (size_t i = 0; i < l.n; i++) {
+        if (let_go && l.v[i].taken) {
+            kap_log(KAP_LOG_INFO, "cluster", "task moved to other members", kap_kv_s("task", l.v[i].as_asked.id));
+            kap_tasks_let_go(h->tasks, kap_str(l.v[i].as_asked.id));
+        }
+        left += !l.v[i].taken;
+        kap_free(l.v[i].as_asked.id);
+    }
+    kap_free(l.v);
+    pthread_mutex_lock(&h->lock);
+    h->stats.leaving = left;
+    pthread_mutex_unlock(&h->lock);
+    return left;
+}
+
+struct leave_call {
+    struct kap_cluster *cluster;
+    bool leaves;
+    char member[KAP_UUID_LEN + 1];
+};
+
+static void set_leaving(void *arg)
+{
+    const struct leave_call *c = arg;
+    kap_cluster_set_leaving(c->cluster, kap_str(c->member), c->leaves);
+}
+
+static void report_leaving(struct kap_handover *h, bool leaves)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    struct leave_call here = { .cluster = h->opts.cluster, .leaves = leaves };
+    kap_loop_call(h->opts.loop, set_leaving, &here);
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    call.kind = KAP__RPC__PEER_CALL__KIND__LEAVING;
+    call.leaving = leaves;
+    for (size_t i = 0; i < n; i++) {
+        Kap__Rpc__PeerAnswer *answer;
+        struct kap_error err;
+        if (peers[i].lives && peers[i].linked &&
+            kap_peers_call(h->opts.peers, peers[i].id, &call, 1000 * HANDOVER_MS, &answer, &err) == KAP_OK)
+            kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    }
+}
+
+bool handover_somebody_stays(struct kap_handover *h)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (peers[i].lives && peers[i].linked)
+            return true;
+    return false;
+}
+
+struct task_count {
+    struct kap_handover *h;
+    size_t n;
+};
+
+/* Tasks that still run here although they are placed elsewhere. */
+static void count_placed_elsewhere(void *ctx, const struct kap_task_input *in)
+{
+    struct task_count *c = ctx;
+    c->n += in->presence == KAP_TASK_PRESENT && !kap_cluster_places(c->h->opts.cluster, in->id);
+}
+
+void kap_handover_leave(struct kap_handover *h, int64_t timeout_ns)
+{
+    const int64_t until = handover_now(h) + timeout_ns;
+    if (!h->tasks || !handover_somebody_stays(h))
+        return;
+    pthread_mutex_lock(&h->lock);
+    h->leaving = true;
+    h->leaving_until_ns = until + LEAVE_AGAIN_NS;
+    pthread_mutex_unlock(&h->lock);
+    report_leaving(h, true);
+    while (handover_now(h) < until && handover_somebody_stays(h)) {
+        struct task_count pending = { .h = h };
+        kap_tasks_each_enabled(h->tasks, count_placed_elsewhere, &pending);
+        if (pending.n == 0 && release(h, false, true) == 0)
+            return;
+        if (!handover_pass(h, 50 * HANDOVER_MS))
+            return;
+    }
+}
+
+static enum kap_status peer_leaves(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                   struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+{
+    struct kap_handover *h = ctx;
+    struct leave_call c = { .cluster = h->opts.cluster, .leaves = call->leaving };
+    memcpy(c.member, from.p, KAP_MIN(from.n, (size_t)KAP_UUID_LEN));
+    return kap_loop_call(h->opts.loop, set_leaving, &c) ? KAP_OK : kap_fail(err, KAP_ESTATE, "shutting down");
+}
+
+/* --- clients of a member that is removed ---
+ * What they write reaches no task any more: they are to turn to other members, until tasks run here again. */
+
+void kap_handover_was_removed(struct kap_handover *h)
+{
+    pthread_mutex_lock(&h->lock);
+    h->refuses_until_ns = handover_now(h) + LEAVE_AGAIN_NS;
+    pthread_mutex_unlock(&h->lock);
+}
+
+static void refuse_clients(struct kap_handover *h)
+{
+    kap_handover_was_removed(h);
+    h->opts.feed.refuse(h->opts.feed.ctx);
+}
+
+/* A removed member disables its tasks. Those that it has not disabled yet run, but are not placed here. */
+static void count_placed_here(void *ctx, const struct kap_task_input *in)
+{
+    struct task_count *c = ctx;
+    c->n += in->presence == KAP_TASK_PRESENT && kap_cluster_places(c->h->opts.cluster, in->id);
+}
+
+static bool runs_tasks(struct kap_handover *h)
+{
+    struct task_count running = { .h = h };
+    kap_tasks_each_enabled(h->tasks, count_placed_here, &running);
+    return running.n > 0;
+}
+
+static void see_to_clients(struct kap_handover *h, bool alone)
+{
+    pthread_mutex_lock(&h->lock);
+    const int64_t until_ns = h->refuses_until_ns;
+    pthread_mutex_unlock(&h->lock);
+    h->was_alone = until_ns && (alone || h->was_alone);
+    if (!until_ns || !(alone ? runs_tasks(h) : h->was_alone || handover_now(h) > until_ns))
+        return;
+    pthread_mutex_lock(&h->lock);
+    h->refuses_until_ns = 0;
+    pthread_mutex_unlock(&h->lock);
+    h->opts.feed.accept(h->opts.feed.ctx);
+}
+
+static enum kap_status hand_over_all(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
+                                     struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+{
+    struct kap_handover *h = ctx;
+    kap_handover_leave(h, 8000 * HANDOVER_MS);
+    if (h->tasks)
+        (void)release(h, true, true); /* what ran on here would raise its alerts once more, alone */
+    refuse_clients(h);
+    h->opts.drain(h->opts.drain_ctx, true);
+    return KAP_OK;
+}
+
+void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member)
+{
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    Kap__Rpc__PeerAnswer *answer;
+    struct kap_error err;
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    kap_peers_meet(h->opts.peers);
+    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    call.kind = KAP__RPC__PEER_CALL__KIND__HAND_OVER;
+    for (size_t i = 0; i < n; i++) {
+        if (!kap_str_is(member, peers[i].id) || !peers[i].lives || !peers[i].linked)
+            continue;
+        if (kap_peers_call(h->opts.peers, peers[i].id, &call, 20000 * HANDOVER_MS, &answer, &err) == KAP_OK)
+            kap__rpc__peer_answer__free_unpacked(answer, NULL);
+        else
+            kap_log(KAP_LOG_WARN, "cluster", "a member is removed without handing its tasks over",
+                    kap_kv_n("member", member), kap_kv_s("err", err.msg));
+    }
+    if (kap_cluster_is_self(h->opts.cluster, member)) {
+        kap_handover_leave(h, 8000 * HANDOVER_MS);
+        refuse_clients(h);
+    }
+}
+
+/* --- who runs what, for clients --- */
+
+bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, char ret_member[37])
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    struct seeker s = { .id = kap_strndup(task.p, task.n), .run_ns = run_ns }, *ref = &s;
+    struct presence presence;
+    bool found = false;
+    for (size_t i = 0; i < n && !found; i++) {
+        found = peers[i].lives && peers[i].linked && handover_who(h, peers[i].id, &ref, 1, &presence) &&
+                presence.presence >= KAP_TASK_PRESENT;
+        if (found)
+            memcpy(ret_member, peers[i].id, sizeof peers[i].id);
+    }
+    kap_free(s.id);
+    return found;
+}
+
+struct not_here {
+    struct seeker **v;
+    size_t n, cap;
+};
+
+static void note_not_here(void *ctx, const struct kap_task_input *in)
+{
+    struct not_here *l = ctx;
+    if (in->presence >= KAP_TASK_PRESENT)
+        return;
+    KAP_GROW(l->v, l->cap, l->n + 1);
+    l->v[l->n] = KAP_NEW(struct seeker);
+    *l->v[l->n++] = (struct seeker){ .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns };
+}
+
+size_t kap_handover_elsewhere(struct kap_handover *h, struct kap_arena *arena, struct kap_str **ret)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    struct not_here l = { 0 };
+    size_t n = 0;
+    const size_t npeers = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    if (npeers > 0)
+        kap_tasks_each_enabled(h->tasks, note_not_here, &l);
+    struct presence *presences = KAP_ARRAY(struct presence, l.n + 1);
+    *ret = KAP_ARENA_ARRAY(arena, struct kap_str, l.n + 1);
+    for (size_t p = 0; p < npeers && l.n > 0; p++) {
+        if (!peers[p].lives || !peers[p].linked || !handover_who(h, peers[p].id, l.v, l.n, presences))
+            continue;
+        for (size_t i = 0; i < l.n; i++)
+            l.v[i]->started = l.v[i]->started || presences[i].presence >= KAP_TASK_PRESENT;
+    }
+    for (size_t i = 0; i < l.n; i++) {
+        if (l.v[i]->started)
+            (*ret)[n++] = kap_arena_str(arena, kap_str(l.v[i]->id));
+        handover_seeker_free(l.v[i]);
+    }
+    kap_free(l.v);
+    kap_free(presences);
+    return n;
+}
+
+/* --- the thread --- */
+
+bool handover_pass(struct kap_handover *h, int64_t ns)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    const int64_t at = until.tv_nsec + KAP_MAX(ns, 0);
+    until.tv_sec += at / 1000000000;
+    until.tv_nsec = at % 1000000000;
+    pthread_mutex_lock(&h->lock);
+    int rc = 0;
+    while (!h->stopping && rc == 0)
+        rc = pthread_cond_timedwait(&h->woken, &h->lock, &until);
+    const bool go_on = !h->stopping;
+    pthread_mutex_unlock(&h->lock);
+    return go_on;
+}
+
+/* A member that is alone sends its state to no other one. */
+static void note_points(struct kap_handover *h, bool alone)
+{
+    if (h->notes == !alone)
+        return;
+    h->notes = !alone;
+    kap_input_journal_close(KAP_STEAL(h->journal));
+    if (h->notes)
+        h->journal = kap_input_journal_open(h->opts.data_dir, h->opts.engine, h->opts.checkpoint_interval_ns);
+    kap_engine_note_points(h->opts.engine, h->notes);
+}
+
+static void move_arrived(struct kap_handover *h)
+{
+    while (h->arrived) {
+        struct seeker *s = h->arrived;
+        h->arrived = s->next;
+        s->next = h->seekers;
+        h->seekers = s;
+    }
+}
+
+void handover_take_arrived(struct kap_handover *h)
+{
+    pthread_mutex_lock(&h->lock);
+    move_arrived(h);
+    pthread_mutex_unlock(&h->lock);
+}
+
+/* Waits for something to do; false: the end. */
+static bool wait(struct kap_handover *h)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    const int64_t at = until.tv_nsec + (h->seekers ? ROUND_NS : 2 * ROUND_NS);
+    until.tv_sec += at / 1000000000;
+    until.tv_nsec = at % 1000000000;
+    pthread_mutex_lock(&h->lock);
+    int rc = 0;
+    while (!h->stopping && !h->wake && rc == 0)
+        rc = pthread_cond_timedwait(&h->woken, &h->lock, &until);
+    h->wake = false;
+    move_arrived(h);
+    const bool go_on = !h->stopping;
+    pthread_mutex_unlock(&h->lock);
+    return go_on;
+}
+
+/* True: this member is on its way out. */
+static bool leaves(struct kap_handover *h)
+{
+    pthread_mutex_lock(&h->lock);
+    const bool over = h->leaving && handover_now(h) > h->leaving_until_ns;
+    if (over)
+        h->leaving = false;
+    const bool leaving = h->leaving;
+    pthread_mutex_unlock(&h->lock);
+    if (over) {
+        report_leaving(h, false);
+        h->opts.drain(h->opts.drain_ctx, false);
+    }
+    return leaving;
+}
+
+static void *drive(void *arg)
+{
+    struct kap_handover *h = arg;
+    while (wait(h)) {
+        struct kap_peer other;
+        const bool alone = kap_peers_list(h->opts.peers, &other, 1) == 0;
+        note_points(h, alone);
+        if (!alone)
+            handover_watch_contacts(h);
+        handover_see_to_missed(h);
+        if (h->seekers)
+            handover_seek(h);
+        else if (!alone)
+            h->opts.feed.announce(h->opts.feed.ctx);
+        see_to_clients(h, alone);
+        if (!leaves(h) && !alone)
+            (void)release(h, true, false);
+        handover_give_expire(h, false);
+        if (h->kept_ns ? handover_now(h) - h->kept_ns > KEEP_POINTS_NS : !h->seekers)
+            handover_keep_points(h);
+        size_t seeking = 0;
+        for (const struct seeker *s = h->seekers; s; s = s->next)
+            seeking++;
+        pthread_mutex_lock(&h->lock);
+        h->stats.seeking = seeking;
+        if (alone)
+            h->stats.leaving = 0;
+        pthread_mutex_unlock(&h->lock);
+    }
+    return NULL;
+}
+
+void kap_handover_members_changed(struct kap_handover *h)
+{
+    pthread_mutex_lock(&h->lock);
+    h->wake = true;
+    pthread_cond_signal(&h->woken);
+    pthread_mutex_unlock(&h->lock);
+}
+
+void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w)
+{
+    pthread_mutex_lock(&h->lock);
+    const struct kap_handover_stats s = h->stats;
+    pthread_mutex_unlock(&h->lock);
+    struct kap_engine_stats engine;
+    kap_engine_stats(h->opts.engine, &engine);
+    kap_api_stat_begin(w, "kapacitor_handover", NULL);
+    kap_api_stat_value(w, "seeking", (int64_t)s.seeking);
+    kap_api_stat_value(w, "leaving", (int64_t)s.leaving);
+    kap_api_stat_value(w, "taken", (int64_t)s.taken);
+    kap_api_stat_value(w, "given", (int64_t)s.given);
+    kap_api_stat_value(w, "from_checkpoint", (int64_t)s.from_checkpoint);
+    kap_api_stat_value(w, "checkpoints_sent", (int64_t)s.copies_sent);
+    kap_api_stat_value(w, "checkpoints_kept", (int64_t)s.copies_kept);
+    kap_api_stat_value(w, "failed", (int64_t)s.failed);
+    kap_api_stat_value(w, "points_not_journaled", engine.not_journaled);
+    kap_api_stat_end(w);
+}
+
+/* --- life --- */
+
+struct kap_handover *kap_handover_new(const struct kap_handover_options *options)
+{
+    struct kap_handover *h = KAP_NEW(struct kap_handover);
+    h->opts = *options;
+    atomic_init(&h->state_ns, INT64_MAX); /* not known yet: others wait */
+    pthread_mutex_init(&h->lock, NULL);
+    pthread_condattr_t attr;
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&h->woken, &attr);
+    pthread_condattr_destroy(&attr);
+    kap_holdings_init(&h->held, options->engine);
+    handover_give_serve(h);
+    handover_missed_serve(h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__LEAVING, peer_leaves, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__HAND_OVER, hand_over_all, h);
+    return h;
+}
+
+void kap_handover_attach(struct kap_handover *h, struct kap_tasks *tasks)
+{
+    h->tasks = tasks;
+}
+
+void kap_handover_hold(struct kap_handover *h)
+{
+    size_t n;
+    struct kap_peer other;
+    note_points(h, kap_peers_list(h->opts.peers, &other, 1) == 0);
+    h->kept_ns = handover_now(h); /* what is on disk belongs to the states there, and tasks do not run yet */
+    if (h->notes)
+        handover_recall_points(h);
+    else
+        atomic_store(&h->state_ns, 0);
+    handover_take_arrived(h);
+    handover_recover(h, kap_input_journal_read);
+    kap_free(handover_all_seekers(h, &n));
+    atomic_store(&h->awaits_members, n > 0);
+}
+
+enum kap_status kap_handover_start(struct kap_handover *h, struct kap_error *err)
+{
+    h->running = kap_thread_start(&h->thread, "hand-over", drive, h) == 0;
+    return h->running ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread that moves tasks");
+}
+
+void kap_handover_stop(struct kap_handover *h)
+{
+    pthread_mutex_lock(&h->lock);
+    h->stopping = true;
+    pthread_cond_broadcast(&h->woken);
+    pthread_mutex_unlock(&h->lock);
+    if (h->running)
+        pthread_join(h->thread, NULL);
+    h->running = false;
+    handover_give_expire(h, true);
+    move_arrived(h);
+    while (h->seekers) {
+        struct seeker *s = h->seekers;
+        h->seekers = s->next;
+        handover_seeker_free(s);
+    }
+}
+
+void kap_handover_free(struct kap_handover *h)
+{
+    if (!h)
+        return;
+    kap_handover_stop(h);
+    kap_input_journal_close(h->journal);
+    handover_missed_free(h);
+    kap_holdings_done(&h->held);
+    handover_sources_free(h);
+    pthread_mutex_destroy(&h->lock);
+    pthread_cond_destroy(&h->woken);
+    kap_free(h);
+}

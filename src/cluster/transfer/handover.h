@@ -1,0 +1,108 @@
+/* Tasks move with their state: windows, joins, levels and counters are taken from a member that runs the task, or
+ * from the latest checkpoint if none does.
+ *
+ * A task that is to start here and has run before *seeks*: from that moment its input is held back, and the others
+ * are asked which of them has it. If a member runs the task:
+ *  1. SKEW_NS pass: data that arrived here before have then reached that member too, as they are written to all;
+ *  2. the state is taken, with the number of the last point in it;
+ *  3. so are that member's records of received points (stream/engine/received.h);
+ *  4. the task starts with the state, and with the held points that the state does not contain. Points of the state
+ *     that arrive here later are recognised by the records.
+ * If no member runs it, it starts with the newest checkpoint here, the points of the input journal that this
+ * lacks (stream/engine/recovery.h), and all held points. A task that is no
+ * longer placed here continues until its new members have it.
+ *
+ * A replica that missed input seeks again. Until it has a new state it raises no alerts, as they could be wrong. It
+ * continues alone only if there can be no other member.
+ *
+ * Threads: one of its own does everything that waits; functions as they say. Ownership: owned by the daemon.
+ * Limits: bytes held back, bytes of a state. */
+#ifndef KAP_CLUSTER_TRANSFER_HANDOVER_H
+#define KAP_CLUSTER_TRANSFER_HANDOVER_H
+
+#include "cluster/membership/peers.h"
+
+struct kap_tasks;
+struct kap_engine;
+struct kap_handover;
+
+/* What write forwarding does for tasks that move (protocol/forwarding/forwarder.h), on the thread of the hand-over. */
+struct kap_handover_feed {
+    void *ctx;
+    /* Waits until the others know which databases' points are wanted here. Called now and then, and before a state is
+     * asked for. */
+    void (*announce)(void *ctx);
+    /* Clients are refused from now on, and those that wait have their answer; and accepted again. */
+    void (*refuse)(void *ctx);
+    void (*accept)(void *ctx);
+    void (*held)(void *ctx);                          /* after kap_handover_was_away(): input is held back */
+    bool (*in_step)(void *ctx);                       /* a state that is taken now has all that does not come here */
+    bool (*others_live)(void *ctx);                   /* a member that reaches no other one waits for them */
+    bool (*is_behind)(void *ctx, const char *member); /* its states are not the ones to take */
+};
+
+struct kap_handover_options {
+    const char *self; /* the member's ID; borrowed */
+    struct kap_loop *loop;
+    struct kap_cluster *cluster;
+    struct kap_peers *peers;
+    struct kap_engine *engine;
+    const struct kap_clock *clock;
+    const char *data_dir; /* borrowed */
+    int64_t checkpoint_interval_ns;
+    struct kap_handover_feed feed;
+    /* Deliveries in progress end or are passed to others, and none begins any more; false: they continue here.
+     * Waits. */
+    void (*drain)(void *ctx, bool leaves);
+    void *drain_ctx;
+    /* Tasks that ran here take their states from others. */
+    void (*renewed)(void *ctx);
+    /* One has a state of this member now, and starts next. Waits. */
+    void (*took_state)(void *ctx, const char *member);
+    void *renewed_ctx; /* of these two */
+};
+
+/* Registers what it answers with the peers. */
+struct kap_handover *kap_handover_new(const struct kap_handover_options *options);
+void kap_handover_attach(struct kap_handover *h, struct kap_tasks *tasks); /* before anything else is called */
+/* Before the first input arrives: from now on it is held back for the tasks that were registered. */
+void kap_handover_hold(struct kap_handover *h);
+/* The loop is about to run. Registered tasks wait for this. */
+enum kap_status kap_handover_start(struct kap_handover *h, struct kap_error *err);
+/* Nothing moves any more. Any thread but the loop's, while the loop runs. */
+void kap_handover_stop(struct kap_handover *h);
+/* After the states of tasks were saved: also saves the records that identify repeated points. */
+void kap_handover_keep(struct kap_handover *h);
+void kap_handover_free(struct kap_handover *h); /* NULL is fine */
+
+/* For kap_tasks_options. */
+bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_ns);
+bool kap_handover_gives(struct kap_handover *h, struct kap_str id);
+void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph,
+                        struct kap_str state);
+
+/* This member missed points: all its tasks that run elsewhere too seek. Until they do, what is written to it is better
+ * refused. Any thread. */
+void kap_handover_was_away(struct kap_handover *h);
+bool kap_handover_is_away(const struct kap_handover *h);
+/* This member has just started, no member that it reaches runs its tasks, and others may be starting too. Forwarded
+ * writes are refused meanwhile: a member that starts later would get those of each other member in turn, not in their
+ * order. Any thread. */
+bool kap_handover_awaits_members(const struct kap_handover *h);
+/* Members, or how they live, changed. Any thread. */
+void kap_handover_members_changed(struct kap_handover *h);
+/* This member takes no tasks any more; returns when others have what it runs, or out of time. Any thread but the loop's. */
+void kap_handover_leave(struct kap_handover *h, int64_t timeout_ns);
+/* From its cluster. Any thread. */
+void kap_handover_was_removed(struct kap_handover *h);
+/* Has another member do so, before it is removed. What goes wrong only costs state. Any thread but the loop's. */
+void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member);
+
+/* Another member on which a task runs. Any thread but the loop's. */
+bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, char ret_member[37]);
+/* The IDs of enabled tasks that do not run here and run elsewhere, in byte order. Any thread but the loop's. */
+size_t kap_handover_elsewhere(struct kap_handover *h, struct kap_arena *arena, struct kap_str **ret);
+
+void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w);
+
+#endif

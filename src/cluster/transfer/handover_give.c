@@ -1,0 +1,270 @@
+/* The sending side: answers which tasks are here, lists them, sends states, and sends and stores checkpoints. */
+#include "cluster/transfer/handover_impl.h"
+
+#include "base/mem.h"
+#include "net/rpc/wire.h"
+
+#define KEEP_TRANSFER_NS (30000 * HANDOVER_MS)
+enum { TRANSFERS_MAX = 64 };
+
+void handover_transfer_free(struct transfer *t)
+{
+    if (!t)
+        return;
+    kap_buf_done(&t->bytes);
+    kap_free(t->id);
+    kap_free(t);
+}
+
+void handover_give_expire(struct kap_handover *h, bool all)
+{
+    const int64_t now = handover_now(h);
+    pthread_mutex_lock(&h->lock);
+    struct transfer **const lists[] = { &h->outgoing, &h->incoming };
+    for (size_t i = 0; i < KAP_COUNT(lists); i++) {
+        for (struct transfer **at = lists[i]; *at;) {
+            struct transfer *t = *at;
+            if (!all && t->until_ns > now) {
+                at = &t->next;
+                continue;
+            }
+            *at = t->next;
+            handover_transfer_free(t);
+        }
+    }
+    pthread_mutex_unlock(&h->lock);
+}
+
+/* --- WHO --- */
+
+static struct presence presence_for(struct kap_handover *h, const Kap__Rpc__TaskAsk *ask)
+{
+    const struct kap_task_here here = kap_tasks_here(h->tasks, kap_pb_str(ask->id));
+    const bool same = here.run_ns == ask->run_ns &&
+                      (ask->graph == 0 || here.graph == ask->graph || here.presence == KAP_TASK_SEEKING || here.starts);
+    return same ? (struct presence){ here.presence, here.blank, here.fills, here.starts } : (struct presence){ 0 };
+}
+
+static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
+                           Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+{
+    struct kap_handover *h = ctx;
+    answer->state_ns = atomic_load(&h->state_ns);
+    answer->tasks = KAP_ARENA_ARRAY(arena, Kap__Rpc__TaskTell *, call->n_tasks + 1);
+    for (size_t i = 0; i < call->n_tasks; i++) {
+        const Kap__Rpc__TaskAsk *ask = call->tasks[i];
+        const struct presence has = h->tasks ? presence_for(h, ask) : (struct presence){ KAP_TASK_SEEKING };
+        Kap__Rpc__TaskTell *tell = KAP_ARENA_NEW(arena, Kap__Rpc__TaskTell);
+        *tell = (Kap__Rpc__TaskTell)KAP__RPC__TASK_TELL__INIT;
+        tell->id = ask->id;
+        tell->presence = (uint32_t)has.presence;
+        tell->blank = has.blank;
+        tell->fills = has.fills;
+        tell->starts = has.starts;
+        answer->tasks[answer->n_tasks++] = tell;
+    }
+    return KAP_OK;
+}
+
+/* --- TAKE --- */
+
+static struct transfer *find_transfer(struct transfer *list, struct kap_str peer, uint64_t number)
+{
+    struct transfer *t = list;
+    while (t && !(t->number == number && kap_str_is(peer, t->peer)))
+        t = t->next;
+    return t;
+}
+
+static void unlink_transfer(struct transfer **at, const struct transfer *t)
+{
+    while (*at != t)
+        at = &(*at)->next;
+    *at = t->next;
+}
+
+static struct transfer *transfer_new(struct transfer **list, uint64_t number, struct kap_str peer, struct kap_str id)
+{
+    size_t n = 0;
+    for (const struct transfer *t = *list; t; t = t->next)
+        n++;
+    if (n >= TRANSFERS_MAX)
+        return NULL;
+    struct transfer *t = KAP_NEW(struct transfer);
+    t->number = number;
+    t->id = kap_strndup(id.p, id.n);
+    memcpy(t->peer, peer.p, KAP_MIN(peer.n, (size_t)KAP_UUID_LEN));
+    t->bytes.max = HANDOVER_STATE_BYTES;
+    t->next = *list;
+    *list = t;
+    return t;
+}
+
+static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to, struct kap_str id,
+                                      struct kap_buf *bytes, struct kap_span has, uint64_t *number,
+                                      struct kap_error *err)
+{
+    if (bytes->failed)
+        return kap_fail(err, KAP_ELIMIT, "the state of task %.*s is too large to be handed over", KAP_STR_ARG(id));
+    pthread_mutex_lock(&h->lock);
+    struct transfer *t = transfer_new(&h->outgoing, ++h->last_transfer, to, id);
+    if (t) {
+        t->has = has;
+        kap_buf_done(&t->bytes);
+        t->bytes = *bytes;
+        *bytes = (struct kap_buf){ 0 };
+        *number = t->number;
+    }
+    pthread_mutex_unlock(&h->lock);
+    return t ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many tasks are handed over at a time");
+}
+
+static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
+                                    uint64_t *number, struct kap_error *err)
+{
+    const struct kap_str id = kap_pb_str(asked->task->id);
+    KAP_AUTO_BUF struct kap_buf state = { .max = HANDOVER_STATE_BYTES };
+    struct kap_span has;
+    if (presence_for(h, asked->task).presence < KAP_TASK_PRESENT)
+        return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
+    KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &has, err));
+    return transfer_begin(h, to, id, &state, has, number, err);
+}
+
+static enum kap_status begin_points(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
+                                    uint64_t *number, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf points = { .max = HANDOVER_STATE_BYTES };
+    kap_engine_points(h->opts.engine, asked->origin, asked->since, &points);
+    return transfer_begin(h, to, KAP_STR(""), &points, (struct kap_span){ 0 }, number, err);
+}
+
+static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
+                            Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+{
+    struct kap_handover *h = ctx;
+    const Kap__Rpc__TaskPiece *asked = call->piece;
+    const bool points = call->kind == KAP__RPC__PEER_CALL__KIND__POINTS;
+    if (!h->tasks || !asked || !(asked->task || points))
+        return kap_fail(err, KAP_EINVAL, "no task was named");
+    uint64_t number = asked->transfer;
+    if (number == 0)
+        KAP_TRY((points ? begin_points : begin_giving)(h, from, asked, &number, err));
+    Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
+    *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;
+    pthread_mutex_lock(&h->lock);
+    struct transfer *t = find_transfer(h->outgoing, from, number);
+    if (!t || asked->offset > t->bytes.n) {
+        pthread_mutex_unlock(&h->lock);
+        return kap_fail(err, KAP_ENOTFOUND, "nothing is handed over under this number");
+    }
+    const size_t n = KAP_MIN(t->bytes.n - asked->offset, (size_t)HANDOVER_PIECE_BYTES);
+    piece->transfer = number;
+    piece->offset = asked->offset;
+    piece->size = t->bytes.n;
+    piece->upto = t->has.upto;
+    piece->from = t->has.from;
+    piece->data = kap_pb(kap_arena_str(arena, kap_strn(t->bytes.p ? t->bytes.p + asked->offset : "", n)));
+    t->until_ns = handover_now(h) + KEEP_TRANSFER_NS;
+    if (asked->offset + n == t->bytes.n) {
+        unlink_transfer(&h->outgoing, t);
+        handover_transfer_free(t);
+        h->stats.given += !points;
+    }
+    pthread_mutex_unlock(&h->lock);
+    answer->piece = piece;
+    return KAP_OK;
+}
+
+/* --- checkpoints for the next in rank --- */
+
+static bool send_piece(struct kap_handover *h, const char *to, Kap__Rpc__TaskPiece *piece)
+{
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    Kap__Rpc__PeerAnswer *answer;
+    struct kap_error err;
+    call.kind = KAP__RPC__PEER_CALL__KIND__KEEP;
+    call.piece = piece;
+    if (kap_peers_call(h->opts.peers, to, &call, HANDOVER_CALL_NS, &answer, &err) != KAP_OK)
+        return false;
+    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    return true;
+}
+
+void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state)
+{
+    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    const char *first = kap_placement_first(&p, id), *standby = kap_placement_standby(&p, id);
+    if (!first || !standby || state.n > HANDOVER_STATE_BYTES || !kap_cluster_is_self(h->opts.cluster, kap_str(first)))
+        return;
+    Kap__Rpc__TaskAsk task = KAP__RPC__TASK_ASK__INIT;
+    Kap__Rpc__TaskPiece piece = KAP__RPC__TASK_PIECE__INIT;
+    task.id = kap_pb(id);
+    task.run_ns = run_ns;
+    task.graph = graph;
+    piece.task = &task;
+    piece.size = state.n;
+    pthread_mutex_lock(&h->lock);
+    piece.transfer = ++h->last_transfer;
+    pthread_mutex_unlock(&h->lock);
+    do {
+        const size_t n = KAP_MIN(state.n - piece.offset, (size_t)HANDOVER_PIECE_BYTES);
+        piece.data = kap_pb(kap_strn(state.p + piece.offset, n));
+        if (!send_piece(h, standby, &piece))
+            return; /* the next one comes soon */
+        piece.offset += n;
+    } while (piece.offset < state.n);
+    pthread_mutex_lock(&h->lock);
+    h->stats.copies_sent++;
+    pthread_mutex_unlock(&h->lock);
+}
+
+/* Adds a piece; the whole, off the list, once it is complete. NULL with KAP_OK: more is to come. */
+static enum kap_status add_piece(struct kap_handover *h, struct kap_str from, const Kap__Rpc__TaskPiece *piece,
+                                 struct transfer **ret, struct kap_error *err)
+{
+    *ret = NULL;
+    struct transfer *t = find_transfer(h->incoming, from, piece->transfer);
+    if (!t && piece->offset == 0)
+        t = transfer_new(&h->incoming, piece->transfer, from, kap_pb_str(piece->task->id));
+    if (!t || piece->offset != t->bytes.n || piece->size > HANDOVER_STATE_BYTES ||
+        piece->offset + piece->data.len > piece->size)
+        return kap_fail(err, KAP_EINVAL, "a piece of a checkpoint does not follow the one before");
+    kap_buf_add(&t->bytes, kap_pb_str(piece->data));
+    t->until_ns = handover_now(h) + KEEP_TRANSFER_NS;
+    if (t->bytes.n < piece->size)
+        return KAP_OK;
+    unlink_transfer(&h->incoming, t);
+    *ret = t;
+    return KAP_OK;
+}
+
+static enum kap_status keep(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
+                            Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
+{
+    struct kap_handover *h = ctx;
+    const Kap__Rpc__TaskPiece *piece = call->piece;
+    if (!h->tasks || !piece || !piece->task || piece->task->id.len == 0)
+        return kap_fail(err, KAP_EINVAL, "no task was named");
+    struct transfer *whole;
+    pthread_mutex_lock(&h->lock);
+    enum kap_status st = add_piece(h, from, piece, &whole, err);
+    pthread_mutex_unlock(&h->lock);
+    if (!whole)
+        return st;
+    st = kap_tasks_keep_copy(h->tasks, kap_str(whole->id), piece->task->run_ns, piece->task->graph,
+                             kap_buf_str(&whole->bytes), err);
+    handover_transfer_free(whole);
+    pthread_mutex_lock(&h->lock);
+    h->stats.copies_kept += st == KAP_OK;
+    pthread_mutex_unlock(&h->lock);
+    return st;
+}
+
+void handover_give_serve(struct kap_handover *h)
+{
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__WHO, who, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__TAKE, take, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__POINTS, take, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__KEEP, keep, h);
+}

@@ -1,0 +1,152 @@
+/* What the files of the hand-over share: handover.c drives, handover_take.c takes, handover_give.c gives. */
+#ifndef KAP_CLUSTER_TRANSFER_HANDOVER_IMPL_H
+#define KAP_CLUSTER_TRANSFER_HANDOVER_IMPL_H
+
+#include "base/timeouts.h"
+#include "cluster/transfer/handover.h"
+#include "stream/engine/holdings.h"
+#include "cluster/transfer/input_journal.h"
+#include "tasks/task.h"
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define HANDOVER_MS INT64_C(1000000)
+#define HANDOVER_CALL_NS (5000 * HANDOVER_MS)
+#define HANDOVER_STATE_BYTES (256u << 20) /* of one task */
+#define HANDOVER_PIECE_BYTES (1u << 20)
+
+struct seeker { /* the thread's own once it is off the list of new ones */
+    struct seeker *next;
+    _Atomic int refs; /* + 1: a start that takes long uses its state and what is held for it */
+    char *id;
+    int64_t run_ns, since_ns;
+    int64_t asked_ns; /* when others were first asked: by then its input arrives; 0: not yet */
+    bool started;     /* off the list when this is set */
+    struct kap_task_copy copy;
+    bool has_copy;
+    struct kap_holding *held;      /* NULL: the task cannot start anyway */
+    struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no journal */
+    uint32_t since;                /* the mark at which it began to seek */
+    kap_uuid donor;                /* "": none yet */
+    bool yields;        /* another member is starting it, or seeks it too and has a newer state on its disk */
+    bool awaits_fill;   /* another member reads its past, or does so first */
+    int64_t awaited_ns; /* when that was so for the last time; 0: never */
+    bool has_state;     /* taken from the donor */
+    struct kap_buf state;
+    struct kap_span has; /* the donor's points that are in it */
+};
+
+/* A member from which states were taken, and what is known of the points that came to it. */
+struct source {
+    struct source *next;
+    kap_uuid member;
+    struct kap_history_id points;
+};
+
+struct contact { /* with another member */
+    struct contact *next;
+    kap_uuid member;
+    bool touch;      /* it lives and is linked */
+    int64_t lost_ns; /* when it was not any more, the last time; 0: never */
+};
+
+enum { HANDOVER_SAMPLES = 1024 }; /* seconds for which is known how many points came: 17 minutes */
+struct sample {
+    int64_t at_ns, points;
+};
+
+struct transfer { /* a state under way, in either direction */
+    struct transfer *next;
+    uint64_t number;
+    kap_uuid peer;
+    char *id;
+    struct kap_buf bytes;
+    struct kap_span has; /* see TaskPiece */
+    int64_t until_ns;
+};
+
+struct kap_handover_stats {
+    size_t seeking, leaving;
+    uint64_t taken, given, from_checkpoint, copies_sent, copies_kept, failed;
+};
+
+struct kap_handover {
+    struct kap_handover_options opts;
+    struct kap_tasks *tasks;
+    struct kap_holdings held;
+    struct seeker *seekers; /* the thread's, as are the next three */
+    struct source *sources;
+    struct kap_input_journal *journal; /* NULL: this member is alone, or it cannot be opened */
+    bool notes;                        /* the engine notes which points come */
+    bool was_alone;                    /* since it refuses clients */
+    bool outlived;                     /* others continued when this member was stopped before this start */
+    /* when the states were saved that tasks started with here, by the wall clock; 0: there were none */
+    _Atomic int64_t state_ns;
+    int64_t kept_ns; /* when these notes were written to disk; 0: they are due when no task seeks */
+    struct contact *contacts;
+    pthread_t thread;
+    bool running;
+    pthread_mutex_t lock; /* of all that follows */
+    pthread_cond_t woken;
+    struct seeker *arrived;
+    bool wake, stopping, leaving;
+    int64_t leaving_until_ns;
+    int64_t refuses_until_ns;                /* clients, as it is being removed; 0: it does not */
+    _Atomic bool away;                       /* it was, and its tasks do not seek yet */
+    _Atomic bool awaits_members;             /* see kap_handover_awaits_members() */
+    struct sample samples[HANDOVER_SAMPLES]; /* a ring */
+    size_t nsamples;
+    struct transfer *outgoing, *incoming;
+    uint64_t last_transfer;
+    struct kap_handover_stats stats;
+};
+
+static inline int64_t handover_now(const struct kap_handover *h)
+{
+    return kap_clock_mono(h->opts.clock);
+}
+
+struct presence {
+    enum kap_task_presence presence;
+    bool blank, fills, starts; /* see struct kap_task_here */
+    int64_t state_ns;          /* see struct kap_handover */
+};
+
+/* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */
+bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n,
+                  struct presence *presences);
+/* Those that seek: handover_take.c. Their input is held back from handover_all_seekers() on; the array is the caller's. */
+void handover_seek(struct kap_handover *h);
+/* Who runs what? `donor` of each is set. True: all that may be alive have been heard, `nheard` of them. */
+bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t n, size_t *nheard);
+void handover_take_arrived(struct kap_handover *h); /* new ones are among those that seek */
+struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n);
+void handover_seeker_free(struct seeker *s);
+/* All pieces of what a member gives, as the first one is asked for: a state, or which points have come. */
+enum kap_status handover_take_pieces(struct kap_handover *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
+                                     Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_span *has,
+                                     struct kap_error *err);
+/* Points: handover_points.c. */
+struct source *handover_source(struct kap_handover *h, const char *member);
+void handover_sources_free(struct kap_handover *h);
+/* `in_states`: its points that are in the states that were taken from there. */
+enum kap_status handover_learn_points(struct kap_handover *h, struct source *s, struct kap_span in_states,
+                                      struct kap_error *err);
+void handover_keep_points(struct kap_handover *h);
+void handover_recall_points(struct kap_handover *h);
+/* Gives points of the journal to the seekers whose input is not held yet. */
+void handover_recover(struct kap_handover *h, struct kap_recovery *(*read)(struct kap_input_journal *j));
+bool handover_somebody_stays(struct kap_handover *h); /* another member that can be reached */
+/* Sleeps, but not into the end. False: it has come. */
+bool handover_pass(struct kap_handover *h, int64_t ns);
+/* Points that were missed: handover_missed.c. */
+void handover_watch_contacts(struct kap_handover *h);
+void handover_see_to_missed(struct kap_handover *h);
+void handover_missed_serve(struct kap_handover *h);
+void handover_missed_free(struct kap_handover *h);
+void handover_give_serve(struct kap_handover *h);
+/* Drops transfers that were not continued; all of them when `all`. */
+void handover_give_expire(struct kap_handover *h, bool all);
+void handover_transfer_free(struct transfer *t);
+
+#endif

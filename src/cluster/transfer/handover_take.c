@@ -1,0 +1,445 @@
+/* The side that takes. */
+#include "cluster/transfer/handover_impl.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "protocol/members/rendezvous.h"
+#include "net/rpc/wire.h"
+
+#define SKEW_NS (400 * HANDOVER_MS)     /* data written to all members reaches all within this time */
+#define NEWER_NS (100 * HANDOVER_MS)    /* states that were saved at the same time are as good */
+#define FILLED_NS (35000 * HANDOVER_MS) /* for a member that reads a task's past */
+#define KNOWN_NS (500 * HANDOVER_MS)    /* after which it is known who does */
+#define BEGINS_NS (2000 * HANDOVER_MS)  /* in which a task that no longer waits begins to run */
+#define TAKING_NS (1000 * HANDOVER_MS)  /* for states that are taken together */
+#define TAKEN_BYTES (64u << 20)         /* of states that wait together, and the last of them */
+enum { AT_A_TIME = 256, ASKED_AT_A_TIME = 512 };
+
+/* --- calls --- */
+
+static void read_presences(const Kap__Rpc__PeerAnswer *answer, struct seeker *const *tasks, size_t n,
+                           struct presence *presences)
+{
+    for (size_t i = 0; i < n; i++) {
+        const Kap__Rpc__TaskTell *tell = i < answer->n_tasks ? answer->tasks[i] : NULL;
+        if (tell && kap_str_is(kap_pb_str(tell->id), tasks[i]->id) && tell->presence <= KAP_TASK_LEAVING)
+            presences[i] = (struct presence){ (enum kap_task_presence)tell->presence, tell->blank, tell->fills,
+                                              tell->starts, answer->state_ns };
+    }
+}
+
+bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n,
+                  struct presence *presences)
+{
+    for (size_t from = 0; from < n; from += ASKED_AT_A_TIME) {
+        const size_t some = KAP_MIN(n - from, (size_t)ASKED_AT_A_TIME);
+        Kap__Rpc__TaskAsk asks[ASKED_AT_A_TIME], *refs[ASKED_AT_A_TIME];
+        for (size_t i = 0; i < some; i++) {
+            const struct seeker *s = tasks[from + i];
+            asks[i] = (Kap__Rpc__TaskAsk)KAP__RPC__TASK_ASK__INIT;
+            asks[i].id = kap_pb(kap_str(s->id));
+            asks[i].run_ns = s->run_ns;
+            asks[i].graph = s->copy.fingerprint;
+            refs[i] = &asks[i];
+            presences[from + i] = (struct presence){ 0 };
+        }
+        Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+        Kap__Rpc__PeerAnswer *answer;
+        struct kap_error err;
+        call.kind = KAP__RPC__PEER_CALL__KIND__WHO;
+        call.n_tasks = some;
+        call.tasks = refs;
+        if (kap_peers_call(h->opts.peers, member, &call, HANDOVER_CALL_NS, &answer, &err) != KAP_OK)
+            return false;
+        read_presences(answer, tasks + from, some, presences + from);
+        kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    }
+    return true;
+}
+
+enum kap_status handover_take_pieces(struct kap_handover *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
+                                     Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_span *has,
+                                     struct kap_error *err)
+{
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    enum kap_status st = KAP_OK;
+    call.kind = kind;
+    call.piece = ask;
+    for (uint64_t size = 1; bytes->n < size && st == KAP_OK;) {
+        Kap__Rpc__PeerAnswer *answer;
+        ask->offset = bytes->n;
+        KAP_TRY(kap_peers_call(h->opts.peers, member, &call, HANDOVER_CALL_NS, &answer, err));
+        const Kap__Rpc__TaskPiece *got = answer->piece;
+        if (!got || got->offset != bytes->n || got->size > HANDOVER_STATE_BYTES ||
+            got->data.len > got->size - bytes->n || (got->data.len == 0 && got->size > bytes->n)) {
+            st = kap_fail(err, KAP_EIO, "a piece does not fit");
+        } else {
+            kap_buf_add(bytes, kap_pb_str(got->data));
+            ask->transfer = got->transfer;
+            *has = (struct kap_span){ got->from, got->upto };
+            size = got->size;
+        }
+        kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    }
+    return st;
+}
+
+/* --- tasks that seek --- */
+
+void handover_seeker_free(struct seeker *s)
+{
+    if (s->refs-- > 0)
+        return;
+    kap_holding_release(s->held);
+    kap_recovery_unref(s->recovery);
+    kap_buf_done(&s->state);
+    if (s->has_copy)
+        kap_task_copy_done(&s->copy);
+    kap_free(s->id);
+    kap_free(s);
+}
+
+bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_ns)
+{
+    struct kap_peer peers[1];
+    if (kap_peers_list(h->opts.peers, peers, 1) == 0)
+        return false;
+    struct seeker *s = KAP_NEW(struct seeker);
+    *s = (struct seeker){ .id = kap_strndup(id.p, id.n), .run_ns = run_ns, .since_ns = handover_now(h) };
+    pthread_mutex_lock(&h->lock);
+    const bool goes = !h->stopping;
+    if (goes) {
+        s->next = h->arrived;
+        h->arrived = s;
+        h->wake = true;
+        pthread_cond_signal(&h->woken);
+    }
+    pthread_mutex_unlock(&h->lock);
+    if (!goes)
+        handover_seeker_free(s);
+    return goes;
+}
+
+/* Is it still what the task room waits for? */
+static bool is_wanted(struct kap_handover *h, const struct seeker *s)
+{
+    const struct kap_task_here here = kap_tasks_here(h->tasks, kap_str(s->id));
+    return here.presence == KAP_TASK_SEEKING && here.run_ns == s->run_ns;
+}
+
+/* Its input is held back from now on. False: it does not seek any more. */
+static bool prepare(struct kap_handover *h, struct seeker *s)
+{
+    struct kap_error err;
+    if (s->has_copy)
+        return is_wanted(h, s);
+    if (kap_task_copy(h->tasks, kap_str(s->id), &s->copy, &err) != KAP_OK)
+        return is_wanted(h, s); /* its script does not evaluate: the start will report that */
+    s->has_copy = true;
+    const bool streams = s->copy.graph->type == KAP_TASK_STREAM;
+    s->held = kap_holding_use(&h->held, s->copy.dbrps, streams ? s->copy.ndbrps : 0);
+    s->since = kap_holding_mark(s->held);
+    return true;
+}
+
+static void release_seeker(void *seeker)
+{
+    handover_seeker_free(seeker);
+}
+
+/* The task uses what the seeker has until it runs. */
+static void begin(struct kap_handover *h, struct seeker *s, const struct kap_task_begin *from)
+{
+    struct kap_task_begin owned = *from;
+    owned.release = release_seeker;
+    owned.release_ctx = s;
+    s->refs++;
+    kap_tasks_begin(h->tasks, kap_str(s->id), s->run_ns, &owned);
+    s->started = true;
+}
+
+static struct kap_held held_after(const struct seeker *s, uint32_t mark)
+{
+    return (struct kap_held){ .hold = s->held ? kap_holding_points(s->held) : NULL,
+                              .since = mark,
+                              .recovery = s->recovery };
+}
+
+static void begin_alone(struct kap_handover *h, struct seeker *s)
+{
+    const struct kap_task_begin from = { .held = held_after(s, s->since) };
+    begin(h, s, &from);
+    pthread_mutex_lock(&h->lock);
+    h->stats.from_checkpoint++;
+    pthread_mutex_unlock(&h->lock);
+}
+
+static void fail_taking(struct kap_handover *h, const struct seeker *s, const struct kap_error *err)
+{
+    kap_log(KAP_LOG_WARN, "cluster", "state transfer failed: the task waits and tries again", kap_kv_s("task", s->id),
+            kap_kv_s("member", s->donor), kap_kv_s("err", err->msg));
+    pthread_mutex_lock(&h->lock);
+    h->stats.failed++;
+    pthread_mutex_unlock(&h->lock);
+}
+
+static void drop_state(struct seeker *s)
+{
+    kap_buf_done(&s->state);
+    s->has_state = false;
+}
+
+static void take_state(struct kap_handover *h, struct seeker *s)
+{
+    struct kap_error err;
+    Kap__Rpc__TaskAsk task = KAP__RPC__TASK_ASK__INIT;
+    Kap__Rpc__TaskPiece ask = KAP__RPC__TASK_PIECE__INIT;
+    task.id = kap_pb(kap_str(s->id));
+    task.run_ns = s->run_ns;
+    task.graph = s->copy.fingerprint;
+    ask.task = &task;
+    s->state = (struct kap_buf){ .max = HANDOVER_STATE_BYTES };
+    s->has_state = handover_take_pieces(h, s->donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, &s->has, &err) ==
+                   KAP_OK;
+    if (s->has_state)
+        return;
+    fail_taking(h, s, &err);
+    drop_state(s);
+}
+
+static void begin_from_state(struct kap_handover *h, struct seeker *s)
+{
+    struct kap_task_begin from = {
+        .state = kap_buf_str(&s->state),
+        .has_state = true,
+        .held = held_after(s, s->since),
+    };
+    h->kept_ns = 0; /* the disk needs the records of the other member too */
+    h->opts.took_state(h->opts.renewed_ctx, s->donor);
+    from.held.contains = (struct kap_contains){ handover_source(h, s->donor)->points.id, (uint32_t)s->has.upto };
+    begin(h, s, &from);
+    kap_log(KAP_LOG_INFO, "cluster", "task continues here with its state", kap_kv_s("task", s->id),
+            kap_kv_s("from", s->donor), kap_kv_i("bytes", (int64_t)s->state.n));
+    pthread_mutex_lock(&h->lock);
+    h->stats.taken++;
+    pthread_mutex_unlock(&h->lock);
+}
+
+/* Its input is held back from now on, without what was lost. */
+static void hold_anew(struct kap_handover *h, struct seeker *s)
+{
+    kap_holdings_mark(&h->held);
+    s->since = kap_holding_mark(s->held);
+    s->asked_ns = handover_now(h);
+}
+
+static void begin_taken(struct kap_handover *h, struct seeker *s)
+{
+    struct kap_error err;
+    if (!s->has_state)
+        return;
+    if (kap_hold_complete(kap_holding_points(s->held), s->since)) {
+        begin_from_state(h, s); /* which keeps the state for as long as it takes */
+    } else {
+        (void)kap_fail(&err, KAP_ELIMIT, "too many points came in meanwhile");
+        fail_taking(h, s, &err);
+        hold_anew(h, s);
+        drop_state(s);
+    }
+}
+
+/* What is in any of the states that were taken from there. */
+static struct kap_span taken_from(const char *donor, struct seeker *const *tasks, size_t n)
+{
+    struct kap_span all = { UINT64_MAX, 0 };
+    for (size_t i = 0; i < n; i++) {
+        if (!tasks[i]->has_state || strcmp(tasks[i]->donor, donor) != 0)
+            continue;
+        all.from = KAP_MIN(all.from, tasks[i]->has.from);
+        all.upto = KAP_MAX(all.upto, tasks[i]->has.upto);
+    }
+    return all;
+}
+
+/* For those whose state was taken. */
+static void learn_all_points(struct kap_handover *h, struct seeker *const *tasks, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct kap_error err;
+        const char *donor = tasks[i]->donor;
+        bool known = !tasks[i]->has_state;
+        for (size_t k = 0; k < i && !known; k++)
+            known = tasks[k]->has_state && strcmp(tasks[k]->donor, donor) == 0;
+        if (known || handover_learn_points(h, handover_source(h, donor), taken_from(donor, tasks, n), &err) == KAP_OK)
+            continue;
+        fail_taking(h, tasks[i], &err);
+        for (size_t k = i; k < n; k++)
+            if (strcmp(tasks[k]->donor, donor) == 0)
+                drop_state(tasks[k]);
+    }
+}
+
+/* Steps 2 to 4 of the header, for as many tasks as memory and time permit; the others follow in the next round. */
+static void take_some(struct kap_handover *h, struct seeker *const *tasks, size_t n)
+{
+    int64_t latest_ns = 0;
+    for (size_t i = 0; i < n; i++)
+        latest_ns = KAP_MAX(latest_ns, tasks[i]->asked_ns);
+    if (!handover_pass(h, latest_ns + SKEW_NS - handover_now(h)))
+        return;
+    size_t taken = 0, bytes = 0;
+    for (const int64_t until = handover_now(h) + TAKING_NS; taken < n && bytes < TAKEN_BYTES && handover_now(h) < until;
+         taken++) {
+        if (is_wanted(h, tasks[taken]))
+            take_state(h, tasks[taken]);
+        bytes += tasks[taken]->state.n;
+    }
+    learn_all_points(h, tasks, taken);
+    for (size_t i = 0; i < taken; i++)
+        begin_taken(h, tasks[i]);
+}
+
+/* Members that start together seek tasks that no member runs: the one that was stopped last goes first. */
+static bool has_newer_state(const struct kap_handover *h, const struct presence *there)
+{
+    return there->presence == KAP_TASK_SEEKING && there->state_ns > atomic_load(&h->state_ns) + NEWER_NS;
+}
+
+/* Of members that seek a task that none runs one reads its past from InfluxDB, and the others take its state: replicas would
+ * differ otherwise. It is the one with the newest state, else the one that comes first for the task. This does not depend on
+ * which members are known to be alive, as both may have just started. */
+static bool fills_first(const struct kap_handover *h, const struct seeker *s, const char *member,
+                        const struct presence *there)
+{
+    if (there->presence != KAP_TASK_SEEKING || !kap_tasks_fill(h->tasks))
+        return false;
+    if (there->fills || has_newer_state(h, there))
+        return true;
+    if (atomic_load(&h->state_ns) > there->state_ns + NEWER_NS)
+        return false;
+    return kap_rendezvous_before(kap_str(s->id), kap_str(member), kap_str(h->opts.self));
+}
+
+bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t n, size_t *nheard)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t npeers = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    struct presence *presences = KAP_ARRAY(struct presence, n);
+    int *best = KAP_ARRAY(int, n);
+    bool all_heard = true;
+    *nheard = 0;
+    for (size_t i = 0; i < n; i++) {
+        tasks[i]->donor[0] = '\0';
+        tasks[i]->yields = tasks[i]->awaits_fill = false;
+    }
+    for (size_t p = 0; p < npeers; p++) {
+        if (!peers[p].lives)
+            continue;
+        if (!peers[p].linked || !handover_who(h, peers[p].id, tasks, n, presences)) {
+            all_heard = false;
+            continue;
+        }
+        ++*nheard;
+        const bool behind = h->opts.feed.is_behind(h->opts.feed.ctx, peers[p].id);
+        for (size_t i = 0; i < n; i++) {
+            tasks[i]->yields = tasks[i]->yields || presences[i].starts || has_newer_state(h, &presences[i]);
+            tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
+            if (presences[i].presence < KAP_TASK_PRESENT || presences[i].blank)
+                continue; /* there is nothing to take */
+            const int worth = 1 + (presences[i].presence == KAP_TASK_PRESENT) + 2 * !behind;
+            if (worth <= best[i])
+                continue;
+            best[i] = worth;
+            memcpy(tasks[i]->donor, peers[p].id, sizeof tasks[i]->donor);
+        }
+    }
+    for (size_t i = 0; i < n; i++)
+        if (tasks[i]->awaits_fill)
+            tasks[i]->awaited_ns = handover_now(h);
+    kap_free(presences);
+    kap_free(best);
+    return all_heard;
+}
+
+static void drop_started(struct kap_handover *h)
+{
+    for (struct seeker **at = &h->seekers; *at;) {
+        struct seeker *s = *at;
+        if (!s->started) {
+            at = &s->next;
+            continue;
+        }
+        *at = s->next;
+        handover_seeker_free(s);
+    }
+}
+
+/* All that seek, as an array. */
+struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n)
+{
+    size_t n = 0, nfresh = 0;
+    for (struct seeker *s = h->seekers; s; s = s->next) {
+        n++;
+        nfresh += !s->has_copy;
+    }
+    if (nfresh > 0)
+        kap_holdings_mark(&h->held);
+    struct seeker **v = KAP_ARRAY(struct seeker *, n + 1);
+    *ret_n = 0;
+    for (struct seeker *s = h->seekers; s; s = s->next) {
+        if (prepare(h, s))
+            v[(*ret_n)++] = s;
+        else
+            s->started = true; /* disabled, deleted, moved on: of no interest here */
+    }
+    return v;
+}
+
+/* Is it certain that no other member has the state of the task? */
+static bool is_alone(struct kap_handover *h, const struct seeker *s, bool all_heard, size_t nheard)
+{
+    const int64_t waits_ns = handover_now(h) - s->since_ns;
+    if ((s->yields && waits_ns < KAP_START_ABSENT_NS) || (s->awaits_fill && waits_ns < FILLED_NS) ||
+        (kap_tasks_fill(h->tasks) && waits_ns < KNOWN_NS) ||
+        (s->awaited_ns && handover_now(h) - s->awaited_ns < BEGINS_NS))
+        return false;
+    if (all_heard && nheard > 0)
+        return true;
+    return (all_heard || waits_ns > (h->outlived ? KAP_START_ABSENT_NS : KAP_START_NS)) &&
+           !h->opts.feed.others_live(h->opts.feed.ctx);
+}
+
+bool kap_handover_awaits_members(const struct kap_handover *h)
+{
+    return atomic_load(&h->awaits_members);
+}
+
+void handover_seek(struct kap_handover *h)
+{
+    const struct kap_handover_feed *feed = &h->opts.feed;
+    size_t n, nheard = 0, ntake = 0;
+    struct seeker **v = handover_all_seekers(h, &n);
+    if (n > 0)
+        feed->announce(feed->ctx);
+    const bool all_heard = n > 0 && handover_find_donors(h, v, n, &nheard), in_step = feed->in_step(feed->ctx);
+    struct seeker *some[AT_A_TIME];
+    bool runs_nowhere = false;
+    for (size_t i = 0; i < n; i++) {
+        if (!v[i]->asked_ns)
+            v[i]->asked_ns = handover_now(h);
+        if (v[i]->donor[0] && v[i]->held) {
+            if (ntake < AT_A_TIME && in_step)
+                some[ntake++] = v[i];
+        } else if (is_alone(h, v[i], all_heard, nheard)) {
+            begin_alone(h, v[i]);
+        } else {
+            runs_nowhere = true;
+        }
+    }
+    if (all_heard || !runs_nowhere)
+        atomic_store(&h->awaits_members, false);
+    if (ntake > 0)
+        take_some(h, some, ntake);
+    kap_free(v);
+    drop_started(h);
+}

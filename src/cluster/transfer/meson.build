@@ -1,0 +1,9 @@
+sources += files(
+    'handover.c',
+    'handover_give.c',
+    'handover_missed.c',
+    'handover_points.c',
+    'handover_take.c',
+    'input_journal.c',
+    'stall.c',
+)

@@ -1,0 +1,464 @@
+#include "config/definitions/overrides.h"
+
+#include "base/json.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <ctype.h>
+#include <jansson.h>
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define MAX_OVERRIDES 10000
+
+struct kap_overrides {
+    struct kap_overrides_options opt;
+    pthread_mutex_t change; /* one update of this member at a time */
+    _Atomic(const struct kap_config *) current, base;
+    struct kap_config **made; /* all that were current, freed at the end; of the store's thread */
+    size_t nmade, made_cap;
+};
+
+static const struct kap_config *base_of(const struct kap_overrides *o)
+{
+    return atomic_load(&o->base);
+}
+
+/* --- what is stored: {"create": true, "options": {..}} --- */
+
+struct item {
+    struct kap_config_change change;
+    json_t *json; /* holds the options */
+    char *id;     /* "SECTION/ELEMENT"; holds the names */
+};
+
+struct list {
+    struct item *v;
+    size_t n, cap;
+};
+
+static void list_done(struct list *l)
+{
+    for (size_t i = 0; i < l->n; i++) {
+        json_decref(l->v[i].json);
+        kap_free(l->v[i].id);
+    }
+    kap_free(l->v);
+}
+
+static void list_add(struct list *l, struct kap_str id, json_t *json)
+{
+    KAP_GROW(l->v, l->cap, l->n + 1);
+    struct item *item = &l->v[l->n++];
+    *item = (struct item){ .json = json, .id = kap_strndup(id.p, id.n) };
+    const char *slash = strchr(item->id, '/');
+    const size_t section = slash ? (size_t)(slash - item->id) : strlen(item->id);
+    item->change = (struct kap_config_change){
+        .section = kap_strn(item->id, section),
+        .element = kap_str(slash ? slash + 1 : ""),
+        .create = json_is_true(json_object_get(json, "create")),
+        .options = json_object_get(json, "options"),
+    };
+}
+
+static bool read_one(void *ctx, struct kap_str id, struct kap_str text)
+{
+    struct list *l = ctx;
+    json_t *json = json_loadb(text.p, text.n, 0, NULL);
+    if (json_is_object(json_object_get(json, "options"))) {
+        list_add(l, id, json);
+        return true;
+    }
+    json_decref(json);
+    kap_log(KAP_LOG_ERROR, "config-override", "a stored override is damaged and has no effect", kap_kv_n("id", id));
+    return true;
+}
+
+static enum kap_status read_all(struct kap_overrides *o, struct list *l, struct kap_error *err)
+{
+    struct kap_definitions *d = o->opt.definitions;
+    return d->each(d->ctx, KAP_DEFINITION_CONFIG, read_one, l, err);
+}
+
+/* --- into effect; on the thread of the store's watcher, so one at a time --- */
+
+static struct kap_config_change *changes_of(const struct list *l, size_t *ret_n)
+{
+    struct kap_config_change *v = KAP_ARRAY(struct kap_config_change, l->n + 1);
+    for (size_t i = 0; i < l->n; i++)
+        v[i] = l->v[i].change;
+    *ret_n = l->n;
+    return v;
+}
+
+/* All that can be applied; usually that is all. */
+static struct kap_config *build(const struct kap_overrides *o, const struct list *l)
+{
+    struct kap_config *c = NULL;
+    struct kap_error err;
+    size_t n;
+    KAP_AUTO_FREE struct kap_config_change *v = changes_of(l, &n);
+    if (kap_config_override(base_of(o), v, n, &c, &err) == KAP_OK)
+        return c;
+    size_t used = 0;
+    for (size_t i = 0; i < l->n; i++) {
+        struct kap_config *more;
+        v[used] = l->v[i].change;
+        if (kap_config_override(base_of(o), v, used + 1, &more, &err) != KAP_OK) {
+            kap_log(KAP_LOG_ERROR, "config-override", "a stored override has no effect", kap_kv_s("err", err.msg));
+            continue;
+        }
+        kap_config_free(c);
+        c = more;
+        used++;
+    }
+    return c;
+}
+
+static enum kap_status take_effect(struct kap_overrides *o, struct kap_error *err)
+{
+    struct list l = { 0 };
+    const enum kap_status st = read_all(o, &l, err);
+    struct kap_config *c = st == KAP_OK ? build(o, &l) : NULL;
+    list_done(&l);
+    if (c) {
+        KAP_GROW(o->made, o->made_cap, o->nmade + 1);
+        o->made[o->nmade++] = c;
+    }
+    if (st == KAP_OK)
+        atomic_store(&o->current, c ? c : base_of(o));
+    return st;
+}
+
+enum kap_status kap_overrides_rebase(struct kap_overrides *o, struct kap_config *base, struct kap_error *err)
+{
+    KAP_GROW(o->made, o->made_cap, o->nmade + 1);
+    o->made[o->nmade++] = base;
+    atomic_store(&o->base, base);
+    if (o->opt.skip)
+        atomic_store(&o->current, base);
+    else
+        KAP_TRY(take_effect(o, err));
+    if (o->opt.changed)
+        o->opt.changed(o->opt.changed_ctx, kap_overrides_config(o));
+    return KAP_OK;
+}
+
+static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
+{
+    struct kap_error err;
+    if (take_effect(ctx, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "config-override", "cannot read the overrides", kap_kv_s("err", err.msg));
+    else
+        kap_log(KAP_LOG_INFO, "config-override", "configuration changed", kap_kv_n("id", id),
+                kap_kv_s("by", remote ? "another member" : "this member"));
+    const struct kap_overrides *o = ctx;
+    if (o->opt.changed)
+        o->opt.changed(o->opt.changed_ctx, kap_overrides_config(o));
+}
+
+enum kap_status kap_overrides_new(const struct kap_overrides_options *options, struct kap_overrides **ret,
+                                  struct kap_error *err)
+{
+    struct kap_overrides *o = KAP_NEW(struct kap_overrides);
+    o->opt = *options;
+    atomic_init(&o->current, options->base);
+    atomic_init(&o->base, options->base);
+    pthread_mutex_init(&o->change, NULL);
+    const enum kap_status st = options->skip ? KAP_OK : take_effect(o, err);
+    if (st != KAP_OK) {
+        kap_free(o);
+        return st;
+    }
+    if (!options->skip)
+        options->definitions->watch(options->definitions->ctx, KAP_DEFINITION_CONFIG, on_change, o);
+    *ret = o;
+    return KAP_OK;
+}
+
+void kap_overrides_free(struct kap_overrides *o)
+{
+    if (o == NULL)
+        return;
+    o->opt.definitions->watch(o->opt.definitions->ctx, KAP_DEFINITION_CONFIG, NULL, NULL);
+    for (size_t i = 0; i < o->nmade; i++)
+        kap_config_free(o->made[i]);
+    kap_free(o->made);
+    pthread_mutex_destroy(&o->change);
+    kap_free(o);
+}
+
+const struct kap_config *kap_overrides_config(const struct kap_overrides *o)
+{
+    return atomic_load(&o->current);
+}
+
+/* --- updates --- */
+
+struct action {
+    struct kap_str section, element;
+    bool has_element;
+    const json_t *set, *del, *add, *remove;
+};
+
+static bool is_name(struct kap_str s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        if (!isalnum((unsigned char)s.p[i]) && s.p[i] != '_' && s.p[i] != '-' && s.p[i] != '+')
+            return false;
+    }
+    return s.n > 0;
+}
+
+/* In the words of Go's decoder, which tools know. */
+static enum kap_status wrong_type(const json_t *v, const char *member, const char *type, struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL,
+                    "failed to decode JSON:json: cannot unmarshal %s into Go struct field updateAction.%s of type %s",
+                    kap_json_type(v), member, type);
+}
+
+static enum kap_status check_object(const json_t *json, const char *member, struct kap_error *err)
+{
+    const json_t *v = json_object_get(json, member);
+    return v == NULL || json_is_null(v) || json_is_object(v) ? KAP_OK
+                                                             : wrong_type(v, member, "map[string]interface {}", err);
+}
+
+static enum kap_status check_list(const json_t *json, const char *member, struct kap_error *err)
+{
+    const json_t *list = json_object_get(json, member);
+    if (list && !json_is_null(list) && !json_is_array(list))
+        return wrong_type(list, member, "[]string", err);
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (!json_is_string(json_array_get(list, i)))
+            return wrong_type(json_array_get(list, i), member, "string", err);
+    }
+    return KAP_OK;
+}
+
+static enum kap_status check_json(const json_t *json, struct kap_error *err)
+{
+    if (!json_is_object(json) && !json_is_null(json))
+        return kap_fail(err, KAP_EINVAL,
+                        "failed to decode JSON:json: cannot unmarshal %s into Go value of type config.updateAction",
+                        kap_json_type(json));
+    KAP_TRY(check_object(json, "set", err));
+    KAP_TRY(check_list(json, "delete", err));
+    KAP_TRY(check_object(json, "add", err));
+    return check_list(json, "remove", err);
+}
+
+static enum kap_status check_action(const struct action *a, struct kap_error *err)
+{
+    const bool sets = json_object_size(a->set) > 0 || json_array_size(a->del) > 0;
+    const bool adds = json_object_size(a->add) > 0, removes = json_array_size(a->remove) > 0;
+    if (a->section.n == 0)
+        return kap_fail(err, KAP_EINVAL, "must provide section name");
+    if (!is_name(a->section))
+        return kap_fail(err, KAP_EINVAL, "invalid section name \"%.*s\"", KAP_STR_ARG(a->section));
+    if (a->element.n > 0 && !is_name(a->element))
+        return kap_fail(err, KAP_EINVAL, "invalid element name \"%.*s\"", KAP_STR_ARG(a->element));
+    if (sets && (adds || removes))
+        return kap_fail(err, KAP_EINVAL, "cannot provide both set/delete and add/remove actions in the same update");
+    if (adds && removes)
+        return kap_fail(err, KAP_EINVAL, "cannot provide both add and remove actions in the same update");
+    if (adds && a->element.n > 0)
+        return kap_fail(err, KAP_EINVAL, "must not provide an element name when adding an a new override");
+    if (removes && a->element.n > 0)
+        return kap_fail(err, KAP_EINVAL, "must not provide element when removing an override");
+    if (!adds && !removes && !a->has_element)
+        return kap_fail(err, KAP_EINVAL, "element not specified, are you missing a trailing '/'?");
+    return KAP_OK;
+}
+
+/* The name of the element that is to be added: the value of the section's key. */
+static enum kap_status name_of_new(const struct kap_overrides *o, const struct action *a, struct kap_str *ret,
+                                   struct kap_error *err)
+{
+    const struct kap_section *def = NULL;
+    for (size_t i = 0; (def = kap_config_overridable(base_of(o), i)) && !kap_str_is(a->section, def->name); i++)
+        continue;
+    if (def == NULL)
+        return kap_fail(err, KAP_EINVAL, "unknown section \"%.*s\"", KAP_STR_ARG(a->section));
+    if (def->element_key == NULL)
+        return kap_fail(err, KAP_EINVAL, "section \"%s\" is not a list, cannot add new element", def->name);
+    const json_t *name = json_object_get(a->add, def->element_key);
+    if (name == NULL)
+        return kap_fail(err, KAP_EINVAL, "missing key \"%s\" in \"add\" map", def->element_key);
+    if (!json_is_string(name))
+        return kap_fail(err, KAP_EINVAL, "expected \"%s\" key to be a string", def->element_key);
+    *ret = kap_strn(json_string_value(name), json_string_length(name));
+    return is_name(*ret) ? KAP_OK : kap_fail(err, KAP_EINVAL, "invalid element name \"%.*s\"", KAP_STR_ARG(*ret));
+}
+
+static struct item *find(const struct list *l, const char *id)
+{
+    for (size_t i = 0; i < l->n; i++) {
+        if (strcmp(l->v[i].id, id) == 0)
+            return &l->v[i];
+    }
+    return NULL;
+}
+
+/* Would the section still be sound? Overrides of other sections are not looked at. */
+static enum kap_status try_section(const struct kap_overrides *o, const struct list *l, struct kap_str section,
+                                   struct kap_error *err)
+{
+    struct kap_config *c;
+    size_t n, used = 0;
+    KAP_AUTO_FREE struct kap_config_change *v = changes_of(l, &n);
+    for (size_t i = 0; i < n; i++) {
+        if (kap_str_eq(v[i].section, section))
+            v[used++] = v[i];
+    }
+    KAP_TRY(kap_config_override(base_of(o), v, used, &c, err));
+    kap_config_free(c);
+    return KAP_OK;
+}
+
+static enum kap_status wrap_invalid(enum kap_status st, struct kap_error *err)
+{
+    if (st == KAP_EINVAL) {
+        kap_wrap(err, "failed to apply update");
+        return KAP_EINVAL;
+    }
+    return st;
+}
+
+static enum kap_status remove_elements(struct kap_overrides *o, struct list *l, const struct action *a,
+                                       struct kap_error *err)
+{
+    struct kap_definitions *d = o->opt.definitions;
+    for (size_t i = 0; i < json_array_size(a->remove); i++) {
+        KAP_AUTO_FREE char *id = kap_asprintf("%.*s/%s", KAP_STR_ARG(a->section),
+                                              json_string_value(json_array_get(a->remove, i)));
+        const struct item *item = find(l, id);
+        if (item)
+            KAP_TRY(d->drop(d->ctx, KAP_DEFINITION_CONFIG, kap_str(id), err));
+    }
+    return KAP_OK;
+}
+
+/* A copy of `given` with the secrets that `shown` hides and `real` has. */
+static json_t *restored(json_t *given, const json_t *shown, const json_t *real)
+{
+    const char *key;
+    json_t *value;
+    size_t i;
+    if (json_equal(given, shown))
+        return json_deep_copy(real);
+    json_t *copy = json_copy(given);
+    if (json_is_object(given)) {
+        json_object_foreach(given, key, value)
+            json_object_set_new(copy, key, restored(value, json_object_get(shown, key), json_object_get(real, key)));
+    } else if (json_is_array(given)) {
+        json_array_foreach(given, i, value)
+            json_array_set_new(copy, i, restored(value, json_array_get(shown, i), json_array_get(real, i)));
+    }
+    return copy;
+}
+
+/* A form that was filled with what the API shows sends hidden secrets back: they stay what they are. */
+static json_t *restore_hidden(const struct kap_overrides *o, const struct action *a)
+{
+    const struct kap_config *c = atomic_load(&o->current);
+    KAP_AUTO_FREE char *section = kap_strndup(a->section.p, a->section.n);
+    struct kap_json_tree shown_tree, real_tree;
+    struct kap_json shown, real;
+    struct kap_str name;
+    size_t element, i = 0;
+    while (kap_config_element_name(c, section, i, &name, &element) && !kap_str_eq(name, a->element))
+        i++;
+    if (!kap_config_element_name(c, section, i, &name, &element))
+        return json_copy((json_t *)(uintptr_t)a->set);
+    kap_json_tree_init(&shown, &shown_tree);
+    kap_json_tree_init(&real, &real_tree);
+    (void)kap_config_show(c, section, element, &shown, NULL);
+    (void)kap_config_reveal(c, section, element, &real);
+    json_t *from = kap_json_tree_done(&shown), *to = kap_json_tree_done(&real), *value;
+    json_t *set = json_object();
+    const char *option;
+    json_object_foreach((json_t *)(uintptr_t)a->set, option, value)
+        json_object_set_new(set, option, restored(value, json_object_get(from, option), json_object_get(to, option)));
+    json_decref(from);
+    json_decref(to);
+    return set;
+}
+
+/* The override as it will be. */
+static json_t *changed(const struct kap_overrides *o, const struct item *old, const struct action *a)
+{
+    if (json_object_size(a->add) > 0)
+        return json_pack("{s:b, s:O}", "create", 1, "options", a->add);
+    json_t *options = old ? json_deep_copy(old->change.options) : json_object();
+    json_t *set = restore_hidden(o, a);
+    json_object_update(options, set);
+    json_decref(set);
+    for (size_t i = 0; i < json_array_size(a->del); i++)
+        json_object_del(options, json_string_value(json_array_get(a->del, i)));
+    return json_pack("{s:b, s:o}", "create", old && old->change.create, "options", options);
+}
+
+static enum kap_status store(struct kap_overrides *o, const char *id, const json_t *json, struct kap_error *err)
+{
+    struct kap_definitions *d = o->opt.definitions;
+    if (json_object_size(json_object_get(json, "options")) == 0 && !json_is_true(json_object_get(json, "create")))
+        return d->drop(d->ctx, KAP_DEFINITION_CONFIG, kap_str(id), err);
+    KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
+    return d->put(d->ctx, KAP_DEFINITION_CONFIG, kap_str(id), kap_str(text), err);
+}
+
+static enum kap_status change_element(struct kap_overrides *o, struct list *l, const struct action *a,
+                                      struct kap_error *err)
+{
+    struct kap_str element = a->element;
+    if (json_object_size(a->add) > 0)
+        KAP_TRY(wrap_invalid(name_of_new(o, a, &element, err), err));
+    KAP_AUTO_FREE char *id = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(a->section), KAP_STR_ARG(element));
+    struct item *old = find(l, id);
+    if (old && json_object_size(a->add) > 0)
+        return kap_fail(err, KAP_EINVAL,
+                        "failed to apply update: cannot add new override, override already exists for %s", id);
+    if (old == NULL && l->n >= MAX_OVERRIDES)
+        return kap_fail(err, KAP_ELIMIT, "there are %d overrides already", MAX_OVERRIDES);
+    json_t *json = changed(o, old, a);
+    if (json == NULL)
+        return kap_fail(err, KAP_EINTERNAL, "the override cannot be written as JSON");
+    if (old) {
+        json_decref(old->json);
+        old->json = json;
+        old->change.options = json_object_get(json, "options");
+    } else {
+        list_add(l, kap_str(id), json);
+    }
+    KAP_TRY(try_section(o, l, a->section, err));
+    return store(o, id, json, err);
+}
+
+enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str section, struct kap_str element,
+                                     bool has_element, const struct json_t *json, struct kap_error *err)
+{
+    const struct action a = { .section = section,
+                              .element = element,
+                              .has_element = has_element,
+                              .set = json_object_get(json, "set"),
+                              .del = json_object_get(json, "delete"),
+                              .add = json_object_get(json, "add"),
+                              .remove = json_object_get(json, "remove") };
+    KAP_TRY(check_json(json, err));
+    if (check_action(&a, err) != KAP_OK) {
+        kap_wrap(err, "failed to apply update: invalid update action");
+        return KAP_EINVAL;
+    }
+    if (o->opt.skip)
+        return kap_fail(err, KAP_ESTATE, "skip-config-overrides is set: the configuration cannot be changed here");
+    struct list l = { 0 };
+    pthread_mutex_lock(&o->change);
+    enum kap_status st = read_all(o, &l, err);
+    if (st == KAP_OK)
+        st = json_array_size(a.remove) > 0 ? remove_elements(o, &l, &a, err) : change_element(o, &l, &a, err);
+    pthread_mutex_unlock(&o->change);
+    list_done(&l);
+    return st;
+}

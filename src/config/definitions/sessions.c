@@ -1,0 +1,163 @@
+#include "config/definitions/sessions.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/random.h"
+#include "config/definitions/users_impl.h"
+
+#include <stdio.h>
+
+#define SESSION_PREFIX "_ses:" /* no valid name of a user begins like this */
+
+enum { TOKEN_BYTES = KAP_SESSION_TOKEN / 2, MOST_OF_ONE_USER = 100 };
+
+static void to_hex(const unsigned char *bytes, size_t n, char *ret)
+{
+    for (size_t i = 0; i < n; i++)
+        snprintf(ret + 2 * i, 3, "%02x", bytes[i]);
+}
+
+static void digest_of(struct kap_str text, char ret[2 * SHA256_DIGEST_LENGTH + 1])
+{
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    SHA256((const unsigned char *)text.p, text.n, digest);
+    to_hex(digest, sizeof digest, ret);
+}
+
+static char *id_of(struct kap_str token)
+{
+    char digest[2 * SHA256_DIGEST_LENGTH + 1];
+    digest_of(token, digest);
+    return kap_asprintf(SESSION_PREFIX "%s", digest);
+}
+
+/* With the lock held. */
+static bool lasts(struct kap_users *u, const struct entry *session, int64_t now_s)
+{
+    char digest[2 * SHA256_DIGEST_LENGTH + 1];
+    const struct entry *user = users_find(u, kap_str(session->user));
+    if (!user || session->until_s <= now_s)
+        return false;
+    digest_of(kap_str(user->hash), digest);
+    return session->made_with && strcmp(session->made_with, digest) == 0;
+}
+
+bool kap_session_find(struct kap_users *u, struct kap_str token, int64_t now_s, struct kap_arena *arena,
+                      struct kap_str *ret_name)
+{
+    if (token.n != KAP_SESSION_TOKEN)
+        return false;
+    KAP_AUTO_FREE char *id = id_of(token);
+    pthread_mutex_lock(&u->lock);
+    const struct entry *e = kap_map_get(u->entries, kap_str(id));
+    const bool found = e && e->user && lasts(u, e, now_s);
+    if (found)
+        *ret_name = kap_arena_str(arena, kap_str(e->user));
+    pthread_mutex_unlock(&u->lock);
+    return found;
+}
+
+/* The IDs of sessions that have ended and, where a user has too many, of that which ends first. */
+static size_t find_old(struct kap_users *u, struct kap_str name, int64_t now_s, struct kap_arena *arena,
+                       struct kap_str **ret)
+{
+    const struct entry *first = NULL;
+    size_t n = 0, of_user = 0;
+    void *p;
+    pthread_mutex_lock(&u->lock);
+    *ret = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(u->entries) + 1);
+    for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
+        const struct entry *e = p;
+        if (!e->user)
+            continue;
+        if (!lasts(u, e, now_s)) {
+            (*ret)[n++] = kap_arena_str(arena, kap_str(e->name));
+        } else if (kap_str_is(name, e->user)) {
+            of_user++;
+            first = !first || e->until_s < first->until_s ? e : first;
+        }
+    }
+    if (of_user >= MOST_OF_ONE_USER)
+        (*ret)[n++] = kap_arena_str(arena, kap_str(first->name));
+    pthread_mutex_unlock(&u->lock);
+    return n;
+}
+
+/* Ends a session here even while the store refuses changes. What is stored is removed with a later login. */
+static void end_session(struct kap_users *u, struct kap_str id)
+{
+    struct kap_error err;
+    if (users_drop(u, id, &err) == KAP_OK)
+        return;
+    kap_log(KAP_LOG_WARN, "auth", "a session ends on this member only: the store refuses the change",
+            kap_kv_n("err", kap_str(err.msg)));
+    pthread_mutex_lock(&u->lock);
+    struct entry *e = kap_map_get(u->entries, id);
+    const bool unstored = e && e->unstored;
+    if (e)
+        e->until_s = 0;
+    pthread_mutex_unlock(&u->lock);
+    if (unstored)
+        users_take(u, id, NULL);
+}
+
+/* Without a store that takes it the session lasts on this member, until it restarts. */
+static void begin_session(struct kap_users *u, struct entry *e)
+{
+    struct kap_error err;
+    pthread_mutex_lock(&u->change);
+    e->unstored = users_store(u, e, &err) != KAP_OK;
+    if (e->unstored)
+        kap_log(KAP_LOG_WARN, "auth", "a session is kept in memory on this member only: the store refuses it",
+                kap_kv_n("username", kap_str(e->user)), kap_kv_n("err", kap_str(err.msg)));
+    users_take(u, kap_str(e->name), e);
+    pthread_mutex_unlock(&u->change);
+}
+
+/* NULL: no such user. */
+static struct entry *new_session(struct kap_users *u, struct kap_str name, int64_t until_s, struct kap_str token)
+{
+    char digest[2 * SHA256_DIGEST_LENGTH + 1];
+    pthread_mutex_lock(&u->lock);
+    const struct entry *user = users_find(u, name);
+    if (user)
+        digest_of(kap_str(user->hash), digest);
+    pthread_mutex_unlock(&u->lock);
+    if (!user)
+        return NULL;
+    struct entry *e = KAP_NEW(struct entry);
+    e->name = id_of(token);
+    e->db = kap_strdup(""); /* earlier versions take it for a token that may write nowhere */
+    e->user = kap_strndup(name.p, name.n);
+    e->made_with = kap_strdup(digest);
+    e->until_s = until_s;
+    return e;
+}
+
+enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int64_t now_s, int64_t until_s,
+                                  char ret_token[KAP_SESSION_TOKEN + 1], struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    unsigned char random[TOKEN_BYTES];
+    struct kap_str *old;
+    const size_t nold = find_old(u, name, now_s, arena, &old);
+    for (size_t i = 0; i < nold; i++)
+        end_session(u, old[i]);
+    kap_random_system(random, sizeof random);
+    to_hex(random, sizeof random, ret_token);
+    struct entry *e = new_session(u, name, until_s, kap_str(ret_token));
+    if (!e)
+        return kap_fail(err, KAP_ENOTFOUND, "no user exists");
+    begin_session(u, e);
+    return KAP_OK;
+}
+
+void kap_session_end(struct kap_users *u, struct kap_str token)
+{
+    KAP_AUTO_FREE char *id = id_of(token);
+    pthread_mutex_lock(&u->lock);
+    const bool there = kap_map_get(u->entries, kap_str(id)) != NULL;
+    pthread_mutex_unlock(&u->lock);
+    if (there)
+        end_session(u, kap_str(id));
+}

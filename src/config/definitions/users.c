@@ -1,0 +1,522 @@
+#include "config/definitions/users_impl.h"
+
+#include "base/json.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/random.h"
+
+#include <crypt.h>
+#include <jansson.h>
+#include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <stdlib.h>
+
+#define TOKEN_PREFIX "_sub:"   /* no valid name of a user begins like this */
+#define MAX_PASSWORD_BYTES 512 /* crypt(3) takes no more */
+
+static const struct {
+    const char *name;
+    unsigned bits;
+} permissions[] = {
+    { "none", KAP_PERMIT_NONE },          { "api", KAP_PERMIT_API }, { "config_api", KAP_PERMIT_CONFIG },
+    { "write_points", KAP_PERMIT_WRITE }, { "all", KAP_PERMIT_ALL }, { "read_api", KAP_PERMIT_READ },
+    { "exec_api", KAP_PERMIT_EXEC },
+};
+
+bool kap_permission_parse(struct kap_str name, unsigned *ret)
+{
+    for (size_t i = 0; i < KAP_COUNT(permissions); i++) {
+        if (kap_str_is(name, permissions[i].name)) {
+            *ret = permissions[i].bits;
+            return true;
+        }
+    }
+    return false;
+}
+
+size_t kap_permission_names(unsigned bits, const char *ret[KAP_PERMISSIONS])
+{
+    size_t n = 0;
+    for (size_t i = 0; i < KAP_COUNT(permissions); i++)
+        if (permissions[i].bits != KAP_PERMIT_ALL && bits & permissions[i].bits)
+            ret[n++] = permissions[i].name;
+    return n;
+}
+
+bool kap_user_name_valid(struct kap_str name)
+{
+    KAP_AUTO_BUF struct kap_buf plain = { 0 };
+    for (size_t i = 0; i < name.n; i++)
+        kap_buf_addc(&plain, (char)(name.p[i] == '@' ? '-' : name.p[i]));
+    return kap_id_valid(kap_buf_str(&plain));
+}
+
+/* --- entries --- */
+
+void users_entry_free(struct entry *e)
+{
+    if (e == NULL)
+        return;
+    if (e->link_key)
+        OPENSSL_cleanse(e->link_key, strlen(e->link_key));
+    kap_free(e->link_key);
+    kap_free(e->name);
+    kap_free(e->hash);
+    kap_free(e->db);
+    kap_free(e->user);
+    kap_free(e->made_with);
+    OPENSSL_cleanse(e, sizeof *e);
+    kap_free(e);
+}
+
+static char *text_of(const json_t *json, const char *key)
+{
+    const json_t *v = json_object_get(json, key);
+    return json_is_string(v) ? kap_strndup(json_string_value(v), json_string_length(v)) : NULL;
+}
+
+static struct entry *entry_read(struct kap_str id, struct kap_str text)
+{
+    json_t *json = json_loadb(text.p, text.n, 0, NULL);
+    struct entry *e = KAP_NEW(struct entry);
+    e->name = kap_strndup(id.p, id.n);
+    e->hash = text_of(json, "hash");
+    e->db = text_of(json, "db");
+    e->user = text_of(json, "user");
+    e->made_with = text_of(json, "made-with");
+    e->link_key = text_of(json, "key");
+    e->taken = (uint32_t)json_integer_value(json_object_get(json, "taken"));
+    e->silenced = (uint32_t)json_integer_value(json_object_get(json, "silenced"));
+    e->until_s = json_integer_value(json_object_get(json, "until"));
+    e->admin = json_is_true(json_object_get(json, "admin"));
+    const json_t *bits = json_object_get(json, "permissions");
+    e->permissions = json_is_integer(bits) ? (unsigned)json_integer_value(bits) & (KAP_PERMIT_ALL | KAP_PERMIT_READ)
+                                           : KAP_PERMIT_NONE;
+    const json_t *exec = json_object_get(json, "exec"); /* not there: an earlier version wrote it */
+    if (exec ? json_is_true(exec) : (e->permissions & KAP_PERMIT_API) != 0)
+        e->permissions |= KAP_PERMIT_EXEC;
+    json_decref(json);
+    if (e->hash || e->db)
+        return e;
+    kap_log(KAP_LOG_ERROR, "auth", "a stored user is damaged and left out", kap_kv_n("user", id));
+    users_entry_free(e);
+    return NULL;
+}
+
+static void entry_write(const struct entry *e, struct kap_buf *out)
+{
+    struct kap_json j;
+    kap_json_init(&j, out, false);
+    kap_json_object(&j);
+    kap_json_key(&j, "admin");
+    kap_json_bool(&j, e->admin);
+    kap_json_key(&j, "permissions");
+    kap_json_i64(&j, e->permissions & (unsigned)~KAP_PERMIT_EXEC);
+    kap_json_key(&j, "exec");
+    kap_json_bool(&j, (e->permissions & KAP_PERMIT_EXEC) != 0);
+    if (e->hash) {
+        kap_json_key(&j, "hash");
+        kap_json_cstr(&j, e->hash);
+    }
+    if (e->db) {
+        kap_json_key(&j, "db");
+        kap_json_cstr(&j, e->db);
+    }
+    if (e->user) {
+        kap_json_key(&j, "user");
+        kap_json_cstr(&j, e->user);
+        kap_json_key(&j, "made-with");
+        kap_json_cstr(&j, e->made_with);
+    }
+    if (e->link_key) {
+        kap_json_key(&j, "key");
+        kap_json_cstr(&j, e->link_key);
+    }
+    if (e->taken || e->silenced) {
+        kap_json_key(&j, "taken");
+        kap_json_u64(&j, e->taken);
+        kap_json_key(&j, "silenced");
+        kap_json_u64(&j, e->silenced);
+    }
+    if (e->until_s) {
+        kap_json_key(&j, "until");
+        kap_json_i64(&j, e->until_s);
+    }
+    kap_json_object_end(&j);
+}
+
+void users_take(struct kap_users *u, struct kap_str id, struct entry *e)
+{
+    pthread_mutex_lock(&u->lock);
+    users_entry_free(e ? kap_map_put(u->entries, id, e) : kap_map_del(u->entries, id));
+    pthread_mutex_unlock(&u->lock);
+}
+
+static bool load_one(void *ctx, struct kap_str id, struct kap_str json)
+{
+    struct entry *e = entry_read(id, json);
+    if (e)
+        users_take(ctx, id, e);
+    return true;
+}
+
+static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
+{
+    struct kap_users *u = ctx;
+    if (!remote)
+        return;
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    const bool there = u->definitions->get(u->definitions->ctx, kind, id, &json, NULL) == KAP_OK;
+    users_take(u, id, there ? entry_read(id, kap_buf_str(&json)) : NULL);
+}
+
+/* --- life --- */
+
+enum kap_status kap_users_new(struct kap_definitions *definitions, int bcrypt_cost, struct kap_users **ret,
+                              struct kap_error *err)
+{
+    struct kap_users *u = KAP_NEW(struct kap_users);
+    u->definitions = definitions;
+    u->cost = KAP_MIN(KAP_MAX(bcrypt_cost, 4), 31);
+    u->entries = kap_map_new();
+    pthread_mutex_init(&u->change, NULL);
+    pthread_mutex_init(&u->lock, NULL);
+    const enum kap_status st = definitions->each(definitions->ctx, KAP_DEFINITION_USER, load_one, u, err);
+    if (st != KAP_OK) {
+        kap_users_free(u);
+        return st;
+    }
+    definitions->watch(definitions->ctx, KAP_DEFINITION_USER, on_change, u);
+    *ret = u;
+    return KAP_OK;
+}
+
+void kap_users_free(struct kap_users *u)
+{
+    if (u == NULL)
+        return;
+    u->definitions->watch(u->definitions->ctx, KAP_DEFINITION_USER, NULL, NULL);
+    void *e;
+    for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &e);)
+        users_entry_free(e);
+    kap_map_free(u->entries);
+    pthread_mutex_destroy(&u->change);
+    pthread_mutex_destroy(&u->lock);
+    kap_free(u);
+}
+
+/* --- reading --- */
+
+struct entry *users_find(struct kap_users *u, struct kap_str name)
+{
+    struct entry *e = kap_map_get(u->entries, name);
+    return e && e->hash ? e : NULL;
+}
+
+static struct kap_user copy_user(const struct entry *e, struct kap_arena *arena)
+{
+    return (struct kap_user){ .name = kap_arena_str(arena, kap_str(e->name)),
+                              .admin = e->admin,
+                              .permissions = e->permissions };
+}
+
+enum kap_status kap_users_get(struct kap_users *u, struct kap_str name, struct kap_arena *arena, struct kap_user *ret,
+                              struct kap_error *err)
+{
+    pthread_mutex_lock(&u->lock);
+    const struct entry *e = users_find(u, name);
+    if (e)
+        *ret = copy_user(e, arena);
+    pthread_mutex_unlock(&u->lock);
+    return e ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no user exists");
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return kap_str_cmp(((const struct kap_user *)a)->name, ((const struct kap_user *)b)->name);
+}
+
+enum kap_status kap_users_list(struct kap_users *u, struct kap_str pattern, int64_t offset, int64_t limit,
+                               struct kap_arena *arena, struct kap_user **ret, size_t *ret_n, struct kap_error *err)
+{
+    if (pattern.n > 0 && kap_glob(pattern, KAP_STR("")) < 0)
+        return kap_fail(err, KAP_EINVAL, "syntax error in pattern");
+    pthread_mutex_lock(&u->lock);
+    struct kap_user *all = KAP_ARENA_ARRAY(arena, struct kap_user, kap_map_len(u->entries) + 1);
+    size_t n = 0;
+    void *p;
+    for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
+        const struct entry *e = p;
+        if (e->hash && (pattern.n == 0 || kap_glob(pattern, kap_str(e->name)) == 1))
+            all[n++] = copy_user(e, arena);
+    }
+    pthread_mutex_unlock(&u->lock);
+    qsort(all, n, sizeof *all, by_name);
+    const size_t skip = KAP_MIN((size_t)KAP_MAX(offset, 0), n);
+    *ret = all + skip;
+    *ret_n = limit < 0 ? n - skip : KAP_MIN(n - skip, (size_t)limit);
+    return KAP_OK;
+}
+
+bool kap_users_has_admin(struct kap_users *u)
+{
+    bool has = false;
+    void *p;
+    pthread_mutex_lock(&u->lock);
+    for (size_t i = 0; !has && kap_map_next(u->entries, &i, NULL, &p);)
+        has = ((const struct entry *)p)->admin;
+    pthread_mutex_unlock(&u->lock);
+    return has;
+}
+
+/* --- passwords --- */
+
+static enum kap_status hash_password(int cost, struct kap_str password, char **ret, struct kap_error *err)
+{
+    char random[16], setting[CRYPT_GENSALT_OUTPUT_SIZE];
+    if (password.n > MAX_PASSWORD_BYTES || memchr(password.p, '\0', password.n))
+        return kap_fail(err, KAP_EINVAL, "a password has at most %d bytes, and no byte 0", MAX_PASSWORD_BYTES);
+    kap_random_system(random, sizeof random);
+    KAP_AUTO_FREE struct crypt_data *data = kap_calloc(1, sizeof *data);
+    KAP_AUTO_FREE char *phrase = kap_strndup(password.p, password.n);
+    const char *hash = NULL;
+    if (crypt_gensalt_rn("$2b$", (unsigned long)cost, random, sizeof random, setting, sizeof setting))
+        hash = crypt_r(phrase, setting, data);
+    if (hash != NULL && hash[0] != '*')
+        *ret = kap_strdup(hash);
+    OPENSSL_cleanse(phrase, password.n);
+    OPENSSL_cleanse(data, sizeof *data);
+    return *ret ? KAP_OK : kap_fail(err, KAP_EINTERNAL, "hashing password: bcrypt is not available");
+}
+
+static bool password_fits(const char *hash, struct kap_str password)
+{
+    if (password.n > MAX_PASSWORD_BYTES || memchr(password.p, '\0', password.n))
+        return false;
+    KAP_AUTO_FREE struct crypt_data *data = kap_calloc(1, sizeof *data);
+    KAP_AUTO_FREE char *phrase = kap_strndup(password.p, password.n);
+    const char *got = crypt_r(phrase, hash, data);
+    const size_t n = strlen(hash);
+    const bool fits = got && got[0] != '*' && strlen(got) == n && CRYPTO_memcmp(got, hash, n) == 0;
+    OPENSSL_cleanse(phrase, password.n);
+    OPENSSL_cleanse(data, sizeof *data);
+    return fits;
+}
+
+static void digest(const unsigned char salt[32], struct kap_str password, unsigned char out[SHA256_DIGEST_LENGTH])
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_buf_addn(&b, (const char *)salt, 32);
+    kap_buf_add(&b, password);
+    SHA256((const unsigned char *)b.p, b.n, out);
+    OPENSSL_cleanse(b.p, b.n);
+}
+
+bool kap_users_remember(struct kap_users *u, struct kap_str name, struct kap_str password)
+{
+    unsigned char got[SHA256_DIGEST_LENGTH];
+    pthread_mutex_lock(&u->lock);
+    const struct entry *e = users_find(u, name);
+    bool same = e && e->remembered;
+    if (same) {
+        digest(e->salt, password, got);
+        same = CRYPTO_memcmp(got, e->digest, sizeof got) == 0;
+    }
+    pthread_mutex_unlock(&u->lock);
+    return same;
+}
+
+bool kap_users_check(struct kap_users *u, struct kap_str name, struct kap_str password)
+{
+    /* of no password: a name that does not exist takes as long as a wrong password */
+    static const char nobody[] = "$2b$10$abcdefghijklmnopqrstuu5s9MUbmbfJQa7GeN1CrqXVtv5NMFNEG";
+    pthread_mutex_lock(&u->lock);
+    const struct entry *e = users_find(u, name);
+    KAP_AUTO_FREE char *hash = kap_strdup(e ? e->hash : nobody);
+    pthread_mutex_unlock(&u->lock);
+    if (!password_fits(hash, password))
+        return false;
+    pthread_mutex_lock(&u->lock);
+    struct entry *now = users_find(u, name);
+    const bool same = now && strcmp(now->hash, hash) == 0; /* not changed meanwhile */
+    if (same) {
+        kap_random_system(now->salt, sizeof now->salt);
+        digest(now->salt, password, now->digest);
+        now->remembered = true;
+    }
+    pthread_mutex_unlock(&u->lock);
+    return same;
+}
+
+/* --- changes --- */
+
+enum kap_status users_store(struct kap_users *u, const struct entry *e, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    entry_write(e, &json);
+    return u->definitions->put(u->definitions->ctx, KAP_DEFINITION_USER, kap_str(e->name), kap_buf_str(&json), err);
+}
+
+enum kap_status users_put(struct kap_users *u, struct entry *e, struct kap_error *err)
+{
+    const enum kap_status st = users_store(u, e, err);
+    if (st == KAP_OK)
+        users_take(u, kap_str(e->name), e);
+    else
+        users_entry_free(e);
+    return st;
+}
+
+/* A copy without what is remembered; NULL: no such user. */
+static struct entry *copy_entry(struct kap_users *u, struct kap_str name)
+{
+    pthread_mutex_lock(&u->lock);
+    const struct entry *e = users_find(u, name);
+    struct entry *copy = NULL;
+    if (e) {
+        copy = KAP_NEW(struct entry);
+        copy->name = kap_strdup(e->name);
+        copy->hash = kap_strdup(e->hash);
+        copy->admin = e->admin;
+        copy->permissions = e->permissions;
+    }
+    pthread_mutex_unlock(&u->lock);
+    return copy;
+}
+
+static enum kap_status create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
+                              struct kap_error *err)
+{
+    struct entry *old = copy_entry(u, user->name);
+    users_entry_free(old);
+    if (old)
+        return kap_fail(err, KAP_EEXIST, "creating user: user already exists");
+    char *hash = NULL;
+    KAP_TRY(hash_password(u->cost, password, &hash, err));
+    struct entry *e = KAP_NEW(struct entry);
+    e->name = kap_strndup(user->name.p, user->name.n);
+    e->hash = hash;
+    e->admin = user->admin;
+    e->permissions = user->permissions;
+    return users_put(u, e, err);
+}
+
+enum kap_status kap_users_create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
+                                 struct kap_error *err)
+{
+    pthread_mutex_lock(&u->change);
+    const enum kap_status st = create(u, user, password, err);
+    pthread_mutex_unlock(&u->change);
+    return st;
+}
+
+static enum kap_status update(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
+                              struct kap_error *err)
+{
+    struct entry *e = copy_entry(u, name);
+    char *hash = NULL;
+    if (e == NULL)
+        return kap_fail(err, KAP_ENOTFOUND, "updating user: no user exists");
+    const enum kap_status st = change->password.n > 0 ? hash_password(u->cost, change->password, &hash, err) : KAP_OK;
+    if (st != KAP_OK) {
+        users_entry_free(e);
+        return st;
+    }
+    if (hash) {
+        kap_free(e->hash);
+        e->hash = hash;
+    }
+    if (change->permissions)
+        e->permissions = *change->permissions;
+    if (change->admin) {
+        e->admin = *change->admin;
+        if (e->admin)
+            e->permissions = KAP_PERMIT_NONE; /* it needs none */
+    }
+    return users_put(u, e, err);
+}
+
+enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
+                                 struct kap_error *err)
+{
+    pthread_mutex_lock(&u->change);
+    const enum kap_status st = update(u, name, change, err);
+    pthread_mutex_unlock(&u->change);
+    return st;
+}
+
+enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err)
+{
+    pthread_mutex_lock(&u->change);
+    const enum kap_status st = u->definitions->drop(u->definitions->ctx, KAP_DEFINITION_USER, id, err);
+    if (st == KAP_OK)
+        users_take(u, id, NULL);
+    pthread_mutex_unlock(&u->change);
+    return st;
+}
+
+enum kap_status kap_users_drop(struct kap_users *u, struct kap_str name, struct kap_error *err)
+{
+    return kap_user_name_valid(name) ? users_drop(u, name, err) : KAP_OK; /* there is none */
+}
+
+/* --- subscriptions --- */
+
+static char *token_id(struct kap_str token)
+{
+    return kap_asprintf(TOKEN_PREFIX "%.*s", KAP_STR_ARG(token));
+}
+
+enum kap_status kap_users_grant(struct kap_users *u, struct kap_str token, struct kap_str db, struct kap_error *err)
+{
+    if (!kap_user_name_valid(token))
+        return kap_fail(err, KAP_EINVAL, "token must be a valid username: \"%.*s\"", KAP_STR_ARG(token));
+    struct entry *e = KAP_NEW(struct entry);
+    e->name = token_id(token);
+    e->db = kap_strndup(db.p, db.n);
+    pthread_mutex_lock(&u->change);
+    const enum kap_status st = users_put(u, e, err);
+    pthread_mutex_unlock(&u->change);
+    return st;
+}
+
+enum kap_status kap_users_revoke(struct kap_users *u, struct kap_str token, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *id = token_id(token);
+    return users_drop(u, kap_str(id), err);
+}
+
+bool kap_users_token(struct kap_users *u, struct kap_str token, struct kap_arena *arena, struct kap_str *ret_db)
+{
+    KAP_AUTO_FREE char *id = token_id(token);
+    pthread_mutex_lock(&u->lock);
+    const struct entry *e = kap_map_get(u->entries, kap_str(id));
+    const bool found = e && e->db;
+    if (found)
+        *ret_db = kap_arena_str(arena, kap_str(e->db));
+    pthread_mutex_unlock(&u->lock);
+    return found;
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
+}
+
+void kap_users_tokens(struct kap_users *u, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n)
+{
+    const size_t prefix = sizeof TOKEN_PREFIX - 1;
+    void *p;
+    pthread_mutex_lock(&u->lock);
+    struct kap_str *all = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(u->entries) + 1);
+    size_t n = 0;
+    for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
+        const struct entry *e = p;
+        if (kap_str_has_prefix(kap_str(e->name), KAP_STR(TOKEN_PREFIX)))
+            all[n++] = kap_arena_str(arena, kap_str(e->name + prefix));
+    }
+    pthread_mutex_unlock(&u->lock);
+    qsort(all, n, sizeof *all, by_text);
+    *ret = all;
+    *ret_n = n;
+}

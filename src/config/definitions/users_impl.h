@@ -1,0 +1,46 @@
+/* The entries that users, tokens, sessions and keys of links are, for the files that keep them. */
+#ifndef KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
+#define KAP_CONFIG_DEFINITIONS_USERS_IMPL_H
+
+#include "base/map.h"
+#include "config/definitions/users.h"
+
+#include <openssl/sha.h>
+#include <pthread.h>
+
+struct entry {
+    /* a user has a hash, a token a database, a session both of the next line, and what answers.h is about what follows */
+    char *name, *hash, *db;
+    char *user, *made_with; /* whose session it is; a digest of the password's hash at that time */
+    char *link_key;
+    uint32_t taken, silenced; /* by links */
+    int64_t until_s;          /* of a session, a key or a number of answers */
+    bool unstored;            /* it is in the memory of this member only */
+    bool admin;
+    unsigned permissions;
+    /* the password that was checked last */
+    bool remembered;
+    unsigned char salt[32], digest[SHA256_DIGEST_LENGTH];
+};
+
+struct kap_users {
+    struct kap_definitions *definitions;
+    int cost;
+    pthread_mutex_t change; /* one change of this member at a time */
+    pthread_mutex_t lock;   /* of the map and the entries */
+    struct kap_map *entries;
+};
+
+void users_entry_free(struct entry *e); /* NULL is fine */
+/* With the lock held. NULL: no such user. */
+struct entry *users_find(struct kap_users *u, struct kap_str name);
+/* Stores the entry and takes it, also when it fails. With `change` held. */
+enum kap_status users_put(struct kap_users *u, struct entry *e, struct kap_error *err);
+/* Stores the entry, which stays the caller's. With `change` held. */
+enum kap_status users_store(struct kap_users *u, const struct entry *e, struct kap_error *err);
+/* Puts the entry, which it owns from then on, into memory; NULL: removes the one of this ID. */
+void users_take(struct kap_users *u, struct kap_str id, struct entry *e);
+/* Takes `change` itself. */
+enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err);
+
+#endif

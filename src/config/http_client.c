@@ -1,0 +1,183 @@
+#include "config/http_client.h"
+
+#include "base/buf.h"
+#include "base/blocked.h"
+#include "base/http.h"
+#include "base/mem.h"
+
+#define REASON_BYTES ((size_t)200)
+#define BODY_BYTES ((size_t)64 << 20)
+#define NS_A_MS 1000000
+
+void kap_input_tls_init(struct kap_input_tls *tls)
+{
+    const struct kap_str none = KAP_STR("");
+    *tls = (struct kap_input_tls){ none, none, none, none, false };
+}
+
+/* libcurl checks a certificate against the URL's host: the URL gets the name, and the connection goes to the address that
+ * was there. */
+static void expect_name(struct kap_input_request *r, const char *url, const struct kap_str *name)
+{
+    char *host = NULL, *port = NULL, *scheme = NULL, *whole = NULL;
+    CURLU *u = curl_url();
+    if (u && curl_url_set(u, CURLUPART_URL, url, 0) == CURLUE_OK &&
+        curl_url_get(u, CURLUPART_SCHEME, &scheme, 0) == CURLUE_OK && strcmp(scheme, "https") == 0 &&
+        curl_url_get(u, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
+        curl_url_get(u, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK &&
+        curl_url_set(u, CURLUPART_HOST, name->p, 0) == CURLUE_OK &&
+        curl_url_get(u, CURLUPART_URL, &whole, 0) == CURLUE_OK) {
+        KAP_AUTO_FREE char *to = kap_asprintf("%s:%s:%s:%s", name->p, port, host, port);
+        KAP_AUTO_FREE char *address = kap_asprintf("%s:%s", host, port);
+        r->connect_to = curl_slist_append(NULL, to);
+        kap_http_url(r->easy, kap_str(whole));
+        curl_easy_setopt(r->easy, CURLOPT_CONNECT_TO, r->connect_to);
+        kap_input_request_header(r, "Host", kap_str(address));
+    }
+    curl_free(host);
+    curl_free(port);
+    curl_free(scheme);
+    curl_free(whole);
+    curl_url_cleanup(u);
+}
+
+bool kap_input_request_begin(struct kap_input_request *r, const char *url, const struct kap_input_tls *tls)
+{
+    CURL *h = curl_easy_init();
+    *r = (struct kap_input_request){ .easy = h };
+    if (!h)
+        return false;
+    kap_http_url(h, kap_str(url));
+    curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
+    kap_http_follow(h);
+    curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
+    kap_http_trust(h, tls->ca.n ? tls->ca.p : NULL);
+    if (tls->cert.n)
+        curl_easy_setopt(h, CURLOPT_SSLCERT, tls->cert.p);
+    if (tls->key.n)
+        curl_easy_setopt(h, CURLOPT_SSLKEY, tls->key.p);
+    if (tls->insecure_skip_verify) {
+        curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
+    if (tls->server_name.n)
+        expect_name(r, url, &tls->server_name);
+    return true;
+}
+
+void kap_input_request_header(struct kap_input_request *r, const char *name, struct kap_str value)
+{
+    if (value.n == 0)
+        return;
+    KAP_AUTO_FREE char *line = kap_asprintf("%s: %.*s", name, KAP_STR_ARG(value));
+    r->headers = kap_http_header(r->headers, line);
+    curl_easy_setopt(r->easy, CURLOPT_HTTPHEADER, r->headers);
+}
+
+void kap_input_request_login(struct kap_input_request *r, struct kap_str username, struct kap_str password)
+{
+    if (username.n == 0)
+        return;
+    curl_easy_setopt(r->easy, CURLOPT_USERNAME, username.p);
+    curl_easy_setopt(r->easy, CURLOPT_PASSWORD, password.p);
+}
+
+void kap_input_request_body(struct kap_input_request *r, const char *method, struct kap_str body)
+{
+    curl_easy_setopt(r->easy, CURLOPT_POST, 1L);
+    curl_easy_setopt(r->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.n);
+    curl_easy_setopt(r->easy, CURLOPT_POSTFIELDS, body.n ? body.p : "");
+    curl_easy_setopt(r->easy, CURLOPT_CUSTOMREQUEST, method);
+}
+
+void kap_input_request_end(struct kap_input_request *r)
+{
+    curl_easy_cleanup(r->easy);
+    curl_slist_free_all(r->headers);
+    curl_slist_free_all(r->connect_to);
+    *r = (struct kap_input_request){ 0 };
+}
+
+/* ---- answers in JSON ---- */
+
+static size_t keep(char *p, size_t size, size_t n, void *ctx)
+{
+    struct kap_buf *body = ctx;
+    kap_buf_addn(body, p, size * n);
+    return body->failed ? 0 : size * n;
+}
+
+static int watch_cancel(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
+{
+    const _Atomic bool *cancel = ctx;
+    return atomic_load(cancel);
+}
+
+static enum kap_status read_json(struct kap_str body, json_t **ret, struct kap_error *err)
+{
+    json_error_t why;
+    *ret = json_loadb(body.p, body.n, JSON_ALLOW_NUL, &why);
+    return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "the answer is no JSON: %s", why.text);
+}
+
+struct kap_str kap_input_text(const json_t *object, const char *key)
+{
+    const json_t *v = json_object_get(object, key);
+    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
+}
+
+/* {"message": ".."}, nested as at Google and Azure, OAuth's {"error": "..", "error_description": ".."}, or plain text. */
+static struct kap_str reason_of(const json_t *answer, struct kap_str body)
+{
+    const struct kap_str reasons[] = { kap_input_text(answer, "message"),
+                                       kap_input_text(json_object_get(answer, "error"), "message"),
+                                       kap_input_text(answer, "error_description"), kap_input_text(answer, "error") };
+    for (size_t i = 0; i < KAP_COUNT(reasons); i++)
+        if (reasons[i].n)
+            return reasons[i];
+    const struct kap_str text = kap_str_trim(body);
+    const bool is_line = !answer && text.n > 0 && text.p[0] != '<' && !memchr(text.p, '\n', text.n);
+    return kap_strn(text.p, is_line ? KAP_MIN(text.n, REASON_BYTES) : 0);
+}
+
+static enum kap_status refused(long status, struct kap_str body, struct kap_error *err)
+{
+    json_t *answer = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
+    const struct kap_str why = reason_of(answer, body);
+    const enum kap_status kind = status == 404 ? KAP_ENOTFOUND : status == 403 ? KAP_ESTATE : KAP_EIO;
+    const enum kap_status st = why.n ? kap_fail(err, kind, "%.*s (HTTP status %ld)", KAP_STR_ARG(why), status)
+                                     : kap_fail(err, kind, "HTTP status %ld", status);
+    json_decref(answer);
+    return st;
+}
+
+enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
+                                       long *ret_status, struct kap_buf *ret_body, struct kap_error *err)
+{
+    char why[CURL_ERROR_SIZE] = "";
+    ret_body->max = BODY_BYTES;
+    curl_easy_setopt(r->easy, CURLOPT_TIMEOUT_MS, (long)(timeout_ns / NS_A_MS));
+    curl_easy_setopt(r->easy, CURLOPT_ERRORBUFFER, why);
+    curl_easy_setopt(r->easy, CURLOPT_WRITEFUNCTION, keep);
+    curl_easy_setopt(r->easy, CURLOPT_WRITEDATA, ret_body);
+    if (cancel) {
+        curl_easy_setopt(r->easy, CURLOPT_NOPROGRESS, 0L);
+        curl_easy_setopt(r->easy, CURLOPT_XFERINFOFUNCTION, watch_cancel);
+        curl_easy_setopt(r->easy, CURLOPT_XFERINFODATA, (void *)(uintptr_t)cancel);
+    }
+    const CURLcode code = curl_easy_perform(r->easy);
+    *ret_status = 0;
+    curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, ret_status);
+    kap_input_request_end(r);
+    return code == CURLE_OK ? KAP_OK : kap_fail(err, KAP_EIO, "%s", kap_blocked_problem(code, why));
+}
+
+enum kap_status kap_input_request_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
+                                       json_t **ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    long status;
+    KAP_TRY(kap_input_request_send(r, timeout_ns, cancel, &status, &body, err));
+    return status == 200 ? read_json(kap_buf_str(&body), ret, err) : refused(status, kap_buf_str(&body), err);
+}

@@ -1,1 +1,0 @@
-module_sources = files('block.c', 'group.c', 'json_split.c', 'line.c', 'line_careful.c', 'line_pieces.c', 'line_usual.c', 'line_write.c', 'msgpack.c', 'packed.c', 'point.c', 'remote_write.c', 'remote_write_2.c', 'result.c', 'rows.c', 'series.c', 'tags.c', 'value.c')

@@ -1,6 +1,0 @@
-module_sources = files(
-    'group.c',
-    'incidents.c',
-    'inventory.c',
-    'name.c',
-)

@@ -1,0 +1,44 @@
+/* Fills the states of stream tasks with the points that InfluxDB has of the past (stream/runtime/filling.h). Tasks that read the same
+ * measurements share one read.
+ * Ownership: all is borrowed for the call. Threads: any; it waits for answers. */
+#ifndef KAP_INPUTS_BACKFILL_FILL_H
+#define KAP_INPUTS_BACKFILL_FILL_H
+
+#include "inputs/backfill/reader.h"
+#include "lang/pipeline/graph.h"
+#include "stream/runtime/point_set.h"
+
+struct kap_services; /* stream/runtime/services.h */
+
+struct kap_past_task {
+    struct kap_str id;
+    struct kap_graph *graph; /* its databases are those that the task reads */
+    struct kap_str state;    /* a checkpoint to begin with; "": none */
+    bool state_changed;      /* of an earlier form of the task */
+    int64_t state_ns;        /* when it was saved */
+    int64_t from_ns;         /* points from then on are needed; later: from when on they were read */
+    /* The result: */
+    struct kap_buf filled; /* the caller's */
+    enum kap_status status;
+    struct kap_error err;
+};
+
+struct kap_past_fill {
+    struct kap_influxdb *influxdb;
+    const struct kap_services *services; /* of live tasks */
+    int64_t budget_bytes;                /* of each task; 0: any */
+    int64_t now_ns;
+    const _Atomic bool *cancel;
+};
+
+/* `read` gets the points that may still arrive here: those of the last minutes. Failures are InfluxDB's; those of single tasks are in
+ * their results. */
+enum kap_status kap_past_fill(const struct kap_past_fill *f, struct kap_past_task **tasks, size_t n,
+                              struct kap_point_set *read, struct kap_error *err);
+
+/* How much of the past a task needs; 0: nothing. *unlimited: a node that needs all of it, so that the task cannot be filled; NULL:
+ * none does. InfluxDB is asked only where a node needs a number of points. */
+enum kap_status kap_past_reach(const struct kap_past_fill *f, struct kap_graph *g, int64_t *ret,
+                               const struct kap_graph_node **unlimited, struct kap_error *err);
+
+#endif

@@ -1,0 +1,256 @@
+#include "inputs/backfill/points.h"
+
+#include "base/heap.h"
+#include "base/mem.h"
+#include "stream/runtime/util.h"
+
+struct series {
+    const struct kap_sym *db, *rp, *name;
+    const struct kap_tags *tags;
+    struct kap_pack pack;
+};
+
+struct kap_past_points {
+    struct series *v;
+    size_t n, cap, points, bytes;
+};
+
+struct kap_past_points *kap_past_points_new(void)
+{
+    return KAP_NEW(struct kap_past_points);
+}
+
+void kap_past_points_free(struct kap_past_points *p)
+{
+    if (!p)
+        return;
+    for (size_t i = 0; i < p->n; i++) {
+        kap_pack_done(&p->v[i].pack);
+        kap_tags_unref(p->v[i].tags);
+    }
+    kap_free(p->v);
+    kap_free(p);
+}
+
+size_t kap_past_points_count(const struct kap_past_points *p)
+{
+    return p->points;
+}
+
+size_t kap_past_points_bytes(const struct kap_past_points *p)
+{
+    return p->bytes + p->cap * sizeof *p->v;
+}
+
+/* InfluxDB says "" for a tag that the series lacks. */
+static const struct kap_tags *without_empty(const struct kap_tags *t)
+{
+    size_t n = 0;
+    struct kap_tag *v = KAP_ARRAY(struct kap_tag, t->n + 1);
+    for (uint32_t i = 0; i < t->n; i++)
+        if (t->v[i].val.n)
+            v[n++] = t->v[i];
+    const struct kap_tags *own = n == t->n ? kap_tags_ref(t) : kap_tags_new(v, n);
+    kap_free(v);
+    return own;
+}
+
+static int by_time(const void *a, const void *b)
+{
+    const struct kap_point *x = a, *y = b;
+    return x->time_ns < y->time_ns ? -1 : x->time_ns > y->time_ns;
+}
+
+/* A query may give the newest first. */
+void kap_past_points_sort(struct kap_block *b)
+{
+    bool sorted = true;
+    for (size_t i = 1; i < b->n && sorted; i++)
+        sorted = b->points[i - 1].time_ns <= b->points[i].time_ns;
+    if (!sorted)
+        kap_sort_stable(b->points, b->n, sizeof *b->points, by_time);
+}
+
+static struct series *add_series(struct kap_past_points *p)
+{
+    KAP_GROW(p->v, p->cap, p->n + 1);
+    struct series *s = &p->v[p->n++];
+    *s = (struct series){ 0 };
+    return s;
+}
+
+/* The buffer grew in steps; it stays as it is from now on. */
+static void finish(struct kap_past_points *p, struct series *s)
+{
+    if (s->pack.bytes.n)
+        s->pack.bytes.p = kap_realloc(s->pack.bytes.p, s->pack.bytes.cap = s->pack.bytes.n + 1);
+    kap_free(s->pack.last.columns);
+    s->pack.last = (struct kap_pack_state){ 0 };
+    p->points += s->pack.points;
+    p->bytes += s->pack.bytes.n;
+}
+
+void kap_past_points_add_some(struct kap_past_points *p, const struct kap_sym *db, const struct kap_sym *rp,
+                              const struct kap_block *b, size_t first, size_t n)
+{
+    if (n == 0)
+        return;
+    struct series *s = add_series(p);
+    *s = (struct series){ .db = db, .rp = rp, .name = b->name, .tags = without_empty(b->tags) };
+    for (size_t i = first; i < first + n; i++)
+        kap_pack_add(&s->pack, b->points[i].time_ns, b->points[i].fields, b->points[i].nfields);
+    finish(p, s);
+}
+
+void kap_past_points_add(struct kap_past_points *p, const struct kap_sym *db, const struct kap_sym *rp,
+                         struct kap_block *b)
+{
+    kap_past_points_sort(b);
+    kap_past_points_add_some(p, db, rp, b, 0, b->n);
+}
+
+void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *from)
+{
+    KAP_GROW(p->v, p->cap, p->n + from->n);
+    if (from->n)
+        memcpy(p->v + p->n, from->v, from->n * sizeof *p->v);
+    p->n += from->n;
+    p->points += from->points;
+    p->bytes += from->bytes;
+    from->n = from->points = from->bytes = 0;
+}
+
+/* --- bytes: numbers of 8 bytes, texts with their length --- */
+
+static void put_u64(struct kap_buf *to, uint64_t u)
+{
+    kap_buf_addn(to, &u, sizeof u);
+}
+
+static void put_text(struct kap_buf *to, struct kap_str s)
+{
+    put_u64(to, s.n);
+    kap_buf_add(to, s);
+}
+
+void kap_past_points_write(const struct kap_past_points *p, struct kap_buf *to)
+{
+    put_u64(to, p->n);
+    for (size_t i = 0; i < p->n; i++) {
+        const struct series *s = &p->v[i];
+        put_text(to, kap_sym_str(s->name));
+        put_u64(to, s->tags->n);
+        for (uint32_t k = 0; k < s->tags->n; k++) {
+            put_text(to, kap_sym_str(s->tags->v[k].key));
+            put_text(to, s->tags->v[k].val);
+        }
+        put_u64(to, s->pack.points);
+        put_text(to, kap_buf_str(&s->pack.bytes));
+    }
+}
+
+struct input {
+    struct kap_str rest;
+    bool damaged;
+};
+
+static struct kap_str get_bytes(struct input *in, uint64_t n)
+{
+    in->damaged |= n > in->rest.n;
+    if (in->damaged)
+        return KAP_STR("");
+    const struct kap_str s = kap_strn(in->rest.p, n);
+    in->rest = kap_strn(in->rest.p + n, in->rest.n - n);
+    return s;
+}
+
+static uint64_t get_u64(struct input *in)
+{
+    uint64_t u = 0;
+    const struct kap_str s = get_bytes(in, sizeof u);
+    if (s.n)
+        memcpy(&u, s.p, sizeof u);
+    return u;
+}
+
+static struct kap_str get_text(struct input *in)
+{
+    return get_bytes(in, get_u64(in));
+}
+
+static const struct kap_tags *get_tags(struct input *in)
+{
+    struct kap_tag *v = NULL;
+    size_t n = 0, cap = 0;
+    for (uint64_t left = get_u64(in); left > 0 && !in->damaged; left--) {
+        const struct kap_str key = get_text(in), value = get_text(in);
+        KAP_GROW(v, cap, n + 1);
+        v[n++] = (struct kap_tag){ kap_sym(key), value };
+    }
+    const struct kap_tags *tags = kap_tags_new(v, n);
+    kap_free(v);
+    return tags;
+}
+
+enum kap_status kap_past_points_read(struct kap_past_points *p, struct kap_str bytes, const struct kap_sym *db,
+                                     const struct kap_sym *rp, struct kap_error *err)
+{
+    struct input in = { .rest = bytes };
+    for (uint64_t left = get_u64(&in); left > 0 && !in.damaged; left--) {
+        struct series *s = add_series(p);
+        *s = (struct series){ .db = db, .rp = rp, .name = kap_sym(get_text(&in)), .tags = get_tags(&in) };
+        s->pack.points = get_u64(&in);
+        kap_buf_add(&s->pack.bytes, get_text(&in));
+        finish(p, s);
+    }
+    return in.damaged || in.rest.n ? kap_fail(err, KAP_EINVAL, "the file is damaged") : KAP_OK;
+}
+
+/* --- in the order of time --- */
+
+struct cursor {
+    struct kap_pack_reader reader;
+    struct kap_point point; /* the next one */
+    size_t number;
+};
+
+static int earlier(const void *a, const void *b)
+{
+    const struct cursor *x = a, *y = b;
+    if (x->point.time_ns != y->point.time_ns)
+        return x->point.time_ns < y->point.time_ns ? -1 : 1;
+    return x->number < y->number ? -1 : x->number > y->number;
+}
+
+static void begin(struct cursor *c, const struct series *s, size_t number)
+{
+    c->number = number;
+    c->reader.bytes = kap_buf_str(&s->pack.bytes);
+    c->point = (struct kap_point){ .db = s->db, .rp = s->rp, .name = s->name, .tags = s->tags };
+}
+
+enum kap_status kap_past_points_each(const struct kap_past_points *p, kap_past_fn fn, void *ctx, struct kap_error *err)
+{
+    struct cursor *cursors = KAP_ARRAY(struct cursor, p->n + 1), *c;
+    struct kap_heap heap;
+    enum kap_status st = KAP_OK;
+    bool damaged = false;
+    kap_heap_init(&heap, earlier, NULL);
+    for (size_t i = 0; i < p->n; i++) {
+        begin(&cursors[i], &p->v[i], i);
+        if (kap_pack_next(&cursors[i].reader, &cursors[i].point))
+            kap_heap_push(&heap, &cursors[i]);
+        damaged |= cursors[i].reader.damaged;
+    }
+    while (st == KAP_OK && (c = kap_heap_pop(&heap))) {
+        st = fn(ctx, &c->point, err);
+        if (kap_pack_next(&c->reader, &c->point))
+            kap_heap_push(&heap, c);
+        damaged |= c->reader.damaged;
+    }
+    for (size_t i = 0; i < p->n; i++)
+        kap_pack_reader_done(&cursors[i].reader);
+    kap_free(cursors);
+    kap_heap_done(&heap);
+    return st == KAP_OK && damaged ? kap_fail(err, KAP_EINVAL, "the points are damaged") : st;
+}

@@ -1,0 +1,454 @@
+#include "inputs/batch/batch.h"
+
+#include "base/gotime.h"
+#include "base/heap.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "inputs/batch/source.h"
+#include "stream/runtime/run.h"
+
+#include <pthread.h>
+#include <time.h>
+
+#define WAIT_MAX_NS INT64_C(1000000000) /* a wall clock that is set is noticed within this time */
+#define SET_BACK_NS INT64_C(1000000000) /* what is less passes by itself */
+#define PAUSE_MIN_NS INT64_C(1000000000)
+#define QUERY_NS INT64_C(60000000000) /* when an answer takes longer, another replica asks as well */
+#define PAUSE_MAX_NS INT64_C(10000000000)
+
+struct asker { /* a query node of a running task */
+    struct kap_batches *owner;
+    char *task;
+    struct kap_graph *graph;
+    struct kap_batch_source *source;
+    int64_t anchor_ns;
+    int64_t tick_ns;          /* what is asked for next */
+    int64_t due_ns, pause_ns; /* when; pause_ns: there was no answer, and the query is repeated after this time */
+    size_t place;             /* in the schedule; SIZE_MAX: not in it */
+    bool busy;
+    _Atomic bool stopped;
+    struct asker *next;
+};
+
+struct kap_batches {
+    struct kap_batches_options opt;
+    pthread_mutex_t lock;
+    pthread_cond_t changed; /* the schedule: for who watches it */
+    pthread_cond_t turn;    /* no thread watches the schedule: wakes one of the idle ones */
+    pthread_cond_t ended;   /* a query: for who stops its task */
+    struct kap_heap schedule;
+    struct asker *all;
+    bool stopping;
+    uint64_t queries, failures;
+    int64_t wall_ahead_ns; /* of the monotonic clock */
+    bool watched;
+    size_t idle, nthreads;
+    pthread_t threads[KAP_BATCH_THREADS];
+};
+
+static int by_due(const void *a, const void *b)
+{
+    const struct asker *x = a, *y = b;
+    return x->due_ns < y->due_ns ? -1 : x->due_ns > y->due_ns;
+}
+
+static void moved(void *item, size_t index)
+{
+    ((struct asker *)item)->place = index;
+}
+
+/* --- one query --- */
+
+struct delivery {
+    struct asker *asker;
+    int64_t tick_ns;
+    struct kap_block *block;
+};
+
+static void deliver(struct kap_shard *s, void *ctx)
+{
+    const struct delivery *d = ctx;
+    struct kap_node *node = kap_shard_node(s, kap_batch_source_node(d->asker->source)->name);
+    kap_node_count(node, KAP_QUERY_BATCHES, 1);
+    kap_node_count(node, KAP_QUERY_POINTS, (int64_t)d->block->n);
+    kap_shard_block(s, node, d->block);
+}
+
+static enum kap_status take_block(void *ctx, struct kap_block *block, struct kap_error *err)
+{
+    struct delivery *d = ctx;
+    const struct asker *a = d->asker;
+    enum kap_status st = KAP_OK;
+    kap_batch_source_stamp(a->source, d->tick_ns, block);
+    d->block = block;
+    if (atomic_load(&a->stopped))
+        st = kap_fail(err, KAP_ESTATE, "the task is being stopped");
+    else
+        st = kap_engine_with_task(a->owner->opt.engine, kap_str(a->task), deliver, d, err);
+    kap_block_free(block);
+    return st;
+}
+
+struct failure {
+    const struct asker *asker;
+    const char *why;
+};
+
+/* As the node's own error: it is counted, logged unless it is quiet, and seen by explain and trace. */
+static void report_failure(struct kap_shard *s, void *ctx)
+{
+    const struct failure *f = ctx;
+    kap_node_error(kap_shard_node(s, kap_batch_source_node(f->asker->source)->name), NULL, "error executing query: %s",
+                   f->why);
+}
+
+struct gap {
+    const struct asker *asker;
+    uint64_t ticks;
+    int64_t until_ns;
+};
+
+static void report_gap(struct kap_shard *s, void *ctx)
+{
+    const struct gap *g = ctx;
+    KAP_AUTO_BUF struct kap_buf until = { 0 };
+    kap_time_rfc3339nano(&until, g->until_ns);
+    kap_node_error(kap_shard_node(s, kap_batch_source_node(g->asker->source)->name), NULL,
+                   "%llu queries until %.*s were left out: the answers before took too long, or the server did not run",
+                   (unsigned long long)g->ticks, KAP_STR_ARG(kap_buf_str(&until)));
+}
+
+static void report_query(const struct asker *a, int64_t tick_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (!kap_log_enabled(KAP_LOG_DEBUG))
+        return;
+    (void)kap_batch_source_text(a->source, tick_ns, &text);
+    kap_log(KAP_LOG_DEBUG, "batch", "starting next batch query", kap_kv_s("task", a->task),
+            kap_kv_s("node", kap_batch_source_node(a->source)->name), kap_kv_n("query", kap_buf_str(&text)));
+}
+
+/* Points that are not in this answer will not come later. */
+static void report_progress(struct kap_shard *s, void *ctx)
+{
+    const struct delivery *d = ctx;
+    const struct asker *a = d->asker;
+    const struct kap_progress p = { .time_ns = kap_batch_source_progress(a->source, a->anchor_ns, d->tick_ns) };
+    kap_shard_progress(s, kap_shard_node(s, kap_batch_source_node(a->source)->name), &p);
+}
+
+struct query {
+    struct delivery *d;
+    struct kap_error *err;
+    enum kap_status status;
+};
+
+static bool ask_influxdb(void *ctx, struct kap_once_result *ret)
+{
+    struct query *q = ctx;
+    struct asker *a = q->d->asker;
+    report_query(a, q->d->tick_ns);
+    q->status = kap_batch_source_ask(a->source, a->owner->opt.influxdb, q->d->tick_ns, &a->stopped,
+                                     ret ? &ret->data : NULL, take_block, q->d, q->err);
+    return q->status == KAP_OK;
+}
+
+/* Asks, unless another replica of the task has done it: then its answer is read. */
+static enum kap_status ask_once(struct delivery *d, struct kap_error *err)
+{
+    struct asker *a = d->asker;
+    const struct kap_once *once = &a->owner->opt.once;
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    struct query q = { d, err, KAP_OK };
+    struct kap_once_result result = { 0 };
+    kap_buf_addf(&name, "%s %lld %lld", kap_batch_source_node(a->source)->name, (long long)a->anchor_ns,
+                 (long long)d->tick_ns);
+    const struct kap_once_work work = { kap_str(a->task), kap_buf_str(&name), QUERY_NS, &a->stopped, ask_influxdb, &q };
+    const enum kap_once_end end = once->run ? once->run(once->ctx, &work, &result)
+                                            : (ask_influxdb(&q, NULL), KAP_ONCE_RAN);
+    if (end == KAP_ONCE_KNOWN)
+        q.status = kap_batch_source_read(a->source, kap_buf_str(&result.data), take_block, d, err);
+    else if (end == KAP_ONCE_CANCELLED)
+        q.status = kap_fail(err, KAP_ESTATE, "the task is being stopped");
+    kap_buf_done(&result.data);
+    return q.status;
+}
+
+static enum kap_status ask(struct asker *a, int64_t tick_ns)
+{
+    struct delivery d = { .asker = a, .tick_ns = tick_ns };
+    struct kap_error err = { 0 };
+    const enum kap_status st = ask_once(&d, &err);
+    if (st == KAP_OK)
+        return kap_engine_with_task(a->owner->opt.engine, kap_str(a->task), report_progress, &d, NULL);
+    if (!atomic_load(&a->stopped))
+        (void)kap_engine_with_task(a->owner->opt.engine, kap_str(a->task), report_failure,
+                                   &(struct failure){ a, err.msg }, NULL);
+    return st;
+}
+
+/* --- the schedule --- */
+
+static void plan(struct kap_batches *b, struct asker *a, int64_t after_ns)
+{
+    if (atomic_load(&a->stopped) || !kap_batch_source_due(a->source, a->anchor_ns, after_ns, &a->tick_ns))
+        return;
+    a->due_ns = a->tick_ns;
+    a->pause_ns = 0;
+    kap_heap_push(&b->schedule, a);
+}
+
+/* Those that are due meanwhile wait for it. */
+static void plan_again(struct kap_batches *b, struct asker *a, int64_t tick_ns)
+{
+    if (atomic_load(&a->stopped))
+        return;
+    a->tick_ns = tick_ns;
+    a->pause_ns = KAP_MIN(KAP_MAX(2 * a->pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
+    a->due_ns = kap_clock_wall(b->opt.clock) + a->pause_ns;
+    kap_heap_push(&b->schedule, a);
+}
+
+/* Whose query was due at a time that the clock has been set back from would wait for it for long. */
+static void follow_clock(struct kap_batches *b, int64_t now_ns)
+{
+    const int64_t ahead_ns = now_ns - kap_clock_mono(b->opt.clock), back_ns = b->wall_ahead_ns - ahead_ns;
+    b->wall_ahead_ns = ahead_ns;
+    if (back_ns < SET_BACK_NS)
+        return;
+    for (struct asker *a = b->all; a; a = a->next) {
+        a->anchor_ns = KAP_MIN(a->anchor_ns, now_ns);
+        if (a->place == SIZE_MAX)
+            continue;
+        kap_heap_remove(&b->schedule, a->place);
+        a->place = SIZE_MAX;
+        plan(b, a, now_ns);
+    }
+}
+
+static void wait_for(struct kap_batches *b, int64_t ns)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    ns = KAP_MIN(ns, WAIT_MAX_NS) + until.tv_nsec;
+    until.tv_sec += ns / INT64_C(1000000000);
+    until.tv_nsec = ns % INT64_C(1000000000);
+    pthread_cond_timedwait(&b->changed, &b->lock, &until);
+}
+
+static void *run_queries(void *arg);
+
+/* Another thread watches the schedule while this one waits for an answer. */
+static void pass_watch(struct kap_batches *b)
+{
+    b->watched = false;
+    if (b->idle)
+        pthread_cond_signal(&b->turn);
+    else if (b->nthreads < KAP_BATCH_THREADS &&
+             kap_thread_start(&b->threads[b->nthreads], "batch", run_queries, b) == 0)
+        b->nthreads++; /* else the first one that is done continues */
+}
+
+static void run_due(struct kap_batches *b, int64_t now_ns)
+{
+    struct asker *a = kap_heap_pop(&b->schedule);
+    uint64_t left_out;
+    const int64_t tick_ns = kap_batch_source_catch_up(a->source, a->anchor_ns, a->tick_ns, now_ns, &left_out);
+    a->place = SIZE_MAX;
+    a->busy = true;
+    pass_watch(b);
+    pthread_mutex_unlock(&b->lock);
+    if (left_out)
+        (void)kap_engine_with_task(b->opt.engine, kap_str(a->task), report_gap, &(struct gap){ a, left_out, tick_ns },
+                                   NULL);
+    const enum kap_status st = ask(a, tick_ns);
+    pthread_mutex_lock(&b->lock);
+    a->busy = false;
+    b->queries++;
+    b->failures += st != KAP_OK;
+    if (st == KAP_ETIMEOUT)
+        plan_again(b, a, tick_ns);
+    else
+        plan(b, a, KAP_MIN(tick_ns, kap_clock_wall(b->opt.clock))); /* which may have been set back */
+    pthread_cond_signal(&b->changed);
+    pthread_cond_broadcast(&b->ended);
+}
+
+/* Waits until a query is due, and asks. */
+static void watch(struct kap_batches *b)
+{
+    b->watched = true;
+    while (!b->stopping) {
+        const int64_t now_ns = kap_clock_wall(b->opt.clock);
+        follow_clock(b, now_ns);
+        const struct asker *first = kap_heap_peek(&b->schedule);
+        if (first && first->due_ns <= now_ns) {
+            run_due(b, now_ns);
+            return;
+        }
+        if (first)
+            wait_for(b, first->due_ns - now_ns);
+        else
+            pthread_cond_wait(&b->changed, &b->lock);
+    }
+}
+
+static void *run_queries(void *arg)
+{
+    struct kap_batches *b = arg;
+    pthread_mutex_lock(&b->lock);
+    while (!b->stopping) {
+        if (!b->watched) {
+            watch(b);
+            continue;
+        }
+        b->idle++;
+        pthread_cond_wait(&b->turn, &b->lock);
+        b->idle--;
+    }
+    pthread_mutex_unlock(&b->lock);
+    return NULL;
+}
+
+/* --- life --- */
+
+struct kap_batches *kap_batches_new(const struct kap_batches_options *options)
+{
+    struct kap_batches *b = KAP_NEW(struct kap_batches);
+    b->opt = *options;
+    pthread_mutex_init(&b->lock, NULL);
+    pthread_condattr_t attr;
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&b->changed, &attr);
+    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&b->turn, NULL);
+    pthread_cond_init(&b->ended, NULL);
+    kap_heap_init(&b->schedule, by_due, moved);
+    b->wall_ahead_ns = kap_clock_wall(b->opt.clock) - kap_clock_mono(b->opt.clock);
+    pthread_mutex_lock(&b->lock);
+    pass_watch(b);
+    pthread_mutex_unlock(&b->lock);
+    return b;
+}
+
+static void free_asker(struct asker *a)
+{
+    kap_batch_source_free(a->source);
+    kap_graph_unref(a->graph);
+    kap_free(a->task);
+    kap_free(a);
+}
+
+/* Takes one out, under the lock; its query is cut off and waited for. */
+static void retire(struct kap_batches *b, struct asker **at)
+{
+    struct asker *a = *at;
+    *at = a->next;
+    atomic_store(&a->stopped, true);
+    if (a->place != SIZE_MAX)
+        kap_heap_remove(&b->schedule, a->place);
+    while (a->busy)
+        pthread_cond_wait(&b->ended, &b->lock);
+    free_asker(a);
+}
+
+void kap_batches_stop(struct kap_batches *b, struct kap_str id)
+{
+    pthread_mutex_lock(&b->lock);
+    for (struct asker *a = b->all; a; a = a->next) /* they end at the same time */
+        if (kap_str_is(id, a->task))
+            atomic_store(&a->stopped, true);
+    for (struct asker **at = &b->all; *at;) {
+        if (kap_str_is(id, (*at)->task)) {
+            retire(b, at);
+            at = &b->all; /* the list may have changed while it waited */
+        } else {
+            at = &(*at)->next;
+        }
+    }
+    pthread_mutex_unlock(&b->lock);
+}
+
+void kap_batches_free(struct kap_batches *b)
+{
+    if (!b)
+        return;
+    pthread_mutex_lock(&b->lock);
+    b->stopping = true;
+    for (struct asker *a = b->all; a; a = a->next)
+        atomic_store(&a->stopped, true);
+    pthread_cond_broadcast(&b->changed);
+    pthread_cond_broadcast(&b->turn);
+    pthread_mutex_unlock(&b->lock);
+    for (size_t i = 0; i < b->nthreads; i++)
+        pthread_join(b->threads[i], NULL);
+    while (b->all) {
+        struct asker *a = b->all;
+        b->all = a->next;
+        free_asker(a);
+    }
+    kap_heap_done(&b->schedule);
+    pthread_cond_destroy(&b->changed);
+    pthread_cond_destroy(&b->turn);
+    pthread_cond_destroy(&b->ended);
+    pthread_mutex_destroy(&b->lock);
+    kap_free(b);
+}
+
+static enum kap_status add_asker(struct kap_batches *b, const struct kap_graph_node *node, struct kap_str id,
+                                 const struct kap_dbrp *dbrps, size_t ndbrps, struct asker **list,
+                                 struct kap_error *err)
+{
+    struct kap_batch_source *source;
+    KAP_TRY(kap_batch_source_new(node, b->opt.zone, &source, err));
+    struct asker *a = KAP_NEW(struct asker);
+    a->owner = b;
+    a->source = source;
+    a->graph = kap_graph_ref(node->graph);
+    a->task = kap_strndup(id.p, id.n);
+    a->place = SIZE_MAX;
+    a->next = *list;
+    *list = a;
+    return kap_batch_source_check_dbrps(source, dbrps, ndbrps, err);
+}
+
+enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
+                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns, struct kap_error *err)
+{
+    struct asker *list = NULL;
+    enum kap_status st = KAP_OK;
+    for (size_t i = 0; st == KAP_OK && i < graph->n; i++)
+        if (kap_batch_source_is(graph->nodes[i]))
+            st = add_asker(b, graph->nodes[i], id, dbrps, ndbrps, &list, err);
+    if (!list) /* of a stream: no thread has to wake up for it */
+        return st;
+    const int64_t now_ns = kap_clock_wall(b->opt.clock);
+    pthread_mutex_lock(&b->lock);
+    while (list) {
+        struct asker *a = list;
+        list = a->next;
+        if (st != KAP_OK) {
+            free_asker(a);
+            continue;
+        }
+        a->anchor_ns = anchor_ns;
+        a->next = b->all;
+        b->all = a;
+        plan(b, a, now_ns);
+    }
+    pthread_cond_signal(&b->changed);
+    pthread_mutex_unlock(&b->lock);
+    return st;
+}
+
+struct kap_batches_stats kap_batches_stats(struct kap_batches *b)
+{
+    pthread_mutex_lock(&b->lock);
+    struct kap_batches_stats s = { b->queries, b->failures, 0 };
+    for (const struct asker *a = b->all; a; a = a->next)
+        s.scheduled++;
+    pthread_mutex_unlock(&b->lock);
+    return s;
+}

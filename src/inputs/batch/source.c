@@ -1,0 +1,219 @@
+#include "inputs/batch/source.h"
+
+#include "base/mem.h"
+#include "net/influxdb/flux.h"
+#include "stream/nodes/query_flux.h"
+
+struct kap_batch_source {
+    const struct kap_graph_node *node;
+    const struct kap_query *query;     /* NULL: Flux */
+    const struct kap_query_flux *flux; /* NULL: InfluxQL */
+    int64_t every_ns, offset_ns;
+    bool align;
+    const struct kap_zone *zone;
+    struct kap_influxql *influxql;
+    struct kap_cron *cron; /* NULL: every */
+};
+
+enum { LATE_TICKS = 10 };
+#define LATE_NS INT64_C(60000000000)
+
+/* A batch is dated by its rows, not by its query. */
+static bool has_own_times(const struct kap_batch_source *s)
+{
+    return s->flux || kap_influxql_grouped_by_time(s->influxql);
+}
+
+bool kap_batch_source_is(const struct kap_graph_node *node)
+{
+    return node->type == &kap_node_query || node->type == &kap_node_query_flux;
+}
+
+const struct kap_graph_node **kap_batch_source_nodes(const struct kap_graph *g, size_t *ret_n)
+{
+    const struct kap_graph_node **nodes = kap_graph_sorted(g);
+    *ret_n = 0;
+    for (size_t i = 0; i < g->n; i++)
+        if (kap_batch_source_is(nodes[i]))
+            nodes[(*ret_n)++] = nodes[i];
+    return nodes;
+}
+
+static enum kap_status open_query(struct kap_batch_source *s, struct kap_error *err)
+{
+    const struct kap_query *q = s->query = s->node->config;
+    s->every_ns = q->every_ns;
+    s->offset_ns = q->offset_ns;
+    s->align = q->align;
+    KAP_TRY(kap_query_parse(q, &s->influxql, err));
+    return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
+}
+
+static enum kap_status open_flux(struct kap_batch_source *s, struct kap_error *err)
+{
+    const struct kap_query_flux *q = s->flux = s->node->config;
+    s->every_ns = q->every_ns;
+    s->offset_ns = q->offset_ns;
+    s->align = q->align;
+    KAP_TRY(kap_query_check_schedule(q->every_ns, q->cron, err));
+    return q->cron.n ? kap_cron_parse(q->cron, &s->cron, err) : KAP_OK;
+}
+
+enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const struct kap_zone *zone,
+                                     struct kap_batch_source **ret, struct kap_error *err)
+{
+    struct kap_batch_source *s = KAP_NEW(struct kap_batch_source);
+    s->node = node;
+    s->zone = zone;
+    const enum kap_status st = node->type == &kap_node_query ? open_query(s, err) : open_flux(s, err);
+    if (st != KAP_OK) {
+        kap_batch_source_free(s);
+        return st;
+    }
+    *ret = s;
+    return KAP_OK;
+}
+
+void kap_batch_source_free(struct kap_batch_source *s)
+{
+    if (!s)
+        return;
+    kap_influxql_free(s->influxql);
+    kap_cron_free(s->cron);
+    kap_free(s);
+}
+
+const struct kap_graph_node *kap_batch_source_node(const struct kap_batch_source *s)
+{
+    return s->node;
+}
+
+int64_t kap_batch_source_offset(const struct kap_batch_source *s)
+{
+    return s->offset_ns;
+}
+
+enum kap_status kap_batch_source_check_dbrps(const struct kap_batch_source *s, const struct kap_dbrp *dbrps, size_t n,
+                                             struct kap_error *err)
+{
+    return s->flux ? KAP_OK : kap_query_check_dbrps(s->influxql, dbrps, n, err);
+}
+
+bool kap_batch_source_next(const struct kap_batch_source *s, int64_t after_ns, int64_t *ret_ns)
+{
+    if (s->cron)
+        return kap_cron_next(s->cron, s->zone, after_ns, ret_ns);
+    int64_t next_ns;
+    if (__builtin_add_overflow(after_ns, s->every_ns, &next_ns))
+        return false;
+    *ret_ns = s->align ? kap_time_round(next_ns, s->every_ns) : next_ns;
+    return *ret_ns > after_ns;
+}
+
+bool kap_batch_source_due(const struct kap_batch_source *s, int64_t anchor_ns, int64_t after_ns, int64_t *ret_ns)
+{
+    if (s->cron)
+        return kap_cron_next(s->cron, s->zone, after_ns, ret_ns);
+    const int64_t every_ns = s->every_ns;
+    if (s->align)
+        *ret_ns = kap_time_truncate(after_ns, every_ns) + every_ns;
+    else if (after_ns < anchor_ns)
+        *ret_ns = anchor_ns + every_ns;
+    else
+        *ret_ns = anchor_ns + ((after_ns - anchor_ns) / every_ns + 1) * every_ns;
+    return true;
+}
+
+int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t anchor_ns, int64_t due_ns, int64_t now_ns,
+                                  uint64_t *left_out)
+{
+    int64_t tick_ns = due_ns, ticks_ns;
+    *left_out = 0;
+    if (__builtin_mul_overflow(s->every_ns, LATE_TICKS, &ticks_ns))
+        return tick_ns;
+    const int64_t oldest_ns = now_ns - KAP_MAX(ticks_ns, LATE_NS);
+    if (!s->cron && tick_ns < oldest_ns) { /* not one by one through a long pause */
+        *left_out = (uint64_t)((oldest_ns - tick_ns) / s->every_ns);
+        tick_ns += (int64_t)*left_out * s->every_ns;
+    }
+    for (int64_t next_ns; tick_ns < oldest_ns && kap_batch_source_due(s, anchor_ns, tick_ns, &next_ns); ++*left_out) {
+        if (next_ns > now_ns) /* the latest is asked for, however long ago it was */
+            break;
+        tick_ns = next_ns;
+    }
+    return tick_ns;
+}
+
+int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anchor_ns, int64_t tick_ns)
+{
+    int64_t next_ns;
+    if (has_own_times(s) || !kap_batch_source_due(s, anchor_ns, tick_ns, &next_ns))
+        next_ns = tick_ns;
+    return next_ns - s->offset_ns;
+}
+
+int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns, struct kap_buf *out)
+{
+    const int64_t stop_ns = tick_ns - s->offset_ns;
+    if (s->query)
+        kap_influxql_print(s->influxql, stop_ns - s->query->period_ns, stop_ns, out);
+    else
+        kap_buf_add(out, s->flux->text);
+    return stop_ns;
+}
+
+enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
+                                     const _Atomic bool *cancel, struct kap_buf *copy, kap_result_fn fn, void *ctx,
+                                     struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const int64_t stop_ns = kap_batch_source_text(s, tick_ns, &text);
+    if (s->flux)
+        return kap_influxdb_query_flux(db,
+                                       &(struct kap_influxdb_flux){ .cluster = s->flux->cluster,
+                                                                    .text = s->flux->text,
+                                                                    .org = s->flux->org,
+                                                                    .org_id = s->flux->org_id,
+                                                                    .now_ns = stop_ns,
+                                                                    .cancel = cancel,
+                                                                    .copy = copy },
+                                       fn, ctx, err);
+    return kap_influxdb_query(db,
+                              &(struct kap_influxdb_query){ .cluster = s->query->cluster,
+                                                            .text = kap_buf_str(&text),
+                                                            .by_name = s->query->group_by.by_name,
+                                                            .cancel = cancel,
+                                                            .copy = copy },
+                              fn, ctx, err);
+}
+
+static enum kap_status read_flux(struct kap_str answer, kap_result_fn fn, void *ctx, struct kap_error *err)
+{
+    struct kap_flux *f = kap_flux_new(fn, ctx);
+    enum kap_status st = kap_flux_feed(f, answer, err);
+    if (st == KAP_OK)
+        st = kap_flux_end(f, err);
+    kap_flux_free(f);
+    return st;
+}
+
+enum kap_status kap_batch_source_read(const struct kap_batch_source *s, struct kap_str answer, kap_result_fn fn,
+                                      void *ctx, struct kap_error *err)
+{
+    if (s->flux)
+        return read_flux(answer, fn, ctx, err);
+    struct kap_result *r = kap_result_new(s->query->group_by.by_name, fn, ctx);
+    enum kap_status st = kap_result_feed(r, answer, err);
+    if (st == KAP_OK)
+        st = kap_result_end(r, err);
+    kap_result_free(r);
+    return st;
+}
+
+void kap_batch_source_stamp(const struct kap_batch_source *s, int64_t tick_ns, struct kap_block *block)
+{
+    if (block->has_time && has_own_times(s))
+        return;
+    block->time_ns = s->flux ? tick_ns : tick_ns - s->offset_ns;
+    block->has_time = true;
+}

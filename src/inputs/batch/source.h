@@ -1,0 +1,52 @@
+/* What a query or queryFlux node asks InfluxDB for, and when: its InfluxQL, parsed once and printed with the
+ * bounds of each query, or its Flux, and its schedule. Ownership: the caller's; it borrows from the node's
+ * graph. Threads: read-only once made. */
+#ifndef KAP_INPUTS_BATCH_SOURCE_H
+#define KAP_INPUTS_BATCH_SOURCE_H
+
+#include "base/buf.h"
+#include "base/cron.h"
+#include "net/influxdb/query.h"
+#include "stream/nodes/query.h"
+
+struct kap_batch_source;
+
+bool kap_batch_source_is(const struct kap_graph_node *node); /* does the node query? */
+/* All of a task that do, in the order in which recordings have them: the reference's. Owned array. */
+const struct kap_graph_node **kap_batch_source_nodes(const struct kap_graph *g, size_t *ret_n);
+/* Texts are the reference's; `zone` is for cron expressions. */
+enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const struct kap_zone *zone,
+                                     struct kap_batch_source **ret, struct kap_error *err);
+void kap_batch_source_free(struct kap_batch_source *s); /* NULL is fine */
+
+const struct kap_graph_node *kap_batch_source_node(const struct kap_batch_source *s);
+int64_t kap_batch_source_offset(const struct kap_batch_source *s);
+/* "batch query is not allowed to request data from \"other\".\"rp\"". Flux is not looked into. */
+enum kap_status kap_batch_source_check_dbrps(const struct kap_batch_source *s, const struct kap_dbrp *dbrps, size_t n,
+                                             struct kap_error *err);
+
+/* For a range of the past: the tick after another one, as the reference counts from the start of the range. False:
+ * there are no more. */
+bool kap_batch_source_next(const struct kap_batch_source *s, int64_t after_ns, int64_t *ret_ns);
+/* Live: the first tick after a time. Without align and cron they are counted from `anchor_ns`, when the task
+ * was enabled, so that they are the same instants on every member. */
+bool kap_batch_source_due(const struct kap_batch_source *s, int64_t anchor_ns, int64_t after_ns, int64_t *ret_ns);
+/* The tick to ask for now that due_ns has come: that one, or when it is longer ago than ten ticks and a minute, the first that
+ * is not. *left_out: how many lie between. */
+int64_t kap_batch_source_catch_up(const struct kap_batch_source *s, int64_t anchor_ns, int64_t due_ns, int64_t now_ns,
+                                  uint64_t *left_out);
+/* Once a tick was answered: no batch that is older than this comes any more. */
+int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anchor_ns, int64_t tick_ns);
+/* The text of a tick's query; returns where its range ends. */
+int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns, struct kap_buf *out);
+/* Asks for a tick and waits; see kap_influxdb_query(). `copy` may be NULL. */
+enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct kap_influxdb *db, int64_t tick_ns,
+                                     const _Atomic bool *cancel, struct kap_buf *copy, kap_result_fn fn, void *ctx,
+                                     struct kap_error *err);
+/* Reads the copy of an answer that another replica has asked for. */
+enum kap_status kap_batch_source_read(const struct kap_batch_source *s, struct kap_str answer, kap_result_fn fn,
+                                      void *ctx, struct kap_error *err);
+/* The time of a batch that came for a tick: the end of its range, unless its rows have times of their own. */
+void kap_batch_source_stamp(const struct kap_batch_source *s, int64_t tick_ns, struct kap_block *block);
+
+#endif

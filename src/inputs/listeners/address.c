@@ -1,0 +1,50 @@
+#include "inputs/listeners/address.h"
+
+#include "base/mem.h"
+
+#include <arpa/inet.h>
+#include <unistd.h>
+
+/* What any address is: "::" takes IPv4 as well, but a machine may be without IPv6. */
+static int any_family(int type)
+{
+    const struct sockaddr_in6 any = { .sin6_family = AF_INET6 };
+    const int fd = socket(AF_INET6, type | SOCK_CLOEXEC, 0);
+    const bool has_ipv6 = fd >= 0 && bind(fd, (const struct sockaddr *)&any, sizeof any) == 0;
+    if (fd >= 0)
+        close(fd);
+    return has_ipv6 ? AF_INET6 : AF_INET;
+}
+
+enum kap_status kap_resolve(struct kap_str bind, int type, struct addrinfo **ret, struct kap_error *err)
+{
+    struct addrinfo hints = { .ai_flags = AI_PASSIVE | AI_NUMERICSERV, .ai_socktype = type };
+    KAP_AUTO_FREE char *text = kap_strndup(bind.p, bind.n);
+    char *colon = strrchr(text, ':'), *host = text;
+    if (!colon)
+        return kap_fail(err, KAP_EINVAL, "address %s: missing port in address", text);
+    *colon = '\0';
+    if (host[0] == '[' && colon > host && colon[-1] == ']') {
+        host++;
+        colon[-1] = '\0';
+    }
+    hints.ai_family = *host ? AF_UNSPEC : any_family(type);
+    const int failed = getaddrinfo(*host ? host : NULL, colon + 1, &hints, ret);
+    return failed ? kap_fail(err, KAP_EIO, "listen %s %.*s: %s", type == SOCK_DGRAM ? "udp" : "tcp", KAP_STR_ARG(bind),
+                             gai_strerror(failed))
+                  : KAP_OK;
+}
+
+int kap_socket_port(int fd)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } at = { .v6 = { 0 } };
+    socklen_t size = sizeof at;
+    if (getsockname(fd, &at.any, &size) != 0)
+        return 0;
+    const in_port_t port = at.any.sa_family == AF_INET6 ? at.v6.sin6_port : at.v4.sin_port;
+    return ntohs(port);
+}

@@ -1,0 +1,425 @@
+#include "inputs/listeners/opentsdb.h"
+
+#include "base/duration.h"
+#include "base/json.h"
+#include "base/mem.h"
+
+#include <jansson.h>
+#include <math.h>
+#include <stdio.h>
+#include <strings.h>
+#include <zlib.h>
+
+enum { TAGS_MAX = 64, LINE_BYTES = 64 << 10, HEAD_BYTES = 64 << 10 };
+#define BODY_BYTES ((size_t)32 << 20)
+
+struct tags {
+    struct kap_reading_tag v[TAGS_MAX];
+    size_t n;
+};
+
+static void wrong(struct kap_taken *ret, const struct kap_error *err)
+{
+    if (ret->wrong++ == 0)
+        ret->why = *err;
+}
+
+/* Seconds, or milliseconds when there are that many. */
+static enum kap_status set_time(struct kap_reading *r, int64_t time, struct kap_error *err)
+{
+    const int64_t unit_ns = time < INT64_C(10000000000) ? KAP_S : KAP_MS;
+    if (time < 0 || __builtin_mul_overflow(time, unit_ns, &r->time_ns))
+        return kap_fail(err, KAP_EINVAL, "timestamp out of range: %lld", (long long)time);
+    return KAP_OK;
+}
+
+/* "1500000000", "1500000000123" or, with milliseconds behind the point, "1500000000.123". */
+static enum kap_status read_time(struct kap_reading *r, struct kap_str text, struct kap_error *err)
+{
+    int64_t t, fraction = 0;
+    const char *point = text.n ? memchr(text.p, '.', text.n) : NULL;
+    const size_t whole = point ? (size_t)(point - text.p) : text.n, digits = point ? text.n - whole - 1 : 0;
+    if (!kap_str_to_i64(kap_strn(text.p, whole), &t) || t < 0 || (point && (digits == 0 || digits > 9)) ||
+        (point && (point[1] == '-' || point[1] == '+' || !kap_str_to_i64(kap_strn(point + 1, digits), &fraction))))
+        return kap_fail(err, KAP_EINVAL, "malformed time '%.*s': it must have 10 or 13 digits", KAP_STR_ARG(text));
+    KAP_TRY(set_time(r, t, err));
+    for (size_t i = digits; i < 9; i++)
+        fraction *= 10;
+    r->time_ns += t < INT64_C(10000000000) ? fraction : fraction / 1000;
+    return KAP_OK;
+}
+
+static enum kap_status write_reading(struct kap_reading *r, const struct tags *tags, struct kap_buf *lines,
+                                     struct kap_error *err)
+{
+    if (r->name.n == 0)
+        return kap_fail(err, KAP_EINVAL, "a point without a metric");
+    if (!isfinite(r->value))
+        return kap_fail(err, KAP_EINVAL, "the value of %.*s is no number", KAP_STR_ARG(r->name));
+    r->field = KAP_STR("value");
+    r->tags = tags->v;
+    r->ntags = tags->n;
+    kap_reading_write(lines, r);
+    return KAP_OK;
+}
+
+static enum kap_status add_tag(struct tags *tags, struct kap_str key, struct kap_str value, struct kap_error *err)
+{
+    if (tags->n == TAGS_MAX)
+        return kap_fail(err, KAP_ELIMIT, "a point has more than %d tags", TAGS_MAX);
+    tags->v[tags->n++] = (struct kap_reading_tag){ key, value };
+    return KAP_OK;
+}
+
+/* ---- lines ---- */
+
+static struct kap_str next_word(struct kap_str *line)
+{
+    *line = kap_str_trim(*line);
+    size_t n = 0;
+    while (n < line->n && line->p[n] != ' ' && line->p[n] != '\t')
+        n++;
+    const struct kap_str word = kap_strn(line->p, n);
+    *line = kap_strn(line->p + n, line->n - n);
+    return word;
+}
+
+static enum kap_status read_put(struct kap_str line, struct kap_buf *lines, struct kap_error *err)
+{
+    struct tags tags = { .n = 0 };
+    struct kap_reading r = { .name = next_word(&line) };
+    const struct kap_str time = next_word(&line), value = next_word(&line);
+    const char *point = time.n ? memchr(time.p, '.', time.n) : NULL;
+    const size_t whole = point ? (size_t)(point - time.p) : time.n;
+    if (whole != 10 && whole != 13)
+        return kap_fail(err, KAP_EINVAL, "malformed time '%.*s': it must have 10 or 13 digits", KAP_STR_ARG(time));
+    KAP_TRY(read_time(&r, time, err));
+    if (!kap_str_to_f64(value, &r.value))
+        return kap_fail(err, KAP_EINVAL, "malformed value '%.*s'", KAP_STR_ARG(value));
+    for (struct kap_str tag; (tag = next_word(&line)).n;) {
+        const char *equals = memchr(tag.p, '=', tag.n);
+        const size_t key = equals ? (size_t)(equals - tag.p) : 0;
+        if (key > 0 && key + 1 < tag.n) /* "host=" and "host" say nothing; the reading counts */
+            KAP_TRY(add_tag(&tags, kap_strn(tag.p, key), kap_strn(equals + 1, tag.n - key - 1), err));
+    }
+    return write_reading(&r, &tags, lines, err);
+}
+
+static void read_line(struct kap_str line, struct kap_taken *ret)
+{
+    struct kap_error err;
+    const struct kap_str whole = line, command = next_word(&line);
+    if (kap_str_is(command, "version")) {
+        kap_buf_adds(&ret->reply, "Kapacitor TSDB proxy\n");
+    } else if (kap_str_is(command, "put")) {
+        if (read_put(line, &ret->lines, &err) != KAP_OK)
+            wrong(ret, &err);
+    } else if (command.n) {
+        (void)kap_fail(&err, KAP_EINVAL, "malformed line '%.*s'", (int)KAP_MIN(whole.n, (size_t)200), whole.p);
+        wrong(ret, &err);
+    }
+}
+
+static size_t take_lines(struct kap_str in, struct kap_taken *ret)
+{
+    size_t at = 0;
+    for (const char *end; (end = memchr(in.p + at, '\n', in.n - at)) != NULL; at = (size_t)(end - in.p) + 1)
+        read_line(kap_str_trim(kap_strn(in.p + at, (size_t)(end - in.p) - at)), ret);
+    ret->hang_up = at == 0 && in.n > LINE_BYTES;
+    return at;
+}
+
+/* ---- HTTP ---- */
+
+static struct kap_str text_of(const json_t *v)
+{
+    return kap_strn(json_string_value(v), json_string_length(v));
+}
+
+static enum kap_status read_json_time(struct kap_reading *r, const json_t *v, struct kap_error *err)
+{
+    char text[64];
+    if (json_is_integer(v))
+        return set_time(r, json_integer_value(v), err);
+    if (json_is_string(v))
+        return read_time(r, text_of(v), err);
+    if (!json_is_real(v))
+        return kap_fail(err, KAP_EINVAL, "a point without a timestamp");
+    const int n = snprintf(text, sizeof text, "%.3f", json_real_value(v)); /* OpenTSDB keeps milliseconds */
+    return read_time(r, kap_strn(text, (size_t)KAP_MIN(n, (int)sizeof text - 1)), err);
+}
+
+static enum kap_status read_point(const json_t *p, struct kap_arena *arena, struct kap_buf *lines,
+                                  struct kap_error *err)
+{
+    struct tags tags = { .n = 0 };
+    const json_t *metric = json_object_get(p, "metric"), *value = json_object_get(p, "value"), *tag;
+    struct kap_reading r = { .name = json_is_string(metric) ? text_of(metric) : KAP_STR("") };
+    KAP_TRY(read_json_time(&r, json_object_get(p, "timestamp"), err));
+    r.value = json_number_value(value);
+    if (!json_is_number(value) && !(json_is_string(value) && kap_str_to_f64(text_of(value), &r.value)))
+        return kap_fail(err, KAP_EINVAL, "the value of %.*s is no number", KAP_STR_ARG(r.name));
+    const char *key;
+    json_object_foreach((json_t *)(uintptr_t)json_object_get(p, "tags"), key, tag)
+    {
+        KAP_AUTO_FREE char *text = json_is_string(tag) ? NULL : json_dumps(tag, JSON_ENCODE_ANY);
+        if (!json_is_null(tag))
+            KAP_TRY(add_tag(&tags, kap_str(key), text ? kap_arena_str(arena, kap_str(text)) : text_of(tag), err));
+    }
+    return write_reading(&r, &tags, lines, err);
+}
+
+/* How a request went. */
+struct result {
+    size_t success, failed;
+    json_t *errors; /* of points, as OpenTSDB lists them */
+    struct kap_error why;
+};
+
+static void take_point(json_t *point, struct kap_taken *ret, struct result *result)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_error err;
+    if (read_point(point, arena, &ret->lines, &err) == KAP_OK) {
+        result->success++;
+        return;
+    }
+    if (result->failed++ == 0)
+        result->why = err;
+    json_array_append_new(result->errors, json_pack("{s:O, s:s}", "datapoint", point, "error", err.msg));
+    wrong(ret, &err);
+}
+
+/* One point or a list of them. */
+static void read_points(struct kap_str body, struct kap_taken *ret, struct result *result)
+{
+    struct kap_error why = { .msg = "" };
+    json_t *json = NULL;
+    (void)kap_json_read(body, &json, &why);
+    if (json_is_object(json))
+        take_point(json, ret, result);
+    for (size_t i = 0; i < json_array_size(json); i++)
+        take_point(json_array_get(json, i), ret, result);
+    if (!json_is_array(json) && !json_is_object(json)) {
+        (void)kap_fail(&result->why, KAP_EINVAL, "json object/array expected: %s", why.msg);
+        wrong(ret, &result->why);
+        result->failed++;
+    }
+    json_decref(json);
+}
+
+static bool unpack(struct kap_str in, struct kap_buf *out)
+{
+    z_stream z = { .next_in = (Bytef *)(uintptr_t)in.p, .avail_in = (uInt)in.n };
+    int rc = Z_OK;
+    out->max = BODY_BYTES;
+    if (inflateInit2(&z, 15 + 16) != Z_OK)
+        return false;
+    while (rc == Z_OK) {
+        char *p = kap_buf_reserve(out, 64 << 10);
+        if (!p)
+            break;
+        z.next_out = (Bytef *)p;
+        z.avail_out = 64 << 10;
+        rc = inflate(&z, Z_NO_FLUSH);
+        out->n += (64 << 10) - z.avail_out;
+    }
+    inflateEnd(&z);
+    return rc == Z_STREAM_END;
+}
+
+static struct kap_str header(struct kap_str head, const char *name)
+{
+    const size_t n = strlen(name);
+    for (const char *line; (line = memchr(head.p, '\n', head.n)) != NULL;) {
+        head = kap_strn(line + 1, head.n - (size_t)(line + 1 - head.p));
+        if (head.n <= n || head.p[n] != ':' || strncasecmp(head.p, name, n) != 0)
+            continue;
+        const char *end = memchr(head.p, '\r', head.n);
+        return kap_str_trim(kap_strn(head.p + n + 1, (size_t)(end ? end - head.p : (ptrdiff_t)head.n) - n - 1));
+    }
+    return KAP_STR("");
+}
+
+static void reply(struct kap_taken *ret, const char *status)
+{
+    kap_buf_addf(&ret->reply, "HTTP/1.1 %s\r\nContent-Length: 0\r\n\r\n", status);
+}
+
+static void reply_json(struct kap_taken *ret, const char *status, json_t *json)
+{
+    KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
+    kap_buf_addf(&ret->reply,
+                 "HTTP/1.1 %s\r\nContent-Type: application/json; charset=UTF-8\r\nContent-Length: %zu\r\n\r\n%s",
+                 status, strlen(text), text);
+    json_decref(json);
+}
+
+/* http://opentsdb.net/docs/build/html/api_http/put.html */
+static void put(struct kap_str target, struct kap_str body, struct kap_taken *ret)
+{
+    struct result r = { .errors = json_array() };
+    read_points(body, ret, &r);
+    const char *status = r.failed && r.success == 0 ? "400 Bad Request" : "200 OK";
+    const bool details = memmem(target.p, target.n, "details", 7) != NULL;
+    if (details || memmem(target.p, target.n, "summary", 7)) {
+        json_t *summary = json_pack("{s:I, s:I}", "success", (json_int_t)r.success, "failed", (json_int_t)r.failed);
+        if (details)
+            json_object_set(summary, "errors", r.errors);
+        reply_json(ret, status, summary);
+    } else if (r.failed && r.success == 0) {
+        reply_json(ret, status, json_pack("{s:{s:i, s:s}}", "error", "code", 400, "message", r.why.msg));
+    } else {
+        reply(ret, "204 No Content");
+    }
+    json_decref(r.errors);
+}
+
+static void answer(struct kap_str head, struct kap_str body, struct kap_taken *ret)
+{
+    KAP_AUTO_BUF struct kap_buf plain = { 0 };
+    const char *end = memchr(head.p, '\r', head.n);
+    if (kap_str_has_prefix(head, KAP_STR("GET /api/metadata/put ")) ||
+        kap_str_has_prefix(head, KAP_STR("POST /api/metadata/put "))) {
+        reply(ret, "204 No Content");
+    } else if (!kap_str_has_prefix(head, KAP_STR("POST /api/put ")) &&
+               !kap_str_has_prefix(head, KAP_STR("POST /api/put?"))) {
+        reply(ret, "404 Not Found");
+    } else if (kap_str_is(header(head, "Content-Encoding"), "gzip") && !unpack(body, &plain)) {
+        reply(ret, "400 Bad Request");
+    } else {
+        put(kap_strn(head.p, end ? (size_t)(end - head.p) : head.n), plain.n ? kap_buf_str(&plain) : body, ret);
+    }
+}
+
+enum arrival { WHOLE, PART, BROKEN };
+
+/* A body in pieces, each behind its length in hexadecimal digits. Sets *used to what was read; `body` NULL: it is only looked at. */
+static enum arrival read_pieces(struct kap_str in, struct kap_buf *body, size_t *used)
+{
+    size_t at = 0, total = 0;
+    for (;;) {
+        const char *end = memmem(in.p + at, in.n - at, "\r\n", 2);
+        char *last;
+        if (!end)
+            return in.n - at > HEAD_BYTES ? BROKEN : PART;
+        const unsigned long n = strtoul(in.p + at, &last, 16);
+        if (last == in.p + at || n > BODY_BYTES || (total += n) > BODY_BYTES)
+            return BROKEN;
+        at = (size_t)(end - in.p) + 2;
+        if (in.n - at < n + 2)
+            return PART;
+        if (body)
+            kap_buf_addn(body, in.p + at, n);
+        at += n + 2;
+        if (n == 0) { /* without trailers, which no client of ours sends */
+            *used = at;
+            return WHOLE;
+        }
+    }
+}
+
+static enum arrival read_body(struct kap_str head, struct kap_str rest, struct kap_buf *pieces, struct kap_str *body,
+                              size_t *used)
+{
+    const struct kap_str length = header(head, "Content-Length"), encoding = header(head, "Transfer-Encoding");
+    int64_t n = 0;
+    if (encoding.n) {
+        enum arrival a = kap_str_is(encoding, "chunked") ? read_pieces(rest, NULL, used) : BROKEN;
+        if (a == WHOLE)
+            a = read_pieces(rest, pieces, used);
+        *body = kap_buf_str(pieces);
+        return a;
+    }
+    if ((length.n && !kap_str_to_i64(length, &n)) || n < 0 || n > (int64_t)BODY_BYTES)
+        return BROKEN;
+    if (rest.n < (size_t)n)
+        return PART;
+    *body = kap_strn(rest.p, (size_t)n);
+    *used = (size_t)n;
+    return WHOLE;
+}
+
+static size_t take_request(struct kap_str in, struct kap_taken *ret)
+{
+    const char *end = memmem(in.p, in.n, "\r\n\r\n", 4);
+    if (!end) {
+        ret->hang_up = in.n > HEAD_BYTES;
+        return 0;
+    }
+    KAP_AUTO_BUF struct kap_buf pieces = { 0 };
+    const struct kap_str head = kap_strn(in.p, (size_t)(end - in.p) + 2), rest = kap_strn(end + 4, in.n - head.n - 2);
+    struct kap_str body;
+    size_t used = 0;
+    const enum arrival arrival = read_body(head, rest, &pieces, &body, &used);
+    if (arrival == BROKEN) {
+        reply(ret, "413 Payload Too Large");
+        ret->hang_up = true;
+        return in.n;
+    }
+    if (arrival == PART) {
+        if (rest.n == 0 && header(head, "Expect").n) /* curl waits a second for it */
+            kap_buf_adds(&ret->reply, "HTTP/1.1 100 Continue\r\n\r\n");
+        return 0;
+    }
+    answer(head, body, ret);
+    ret->hang_up = kap_str_is(header(head, "Connection"), "close");
+    return head.n + 2 + used;
+}
+
+/* Commands are small letters, methods of HTTP capitals. */
+size_t kap_opentsdb_take(const void *protocol, struct kap_str in, int64_t now_ns, struct kap_taken *ret)
+{
+    if (in.n == 0)
+        return 0;
+    return in.p[0] >= 'A' && in.p[0] <= 'Z' ? take_request(in, ret) : take_lines(in, ret);
+}
+
+/* ---- [opentsdb] ---- */
+
+static void init(void *config)
+{
+    *(struct kap_opentsdb_config *)config = (struct kap_opentsdb_config){
+        .log_point_errors = true,
+        .bind_address = KAP_STR(":4242"),
+        .database = KAP_STR("opentsdb"),
+        .retention_policy = KAP_STR(""),
+        .consistency = KAP_STR("one"),
+        .certificate = KAP_STR("/etc/ssl/influxdb.pem"),
+        .batch_size = 1000,
+        .batch_pending = 5,
+        .batch_timeout_ns = KAP_S,
+    };
+}
+
+static enum kap_status check(const void *config, struct kap_error *err)
+{
+    const struct kap_opentsdb_config *c = config;
+    if (c->enabled && c->tls_enabled)
+        return kap_fail(err, KAP_EINVAL, "tls-enabled is not supported: put a proxy in front, or leave it off");
+    return KAP_OK;
+}
+
+#define AT(kind, member, option, text) KAP_PROP_AT(kind, struct kap_opentsdb_config, member, NULL, option, text)
+#define AT_ONCE "Accepted, without effect: what has come is taken at once."
+static const struct kap_prop props[] = {
+    AT(BOOL, enabled, "enabled", "Receive this protocol."),
+    AT(STRING, bind_address, "bind-address", "Address that receives lines and HTTP requests."),
+    AT(STRING, database, "database", "Database of the points."),
+    AT(STRING, retention_policy, "retention-policy", "Retention policy of the points."),
+    AT(STRING, consistency, "consistency-level", "Accepted, without effect."),
+    AT(BOOL, tls_enabled, "tls-enabled", "Must be false: TLS is not supported here."),
+    AT(STRING, certificate, "certificate", "Accepted, without effect."),
+    AT(BOOL, log_point_errors, "log-point-errors", "Log lines that are not valid."),
+    AT(INT, batch_size, "batch-size", AT_ONCE),
+    AT(INT, batch_pending, "batch-pending", AT_ONCE),
+    AT(DURATION, batch_timeout_ns, "batch-timeout", AT_ONCE),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_section kap_opentsdb_section = { .name = "opentsdb",
+                                                  .doc = "Points in OpenTSDB's telnet and HTTP formats.",
+                                                  .size = sizeof(struct kap_opentsdb_config),
+                                                  .init = init,
+                                                  .props = props,
+                                                  .check = check };

@@ -1,0 +1,815 @@
+#include "inputs/listeners/subscriptions.h"
+
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/shadow.h"
+#include "base/thread.h"
+#include "base/uuid.h"
+#include "net/influxdb/subscribe.h"
+
+#include <time.h>
+
+#define RETRY_MIN_NS INT64_C(1000000000)
+#define RETRY_MAX_NS (30 * INT64_C(1000000000))
+#define SYNC_NS (60 * INT64_C(1000000000)) /* when none is configured */
+#define MEMBERS_MAX 256
+#define UNLINK_S 5
+
+struct listener { /* the socket of a UDP subscription */
+    char *db, *rp;
+    struct kap_udp_socket *socket;
+    bool used; /* in the present look */
+    struct listener *next;
+};
+
+struct target {                /* an InfluxDB cluster, by name */
+    char *name, *subscription; /* under which name we subscribed there; NULL: we did not */
+    kap_uuid member_of;        /* the cluster in which this server had other members last; "": none since its start */
+    char *udp_bind;
+    int64_t udp_read_buffer, udp_buffer;
+    struct listener *listeners;
+    size_t count;
+    struct kap_map *removed; /* IDs of removed members whose subscriptions were seen to; the values mean nothing */
+    bool seen;               /* in the present configuration */
+    int64_t retry_ns;
+    struct target *next;
+};
+
+struct kap_subscriptions {
+    struct kap_subscriptions_options opt;
+    pthread_t thread;
+    bool running;
+    pthread_mutex_t work; /* one check at a time; protects the members below */
+    struct kap_influxdb *client;
+    const struct kap_config *config; /* the client's */
+    struct target *targets;
+    pthread_mutex_t lock; /* guards what is below */
+    pthread_cond_t changed;
+    bool stopping, poked;
+    size_t count;
+};
+
+/* --- what one look goes by --- */
+
+struct look {
+    struct kap_subscriptions *s;
+    struct kap_arena *arena;
+    kap_uuid cluster_id, server_id;
+    struct kap_subscriptions_member members[MEMBERS_MAX]; /* this member first */
+    size_t nmembers;
+    bool leads; /* this member cares for what the cluster shares */
+};
+
+static void take_member(void *ctx, const struct kap_subscriptions_member *m)
+{
+    struct look *l = ctx;
+    if (l->nmembers == MEMBERS_MAX)
+        return;
+    l->members[l->nmembers++] = (struct kap_subscriptions_member){
+        .id = kap_arena_str(l->arena, m->id), .api_address = kap_arena_str(l->arena, m->api_address), .alive = m->alive
+    };
+}
+
+static bool is_member(const struct look *l, struct kap_str id)
+{
+    for (size_t i = 0; i < l->nmembers; i++)
+        if (kap_str_eq(l->members[i].id, id))
+            return true;
+    return false;
+}
+
+static void put_self_first(struct look *l)
+{
+    for (size_t i = 1; i < l->nmembers; i++)
+        if (kap_str_is(l->members[i].id, l->server_id)) {
+            const struct kap_subscriptions_member self = l->members[i];
+            l->members[i] = l->members[0];
+            l->members[0] = self;
+        }
+}
+
+static void look_around(struct look *l)
+{
+    const struct kap_subscriptions_options *o = &l->s->opt;
+    o->ids(o->ctx, l->cluster_id, l->server_id);
+    o->members(o->ctx, take_member, l);
+    put_self_first(l);
+    l->leads = true;
+    for (size_t i = 1; i < l->nmembers; i++)
+        if (l->members[i].alive && kap_str_cmp(l->members[i].id, l->members[0].id) < 0)
+            l->leads = false;
+}
+
+/* --- UDP --- */
+
+static struct listener *find_listener(const struct target *t, struct kap_str db, struct kap_str rp)
+{
+    for (struct listener *l = t->listeners; l; l = l->next)
+        if (kap_str_is(db, l->db) && kap_str_is(rp, l->rp))
+            return l;
+    return NULL;
+}
+
+static void close_listener(struct kap_subscriptions *s, struct listener **at)
+{
+    struct listener *l = *at;
+    *at = l->next;
+    kap_udp_close(s->opt.udp, l->socket);
+    kap_free(l->db);
+    kap_free(l->rp);
+    kap_free(l);
+}
+
+static void close_listeners(struct kap_subscriptions *s, struct target *t, bool unused_only)
+{
+    for (struct listener **at = &t->listeners; *at;) {
+        if (unused_only && (*at)->used)
+            at = &(*at)->next;
+        else
+            close_listener(s, at);
+    }
+}
+
+/* The port that listens for a database and policy; `port` 0: any. */
+static enum kap_status listen_to(struct kap_subscriptions *s, struct target *t, const struct kap_config_influxdb *c,
+                                 const struct kap_subscription *sub, int port, int *ret_port, struct kap_error *err)
+{
+    struct listener *l = find_listener(t, sub->db, sub->rp);
+    if (l && port && kap_udp_port(l->socket) != port)
+        return kap_fail(err, KAP_EEXIST, "another port listens already");
+    if (!l) {
+        KAP_AUTO_FREE char *bind = kap_asprintf("%.*s:%d", KAP_STR_ARG(c->udp_bind), port);
+        const struct kap_udp_options o = { .bind = kap_str(bind),
+                                           .db = sub->db,
+                                           .rp = sub->rp,
+                                           .read_buffer_bytes = c->udp_read_buffer,
+                                           .buffer = c->udp_buffer };
+        struct kap_udp_socket *socket;
+        KAP_TRY(kap_udp_open(s->opt.udp, &o, &socket, err));
+        l = KAP_NEW(struct listener);
+        *l = (struct listener){ kap_strndup(sub->db.p, sub->db.n), kap_strndup(sub->rp.p, sub->rp.n), socket, true,
+                                t->listeners };
+        t->listeners = l;
+        kap_log(KAP_LOG_INFO, "influxdb", "started UDP listener", kap_kv_n("db", sub->db), kap_kv_n("rp", sub->rp),
+                kap_kv_i("port", kap_udp_port(socket)));
+    }
+    l->used = true;
+    *ret_port = kap_udp_port(l->socket);
+    return KAP_OK;
+}
+
+/* --- one InfluxDB --- */
+
+struct linking {
+    const struct look *look;
+    struct target *t;
+    const struct kap_config_influxdb *c;
+    struct kap_subscribe_options o;
+    struct kap_subscribe_receiver receivers[MEMBERS_MAX];
+    struct kap_str *gone;
+    bool shared;           /* one member keeps those of all */
+    bool changed;          /* some subscription, just now */
+    struct kap_buf tokens; /* in use, one a line */
+};
+
+static bool listed(const struct kap_config_pairs *pairs, struct kap_str db, struct kap_str rp)
+{
+    for (size_t i = 0; i < pairs->n; i++) {
+        if (!kap_str_eq(pairs->v[i].key, db))
+            continue;
+        for (size_t k = 0; k < pairs->v[i].values.n; k++)
+            if (kap_str_eq(pairs->v[i].values.v[k], rp))
+                return true;
+    }
+    return false;
+}
+
+static bool wants(void *ctx, struct kap_str db, struct kap_str rp)
+{
+    const struct kap_config_influxdb *c = ((const struct linking *)ctx)->c;
+    return (c->subscriptions.n == 0 || listed(&c->subscriptions, db, rp)) &&
+           !listed(&c->excluded_subscriptions, db, rp);
+}
+
+static bool is_udp(const struct kap_config_influxdb *c)
+{
+    return kap_str_is(c->subscription_protocol, "udp");
+}
+
+/* Where this server says that it is: for subscriptions, else to other members, else by its name. */
+static struct kap_str own_host(const struct look *look, const struct kap_config_influxdb *c)
+{
+    const struct kap_subscriptions_options *o = &look->s->opt;
+    const struct kap_str advertised = look->nmembers ? look->members[0].api_address : KAP_STR("");
+    const char *colon = advertised.n ? memrchr(advertised.p, ':', advertised.n) : NULL;
+    if (c->kapacitor_hostname.n)
+        return c->kapacitor_hostname;
+    return colon ? kap_strn(advertised.p, (size_t)(colon - advertised.p)) : o->hostname;
+}
+
+static int64_t own_port(const struct look *look, const struct kap_config_influxdb *c)
+{
+    const struct kap_str advertised = look->nmembers ? look->members[0].api_address : KAP_STR("");
+    const char *colon = advertised.n ? memrchr(advertised.p, ':', advertised.n) : NULL;
+    int64_t port = 0;
+    if (c->http_port && !kap_is_shadow()) /* it is the port of the server whose configuration the shadow has */
+        return c->http_port;
+    if (colon && kap_str_to_i64(kap_strn(colon + 1, (size_t)(advertised.p + advertised.n - colon) - 1), &port) &&
+        port > 0)
+        return port;
+    return look->s->opt.http_port;
+}
+
+static struct kap_str name_of(const struct look *look, struct kap_str id)
+{
+    return kap_str(kap_arena_printf(look->arena, "kapacitor-%.*s", KAP_STR_ARG(id)));
+}
+
+/* Members that say that they are at the same address would each be sent everything that comes for one of them. */
+static bool is_receiver(const struct linking *l, struct kap_str host)
+{
+    for (size_t i = 0; i < l->o.nreceivers; i++)
+        if (kap_str_eq(l->receivers[i].host, host))
+            return true;
+    return false;
+}
+
+static void set_up(struct linking *l)
+{
+    const struct look *look = l->look;
+    const struct kap_subscriptions_options *so = &look->s->opt;
+    const struct kap_config_influxdb *c = l->c;
+    if (look->nmembers > 1)
+        memcpy(l->t->member_of, look->cluster_id, sizeof l->t->member_of);
+    /* The last member of a cluster keeps its subscriptions: points would be lost while they are replaced. */
+    const bool alone = strcmp(l->t->member_of, look->cluster_id) != 0,
+               by_cluster = kap_str_is(c->subscription_mode, "cluster");
+    l->shared = by_cluster && !alone && !is_udp(c);
+    const struct kap_str host = own_host(look, c);
+    l->o = (struct kap_subscribe_options){
+        .protocol = c->subscription_protocol.n ? c->subscription_protocol : KAP_STR("http"),
+        .receivers = l->receivers,
+        .path = c->subscription_path,
+        .host = host,
+        .tokens = so->tokens && !is_udp(c) ? kap_str(l->t->name) : (struct kap_str){ 0 },
+        .wants = wants,
+        .ctx = l,
+    };
+    l->receivers[l->o.nreceivers++] = (struct kap_subscribe_receiver){
+        .name = name_of(look, kap_str(by_cluster && alone ? look->cluster_id : look->server_id)),
+        .host = l->shared ? look->members[0].api_address
+                          : kap_str(kap_arena_printf(look->arena, "%.*s:%lld", KAP_STR_ARG(host),
+                                                     (long long)own_port(look, c)))
+    };
+    for (size_t i = 1; l->shared && i < look->nmembers; i++)
+        if (!is_receiver(l, look->members[i].api_address))
+            l->receivers[l->o.nreceivers++] = (struct kap_subscribe_receiver){
+                .name = name_of(look, look->members[i].id), .host = look->members[i].api_address
+            };
+}
+
+/* A removed member that lives on may keep subscriptions under the same name, as a server of its own with
+ * subscription-mode "server": so they are dropped once, and not when they were there before us. */
+static bool was_removed(const struct linking *l, struct kap_str id, bool first_look)
+{
+    const struct kap_subscriptions_options *so = &l->look->s->opt;
+    static char seen;
+    if (is_member(l->look, id)) {
+        kap_map_del(l->t->removed, id);
+        return false;
+    }
+    if (!so->removed(so->ctx, id) || kap_map_put(l->t->removed, id, &seen))
+        return false;
+    return l->shared || !first_look;
+}
+
+/* What removed members left behind, and the cluster's own subscriptions from when it was one server, or had one set with
+ * all members in it. */
+static void find_gone(struct linking *l, const struct kap_subscribed *have)
+{
+    const bool first_look = !l->t->removed;
+    if (!l->t->removed)
+        l->t->removed = kap_map_new();
+    l->gone = KAP_ARENA_ARRAY(l->look->arena, struct kap_str, have->n + 1);
+    l->o.gone = l->gone;
+    if (!l->look->leads)
+        return;
+    KAP_AUTO_BUF struct kap_buf removed = { 0 }; /* now, one a line: each has a subscription for every policy */
+    for (size_t i = 0; i < have->n; i++) {
+        struct kap_str id;
+        if (!kap_subscribe_server(have->v[i].name, &id))
+            continue;
+        const bool of_cluster = l->look->nmembers > 1 && kap_str_is(id, l->look->cluster_id);
+        if (of_cluster || (removed.n && memmem(removed.p, removed.n, id.p, id.n)) || was_removed(l, id, first_look)) {
+            l->gone[l->o.ngone++] = have->v[i].name;
+            kap_buf_add(&removed, id);
+            kap_buf_addc(&removed, '\n');
+        }
+    }
+}
+
+static enum kap_status run_statement(const struct linking *l, const struct kap_buf *text, struct kap_error *err)
+{
+    return kap_influxdb_command(l->look->s->client, kap_str(l->t->name), kap_buf_str(text), NULL, err);
+}
+
+static enum kap_status drop(struct linking *l, const struct kap_subscription *sub, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_subscribe_drop_text(sub, &text);
+    kap_log(KAP_LOG_INFO, "influxdb", "unlinking subscription", kap_kv_s("cluster", l->t->name),
+            kap_kv_n("name", sub->name), kap_kv_n("db", sub->db), kap_kv_n("rp", sub->rp));
+    l->changed = true;
+    const enum kap_status st = run_statement(l, &text, err);
+    /* A policy, or a database, may be gone with its subscriptions since they were read. */
+    return st == KAP_EIO && err && strstr(err->msg, "not found") ? KAP_OK : st;
+}
+
+static enum kap_status new_token(struct linking *l, const struct kap_subscription *sub, struct kap_buf *token,
+                                 struct kap_error *err)
+{
+    const struct kap_subscription_tokens *tokens = l->look->s->opt.tokens;
+    if (!l->o.tokens.p)
+        return KAP_OK;
+    kap_subscribe_new_token(l->o.tokens, token);
+    kap_buf_addf(&l->tokens, "%s\n", token->p);
+    return tokens->grant(tokens->ctx, kap_buf_str(token), sub->db, sub->rp, err);
+}
+
+static enum kap_status create(struct linking *l, const struct kap_subscription *planned,
+                              const struct kap_subscribe_receiver *receiver, struct kap_error *err)
+{
+    struct kap_arena *arena = l->look->arena;
+    struct kap_subscription sub = *planned;
+    KAP_AUTO_BUF struct kap_buf token = { 0 };
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    sub.destinations = KAP_ARENA_ARRAY(arena, struct kap_str, 1);
+    sub.ndestinations = 1;
+    if (is_udp(l->c)) {
+        int port;
+        KAP_TRY(listen_to(l->look->s, l->t, l->c, &sub, 0, &port, err));
+        sub.destinations[0] = kap_str(kap_arena_printf(arena, "udp://%.*s:%d", KAP_STR_ARG(l->o.host), port));
+    } else {
+        KAP_TRY(new_token(l, &sub, &token, err));
+        KAP_AUTO_BUF struct kap_buf url = { 0 };
+        kap_subscribe_url(&l->o, receiver->host, kap_buf_str(&token), &url);
+        sub.destinations[0] = kap_arena_str(arena, kap_buf_str(&url));
+    }
+    kap_subscribe_create_text(&sub, &text);
+    kap_log(KAP_LOG_INFO, "influxdb", "linking subscription", kap_kv_s("cluster", l->t->name),
+            kap_kv_n("name", sub.name), kap_kv_n("db", sub.db), kap_kv_n("rp", sub.rp));
+    if (run_statement(l, &text, err) != KAP_OK)
+        return kap_wrap(err, "creating sub %.*s for db \"%.*s\" and rp \"%.*s\"", KAP_STR_ARG(sub.name),
+                        KAP_STR_ARG(sub.db), KAP_STR_ARG(sub.rp));
+    return KAP_OK;
+}
+
+/* Is one that looks right of use? The port it sends to may be taken by another program, the token it shows unknown. */
+static bool works(struct linking *l, const struct kap_subscription *sub)
+{
+    int port = 0;
+    if (is_udp(l->c))
+        return listen_to(l->look->s, l->t, l->c, sub, kap_subscribe_udp_port(sub->destinations[0]), &port, NULL) ==
+               KAP_OK;
+    if (!l->o.tokens.p)
+        return true;
+    const struct kap_subscription_tokens *tokens = l->look->s->opt.tokens;
+    const struct kap_str token = kap_subscribe_token(sub->destinations[0]);
+    if (!tokens->knows(tokens->ctx, token, sub->db))
+        return false;
+    kap_buf_addf(&l->tokens, "%.*s\n", KAP_STR_ARG(token));
+    return true;
+}
+
+static bool in_use(const struct kap_buf *lines, struct kap_str token)
+{
+    for (const char *at = lines->p; at && (at = memmem(at, lines->n - (size_t)(at - lines->p), token.p, token.n)); at++)
+        if ((at == lines->p || at[-1] == '\n') && at[token.n] == '\n')
+            return true;
+    return false;
+}
+
+static void revoke_unused(const struct linking *l)
+{
+    const struct kap_subscription_tokens *tokens = l->look->s->opt.tokens;
+    struct kap_str *v;
+    size_t n;
+    struct kap_error err;
+    if (!l->o.tokens.p || !l->look->leads || (l->look->nmembers > 1 && !l->shared))
+        return; /* servers with their own subscriptions share the list: the owner of a token cannot be determined */
+    tokens->list(tokens->ctx, l->look->arena, &v, &n);
+    for (size_t i = 0; i < n; i++) {
+        if (!kap_subscribe_token_is_of(v[i], kap_str(l->t->name)) || in_use(&l->tokens, v[i]))
+            continue;
+        if (tokens->revoke(tokens->ctx, v[i], &err) != KAP_OK)
+            kap_log(KAP_LOG_ERROR, "influxdb", "failed to revoke a subscription's token", kap_kv_s("err", err.msg));
+    }
+}
+
+/* InfluxDB reads its subscriptions when one changes, but misses changes while it reads, and identifies them by
+ * name. So a subscription that was dropped and created again at once still sends to its old address, and the last
+ * of several changes may have no effect. */
+static void let_influxdb_look(void)
+{
+    (void)nanosleep(&(struct timespec){ .tv_nsec = 200 * KAP_MS }, NULL);
+}
+
+/* A statement for InfluxDB. */
+struct step {
+    const struct kap_subscribe_action *action;
+    enum { CREATE_FIRST, DROP, CREATE, PHASES } phase;
+};
+
+static bool is_dropped(const struct step *steps, size_t n, const struct kap_subscription *sub)
+{
+    for (size_t i = 0; i < n; i++)
+        if (steps[i].phase == DROP && kap_str_eq(steps[i].action->subscription->name, sub->name))
+            return true;
+    return false;
+}
+
+/* Members of a cluster count equal points once. So their new subscriptions are created before others are dropped, and no
+ * point is lost. A single server would count the points of that time twice. */
+static size_t plan_steps(struct linking *l, const struct kap_subscribe_action *actions, size_t n, struct step *ret)
+{
+    size_t nsteps = 0;
+    for (const struct kap_subscribe_action *a = actions; a < actions + n; a++) {
+        if (a->kind == KAP_SUBSCRIBE_KEEP && works(l, a->subscription))
+            continue;
+        if (a->kind != KAP_SUBSCRIBE_CREATE)
+            ret[nsteps++] = (struct step){ a, DROP };
+        if (a->kind != KAP_SUBSCRIBE_DROP)
+            ret[nsteps++] = (struct step){ a, CREATE };
+    }
+    for (size_t i = 0; i < nsteps && l->look->nmembers > 1; i++)
+        if (ret[i].phase == CREATE && !is_dropped(ret, nsteps, ret[i].action->subscription))
+            ret[i].phase = CREATE_FIRST;
+    return nsteps;
+}
+
+static enum kap_status run_phase(struct linking *l, const struct step *steps, size_t n, unsigned phase,
+                                 struct kap_error *err)
+{
+    size_t left = 0;
+    for (size_t i = 0; i < n; i++)
+        left += steps[i].phase == phase;
+    const size_t all = left;
+    for (const struct step *s = steps; s < steps + n; s++) {
+        if (s->phase != phase)
+            continue;
+        if (l->changed && (left == all || left == 1))
+            let_influxdb_look();
+        left--;
+        KAP_TRY(phase == DROP ? drop(l, s->action->subscription, err)
+                              : create(l, s->action->subscription, s->action->receiver, err));
+        l->changed = true;
+    }
+    return KAP_OK;
+}
+
+static enum kap_status change(struct linking *l, const struct kap_subscribe_action *actions, size_t n,
+                              struct kap_error *err)
+{
+    struct step *steps = KAP_ARENA_ARRAY(l->look->arena, struct step, 2 * n + 1);
+    const size_t nsteps = plan_steps(l, actions, n, steps);
+    for (unsigned phase = 0; phase < PHASES; phase++)
+        KAP_TRY(run_phase(l, steps, nsteps, phase, err));
+    return KAP_OK;
+}
+
+/* A shadow drops none but its own: one that sends to its address belongs to another server. */
+static enum kap_status check_foreign(const struct linking *l, const struct kap_subscribe_action *actions, size_t n,
+                                     struct kap_error *err)
+{
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_subscription *sub = actions[i].subscription;
+        if (actions[i].kind == KAP_SUBSCRIBE_DROP && !kap_str_eq(sub->name, l->receivers[0].name))
+            return kap_fail(err, KAP_ESTATE,
+                            "the subscription %.*s of another server sends to %.*s, the address of this one: set "
+                            "hostname and [http] bind-address",
+                            KAP_STR_ARG(sub->name), KAP_STR_ARG(l->receivers[0].host));
+    }
+    return KAP_OK;
+}
+
+static enum kap_status carry_out(struct linking *l, const struct kap_subscribed *have, struct kap_error *err)
+{
+    struct kap_subscribe_action *actions;
+    size_t n, count = 0;
+    for (struct listener *k = l->t->listeners; k; k = k->next)
+        k->used = false;
+    find_gone(l, have);
+    kap_subscribe_plan(have, &l->o, l->look->arena, &actions, &n);
+    if (kap_is_shadow())
+        KAP_TRY(check_foreign(l, actions, n, err));
+    for (size_t i = 0; i < n; i++)
+        count += actions[i].receiver == l->receivers; /* which sends to this server */
+    if (!l->shared || l->look->leads)
+        KAP_TRY(change(l, actions, n, err));
+    close_listeners(l->look->s, l->t, true);
+    l->t->count = count;
+    revoke_unused(l);
+    return KAP_OK;
+}
+
+/* All under a name, unless others are sent the data by them too. */
+static enum kap_status unlink_name(struct linking *l, struct kap_str name, bool mine_only, struct kap_error *err)
+{
+    struct kap_subscribed have;
+    KAP_TRY(kap_subscribe_read(l->look->s->client, kap_str(l->t->name), l->look->arena, &have, err));
+    for (size_t i = 0; i < have.n; i++)
+        if (kap_str_eq(have.v[i].name, name) && (!mine_only || have.v[i].ndestinations <= 1))
+            KAP_TRY(drop(l, &have.v[i], err));
+    return KAP_OK;
+}
+
+static void set_name(struct target *t, struct kap_str name)
+{
+    kap_free(t->subscription);
+    t->subscription = name.p ? kap_strndup(name.p, name.n) : NULL;
+}
+
+/* Sockets are opened anew when what they were opened with has changed. */
+static void check_sockets(struct kap_subscriptions *s, struct target *t, const struct kap_config_influxdb *c)
+{
+    if (t->udp_bind && kap_str_is(c->udp_bind, t->udp_bind) && t->udp_read_buffer == c->udp_read_buffer &&
+        t->udp_buffer == c->udp_buffer)
+        return;
+    close_listeners(s, t, false);
+    kap_free(t->udp_bind);
+    t->udp_bind = kap_strndup(c->udp_bind.p, c->udp_bind.n);
+    t->udp_read_buffer = c->udp_read_buffer;
+    t->udp_buffer = c->udp_buffer;
+}
+
+static enum kap_status link_target(const struct look *look, struct target *t, const struct kap_config_influxdb *c,
+                                   struct kap_error *err)
+{
+    struct linking *l = KAP_ARENA_NEW(look->arena, struct linking);
+    struct kap_subscribed have;
+    *l = (struct linking){ .look = look, .t = t, .c = c };
+    if (c->disable_subscriptions) {
+        if (t->subscription)
+            KAP_TRY(unlink_name(l, kap_str(t->subscription), false, err));
+        set_name(t, (struct kap_str){ 0 });
+        close_listeners(look->s, t, false);
+        t->count = 0;
+        return KAP_OK;
+    }
+    set_up(l);
+    check_sockets(look->s, t, c);
+    /* The cluster's own name is dropped by the member that leads: see find_gone(). */
+    if (t->subscription && !kap_str_is(l->receivers[0].name, t->subscription) &&
+        !(look->nmembers > 1 && kap_str_is(name_of(look, kap_str(look->cluster_id)), t->subscription)))
+        KAP_TRY(unlink_name(l, kap_str(t->subscription), true, err));
+    enum kap_status st = kap_subscribe_read(look->s->client, kap_str(t->name), look->arena, &have, err);
+    if (st == KAP_OK) {
+        set_name(t, l->receivers[0].name);
+        st = carry_out(l, &have, err);
+    }
+    kap_buf_done(&l->tokens);
+    return st;
+}
+
+/* --- all of them --- */
+
+static struct target *target_of(struct kap_subscriptions *s, struct kap_str name)
+{
+    for (struct target *t = s->targets; t; t = t->next)
+        if (kap_str_is(name, t->name))
+            return t;
+    struct target *t = KAP_NEW(struct target);
+    t->name = kap_strndup(name.p, name.n);
+    t->next = s->targets;
+    s->targets = t;
+    return t;
+}
+
+static void free_target(struct kap_subscriptions *s, struct target **at)
+{
+    struct target *t = *at;
+    *at = t->next;
+    close_listeners(s, t, false);
+    kap_free(t->name);
+    kap_free(t->subscription);
+    kap_free(t->udp_bind);
+    kap_map_free(t->removed);
+    kap_free(t);
+}
+
+/* Clusters that are configured no more: with the client that still knows them. */
+static void leave_targets(const struct look *look)
+{
+    struct kap_subscriptions *s = look->s;
+    for (struct target **at = &s->targets; *at;) {
+        struct target *t = *at;
+        if (t->seen) {
+            at = &t->next;
+            continue;
+        }
+        struct linking l = { .look = look, .t = t };
+        struct kap_error err;
+        if (t->subscription && unlink_name(&l, kap_str(t->subscription), false, &err) != KAP_OK)
+            kap_log(KAP_LOG_ERROR, "influxdb", "failed to unlink subscriptions for cluster",
+                    kap_kv_s("cluster", t->name), kap_kv_s("err", err.msg));
+        free_target(s, at);
+    }
+}
+
+static void take_config(const struct look *look, const struct kap_config *config)
+{
+    struct kap_subscriptions *s = look->s;
+    size_t n;
+    const struct kap_config_influxdb *sections = kap_config_elements(config, "influxdb", &n);
+    if (s->config == config)
+        return;
+    for (struct target *t = s->targets; t; t = t->next)
+        t->seen = false;
+    for (size_t i = 0; i < n; i++)
+        if (sections[i].enabled)
+            target_of(s, sections[i].name)->seen = true;
+    leave_targets(look);
+    s->opt.client_change(s->opt.ctx, s->client, config);
+    s->config = config;
+}
+
+static void count_all(struct kap_subscriptions *s)
+{
+    size_t count = 0;
+    for (const struct target *t = s->targets; t; t = t->next)
+        count += t->count;
+    pthread_mutex_lock(&s->lock);
+    s->count = count;
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* Also sets when each is checked again. The first failure is logged. */
+static enum kap_status look(struct kap_subscriptions *s, int64_t *ret_wait_ns, struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct look *l = KAP_ARENA_NEW(arena, struct look);
+    *l = (struct look){ .s = s, .arena = arena };
+    enum kap_status first = KAP_OK;
+    size_t n;
+    *ret_wait_ns = INT64_MAX;
+    pthread_mutex_lock(&s->work);
+    look_around(l);
+    take_config(l, s->opt.config(s->opt.ctx));
+    const struct kap_config_influxdb *sections = kap_config_elements(s->config, "influxdb", &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_config_influxdb *c = &sections[i];
+        struct kap_error why;
+        if (!c->enabled)
+            continue;
+        struct target *t = target_of(s, c->name);
+        const enum kap_status st = link_target(l, t, c, &why);
+        const bool failed_before = t->retry_ns > 0;
+        t->retry_ns = st == KAP_OK ? 0 : KAP_MIN(KAP_MAX(2 * t->retry_ns, RETRY_MIN_NS), RETRY_MAX_NS);
+        if (st == KAP_OK && failed_before)
+            kap_log(KAP_LOG_INFO, "influxdb", "subscriptions work again", kap_kv_s("cluster", t->name));
+        if (st == KAP_OK && c->disable_subscriptions)
+            continue;
+        const int64_t interval_ns = c->subscriptions_sync_interval_ns > 0 ? c->subscriptions_sync_interval_ns : SYNC_NS;
+        *ret_wait_ns = KAP_MIN(*ret_wait_ns, st == KAP_OK ? interval_ns : t->retry_ns);
+        if (st == KAP_OK)
+            continue;
+        kap_wrap(&why, "linking cluster %s", t->name);
+        kap_log(failed_before ? KAP_LOG_DEBUG : KAP_LOG_ERROR, "influxdb", "failed to link subscriptions, retrying...",
+                kap_kv_s("err", why.msg));
+        if (first == KAP_OK && err)
+            *err = why;
+        first = st;
+    }
+    count_all(s);
+    pthread_mutex_unlock(&s->work);
+    return first;
+}
+
+/* --- the thread --- */
+
+static void wait_for_next(struct kap_subscriptions *s, int64_t wait_ns)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    const int64_t ns = KAP_MIN(wait_ns, INT64_C(86400) * 1000000000) + until.tv_nsec;
+    until.tv_sec += ns / INT64_C(1000000000);
+    until.tv_nsec = ns % INT64_C(1000000000);
+    while (!s->stopping && !s->poked && pthread_cond_timedwait(&s->changed, &s->lock, &until) == 0)
+        continue;
+}
+
+/* At the end of a shadow: nobody will start it again. */
+static void unlink_all(struct kap_subscriptions *s)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct look *l = KAP_ARENA_NEW(arena, struct look);
+    *l = (struct look){ .s = s, .arena = arena };
+    pthread_mutex_lock(&s->work);
+    look_around(l);
+    for (struct target *t = s->targets; t; t = t->next)
+        t->seen = false;
+    leave_targets(l);
+    pthread_mutex_unlock(&s->work);
+}
+
+static void *run(void *arg)
+{
+    struct kap_subscriptions *s = arg;
+    pthread_mutex_lock(&s->lock);
+    while (!s->stopping) {
+        int64_t wait_ns;
+        s->poked = false;
+        pthread_mutex_unlock(&s->lock);
+        (void)look(s, &wait_ns, NULL);
+        pthread_mutex_lock(&s->lock);
+        wait_for_next(s, wait_ns);
+    }
+    pthread_mutex_unlock(&s->lock);
+    if (kap_is_shadow())
+        unlink_all(s);
+    return NULL;
+}
+
+enum kap_status kap_subscriptions_new(const struct kap_subscriptions_options *options, struct kap_subscriptions **ret,
+                                      struct kap_error *err)
+{
+    struct kap_subscriptions *s = KAP_NEW(struct kap_subscriptions);
+    pthread_condattr_t attr;
+    s->opt = *options;
+    pthread_mutex_init(&s->work, NULL);
+    pthread_mutex_init(&s->lock, NULL);
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&s->changed, &attr);
+    pthread_condattr_destroy(&attr);
+    s->client = s->opt.client_new(s->opt.ctx, s->opt.config(s->opt.ctx));
+    s->running = kap_thread_start(&s->thread, "subscriptions", run, s) == 0;
+    if (!s->running) {
+        kap_subscriptions_free(s);
+        return kap_fail(err, KAP_EINTERNAL, "no thread could be started");
+    }
+    *ret = s;
+    return KAP_OK;
+}
+
+/* Waits until a shadow has dropped its subscriptions, but not for an InfluxDB that does not answer. */
+static void wait_for_end(struct kap_subscriptions *s)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += UNLINK_S;
+    if (s->running && pthread_timedjoin_np(s->thread, NULL, &until) == 0)
+        s->running = false;
+}
+
+void kap_subscriptions_stop(struct kap_subscriptions *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->stopping = true;
+    pthread_cond_broadcast(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+    if (kap_is_shadow())
+        wait_for_end(s);
+    kap_influxdb_cancel(s->client);
+    if (s->running)
+        pthread_join(s->thread, NULL);
+    s->running = false;
+}
+
+void kap_subscriptions_free(struct kap_subscriptions *s)
+{
+    if (!s)
+        return;
+    kap_subscriptions_stop(s);
+    while (s->targets)
+        free_target(s, &s->targets);
+    kap_influxdb_free(s->client);
+    pthread_cond_destroy(&s->changed);
+    pthread_mutex_destroy(&s->lock);
+    pthread_mutex_destroy(&s->work);
+    kap_free(s);
+}
+
+void kap_subscriptions_poke(struct kap_subscriptions *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->poked = true;
+    pthread_cond_signal(&s->changed);
+    pthread_mutex_unlock(&s->lock);
+}
+
+enum kap_status kap_subscriptions_sync(struct kap_subscriptions *s, struct kap_error *err)
+{
+    int64_t wait_ns;
+    return look(s, &wait_ns, err);
+}
+
+size_t kap_subscriptions_count(struct kap_subscriptions *s)
+{
+    pthread_mutex_lock(&s->lock);
+    const size_t n = s->count;
+    pthread_mutex_unlock(&s->lock);
+    return n;
+}

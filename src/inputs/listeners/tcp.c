@@ -1,0 +1,287 @@
+#include "inputs/listeners/tcp.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "inputs/listeners/address.h"
+
+#include <errno.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+enum { EVENTS = 32, CONNECTIONS_MAX = 4096, READ_BYTES = 64 << 10 };
+
+struct listener {
+    int fd;
+    bool quiet;
+    char *bind, *db, *rp;
+    kap_take_fn take;
+    const void *protocol;
+    struct kap_tcp_stats stats; /* guarded by the lock */
+    struct listener *next;
+};
+
+struct connection { /* the thread's own */
+    int fd;
+    struct listener *listener;
+    struct kap_buf in;
+    struct connection *next, **at;
+};
+
+struct kap_tcp {
+    struct kap_intake *intake;
+    int epoll, wake;
+    pthread_t thread;
+    bool running;
+    pthread_mutex_t lock;
+    struct listener *listeners, **last;
+    struct connection *connections;
+    bool stopping;
+};
+
+/* ---- connections ---- */
+
+static void hang_up(struct kap_tcp *t, struct connection *c)
+{
+    pthread_mutex_lock(&t->lock);
+    c->listener->stats.connections--;
+    pthread_mutex_unlock(&t->lock);
+    *c->at = c->next;
+    if (c->next)
+        c->next->at = c->at;
+    close(c->fd);
+    kap_buf_done(&c->in);
+    kap_free(c);
+}
+
+static void report_wrong(const struct listener *l, const char *why)
+{
+    if (l->quiet)
+        return;
+    kap_log_often(KAP_LOG_ERROR, l->stats.service, "failed to parse points", kap_kv_s("bind", l->bind),
+                  kap_kv_s("err", why));
+}
+
+static void write_points(struct kap_tcp *t, struct listener *l, struct kap_taken *taken, size_t bytes)
+{
+    const struct kap_write w = {
+        .db = kap_str(l->db), .rp = kap_str(l->rp), .precision = KAP_STR("n"), .body = kap_buf_str(&taken->lines)
+    };
+    struct kap_error err;
+    size_t points = 0;
+    if (taken->wrong)
+        report_wrong(l, taken->why.msg);
+    if (taken->lines.n && kap_intake_write(t->intake, &w, &points, &err) != KAP_OK)
+        report_wrong(l, err.msg);
+    pthread_mutex_lock(&t->lock);
+    l->stats.bytes_rx += (int64_t)bytes;
+    l->stats.points_rx += (int64_t)points;
+    l->stats.points_parse_fail += (int64_t)taken->wrong;
+    pthread_mutex_unlock(&t->lock);
+}
+
+/* Takes what is complete. False: the connection is of no use any more. */
+static bool take(struct kap_tcp *t, struct connection *c)
+{
+    bool goes_on = true;
+    size_t at = 0;
+    for (size_t n = 1; n && goes_on && at < c->in.n; at += n) {
+        struct kap_taken taken = { 0 };
+        const struct kap_str rest = kap_strn(c->in.p + at, c->in.n - at);
+        n = c->listener->take(c->listener->protocol, rest, kap_clock_wall(&kap_clock_system), &taken);
+        write_points(t, c->listener, &taken, n);
+        goes_on = !taken.hang_up;
+        if (taken.reply.n) /* short; a client that does not read it is not waited for */
+            goes_on = send(c->fd, taken.reply.p, taken.reply.n, MSG_DONTWAIT | MSG_NOSIGNAL) >= 0 && goes_on;
+        kap_buf_done(&taken.lines);
+        kap_buf_done(&taken.reply);
+    }
+    if (at)
+        memmove(c->in.p, c->in.p + at, c->in.n - at);
+    c->in.n -= at;
+    return goes_on;
+}
+
+static void read_connection(struct kap_tcp *t, struct connection *c)
+{
+    char *p = kap_buf_reserve(&c->in, READ_BYTES);
+    const ssize_t n = recv(c->fd, p, READ_BYTES, MSG_DONTWAIT);
+    if (n < 0 && (errno == EAGAIN || errno == EINTR))
+        return;
+    if (n > 0)
+        c->in.n += (size_t)n;
+    if (n <= 0 || !take(t, c))
+        hang_up(t, c);
+}
+
+static void accept_one(struct kap_tcp *t, struct listener *l)
+{
+    const int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (fd < 0)
+        return;
+    pthread_mutex_lock(&t->lock);
+    const bool room = l->stats.connections < CONNECTIONS_MAX;
+    l->stats.connections += room;
+    pthread_mutex_unlock(&t->lock);
+    if (!room) {
+        close(fd);
+        return;
+    }
+    struct connection *c = KAP_NEW(struct connection);
+    *c = (struct connection){ .fd = fd, .listener = l, .next = t->connections, .at = &t->connections };
+    if (c->next)
+        c->next->at = &c->next;
+    t->connections = c;
+    struct epoll_event event = { .events = EPOLLIN, .data.ptr = c };
+    if (epoll_ctl(t->epoll, EPOLL_CTL_ADD, fd, &event) != 0)
+        hang_up(t, c);
+}
+
+static struct listener *as_listener(struct kap_tcp *t, const void *p)
+{
+    pthread_mutex_lock(&t->lock);
+    struct listener *l = t->listeners;
+    while (l && l != p)
+        l = l->next;
+    pthread_mutex_unlock(&t->lock);
+    return l;
+}
+
+static void *run(void *arg)
+{
+    struct kap_tcp *t = arg;
+    struct epoll_event events[EVENTS];
+    for (;;) {
+        const int n = epoll_wait(t->epoll, events, EVENTS, -1);
+        pthread_mutex_lock(&t->lock);
+        const bool stopping = t->stopping;
+        pthread_mutex_unlock(&t->lock);
+        if (stopping || (n < 0 && errno != EINTR))
+            return NULL;
+        for (int i = 0; i < n; i++) { /* one event for each: none is about a connection that was just closed */
+            struct listener *l = as_listener(t, events[i].data.ptr);
+            if (l)
+                accept_one(t, l);
+            else if (events[i].data.ptr)
+                read_connection(t, events[i].data.ptr);
+        }
+    }
+}
+
+/* ---- life ---- */
+
+enum kap_status kap_tcp_new(struct kap_intake *intake, struct kap_tcp **ret, struct kap_error *err)
+{
+    struct kap_tcp *t = KAP_NEW(struct kap_tcp);
+    struct epoll_event wake = { .events = EPOLLIN };
+    t->intake = intake;
+    t->last = &t->listeners;
+    t->epoll = epoll_create1(EPOLL_CLOEXEC);
+    t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    pthread_mutex_init(&t->lock, NULL);
+    if (t->epoll >= 0 && t->wake >= 0 && epoll_ctl(t->epoll, EPOLL_CTL_ADD, t->wake, &wake) == 0)
+        t->running = kap_thread_start(&t->thread, "tcp input", run, t) == 0;
+    if (!t->running) {
+        kap_tcp_free(t);
+        return kap_fail(err, KAP_EINTERNAL, "the TCP input cannot be set up: %s", strerror(errno));
+    }
+    *ret = t;
+    return KAP_OK;
+}
+
+void kap_tcp_stop(struct kap_tcp *t)
+{
+    if (!t || !t->running)
+        return;
+    pthread_mutex_lock(&t->lock);
+    t->stopping = true;
+    pthread_mutex_unlock(&t->lock);
+    (void)!write(t->wake, &(uint64_t){ 1 }, sizeof(uint64_t));
+    pthread_join(t->thread, NULL);
+    t->running = false;
+}
+
+static void free_listener(struct listener *l)
+{
+    if (l->fd >= 0)
+        close(l->fd);
+    kap_free(l->bind);
+    kap_free(l->db);
+    kap_free(l->rp);
+    kap_free(l);
+}
+
+void kap_tcp_free(struct kap_tcp *t)
+{
+    if (!t)
+        return;
+    kap_tcp_stop(t);
+    while (t->connections)
+        hang_up(t, t->connections);
+    for (struct listener *l = t->listeners, *next; l; l = next) {
+        next = l->next;
+        free_listener(l);
+    }
+    if (t->epoll >= 0)
+        close(t->epoll);
+    if (t->wake >= 0)
+        close(t->wake);
+    pthread_mutex_destroy(&t->lock);
+    kap_free(t);
+}
+
+static int listen_at(const struct addrinfo *a)
+{
+    const int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0)
+        return -1;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int));
+    if (a->ai_family == AF_INET6) /* "::" is any address of both families */
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
+    if (bind(fd, a->ai_addr, a->ai_addrlen) == 0 && listen(fd, SOMAXCONN) == 0)
+        return fd;
+    const int why = errno;
+    close(fd);
+    errno = why;
+    return -1;
+}
+
+enum kap_status kap_tcp_listen(struct kap_tcp *t, const struct kap_tcp_options *o, int *ret_port, struct kap_error *err)
+{
+    struct addrinfo *list;
+    int fd = -1, why = 0;
+    KAP_TRY(kap_resolve(o->bind, SOCK_STREAM, &list, err));
+    for (const struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
+        fd = listen_at(a);
+        why = errno;
+    }
+    freeaddrinfo(list);
+    if (fd < 0)
+        return kap_fail(err, KAP_EIO, "listen tcp %.*s: %s", KAP_STR_ARG(o->bind), strerror(why));
+    struct listener *l = KAP_NEW(struct listener);
+    l->fd = fd;
+    l->quiet = o->quiet;
+    l->db = kap_strndup(o->db.p, o->db.n);
+    l->rp = kap_strndup(o->rp.p, o->rp.n);
+    l->take = o->take;
+    l->protocol = o->protocol;
+    l->bind = kap_strndup(o->bind.p, o->bind.n);
+    l->stats = (struct kap_tcp_stats){ .service = o->service, .bind = l->bind };
+    *ret_port = kap_socket_port(fd);
+    struct epoll_event event = { .events = EPOLLIN, .data.ptr = l };
+    pthread_mutex_lock(&t->lock);
+    *t->last = l;
+    t->last = &l->next;
+    const bool ok = epoll_ctl(t->epoll, EPOLL_CTL_ADD, fd, &event) == 0;
+    pthread_mutex_unlock(&t->lock);
+    return ok ? KAP_OK : kap_fail(err, KAP_EIO, "listen tcp %.*s: %s", KAP_STR_ARG(o->bind), strerror(errno));
+}
+
+void kap_tcp_each(struct kap_tcp *t, void (*fn)(void *ctx, const struct kap_tcp_stats *s), void *ctx)
+{
+    pthread_mutex_lock(&t->lock);
+    for (const struct listener *l = t->listeners; l; l = l->next)
+        fn(ctx, &l->stats);
+    pthread_mutex_unlock(&t->lock);
+}

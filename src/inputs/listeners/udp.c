@@ -1,0 +1,406 @@
+#include "inputs/listeners/udp.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "inputs/listeners/address.h"
+
+#include <errno.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define DATAGRAM_BYTES 65536
+#define EVENTS 16
+#define IN_A_ROW 64 /* datagrams of one socket before the others have their turn */
+
+struct kap_udp_socket {
+    int fd, port;
+    char *bind, *db, *rp;
+    const char *service;
+    kap_take_fn take;
+    const void *protocol;
+    bool lines;
+    int64_t buffer;  /* datagrams that may wait */
+    int64_t waiting; /* guarded by the lock, as all below */
+    bool full;       /* not read from until there is room */
+    bool closing;
+    struct kap_udp_stats stats;
+    struct kap_udp_socket *next;
+};
+
+struct datagram {
+    struct kap_udp_socket *socket;
+    struct datagram *next;
+    size_t n;
+    char text[]; /* with the end of a line behind it */
+};
+
+struct kap_udp {
+    struct kap_intake *intake;
+    int epoll, wake;
+    pthread_t reader, writer;
+    bool reads, writes;
+    pthread_mutex_t lock;
+    pthread_cond_t idle, wanted;
+    struct kap_udp_socket *sockets, **last;
+    const struct kap_udp_socket *read_from, *written_from; /* right now, by the threads */
+    struct datagram *queue, **queue_end;
+    bool stopping;
+    char datagram[DATAGRAM_BYTES];
+};
+
+/* --- the thread that reads --- */
+
+/* With the lock held. */
+static void listen_for(const struct kap_udp *u, struct kap_udp_socket *s, uint32_t events)
+{
+    struct epoll_event event = { .events = events, .data.ptr = s };
+    (void)epoll_ctl(u->epoll, EPOLL_CTL_MOD, s->fd, &event);
+}
+
+/* Returns whether another one fits. */
+static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
+{
+    struct datagram *d = kap_alloc(sizeof *d + bytes + 1);
+    *d = (struct datagram){ .socket = s, .n = bytes };
+    memcpy(d->text, u->datagram, bytes);
+    d->text[bytes] = '\n';
+    pthread_mutex_lock(&u->lock);
+    *u->queue_end = d;
+    u->queue_end = &d->next;
+    s->stats.bytes_rx += (int64_t)bytes;
+    const bool full = ++s->waiting >= s->buffer;
+    s->full = full;
+    if (full)
+        listen_for(u, s, 0);
+    pthread_cond_signal(&u->wanted);
+    pthread_mutex_unlock(&u->lock);
+    return !full;
+}
+
+/* False: nothing (more) to read. */
+static bool read_one(struct kap_udp *u, struct kap_udp_socket *s)
+{
+    const ssize_t n = recv(s->fd, u->datagram, sizeof u->datagram, MSG_DONTWAIT);
+    if (n >= 0)
+        return enqueue(u, s, (size_t)n);
+    if (errno != EAGAIN && errno != EINTR) {
+        pthread_mutex_lock(&u->lock);
+        s->stats.read_fail++;
+        pthread_mutex_unlock(&u->lock);
+    }
+    return false;
+}
+
+static bool is_open(const struct kap_udp *u, const struct kap_udp_socket *socket)
+{
+    for (const struct kap_udp_socket *s = u->sockets; s; s = s->next)
+        if (s == socket)
+            return !s->closing;
+    return false;
+}
+
+/* An event may come late, for a socket that is gone: it is looked up first. */
+static void read_socket(struct kap_udp *u, struct kap_udp_socket *s)
+{
+    pthread_mutex_lock(&u->lock);
+    const bool open = is_open(u, s) && !s->full;
+    u->read_from = open ? s : NULL;
+    pthread_mutex_unlock(&u->lock);
+    for (int i = 0; open && i < IN_A_ROW && read_one(u, s); i++)
+        continue;
+    pthread_mutex_lock(&u->lock);
+    u->read_from = NULL;
+    pthread_cond_broadcast(&u->idle);
+    pthread_mutex_unlock(&u->lock);
+}
+
+static void *run_reader(void *arg)
+{
+    struct kap_udp *u = arg;
+    struct epoll_event events[EVENTS];
+    for (;;) {
+        const int n = epoll_wait(u->epoll, events, EVENTS, -1);
+        pthread_mutex_lock(&u->lock);
+        const bool stopping = u->stopping;
+        pthread_mutex_unlock(&u->lock);
+        if (stopping || (n < 0 && errno != EINTR))
+            return NULL;
+        for (int i = 0; i < n; i++)
+            if (events[i].data.ptr)
+                read_socket(u, events[i].data.ptr);
+    }
+}
+
+/* --- the thread that hands over to the engine --- */
+
+static void count(struct kap_udp_stats *st, enum kap_status how, int64_t points)
+{
+    st->points_rx += points;
+    st->points_tx += points;
+    if (how == KAP_EINVAL)
+        st->points_parse_fail++;
+    else if (how != KAP_OK)
+        st->tx_fail++;
+}
+
+static void log_parse_error(const struct kap_udp_socket *s, const char *why)
+{
+    kap_log_often(KAP_LOG_ERROR, s->service, "failed to parse points", kap_kv_s("bind", s->bind), kap_kv_s("err", why));
+}
+
+/* *ret_wrong: readings of another protocol that could not be understood. */
+static enum kap_status write_datagram(struct kap_udp *u, const struct datagram *d, size_t *ret_points,
+                                      size_t *ret_wrong)
+{
+    const struct kap_udp_socket *s = d->socket;
+    struct kap_taken taken = { 0 };
+    struct kap_error err;
+    if (s->take)
+        (void)s->take(s->protocol, kap_strn(d->text, d->n + s->lines), kap_clock_wall(&kap_clock_system), &taken);
+    if (taken.wrong)
+        log_parse_error(s, taken.why.msg);
+    const struct kap_write w = { .db = kap_str(s->db),
+                                 .rp = kap_str(s->rp),
+                                 .precision = KAP_STR("n"),
+                                 .body = s->take ? kap_buf_str(&taken.lines) : kap_strn(d->text, d->n) };
+    const enum kap_status st = kap_intake_write(u->intake, &w, ret_points, &err);
+    if (st == KAP_EINVAL)
+        log_parse_error(s, err.msg);
+    *ret_wrong = taken.wrong;
+    kap_buf_done(&taken.lines);
+    kap_buf_done(&taken.reply);
+    return st;
+}
+
+/* With the lock held; NULL: the end. */
+static struct datagram *take_next(struct kap_udp *u)
+{
+    while (u->queue == NULL && !u->stopping)
+        pthread_cond_wait(&u->wanted, &u->lock);
+    struct datagram *d = u->stopping ? NULL : u->queue;
+    if (d == NULL)
+        return NULL;
+    u->queue = d->next;
+    if (u->queue == NULL)
+        u->queue_end = &u->queue;
+    u->written_from = d->socket;
+    return d;
+}
+
+static void *run_writer(void *arg)
+{
+    struct kap_udp *u = arg;
+    struct datagram *d;
+    pthread_mutex_lock(&u->lock);
+    while ((d = take_next(u)) != NULL) {
+        struct kap_udp_socket *s = d->socket;
+        size_t points = 0, wrong = 0;
+        pthread_mutex_unlock(&u->lock);
+        const enum kap_status st = write_datagram(u, d, &points, &wrong);
+        kap_free(d);
+        pthread_mutex_lock(&u->lock);
+        count(&s->stats, st, (int64_t)points);
+        s->stats.points_parse_fail += (int64_t)wrong;
+        s->waiting--;
+        if (s->full && !s->closing) {
+            s->full = false;
+            listen_for(u, s, EPOLLIN);
+        }
+        u->written_from = NULL;
+        pthread_cond_broadcast(&u->idle);
+    }
+    pthread_mutex_unlock(&u->lock);
+    return NULL;
+}
+
+/* What waits of a socket, or of all (NULL). */
+static void drop_waiting(struct kap_udp *u, const struct kap_udp_socket *s)
+{
+    struct datagram **at = &u->queue;
+    while (*at) {
+        struct datagram *d = *at;
+        if (s && d->socket != s) {
+            at = &d->next;
+            continue;
+        }
+        *at = d->next;
+        kap_free(d);
+    }
+    u->queue_end = at;
+}
+
+/* --- life --- */
+
+enum kap_status kap_udp_new(struct kap_intake *intake, struct kap_udp **ret, struct kap_error *err)
+{
+    struct kap_udp *u = KAP_NEW(struct kap_udp);
+    struct epoll_event wake = { .events = EPOLLIN };
+    u->intake = intake;
+    u->last = &u->sockets;
+    u->queue_end = &u->queue;
+    u->epoll = epoll_create1(EPOLL_CLOEXEC);
+    u->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    pthread_mutex_init(&u->lock, NULL);
+    pthread_cond_init(&u->idle, NULL);
+    pthread_cond_init(&u->wanted, NULL);
+    if (u->epoll >= 0 && u->wake >= 0 && epoll_ctl(u->epoll, EPOLL_CTL_ADD, u->wake, &wake) == 0) {
+        u->reads = kap_thread_start(&u->reader, "udp", run_reader, u) == 0;
+        u->writes = kap_thread_start(&u->writer, "udp-write", run_writer, u) == 0;
+    }
+    if (!u->reads || !u->writes) {
+        kap_udp_free(u);
+        return kap_fail(err, KAP_EINTERNAL, "the UDP input cannot be set up: %s", strerror(errno));
+    }
+    *ret = u;
+    return KAP_OK;
+}
+
+static void free_socket(struct kap_udp_socket *s)
+{
+    if (s->fd >= 0)
+        close(s->fd);
+    kap_free(s->bind);
+    kap_free(s->db);
+    kap_free(s->rp);
+    kap_free(s);
+}
+
+void kap_udp_stop(struct kap_udp *u)
+{
+    pthread_mutex_lock(&u->lock);
+    u->stopping = true;
+    pthread_cond_broadcast(&u->wanted);
+    pthread_mutex_unlock(&u->lock);
+    if (u->reads) {
+        (void)!write(u->wake, &(uint64_t){ 1 }, sizeof(uint64_t));
+        pthread_join(u->reader, NULL);
+    }
+    if (u->writes)
+        pthread_join(u->writer, NULL);
+    u->reads = u->writes = false;
+}
+
+void kap_udp_free(struct kap_udp *u)
+{
+    if (!u)
+        return;
+    kap_udp_stop(u);
+    drop_waiting(u, NULL);
+    while (u->sockets) {
+        struct kap_udp_socket *s = u->sockets;
+        u->sockets = s->next;
+        free_socket(s);
+    }
+    if (u->epoll >= 0)
+        close(u->epoll);
+    if (u->wake >= 0)
+        close(u->wake);
+    pthread_cond_destroy(&u->wanted);
+    pthread_cond_destroy(&u->idle);
+    pthread_mutex_destroy(&u->lock);
+    kap_free(u);
+}
+
+/* --- sockets --- */
+
+static int bind_socket(const struct addrinfo *a, const struct kap_udp_options *o)
+{
+    const int fd = socket(a->ai_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0)
+        return -1;
+    const int bytes = (int)KAP_MIN(o->read_buffer_bytes, INT32_MAX);
+    if (a->ai_family == AF_INET6) /* "::" is any address of both families */
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
+    if ((bytes > 0 && setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes) != 0) ||
+        bind(fd, a->ai_addr, a->ai_addrlen) != 0) {
+        const int why = errno;
+        close(fd);
+        errno = why;
+        return -1;
+    }
+    return fd;
+}
+
+static enum kap_status open_fd(const struct kap_udp_options *o, int *ret, struct kap_error *err)
+{
+    struct addrinfo *list;
+    int fd = -1, why = 0;
+    KAP_TRY(kap_resolve(o->bind, SOCK_DGRAM, &list, err));
+    for (const struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
+        fd = bind_socket(a, o);
+        why = errno;
+    }
+    freeaddrinfo(list);
+    if (fd < 0)
+        return kap_fail(err, KAP_EIO, "listen udp %.*s: %s", KAP_STR_ARG(o->bind), strerror(why));
+    *ret = fd;
+    return KAP_OK;
+}
+
+enum kap_status kap_udp_open(struct kap_udp *u, const struct kap_udp_options *o, struct kap_udp_socket **ret,
+                             struct kap_error *err)
+{
+    int fd = -1;
+    KAP_TRY(open_fd(o, &fd, err));
+    struct kap_udp_socket *s = KAP_NEW(struct kap_udp_socket);
+    s->fd = fd;
+    s->port = kap_socket_port(fd);
+    s->buffer = KAP_MAX(o->buffer, 1);
+    s->db = kap_strndup(o->db.p, o->db.n);
+    s->rp = kap_strndup(o->rp.p, o->rp.n);
+    s->service = s->stats.service = o->service ? o->service : "udp";
+    s->take = o->take;
+    s->protocol = o->protocol;
+    s->lines = o->lines;
+    const char *colon = memrchr(o->bind.p, ':', o->bind.n);
+    s->bind = kap_asprintf("%.*s:%d", (int)(colon - o->bind.p), o->bind.p, s->port);
+    s->stats.bind = s->bind;
+    struct epoll_event event = { .events = EPOLLIN, .data.ptr = s };
+    pthread_mutex_lock(&u->lock);
+    const bool ok = epoll_ctl(u->epoll, EPOLL_CTL_ADD, fd, &event) == 0;
+    if (ok) {
+        *u->last = s;
+        u->last = &s->next;
+    }
+    pthread_mutex_unlock(&u->lock);
+    if (!ok) {
+        free_socket(s);
+        return kap_fail(err, KAP_EIO, "listen udp %.*s: %s", KAP_STR_ARG(o->bind), strerror(errno));
+    }
+    *ret = s;
+    return KAP_OK;
+}
+
+void kap_udp_close(struct kap_udp *u, struct kap_udp_socket *s)
+{
+    pthread_mutex_lock(&u->lock);
+    s->closing = true;
+    (void)epoll_ctl(u->epoll, EPOLL_CTL_DEL, s->fd, NULL);
+    while (u->read_from == s || u->written_from == s)
+        pthread_cond_wait(&u->idle, &u->lock);
+    drop_waiting(u, s);
+    struct kap_udp_socket **at = &u->sockets;
+    while (*at != s)
+        at = &(*at)->next;
+    *at = s->next;
+    if (u->last == &s->next)
+        u->last = at;
+    pthread_mutex_unlock(&u->lock);
+    free_socket(s);
+}
+
+int kap_udp_port(const struct kap_udp_socket *s)
+{
+    return s->port;
+}
+
+void kap_udp_each(struct kap_udp *u, void (*fn)(void *ctx, const struct kap_udp_stats *s), void *ctx)
+{
+    pthread_mutex_lock(&u->lock);
+    for (const struct kap_udp_socket *s = u->sockets; s; s = s->next)
+        fn(ctx, &s->stats);
+    pthread_mutex_unlock(&u->lock);
+}

@@ -1,0 +1,41 @@
+/* Workloads of Kubernetes, by their scale subresource.
+ * https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/deployment-v1/ */
+#include "inputs/scaling/scaling.h"
+
+#include "base/escape.h"
+#include "base/mem.h"
+#include "inputs/scraping/kubernetes.h"
+
+static enum kap_status call(const struct kap_kubernetes *k, const struct kap_scaled *what, struct kap_str patch,
+                            json_t **ret, struct kap_error *err)
+{
+    const char *group = kap_str_is(what->kind, "replicationcontrollers") ? "api/v1" : "apis/apps/v1";
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    kap_buf_addf(&path, "/%s/namespaces/%.*s/%.*s/", group, KAP_STR_ARG(what->namespace), KAP_STR_ARG(what->kind));
+    kap_url_escape(&path, what->name); /* of a tag, maybe */
+    kap_buf_adds(&path, "/scale");
+    return kap_kubernetes_call(k, path.p, patch, NULL, ret, err);
+}
+
+/* Fields that are zero are left out. */
+static enum kap_status get(const void *cluster, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+{
+    json_t *scale;
+    KAP_TRY(call(cluster, what, KAP_STR(""), &scale, err));
+    *ret = json_integer_value(json_object_get(json_object_get(scale, "spec"), "replicas"));
+    json_decref(scale);
+    return KAP_OK;
+}
+
+static enum kap_status set(const void *cluster, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+{
+    json_t *scale;
+    KAP_AUTO_FREE char *patch = kap_asprintf("{\"spec\":{\"replicas\":%lld}}", (long long)copies);
+    KAP_TRY(call(cluster, what, kap_str(patch), &scale, err));
+    json_decref(scale);
+    return KAP_OK;
+}
+
+const struct kap_scaler kap_scaler_kubernetes = {
+    .section = &kap_discoverer_kubernetes.section, .shown = "kubernetes cluster", .get = get, .set = set
+};

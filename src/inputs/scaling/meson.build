@@ -1,0 +1,6 @@
+sources += files(
+    'ec2.c',
+    'kubernetes.c',
+    'scaling.c',
+    'swarm.c',
+)

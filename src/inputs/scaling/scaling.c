@@ -1,0 +1,54 @@
+#include "inputs/scaling/scaling.h"
+
+#include "inputs/scraping/discovery.h"
+
+static const struct kap_scaler *const scalers[] = { &kap_scaler_kubernetes, &kap_scaler_swarm, &kap_scaler_ec2 };
+
+static const struct kap_scaler *find_scaler(const char *service)
+{
+    size_t i = 0;
+    while (strcmp(scalers[i]->section->name, service) != 0)
+        i++;
+    return scalers[i];
+}
+
+/* NULL: *err says why. */
+static const void *find_cluster(const struct kap_config *config, const struct kap_scaler *s, struct kap_str id,
+                                struct kap_error *err)
+{
+    size_t n;
+    const char *all = kap_config_elements(config, s->section->name, &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_discovery *c = (const void *)(all + i * s->section->size);
+        if (!kap_str_eq(c->id, id))
+            continue;
+        if (c->enabled)
+            return c;
+        kap_fail(err, KAP_ESTATE, "service is not enabled");
+        return NULL;
+    }
+    kap_fail(err, KAP_ENOTFOUND, "unknown %s \"%.*s\", cannot get client", s->shown, KAP_STR_ARG(id));
+    return NULL;
+}
+
+enum kap_status kap_scaling_check(const struct kap_config *config, const char *service, struct kap_str cluster,
+                                  struct kap_error *err)
+{
+    return find_cluster(config, find_scaler(service), cluster, err) ? KAP_OK : err->status;
+}
+
+enum kap_status kap_scaling_get(const struct kap_config *config, const struct kap_scaled *what, int64_t *ret,
+                                struct kap_error *err)
+{
+    const struct kap_scaler *s = find_scaler(what->service);
+    const void *cluster = find_cluster(config, s, what->cluster, err);
+    return cluster ? s->get(cluster, what, ret, err) : err->status;
+}
+
+enum kap_status kap_scaling_set(const struct kap_config *config, const struct kap_scaled *what, int64_t copies,
+                                struct kap_error *err)
+{
+    const struct kap_scaler *s = find_scaler(what->service);
+    const void *cluster = find_cluster(config, s, what->cluster, err);
+    return cluster ? s->set(cluster, what, copies, err) : err->status;
+}

@@ -1,0 +1,139 @@
+/* [[swarm]]: services of a Docker Swarm. https://docs.docker.com/reference/api/engine/ (Service) */
+#include "inputs/scaling/scaling.h"
+
+#include "base/duration.h"
+#include "base/escape.h"
+#include "base/mem.h"
+#include "inputs/scraping/discovery.h"
+#include "config/http_client.h"
+
+struct swarm {
+    struct kap_discovery head;
+    struct kap_strings servers;
+    struct kap_input_tls tls;
+};
+
+/* The first server that does it. `post` "": a question. */
+static enum kap_status call(const struct swarm *s, const char *path, struct kap_str post, json_t **ret,
+                            struct kap_error *err)
+{
+    enum kap_status st = kap_fail(err, KAP_ENOTFOUND, "there are no servers");
+    for (size_t i = 0; i < s->servers.n && st != KAP_OK; i++) {
+        struct kap_input_request r;
+        KAP_AUTO_FREE char *url = kap_asprintf("%.*s%s", KAP_STR_ARG(s->servers.v[i]), path);
+        if (!kap_input_request_begin(&r, url, &s->tls))
+            return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
+        if (post.n) {
+            kap_input_request_header(&r, "Content-Type", KAP_STR("application/json"));
+            kap_input_request_body(&r, "POST", post);
+        }
+        st = kap_input_request_json(&r, 10 * KAP_S, NULL, ret, err);
+    }
+    return st;
+}
+
+/* The service, and in it how many copies there are to be; *ret is owned. */
+static enum kap_status find_service(const struct swarm *s, struct kap_str name, json_t **ret, json_t **ret_replicated,
+                                    struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    kap_buf_adds(&path, "/services/");
+    kap_url_escape(&path, name);
+    if (call(s, path.p, KAP_STR(""), ret, err) != KAP_OK)
+        return kap_wrap(err, "failed to get swarm service for \"%.*s\"", KAP_STR_ARG(name));
+    *ret_replicated = json_object_get(json_object_get(json_object_get(*ret, "Spec"), "Mode"), "Replicated");
+    if (*ret_replicated)
+        return KAP_OK;
+    json_decref(*ret);
+    return kap_fail(err, KAP_EINVAL, "service \"%.*s\" is not replicated: it runs once on each node",
+                    KAP_STR_ARG(name));
+}
+
+static enum kap_status get(const void *cluster, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+{
+    json_t *service, *replicated;
+    KAP_TRY(find_service(cluster, what->name, &service, &replicated, err));
+    *ret = json_integer_value(json_object_get(replicated, "Replicas"));
+    json_decref(service);
+    return KAP_OK;
+}
+
+/* All settings of the service are sent back with their version, so that a change by another client is not undone. */
+static enum kap_status set(const void *cluster, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+{
+    json_t *service, *replicated, *answer = NULL;
+    KAP_TRY(find_service(cluster, what->name, &service, &replicated, err));
+    json_object_set_new(replicated, "Replicas", json_integer(copies));
+    const json_t *version = json_object_get(json_object_get(service, "Version"), "Index");
+    const char *id = json_string_value(json_object_get(service, "ID"));
+    KAP_AUTO_FREE char *path = kap_asprintf("/services/%s/update?version=%lld", id ? id : "",
+                                            (long long)json_integer_value(version));
+    char *spec = json_dumps(json_object_get(service, "Spec"), JSON_COMPACT);
+    const enum kap_status st = call(cluster, path, kap_str(spec), &answer, err);
+    free(spec);
+    json_decref(answer);
+    json_decref(service);
+    return st;
+}
+
+const struct kap_scaler kap_scaler_swarm = {
+    .section = &kap_swarm_section, .shown = "swarm cluster", .get = get, .set = set
+};
+
+enum kap_status kap_swarm_try(const struct kap_config *config, struct kap_str id, struct kap_error *err)
+{
+    size_t n;
+    const struct swarm *all = kap_config_elements(config, "swarm", &n);
+    json_t *about;
+    for (size_t i = 0; i < n; i++) {
+        if (!kap_str_eq(all[i].head.id, id))
+            continue;
+        if (!all[i].head.enabled)
+            return kap_fail(err, KAP_ESTATE, "failed to get client: service is not enabled");
+        if (call(&all[i], "/info", KAP_STR(""), &about, err) != KAP_OK)
+            return kap_wrap(err, "failed to query server version");
+        json_decref(about);
+        return KAP_OK;
+    }
+    return kap_fail(err, KAP_ENOTFOUND, "unknown swarm cluster \"%.*s\"", KAP_STR_ARG(id));
+}
+
+/* ---- the section ---- */
+
+static void init(void *config)
+{
+    struct swarm *s = config;
+    *s = (struct swarm){ .head = { .id = KAP_STR("") } };
+    kap_input_tls_init(&s->tls);
+}
+
+static enum kap_status check(const void *config, struct kap_error *err)
+{
+    const struct swarm *s = config;
+    return !s->head.enabled || s->servers.n
+               ? KAP_OK
+               : kap_fail(err, KAP_EINVAL, "no api-servers specified, must provide at least one server URL");
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(BOOL, struct swarm, head.enabled, NULL, "enabled", "Use this cluster."),
+    KAP_PROP_AT(STRING, struct swarm, head.id, NULL, "id",
+                "Name of this cluster in scripts (cluster of swarmAutoscale)."),
+    KAP_PROP_AT(STRINGS, struct swarm, servers, NULL, "servers", "URLs of managers: \"http://host:2375\"."),
+    KAP_PROP_AT(STRING, struct swarm, tls.ca, NULL, "ssl-ca", "PEM file of the certificate authorities to trust."),
+    KAP_PROP_AT(STRING, struct swarm, tls.cert, NULL, "ssl-cert", "PEM file of the client certificate."),
+    KAP_PROP_AT(STRING, struct swarm, tls.key, NULL, "ssl-key", "PEM file of the private key of that certificate."),
+    KAP_PROP_AT(BOOL, struct swarm, tls.insecure_skip_verify, NULL, "insecure-skip-verify",
+                "Do not verify the certificate of the server."),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_section kap_swarm_section = { .name = "swarm",
+                                               .doc = "Docker Swarm clusters for swarmAutoscale.",
+                                               .size = sizeof(struct swarm),
+                                               .init = init,
+                                               .props = props,
+                                               .many = true,
+                                               .element_key = "id",
+                                               .overridable = true,
+                                               .check = check };

@@ -1,0 +1,85 @@
+/* The role of a pod of EKS ("IAM roles for service accounts"), and of other processes with a token of an identity
+ * provider that AWS trusts: https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRoleWithWebIdentity.html */
+#include "inputs/scraping/aws.h"
+
+#include "base/duration.h"
+#include "base/escape.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "config/http_client.h"
+
+enum { TOKEN_BYTES = 65536 };
+
+static const struct kap_aws_service sts = { "sts", "AWS_ENDPOINT_URL_STS", "2011-06-15" };
+
+static void add_parameter(struct kap_buf *form, const char *name, struct kap_str value)
+{
+    kap_buf_addf(form, "&%s=", name);
+    kap_url_escape(form, value);
+}
+
+static void keep(void *ctx, struct kap_str text)
+{
+    char **to = ctx;
+    kap_free(*to);
+    *to = kap_strndup(text.p, text.n);
+}
+
+static enum kap_status read_credentials(struct kap_str xml, struct kap_aws_credentials *ret, struct kap_error *err)
+{
+#define CREDENTIALS "AssumeRoleWithWebIdentityResponse/AssumeRoleWithWebIdentityResult/Credentials/"
+    const struct {
+        const char *place;
+        char **to;
+    } parts[] = {
+        { CREDENTIALS "AccessKeyId", &ret->key },
+        { CREDENTIALS "SecretAccessKey", &ret->secret },
+        { CREDENTIALS "SessionToken", &ret->token },
+    };
+    for (size_t i = 0; i < KAP_COUNT(parts); i++)
+        KAP_TRY(kap_aws_read(xml, parts[i].place, keep, parts[i].to, err));
+    return ret->key && ret->secret && ret->token ? KAP_OK : kap_fail(err, KAP_EIO, "the answer has no credentials");
+}
+
+/* The token is its own proof: the request has no signature. */
+static enum kap_status ask(const struct kap_aws *a, struct kap_str role, struct kap_str token,
+                           const _Atomic bool *cancel, struct kap_aws_credentials *ret, struct kap_error *err)
+{
+    const char *session = getenv("AWS_ROLE_SESSION_NAME");
+    KAP_AUTO_BUF struct kap_buf form = { 0 }, answer = { 0 };
+    KAP_AUTO_FREE char *url = kap_aws_address(a, &sts);
+    struct kap_input_request r;
+    struct kap_input_tls tls;
+    long status;
+    kap_buf_addf(&form, "Action=AssumeRoleWithWebIdentity&Version=%s", sts.version);
+    add_parameter(&form, "RoleArn", role);
+    add_parameter(&form, "RoleSessionName", kap_str(session && *session ? session : "kapacitor"));
+    add_parameter(&form, "WebIdentityToken", token);
+    kap_input_tls_init(&tls);
+    if (!kap_input_request_begin(&r, url, &tls))
+        return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
+    kap_input_request_body(&r, "POST", kap_buf_str(&form));
+    KAP_TRY(kap_input_request_send(&r, 30 * KAP_S, cancel, &status, &answer, err));
+    return status == 200 ? read_credentials(kap_buf_str(&answer), ret, err)
+                         : kap_aws_refused(status, kap_buf_str(&answer), err);
+}
+
+enum kap_status kap_aws_web_identity(const struct kap_aws *a, const _Atomic bool *cancel,
+                                     struct kap_aws_credentials *ret, struct kap_error *err)
+{
+    const char *role = getenv("AWS_ROLE_ARN"), *file = getenv("AWS_WEB_IDENTITY_TOKEN_FILE");
+    KAP_AUTO_BUF struct kap_buf token = { 0 };
+    if (!file || !*file)
+        return KAP_ENOTFOUND;
+    if (!role || !*role)
+        return kap_fail(err, KAP_EINVAL, "AWS_WEB_IDENTITY_TOKEN_FILE is set, AWS_ROLE_ARN is not");
+    *ret = (struct kap_aws_credentials){ 0 };
+    enum kap_status st = kap_text_read_file(file, TOKEN_BYTES, &token, err); /* it is renewed from time to time */
+    if (st == KAP_OK)
+        st = ask(a, kap_str(role), kap_str_trim(kap_buf_str(&token)), cancel, ret, err);
+    if (st == KAP_OK)
+        return KAP_OK;
+    kap_aws_credentials_done(ret);
+    kap_wrap(err, "credentials of the role %s", role);
+    return KAP_EIO; /* whatever it was: the role of the machine is no substitute */
+}

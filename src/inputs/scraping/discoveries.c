@@ -1,0 +1,315 @@
+#include "inputs/scraping/discoveries.h"
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+#include <time.h>
+
+#define WATCH_NS KAP_S
+
+struct source {
+    const struct kap_discoverer *kind;
+    const struct kap_discovery *config; /* stays valid */
+    struct kap_found found;
+    int64_t due_ns;  /* by kap_clock_mono(); INT64_MAX: never again */
+    int64_t look_ns; /* when to look again at the latest, if the state of the source shows whether it has changed */
+    uint64_t state;
+    bool used, failing;
+    struct source *next;
+};
+
+struct kap_discoveries {
+    void (*changed)(void *ctx);
+    void *ctx;
+    pthread_t thread;
+    pthread_mutex_t lock; /* guards what is below */
+    pthread_cond_t poked;
+    struct source *sources;
+    _Atomic bool stopping;
+    bool running;
+};
+
+static const struct kap_discoverer *const kinds[] = {
+#define KIND(kind) &kap_discoverer_##kind,
+    KAP_DISCOVERERS(KIND)
+#undef KIND
+};
+
+static const struct kap_discoverer *find_kind(struct kap_str name)
+{
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++)
+        if (kap_str_is(name, kinds[i]->section.name))
+            return kinds[i];
+    return NULL;
+}
+
+bool kap_discoveries_knows(struct kap_str kind)
+{
+    return find_kind(kind) != NULL;
+}
+
+/* ---- looking ---- */
+
+static bool same_labels(const struct kap_found_target *a, const struct kap_found_target *b)
+{
+    bool same = a->nlabels == b->nlabels;
+    for (size_t i = 0; same && i < a->nlabels; i++)
+        same = kap_str_eq(a->labels[i].key, b->labels[i].key) && kap_str_eq(a->labels[i].value, b->labels[i].value);
+    return same;
+}
+
+static bool is_same(const struct kap_found *a, const struct kap_found *b)
+{
+    bool same = a->n == b->n;
+    for (size_t i = 0; same && i < a->n; i++)
+        same = kap_str_eq(a->v[i].address, b->v[i].address) && same_labels(&a->v[i], &b->v[i]);
+    return same;
+}
+
+static void report(struct source *s, enum kap_status st, const struct kap_error *err)
+{
+    if (st != KAP_OK && !s->failing)
+        kap_log(KAP_LOG_WARN, "scraper", "discovery failed: keeping the previous targets",
+                kap_kv_s("discoverer", s->kind->section.name), kap_kv_n("id", s->config->id),
+                kap_kv_s("err", err->msg));
+    else if (st == KAP_OK && s->failing)
+        kap_log(KAP_LOG_INFO, "scraper", "discovery works again", kap_kv_s("discoverer", s->kind->section.name),
+                kap_kv_n("id", s->config->id));
+    s->failing = st != KAP_OK;
+}
+
+static void set_due(struct source *s)
+{
+    s->due_ns = s->kind->state ? KAP_MIN(s->look_ns, kap_clock_mono(&kap_clock_system) + WATCH_NS) : s->look_ns;
+}
+
+/* Under the lock, as look(). */
+static bool is_worth_a_look(struct kap_discoveries *d, const struct source *s)
+{
+    const struct kap_discovery *config = s->config;
+    if (!s->kind->state || s->look_ns <= kap_clock_mono(&kap_clock_system))
+        return true;
+    pthread_mutex_unlock(&d->lock);
+    const uint64_t state = s->kind->state(config);
+    pthread_mutex_lock(&d->lock);
+    return state != s->state || config != s->config;
+}
+
+/* Under the lock, which is released while it looks. Only this thread removes sources, so `s` stays valid. */
+static void look(struct kap_discoveries *d, struct source *s)
+{
+    struct kap_found found;
+    struct kap_error err = { 0 };
+    const struct kap_discovery *config = s->config;
+    kap_found_init(&found);
+    found.before = &s->found; /* which only this thread changes */
+    pthread_mutex_unlock(&d->lock);
+    const uint64_t state = s->kind->state ? s->kind->state(config) : 0;
+    const enum kap_status st = s->kind->look(config, &d->stopping, &found, &err);
+    pthread_mutex_lock(&d->lock);
+    bool other = false;
+    if (atomic_load(&d->stopping) || s->config != config) { /* of no use any more */
+        kap_found_done(&found);
+        return;
+    }
+    report(s, st, &err);
+    found.before = NULL;
+    s->state = state;
+    if (st == KAP_OK || found.in_part) {
+        other = !is_same(&found, &s->found);
+        const struct kap_found old = s->found;
+        s->found = found;
+        found = old;
+    }
+    kap_found_done(&found);
+    s->look_ns = config->refresh_ns > 0 ? kap_clock_mono(&kap_clock_system) + config->refresh_ns : INT64_MAX;
+    set_due(s);
+    pthread_mutex_unlock(&d->lock);
+    if (other)
+        d->changed(d->ctx);
+    pthread_mutex_lock(&d->lock);
+}
+
+static void free_source(struct source *s)
+{
+    kap_found_done(&s->found);
+    kap_free(s);
+}
+
+/* Removes sources that are not used any more; returns the one to look at first. */
+static struct source *tidy(struct kap_discoveries *d)
+{
+    struct source *first = NULL;
+    for (struct source **at = &d->sources; *at;) {
+        struct source *s = *at;
+        if (!s->used) {
+            *at = s->next;
+            free_source(s);
+            continue;
+        }
+        if (!first || s->due_ns < first->due_ns)
+            first = s;
+        at = &s->next;
+    }
+    return first;
+}
+
+/* Until `s` is due; NULL: until there is something to do. */
+static void wait_for(struct kap_discoveries *d, const struct source *s)
+{
+    struct timespec until;
+    if (!s || s->due_ns == INT64_MAX) {
+        pthread_cond_wait(&d->poked, &d->lock);
+        return;
+    }
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    const int64_t ns = s->due_ns - kap_clock_mono(&kap_clock_system) + until.tv_nsec;
+    until.tv_sec += ns / KAP_S;
+    until.tv_nsec = ns % KAP_S;
+    pthread_cond_timedwait(&d->poked, &d->lock, &until);
+}
+
+static void *run(void *arg)
+{
+    struct kap_discoveries *d = arg;
+    pthread_mutex_lock(&d->lock);
+    while (!atomic_load(&d->stopping)) {
+        struct source *s = tidy(d);
+        if (s && s->due_ns <= kap_clock_mono(&kap_clock_system) && is_worth_a_look(d, s))
+            look(d, s);
+        else if (s && s->due_ns <= kap_clock_mono(&kap_clock_system))
+            set_due(s);
+        else
+            wait_for(d, s);
+    }
+    pthread_mutex_unlock(&d->lock);
+    return NULL;
+}
+
+/* ---- which there are ---- */
+
+static const struct kap_discovery *find_config(const struct kap_config *config, const struct kap_discoverer *kind,
+                                               struct kap_str id)
+{
+    size_t n;
+    const char *all = kap_config_elements(config, kind->section.name, &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_discovery *c = (const void *)(all + i * kind->section.size);
+        if (c->enabled && kap_str_eq(c->id, id))
+            return c;
+    }
+    return NULL;
+}
+
+enum kap_status kap_discoveries_try(const struct kap_config *config, struct kap_str kind, struct kap_str id,
+                                    struct kap_error *err)
+{
+    static const _Atomic bool never = false;
+    const struct kap_discoverer *k = find_kind(kind);
+    struct kap_found found;
+    if (!k)
+        return kap_fail(err, KAP_ENOTFOUND, "this server has no service %.*s", KAP_STR_ARG(kind));
+    const struct kap_discovery *c = find_config(config, k, id);
+    if (!c)
+        return kap_fail(err, KAP_EINVAL, "discoverer \"%.*s\" is not enabled or does not exist", KAP_STR_ARG(id));
+    kap_found_init(&found);
+    const enum kap_status st = k->look(c, &never, &found, err);
+    kap_found_done(&found);
+    return st;
+}
+
+static struct source *find_source(const struct kap_discoveries *d, const struct kap_discovery_use *use)
+{
+    for (struct source *s = d->sources; s; s = s->next)
+        if (s->used && kap_str_is(use->kind, s->kind->section.name) && kap_str_eq(s->config->id, use->id))
+            return s;
+    return NULL;
+}
+
+/* One that was there keeps its targets until it has looked with the new configuration. */
+static void use_one(struct kap_discoveries *d, const struct kap_config *config, const struct kap_discovery_use *use)
+{
+    const struct kap_discoverer *kind = find_kind(use->kind);
+    const struct kap_discovery *c = kind ? find_config(config, kind, use->id) : NULL;
+    struct source *s = d->sources;
+    while (s && (s->kind != kind || !c || !kap_str_eq(s->config->id, c->id)))
+        s = s->next;
+    if (!c || (s && s->used))
+        return;
+    if (!s) {
+        s = KAP_NEW(struct source);
+        s->kind = kind;
+        s->next = d->sources;
+        d->sources = s;
+    }
+    s->config = c;
+    s->used = true;
+    s->due_ns = s->look_ns = 0;
+}
+
+void kap_discoveries_use(struct kap_discoveries *d, const struct kap_config *config,
+                         const struct kap_discovery_use *uses, size_t n)
+{
+    pthread_mutex_lock(&d->lock);
+    for (struct source *s = d->sources; s; s = s->next)
+        s->used = false;
+    for (size_t i = 0; i < n; i++)
+        use_one(d, config, &uses[i]);
+    pthread_cond_signal(&d->poked);
+    pthread_mutex_unlock(&d->lock);
+}
+
+void kap_discoveries_each(struct kap_discoveries *d, const struct kap_discovery_use *use,
+                          void (*fn)(void *ctx, const struct kap_found_target *t), void *ctx)
+{
+    pthread_mutex_lock(&d->lock);
+    const struct source *s = find_source(d, use);
+    for (size_t i = 0; s && i < s->found.n; i++)
+        fn(ctx, &s->found.v[i]);
+    pthread_mutex_unlock(&d->lock);
+}
+
+/* ---- life ---- */
+
+enum kap_status kap_discoveries_new(void (*changed)(void *ctx), void *ctx, struct kap_discoveries **ret,
+                                    struct kap_error *err)
+{
+    struct kap_discoveries *d = KAP_NEW(struct kap_discoveries);
+    pthread_condattr_t attr;
+    d->changed = changed;
+    d->ctx = ctx;
+    pthread_mutex_init(&d->lock, NULL);
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&d->poked, &attr);
+    pthread_condattr_destroy(&attr);
+    d->running = kap_thread_start(&d->thread, "discovery", run, d) == 0;
+    if (!d->running) {
+        kap_discoveries_free(d);
+        return kap_fail(err, KAP_EINTERNAL, "discovery cannot be set up");
+    }
+    *ret = d;
+    return KAP_OK;
+}
+
+void kap_discoveries_free(struct kap_discoveries *d)
+{
+    if (!d)
+        return;
+    pthread_mutex_lock(&d->lock);
+    atomic_store(&d->stopping, true);
+    pthread_cond_signal(&d->poked);
+    pthread_mutex_unlock(&d->lock);
+    if (d->running)
+        pthread_join(d->thread, NULL);
+    for (struct source *next; d->sources; d->sources = next) {
+        next = d->sources->next;
+        free_source(d->sources);
+    }
+    pthread_cond_destroy(&d->poked);
+    pthread_mutex_destroy(&d->lock);
+    kap_free(d);
+}

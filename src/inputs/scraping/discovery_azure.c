@@ -1,0 +1,209 @@
+/* [[azure]]: the virtual machines of a subscription of Azure, also those of scale sets.
+ * https://learn.microsoft.com/en-us/rest/api/compute/virtual-machines/list-all
+ * https://learn.microsoft.com/en-us/rest/api/compute/virtual-machine-scale-set-vms/list
+ * AZURE_AUTHORITY_HOST and ARM_ENDPOINT lead to other clouds than the public one, as with Azure's own clients. */
+#include "inputs/scraping/discovery.h"
+
+#include "base/buf.h"
+#include "base/duration.h"
+#include "base/escape.h"
+#include "base/mem.h"
+#include "config/http_client.h"
+
+#define WAIT (30 * KAP_S)
+
+struct discovery {
+    struct kap_discovery head;
+    struct kap_str subscription_id, tenant_id, client_id, client_secret;
+    int64_t port;
+};
+
+struct look {
+    const struct discovery *config;
+    const char *endpoint;
+    struct kap_buf bearer;
+    const _Atomic bool *cancel;
+};
+
+static const char *server(const char *variable, const char *usual)
+{
+    const char *given = getenv(variable);
+    return given ? given : usual;
+}
+
+static enum kap_status ask(const struct look *l, const char *url, struct kap_str form, json_t **ret,
+                           struct kap_error *err)
+{
+    struct kap_input_request r;
+    struct kap_input_tls tls;
+    kap_input_tls_init(&tls);
+    if (!kap_input_request_begin(&r, url, &tls))
+        return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
+    kap_input_request_header(&r, "Authorization", kap_buf_str(&l->bearer));
+    if (form.n)
+        kap_input_request_body(&r, "POST", form);
+    return kap_input_request_json(&r, WAIT, l->cancel, ret, err);
+}
+
+/* https://learn.microsoft.com/en-us/entra/identity-platform/v2-oauth2-client-creds-grant-flow */
+static enum kap_status log_in(struct look *l, struct kap_error *err)
+{
+    const struct discovery *d = l->config;
+    KAP_AUTO_BUF struct kap_buf form = { 0 };
+    json_t *answer;
+    KAP_AUTO_FREE char *url = kap_asprintf("%s/%.*s/oauth2/v2.0/token",
+                                           server("AZURE_AUTHORITY_HOST", "https://login.microsoftonline.com"),
+                                           KAP_STR_ARG(d->tenant_id));
+    kap_buf_adds(&form, "grant_type=client_credentials&client_id=");
+    kap_url_escape(&form, d->client_id);
+    kap_buf_adds(&form, "&client_secret=");
+    kap_url_escape(&form, d->client_secret);
+    kap_buf_adds(&form, "&scope=");
+    kap_url_escape(&form, kap_str(l->endpoint));
+    kap_buf_adds(&form, "%2F.default");
+    KAP_TRY(ask(l, url, kap_buf_str(&form), &answer, err));
+    kap_buf_addf(&l->bearer, "Bearer %.*s", KAP_STR_ARG(kap_input_text(answer, "access_token")));
+    json_decref(answer);
+    return KAP_OK;
+}
+
+static bool has_last_twice(const struct kap_found *found)
+{
+    for (size_t i = 0; i + 1 < found->n; i++)
+        if (kap_str_eq(found->v[i].address, found->v[found->n - 1].address))
+            return true;
+    return false;
+}
+
+/* For a stopped machine it is not known which interface is the primary one. Interfaces in scale sets have an API
+ * version of their own. */
+static enum kap_status add_interface(const struct look *l, struct kap_str id, struct kap_found *ret,
+                                     struct kap_error *err)
+{
+    json_t *answer;
+    const bool scaled = memmem(id.p, id.n, "/virtualMachineScaleSets/", strlen("/virtualMachineScaleSets/"));
+    KAP_AUTO_FREE char *url = kap_asprintf("%s%.*s?api-version=%s", l->endpoint, KAP_STR_ARG(id),
+                                           scaled ? "2018-10-01" : "2023-05-01");
+    const enum kap_status st = ask(l, url, KAP_STR(""), &answer, err);
+    if (st == KAP_ENOTFOUND) /* it is gone since the list was made */
+        return KAP_OK;
+    KAP_TRY(st);
+    const json_t *about = json_object_get(answer, "properties");
+    const json_t *first = json_array_get(json_object_get(about, "ipConfigurations"), 0);
+    if (json_is_true(json_object_get(about, "primary")))
+        kap_found_add_port(ret, kap_input_text(json_object_get(first, "properties"), "privateIPAddress"),
+                           l->config->port);
+    ret->n -= has_last_twice(ret); /* flexible scale sets are made of machines that are listed by themselves as well */
+    json_decref(answer);
+    return KAP_OK;
+}
+
+/* Adds what one item of a list stands for. */
+typedef enum kap_status (*item_fn)(const struct look *l, const json_t *item, struct kap_found *ret,
+                                   struct kap_error *err);
+
+static enum kap_status add_all(const struct look *l, const char *path, item_fn add, struct kap_found *ret,
+                               struct kap_error *err)
+{
+    char *url = kap_asprintf("%s%s?api-version=2023-03-01", l->endpoint, path);
+    enum kap_status st = KAP_OK;
+    while (url && st == KAP_OK && !atomic_load(l->cancel)) {
+        json_t *answer = NULL;
+        st = ask(l, url, KAP_STR(""), &answer, err);
+        const json_t *items = st == KAP_OK ? json_object_get(answer, "value") : NULL;
+        for (size_t i = 0; st == KAP_OK && i < json_array_size(items); i++)
+            st = add(l, json_array_get(items, i), ret, err);
+        kap_free(url);
+        const struct kap_str next = kap_input_text(answer, "nextLink");
+        url = kap_str_has_prefix(next, kap_str(l->endpoint)) ? kap_strndup(next.p, next.n) : NULL;
+        json_decref(answer);
+    }
+    kap_free(url);
+    return st;
+}
+
+static enum kap_status add_machine(const struct look *l, const json_t *machine, struct kap_found *ret,
+                                   struct kap_error *err)
+{
+    const json_t *network = json_object_get(json_object_get(machine, "properties"), "networkProfile");
+    const json_t *interfaces = json_object_get(network, "networkInterfaces");
+    for (size_t i = 0; i < json_array_size(interfaces); i++)
+        KAP_TRY(add_interface(l, kap_input_text(json_array_get(interfaces, i), "id"), ret, err));
+    return KAP_OK;
+}
+
+static enum kap_status add_scale_set(const struct look *l, const json_t *set, struct kap_found *ret,
+                                     struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = kap_asprintf("%.*s/virtualMachines", KAP_STR_ARG(kap_input_text(set, "id")));
+    const enum kap_status st = add_all(l, path, add_machine, ret, err);
+    return st == KAP_ENOTFOUND ? KAP_OK : st; /* it is gone since the list was made */
+}
+
+static enum kap_status look_at_all(struct look *l, struct kap_found *ret, struct kap_error *err)
+{
+    KAP_TRY(log_in(l, err));
+    KAP_AUTO_FREE char *compute = kap_asprintf("/subscriptions/%.*s/providers/Microsoft.Compute",
+                                               KAP_STR_ARG(l->config->subscription_id));
+    KAP_AUTO_FREE char *machines = kap_asprintf("%s/virtualMachines", compute);
+    KAP_AUTO_FREE char *scale_sets = kap_asprintf("%s/virtualMachineScaleSets", compute);
+    KAP_TRY(add_all(l, machines, add_machine, ret, err));
+    const enum kap_status st = add_all(l, scale_sets, add_scale_set, ret, err);
+    return st == KAP_ESTATE || st == KAP_ENOTFOUND ? KAP_OK : st; /* who may not see them has the machines */
+}
+
+static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                            struct kap_error *err)
+{
+    struct look l = { .config = config,
+                      .endpoint = server("ARM_ENDPOINT", "https://management.azure.com"),
+                      .cancel = cancel };
+    const enum kap_status st = look_at_all(&l, ret, err);
+    kap_buf_done(&l.bearer);
+    return st;
+}
+
+static void init(void *config)
+{
+    const struct kap_str none = KAP_STR("");
+    *(struct discovery *)config = (struct discovery){ .head = { .id = none, .refresh_ns = 5 * KAP_MINUTE },
+                                                      .subscription_id = none,
+                                                      .tenant_id = none,
+                                                      .client_id = none,
+                                                      .client_secret = none,
+                                                      .port = 80 };
+}
+
+static enum kap_status check(const void *config, struct kap_error *err)
+{
+    return kap_discovery_check_id("azure discovery", config, err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_DISCOVERY_PROPS(struct discovery),
+    KAP_PROP_AT(INT, struct discovery, port, NULL, "port", "Port of the targets."),
+    KAP_PROP_AT(STRING, struct discovery, subscription_id, NULL, "subscription-id",
+                "Subscription of the virtual machines."),
+    KAP_PROP_AT(STRING, struct discovery, tenant_id, NULL, "tenant-id", "Tenant (directory) of the application."),
+    KAP_PROP_AT(STRING, struct discovery, client_id, NULL, "client-id",
+                "ID of the application that reads the list of machines."),
+    { .kind = KAP_PROP_STRING,
+      .secret = true,
+      .option = "client-secret",
+      .offset = offsetof(struct discovery, client_secret),
+      .doc = "Secret of that application." },
+    KAP_REFRESH_PROP(struct discovery),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_discoverer kap_discoverer_azure = { .section = { .name = "azure",
+                                                                  .doc = "Targets of scrapers: virtual machines of "
+                                                                         "Azure, also those of scale sets.",
+                                                                  .size = sizeof(struct discovery),
+                                                                  .init = init,
+                                                                  .props = props,
+                                                                  .many = true,
+                                                                  .element_key = "id",
+                                                                  .overridable = true,
+                                                                  .check = check },
+                                                     .look = look };

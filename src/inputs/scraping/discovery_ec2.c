@@ -1,0 +1,95 @@
+/* [[ec2]]: the instances of an account in a region.
+ * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_DescribeInstances.html */
+#include "inputs/scraping/aws.h"
+
+#include "base/duration.h"
+#include "base/escape.h"
+#include "base/mem.h"
+
+struct look {
+    const struct kap_aws *config;
+    struct kap_found *found;
+};
+
+static void add_instance(void *ctx, struct kap_str address)
+{
+    const struct look *l = ctx;
+    kap_found_add_port(l->found, address, l->config->port);
+}
+
+static void keep_token(void *ctx, struct kap_str token)
+{
+    kap_buf_add(ctx, token);
+}
+
+/* Long lists have several pages, each with a token for the next one. */
+static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                            struct kap_error *err)
+{
+    struct look l = { config, ret };
+    KAP_AUTO_BUF struct kap_buf token = { 0 };
+    do {
+        KAP_AUTO_BUF struct kap_buf ask = { 0 }, answer = { 0 };
+        kap_buf_adds(&ask, "Action=DescribeInstances");
+        if (token.n) {
+            kap_buf_adds(&ask, "&NextToken=");
+            kap_url_escape(&ask, kap_buf_str(&token));
+        }
+        KAP_TRY(kap_aws_call(config, &kap_aws_ec2, kap_buf_str(&ask), cancel, &answer, err));
+        kap_buf_reset(&token);
+        const struct kap_str xml = kap_buf_str(&answer);
+        KAP_TRY(kap_aws_read(xml, "DescribeInstancesResponse/reservationSet/item/instancesSet/item/privateIpAddress",
+                             add_instance, &l, err));
+        KAP_TRY(kap_aws_read(xml, "DescribeInstancesResponse/nextToken", keep_token, &token, err));
+    } while (token.n && !atomic_load(cancel));
+    return KAP_OK;
+}
+
+static void init(void *config)
+{
+    const struct kap_str none = KAP_STR("");
+    *(struct kap_aws *)config = (struct kap_aws){ .head = { .id = none, .refresh_ns = KAP_MINUTE },
+                                                  .region = none,
+                                                  .access_key = none,
+                                                  .secret_key = none,
+                                                  .profile = none,
+                                                  .port = 80 };
+}
+
+static enum kap_status check(const void *config, struct kap_error *err)
+{
+    const struct kap_aws *a = config;
+    KAP_TRY(kap_discovery_check_id("ec2 discovery", &a->head, err));
+    return a->region.n ? KAP_OK
+                       : kap_fail(err, KAP_EINVAL, "ec2 discovery, %.*s, requires a region", KAP_STR_ARG(a->head.id));
+}
+
+static const struct kap_prop props[] = {
+    KAP_DISCOVERY_PROPS(struct kap_aws),
+    KAP_PROP_AT(STRING, struct kap_aws, region, NULL, "region", "Region of the instances, such as \"eu-central-1\"."),
+    KAP_PROP_AT(
+        STRING, struct kap_aws, access_key, NULL, "access-key",
+        "The ID of the key to ask with. Without one those of the environment, of a web identity, of the profile or "
+        "of the role of the container or the instance are used."),
+    { .kind = KAP_PROP_STRING,
+      .secret = true,
+      .option = "secret-key",
+      .offset = offsetof(struct kap_aws, secret_key),
+      .doc = "The secret access key." },
+    KAP_PROP_AT(STRING, struct kap_aws, profile, NULL, "profile", "A profile of the shared credentials file."),
+    KAP_REFRESH_PROP(struct kap_aws),
+    KAP_PROP_AT(INT, struct kap_aws, port, NULL, "port", "Port of the targets."),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_discoverer kap_discoverer_ec2 = { .section = { .name = "ec2",
+                                                                .doc = "Targets of scrapers: instances of EC2. Also "
+                                                                       "what ec2Autoscale uses.",
+                                                                .size = sizeof(struct kap_aws),
+                                                                .init = init,
+                                                                .props = props,
+                                                                .many = true,
+                                                                .element_key = "id",
+                                                                .overridable = true,
+                                                                .check = check },
+                                                   .look = look };

@@ -1,0 +1,149 @@
+/* [[file-discovery]]: targets from files as Prometheus has them, in JSON or YAML:
+ *     [{"targets": ["host:port"], "labels": {"name": "value"}}] */
+#include "inputs/scraping/discovery.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "base/yaml.h"
+
+#include <glob.h>
+#include <sys/stat.h>
+
+struct discovery {
+    struct kap_discovery head;
+    struct kap_strings files;
+};
+
+static enum kap_status add_group(struct kap_found *ret, const json_t *group, struct kap_error *err)
+{
+    const json_t *targets = json_object_get(group, "targets");
+    json_t *labels = json_object_get(group, "labels"), *value;
+    if (!json_is_array(targets) || (labels && !json_is_object(labels) && !json_is_null(labels)))
+        return kap_fail(err, KAP_EINVAL, "not a list of {\"targets\": [..], \"labels\": {..}}");
+    struct kap_reading_tag *tags = KAP_ARRAY(struct kap_reading_tag, json_object_size(labels) + 1);
+    const char *key;
+    size_t n = 0;
+    json_object_foreach(labels, key, value)
+    {
+        if (json_is_string(value))
+            tags[n++] = (struct kap_reading_tag){ kap_str(key), kap_str(json_string_value(value)) };
+    }
+    for (size_t i = 0; i < json_array_size(targets); i++) {
+        const char *address = json_string_value(json_array_get(targets, i));
+        kap_found_add(ret, kap_str(address ? address : ""), tags, n);
+    }
+    kap_free(tags);
+    return KAP_OK;
+}
+
+/* Addresses and labels, whatever they look like. */
+static bool is_text(const char *key)
+{
+    return true;
+}
+
+/* All of a file, or nothing: it may be half written. */
+static enum kap_status add_file(struct kap_found *ret, const char *path, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    json_t *tree;
+    const size_t before = ret->n;
+    KAP_TRY(kap_text_read_file(path, KAP_YAML_BYTES, &text, err));
+    if (kap_yaml_read(kap_buf_str(&text), is_text, &tree, err) != KAP_OK)
+        return kap_wrap(err, "%s", path);
+    enum kap_status st = json_is_array(tree) ? KAP_OK : kap_fail(err, KAP_EINVAL, "not a list of targets");
+    for (size_t i = 0; st == KAP_OK && i < json_array_size(tree); i++)
+        st = add_group(ret, json_array_get(tree, i), err);
+    json_decref(tree);
+    if (st == KAP_OK)
+        return KAP_OK;
+    ret->n = before;
+    return kap_wrap(err, "%s", path);
+}
+
+/* *fn for each file that there is. */
+static void each_file(const struct discovery *d, void (*fn)(void *ctx, const char *path), void *ctx)
+{
+    for (size_t i = 0; i < d->files.n; i++) {
+        glob_t found;
+        const size_t n = glob(d->files.v[i].p, 0, NULL, &found) == 0 ? found.gl_pathc : 0;
+        for (size_t k = 0; k < n; k++)
+            fn(ctx, found.gl_pathv[k]);
+        globfree(&found);
+    }
+}
+
+struct looking {
+    struct kap_found *found;
+    struct kap_error *err;
+    enum kap_status status;
+};
+
+static void look_at(void *ctx, const char *path)
+{
+    struct looking *l = ctx;
+    l->found->source = kap_str(path);
+    const enum kap_status st = add_file(l->found, path, l->err);
+    if (st == KAP_OK)
+        return;
+    kap_found_keep(l->found);
+    l->status = st;
+}
+
+/* One bad file takes nothing from the others, and what it had before stays. */
+static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                            struct kap_error *err)
+{
+    struct looking l = { ret, err, KAP_OK };
+    each_file(config, look_at, &l);
+    ret->in_part = true;
+    return l.status;
+}
+
+static void add_state(void *ctx, const char *path)
+{
+    struct stat st = { 0 };
+    (void)stat(path, &st);
+    const int64_t facts[] = { (int64_t)st.st_ino, st.st_size, st.st_mtim.tv_sec, st.st_mtim.tv_nsec };
+    kap_hash_add(ctx, kap_str(path));
+    kap_hash_add(ctx, kap_strn((const char *)facts, sizeof facts));
+}
+
+static uint64_t state(const void *config)
+{
+    struct kap_hash *h = kap_hash_new();
+    each_file(config, add_state, h);
+    return kap_hash_end(h);
+}
+
+static void init(void *config)
+{
+    *(struct discovery *)config = (struct discovery){ .head = { .id = KAP_STR(""), .refresh_ns = 5 * KAP_MINUTE } };
+}
+
+static enum kap_status check(const void *config, struct kap_error *err)
+{
+    return kap_discovery_check_id("file-discovery", config, err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_DISCOVERY_PROPS(struct discovery),
+    KAP_PROP_AT(STRINGS, struct discovery, files, NULL, "files",
+                "JSON or YAML files with targets. Patterns are allowed."),
+    KAP_REFRESH_PROP(struct discovery),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_discoverer kap_discoverer_file = { .section = { .name = "file-discovery",
+                                                                 .doc = "Targets of scrapers, from files as Prometheus "
+                                                                        "has them.",
+                                                                 .size = sizeof(struct discovery),
+                                                                 .init = init,
+                                                                 .props = props,
+                                                                 .many = true,
+                                                                 .element_key = "id",
+                                                                 .overridable = true,
+                                                                 .check = check },
+                                                    .look = look,
+                                                    .state = state };

@@ -1,0 +1,109 @@
+/* [[gce]]: the instances of a project in a zone of Google Compute Engine.
+ * https://cloud.google.com/compute/docs/reference/rest/v1/instances/list
+ * CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE leads to another server, as with gcloud. */
+#include "inputs/scraping/discovery.h"
+
+#include "base/duration.h"
+#include "base/escape.h"
+#include "base/mem.h"
+#include "inputs/scraping/google.h"
+#include "config/http_client.h"
+
+struct discovery {
+    struct kap_discovery head;
+    struct kap_str project, zone, filter, tag_separator;
+    int64_t port;
+};
+
+static char *address_of(const struct discovery *d, struct kap_str page)
+{
+    const char *given = getenv("CLOUDSDK_API_ENDPOINT_OVERRIDES_COMPUTE");
+    struct kap_buf url = { 0 };
+    kap_buf_addf(&url, "%sprojects/%.*s/zones/%.*s/instances?filter=",
+                 given ? given : "https://compute.googleapis.com/compute/v1/", KAP_STR_ARG(d->project),
+                 KAP_STR_ARG(d->zone));
+    kap_url_escape(&url, d->filter);
+    kap_buf_adds(&url, "&pageToken=");
+    kap_url_escape(&url, page);
+    return kap_buf_take(&url);
+}
+
+static void add_instances(const struct discovery *d, const json_t *answer, struct kap_found *ret)
+{
+    size_t i;
+    json_t *instance;
+    json_array_foreach(json_object_get(answer, "items"), i, instance)
+    {
+        const json_t *first = json_array_get(json_object_get(instance, "networkInterfaces"), 0);
+        const char *address = json_string_value(json_object_get(first, "networkIP"));
+        if (address)
+            kap_found_add_port(ret, kap_str(address), d->port);
+    }
+}
+
+static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                            struct kap_error *err)
+{
+    const struct discovery *d = config;
+    KAP_AUTO_BUF struct kap_buf token = { 0 }, page = { 0 };
+    struct kap_input_tls tls;
+    kap_input_tls_init(&tls);
+    kap_buf_adds(&token, "Bearer ");
+    KAP_TRY(kap_google_token(KAP_STR("https://www.googleapis.com/auth/compute.readonly"), &kap_clock_system, cancel,
+                             &token, err));
+    do {
+        struct kap_input_request r;
+        json_t *answer;
+        KAP_AUTO_FREE char *url = address_of(d, kap_buf_str(&page));
+        if (!kap_input_request_begin(&r, url, &tls))
+            return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
+        kap_input_request_header(&r, "Authorization", kap_buf_str(&token));
+        KAP_TRY(kap_input_request_json(&r, 30 * KAP_S, cancel, &answer, err));
+        add_instances(d, answer, ret);
+        kap_buf_reset(&page);
+        const char *next = json_string_value(json_object_get(answer, "nextPageToken"));
+        kap_buf_adds(&page, next ? next : "");
+        json_decref(answer);
+    } while (page.n && !atomic_load(cancel));
+    return KAP_OK;
+}
+
+static void init(void *config)
+{
+    const struct kap_str none = KAP_STR("");
+    *(struct discovery *)config = (struct discovery){ .head = { .id = none, .refresh_ns = KAP_MINUTE },
+                                                      .project = none,
+                                                      .zone = none,
+                                                      .filter = none,
+                                                      .tag_separator = KAP_STR(","),
+                                                      .port = 80 };
+}
+
+static enum kap_status check(const void *config, struct kap_error *err)
+{
+    return kap_discovery_check_id("gce discovery", config, err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_DISCOVERY_PROPS(struct discovery),
+    KAP_PROP_AT(STRING, struct discovery, project, NULL, "project", "ID of the project."),
+    KAP_PROP_AT(STRING, struct discovery, zone, NULL, "zone", "Zone of the instances, such as \"europe-west1-b\"."),
+    KAP_PROP_AT(STRING, struct discovery, filter, NULL, "filter",
+                "Filter, as for gcloud's --filter. Default: all instances."),
+    KAP_REFRESH_PROP(struct discovery),
+    KAP_PROP_AT(INT, struct discovery, port, NULL, "port", "Port of the targets."),
+    KAP_PROP_AT(STRING, struct discovery, tag_separator, NULL, "tag-separator", "Accepted without effect."),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_discoverer kap_discoverer_gce = { .section = { .name = "gce",
+                                                                .doc = "Targets of scrapers: instances of Google "
+                                                                       "Compute Engine.",
+                                                                .size = sizeof(struct discovery),
+                                                                .init = init,
+                                                                .props = props,
+                                                                .many = true,
+                                                                .element_key = "id",
+                                                                .overridable = true,
+                                                                .check = check },
+                                                   .look = look };

@@ -1,0 +1,34 @@
+/* [[serverset]]: members that are registered in a ZooKeeper as ServerSet does it (https://github.com/twitter/commons). */
+#include "inputs/scraping/zookeeper.h"
+
+static void add(const json_t *member, struct kap_found *ret)
+{
+    const json_t *endpoint = json_object_get(member, "serviceEndpoint");
+    const char *host = json_string_value(json_object_get(endpoint, "host"));
+    if (host)
+        kap_found_add_port(ret, kap_str(host), json_integer_value(json_object_get(endpoint, "port")));
+}
+
+static enum kap_status look(const void *config, const _Atomic bool *cancel, struct kap_found *ret,
+                            struct kap_error *err)
+{
+    return kap_zookeeper_look(config, cancel, add, ret, err);
+}
+
+static enum kap_status check(const void *config, struct kap_error *err)
+{
+    return kap_zookeeper_check(config, "serverset discovery", err);
+}
+
+const struct kap_discoverer kap_discoverer_serverset = {
+    .section = { .name = "serverset",
+                 .doc = "Targets of scrapers: what ServerSet has registered.",
+                 .size = sizeof(struct kap_zookeeper),
+                 .init = kap_zookeeper_init,
+                 .props = kap_zookeeper_props,
+                 .many = true,
+                 .element_key = "id",
+                 .overridable = true,
+                 .check = check },
+    .look = look
+};

@@ -1,0 +1,138 @@
+#include "inputs/scraping/google.h"
+
+#include "base/duration.h"
+#include "base/escape.h"
+#include "base/mem.h"
+#include "config/http_client.h"
+
+#include <openssl/evp.h>
+#include <openssl/pem.h>
+#include <stdio.h>
+
+#define TOKEN_URL "https://oauth2.googleapis.com/token"
+#define WAIT (10 * KAP_S)
+
+struct fetch {
+    struct kap_str scope;
+    const struct kap_clock *clock;
+    const _Atomic bool *cancel;
+    struct kap_buf *ret;
+};
+
+/* `form` "": a plain question. The answer names the token. */
+static enum kap_status fetch(const struct fetch *f, const char *url, const char *header, struct kap_str form,
+                             struct kap_error *err)
+{
+    struct kap_input_request r;
+    struct kap_input_tls tls;
+    json_t *answer;
+    kap_input_tls_init(&tls);
+    if (!kap_input_request_begin(&r, url, &tls))
+        return kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
+    if (header)
+        kap_input_request_header(&r, header, KAP_STR("Google"));
+    if (form.n)
+        kap_input_request_body(&r, "POST", form);
+    KAP_TRY(kap_input_request_json(&r, WAIT, f->cancel, &answer, err));
+    const struct kap_str token = kap_input_text(answer, "access_token");
+    kap_buf_add(f->ret, token);
+    const bool ok = token.n != 0;
+    json_decref(answer);
+    return ok ? KAP_OK : kap_fail(err, KAP_EINVAL, "the answer has no access_token");
+}
+
+/* ---- key files ---- */
+
+/* RS256, RFC 7518 */
+static enum kap_status sign(struct kap_buf *token, struct kap_str private_key, struct kap_error *err)
+{
+    if (private_key.n == 0)
+        return kap_fail(err, KAP_EINVAL, "it has no private_key");
+    unsigned char signature[1024];
+    size_t n = sizeof signature;
+    BIO *pem = BIO_new_mem_buf(private_key.p, (int)private_key.n);
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(pem, NULL, NULL, NULL);
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    const bool ok = key && EVP_DigestSignInit(ctx, NULL, EVP_sha256(), NULL, key) == 1 &&
+                    EVP_DigestSign(ctx, signature, &n, (const unsigned char *)token->p, token->n) == 1;
+    EVP_MD_CTX_free(ctx);
+    EVP_PKEY_free(key);
+    BIO_free(pem);
+    if (!ok)
+        return kap_fail(err, KAP_EINVAL, "its private_key cannot be used");
+    kap_buf_addc(token, '.');
+    kap_base64url(token, kap_strn((const char *)signature, n));
+    return KAP_OK;
+}
+
+/* https://developers.google.com/identity/protocols/oauth2/service-account#authorizingrequests */
+static enum kap_status with_service_account(const struct fetch *f, const json_t *file, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf token = { 0 }, form = { 0 };
+    const struct kap_str given = kap_input_text(file, "token_uri"), url = given.n ? given : KAP_STR(TOKEN_URL);
+    const json_int_t now_s = kap_clock_wall(f->clock) / KAP_S;
+    json_t *claims = json_pack("{s:s%, s:s%, s:s%, s:I, s:I}", "iss", kap_input_text(file, "client_email").p,
+                               kap_input_text(file, "client_email").n, "scope", f->scope.p, f->scope.n, "aud", url.p,
+                               url.n, "iat", now_s, "exp", now_s + 3600);
+    if (!claims)
+        return kap_fail(err, KAP_EINVAL, "it has no client_email");
+    char *text = json_dumps(claims, JSON_COMPACT);
+    kap_base64url(&token, KAP_STR("{\"alg\":\"RS256\",\"typ\":\"JWT\"}"));
+    kap_buf_addc(&token, '.');
+    kap_base64url(&token, kap_str(text));
+    free(text);
+    json_decref(claims);
+    KAP_TRY(sign(&token, kap_input_text(file, "private_key"), err));
+    kap_buf_addf(&form, "grant_type=urn%%3Aietf%%3Aparams%%3Aoauth%%3Agrant-type%%3Ajwt-bearer&assertion=%s", token.p);
+    return fetch(f, url.p, NULL, kap_buf_str(&form), err);
+}
+
+static enum kap_status with_user(const struct fetch *f, const json_t *file, struct kap_error *err)
+{
+    static const char *const names[] = { "client_id", "client_secret", "refresh_token" };
+    KAP_AUTO_BUF struct kap_buf form = { 0 };
+    kap_buf_adds(&form, "grant_type=refresh_token");
+    for (size_t i = 0; i < KAP_COUNT(names); i++) {
+        kap_buf_addf(&form, "&%s=", names[i]);
+        kap_url_escape(&form, kap_input_text(file, names[i]));
+    }
+    const struct kap_str url = kap_input_text(file, "token_uri");
+    return fetch(f, url.n ? url.p : TOKEN_URL, NULL, kap_buf_str(&form), err);
+}
+
+static enum kap_status with_file(const struct fetch *f, const char *path, struct kap_error *err)
+{
+    json_error_t why;
+    json_t *file = json_load_file(path, 0, &why);
+    if (!file)
+        return kap_fail(err, KAP_EINVAL, "%s: %s", path, why.text);
+    const bool is_service = kap_str_is(kap_input_text(file, "type"), "service_account");
+    const enum kap_status st = (is_service ? with_service_account : with_user)(f, file, err);
+    json_decref(file);
+    return st == KAP_OK ? KAP_OK : kap_wrap(err, "%s", path);
+}
+
+/* ---- */
+
+enum kap_status kap_google_token(struct kap_str scope, const struct kap_clock *clock, const _Atomic bool *cancel,
+                                 struct kap_buf *ret, struct kap_error *err)
+{
+    const struct fetch f = { scope, clock, cancel, ret };
+    const char *given = getenv("GOOGLE_APPLICATION_CREDENTIALS"), *home = getenv("HOME");
+    const char *host = getenv("GCE_METADATA_HOST");
+    if (given)
+        return with_file(&f, given, err);
+    KAP_AUTO_FREE char *usual = kap_asprintf("%s/.config/gcloud/application_default_credentials.json",
+                                             home ? home : "");
+    FILE *there = fopen(usual, "re");
+    if (there) {
+        (void)fclose(there);
+        return with_file(&f, usual, err);
+    }
+    KAP_AUTO_FREE char *url = kap_asprintf("http://%s/computeMetadata/v1/instance/service-accounts/default/token",
+                                           host ? host : "metadata.google.internal");
+    if (fetch(&f, url, "Metadata-Flavor", KAP_STR(""), err) != KAP_OK)
+        return kap_wrap(err, "no credentials for Google's cloud: GOOGLE_APPLICATION_CREDENTIALS is not set, and no "
+                             "instance tells");
+    return KAP_OK;
+}

@@ -1,0 +1,24 @@
+sources += files(
+    'aws.c',
+    'aws_credentials.c',
+    'aws_web_identity.c',
+    'discoveries.c',
+    'discovery.c',
+    'discovery_azure.c',
+    'discovery_consul.c',
+    'discovery_dns.c',
+    'discovery_ec2.c',
+    'discovery_file.c',
+    'discovery_gce.c',
+    'discovery_kubernetes.c',
+    'discovery_marathon.c',
+    'discovery_static.c',
+    'discovery_triton.c',
+    'google.c',
+    'kubernetes.c',
+    'prometheus.c',
+    'scraper.c',
+)
+if zookeeper.found()
+    sources += files('discovery_nerve.c', 'discovery_serverset.c', 'zookeeper.c')
+endif

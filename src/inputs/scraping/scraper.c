@@ -1,0 +1,478 @@
+#include "inputs/scraping/scraper.h"
+
+#include "base/duration.h"
+#include "base/http.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "inputs/scraping/discoveries.h"
+#include "config/http_client.h"
+#include "inputs/scraping/prometheus.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+
+#define BODY_BYTES ((size_t)64 << 20)
+#define LOOK_NS KAP_S /* at the latest, for targets that are due */
+
+struct scraper {
+    bool enabled;
+    struct kap_str name, type, db, rp, scheme, metrics_path, username, password, bearer_token;
+    struct kap_str proxy_url, discoverer_id, discoverer_service;
+    struct kap_input_tls tls;
+    struct kap_config_pairs params;
+    struct kap_strings blacklist;
+    int64_t interval_ns, timeout_ns;
+};
+
+struct target {
+    const struct scraper *c; /* in a configuration that stays valid */
+    struct kap_arena *arena; /* of url and tags */
+    const char *url;
+    struct kap_reading_tag *tags;
+    size_t ntags;
+    bool down;
+    int64_t due_ns, asked_ns;
+    struct kap_input_request request; /* easy NULL: none is under way */
+    struct kap_buf body;
+    struct target *next;
+};
+
+struct kap_scraper {
+    struct kap_scraper_options opt;
+    pthread_t thread;
+    bool running;
+    _Atomic bool stopping, changed, found; /* the configuration; targets */
+    CURLM *multi;
+    struct kap_discoveries *discoveries;
+    const struct kap_config *config; /* the thread's own, as what follows */
+    struct target *targets;
+};
+
+/* ---- which targets there are ---- */
+
+#define PARAM "__param_"
+
+static struct kap_str label_or(const struct kap_found_target *t, const char *name, struct kap_str otherwise)
+{
+    for (size_t i = 0; i < t->nlabels; i++)
+        if (kap_str_is(t->labels[i].key, name))
+            return t->labels[i].value;
+    return otherwise;
+}
+
+static void add_param(struct kap_buf *url, struct kap_str name, struct kap_str value)
+{
+    char *n = curl_easy_escape(NULL, name.p, (int)name.n), *v = curl_easy_escape(NULL, value.p, (int)value.n);
+    kap_buf_addf(url, "%c%s=%s", memchr(url->p, '?', url->n) ? '&' : '?', n ? n : "", v ? v : "");
+    curl_free(n);
+    curl_free(v);
+}
+
+/* Those of the configuration; a label __param_NAME stands for the first value of NAME. */
+static void add_params(struct kap_buf *url, const struct scraper *c, const struct kap_found_target *t)
+{
+    for (size_t i = 0; i < c->params.n; i++) {
+        const struct kap_config_pair *p = &c->params.v[i];
+        KAP_AUTO_FREE char *label = kap_asprintf(PARAM "%.*s", KAP_STR_ARG(p->key));
+        for (size_t k = 0; k < p->values.n; k++)
+            add_param(url, p->key, k == 0 ? label_or(t, label, p->values.v[k]) : p->values.v[k]);
+    }
+    for (size_t i = 0; i < t->nlabels; i++) {
+        const struct kap_str key = t->labels[i].key;
+        bool done = !kap_str_has_prefix(key, KAP_STR(PARAM));
+        for (size_t k = 0; !done && k < c->params.n; k++)
+            done = kap_str_eq(c->params.v[k].key, kap_strn(key.p + strlen(PARAM), key.n - strlen(PARAM)));
+        if (!done)
+            add_param(url, kap_strn(key.p + strlen(PARAM), key.n - strlen(PARAM)), t->labels[i].value);
+    }
+}
+
+static struct kap_str with_port(struct kap_arena *arena, struct kap_str address, struct kap_str scheme)
+{
+    const bool has_one = address.p[0] == '[' ? address.p[address.n - 1] != ']'
+                                             : memchr(address.p, ':', address.n) != NULL;
+    if (has_one)
+        return kap_arena_str(arena, address);
+    return kap_str(kap_arena_printf(arena, "%.*s:%d", KAP_STR_ARG(address), kap_str_is(scheme, "https") ? 443 : 80));
+}
+
+static void add_tags(struct target *to, const struct kap_found_target *t, struct kap_str instance)
+{
+    to->tags = KAP_ARENA_ARRAY(to->arena, struct kap_reading_tag, t->nlabels + 1);
+    to->tags[to->ntags++] = (struct kap_reading_tag){ KAP_STR("instance"), instance };
+    for (size_t i = 0; i < t->nlabels; i++) {
+        const struct kap_reading_tag *l = &t->labels[i];
+        if (!kap_str_is(l->key, "instance") && !kap_str_is(l->key, "job") && !kap_str_has_prefix(l->key, KAP_STR("__")))
+            to->tags[to->ntags++] = (struct kap_reading_tag){ kap_arena_str(to->arena, l->key),
+                                                              kap_arena_str(to->arena, l->value) };
+    }
+}
+
+static bool is_listed(const struct kap_strings *list, struct kap_str s)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (kap_str_eq(list->v[i], s))
+            return true;
+    return false;
+}
+
+struct adding {
+    struct target *list;
+    const struct scraper *c;
+};
+
+static void add_target(void *ctx, const struct kap_found_target *found)
+{
+    struct adding *to = ctx;
+    struct kap_arena *a = kap_arena_new_small();
+    const struct kap_str scheme = label_or(found, "__scheme__", to->c->scheme);
+    const struct kap_str path = label_or(found, "__metrics_path__", to->c->metrics_path);
+    const struct kap_str address = with_port(a, found->address, scheme);
+    const struct kap_str instance = kap_arena_str(a, label_or(found, "instance", address));
+    if (is_listed(&to->c->blacklist, instance)) {
+        kap_arena_free(a);
+        return;
+    }
+    KAP_AUTO_BUF struct kap_buf url = { 0 };
+    kap_buf_addf(&url, "%.*s://%.*s%.*s", KAP_STR_ARG(scheme), KAP_STR_ARG(address), KAP_STR_ARG(path));
+    add_params(&url, to->c, found);
+    struct target *t = KAP_NEW(struct target);
+    *t = (struct target){ .c = to->c, .arena = a, .url = kap_arena_str(a, kap_buf_str(&url)).p, .next = to->list };
+    add_tags(t, found, instance);
+    to->list = t;
+}
+
+static void end_request(struct kap_scraper *s, struct target *t)
+{
+    if (t->request.easy)
+        curl_multi_remove_handle(s->multi, t->request.easy);
+    kap_input_request_end(&t->request);
+    kap_buf_done(&t->body);
+}
+
+static void free_targets(struct kap_scraper *s, struct target *t)
+{
+    for (struct target *next; t; t = next) {
+        next = t->next;
+        end_request(s, t);
+        kap_arena_free(t->arena);
+        kap_free(t);
+    }
+}
+
+/* A new configuration: which discoveries are needed now. */
+static void configure(struct kap_scraper *s)
+{
+    size_t n, nuses = 0;
+    s->config = s->opt.config(s->opt.ctx);
+    const struct scraper *scrapers = kap_config_elements(s->config, "scraper", &n);
+    struct kap_discovery_use *uses = KAP_ARRAY(struct kap_discovery_use, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        if (!scrapers[i].enabled)
+            continue;
+        if (!kap_discoveries_knows(scrapers[i].discoverer_service))
+            kap_log(KAP_LOG_WARN, "scraper", "this kind of discovery is not supported yet: the scraper has no effect",
+                    kap_kv_n("name", scrapers[i].name), kap_kv_n("discoverer", scrapers[i].discoverer_service));
+        uses[nuses++] = (struct kap_discovery_use){ scrapers[i].discoverer_service, scrapers[i].discoverer_id };
+    }
+    kap_discoveries_use(s->discoveries, s->config, uses, nuses);
+    kap_free(uses);
+}
+
+/* A target that was there before keeps its time. */
+static void refresh(struct kap_scraper *s)
+{
+    struct target *fresh = NULL;
+    size_t n;
+    const struct scraper *scrapers = kap_config_elements(s->config, "scraper", &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_discovery_use use = { scrapers[i].discoverer_service, scrapers[i].discoverer_id };
+        struct adding to = { fresh, &scrapers[i] };
+        if (scrapers[i].enabled)
+            kap_discoveries_each(s->discoveries, &use, add_target, &to);
+        fresh = to.list;
+    }
+    for (struct target *t = fresh; t; t = t->next)
+        for (const struct target *old = s->targets; old; old = old->next)
+            if (strcmp(old->url, t->url) == 0 && kap_str_eq(old->c->name, t->c->name)) {
+                t->due_ns = old->due_ns;
+                t->down = old->down;
+            }
+    free_targets(s, s->targets);
+    s->targets = fresh;
+}
+
+/* ---- asking ---- */
+
+static size_t keep(char *p, size_t size, size_t n, void *ctx)
+{
+    struct kap_buf *body = ctx;
+    kap_buf_addn(body, p, size * n);
+    return body->failed ? 0 : size * n;
+}
+
+static void ask(struct kap_scraper *s, struct target *t, int64_t now_ns)
+{
+    const struct scraper *c = t->c;
+    t->due_ns = t->due_ns ? t->due_ns + c->interval_ns : now_ns + c->interval_ns;
+    if (t->due_ns <= now_ns) /* what was missed is not made up for */
+        t->due_ns = now_ns + c->interval_ns;
+    t->asked_ns = now_ns;
+    if (kap_intake_forwards(s->opt.intake, c->db) && !s->opt.is_first(s->opt.ctx, kap_str(t->url)))
+        return;
+    if (!kap_input_request_begin(&t->request, t->url, &c->tls))
+        return;
+    CURL *h = t->request.easy;
+    kap_buf_reset(&t->body);
+    t->body.max = BODY_BYTES;
+    kap_input_request_header(&t->request, "Accept", KAP_STR("text/plain;version=0.0.4"));
+    if (c->bearer_token.n) {
+        KAP_AUTO_FREE char *bearer = kap_asprintf("Bearer %.*s", KAP_STR_ARG(c->bearer_token));
+        kap_input_request_header(&t->request, "Authorization", kap_str(bearer));
+    }
+    kap_input_request_login(&t->request, c->username, c->password);
+    curl_easy_setopt(h, CURLOPT_PRIVATE, t);
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(KAP_MIN(c->timeout_ns, c->interval_ns) / KAP_MS));
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep);
+    curl_easy_setopt(h, CURLOPT_WRITEDATA, &t->body);
+    kap_http_proxy(h, c->proxy_url.n ? c->proxy_url.p : ""); /* as Prometheus: never what the environment says */
+    curl_multi_add_handle(s->multi, h);
+}
+
+/* Statistics of each request, as Prometheus has them. */
+static void add_own(const struct target *t, const char *name, double value, struct kap_buf *lines)
+{
+    struct kap_reading_tag *tags = KAP_ARRAY(struct kap_reading_tag, t->ntags + 1);
+    memcpy(tags, t->tags, t->ntags * sizeof *tags);
+    tags[t->ntags] = (struct kap_reading_tag){ KAP_STR("__name__"), kap_str(name) };
+    const struct kap_reading r = { .name = kap_str(name),
+                                   .tags = tags,
+                                   .ntags = t->ntags + 1,
+                                   .field = KAP_STR("value"),
+                                   .value = value,
+                                   .time_ns = t->asked_ns };
+    kap_reading_write(lines, &r);
+    kap_free(tags);
+}
+
+/* Logged when a target fails first, not each time. */
+static void report_down(struct target *t, const char *why)
+{
+    if (!t->down)
+        kap_log(KAP_LOG_WARN, "scraper", "cannot scrape a target", kap_kv_s("url", t->url), kap_kv_s("err", why));
+    t->down = true;
+}
+
+static void answered(struct kap_scraper *s, struct target *t, CURLcode code)
+{
+    struct kap_taken taken = { 0 };
+    struct kap_error err;
+    long status = 0;
+    double seconds = 0;
+    size_t n;
+    char why[64];
+    curl_easy_getinfo(t->request.easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(t->request.easy, CURLINFO_TOTAL_TIME, &seconds);
+    const bool has_answer = code == CURLE_OK && status == 200;
+    snprintf(why, sizeof why, "HTTP status %ld", status);
+    if (has_answer)
+        kap_prometheus_read(kap_buf_str(&t->body), t->tags, t->ntags, t->asked_ns, &taken);
+    else
+        report_down(t, code == CURLE_OK ? why : curl_easy_strerror(code));
+    if (taken.wrong)
+        report_down(t, taken.why.msg);
+    const bool up = has_answer && taken.wrong == 0; /* a login page is no answer */
+    t->down = t->down && !up;
+    add_own(t, "up", up, &taken.lines);
+    add_own(t, "scrape_duration_seconds", seconds, &taken.lines);
+    const struct kap_write w = {
+        .db = t->c->db, .rp = t->c->rp, .precision = KAP_STR("n"), .body = kap_buf_str(&taken.lines)
+    };
+    if (kap_intake_write(s->opt.intake, &w, &n, &err) != KAP_OK)
+        report_down(t, err.msg);
+    kap_buf_done(&taken.lines);
+    end_request(s, t);
+}
+
+static void take_answers(struct kap_scraper *s)
+{
+    int left;
+    for (const CURLMsg *m; (m = curl_multi_info_read(s->multi, &left)) != NULL;) {
+        struct target *t;
+        const CURLcode code = m->data.result;
+        if (m->msg == CURLMSG_DONE && curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t) == CURLE_OK)
+            answered(s, t, code);
+    }
+}
+
+static void *run(void *arg)
+{
+    struct kap_scraper *s = arg;
+    atomic_store(&s->changed, true);
+    while (!atomic_load(&s->stopping)) {
+        const int64_t now_ns = kap_clock_wall(&kap_clock_system);
+        int running;
+        const bool changed = atomic_exchange(&s->changed, false);
+        if (changed)
+            configure(s);
+        if (atomic_exchange(&s->found, false) || changed)
+            refresh(s);
+        int64_t next_ns = now_ns + (s->targets ? LOOK_NS : KAP_HOUR);
+        for (struct target *t = s->targets; t; t = t->next) {
+            if (!t->request.easy && t->due_ns <= now_ns)
+                ask(s, t, now_ns);
+            if (!t->request.easy)
+                next_ns = KAP_MIN(next_ns, t->due_ns);
+        }
+        curl_multi_perform(s->multi, &running);
+        take_answers(s);
+        curl_multi_poll(s->multi, NULL, 0, (int)((next_ns - now_ns) / KAP_MS) + 1, NULL);
+    }
+    free_targets(s, KAP_STEAL(s->targets));
+    return NULL;
+}
+
+/* ---- life ---- */
+
+static void other_targets(void *ctx)
+{
+    struct kap_scraper *s = ctx;
+    atomic_store(&s->found, true);
+    curl_multi_wakeup(s->multi);
+}
+
+enum kap_status kap_scraper_new(const struct kap_scraper_options *options, struct kap_scraper **ret,
+                                struct kap_error *err)
+{
+    struct kap_scraper *s = KAP_NEW(struct kap_scraper);
+    s->opt = *options;
+    s->multi = curl_multi_init();
+    s->running = s->multi && kap_discoveries_new(other_targets, s, &s->discoveries, err) == KAP_OK &&
+                 kap_thread_start(&s->thread, "scraper", run, s) == 0;
+    if (!s->running) {
+        kap_scraper_free(s);
+        return kap_fail(err, KAP_EINTERNAL, "scrapers cannot be set up");
+    }
+    *ret = s;
+    return KAP_OK;
+}
+
+void kap_scraper_poke(struct kap_scraper *s)
+{
+    atomic_store(&s->changed, true);
+    curl_multi_wakeup(s->multi);
+}
+
+void kap_scraper_stop(struct kap_scraper *s)
+{
+    if (!s || !s->running)
+        return;
+    atomic_store(&s->stopping, true);
+    curl_multi_wakeup(s->multi);
+    pthread_join(s->thread, NULL);
+    kap_discoveries_free(KAP_STEAL(s->discoveries));
+    s->running = false;
+}
+
+void kap_scraper_free(struct kap_scraper *s)
+{
+    if (!s)
+        return;
+    kap_scraper_stop(s);
+    kap_discoveries_free(s->discoveries);
+    curl_multi_cleanup(s->multi);
+    kap_free(s);
+}
+
+/* ---- sections ---- */
+
+static void init_scraper(void *config)
+{
+    const struct kap_str none = KAP_STR("");
+    struct scraper *c = config;
+    *c = (struct scraper){
+        .name = none,
+        .type = KAP_STR("prometheus"),
+        .db = none,
+        .rp = none,
+        .scheme = KAP_STR("http"),
+        .metrics_path = KAP_STR("/metrics"),
+        .username = none,
+        .password = none,
+        .bearer_token = none,
+        .proxy_url = none,
+        .discoverer_id = none,
+        .discoverer_service = none,
+        .interval_ns = KAP_MINUTE,
+        .timeout_ns = 10 * KAP_S,
+    };
+    kap_input_tls_init(&c->tls);
+}
+
+static enum kap_status set_params(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                  struct kap_error *err)
+{
+    return kap_config_add_pair(&((struct scraper *)config)->params, arena, args, nargs, true, err);
+}
+
+static enum kap_status check_scraper(const void *config, struct kap_error *err)
+{
+    const struct scraper *c = config;
+    if (!c->enabled)
+        return KAP_OK;
+    if (c->name.n == 0)
+        return kap_fail(err, KAP_EINVAL, "scraper config must be given a name");
+    if (c->db.n == 0)
+        return kap_fail(err, KAP_EINVAL, "scraper config must be given a db");
+    if (c->rp.n == 0)
+        return kap_fail(err, KAP_EINVAL, "scraper config must be given an rp");
+    if (!kap_str_is(c->type, "prometheus"))
+        return kap_fail(err, KAP_EINVAL, "Unknown scraper type");
+    if (c->interval_ns < KAP_MS || c->timeout_ns < KAP_MS)
+        return kap_fail(err, KAP_EINVAL, "scraper %.*s: scrape-interval and scrape-timeout must be at least 1ms",
+                        KAP_STR_ARG(c->name));
+    return KAP_OK;
+}
+
+#define SCRAPER(kind, member, option, text) KAP_PROP_AT(kind, struct scraper, member, NULL, option, text)
+#define SECRET(member, opt, text) \
+    { \
+        .kind = KAP_PROP_STRING, .secret = true, .option = (opt), .offset = offsetof(struct scraper, member), \
+        .doc = (text) \
+    }
+static const struct kap_prop scraper_props[] = {
+    SCRAPER(BOOL, enabled, "enabled", "Scrape."),
+    SCRAPER(STRING, name, "name", "Name of this scraper."),
+    SCRAPER(STRING, type, "type", "prometheus."),
+    SCRAPER(STRING, db, "db", "Database of the points."),
+    SCRAPER(STRING, rp, "rp", "Retention policy of the points."),
+    SCRAPER(STRING, scheme, "scheme", "http or https."),
+    SCRAPER(STRING, metrics_path, "metrics-path", "Path of the metrics at each target."),
+    { .kind = KAP_PROP_CALL,
+      .option = "params",
+      .set = set_params,
+      .doc = "Parameters of the URL: name = [\"value\"]." },
+    SCRAPER(DURATION, interval_ns, "scrape-interval", "Time between two requests."),
+    SCRAPER(DURATION, timeout_ns, "scrape-timeout", "Time limit of a request."),
+    SCRAPER(STRING, username, "username", "User for basic authentication."),
+    SECRET(password, "password", "Password."),
+    SECRET(bearer_token, "bearer-token", "Bearer token, instead of a user."),
+    KAP_INPUT_TLS_PROPS(struct scraper),
+    SCRAPER(STRING, proxy_url, "proxy-url", "HTTP proxy."),
+    SCRAPER(STRING, discoverer_id, "discoverer-id", "ID of the discovery section with the targets."),
+    SCRAPER(STRING, discoverer_service, "discoverer-service", "Name of that discovery section, such as \"consul\"."),
+    SCRAPER(STRINGS, blacklist, "blacklist", "Addresses of targets that are not scraped."),
+    { .kind = KAP_PROP_END },
+};
+const struct kap_section kap_scraper_section = {
+    .name = "scraper",
+    .doc = "Metrics that the server reads from targets by HTTP, as Prometheus does.",
+    .size = sizeof(struct scraper),
+    .init = init_scraper,
+    .props = scraper_props,
+    .many = true,
+    .element_key = "name",
+    .overridable = true,
+    .check = check_scraper
+};

@@ -1,0 +1,448 @@
+/* Parts of a SELECT that InfluxDB refuses whatever the data: reported when a task is enabled, not at each tick,
+ * with the texts and the order of the reference. Names of calls are in lower case here. */
+#include "base/mem.h"
+#include "lang/influxql/ast.h"
+
+static bool is_call(const struct ql_expr *e, const char *name)
+{
+    return e->kind == QL_EXPR_CALL && kap_str_is(e->text, name);
+}
+
+static bool is_one_of(struct kap_str name, const char *const *names, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (kap_str_is(name, names[i]))
+            return true;
+    return false;
+}
+
+/* top(), bottom(): several values of one series. */
+static bool takes_many(const struct ql_expr *e)
+{
+    return is_call(e, "top") || is_call(e, "bottom");
+}
+
+static bool is_transformation(struct kap_str name)
+{
+    static const char *const names[] = { "derivative",     "non_negative_derivative", "difference",
+                                         "moving_average", "cumulative_sum",          "elapsed" };
+    return is_one_of(name, names, KAP_COUNT(names));
+}
+
+static bool is_forecast(struct kap_str name)
+{
+    return kap_str_is(name, "holt_winters") || kap_str_is(name, "holt_winters_with_fit");
+}
+
+static bool is_column(const struct ql_expr *e)
+{
+    return e->kind == QL_EXPR_VAR || e->kind == QL_EXPR_WILDCARD || e->kind == QL_EXPR_REGEX;
+}
+
+static const char *type_name(const struct ql_expr *e)
+{
+    static const char *const names[] = {
+        [QL_EXPR_VAR] = "VarRef",
+        [QL_EXPR_CALL] = "Call",
+        [QL_EXPR_DISTINCT] = "Distinct",
+        [QL_EXPR_STRING] = "StringLiteral",
+        [QL_EXPR_NUMBER] = "NumberLiteral",
+        [QL_EXPR_INT] = "IntegerLiteral",
+        [QL_EXPR_UNSIGNED] = "UnsignedLiteral",
+        [QL_EXPR_BOOL] = "BooleanLiteral",
+        [QL_EXPR_DURATION] = "DurationLiteral",
+        [QL_EXPR_WILDCARD] = "Wildcard",
+        [QL_EXPR_REGEX] = "RegexLiteral",
+        [QL_EXPR_PAREN] = "ParenExpr",
+        [QL_EXPR_BINARY] = "BinaryExpr",
+    };
+    return names[e->kind];
+}
+
+/* Calls fn for each call that is not an argument of another one, until it fails. */
+static enum kap_status each_call(const struct ql_expr *e,
+                                 enum kap_status (*fn)(const struct ql_select *s, const struct ql_expr *call,
+                                                       struct kap_error *err),
+                                 const struct ql_select *s, struct kap_error *err)
+{
+    if (e->kind == QL_EXPR_CALL)
+        return fn(s, e, err);
+    if (e->left)
+        KAP_TRY(each_call(e->left, fn, s, err));
+    return e->right ? each_call(e->right, fn, s, err) : KAP_OK;
+}
+
+/* ---- fields ---- */
+
+/* The names of columns; those in calls are counted only where they are arguments themselves. */
+static void count_names(const struct ql_expr *e, size_t *n, bool *only_time)
+{
+    if (e->kind == QL_EXPR_VAR) {
+        ++*n;
+        *only_time = *only_time && kap_str_is(e->text, "time");
+    }
+    for (size_t i = 0; i < e->nargs; i++)
+        if (e->args[i]->kind == QL_EXPR_VAR)
+            count_names(e->args[i], n, only_time);
+    if (e->left)
+        count_names(e->left, n, only_time);
+    if (e->right)
+        count_names(e->right, n, only_time);
+}
+
+struct mixture {
+    bool calls, columns;
+};
+
+static enum kap_status check_mixture(const struct ql_expr *e, struct mixture *m, struct kap_error *err);
+
+static enum kap_status check_binary(const struct ql_expr *e, struct kap_error *err)
+{
+    struct mixture m = { false, false };
+    KAP_TRY(check_mixture(e, &m, err));
+    return m.calls && m.columns ? kap_fail(err, KAP_EINVAL, "binary expressions cannot mix aggregates and raw fields")
+                                : KAP_OK;
+}
+
+static enum kap_status check_mixture(const struct ql_expr *e, struct mixture *m, struct kap_error *err)
+{
+    if (e->kind == QL_EXPR_CALL) {
+        m->calls = true;
+        if (takes_many(e))
+            return kap_fail(err, KAP_EINVAL, "cannot use %.*s() inside of a binary expression", KAP_STR_ARG(e->text));
+        for (size_t i = 0; i < e->nargs; i++)
+            if (e->args[i]->kind == QL_EXPR_BINARY)
+                return check_binary(e->args[i], err);
+        return KAP_OK;
+    }
+    m->columns |= e->kind == QL_EXPR_VAR;
+    if (e->left)
+        KAP_TRY(check_mixture(e->left, m, err));
+    return e->right ? check_mixture(e->right, m, err) : KAP_OK;
+}
+
+static enum kap_status check_fields(const struct ql_select *s, struct kap_error *err)
+{
+    size_t names = 0;
+    bool only_time = true;
+    for (size_t i = 0; i < s->nfields; i++)
+        count_names(s->fields[i].expr, &names, &only_time);
+    if (names == 1 && only_time)
+        return kap_fail(err, KAP_EINVAL, "at least 1 non-time field must be queried");
+    for (size_t i = 0; i < s->nfields; i++)
+        if (s->fields[i].expr->kind == QL_EXPR_BINARY)
+            KAP_TRY(check_binary(s->fields[i].expr, err));
+    return KAP_OK;
+}
+
+static enum kap_status check_distinct(const struct ql_select *s, struct kap_error *err)
+{
+    const struct ql_expr *first = s->fields[0].expr;
+    bool distinct = false;
+    for (size_t i = 0; i < s->nfields; i++)
+        distinct |= s->fields[i].expr->kind == QL_EXPR_DISTINCT || is_call(s->fields[i].expr, "distinct");
+    if (distinct && s->nfields > 1)
+        return kap_fail(err, KAP_EINVAL,
+                        "aggregate function distinct() can not be combined with other functions or fields");
+    if (distinct && first->kind == QL_EXPR_CALL && first->nargs != 1)
+        return kap_fail(err, KAP_EINVAL, "distinct function %s argument",
+                        first->nargs ? "can only have one" : "requires at least one");
+    return KAP_OK;
+}
+
+/* ---- GROUP BY of the text; the task's takes its place ---- */
+
+static bool is_time(const struct ql_expr *e)
+{
+    return e->kind == QL_EXPR_VAR && kap_str_is_nocase(e->text, "time");
+}
+
+static enum kap_status check_time_call(const struct ql_expr *e, struct kap_error *err)
+{
+    if (!is_call(e, "time"))
+        return kap_fail(err, KAP_EINVAL, "only time() calls allowed in dimensions");
+    if (e->nargs < 1 || e->nargs > 2)
+        return kap_fail(err, KAP_EINVAL, "time dimension expected 1 or 2 arguments");
+    if (e->args[0]->kind != QL_EXPR_DURATION)
+        return kap_fail(err, KAP_EINVAL, "time dimension must have duration argument");
+    if (e->nargs == 2 && e->args[1]->kind != QL_EXPR_DURATION && !is_call(e->args[1], "now"))
+        return kap_fail(err, KAP_EINVAL,
+                        e->args[1]->kind == QL_EXPR_CALL ? "time dimension offset function must be now()"
+                                                         : "time dimension offset must be duration or now()");
+    return KAP_OK;
+}
+
+static enum kap_status check_dimensions(const struct ql_select *s, struct kap_error *err)
+{
+    size_t times = 0;
+    for (size_t i = 0; i < s->ndims; i++) {
+        const struct ql_expr *e = s->dims[i];
+        if (e->kind == QL_EXPR_CALL) {
+            KAP_TRY(check_time_call(e, err));
+            if (times++)
+                return kap_fail(err, KAP_EINVAL, "multiple time dimensions not allowed");
+        } else if (is_time(e)) {
+            return kap_fail(err, KAP_EINVAL, "time() is a function and expects at least one argument");
+        } else if (!is_column(e)) {
+            return kap_fail(err, KAP_EINVAL, "only time and tag dimensions allowed");
+        }
+    }
+    return KAP_OK;
+}
+
+static bool is_grouped(const struct ql_select *s)
+{
+    for (size_t i = 0; i < s->ndims; i++)
+        if (s->dims[i]->kind == QL_EXPR_CALL && s->dims[i]->args[0]->i > 0)
+            return true;
+    return false;
+}
+
+/* ---- functions ---- */
+
+struct calls {
+    size_t n;
+    bool only_selectors;
+};
+
+static void count_calls(const struct ql_expr *e, struct calls *c)
+{
+    static const char *const selectors[] = { "bottom", "first", "last", "max", "min", "percentile", "sample", "top" };
+    if (e->kind == QL_EXPR_CALL) {
+        c->n++;
+        c->only_selectors &= is_one_of(e->text, selectors, KAP_COUNT(selectors));
+        return;
+    }
+    if (e->left)
+        count_calls(e->left, c);
+    if (e->right)
+        count_calls(e->right, c);
+}
+
+/* One selector may stand beside columns, as it picks a row that has them. */
+static const char *bad_mix(const struct ql_select *s)
+{
+    struct calls all = { .only_selectors = true };
+    size_t aggregates = 0; /* fields that are made of calls */
+    for (size_t i = 0; i < s->nfields; i++) {
+        const size_t before = all.n;
+        count_calls(s->fields[i].expr, &all);
+        aggregates += all.n > before;
+    }
+    if (aggregates == 0 || aggregates == s->nfields || (all.only_selectors && aggregates == 1))
+        return NULL;
+    return all.only_selectors ? "mixing multiple selector functions with tags or fields is not supported"
+                              : "mixing aggregate and non-aggregate queries is not supported";
+}
+
+static enum kap_status check_mix(const struct ql_select *s, struct kap_error *err)
+{
+    return s->bad_mix ? kap_fail(err, KAP_EINVAL, "%s", s->bad_mix) : KAP_OK;
+}
+
+static enum kap_status wrong_count(const struct ql_expr *e, size_t expected, struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL, "invalid number of arguments for %.*s, expected %zu, got %zu",
+                    KAP_STR_ARG(e->text), expected, e->nargs);
+}
+
+static enum kap_status no_field(const struct ql_expr *e, struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL, "expected field argument in %.*s()", KAP_STR_ARG(e->text));
+}
+
+static enum kap_status check_many(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    if (e->nargs < 2)
+        return kap_fail(err, KAP_EINVAL, "invalid number of arguments for %.*s, expected at least 2, got %zu",
+                        KAP_STR_ARG(e->text), e->nargs);
+    const struct ql_expr *limit = e->args[e->nargs - 1];
+    if (limit->kind != QL_EXPR_INT) {
+        ql_expr_print(&shown, limit);
+        return kap_fail(err, KAP_EINVAL, "expected integer as last argument in %.*s(), found %s", KAP_STR_ARG(e->text),
+                        shown.p);
+    }
+    if (s->limit && limit->i > s->limit)
+        return kap_fail(err, KAP_EINVAL,
+                        "limit (%lld) in %.*s function can not be larger than the LIMIT (%lld) in the select statement",
+                        (long long)limit->i, KAP_STR_ARG(e->text), (long long)s->limit);
+    for (size_t i = 0; i + 1 < e->nargs; i++) {
+        if (e->args[i]->kind == QL_EXPR_VAR)
+            continue;
+        ql_expr_print(&shown, e->args[i]);
+        return kap_fail(err, KAP_EINVAL, "only fields or tags are allowed in %.*s(), found %s", KAP_STR_ARG(e->text),
+                        shown.p);
+    }
+    return KAP_OK;
+}
+
+/* percentile(), sample(): a column and a number. */
+static enum kap_status check_pick(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
+{
+    const bool percentile = is_call(e, "percentile");
+    KAP_TRY(check_mix(s, err));
+    if (e->nargs != 2)
+        return wrong_count(e, 2, err);
+    if (!is_column(e->args[0]))
+        return no_field(e, err);
+    if (e->args[1]->kind != QL_EXPR_INT && !(percentile && e->args[1]->kind == QL_EXPR_NUMBER))
+        return kap_fail(err, KAP_EINVAL, "expected %s argument in %.*s()", percentile ? "float" : "integer",
+                        KAP_STR_ARG(e->text));
+    return KAP_OK;
+}
+
+/* One column; for count() also what is distinct of one. */
+static enum kap_status check_aggregate(const struct ql_expr *e, bool outermost, struct kap_error *err)
+{
+    const bool counts = outermost && is_call(e, "count");
+    const struct ql_expr *of = e->nargs ? e->args[0] : NULL;
+    if (counts && e->nargs > 1 && of->kind == QL_EXPR_DISTINCT)
+        return kap_fail(err, KAP_EINVAL, "count(distinct <field>) can only have one argument");
+    if (e->nargs != 1)
+        return wrong_count(e, 1, err);
+    if (is_column(of) || (counts && of->kind == QL_EXPR_DISTINCT))
+        return KAP_OK;
+    if (!counts || !is_call(of, "distinct"))
+        return no_field(e, err);
+    if (of->nargs != 1)
+        return kap_fail(err, KAP_EINVAL, "count(distinct <field>) can only have one argument");
+    return of->args[0]->kind == QL_EXPR_VAR ? KAP_OK : no_field(of, err);
+}
+
+static enum kap_status check_window(const struct ql_expr *e, struct kap_error *err)
+{
+    if (e->nargs != 2)
+        return wrong_count(e, 2, err);
+    if (e->args[1]->kind != QL_EXPR_INT)
+        return kap_fail(err, KAP_EINVAL, "second argument for moving_average must be an integer, got *influxql.%s",
+                        type_name(e->args[1]));
+    if (e->args[1]->i <= 1)
+        return kap_fail(err, KAP_EINVAL, "moving_average window must be greater than 1, got %lld",
+                        (long long)e->args[1]->i);
+    return KAP_OK;
+}
+
+/* derivative(), non_negative_derivative(), elapsed(): a unit may follow. */
+static enum kap_status check_unit(const struct ql_expr *e, struct kap_error *err)
+{
+    if (e->nargs < 1 || e->nargs > 2)
+        return kap_fail(err, KAP_EINVAL,
+                        "invalid number of arguments for %.*s, expected at least 1 but no more than 2, got %zu",
+                        KAP_STR_ARG(e->text), e->nargs);
+    if (e->nargs == 2 && e->args[1]->kind != QL_EXPR_DURATION)
+        return kap_fail(err, KAP_EINVAL, "second argument to %.*s must be a duration, got *influxql.%s",
+                        KAP_STR_ARG(e->text), type_name(e->args[1]));
+    return KAP_OK;
+}
+
+static enum kap_status check_transformation(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
+{
+    KAP_TRY(check_mix(s, err));
+    if (is_call(e, "moving_average"))
+        KAP_TRY(check_window(e, err));
+    else if (is_call(e, "difference") || is_call(e, "cumulative_sum"))
+        KAP_TRY(e->nargs == 1 ? KAP_OK : wrong_count(e, 1, err));
+    else
+        KAP_TRY(check_unit(e, err));
+    const struct ql_expr *of = e->args[0];
+    if (of->kind != QL_EXPR_CALL)
+        return KAP_OK;
+    if (takes_many(of))
+        return check_many(s, of, err);
+    return is_call(of, "percentile") ? check_pick(s, of, err) : check_aggregate(of, false, err);
+}
+
+static enum kap_status check_forecast(const struct ql_expr *e, struct kap_error *err)
+{
+    if (e->nargs != 3)
+        return wrong_count(e, 3, err);
+    if (e->args[0]->kind != QL_EXPR_CALL)
+        return kap_fail(err, KAP_EINVAL, "must use aggregate function with %.*s", KAP_STR_ARG(e->text));
+    if (e->args[1]->kind != QL_EXPR_INT)
+        return kap_fail(err, KAP_EINVAL, "expected integer argument as second arg in %.*s", KAP_STR_ARG(e->text));
+    if (e->args[1]->i <= 0)
+        return kap_fail(err, KAP_EINVAL, "second arg to %.*s must be greater than 0, got %lld", KAP_STR_ARG(e->text),
+                        (long long)e->args[1]->i);
+    if (e->args[2]->kind != QL_EXPR_INT)
+        return kap_fail(err, KAP_EINVAL, "expected integer argument as third arg in %.*s", KAP_STR_ARG(e->text));
+    return KAP_OK;
+}
+
+static enum kap_status check_call(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
+{
+    if (is_transformation(e->text))
+        return check_transformation(s, e, err);
+    if (takes_many(e))
+        return check_many(s, e, err);
+    if (is_call(e, "percentile") || is_call(e, "sample"))
+        return check_pick(s, e, err);
+    if (is_forecast(e->text))
+        return check_forecast(e, err);
+    KAP_TRY(check_mix(s, err));
+    return check_aggregate(e, true, err);
+}
+
+/* ---- time() among the dimensions: some calls need it, others must not have it ---- */
+
+static enum kap_status check_ungrouped(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
+{
+    if ((is_transformation(e->text) || is_forecast(e->text)) && e->args[0]->kind == QL_EXPR_CALL)
+        return kap_fail(err, KAP_EINVAL, "%.*s aggregate requires a GROUP BY interval", KAP_STR_ARG(e->text));
+    return KAP_OK;
+}
+
+static enum kap_status check_grouped(const struct ql_select *s, const struct ql_expr *e, struct kap_error *err)
+{
+    if (is_transformation(e->text) && e->args[0]->kind != QL_EXPR_CALL)
+        return kap_fail(err, KAP_EINVAL, "aggregate function required inside the call to %.*s", KAP_STR_ARG(e->text));
+    return KAP_OK;
+}
+
+static enum kap_status check_interval(const struct ql_select *s, bool grouped, struct kap_error *err)
+{
+    struct calls all = { 0 };
+    for (size_t i = 0; i < s->nfields; i++) {
+        count_calls(s->fields[i].expr, &all);
+        KAP_TRY(each_call(s->fields[i].expr, grouped ? check_grouped : check_ungrouped, s, err));
+    }
+    return grouped && all.n == 0 ? kap_fail(err, KAP_EINVAL, "GROUP BY requires at least one aggregate function")
+                                 : KAP_OK;
+}
+
+static bool has_time_condition(const struct ql_expr *e)
+{
+    if (!e || e->kind == QL_EXPR_PAREN)
+        return e && has_time_condition(e->right);
+    if (e->kind != QL_EXPR_BINARY)
+        return false;
+    if (e->op == QL_AND || e->op == QL_OR)
+        return has_time_condition(e->left) || has_time_condition(e->right);
+    return is_time(e->left);
+}
+
+enum kap_status ql_select_check(struct ql_select *s, struct kap_error *err)
+{
+    s->bad_mix = bad_mix(s);
+    KAP_TRY(check_fields(s, err));
+    KAP_TRY(check_dimensions(s, err));
+    KAP_TRY(check_distinct(s, err));
+    for (size_t i = 0; i < s->nfields; i++)
+        KAP_TRY(each_call(s->fields[i].expr, check_call, s, err));
+    if (!is_grouped(s))
+        return KAP_OK;
+    KAP_TRY(check_interval(s, true, err));
+    return has_time_condition(s->condition)
+               ? KAP_OK
+               : kap_fail(err, KAP_EINVAL, "aggregate functions with GROUP BY time require a WHERE time clause");
+}
+
+enum kap_status kap_influxql_check_interval(const struct kap_influxql *q, bool text_counts, struct kap_error *err)
+{
+    const bool grouped = kap_influxql_grouped_by_time(q);
+    if (text_counts && (grouped || is_grouped(q->select)))
+        return KAP_OK;
+    if (check_interval(q->select, grouped, err) == KAP_OK)
+        return KAP_OK;
+    return kap_wrap(err, "failed to parse InfluxQL query");
+}

@@ -1,0 +1,235 @@
+/* The text of a query, as InfluxDB's own parser prints it. */
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/number.h"
+#include "lang/influxql/ast.h"
+
+static void add_escaped(struct kap_buf *b, struct kap_str s, char quote)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] == '\n') {
+            kap_buf_adds(b, "\\n");
+            continue;
+        }
+        if (s.p[i] == '\\' || s.p[i] == quote)
+            kap_buf_addc(b, '\\');
+        kap_buf_addc(b, s.p[i]);
+    }
+}
+
+static bool needs_quotes(struct kap_str s)
+{
+    if (s.n == 0 || ql_keyword(s))
+        return true;
+    for (size_t i = 0; i < s.n; i++) {
+        const char c = s.p[i];
+        const bool letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
+        if (!letter && (i == 0 || c < '0' || c > '9'))
+            return true;
+    }
+    return false;
+}
+
+void ql_ident_print(struct kap_buf *b, struct kap_str s)
+{
+    const bool quotes = needs_quotes(s);
+    if (quotes)
+        kap_buf_addc(b, '"');
+    add_escaped(b, s, '"');
+    if (quotes)
+        kap_buf_addc(b, '"');
+}
+
+/* Three decimals at least, as the reference writes them; it cuts off the others. */
+static void add_number(struct kap_buf *b, double f)
+{
+    const size_t from = b->n;
+    kap_number_format(b, f, 'f', -1);
+    const char *point = memchr(b->p + from, '.', b->n - from);
+    size_t decimals = point ? (size_t)(b->p + b->n - point - 1) : 0;
+    if (!point)
+        kap_buf_addc(b, '.');
+    for (; decimals < 3; decimals++)
+        kap_buf_addc(b, '0');
+}
+
+static void add_regex(struct kap_buf *b, struct kap_str s)
+{
+    kap_buf_addc(b, '/');
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] == '/')
+            kap_buf_addc(b, '\\');
+        kap_buf_addc(b, s.p[i]);
+    }
+    kap_buf_addc(b, '/');
+}
+
+static void add_call(struct kap_buf *b, const struct ql_expr *e)
+{
+    if (kap_str_is(e->text, "distinct")) /* a keyword that may be called */
+        kap_buf_add(b, e->text);
+    else
+        ql_ident_print(b, e->text);
+    kap_buf_addc(b, '(');
+    for (size_t i = 0; i < e->nargs; i++) {
+        if (i > 0)
+            kap_buf_adds(b, ", ");
+        ql_expr_print(b, e->args[i]);
+    }
+    kap_buf_addc(b, ')');
+}
+
+void ql_expr_print(struct kap_buf *b, const struct ql_expr *e)
+{
+    switch (e->kind) {
+    case QL_EXPR_VAR: ql_ident_print(b, e->text); break;
+    case QL_EXPR_CALL: add_call(b, e); break;
+    case QL_EXPR_DISTINCT:
+        kap_buf_adds(b, "DISTINCT ");
+        ql_ident_print(b, e->text);
+        break;
+    case QL_EXPR_STRING:
+        kap_buf_addc(b, '\'');
+        add_escaped(b, e->text, '\'');
+        kap_buf_addc(b, '\'');
+        break;
+    case QL_EXPR_NUMBER: add_number(b, e->f); break;
+    case QL_EXPR_INT: kap_number_i64(b, e->i); break;
+    case QL_EXPR_UNSIGNED: kap_number_u64(b, e->u); break;
+    case QL_EXPR_BOOL: kap_buf_adds(b, e->b ? "true" : "false"); break;
+    case QL_EXPR_DURATION: kap_duration_format_influx(b, e->i); break;
+    case QL_EXPR_WILDCARD: kap_buf_addc(b, '*'); break;
+    case QL_EXPR_REGEX: add_regex(b, e->text); break;
+    case QL_EXPR_PAREN:
+        kap_buf_addc(b, '(');
+        ql_expr_print(b, e->right);
+        kap_buf_addc(b, ')');
+        break;
+    case QL_EXPR_BINARY:
+        ql_expr_print(b, e->left);
+        kap_buf_addf(b, " %s ", ql_op_text(e->op));
+        ql_expr_print(b, e->right);
+        break;
+    }
+    if (e->cast)
+        kap_buf_addf(b, "::%s", e->cast);
+}
+
+static void add_source(struct kap_buf *b, const struct ql_source *s)
+{
+    if (s->at.db.n > 0) {
+        ql_ident_print(b, s->at.db);
+        kap_buf_addc(b, '.');
+    }
+    if (s->at.rp.n > 0)
+        ql_ident_print(b, s->at.rp);
+    if (s->at.db.n > 0 || s->at.rp.n > 0)
+        kap_buf_addc(b, '.');
+    if (s->regex)
+        ql_expr_print(b, s->regex);
+    else if (s->same_name)
+        kap_buf_adds(b, ":MEASUREMENT");
+    else
+        ql_ident_print(b, s->name);
+}
+
+static void add_bounds(struct kap_buf *b, int64_t start_ns, int64_t stop_ns)
+{
+    kap_buf_adds(b, "time >= '");
+    kap_time_rfc3339nano(b, start_ns);
+    kap_buf_adds(b, "' AND time < '");
+    kap_time_rfc3339nano(b, stop_ns);
+    kap_buf_addc(b, '\'');
+}
+
+static void add_dim(struct kap_buf *b, const struct kap_influxql *q, const struct kap_influxql_dim *d, int64_t start_ns)
+{
+    switch (d->kind) {
+    case KAP_INFLUXQL_TAG: ql_ident_print(b, d->tag); break;
+    case KAP_INFLUXQL_STAR: kap_buf_addc(b, '*'); break;
+    case KAP_INFLUXQL_TIME:
+        kap_buf_adds(b, "time(");
+        kap_duration_format_influx(b, d->every_ns);
+        kap_buf_adds(b, ", ");
+        kap_duration_format_influx(b, q->align_group && d->every_ns > 0 ? start_ns % d->every_ns : d->offset_ns);
+        kap_buf_addc(b, ')');
+        break;
+    }
+}
+
+static void add_fill(struct kap_buf *b, const struct ql_select *s)
+{
+    switch (s->fill) {
+    case QL_FILL_NULL: break;
+    case QL_FILL_NONE: kap_buf_adds(b, " fill(none)"); break;
+    case QL_FILL_PREVIOUS: kap_buf_adds(b, " fill(previous)"); break;
+    case QL_FILL_LINEAR: kap_buf_adds(b, " fill(linear)"); break;
+    case QL_FILL_INT: kap_buf_addf(b, " fill(%lld)", (long long)s->fill_int); break;
+    case QL_FILL_FLOAT:
+        kap_buf_adds(b, " fill(");
+        kap_number_format(b, s->fill_float, 'g', -1);
+        kap_buf_addc(b, ')');
+        break;
+    }
+}
+
+static void add_fields(struct kap_buf *b, const struct ql_select *s)
+{
+    kap_buf_adds(b, "SELECT ");
+    for (size_t i = 0; i < s->nfields; i++) {
+        if (i > 0)
+            kap_buf_adds(b, ", ");
+        ql_expr_print(b, s->fields[i].expr);
+        if (s->fields[i].alias.n > 0) {
+            kap_buf_adds(b, " AS ");
+            ql_ident_print(b, s->fields[i].alias);
+        }
+    }
+    if (s->target) {
+        kap_buf_adds(b, " INTO ");
+        add_source(b, s->target);
+    }
+    kap_buf_adds(b, " FROM ");
+    for (size_t i = 0; i < s->nsources; i++) {
+        if (i > 0)
+            kap_buf_adds(b, ", ");
+        add_source(b, &s->sources[i]);
+    }
+}
+
+static void add_tail(struct kap_buf *b, const struct ql_select *s)
+{
+    add_fill(b, s);
+    if (s->ordered)
+        kap_buf_addf(b, " ORDER BY %s%s", s->order_by_name ? "time " : "", s->descending ? "DESC" : "ASC");
+    if (s->limit > 0)
+        kap_buf_addf(b, " LIMIT %lld", (long long)s->limit);
+    if (s->offset > 0)
+        kap_buf_addf(b, " OFFSET %lld", (long long)s->offset);
+    if (s->slimit > 0)
+        kap_buf_addf(b, " SLIMIT %lld", (long long)s->slimit);
+    if (s->soffset > 0)
+        kap_buf_addf(b, " SOFFSET %lld", (long long)s->soffset);
+    if (s->zone.n > 0) {
+        kap_buf_adds(b, " TZ('");
+        add_escaped(b, s->zone, '\'');
+        kap_buf_adds(b, "')");
+    }
+}
+
+void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, struct kap_buf *out)
+{
+    const struct ql_select *s = q->select;
+    add_fields(out, s);
+    kap_buf_adds(out, " WHERE ");
+    if (s->condition) {
+        ql_expr_print(out, s->condition);
+        kap_buf_adds(out, " AND ");
+    }
+    add_bounds(out, start_ns, stop_ns);
+    for (size_t i = 0; i < q->ndims; i++) {
+        kap_buf_adds(out, i == 0 ? " GROUP BY " : ", ");
+        add_dim(out, q, &q->dims[i], start_ns);
+    }
+    add_tail(out, s);
+}

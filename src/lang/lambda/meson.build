@@ -1,0 +1,14 @@
+sources += files(
+    'check.c',
+    'expr.c',
+    'functions.c',
+    'functions_str.c',
+    'lambda.c',
+    'linear.cc',
+    'operators.c',
+    'regex.c',
+    'regex_syntax.c',
+    'rows.c',
+    'specialise.c',
+    'types.c',
+)

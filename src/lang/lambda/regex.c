@@ -1,0 +1,339 @@
+#include "lang/lambda/regex.h"
+#include "base/mem.h"
+#include "lang/lambda/linear.h"
+#include "lang/lambda/regex_syntax.h"
+#include <pthread.h>
+#include <stdatomic.h>
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
+
+/* Steps of backtracking before an expression is left to RE2: some milliseconds, once. */
+#define MATCH_LIMIT 500000
+#define HEAP_LIMIT_KIB 16384
+#define JIT_STACK_BYTES (1024 * 1024)
+#define PATTERN_BYTES (256 * 1024)
+
+struct kap_regex {
+    _Atomic uint32_t refs;
+    pcre2_code *code;
+    _Atomic(struct kap_linear *) linear; /* made when backtracking took too long; used instead from then on */
+    struct kap_regex_names names;
+    size_t n;
+    char pattern[];
+};
+
+/* What each thread needs to match, made at its first match, freed as it ends. */
+struct matcher {
+    pcre2_match_context *context;
+    pcre2_jit_stack *stack;
+    pcre2_match_data *data;
+    uint32_t pairs;
+};
+
+static pthread_key_t matcher_key;
+static pthread_once_t matcher_once = PTHREAD_ONCE_INIT;
+static _Thread_local struct matcher *thread_matcher;
+
+static void matcher_free(void *arg)
+{
+    struct matcher *m = arg;
+    pcre2_match_data_free(m->data);
+    pcre2_match_context_free(m->context);
+    pcre2_jit_stack_free(m->stack);
+    kap_free(m);
+    thread_matcher = NULL;
+}
+
+static void make_key(void)
+{
+    pthread_key_create(&matcher_key, matcher_free);
+}
+
+static struct matcher *matcher_new(void)
+{
+    pthread_once(&matcher_once, make_key);
+    struct matcher *m = KAP_NEW(struct matcher);
+    m->context = pcre2_match_context_create(NULL);
+    m->stack = pcre2_jit_stack_create(32 * 1024, JIT_STACK_BYTES, NULL);
+    pcre2_set_match_limit(m->context, MATCH_LIMIT);
+    pcre2_set_heap_limit(m->context, HEAP_LIMIT_KIB);
+    pcre2_jit_stack_assign(m->context, NULL, m->stack);
+    pthread_setspecific(matcher_key, m);
+    thread_matcher = m;
+    return m;
+}
+
+static struct matcher *matcher(uint32_t pairs)
+{
+    struct matcher *m = thread_matcher ? thread_matcher : matcher_new();
+    if (m->pairs < pairs) {
+        pcre2_match_data_free(m->data);
+        m->data = pcre2_match_data_create(pairs, NULL);
+        m->pairs = pairs;
+    }
+    return m;
+}
+
+/* Classes and \b are ASCII, as Go's are (no PCRE2_UCP). */
+static pcre2_code *compile(struct kap_str translated, uint32_t options)
+{
+    int code;
+    PCRE2_SIZE offset;
+    return pcre2_compile((PCRE2_SPTR)translated.p, translated.n, PCRE2_UTF | PCRE2_DOLLAR_ENDONLY | options, &code,
+                         &offset, NULL);
+}
+
+static enum kap_status build(struct kap_str pattern, struct kap_regex *re, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf translated = { 0 };
+    KAP_TRY(kap_regex_translate(pattern, &translated, &re->names, err));
+    /* Bytes that are not UTF-8 match nothing. */
+    re->code = compile(kap_buf_str(&translated), PCRE2_MATCH_INVALID_UTF);
+    if (!re->code)
+        return kap_fail(err, KAP_EINVAL, "error parsing regexp: expression too large: `%.*s`", KAP_STR_ARG(pattern));
+    pcre2_jit_compile(re->code, PCRE2_JIT_COMPLETE); /* falls back to the interpreter where there is no JIT */
+    return KAP_OK;
+}
+
+enum kap_status kap_regex_new(struct kap_str pattern, struct kap_regex **ret, struct kap_error *err)
+{
+    if (pattern.n > PATTERN_BYTES)
+        return kap_fail(err, KAP_ELIMIT, "regular expression is longer than %d bytes", PATTERN_BYTES);
+    struct kap_regex *re = kap_calloc(1, sizeof *re + pattern.n + 1);
+    atomic_init(&re->refs, 1);
+    re->n = pattern.n;
+    if (pattern.n)
+        memcpy(re->pattern, pattern.p, pattern.n);
+    const enum kap_status status = build(kap_regex_pattern(re), re, err);
+    if (status != KAP_OK) {
+        kap_regex_unref(re);
+        return status;
+    }
+    *ret = re;
+    return KAP_OK;
+}
+
+/* Regexes are immutable but for their count. */
+static struct kap_regex *mutable(const struct kap_regex *re)
+{
+    union {
+        const struct kap_regex *c;
+        struct kap_regex *m;
+    } u = { .c = re };
+    return u.m;
+}
+
+struct kap_regex *kap_regex_ref(const struct kap_regex *re)
+{
+    struct kap_regex *m = mutable(re);
+    atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
+    return m;
+}
+
+void kap_regex_unref(const struct kap_regex *re)
+{
+    if (!re)
+        return;
+    struct kap_regex *m = mutable(re);
+    if (atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) != 1)
+        return;
+    pcre2_code_free(m->code);
+    kap_linear_free(m->linear);
+    kap_free(m->names.names);
+    kap_free(m);
+}
+
+struct kap_str kap_regex_pattern(const struct kap_regex *re)
+{
+    return kap_strn(re->pattern, re->n);
+}
+
+static enum kap_status limit_error(const struct kap_regex *re, struct kap_error *err)
+{
+    return kap_fail(err, KAP_ELIMIT, "regular expression `%.*s` takes too many steps to match", (int)re->n,
+                    re->pattern);
+}
+
+/* NULL: RE2 does not take the expression. */
+static const struct kap_linear *make_linear(struct kap_regex *re)
+{
+    struct kap_linear *present = re->linear;
+    if (present)
+        return present;
+    struct kap_linear *fresh = kap_linear_new(re->pattern, re->n);
+    if (atomic_compare_exchange_strong(&re->linear, &present, fresh))
+        return fresh;
+    kap_linear_free(fresh);
+    return present;
+}
+
+/* The first match from `from` on; *pairs: where it and its groups are, `npairs` of them at least. */
+static enum kap_status find(const struct kap_regex *re, struct matcher *m, struct kap_str s, size_t from, size_t npairs,
+                            bool *ret, size_t **pairs, struct kap_error *err)
+{
+    const struct kap_linear *linear = re->linear;
+    *pairs = pcre2_get_ovector_pointer(m->data);
+    if (!linear) {
+        const int rc = pcre2_match(re->code, (PCRE2_SPTR)s.p, s.n, from, 0, m->data, m->context);
+        *ret = rc >= 0;
+        if (rc >= 0 || rc == PCRE2_ERROR_NOMATCH)
+            return KAP_OK;
+        linear = make_linear(mutable(re));
+    }
+    if (!linear)
+        return limit_error(re, err);
+    *ret = kap_linear_match(linear, s.p, s.n, from, *pairs, npairs);
+    return KAP_OK;
+}
+
+/* Bytes before the first one that is not UTF-8, s.n: all are. */
+static size_t valid_bytes(struct kap_str s)
+{
+    for (size_t i = 0, width; i < s.n; i += width) {
+        uint64_t eight;
+        width = 8;
+        if (s.n - i >= sizeof eight) {
+            memcpy(&eight, s.p + i, sizeof eight);
+            if (!(eight & UINT64_C(0x8080808080808080)))
+                continue;
+        }
+        uint32_t rune;
+        width = (unsigned char)s.p[i] < 0x80 ? 1 : kap_utf8_decode(s.p + i, s.n - i, &rune);
+        if (width == 0)
+            return i;
+    }
+    return s.n;
+}
+
+/* Go takes a byte that is not UTF-8 for the character U+FFFD: such a text is copied with these in it. `at` gets the place
+ * in s for each byte of the copy and its end (NULL: not wanted). */
+static struct kap_str repaired(struct kap_str s, struct kap_buf *copy, size_t **at)
+{
+    if (valid_bytes(s) == s.n)
+        return s;
+    if (at)
+        *at = KAP_ARRAY(size_t, 3 * s.n + 1);
+    for (size_t i = 0, width; i < s.n; i += width) {
+        const size_t from = copy->n;
+        uint32_t rune;
+        width = kap_utf8_decode(s.p + i, s.n - i, &rune);
+        if (width)
+            kap_buf_addn(copy, s.p + i, width);
+        else
+            kap_buf_adds(copy, "\xef\xbf\xbd");
+        for (size_t k = from; at && k < copy->n; k++)
+            (*at)[k] = i + (width ? k - from : 0);
+        width += width == 0;
+    }
+    if (at)
+        (*at)[copy->n] = s.n;
+    return kap_buf_str(copy);
+}
+
+enum kap_status kap_regex_match(const struct kap_regex *re, struct kap_str text, bool *ret, struct kap_error *err)
+{
+    struct matcher *m = matcher(1);
+    KAP_AUTO_BUF struct kap_buf copy = { 0 };
+    const struct kap_str s = repaired(text.p ? text : KAP_STR(""), &copy, NULL);
+    size_t *pairs;
+    return find(re, m, s, 0, 0, ret, &pairs, err);
+}
+
+/* --- replacement --- */
+
+static bool name_char(char c)
+{
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
+}
+
+/* The name after a '$' at s: "name", "1" or "{name}"; returns the bytes it takes, 0: malformed. */
+static size_t reference_name(struct kap_str s, struct kap_str *name)
+{
+    const bool brace = s.n > 0 && s.p[0] == '{';
+    size_t i = brace;
+    while (i < s.n && name_char(s.p[i]))
+        i++;
+    *name = kap_strn(s.p + brace, i - brace);
+    if (name->n == 0 || (brace && (i == s.n || s.p[i] != '}')))
+        return 0;
+    return i + brace;
+}
+
+/* The group that a name means, of several with that name the first that matched; SIZE_MAX: none. */
+static size_t group_index(const struct kap_regex *re, struct kap_str name, const PCRE2_SIZE *pairs, size_t npairs)
+{
+    size_t index = 0;
+    bool number = true;
+    for (size_t i = 0; i < name.n && number; i++) {
+        number = name.p[i] >= '0' && name.p[i] <= '9' && index < 100000000;
+        index = index * 10 + (size_t)(name.p[i] - '0');
+    }
+    if (number && (name.p[0] != '0' || name.n == 1))
+        return index;
+    for (size_t i = 1; i <= re->names.ngroups && i < npairs; i++)
+        if (kap_str_eq(re->names.names[i - 1], name) && pairs[2 * i] != PCRE2_UNSET)
+            return i;
+    return SIZE_MAX;
+}
+
+static void expand(const struct kap_regex *re, struct kap_str s, struct kap_str with, const PCRE2_SIZE *pairs,
+                   size_t npairs, struct kap_buf *out)
+{
+    while (with.n) {
+        const char *dollar = memchr(with.p, '$', with.n);
+        const size_t before = dollar ? (size_t)(dollar - with.p) : with.n;
+        kap_buf_addn(out, with.p, before);
+        if (!dollar)
+            return;
+        with = kap_strn(dollar + 1, with.n - before - 1);
+        if (with.n && with.p[0] == '$') {
+            kap_buf_addc(out, '$');
+            with = kap_strn(with.p + 1, with.n - 1);
+            continue;
+        }
+        struct kap_str name;
+        const size_t used = reference_name(with, &name);
+        if (used == 0) {
+            kap_buf_addc(out, '$');
+            continue;
+        }
+        const size_t g = group_index(re, name, pairs, npairs);
+        if (g < npairs && pairs[2 * g] != PCRE2_UNSET)
+            kap_buf_addn(out, s.p + pairs[2 * g], pairs[2 * g + 1] - pairs[2 * g]);
+        with = kap_strn(with.p + used, with.n - used);
+    }
+}
+
+enum kap_status kap_regex_replace(const struct kap_regex *re, struct kap_str text, struct kap_str with,
+                                  struct kap_buf *out, struct kap_error *err)
+{
+    struct matcher *m = matcher((uint32_t)re->names.ngroups + 1);
+    KAP_AUTO_BUF struct kap_buf copy = { 0 };
+    KAP_AUTO_FREE size_t *at = NULL;
+    if (!text.p)
+        text = KAP_STR("");
+    const struct kap_str s = repaired(text, &copy, &at);
+    size_t copied = 0; /* of the text */
+    const size_t npairs = re->names.ngroups + 1;
+    for (size_t pos = 0; pos <= s.n;) {
+        bool found;
+        size_t *pairs;
+        KAP_TRY(find(re, m, s, pos, npairs, &found, &pairs, err));
+        if (!found)
+            break;
+        const size_t end = pairs[1];
+        for (size_t i = 0; at && i < 2 * npairs; i++)
+            if (pairs[i] != PCRE2_UNSET)
+                pairs[i] = at[pairs[i]];
+        kap_buf_addn(out, text.p + copied, pairs[0] - copied);
+        /* An empty match right behind another match is not replaced. */
+        if (pairs[1] > copied || pairs[0] == 0)
+            expand(re, text, with, pairs, npairs, out);
+        copied = pairs[1];
+        uint32_t rune;
+        const size_t width = kap_utf8_decode(s.p + pos, s.n - pos, &rune);
+        pos = KAP_MAX(pos + KAP_MAX(width, 1), end);
+    }
+    kap_buf_addn(out, text.p + copied, text.n - copied);
+    return KAP_OK;
+}

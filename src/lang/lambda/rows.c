@@ -1,0 +1,277 @@
+/* Expressions over points in columns (base/data/rows.h): operator by operator where each has a form for columns, else point by point
+ * with values from the columns. What fails for a point is left to kap_lambda_eval(), which says why. */
+#include "lang/lambda/internal.h"
+
+#include "base/mem.h"
+
+#include <math.h>
+
+enum { REFS_MAX = 16 };
+#define COLUMN_BYTES (KAP_ROWS_MAX * sizeof(union kap_cell))
+
+/* --- what is known of the code --- */
+
+/* Integers cannot be divided by 0. */
+static bool rule_may_fail(const struct kap_rule *rule)
+{
+    if (rule->op == KAP_OP_MOD || rule->op == KAP_OP_MATCH || rule->op == KAP_OP_NOT_MATCH)
+        return true;
+    return rule->op == KAP_OP_DIV && rule->left != KAP_FLOAT && rule->right != KAP_FLOAT;
+}
+
+/* `sometimes`: it is only evaluated for some points. */
+static void look(const struct kap_code *c, bool sometimes, struct kap_spec *spec)
+{
+    spec->ncodes++;
+    if (c->slot >= 0) {
+        spec->over_columns &= c->type != KAP_MISSING && c->type != KAP_REGEX;
+        return;
+    }
+    const struct kap_lambda_fn *fn = c->node->fn;
+    if (c->error) {
+        spec->over_columns = false;
+        spec->may_fail = true;
+    } else if (c->rule) {
+        spec->over_columns &= c->rule->rows != NULL;
+        spec->may_fail |= rule_may_fail(c->rule);
+    } else if (!c->left && !(fn && (fn->math || fn->math2 || fn->flags & KAP_FN_CHOICE))) {
+        spec->nstateful++;
+        spec->over_columns &= fn && fn->step && !sometimes && spec->nstateful == 1; /* of several each moves it on */
+        spec->may_fail |= !fn || !(fn->flags & KAP_FN_SURE);
+    }
+    if (c->left)
+        look(c->left, sometimes, spec);
+    if (c->right)
+        look(c->right, sometimes || kap_op_is_logical(c->rule->op), spec);
+    for (size_t i = 0; i < c->nargs; i++)
+        look(c->args[i], sometimes, spec);
+}
+
+void kap_spec_look(struct kap_spec *spec)
+{
+    spec->over_columns = true;
+    spec->may_fail = false;
+    spec->ncodes = spec->nstateful = 0;
+    if (spec->root)
+        look(spec->root, false, spec);
+}
+
+/* --- operator by operator --- */
+
+struct over {
+    const struct kap_lambda *l;
+    const struct kap_rows *r;
+    struct kap_lambda_state *const *states;
+    uint32_t n; /* points before the first that it fails for */
+};
+
+static const union kap_cell *evaluate(struct over *x, const struct kap_code *c);
+
+static const union kap_cell *fill(const struct kap_rows *r, const struct kap_value *v)
+{
+    union kap_cell *ret = kap_rows_column(r);
+    union kap_cell one = { .i = v->type == KAP_BOOL ? v->b : v->i };
+    if (v->type == KAP_STRING)
+        one.s = &v->s;
+    for (uint32_t i = 0; ret && i < KAP_ROWS_MAX; i++) /* a number that is known costs less than the true one */
+        ret[i].i = one.i;
+    return ret;
+}
+
+/* A tag, which all points have at the same place, or the time. */
+static const union kap_cell *other_ref(const struct kap_rows *r, const struct kap_ref *ref)
+{
+    const struct kap_row_points *p = r->points;
+    union kap_cell *ret = kap_rows_column(r);
+    uint32_t at = 0;
+    while (!ref->time && p->tags[0]->v[at].key != ref->name)
+        at++;
+    for (uint32_t i = 0; ret && i < p->n; i++) {
+        if (ref->time)
+            ret[i].i = p->time_ns[i];
+        else
+            ret[i].s = &p->tags[i]->v[at].val;
+    }
+    return ret;
+}
+
+static const union kap_cell *leaf(const struct kap_lambda *l, const struct kap_rows *r, size_t slot)
+{
+    if (slot >= l->nrefs)
+        return fill(r, &l->values[slot]);
+    const int field = l->refs[slot].time ? -1 : kap_rows_find(r, l->refs[slot].name);
+    return field >= 0 ? kap_rows_cells(r, (uint32_t)field) : other_ref(r, &l->refs[slot]);
+}
+
+static void math(struct over *x, double (*fn)(double), const union kap_cell *a, union kap_cell *ret)
+{
+    if (fn == fabs) {
+        for (uint32_t i = 0; i < x->r->points->n; i++)
+            ret[i].f = fabs(a[i].f);
+        return;
+    }
+    for (uint32_t k = 0; k < x->n; k++) {
+        const uint8_t i = x->r->at[k];
+        ret[i].f = fn == sqrt ? sqrt(a[i].f) : fn(a[i].f);
+    }
+}
+
+static bool call(struct over *x, const struct kap_code *c, union kap_cell *ret)
+{
+    const union kap_cell *args[3] = { NULL };
+    for (size_t i = 0; i < c->nargs && i < KAP_COUNT(args); i++)
+        if (!(args[i] = evaluate(x, c->args[i])))
+            return false;
+    if (c->node->fn->flags & KAP_FN_CHOICE) {
+        for (uint32_t i = 0; i < x->r->points->n; i++)
+            ret[i] = args[0][i].i ? args[1][i] : args[2][i];
+        return true;
+    }
+    if (x->r->n < x->r->points->n)
+        memset(ret, 0, COLUMN_BYTES); /* others compute with all places, where odd numbers would take them long */
+    if (c->math) {
+        math(x, c->math, args[0], ret);
+        return true;
+    }
+    const struct kap_lambda_fn *fn = c->node->fn;
+    for (uint32_t k = 0; k < x->n; k++) {
+        const uint8_t i = x->r->at[k];
+        if (fn->step)
+            ret[i] = fn->step(x->states[k], args[0] ? args[0][i] : (union kap_cell){ .i = 0 });
+        else
+            ret[i].f = c->math2(args[0][i].f, args[1][i].f);
+    }
+    return true;
+}
+
+static void unary(const struct over *x, const struct kap_code *c, const union kap_cell *a, union kap_cell *ret)
+{
+    for (uint32_t i = 0; i < x->r->points->n; i++) {
+        if (c->type == KAP_FLOAT)
+            ret[i].f = -1 * a[i].f;
+        else
+            ret[i].i = c->type == KAP_BOOL ? !a[i].i : (int64_t)(0 - (uint64_t)a[i].i);
+    }
+}
+
+/* The column of what the code gives. There is room for all of them: kap_lambda_rows_type() has looked. */
+static const union kap_cell *evaluate(struct over *x, const struct kap_code *c)
+{
+    if (c->slot >= 0)
+        return leaf(x->l, x->r, (size_t)c->slot);
+    union kap_cell *ret = kap_rows_column(x->r);
+    if (!ret)
+        return NULL;
+    if (!c->left)
+        return call(x, c, ret) ? ret : NULL;
+    const union kap_cell *a = evaluate(x, c->left), *b = c->right ? evaluate(x, c->right) : NULL;
+    if (!a || (c->right && !b))
+        return NULL;
+    if (b)
+        x->n = c->rule->rows(x->r, x->n, a, b, ret);
+    else
+        unary(x, c, a, ret);
+    return ret;
+}
+
+/* --- point by point --- */
+
+static union kap_cell result(const struct kap_spec *spec, struct kap_run *run)
+{
+    const struct kap_value v = kap_code_value(spec->root, run);
+    if (v.type != KAP_STRING)
+        return (union kap_cell){ .i = v.type == KAP_BOOL ? v.b : v.i };
+    struct kap_str *s = KAP_ARENA_NEW(run->env->scratch, struct kap_str);
+    *s = v.s;
+    return (union kap_cell){ .s = s };
+}
+
+static const union kap_cell *point_by_point(struct over *x, const struct kap_lambda_env *env)
+{
+    static const struct kap_value no_text = { .type = KAP_STRING, .s = { "", 0 } }, zero = { .type = KAP_INT };
+    const struct kap_lambda *l = x->l;
+    const union kap_cell *refs[REFS_MAX];
+    union kap_cell *ret = (union kap_cell *)(uintptr_t)fill(x->r, l->spec->type == KAP_STRING ? &no_text : &zero);
+    for (size_t i = 0; i < l->nrefs; i++)
+        refs[i] = l->values[i].type == KAP_MISSING ? NULL : leaf(l, x->r, i);
+    struct kap_error err;
+    struct kap_run run = { .values = l->at, .env = env, .err = &err };
+    for (uint32_t k = 0; k < x->n; k++) {
+        const uint8_t at = x->r->at[k];
+        for (size_t i = 0; i < l->nrefs; i++)
+            if (refs[i])
+                l->values[i] = kap_cell_value(l->values[i].type, refs[i][at]);
+        run.state = x->states ? x->states[k] : NULL;
+        const union kap_cell cell = result(l->spec, &run);
+        if (run.status != KAP_OK) {
+            x->n = k;
+            break;
+        }
+        ret[at] = cell;
+    }
+    return ret;
+}
+
+/* --- for nodes --- */
+
+/* What the references are, for kap_lambda_change_spec(). False: one is a field and a tag, or its values have several types. */
+static bool set_types(struct kap_lambda *l, const struct kap_rows *r)
+{
+    for (size_t i = 0; i < l->nrefs; i++) {
+        const struct kap_ref *ref = &l->refs[i];
+        const int field = ref->time ? -1 : kap_rows_find(r, ref->name);
+        const bool tag = !ref->time && kap_rows_has_tag(r, ref->name);
+        l->values[i].type = ref->time ? KAP_TIME : tag ? KAP_STRING : KAP_MISSING;
+        l->at[i] = &l->values[i];
+        if (field < 0)
+            continue;
+        const struct kap_rows_field *f = &r->fields[field];
+        if (tag || f->type == KAP_MISSING || (f->source != KAP_ROWS_LATER && !kap_rows_cells(r, (uint32_t)field)))
+            return false;
+        l->values[i].type = f->type;
+    }
+    return true;
+}
+
+bool kap_lambda_rows_type(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_rows *ret)
+{
+    if (l->nrefs > REFS_MAX || !set_types(l, r))
+        return false;
+    kap_lambda_change_spec(l);
+    const struct kap_spec *spec = l->spec;
+    size_t columns = spec->ncodes + l->nrefs + 1;
+    for (uint32_t i = 0; i < r->nfields; i++)
+        columns += !r->fields[i].v && r->fields[i].source == KAP_ROWS_LATER;
+    if (!spec->root || spec->type == KAP_MISSING || spec->type == KAP_TIME || spec->type == KAP_REGEX ||
+        columns * COLUMN_BYTES > sizeof r->points->room->bytes - r->points->room->used)
+        return false;
+    *ret = (struct kap_lambda_rows){ spec->type, spec->may_fail };
+    return true;
+}
+
+/* Only the result stays. */
+static const union kap_cell *give_back(struct kap_rows_room *room, size_t used, const union kap_cell *v)
+{
+    char *at = room->bytes + used;
+    if ((const char *)v < at || (const char *)v >= room->bytes + room->used) {
+        room->used = used;
+        return v;
+    }
+    if ((const char *)v != at)
+        memmove(at, v, COLUMN_BYTES);
+    room->used = used + COLUMN_BYTES;
+    return (const union kap_cell *)(const void *)at;
+}
+
+uint32_t kap_lambda_rows_eval(struct kap_lambda *l, const struct kap_rows *r, struct kap_lambda_state *const *states,
+                              const struct kap_lambda_env *env, const union kap_cell **ret)
+{
+    struct kap_rows_room *room = r->points->room;
+    const size_t used = room->used;
+    struct over x = { l, r, states, r->n };
+    const union kap_cell *v = l->spec->over_columns ? evaluate(&x, l->spec->root) : point_by_point(&x, env);
+    if (!v)
+        return 0;
+    *ret = give_back(room, used, v);
+    return x.n;
+}

@@ -1,0 +1,5 @@
+subdir('influxql')
+subdir('lambda')
+subdir('pipeline')
+subdir('template')
+subdir('tick')

@@ -1,0 +1,336 @@
+#include "lang/pipeline/bind.h"
+
+#include "lang/pipeline/handler.h"
+#include "lang/pipeline/property.h"
+#include "base/buf.h"
+#include "base/mem.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#define HINT_BYTES 256
+#define HINT_NAMES 256
+
+/* ---- finding what a call means ---- */
+
+static bool callable(const struct kap_graph_node *on, const struct kap_node_type *t)
+{
+    if (!t->name)
+        return false;
+    const bool source = on == on->graph->nodes[0];
+    switch (t->below) {
+    case KAP_BELOW_ANY: return true;
+    case KAP_BELOW_SOURCE: return source ? t->wants == on->edge : t->repeatable && t == on->type;
+    case KAP_BELOW_CHAIN: return !source && !on->type->no_children && t->wants != KAP_EDGE_NONE;
+    }
+    return false;
+}
+
+static const struct kap_node_type *find_chain(const struct kap_graph_node *on, struct kap_str name)
+{
+    for (const struct kap_node_type *const *t = on->graph->registry->nodes; *t; t++) {
+        if ((*t)->name && kap_bind_name_is(name, (*t)->name) && callable(on, *t))
+            return *t;
+    }
+    return NULL;
+}
+
+static const struct kap_handler_type *find_handler(const struct kap_graph_node *on, struct kap_str name)
+{
+    if (!on->type->has_handlers || !on->graph->registry->handlers)
+        return NULL;
+    for (const struct kap_handler_type *const *h = on->graph->registry->handlers; *h; h++) {
+        if ((*h)->method && kap_bind_name_is(name, (*h)->method))
+            return *h;
+    }
+    return NULL;
+}
+
+static const struct kap_node_type *find_udf(const struct kap_graph_node *on, struct kap_str name)
+{
+    const struct kap_registry *r = on->graph->registry;
+    return r->udf ? r->udf(r->ctx, name) : NULL;
+}
+
+static const struct kap_handler_type *current_handler(struct kap_bind_target on)
+{
+    return on.handler >= 0 ? on.node->handlers[on.handler].type : NULL;
+}
+
+static bool has_property(struct kap_bind_target on, struct kap_str name)
+{
+    const struct kap_handler_type *h = current_handler(on);
+    return kap_bind_name_is(name, "quiet") || (h && kap_bind_find(h->props, name)) ||
+           kap_bind_find(on.node->type->props, name) || find_handler(on.node, name);
+}
+
+static void add_shown(struct kap_buf *b, struct kap_bind_target on)
+{
+    const struct kap_handler_type *h = current_handler(on);
+    if (!h) {
+        kap_graph_shown(b, on.node->type);
+        kap_buf_adds(b, on.handler == KAP_BIND_DATA ? "Data" : "");
+    } else if (h->shown) {
+        kap_buf_addf(b, "*pipeline.%s", h->shown);
+    } else {
+        kap_buf_addf(b, "*pipeline.%c%sHandler", toupper((unsigned char)h->method[0]), h->method + 1);
+    }
+}
+
+/* ---- messages ---- */
+
+static enum kap_status at_place(const struct kap_bind_call *call, enum kap_status st, struct kap_error *err)
+{
+    if (call->line > 0)
+        (void)kap_wrap(err, "line %d char %d", call->line, call->character);
+    return st;
+}
+
+/* A call that did not like its arguments. */
+static enum kap_status call_failed(struct kap_bind_target on, const struct kap_bind_call *call, enum kap_status st,
+                                   struct kap_error *err)
+{
+    for (size_t i = 0; i < call->nargs; i++) {
+        if (call->args[i].kind != KAP_ARG_FIELD)
+            continue;
+        (void)kap_fail(err, st,
+                       "cannot assign *ast.ReferenceNode to type string, "
+                       "did you use double quotes instead of single quotes?");
+        return at_place(call, st, err);
+    }
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    add_shown(&shown, on);
+    (void)kap_wrap(err, "error calling func \"%.*s\" on obj %s", KAP_STR_ARG(call->name), shown.p);
+    return at_place(call, st, err);
+}
+
+static size_t gather(struct kap_bind_target on, enum kap_op op, const char **names)
+{
+    size_t n = 0;
+    if (op == KAP_OP_PIPE) {
+        for (const struct kap_node_type *const *t = on.node->graph->registry->nodes; *t && n < HINT_NAMES; t++) {
+            if (callable(on.node, *t))
+                names[n++] = (*t)->name;
+        }
+        return n;
+    }
+    const struct kap_handler_type *h = current_handler(on);
+    for (const struct kap_prop *p = h ? h->props : NULL; p && p->kind != KAP_PROP_END && n < HINT_NAMES; p++) {
+        if (p->name)
+            names[n++] = p->name;
+    }
+    for (const struct kap_prop *p = on.node->type->props; p && p->kind != KAP_PROP_END && n < HINT_NAMES; p++) {
+        if (p->name)
+            names[n++] = p->name;
+    }
+    const struct kap_handler_type *const *all = on.node->graph->registry->handlers;
+    for (; on.node->type->has_handlers && all && *all && n < HINT_NAMES; all++) {
+        if ((*all)->method)
+            names[n++] = (*all)->method;
+    }
+    return n;
+}
+
+static void suggest(struct kap_bind_target on, const struct kap_bind_call *call, char *hint)
+{
+    if (!hint)
+        return;
+    if (call->op == KAP_OP_AT) {
+        (void)snprintf(hint, HINT_BYTES, "there is no [udf.functions.%.*s] in the configuration",
+                       KAP_STR_ARG(call->name));
+        return;
+    }
+    const char *names[HINT_NAMES];
+    KAP_AUTO_FREE char *name = kap_strndup(call->name.p, call->name.n);
+    const enum kap_op ops[] = { call->op == KAP_OP_DOT ? KAP_OP_DOT : KAP_OP_PIPE,
+                                call->op == KAP_OP_DOT ? KAP_OP_PIPE : KAP_OP_DOT };
+    for (size_t i = 0; i < KAP_COUNT(ops); i++) {
+        const size_t n = gather(on, ops[i], names);
+        const int k = kap_closest(name, names, n);
+        if (k >= 0) {
+            (void)snprintf(hint, HINT_BYTES, "did you mean %s%s(..)?", kap_op_text(ops[i]), names[k]);
+            return;
+        }
+    }
+    if (on.node->type->no_children)
+        (void)snprintf(hint, HINT_BYTES, "%s is the end of a chain", on.node->name);
+}
+
+static enum kap_status not_found(struct kap_bind_target on, const struct kap_bind_call *call, char *hint,
+                                 struct kap_error *err)
+{
+    const struct kap_str name = call->name;
+    const struct kap_node_type *function = find_udf(on.node, name);
+    const bool udf = function && !function->any_options; /* not where any name may be one: see kap_udf_unknown() */
+    const bool chain = find_chain(on.node, name), property = has_property(on, name);
+    const char *kind = call->op == KAP_OP_PIPE  ? "chaining method"
+                       : call->op == KAP_OP_DOT ? "property method"
+                                                : "dynamic method";
+    const char *other = NULL;
+    char op = 0;
+    if (call->op != KAP_OP_DOT && property)
+        other = "property", op = '.';
+    else if (call->op != KAP_OP_PIPE && chain)
+        other = "chaining method", op = '|';
+    else if (call->op != KAP_OP_AT && udf)
+        other = "dynamic method", op = '@';
+
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    add_shown(&shown, on);
+    if (other) {
+        (void)kap_fail(err, KAP_EINVAL,
+                       "no %s \"%.*s\" on %s, but %s does exist. Use '%c' operator instead: "
+                       "'node%c%.*s(..)'.",
+                       kind, KAP_STR_ARG(name), shown.p, other, op, op, KAP_STR_ARG(name));
+    } else {
+        (void)kap_fail(err, KAP_EINVAL, "no method or property \"%.*s\" on %s", KAP_STR_ARG(name), shown.p);
+        suggest(on, call, hint);
+    }
+    return at_place(call, KAP_EINVAL, err);
+}
+
+/* ---- calling ---- */
+
+/* More arguments than "(field string, unit duration)" names. */
+static enum kap_status check_most(const char *signature, size_t nargs, struct kap_error *err)
+{
+    size_t most = strcmp(signature, "()") != 0;
+    for (const char *c = strchr(signature, ','); c; c = strchr(c + 1, ','))
+        most++;
+    if (nargs <= most || strstr(signature, "..."))
+        return KAP_OK;
+    return kap_fail(err, KAP_EINVAL, "too many arguments%s", most ? "" : ", it takes none");
+}
+
+/* Those of a UDF's options are values. */
+static const struct kap_arg *copy_values(struct kap_arena *arena, const struct kap_arg *args, size_t nargs)
+{
+    struct kap_arg *copy = KAP_ARENA_ARRAY(arena, struct kap_arg, nargs);
+    for (size_t i = 0; i < nargs; i++) {
+        copy[i] = (struct kap_arg){ .kind = args[i].kind, .value = args[i].value };
+        if (args[i].value.type == KAP_STRING)
+            copy[i].value.s = kap_arena_str(arena, args[i].value.s);
+    }
+    return copy;
+}
+
+/* Records arguments that only the call has, see struct kap_graph_call. Secrets are not recorded. */
+static void record(struct kap_bind_target on, const struct kap_prop *p, const struct kap_bind_call *call)
+{
+    if (p ? !kap_prop_is_call(p) || p->secret : call->nargs == 0)
+        return;
+    const struct kap_graph *g = on.node->graph;
+    const bool stays = p && p->kind == KAP_PROP_VALUES;
+    struct kap_graph_call *kept = KAP_ARENA_NEW(stays ? g->arena : g->draft, struct kap_graph_call);
+    *kept = (struct kap_graph_call){ .handler = on.handler, .prop = p, .args = call->args, .nargs = call->nargs };
+    if (stays)
+        kept->args = copy_values(g->arena, call->args, call->nargs);
+    *on.node->calls_end = kept;
+    on.node->calls_end = &kept->next;
+}
+
+static enum kap_status call_chain(struct kap_bind_target on, const struct kap_node_type *type,
+                                  const struct kap_bind_call *call, struct kap_bind_target *ret, struct kap_error *err)
+{
+    struct kap_graph *g = on.node->graph;
+    struct kap_graph_node *n = NULL;
+    enum kap_status st;
+    if (type->expand) {
+        st = type->expand(on.node, call->args, call->nargs, &n, err);
+    } else {
+        st = kap_graph_add(g, on.node, type, &n, err);
+        if (st == KAP_OK && type->args)
+            st = type->args(n->config, n, g->arena, call->args, call->nargs, err);
+        else if (st == KAP_OK && call->nargs > 0)
+            st = kap_fail(err, KAP_EINVAL, "too many arguments, it takes none");
+    }
+    if (st != KAP_OK)
+        return call_failed(on, call, st, err);
+    *ret = (struct kap_bind_target){ n, -1 };
+    n->line = call->line;
+    n->character = call->character;
+    if (!type->expand)
+        record(*ret, NULL, call);
+    return KAP_OK;
+}
+
+static enum kap_status call_property(struct kap_bind_target on, void *config, const struct kap_prop *p,
+                                     const struct kap_bind_call *call, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    add_shown(&shown, on);
+    enum kap_status st = kap_property_check_count(p, shown.p, call->nargs, err);
+    if (st != KAP_OK)
+        return at_place(call, st, err);
+    st = kap_property_assign(config, on.node->graph->arena, p, call->args, call->nargs, err);
+    if (st != KAP_OK && p->kind == KAP_PROP_VALUES) /* an option of a UDF says it all */
+        return at_place(call, st, err);
+    if (st != KAP_OK)
+        return call_failed(on, call, st, err);
+    record(on, p, call);
+    return KAP_OK;
+}
+
+static enum kap_status call_handler(struct kap_bind_target on, const struct kap_handler_type *type,
+                                    const struct kap_bind_call *call, struct kap_bind_target *ret,
+                                    struct kap_error *err)
+{
+    const struct kap_graph_handler *h = kap_graph_add_handler(on.node, type);
+    enum kap_status st = check_most(type->signature, call->nargs, err);
+    if (st == KAP_OK && type->args)
+        st = type->args(h->options, on.node->graph->arena, call->args, call->nargs, err);
+    if (st != KAP_OK)
+        return call_failed((struct kap_bind_target){ on.node, -1 }, call, st, err);
+    *ret = (struct kap_bind_target){ on.node, (int)on.node->nhandlers - 1 };
+    record(*ret, NULL, call);
+    return KAP_OK;
+}
+
+static enum kap_status call_dot(struct kap_bind_target on, const struct kap_bind_call *call,
+                                struct kap_bind_target *ret, char *hint, struct kap_error *err)
+{
+    const struct kap_handler_type *h = current_handler(on);
+    const struct kap_prop *p = h ? kap_bind_find(h->props, call->name) : NULL;
+    void *config = p ? on.node->handlers[on.handler].options : on.node->config;
+    if (!p)
+        p = kap_bind_find(on.node->type->props, call->name);
+    if (p) {
+        const bool own = config == on.node->config;
+        const struct kap_bind_target owner = { on.node, own && on.handler >= 0 ? -1 : on.handler };
+        KAP_TRY(call_property(owner, config, p, call, err));
+        *ret = on;
+        if (own && on.node->type->has_handlers && (p->kind == KAP_PROP_FLAG || p->kind == KAP_PROP_CALL))
+            ret->handler = KAP_BIND_DATA;
+        return KAP_OK;
+    }
+    const struct kap_handler_type *type = find_handler(on.node, call->name);
+    if (type)
+        return call_handler(on, type, call, ret, err);
+    if (kap_bind_name_is(call->name, "quiet")) {
+        if (call->nargs > 0)
+            return call_failed(on, call, kap_fail(err, KAP_EINVAL, "too many arguments, it takes none"), err);
+        on.node->quiet = true;
+        *ret = on;
+        return KAP_OK;
+    }
+    if (on.node->type->any_options) {
+        *ret = on;
+        return KAP_OK;
+    }
+    return not_found(on, call, hint, err);
+}
+
+enum kap_status kap_bind_call(struct kap_bind_target on, const struct kap_bind_call *call, struct kap_bind_target *ret,
+                              char *hint, struct kap_error *err)
+{
+    struct kap_error scratch;
+    if (!err)
+        err = &scratch;
+    if (hint)
+        hint[0] = 0;
+    if (call->op == KAP_OP_DOT)
+        return call_dot(on, call, ret, hint, err);
+    const struct kap_node_type *type = call->op == KAP_OP_PIPE ? find_chain(on.node, call->name)
+                                                               : find_udf(on.node, call->name);
+    return type ? call_chain(on, type, call, ret, err) : not_found(on, call, hint, err);
+}

@@ -1,0 +1,224 @@
+#include "lang/pipeline/json.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "lang/lambda/regex.h"
+#include "lang/pipeline/bind.h"
+#include "lang/pipeline/handler.h"
+
+static void json_lambda(struct kap_json *j, const struct kap_expr *e)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_expr_format(&text, e);
+    kap_json_str(j, kap_buf_str(&text));
+}
+
+static void json_strings(struct kap_json *j, const struct kap_strings *s)
+{
+    kap_json_array(j);
+    for (size_t i = 0; i < s->n; i++)
+        kap_json_str(j, s->v[i]);
+    kap_json_array_end(j);
+}
+
+static void json_args(struct kap_json *j, const struct kap_arg *args, size_t nargs);
+
+static void json_value(struct kap_json *j, const struct kap_value *v)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    switch (v->type) {
+    case KAP_FLOAT: kap_json_f64(j, v->f); return;
+    case KAP_INT: kap_json_i64(j, v->i); return;
+    case KAP_BOOL: kap_json_bool(j, v->b); return;
+    case KAP_STRING: kap_json_str(j, v->s); return;
+    case KAP_TIME: kap_json_time(j, v->i); return;
+    case KAP_REGEX: kap_json_str(j, kap_regex_pattern(v->re)); return;
+    case KAP_DURATION:
+        kap_duration_format_influx(&text, v->i);
+        kap_json_str(j, kap_buf_str(&text));
+        return;
+    case KAP_MISSING: break;
+    }
+    kap_json_null(j);
+}
+
+static void json_arg(struct kap_json *j, const struct kap_arg *a)
+{
+    switch (a->kind) {
+    case KAP_ARG_LAMBDA: json_lambda(j, a->lambda); return;
+    case KAP_ARG_NODE: kap_json_cstr(j, a->node->name); return;
+    case KAP_ARG_STAR: kap_json_cstr(j, "*"); return;
+    case KAP_ARG_LIST: json_args(j, a->list, a->nlist); return;
+    case KAP_ARG_VALUE:
+    case KAP_ARG_FIELD: json_value(j, &a->value); return;
+    case KAP_ARG_TIME:
+        kap_json_array(j);
+        json_value(j, &a->value);
+        json_value(j, &(struct kap_value){ .type = KAP_DURATION, .i = a->offset_ns });
+        kap_json_array_end(j);
+        return;
+    }
+}
+
+static void json_args(struct kap_json *j, const struct kap_arg *args, size_t nargs)
+{
+    kap_json_array(j);
+    for (size_t i = 0; i < nargs; i++)
+        json_arg(j, &args[i]);
+    kap_json_array_end(j);
+}
+
+/* `handler`: its index; -1: the node itself, KAP_BIND_DATA: the same with what was said after a property that is no plain one. */
+static bool is_on(const struct kap_graph_call *c, int handler)
+{
+    return c->handler == handler || (handler == KAP_BIND_DATA && c->handler < 0);
+}
+
+/* All calls of a property; nothing when there were none. */
+static void json_calls(struct kap_json *j, const struct kap_prop *p, const struct kap_graph_call *calls, int handler)
+{
+    bool any = false;
+    for (const struct kap_graph_call *c = calls; c; c = c->next) {
+        if (c->prop != p || !is_on(c, handler))
+            continue;
+        if (!any) {
+            kap_json_key(j, p->name);
+            kap_json_array(j);
+        }
+        any = true;
+        json_args(j, c->args, c->nargs);
+    }
+    if (any)
+        kap_json_array_end(j);
+}
+
+static void json_member(struct kap_json *j, const struct kap_prop *p, const void *config)
+{
+    const void *m = (const char *)config + p->offset;
+    if (p->kind == KAP_PROP_LAMBDA && !*(const struct kap_expr *const *)m)
+        return;
+    kap_json_key(j, p->name);
+    switch (p->kind) {
+    case KAP_PROP_INT: kap_json_i64(j, *(const int64_t *)m); break;
+    case KAP_PROP_DURATION: json_value(j, &(struct kap_value){ .type = KAP_DURATION, .i = *(const int64_t *)m }); break;
+    case KAP_PROP_FLOAT: kap_json_f64(j, *(const double *)m); break;
+    case KAP_PROP_STRING: kap_json_str(j, *(const struct kap_str *)m); break;
+    case KAP_PROP_BOOL:
+    case KAP_PROP_FLAG: kap_json_bool(j, *(const bool *)m); break;
+    case KAP_PROP_LAMBDA: json_lambda(j, *(const struct kap_expr *const *)m); break;
+    default: json_strings(j, m); break;
+    }
+}
+
+/* Of the method that made a node (handler -1) or one of its handlers. */
+static void json_arguments(struct kap_json *j, const struct kap_graph_node *n, int handler)
+{
+    for (const struct kap_graph_call *c = n->calls; c; c = c->next) {
+        if (c->prop || c->handler != handler)
+            continue;
+        kap_json_key(j, "arguments");
+        json_args(j, c->args, c->nargs);
+    }
+}
+
+/* `config` is the struct of the node or handler. */
+static void json_properties(struct kap_json *j, const struct kap_graph_node *n, int handler,
+                            const struct kap_prop *props, const void *config)
+{
+    kap_json_key(j, "properties");
+    kap_json_object(j);
+    for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
+        if (!p->name || p->secret)
+            continue;
+        if (kap_prop_is_call(p))
+            json_calls(j, p, n->calls, handler);
+        else
+            json_member(j, p, config);
+    }
+    if (handler < 0 && n->quiet) {
+        kap_json_key(j, "quiet");
+        kap_json_bool(j, true);
+    }
+    kap_json_object_end(j);
+}
+
+static void json_handlers(struct kap_json *j, const struct kap_graph_node *n)
+{
+    kap_json_key(j, "handlers");
+    kap_json_array(j);
+    for (size_t i = 0; i < n->nhandlers; i++) {
+        kap_json_object(j);
+        kap_json_key(j, "type");
+        kap_json_cstr(j, n->handlers[i].type->method);
+        json_arguments(j, n, (int)i);
+        json_properties(j, n, (int)i, n->handlers[i].type->props, n->handlers[i].options);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void json_node(struct kap_json *j, const struct kap_graph_node *n)
+{
+    kap_json_object(j);
+    kap_json_key(j, "id");
+    kap_json_i64(j, n->id);
+    kap_json_key(j, "type");
+    kap_json_cstr(j, n->type->kind);
+    kap_json_key(j, "name");
+    kap_json_cstr(j, n->name);
+    json_arguments(j, n, -1);
+    json_properties(j, n, KAP_BIND_DATA, n->type->props, n->config);
+    if (n->type->has_handlers)
+        json_handlers(j, n);
+    kap_json_object_end(j);
+}
+
+void kap_graph_json(const struct kap_graph *g, struct kap_json *j)
+{
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
+    kap_json_object(j);
+    kap_json_key(j, "nodes");
+    kap_json_array(j);
+    for (size_t i = 0; i < g->n; i++)
+        json_node(j, sorted[i]);
+    kap_json_array_end(j);
+    kap_json_key(j, "edges");
+    kap_json_array(j);
+    for (size_t i = 0; i < g->n; i++) {
+        for (size_t c = 0; c < sorted[i]->nchildren; c++) {
+            kap_json_object(j);
+            kap_json_key(j, "parent");
+            kap_json_i64(j, sorted[i]->id);
+            kap_json_key(j, "child");
+            kap_json_i64(j, sorted[i]->children[c]->id);
+            kap_json_object_end(j);
+        }
+    }
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}
+
+void kap_graph_find_lineages(struct kap_graph *g)
+{
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    for (size_t i = 0; i < g->n; i++) {
+        struct kap_graph_node *n = g->nodes[sorted[i]->index];
+        struct kap_json j;
+        kap_buf_reset(&b);
+        kap_json_init(&j, &b, false);
+        kap_json_object(&j);
+        kap_json_key(&j, "type");
+        kap_json_cstr(&j, n->type->kind);
+        if (n->nparents <= 1) /* else the arguments are nodes, by names that may change: the parents */
+            json_arguments(&j, n, -1);
+        json_properties(&j, n, -1, n->type->props, n->config);
+        kap_json_key(&j, "parents");
+        kap_json_array(&j);
+        for (size_t p = 0; p < n->nparents; p++)
+            kap_json_u64(&j, n->parents[p]->lineage);
+        kap_json_array_end(&j);
+        kap_json_object_end(&j);
+        n->lineage = kap_str_hash(kap_buf_str(&b));
+    }
+}

@@ -1,0 +1,7 @@
+sources += files(
+    'bind.c',
+    'dot.c',
+    'graph.c',
+    'json.c',
+    'property.c',
+)

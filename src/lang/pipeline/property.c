@@ -1,0 +1,219 @@
+/* Properties of config structs: finding one by its name, and setting it to the arguments of a call. */
+#include "lang/pipeline/property.h"
+
+#include "base/buf.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/number.h"
+
+#include <ctype.h>
+
+bool kap_bind_name_is(struct kap_str name, const char *method)
+{
+    const size_t n = strlen(method);
+    return n > 0 && name.n == n && toupper((unsigned char)name.p[0]) == toupper((unsigned char)method[0]) &&
+           memcmp(name.p + 1, method + 1, n - 1) == 0;
+}
+
+bool kap_bind_key_is(struct kap_str key, const char *option)
+{
+    size_t i = 0;
+    for (;; i++, option++) {
+        while (i < key.n && (key.p[i] == '-' || key.p[i] == '_'))
+            i++;
+        while (*option == '-' || *option == '_')
+            option++;
+        if (i == key.n || !*option)
+            return i == key.n && !*option;
+        if (tolower((unsigned char)key.p[i]) != tolower((unsigned char)*option))
+            return false;
+    }
+}
+
+const struct kap_prop *kap_bind_find(const struct kap_prop *props, struct kap_str name)
+{
+    for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
+        if (p->name && kap_bind_name_is(name, p->name))
+            return p;
+    }
+    return NULL;
+}
+
+/* ---- setting one ---- */
+
+static const char *wanted(enum kap_prop_kind kind)
+{
+    switch (kind) {
+    case KAP_PROP_INT: return "an int";
+    case KAP_PROP_FLOAT: return "a float";
+    case KAP_PROP_BOOL: return "a boolean, TRUE or FALSE";
+    case KAP_PROP_DURATION: return "a duration";
+    case KAP_PROP_LAMBDA: return "a lambda expression";
+    default: return "a string";
+    }
+}
+
+static void describe(struct kap_buf *b, const struct kap_arg *a)
+{
+    switch (a->kind) {
+    case KAP_ARG_LAMBDA: kap_buf_adds(b, "a lambda expression"); return;
+    case KAP_ARG_NODE: kap_buf_addf(b, "node %s", a->node->name); return;
+    case KAP_ARG_STAR: kap_buf_adds(b, "*"); return;
+    case KAP_ARG_LIST: kap_buf_adds(b, "a list"); return;
+    case KAP_ARG_FIELD: kap_buf_adds(b, "a field reference"); return;
+    case KAP_ARG_TIME: kap_buf_adds(b, "time(..)"); return;
+    case KAP_ARG_VALUE: break;
+    }
+    switch (a->value.type) {
+    case KAP_INT: kap_buf_addf(b, "int %lld", (long long)a->value.i); break;
+    case KAP_FLOAT:
+        kap_buf_adds(b, "float ");
+        kap_number_format(b, a->value.f, 'g', -1);
+        break;
+    case KAP_STRING: kap_buf_addf(b, "string '%.*s'", KAP_STR_ARG(a->value.s)); break;
+    case KAP_BOOL: kap_buf_addf(b, "boolean %s", a->value.b ? "TRUE" : "FALSE"); break;
+    case KAP_DURATION:
+        kap_buf_adds(b, "duration ");
+        kap_duration_format_influx(b, a->value.i);
+        break;
+    default: kap_buf_adds(b, kap_type_name(a->value.type)); break;
+    }
+}
+
+static enum kap_status wrong_type(const struct kap_prop *p, const struct kap_arg *a, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf b = { .max = 512 };
+    describe(&b, a);
+    return kap_fail(err, KAP_EINVAL, "cannot use %.*s, it wants %s", KAP_STR_ARG(kap_buf_str(&b)), wanted(p->kind));
+}
+
+static enum kap_status set_strings(struct kap_strings *s, struct kap_arena *arena, const struct kap_prop *p,
+                                   const struct kap_arg *args, size_t nargs, struct kap_error *err)
+{
+    if (p->signature && nargs != 1)
+        return kap_fail(err, KAP_EINVAL, "%s expects one string", p->name);
+    for (size_t i = 0; i < nargs; i++) {
+        if (args[i].kind != KAP_ARG_VALUE || args[i].value.type != KAP_STRING)
+            return wrong_type(p, &args[i], err);
+    }
+    if (p->kind != KAP_PROP_STRINGS_ADD)
+        *s = (struct kap_strings){ 0 };
+    for (size_t i = 0; i < nargs; i++) {
+        s->v = KAP_ARENA_ROOM(arena, s->v, s->n);
+        s->v[s->n++] = kap_arena_str(arena, args[i].value.s);
+    }
+    return KAP_OK;
+}
+
+static enum kap_status assign_one(void *member, struct kap_arena *arena, const struct kap_prop *p,
+                                  const struct kap_arg *a, struct kap_error *err)
+{
+    if (p->kind == KAP_PROP_LAMBDA) {
+        if (a->kind != KAP_ARG_LAMBDA)
+            return wrong_type(p, a, err);
+        *(const struct kap_expr **)member = a->lambda;
+        return KAP_OK;
+    }
+    static const enum kap_type types[] = {
+        [KAP_PROP_INT] = KAP_INT,   [KAP_PROP_FLOAT] = KAP_FLOAT,       [KAP_PROP_STRING] = KAP_STRING,
+        [KAP_PROP_BOOL] = KAP_BOOL, [KAP_PROP_DURATION] = KAP_DURATION,
+    };
+    if (a->kind != KAP_ARG_VALUE || a->value.type != types[p->kind])
+        return wrong_type(p, a, err);
+    switch (p->kind) {
+    case KAP_PROP_INT:
+    case KAP_PROP_DURATION: *(int64_t *)member = a->value.i; break;
+    case KAP_PROP_FLOAT: *(double *)member = a->value.f; break;
+    case KAP_PROP_BOOL: *(bool *)member = a->value.b; break;
+    default: *(struct kap_str *)member = kap_arena_str(arena, a->value.s); break;
+    }
+    return KAP_OK;
+}
+
+static bool takes_one(enum kap_prop_kind kind)
+{
+    return kind == KAP_PROP_INT || kind == KAP_PROP_FLOAT || kind == KAP_PROP_STRING || kind == KAP_PROP_BOOL ||
+           kind == KAP_PROP_DURATION || kind == KAP_PROP_LAMBDA;
+}
+
+enum kap_status kap_property_check_count(const struct kap_prop *p, const char *shown, size_t nargs,
+                                         struct kap_error *err)
+{
+    if (!takes_one(p->kind) || nargs == 1)
+        return KAP_OK;
+    return kap_fail(err, KAP_EINVAL, "too many arguments to set property %c%s on %s",
+                    toupper((unsigned char)p->name[0]), p->name + 1, shown);
+}
+
+/* As the protocol of UDFs calls them. */
+static const char *value_type(enum kap_type t)
+{
+    switch (t) {
+    case KAP_BOOL: return "BOOL";
+    case KAP_INT: return "INT";
+    case KAP_FLOAT: return "DOUBLE";
+    case KAP_STRING: return "STRING";
+    case KAP_DURATION: return "DURATION";
+    default: return "unknown";
+    }
+}
+
+static enum kap_status check_values(const struct kap_prop *p, const struct kap_arg *args, size_t nargs,
+                                    struct kap_error *err)
+{
+    if (nargs != p->ntypes)
+        return kap_fail(err, KAP_EINVAL, "unexpected number of args to %s, got %zu expected %zu", p->name, nargs,
+                        p->ntypes);
+    for (size_t i = 0; i < nargs; i++) {
+        const enum kap_type got = args[i].kind == KAP_ARG_VALUE ? args[i].value.type : KAP_MISSING;
+        if (got != p->types[i])
+            return kap_fail(err, KAP_EINVAL, "unexpected arg to %s, got %s expected %s", p->name, value_type(got),
+                            value_type(p->types[i]));
+    }
+    return KAP_OK;
+}
+
+enum kap_status kap_property_assign(void *config, struct kap_arena *arena, const struct kap_prop *p,
+                                    const struct kap_arg *args, size_t nargs, struct kap_error *err)
+{
+    if (p->kind == KAP_PROP_VALUES)
+        return check_values(p, args, nargs, err);
+    void *member = (char *)config + p->offset;
+    if (p->kind == KAP_PROP_CALL)
+        return p->set(member, arena, args, nargs, err);
+    if (p->kind == KAP_PROP_STRINGS || p->kind == KAP_PROP_STRINGS_ADD)
+        return set_strings(member, arena, p, args, nargs, err);
+    if (p->kind == KAP_PROP_FLAG) {
+        if (nargs > 0)
+            return kap_fail(err, KAP_EINVAL, "too many arguments, it takes none");
+        *(bool *)member = true;
+        return KAP_OK;
+    }
+    return assign_one(member, arena, p, args, err);
+}
+
+enum kap_status kap_bind_set(void *config, struct kap_arena *arena, const struct kap_prop *prop, const char *shown,
+                             const struct kap_arg *args, size_t nargs, struct kap_error *err)
+{
+    KAP_TRY(kap_property_check_count(prop, shown, nargs, err));
+    return kap_property_assign(config, arena, prop, args, nargs, err);
+}
+
+const char *kap_prop_arguments(const struct kap_prop *p)
+{
+    switch (p->kind) {
+    case KAP_PROP_INT: return "(value int)";
+    case KAP_PROP_FLOAT: return "(value float)";
+    case KAP_PROP_STRING: return "(value string)";
+    case KAP_PROP_BOOL: return "(value bool)";
+    case KAP_PROP_DURATION: return "(value duration)";
+    case KAP_PROP_LAMBDA: return "(expression lambda)";
+    case KAP_PROP_STRINGS: return "(values ...string)";
+    case KAP_PROP_STRINGS_ADD: return p->signature ? p->signature : "(values ...string)";
+    case KAP_PROP_CALL: return p->signature ? p->signature : "()";
+    case KAP_PROP_FLAG:
+    case KAP_PROP_VALUES:
+    case KAP_PROP_END: break;
+    }
+    return "()";
+}

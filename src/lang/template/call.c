@@ -1,0 +1,19 @@
+/* How functions and methods end: with a failure or a text. */
+#include "lang/template/functions.h"
+
+bool kap_t_fail(struct kap_tcall *c, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    kap_vfail(c->err, KAP_EINVAL, fmt, ap);
+    va_end(ap);
+    return false;
+}
+
+bool kap_t_give(struct kap_tcall *c, struct kap_buf *b, struct kap_tvalue *ret)
+{
+    const bool failed = b->failed;
+    *ret = kap_t_str(kap_arena_str(c->arena, kap_buf_str(b)));
+    kap_buf_done(b);
+    return failed ? kap_t_fail(c, "the result is longer than %zu bytes", KAP_T_MAX_OUTPUT) : true;
+}

@@ -1,0 +1,152 @@
+/* Logic and comparison in templates. */
+#include "lang/template/functions.h"
+
+KAP_T_FN(kap_fn_and)
+{
+    size_t i = 0;
+    while (i + 1 < n && kap_t_truth(a[i]))
+        i++;
+    *ret = a[i];
+    return true;
+}
+
+KAP_T_FN(kap_fn_or)
+{
+    size_t i = 0;
+    while (i + 1 < n && !kap_t_truth(a[i]))
+        i++;
+    *ret = a[i];
+    return true;
+}
+
+KAP_T_FN(kap_fn_not)
+{
+    *ret = kap_t_bool(!kap_t_truth(a[0]));
+    return true;
+}
+
+static bool comparable(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y)
+{
+    if (kap_t_basic(x) == KAP_T_BASIC_NONE || kap_t_basic(y) == KAP_T_BASIC_NONE)
+        return kap_t_fail(c, "invalid type for comparison");
+    if (kap_t_basic(x) != kap_t_basic(y))
+        return kap_t_fail(c, "incompatible types for comparison");
+    return true;
+}
+
+static bool equal(struct kap_tvalue x, struct kap_tvalue y)
+{
+    switch (kap_t_basic(x)) {
+    case KAP_T_BASIC_BOOL: return x.b == y.b;
+    case KAP_T_BASIC_INT: return x.i == y.i;
+    case KAP_T_BASIC_FLOAT: return x.f == y.f;
+    case KAP_T_BASIC_STRING: return kap_str_eq(x.s, y.s);
+    case KAP_T_BASIC_NONE: break;
+    }
+    return false;
+}
+
+static bool same(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret);
+
+/* Times and structs, as Go's == has them; a map cannot be compared. */
+static bool identical(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
+{
+    if (x.kind == KAP_T_MAP || x.kind == KAP_T_LIST || y.kind == KAP_T_MAP || y.kind == KAP_T_LIST)
+        return kap_t_fail(c, "uncomparable type %s", kap_t_type(x.kind == KAP_T_MAP || x.kind == KAP_T_LIST ? x : y));
+    *ret = x.kind == y.kind && strcmp(kap_t_type(x), kap_t_type(y)) == 0;
+    if (!*ret || x.kind == KAP_T_TIME) {
+        *ret = *ret && x.i == y.i;
+        return true;
+    }
+    for (size_t i = 0; i < x.st->n; i++) {
+        bool one;
+        if (!same(c, x.st->v[i].v, y.st->v[i].v, &one))
+            return false;
+        *ret &= one;
+    }
+    return true;
+}
+
+/* False: the two cannot be compared. What is missing equals nothing else. */
+static bool same(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
+{
+    *ret = kap_t_is_nil(x) && kap_t_is_nil(y);
+    if (kap_t_is_nil(x) || kap_t_is_nil(y))
+        return true;
+    if (kap_t_basic(x) == KAP_T_BASIC_NONE && kap_t_basic(y) == KAP_T_BASIC_NONE)
+        return identical(c, x, y, ret);
+    if (!comparable(c, x, y))
+        return false;
+    *ret = equal(x, y);
+    return true;
+}
+
+KAP_T_FN(kap_fn_eq)
+{
+    bool any = false;
+    if (n < 2)
+        return kap_t_fail(c, "missing argument for comparison");
+    for (size_t i = 1; i < n && !any; i++) {
+        if (!same(c, a[0], a[i], &any))
+            return false;
+    }
+    *ret = kap_t_bool(any);
+    return true;
+}
+
+KAP_T_FN(kap_fn_ne)
+{
+    bool equals;
+    if (!same(c, a[0], a[1], &equals))
+        return false;
+    *ret = kap_t_bool(!equals);
+    return true;
+}
+
+static bool less(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool *ret)
+{
+    if (!comparable(c, x, y))
+        return false;
+    switch (kap_t_basic(x)) {
+    case KAP_T_BASIC_INT: *ret = x.i < y.i; return true;
+    case KAP_T_BASIC_FLOAT: *ret = x.f < y.f; return true;
+    case KAP_T_BASIC_STRING: *ret = kap_str_cmp(x.s, y.s) < 0; return true;
+    default: return kap_t_fail(c, "invalid type for comparison");
+    }
+}
+
+/* The smaller one of each pair comes first; le and ge of floats with NaN are Go's: less or equal. */
+static bool ordered(struct kap_tcall *c, struct kap_tvalue x, struct kap_tvalue y, bool or_equal,
+                    struct kap_tvalue *ret)
+{
+    bool b = false;
+    if (!less(c, x, y, &b))
+        return false;
+    *ret = kap_t_bool(b || (or_equal && equal(x, y)));
+    return true;
+}
+
+KAP_T_FN(kap_fn_lt)
+{
+    return ordered(c, a[0], a[1], false, ret);
+}
+KAP_T_FN(kap_fn_le)
+{
+    return ordered(c, a[0], a[1], true, ret);
+}
+
+static bool not(bool good, struct kap_tvalue *v)
+{
+    if (good)
+        v->b = !v->b;
+    return good;
+}
+
+KAP_T_FN(kap_fn_gt)
+{
+    return not(ordered(c, a[0], a[1], true, ret), ret);
+}
+KAP_T_FN(kap_fn_ge)
+{
+    return not(ordered(c, a[0], a[1], false, ret), ret);
+}

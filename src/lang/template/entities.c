@@ -1,0 +1,107 @@
+/* Character references of HTML (WHATWG, section 13.5), for the analysis of attribute values: <b
+ * onclick="f(&quot;">. Only characters with a meaning in JavaScript, CSS and URLs are replaced by name, all of them
+ * ASCII. The others stay as written; for the analysis they are the same as letters. */
+#include "base/mem.h"
+#include "lang/template/internal.h"
+#include <ctype.h>
+
+static const struct {
+    char c;
+    bool bare; /* also without a semicolon */
+    const char *name;
+} named[] = {
+    { '\t', false, "Tab" },
+    { '\n', false, "NewLine" },
+    { '!', false, "excl" },
+    { '"', true, "quot" },
+    { '"', true, "QUOT" },
+    { '#', false, "num" },
+    { '$', false, "dollar" },
+    { '%', false, "percnt" },
+    { '&', true, "amp" },
+    { '&', true, "AMP" },
+    { '\'', false, "apos" },
+    { '(', false, "lpar" },
+    { ')', false, "rpar" },
+    { '*', false, "ast" },
+    { '*', false, "midast" },
+    { '+', false, "plus" },
+    { ',', false, "comma" },
+    { '.', false, "period" },
+    { '/', false, "sol" },
+    { ':', false, "colon" },
+    { ';', false, "semi" },
+    { '<', true, "lt" },
+    { '<', true, "LT" },
+    { '=', false, "equals" },
+    { '>', true, "gt" },
+    { '>', true, "GT" },
+    { '?', false, "quest" },
+    { '@', false, "commat" },
+    { '[', false, "lbrack" },
+    { '[', false, "lsqb" },
+    { '\\', false, "bsol" },
+    { ']', false, "rbrack" },
+    { ']', false, "rsqb" },
+    { '^', false, "Hat" },
+    { '_', false, "lowbar" },
+    { '_', false, "UnderBar" },
+    { '`', false, "grave" },
+    { '{', false, "lbrace" },
+    { '{', false, "lcub" },
+    { '|', false, "verbar" },
+    { '|', false, "vert" },
+    { '}', false, "rbrace" },
+    { '}', false, "rcub" },
+    { '`', false, "DiacriticalGrave" },
+    { '|', false, "VerticalLine" },
+};
+
+/* "#34;" or "#x22;" behind an ampersand; bytes consumed, 0: none. */
+static size_t numeric(struct kap_buf *b, struct kap_str s)
+{
+    const bool hex = s.n > 1 && (s.p[1] | 0x20) == 'x';
+    size_t i = hex ? 2 : 1;
+    const size_t digits = i;
+    uint32_t rune = 0;
+    for (; i < s.n && (hex ? isxdigit((unsigned char)s.p[i]) : isdigit((unsigned char)s.p[i])); i++) {
+        const char c = s.p[i];
+        const uint32_t digit = (uint32_t)(isdigit((unsigned char)c) ? c - '0' : (c | 0x20) - 'a' + 10);
+        rune = KAP_MIN(rune * (hex ? 16 : 10) + digit, UINT32_C(0x110000));
+    }
+    if (i == digits)
+        return 0;
+    if (rune == 0 || rune > 0x10ffff || (rune >= 0xd800 && rune < 0xe000))
+        rune = 0xfffd;
+    char utf8[4];
+    kap_buf_add(b, kap_strn(utf8, kap_utf8_encode(rune, utf8)));
+    return i < s.n && s.p[i] == ';' ? i + 1 : i;
+}
+
+static size_t by_name(struct kap_buf *b, struct kap_str s)
+{
+    size_t n = 0;
+    while (n < s.n && isalnum((unsigned char)s.p[n]))
+        n++;
+    const bool closed = n < s.n && s.p[n] == ';';
+    for (size_t k = 0; k < KAP_COUNT(named); k++) {
+        if (!kap_str_is(kap_strn(s.p, n), named[k].name) || !(closed || named[k].bare))
+            continue;
+        kap_buf_addc(b, named[k].c);
+        return n + closed;
+    }
+    return 0;
+}
+
+void kap_template_unescape(struct kap_buf *b, struct kap_str s)
+{
+    for (size_t i = 0; i < s.n;) {
+        const struct kap_str after = kap_strn(s.p + i + 1, s.n - i - 1);
+        size_t used = 0;
+        if (s.p[i] == '&' && after.n > 0)
+            used = after.p[0] == '#' ? numeric(b, after) : by_name(b, after);
+        if (used == 0)
+            kap_buf_addc(b, s.p[i]);
+        i += 1 + used;
+    }
+}

@@ -1,0 +1,282 @@
+/* The escapers of Go's html/template: one for each context that a value can stand in. */
+#include "base/escape.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "lang/template/context.h"
+#include "lang/template/internal.h"
+#include <ctype.h>
+#include <math.h>
+
+#define FAILSAFE "ZgotmplZ" /* shown in place of a value that is not safe there */
+
+static bool is_alnum(unsigned char c)
+{
+    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+}
+
+static void escape_html(struct kap_buf *b, struct kap_str s)
+{
+    static const struct kap_escapes entities = {
+        { 1, ['"'] = 2, ['&'] = 3, ['\''] = 4, ['+'] = 5, ['<'] = 6, ['>'] = 7 },
+        { { "", 1 },
+          { "\xef\xbf\xbd", 3 },
+          { "&#34;", 5 },
+          { "&amp;", 5 },
+          { "&#39;", 5 },
+          { "&#43;", 5 },
+          { "&lt;", 4 },
+          { "&gt;", 4 } },
+    };
+    kap_escape(b, s, &entities);
+}
+
+/* An empty value would turn the next attribute into the value of this one. */
+static void escape_unquoted(struct kap_buf *b, struct kap_str s)
+{
+    if (s.n == 0)
+        kap_buf_adds(b, FAILSAFE);
+    for (size_t i = 0, n; i < s.n; i += n) {
+        uint32_t rune;
+        n = kap_utf8_decode(s.p + i, s.n - i, &rune);
+        if (n == 0) {
+            rune = 0xfffd;
+            n = 1;
+        }
+        if (rune == 0 || (rune >= 0xfdd0 && rune <= 0xfdef) || (rune >= 0xfff0 && rune <= 0xffff))
+            kap_buf_addf(b, "&#x%x;", rune ? rune : 0xfffd);
+        else if (rune < 0x80 && strchr("\t\n\v\f\r =`", (int)rune))
+            kap_buf_addf(b, "&#%u;", rune);
+        else
+            escape_html(b, kap_strn(s.p + i, n));
+    }
+}
+
+/* Names that give their value a meaning cannot come from data. */
+static void filter_attr_name(struct kap_buf *b, struct kap_str s)
+{
+    bool good = s.n > 0 && kap_page_attr(s) == ATTR_PLAIN;
+    for (size_t i = 0; i < s.n && good; i++)
+        good = is_alnum((unsigned char)s.p[i]);
+    if (!good)
+        kap_buf_adds(b, FAILSAFE);
+    for (size_t i = 0; i < s.n && good; i++)
+        kap_buf_addc(b, (char)tolower((unsigned char)s.p[i]));
+}
+
+/* A JavaScript value: JSON, with spaces around what would join its neighbours. */
+static void escape_js_value(struct kap_buf *b, struct kap_tvalue v, struct kap_str text)
+{
+    if (v.kind == KAP_T_JS) {
+        kap_buf_add(b, v.s);
+        return;
+    }
+    KAP_AUTO_BUF struct kap_buf json = { .max = KAP_T_MAX_OUTPUT };
+    const bool as_text = v.kind == KAP_T_DURATION || v.kind == KAP_T_MONTH || v.kind == KAP_T_WEEKDAY;
+    if (!kap_t_json(as_text ? kap_t_str(text) : v, &json)) {
+        kap_buf_addf(b, " /* json: unsupported value%s */null ",
+                     v.kind != KAP_T_FLOAT ? ""
+                     : isnan(v.f)          ? ": NaN"
+                     : v.f < 0             ? ": -Inf"
+                                           : ": +Inf");
+        return;
+    }
+    const struct kap_str s = kap_buf_str(&json);
+    const bool pad = s.n > 0 && (is_alnum((unsigned char)s.p[0]) || is_alnum((unsigned char)s.p[s.n - 1]));
+    if (pad)
+        kap_buf_addc(b, ' ');
+    kap_buf_add(b, s);
+    if (pad)
+        kap_buf_addc(b, ' ');
+}
+
+static const char *js_escape(unsigned char c)
+{
+    switch (c) {
+    case '\t': return "\\t";
+    case '\n': return "\\n";
+    case '\f': return "\\f";
+    case '\r': return "\\r";
+    case '"': return "\\u0022";
+    case '`': return "\\u0060";
+    case '&': return "\\u0026";
+    case '\'': return "\\u0027";
+    case '+': return "\\u002b";
+    case '/': return "\\/";
+    case '<': return "\\u003c";
+    case '>': return "\\u003e";
+    case '\\': return "\\\\";
+    default: return NULL;
+    }
+}
+
+/* U+2028 and U+2029 end lines in old JavaScript. */
+static bool line_separator(struct kap_buf *b, struct kap_str s, size_t *i)
+{
+    if (s.n - *i < 3 || memcmp(s.p + *i, "\xe2\x80", 2) != 0 || ((unsigned char)s.p[*i + 2] & 0xfe) != 0xa8)
+        return false;
+    kap_buf_adds(b, s.p[*i + 2] & 1 ? "\\u2029" : "\\u2028");
+    *i += 2;
+    return true;
+}
+
+static void escape_js_string(struct kap_buf *b, struct kap_str s, const char *more)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        const char *escaped = js_escape((unsigned char)s.p[i]);
+        if (line_separator(b, s, &i))
+            continue;
+        if (escaped)
+            kap_buf_adds(b, escaped);
+        else if ((unsigned char)s.p[i] < ' ')
+            kap_buf_addf(b, "\\u%04x", s.p[i]);
+        else if (strchr(more, s.p[i]))
+            kap_buf_addf(b, "\\%c", s.p[i]);
+        else
+            kap_buf_addc(b, s.p[i]);
+    }
+}
+
+static void escape_js_regex(struct kap_buf *b, struct kap_str s)
+{
+    if (s.n == 0)
+        kap_buf_adds(b, "(?:)"); /* "//" would be a comment */
+    escape_js_string(b, s, "$()*-.?[]^{|}");
+}
+
+static void escape_css(struct kap_buf *b, struct kap_str s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        const unsigned char c = (unsigned char)s.p[i];
+        if (c == '\\') {
+            kap_buf_adds(b, "\\\\");
+        } else if (c == 0 || strchr("\t\n\f\r\"&'()+/:;<>{}", c)) {
+            kap_buf_addf(b, "\\%x", c);
+            const unsigned char after = i + 1 < s.n ? (unsigned char)s.p[i + 1] : ' ';
+            if (kap_hex_digit((char)after) >= 0 || (after && strchr(" \t\n\f\r", after)))
+                kap_buf_addc(b, ' ');
+        } else {
+            kap_buf_addc(b, (char)c);
+        }
+    }
+}
+
+/* Numbers, names, colours; nothing that can hold code or end the declaration. */
+static void filter_css_value(struct kap_buf *b, struct kap_str value)
+{
+    KAP_AUTO_BUF struct kap_buf plain = { .max = KAP_T_MAX_OUTPUT }, letters = { .max = KAP_T_MAX_OUTPUT };
+    kap_css_decode(&plain, value);
+    const struct kap_str s = kap_buf_str(&plain);
+    bool bad = false;
+    for (size_t i = 0; i < s.n && !bad; i++) {
+        const unsigned char c = (unsigned char)s.p[i];
+        bad = c == 0 || strchr("\"'()/;@[\\]`{}<>", c) || (c == '-' && i > 0 && s.p[i - 1] == '-');
+        if (is_alnum(c) || c == '_')
+            kap_buf_addc(&letters, (char)tolower(c));
+    }
+    const struct kap_str text = kap_buf_str(&letters);
+    bad = bad || memmem(text.p, text.n, "expression", 10) || memmem(text.p, text.n, "mozbinding", 10);
+    if (bad)
+        kap_buf_adds(b, FAILSAFE);
+    else
+        kap_buf_add(b, s);
+}
+
+static void escape_url(struct kap_buf *b, struct kap_str s, bool normalize)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        const unsigned char c = (unsigned char)s.p[i];
+        const bool hex = c == '%' && i + 2 < s.n && kap_hex_digit(s.p[i + 1]) >= 0 && kap_hex_digit(s.p[i + 2]) >= 0;
+        const bool kept = is_alnum(c) || (c && strchr("-._~", c)) ||
+                          (normalize && ((c && strchr("!#$&*+,/:;=?@[]", c)) || hex));
+        if (kept)
+            kap_buf_addc(b, (char)c);
+        else
+            kap_buf_addf(b, "%%%02x", c);
+    }
+}
+
+static bool safe_url(struct kap_str s)
+{
+    static const char *const schemes[] = { "http", "https", "mailto" };
+    const char *colon = memchr(s.p, ':', s.n);
+    bool safe = !colon || memchr(s.p, '/', (size_t)(colon - s.p));
+    for (size_t i = 0; i < KAP_COUNT(schemes) && !safe; i++)
+        safe = kap_str_is_nocase(kap_strn(s.p, (size_t)(colon - s.p)), schemes[i]);
+    return safe;
+}
+
+static void filter_url(struct kap_buf *b, struct kap_str s)
+{
+    if (safe_url(s))
+        kap_buf_add(b, s);
+    else
+        kap_buf_adds(b, "#" FAILSAFE);
+}
+
+static bool is_space(char c)
+{
+    return c && strchr(" \t\n\f\r", c);
+}
+
+/* One image of a srcset: an URL and what it is for, " 2x". */
+static void escape_image(struct kap_buf *b, struct kap_str s)
+{
+    size_t start = 0;
+    while (start < s.n && is_space(s.p[start]))
+        start++;
+    size_t end = start;
+    while (end < s.n && !is_space(s.p[end]))
+        end++;
+    bool safe = safe_url(kap_strn(s.p + start, end - start));
+    for (size_t i = end; i < s.n && safe; i++)
+        safe = is_space(s.p[i]) || is_alnum((unsigned char)s.p[i]);
+    if (!safe) {
+        kap_buf_adds(b, "#" FAILSAFE);
+        return;
+    }
+    kap_buf_addn(b, s.p, start);
+    escape_url(b, kap_strn(s.p + start, end - start), true);
+    kap_buf_addn(b, s.p + end, s.n - end);
+}
+
+static void escape_srcset(struct kap_buf *b, struct kap_str s)
+{
+    for (const char *comma; (comma = memchr(s.p, ',', s.n)); s = kap_strn(comma + 1, s.n - (size_t)(comma + 1 - s.p))) {
+        escape_image(b, kap_strn(s.p, (size_t)(comma - s.p)));
+        kap_buf_addc(b, ',');
+    }
+    escape_image(b, s);
+}
+
+void kap_tescape(struct kap_buf *b, enum kap_tescaper how, struct kap_tvalue v)
+{
+    KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
+    const bool own = how == KAP_ESC_OWN_HTML || how == KAP_ESC_OWN_URLQUERY;
+    const bool nil = kap_t_is_nil(v); /* shows nothing in HTML */
+    const bool is_text = v.kind == KAP_T_STRING || v.kind == KAP_T_JS;
+    if (nil && own)
+        kap_buf_adds(&text, "<no value>");
+    else if (!nil && !is_text)
+        kap_t_print(&text, &v, 1);
+    const struct kap_str s = is_text ? v.s : kap_buf_str(&text);
+    switch (how) {
+    case KAP_ESC_NONE: kap_buf_add(b, s); return;
+    case KAP_ESC_HTML:
+    case KAP_ESC_ATTR:
+    case KAP_ESC_RCDATA: escape_html(b, s); return;
+    case KAP_ESC_UNQUOTED: escape_unquoted(b, s); return;
+    case KAP_ESC_COMMENT: return;
+    case KAP_ESC_ATTR_NAME: filter_attr_name(b, s); return;
+    case KAP_ESC_JS_VALUE: escape_js_value(b, v, s); return;
+    case KAP_ESC_JS_STRING: escape_js_string(b, s, ""); return;
+    case KAP_ESC_JS_REGEX: escape_js_regex(b, s); return;
+    case KAP_ESC_CSS: escape_css(b, s); return;
+    case KAP_ESC_CSS_VALUE: filter_css_value(b, s); return;
+    case KAP_ESC_URL_FILTER: filter_url(b, s); return;
+    case KAP_ESC_URL_NORMALIZE: escape_url(b, s, true); return;
+    case KAP_ESC_URL: escape_url(b, s, false); return;
+    case KAP_ESC_SRCSET: escape_srcset(b, s); return;
+    case KAP_ESC_OWN_HTML: kap_t_html(b, s); return;
+    case KAP_ESC_OWN_URLQUERY: kap_url_escape(b, s); return;
+    }
+}

@@ -1,0 +1,235 @@
+/* Values of any kind: what a verb shows of each, and "%!d(string=x)" where it has no meaning. */
+#include "lang/template/fmt.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+
+#define UNIX_SINCE_YEAR_1 INT64_C(62135596800) /* seconds */
+
+static void print(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth);
+
+static struct fmt_spec as_bad(const struct fmt_spec *sp)
+{
+    struct fmt_spec v = *sp;
+    v.verb[0] = 'v';
+    v.verb_n = 1;
+    v.bad = true;
+    return v;
+}
+
+/* "%!d(float64=11)": the value as with %v, and with the flags, width and precision that were given. */
+static void print_bad(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
+{
+    const struct fmt_spec as_v = as_bad(sp);
+    kap_buf_addf(b, "%%!%.*s(", (int)sp->verb_n, sp->verb);
+    if (kap_t_is_nil(v)) {
+        kap_buf_adds(b, "<nil>)");
+        return;
+    }
+    kap_buf_addf(b, "%s=", kap_t_type(v));
+    print(b, &as_v, v, 0);
+    kap_buf_addc(b, ')');
+}
+
+/* --- times and the like: %v %s %q %x see the text of their String method, others what they are made of --- */
+
+static void add_string_of(struct kap_buf *b, struct kap_tvalue v)
+{
+    switch (v.kind) {
+    case KAP_T_TIME:
+        if (v.local)
+            kap_local_format(b, v.i, KAP_STR("2006-01-02 15:04:05.999999999 -0700 MST"));
+        else
+            kap_time_string(b, v.i);
+        return;
+    case KAP_T_DURATION: kap_duration_format_go(b, v.i); return;
+    case KAP_T_MONTH:
+        kap_time_format(b, kap_civil_ns(&(struct kap_civil){ .year = 1970, .month = (int)v.i, .day = 1 }),
+                        KAP_STR("January"));
+        return;
+    default: kap_time_format(b, (v.i + 3) * 24 * KAP_HOUR, KAP_STR("Monday")); /* 1970-01-04 was a Sunday */
+    }
+}
+
+/* A member of Go's time.Time. */
+static void print_time_member(struct kap_buf *b, const struct fmt_spec *sp, const char *type, int64_t value)
+{
+    const struct fmt_spec as_v = as_bad(sp);
+    if (fmt_verb_is(sp, *type == '*' ? "bodxX" : "vdboOxXcqU")) {
+        (void)fmt_integer(b, sp, value);
+        return;
+    }
+    kap_buf_addf(b, "%%!%.*s(%s=", (int)sp->verb_n, sp->verb, type);
+    if (*type == '*')
+        fmt_pad(b, &as_v, KAP_STR("<nil>"));
+    else
+        (void)fmt_integer(b, &as_v, value);
+    kap_buf_addc(b, ')');
+}
+
+static void print_time_members(struct kap_buf *b, const struct fmt_spec *sp, int64_t time_ns)
+{
+    const int64_t ns = (time_ns % KAP_S + KAP_S) % KAP_S;
+    kap_buf_addc(b, '{');
+    print_time_member(b, sp, "uint64", ns);
+    kap_buf_addc(b, ' ');
+    print_time_member(b, sp, "int64", (time_ns - ns) / KAP_S + UNIX_SINCE_YEAR_1);
+    kap_buf_addc(b, ' ');
+    if (sp->verb[0] == 'v')
+        fmt_pad(b, sp, KAP_STR("<nil>"));
+    else
+        print_time_member(b, sp, "*time.Location", 0);
+    kap_buf_addc(b, '}');
+}
+
+static void print_time_syntax(struct kap_buf *b, const struct fmt_spec *sp, int64_t time_ns)
+{
+    const struct kap_civil c = kap_civil(time_ns);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_buf_addf(&text, "time.Date(%lld, time.", (long long)c.year);
+    add_string_of(&text, (struct kap_tvalue){ .kind = KAP_T_MONTH, .i = c.month });
+    kap_buf_addf(&text, ", %d, %d, %d, %d, %d, time.UTC)", c.day, c.hour, c.minute, c.second, c.nsec);
+    fmt_pad(b, sp, kap_buf_str(&text));
+}
+
+static bool print_stringer(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
+{
+    if (!sp->bad && !sp->syntax && fmt_verb_is(sp, "vsqxX")) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        add_string_of(&text, v);
+        return fmt_string(b, sp, kap_buf_str(&text));
+    }
+    if (v.kind != KAP_T_TIME)
+        return fmt_integer(b, sp, v.i);
+    if (sp->syntax && !sp->bad)
+        print_time_syntax(b, sp, v.i);
+    else
+        print_time_members(b, sp, v.i);
+    return true;
+}
+
+/* --- compound values: the verb applies to each element --- */
+
+static void print_pairs(struct kap_buf *b, const struct fmt_spec *sp, const struct kap_tpair *v, size_t n, bool keys,
+                        int depth)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (i > 0)
+            kap_buf_adds(b, sp->syntax ? ", " : " ");
+        if (keys) {
+            print(b, sp, kap_t_str(v[i].key), depth);
+            kap_buf_addc(b, ':');
+        } else if (sp->names || sp->syntax) {
+            kap_buf_addf(b, "%.*s:", KAP_STR_ARG(v[i].key));
+        }
+        print(b, sp, v[i].v, depth);
+    }
+}
+
+static void print_struct(struct kap_buf *b, const struct fmt_spec *sp, const struct kap_tstruct *st, int depth)
+{
+    const struct kap_tstruct *base = st->base;
+    kap_buf_adds(b, sp->syntax ? st->type : "");
+    kap_buf_addc(b, '{');
+    if (base) {
+        const char *dot = strrchr(base->type, '.');
+        if (sp->names || sp->syntax)
+            kap_buf_addf(b, "%s:", dot ? dot + 1 : base->type);
+        print_struct(b, sp, base, depth + 1);
+        kap_buf_adds(b, st->n == base->n ? "" : sp->syntax ? ", " : " ");
+    }
+    const size_t shown = base ? base->n : 0;
+    print_pairs(b, sp, st->v + shown, st->n - shown, false, depth);
+    kap_buf_addc(b, '}');
+}
+
+static void print_compound(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
+{
+    const char *type = sp->syntax ? kap_t_type(v) : "";
+    if (v.kind == KAP_T_STRUCT && v.st->prints_json && !sp->syntax && fmt_verb_is(sp, "vsqxX")) {
+        KAP_AUTO_BUF struct kap_buf text = { .max = KAP_T_MAX_OUTPUT };
+        (void)fmt_string(b, sp, kap_t_json(v, &text) ? kap_buf_str(&text) : KAP_STR(""));
+    } else if (v.kind == KAP_T_STRUCT) {
+        print_struct(b, sp, v.st, depth);
+    } else if (v.kind == KAP_T_MAP) {
+        kap_buf_addf(b, sp->syntax ? "%s{" : "map[", type);
+        print_pairs(b, sp, v.map->v, v.map->n, true, depth);
+        kap_buf_addc(b, sp->syntax ? '}' : ']');
+    } else {
+        kap_buf_addf(b, "%s%c", type, sp->syntax ? '{' : '[');
+        for (size_t i = 0; i < v.list->n; i++) {
+            if (i > 0)
+                kap_buf_adds(b, sp->syntax ? ", " : " ");
+            print(b, sp, v.list->v[i], depth);
+        }
+        kap_buf_addc(b, sp->syntax ? '}' : ']');
+    }
+}
+
+/* --- any value --- */
+
+static void print_nil(struct kap_buf *b, const struct fmt_spec *sp, int depth)
+{
+    if (depth > 0)
+        kap_buf_adds(b, sp->syntax ? "interface {}(nil)" : "<nil>");
+    else if (sp->verb[0] == 'v' || sp->verb[0] == 'T')
+        fmt_pad(b, sp, KAP_STR("<nil>"));
+    else
+        print_bad(b, sp, (struct kap_tvalue){ .kind = KAP_T_NIL });
+}
+
+static void print_type(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
+{
+    const struct fmt_spec as_text = { .verb = "s",
+                                      .verb_n = 1,
+                                      .minus = sp->minus,
+                                      .zero = sp->zero,
+                                      .has_prec = sp->has_prec,
+                                      .width = sp->width,
+                                      .prec = sp->prec };
+    (void)fmt_string(b, &as_text, kap_str(kap_t_type(v)));
+}
+
+/* False: the verb has no meaning for it. */
+static bool print_known(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
+{
+    switch (v.kind) {
+    case KAP_T_BOOL:
+        if (sp->verb[0] != 'v' && sp->verb[0] != 't')
+            return false;
+        fmt_pad(b, sp, kap_str(v.b ? "true" : "false"));
+        return true;
+    case KAP_T_INT:
+    case KAP_T_INT64: return fmt_integer(b, sp, v.i);
+    case KAP_T_FLOAT: return fmt_float(b, sp, v.f);
+    case KAP_T_STRING:
+    case KAP_T_JS: return fmt_string(b, sp, v.s);
+    case KAP_T_TIME:
+    case KAP_T_DURATION:
+    case KAP_T_MONTH:
+    case KAP_T_WEEKDAY: return print_stringer(b, sp, v);
+    case KAP_T_MAP:
+    case KAP_T_LIST:
+    case KAP_T_STRUCT: print_compound(b, sp, v, depth + 1); break;
+    case KAP_T_NONE:
+    case KAP_T_NIL: break;
+    }
+    return true;
+}
+
+static void print(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v, int depth)
+{
+    if (depth > KAP_T_MAX_DEPTH || b->failed)
+        return;
+    if (kap_t_is_nil(v))
+        print_nil(b, sp, depth);
+    else if (sp->verb[0] == 'T')
+        print_type(b, sp, v);
+    else if (sp->verb[0] == 'p' || !print_known(b, sp, v, depth)) /* no value has an address */
+        print_bad(b, sp, v);
+}
+
+void fmt_value(struct kap_buf *b, const struct fmt_spec *sp, struct kap_tvalue v)
+{
+    print(b, sp, v, 0);
+}

@@ -1,0 +1,149 @@
+/* The table of functions, and those that look into values. */
+#include "lang/template/functions.h"
+
+#include "base/mem.h"
+
+static KAP_T_FN(fn_len)
+{
+    int64_t len;
+    switch (a[0].kind) {
+    case KAP_T_STRING:
+    case KAP_T_JS: len = (int64_t)a[0].s.n; break;
+    case KAP_T_MAP: len = (int64_t)a[0].map->n; break;
+    case KAP_T_LIST: len = (int64_t)a[0].list->n; break;
+    case KAP_T_NIL:
+    case KAP_T_NONE: return kap_t_fail(c, "len of nil pointer");
+    default: return kap_t_fail(c, "len of type %s", kap_t_type(a[0]));
+    }
+    *ret = (struct kap_tvalue){ .kind = KAP_T_INT, .i = len };
+    return true;
+}
+
+static bool index_number(struct kap_tcall *c, struct kap_tvalue key, size_t n, size_t *ret)
+{
+    if (kap_t_basic(key) != KAP_T_BASIC_INT)
+        return kap_t_fail(c, "cannot index slice/array with type %s", kap_t_type(key));
+    if (key.i < 0 || (uint64_t)key.i >= n)
+        return kap_t_fail(c, "index out of range: %lld", (long long)key.i);
+    *ret = (size_t)key.i;
+    return true;
+}
+
+static bool index_map(struct kap_tcall *c, const struct kap_tmap *m, struct kap_tvalue key, struct kap_tvalue *ret)
+{
+    if (key.kind != KAP_T_STRING)
+        return kap_t_fail(c, "value has type %s; should be string", kap_t_type(key));
+    *ret = m->strings ? kap_t_str(KAP_STR("")) : (struct kap_tvalue){ .kind = KAP_T_NIL };
+    for (size_t i = 0; i < m->n; i++)
+        if (kap_str_eq(m->v[i].key, key.s))
+            *ret = m->v[i].v;
+    return true;
+}
+
+static KAP_T_FN(fn_index)
+{
+    struct kap_tvalue v = a[0];
+    if (kap_t_is_nil(v))
+        return kap_t_fail(c, "index of untyped nil");
+    for (size_t i = 1; i < n; i++) {
+        size_t k = 0;
+        if (v.kind == KAP_T_MAP) {
+            if (!index_map(c, v.map, a[i], &v))
+                return false;
+        } else if (v.kind == KAP_T_LIST) {
+            if (!index_number(c, a[i], v.list->n, &k))
+                return false;
+            v = v.list->v[k];
+        } else if (v.kind == KAP_T_STRING) {
+            if (!index_number(c, a[i], v.s.n, &k))
+                return false;
+            v = (struct kap_tvalue){ .kind = KAP_T_INT, .i = (unsigned char)v.s.p[k] };
+        } else if (kap_t_is_nil(v)) {
+            return kap_t_fail(c, "index of nil pointer");
+        } else {
+            return kap_t_fail(c, "can't index item of type %s", kap_t_type(v));
+        }
+    }
+    *ret = v;
+    return true;
+}
+
+static bool slice_end(struct kap_tcall *c, struct kap_tvalue v, size_t len, int64_t *ret)
+{
+    if (kap_t_is_nil(v))
+        return kap_t_fail(c, "cannot index slice/array with nil");
+    if (kap_t_basic(v) != KAP_T_BASIC_INT)
+        return kap_t_fail(c, "cannot index slice/array with type %s", kap_t_type(v));
+    if (v.i < 0 || (uint64_t)v.i > len)
+        return kap_t_fail(c, "index out of range: %lld", (long long)v.i);
+    *ret = v.i;
+    return true;
+}
+
+/* slice "abcdef" 1 3 */
+static KAP_T_FN(fn_slice)
+{
+    const bool list = a[0].kind == KAP_T_LIST;
+    if (kap_t_is_nil(a[0]))
+        return kap_t_fail(c, "slice of untyped nil");
+    if (n > 4)
+        return kap_t_fail(c, "too many slice indexes: %zu", n - 1);
+    if (!list && kap_t_basic(a[0]) != KAP_T_BASIC_STRING)
+        return kap_t_fail(c, "can't slice item of type %s", kap_t_type(a[0]));
+    if (!list && n == 4)
+        return kap_t_fail(c, "cannot 3-index slice a string");
+    const size_t len = list ? a[0].list->n : a[0].s.n;
+    int64_t at[3] = { 0, (int64_t)len, (int64_t)len };
+    for (size_t i = 1; i < n; i++)
+        if (!slice_end(c, a[i], len, &at[i - 1]))
+            return false;
+    if (at[0] > at[1] || at[1] > at[2])
+        return kap_t_fail(c, "invalid slice index: %lld > %lld", (long long)at[at[0] > at[1] ? 0 : 1],
+                          (long long)at[at[0] > at[1] ? 1 : 2]);
+    const size_t size = (size_t)(at[1] - at[0]);
+    *ret = a[0];
+    if (list)
+        *ret = kap_t_list(c->arena, a[0].list->type, a[0].list->v + at[0], size);
+    else
+        ret->s = kap_strn(a[0].s.p + at[0], size);
+    return true;
+}
+
+/* No data hold a function. */
+static KAP_T_FN(fn_call)
+{
+    return kap_t_is_nil(a[0]) ? kap_t_fail(c, "call of nil")
+                              : kap_t_fail(c, "non-function %s of type %s", "value", kap_t_type(a[0]));
+}
+
+static const struct kap_tfn functions[] = {
+    { "and", 1, -1, kap_fn_and, 0 },
+    { "call", 1, -1, fn_call, 0 },
+    { "eq", 1, -1, kap_fn_eq, 0 },
+    { "ge", 2, 2, kap_fn_ge, 0 },
+    { "gt", 2, 2, kap_fn_gt, 0 },
+    { "html", 0, -1, kap_fn_html, 0 },
+    { "index", 1, -1, fn_index, 0 },
+    { "js", 0, -1, kap_fn_js, 0 },
+    { "le", 2, 2, kap_fn_le, 0 },
+    { "len", 1, 1, fn_len, 0 },
+    { "lt", 2, 2, kap_fn_lt, 0 },
+    { "ne", 2, 2, kap_fn_ne, 0 },
+    { "not", 1, 1, kap_fn_not, 0 },
+    { "or", 1, -1, kap_fn_or, 0 },
+    { "print", 0, -1, kap_fn_print, 0 },
+    { "printf", 1, -1, kap_fn_printf, 0 },
+    { "println", 0, -1, kap_fn_println, 0 },
+    { "slice", 1, -1, fn_slice, 0 },
+    { "urlquery", 0, -1, kap_fn_urlquery, 0 },
+    { "json", 1, 1, kap_fn_json, KAP_TEMPLATE_JSON },
+    { "jsonCompact", 1, 1, kap_fn_json_compact, KAP_TEMPLATE_JSON },
+};
+
+const struct kap_tfn *kap_tfn_find(struct kap_str name, unsigned flags)
+{
+    for (size_t i = 0; i < KAP_COUNT(functions); i++)
+        if (kap_str_is(name, functions[i].name) && (flags & functions[i].flag) == functions[i].flag)
+            return &functions[i];
+    return NULL;
+}

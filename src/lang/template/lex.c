@@ -1,0 +1,308 @@
+#include "lang/template/lex.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include "lang/template/internal.h"
+
+#include <stdio.h>
+
+static bool is_space(char c)
+{
+    return c == ' ' || c == '\t' || c == '\r' || c == '\n';
+}
+
+static bool starts(const struct lexer *lx, const char *text)
+{
+    return kap_str_has_prefix(kap_strn(lx->text.p + lx->at, lx->text.n - lx->at), kap_str(text));
+}
+
+static struct token token(struct lexer *lx, enum token_kind kind, size_t start)
+{
+    return (struct token){ .kind = kind, .pos = start, .text = kap_strn(lx->text.p + start, lx->at - start) };
+}
+
+static struct token lex_error(struct lexer *lx, size_t pos, const char *message)
+{
+    lx->at = lx->text.n; /* nothing follows an error */
+    lx->in_action = false;
+    return (struct token){ .kind = TK_ERROR, .pos = pos, .text = kap_str(message) };
+}
+
+/* With the character at the lexer's position: "bad character U+0022 '"'". */
+static struct token lex_bad(struct lexer *lx, size_t pos, const char *message)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    uint32_t rune = 0xfffd;
+    (void)kap_utf8_decode(lx->text.p + lx->at, lx->text.n - lx->at, &rune);
+    kap_t_printf(&b, KAP_STR("%#U"), &(struct kap_tvalue){ .kind = KAP_T_INT, .i = rune }, 1);
+    (void)snprintf(lx->bad, sizeof lx->bad, "%s %s", message, kap_buf_str(&b).p);
+    return lex_error(lx, pos, lx->bad);
+}
+
+/* "{{-" with a space trims the text before it. */
+static bool trim_marker(const struct lexer *lx)
+{
+    return starts(lx, "{{-") && lx->at + 3 < lx->text.n && is_space(lx->text.p[lx->at + 3]);
+}
+
+static void skip_trimmed(struct lexer *lx)
+{
+    if (!lx->trim_next)
+        return;
+    while (lx->at < lx->text.n && is_space(lx->text.p[lx->at]))
+        lx->at++;
+    lx->trim_next = false;
+}
+
+static struct token lex_text(struct lexer *lx)
+{
+    skip_trimmed(lx);
+    const size_t start = lx->at;
+    while (lx->at < lx->text.n && !starts(lx, "{{"))
+        lx->at++;
+    if (lx->at == lx->text.n && lx->at == start)
+        return token(lx, TK_EOF, start);
+    struct token text = token(lx, TK_TEXT, start);
+    if (trim_marker(lx))
+        while (text.text.n && is_space(text.text.p[text.text.n - 1]))
+            text.text.n--;
+    if (text.text.n)
+        return text;
+    if (lx->at == lx->text.n)
+        return token(lx, TK_EOF, lx->at);
+    return (struct token){ .kind = TK_LEFT };
+}
+
+/* At "{{": true when it was a comment, which is skipped; *bad: it does not end. */
+static bool skip_comment(struct lexer *lx, const char **bad)
+{
+    size_t p = lx->at + (trim_marker(lx) ? 4 : 2);
+    if (trim_marker(lx))
+        while (p < lx->text.n && is_space(lx->text.p[p]))
+            p++;
+    if (p + 1 >= lx->text.n || lx->text.p[p] != '/' || lx->text.p[p + 1] != '*')
+        return false;
+    const char *end = memmem(lx->text.p + p, lx->text.n - p, "*/", 2);
+    if (!end) {
+        *bad = "unclosed comment";
+        return true;
+    }
+    lx->at = (size_t)(end - lx->text.p) + 2;
+    if (lx->at < lx->text.n && is_space(lx->text.p[lx->at]) &&
+        kap_str_has_prefix(kap_str_trim(kap_strn(lx->text.p + lx->at, lx->text.n - lx->at)), KAP_STR("-}}"))) {
+        while (!starts(lx, "-}}"))
+            lx->at++;
+        lx->at += 3;
+        lx->trim_next = true;
+    } else if (starts(lx, "}}")) {
+        lx->at += 2;
+    } else {
+        *bad = "comment ends before closing delimiter";
+    }
+    return true;
+}
+
+static struct token lex_left(struct lexer *lx)
+{
+    const char *bad = NULL;
+    const size_t start = lx->at;
+    if (skip_comment(lx, &bad))
+        return bad ? lex_error(lx, start, bad) : (struct token){ .kind = TK_TEXT };
+    lx->at += trim_marker(lx) ? 3 : 2;
+    lx->in_action = true;
+    lx->parens = 0;
+    return token(lx, TK_LEFT, start);
+}
+
+static struct token lex_quoted(struct lexer *lx, size_t start, char quote)
+{
+    const enum token_kind kind = quote == '\'' ? TK_CHARACTER : TK_STRING;
+    for (; lx->at < lx->text.n; lx->at++) {
+        const char c = lx->text.p[lx->at];
+        if (c == quote) {
+            lx->at++;
+            return token(lx, kind, start);
+        }
+        if (c == '\n' && quote != '`')
+            break;
+        if (c == '\\' && quote != '`' && lx->at + 1 < lx->text.n && lx->text.p[lx->at + 1] != '\n')
+            lx->at++;
+    }
+    return lex_error(lx, start,
+                     quote == '`'   ? "unterminated raw quoted string"
+                     : quote == '"' ? "unterminated quoted string"
+                                    : "unterminated character constant");
+}
+
+static bool word_ends(const struct lexer *lx)
+{
+    if (lx->at >= lx->text.n || is_space(lx->text.p[lx->at]) || strchr(".,|:()", lx->text.p[lx->at]))
+        return true;
+    return starts(lx, "}}");
+}
+
+static bool keyword(struct kap_str s)
+{
+    static const char *const words[] = { "block", "break", "continue", "define",   "else",
+                                         "end",   "if",    "range",    "template", "with" };
+    for (size_t i = 0; i < KAP_COUNT(words); i++)
+        if (kap_str_is(s, words[i]))
+            return true;
+    return false;
+}
+
+static void skip_word(struct lexer *lx)
+{
+    while (lx->at < lx->text.n && is_word(lx->text.p[lx->at]))
+        lx->at++;
+}
+
+static struct token lex_word(struct lexer *lx, size_t start, enum token_kind kind)
+{
+    skip_word(lx);
+    if (!word_ends(lx))
+        return lex_bad(lx, start, "bad character");
+    struct token tok = token(lx, kind, start);
+    if (kind != TK_WORD)
+        return tok;
+    if (keyword(tok.text))
+        tok.kind = TK_KEYWORD;
+    else if (kap_str_is(tok.text, "true") || kap_str_is(tok.text, "false"))
+        tok.kind = TK_BOOL;
+    else if (kap_str_is(tok.text, "nil"))
+        tok.kind = TK_NIL;
+    return tok;
+}
+
+static bool accept(struct lexer *lx, const char *set)
+{
+    const bool found = lx->at < lx->text.n && lx->text.p[lx->at] && strchr(set, lx->text.p[lx->at]);
+    lx->at += found;
+    return found;
+}
+
+/* False: letters follow. */
+static bool scan_number(struct lexer *lx)
+{
+    const char *digits = "0123456789_", *exponent = "eE";
+    accept(lx, "+-");
+    if (accept(lx, "0")) {
+        if (accept(lx, "xX")) {
+            digits = "0123456789abcdefABCDEF_";
+            exponent = "pP";
+        } else if (accept(lx, "oO") || accept(lx, "bB")) {
+            digits = (lx->text.p[lx->at - 1] | 0x20) == 'o' ? "01234567_" : "01_";
+            exponent = "";
+        }
+    }
+    while (accept(lx, digits))
+        ;
+    if (accept(lx, "."))
+        while (accept(lx, digits))
+            ;
+    if (accept(lx, exponent)) {
+        accept(lx, "+-");
+        while (accept(lx, "0123456789_"))
+            ;
+    }
+    accept(lx, "i");
+    const bool letter = lx->at < lx->text.n && is_word(lx->text.p[lx->at]);
+    lx->at += letter;
+    return !letter;
+}
+
+/* Go has complex numbers as well, "1+2i", which nothing here can use. */
+static struct token lex_number(struct lexer *lx, size_t start)
+{
+    lx->at = start;
+    const bool good = scan_number(lx);
+    const bool more = good && lx->at < lx->text.n && strchr("+-", lx->text.p[lx->at]) && lx->text.p[lx->at];
+    if (good && (!more || (scan_number(lx) && lx->text.p[lx->at - 1] == 'i')))
+        return token(lx, TK_NUMBER, start);
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_t_quote(&b, kap_strn(lx->text.p + start, lx->at - start));
+    (void)snprintf(lx->bad, sizeof lx->bad, "bad number syntax: %s", kap_buf_str(&b).p);
+    return lex_error(lx, start, lx->bad);
+}
+
+static struct token lex_right(struct lexer *lx, size_t start, size_t n)
+{
+    lx->at = start + n;
+    if (lx->parens > 0)
+        return lex_error(lx, start, "unclosed left paren");
+    lx->in_action = false;
+    lx->trim_next = n == 3;
+    return token(lx, TK_RIGHT, start);
+}
+
+static struct token lex_space(struct lexer *lx)
+{
+    const size_t start = lx->at;
+    while (lx->at < lx->text.n && is_space(lx->text.p[lx->at]))
+        lx->at++;
+    if (starts(lx, "-}}"))
+        return lex_right(lx, lx->at, 3);
+    return token(lx, TK_SPACE, start);
+}
+
+static struct token lex_symbol(struct lexer *lx, size_t start, char c)
+{
+    switch (c) {
+    case '|': return token(lx, TK_PIPE, start);
+    case '=': return token(lx, TK_ASSIGN, start);
+    case '(': lx->parens++; return token(lx, TK_OPEN, start);
+    case ')': lx->parens--; return token(lx, TK_CLOSE, start);
+    case ':':
+        if (lx->at == lx->text.n || lx->text.p[lx->at] != '=')
+            return lex_error(lx, start, "expected :=");
+        lx->at++;
+        return token(lx, TK_DECLARE, start);
+    default:
+        if (c >= ' ' && c < 0x7f)
+            return token(lx, TK_CHAR, start);
+        lx->at = start;
+        return lex_bad(lx, start, "unrecognized character in action:");
+    }
+}
+
+static struct token lex_action(struct lexer *lx)
+{
+    const size_t start = lx->at;
+    if (starts(lx, "}}"))
+        return lex_right(lx, start, 2);
+    if (lx->at == lx->text.n)
+        return lex_error(lx, start, "unclosed action");
+    const char c = lx->text.p[lx->at];
+    const char next = lx->at + 1 < lx->text.n ? lx->text.p[lx->at + 1] : 0;
+    if (is_space(c))
+        return lex_space(lx);
+    lx->at++;
+    if (c == '"' || c == '`' || c == '\'')
+        return lex_quoted(lx, start, c);
+    if (c == '$')
+        return lex_word(lx, start, TK_VARIABLE);
+    if (c == '.' && lx->at < lx->text.n && !(next >= '0' && next <= '9'))
+        return word_ends(lx) ? token(lx, TK_DOT, start) : lex_word(lx, start, TK_FIELD);
+    if (c == '.' || c == '+' || c == '-' || (c >= '0' && c <= '9'))
+        return lex_number(lx, start);
+    if (is_word(c))
+        return lex_word(lx, start, TK_WORD);
+    return lex_symbol(lx, start, c);
+}
+
+struct token kap_template_token(struct lexer *lx)
+{
+    if (lx->in_action)
+        return lex_action(lx);
+    for (;;) {
+        if (!lx->trim_next && starts(lx, "{{")) {
+            const struct token left = lex_left(lx);
+            if (left.kind != TK_TEXT)
+                return left;
+            continue; /* a comment */
+        }
+        const struct token text = lex_text(lx);
+        if (text.kind != TK_LEFT)
+            return text;
+    }
+}

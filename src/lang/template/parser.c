@@ -1,0 +1,114 @@
+#include "lang/template/parser.h"
+/* The definitions are below; the hints for the analyser are for their callers. */
+#undef tp_fail
+#undef tp_unexpected
+
+/* --- tokens --- */
+
+struct token tp_next(struct tp *ps)
+{
+    if (ps->nback > 0) {
+        ps->line_pos = ps->back[--ps->nback].pos;
+        return ps->back[ps->nback];
+    }
+    const struct token tok = kap_template_token(&ps->lexer);
+    ps->read_pos = ps->line_pos = tok.pos;
+    return tok;
+}
+
+void tp_give_back(struct tp *ps, struct token tok)
+{
+    ps->back[ps->nback++] = tok;
+}
+
+struct token tp_peek(struct tp *ps)
+{
+    const struct token tok = tp_next(ps);
+    tp_give_back(ps, tok);
+    return tok;
+}
+
+struct token tp_next_nonspace(struct tp *ps)
+{
+    struct token tok = tp_next(ps);
+    while (tok.kind == TK_SPACE)
+        tok = tp_next(ps);
+    return tok;
+}
+
+struct token tp_peek_nonspace(struct tp *ps)
+{
+    const struct token tok = tp_next_nonspace(ps);
+    tp_give_back(ps, tok);
+    return tok;
+}
+
+/* --- messages --- */
+
+size_t kap_template_line(const struct kap_template *t, size_t pos)
+{
+    size_t line = 1;
+    for (size_t i = 0; i < pos && i < t->text.n; i++)
+        line += t->text.p[i] == '\n';
+    return line;
+}
+
+size_t kap_template_column(const struct kap_template *t, size_t pos)
+{
+    size_t column = 0;
+    while (column < pos && t->text.p[pos - column - 1] != '\n')
+        column++;
+    return column;
+}
+
+enum kap_status tp_fail(struct tp *ps, const char *fmt, ...)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    va_list ap;
+    va_start(ap, fmt);
+    kap_buf_vaddf(&b, fmt, ap);
+    va_end(ap);
+    ps->t->mistake = ps->line_pos;
+    kap_fail(ps->err, KAP_EINVAL, "template: %s:%zu: %s", ps->t->name, kap_template_line(ps->t, ps->read_pos),
+             kap_buf_str(&b).p);
+    return KAP_EINVAL;
+}
+
+static enum kap_status lexer_error(struct tp *ps, struct token tok)
+{
+    const size_t line = ps->action == TP_NO_ACTION ? 0 : kap_template_line(ps->t, ps->action);
+    if (line == 0 || line == kap_template_line(ps->t, tok.pos))
+        return tp_fail(ps, "%.*s", KAP_STR_ARG(tok.text));
+    return tp_fail(ps, "%.*s%s started at %s:%zu", KAP_STR_ARG(tok.text),
+                   kap_str_has_suffix(tok.text, KAP_STR(" action")) ? "" : " in action", ps->t->name, line);
+}
+
+enum kap_status tp_unexpected(struct tp *ps, struct token tok, const char *context)
+{
+    if (tok.kind == TK_ERROR)
+        return lexer_error(ps, tok);
+    if (tok.kind == TK_EOF)
+        return tp_fail(ps, "unexpected EOF in %s", context);
+    if (tok.kind == TK_KEYWORD || tok.kind == TK_NIL || tok.kind == TK_DOT)
+        return tp_fail(ps, "unexpected <%.*s> in %s", KAP_STR_ARG(tok.text), context);
+    KAP_AUTO_BUF struct kap_buf quoted = { 0 };
+    const struct kap_tvalue text = kap_t_str(tok.text);
+    kap_t_printf(&quoted, tok.text.n > 10 ? KAP_STR("%.10q...") : KAP_STR("%q"), &text, 1);
+    return tp_fail(ps, "unexpected %s in %s", kap_buf_str(&quoted).p, context);
+}
+
+/* --- nodes --- */
+
+struct kap_tnode *tp_node(struct tp *ps, enum kap_tnode_kind kind, size_t pos)
+{
+    struct kap_tnode *n = KAP_ARENA_NEW(ps->t->arena, struct kap_tnode);
+    n->kind = kind;
+    n->pos = pos;
+    return n;
+}
+
+void tp_add_item(struct tp *ps, struct kap_tnode *n, struct kap_tnode *item)
+{
+    n->items = KAP_ARENA_ROOM(ps->t->arena, n->items, n->nitems);
+    n->items[n->nitems++] = item;
+}

@@ -1,0 +1,186 @@
+/* Printf's formats: flags, widths and arguments of each verb. */
+#include "lang/template/fmt.h"
+
+#include <ctype.h>
+
+static const struct fmt_spec plain = { .verb = "v", .verb_n = 1 };
+
+struct printer {
+    struct kap_buf *out;
+    struct kap_str format;
+    size_t i; /* in the format */
+    const struct kap_tvalue *args;
+    size_t nargs, arg;
+    bool reordered, good_index;
+};
+
+/* False: none, or one that is too large. */
+static bool read_number(struct printer *p, int *ret)
+{
+    const size_t start = p->i;
+    int n = 0;
+    for (; p->i < p->format.n && isdigit((unsigned char)p->format.p[p->i]); p->i++)
+        if (n <= FMT_WIDTH_MAX)
+            n = n * 10 + (p->format.p[p->i] - '0');
+    if (n > FMT_WIDTH_MAX)
+        p->i = p->format.n;
+    *ret = n > FMT_WIDTH_MAX ? 0 : n;
+    return p->i > start && n <= FMT_WIDTH_MAX;
+}
+
+/* "[3]": the next argument by its number, from 1; false: there is none. */
+static bool read_index(struct printer *p)
+{
+    if (p->i >= p->format.n || p->format.p[p->i] != '[')
+        return false;
+    p->reordered = true;
+    const char *close = memchr(p->format.p + p->i, ']', p->format.n - p->i);
+    const size_t digits = ++p->i;
+    int n = 0;
+    const bool number = close && read_number(p, &n) && p->format.p + p->i == close;
+    p->i = close ? (size_t)(close - p->format.p) + 1 : digits;
+    if (number && n >= 1 && (size_t)n <= p->nargs)
+        p->arg = (size_t)n - 1;
+    else
+        p->good_index = false;
+    return number;
+}
+
+static void read_flags(struct printer *p, struct fmt_spec *sp)
+{
+    for (; p->i < p->format.n; p->i++) {
+        switch (p->format.p[p->i]) {
+        case '+': sp->plus = true; break;
+        case '-':
+            sp->minus = true;
+            sp->zero = false;
+            break;
+        case '#': sp->sharp = true; break;
+        case ' ': sp->space = true; break;
+        case '0': sp->zero = !sp->minus; break;
+        default: return;
+        }
+    }
+}
+
+/* The argument for a "*"; `least`: how small it may be. */
+static bool take_count(struct printer *p, int *ret, int least, const char *bad)
+{
+    p->i++;
+    const struct kap_tvalue *v = p->arg < p->nargs ? &p->args[p->arg++] : NULL;
+    const bool good = v && kap_t_basic(*v) == KAP_T_BASIC_INT && v->i <= FMT_WIDTH_MAX && v->i >= least;
+    *ret = good ? (int)v->i : 0;
+    if (!good)
+        kap_buf_adds(p->out, bad);
+    return good;
+}
+
+static bool at(const struct printer *p, char c)
+{
+    return p->i < p->format.n && p->format.p[p->i] == c;
+}
+
+/* "[3]*.[2]*[1]f": an index is for the star behind it, or else for the verb; a number behind one is a mistake. */
+static void read_width(struct printer *p, struct fmt_spec *sp)
+{
+    bool indexed = read_index(p);
+    if (at(p, '*')) {
+        sp->has_width = take_count(p, &sp->width, -FMT_WIDTH_MAX, "%!(BADWIDTH)");
+        indexed = false;
+    } else {
+        sp->has_width = read_number(p, &sp->width);
+        p->good_index &= !(indexed && sp->has_width);
+    }
+    if (sp->width < 0) {
+        sp->minus = true;
+        sp->zero = false;
+        sp->width = -sp->width;
+    }
+    if (at(p, '.') && p->i + 1 < p->format.n) {
+        p->i++;
+        p->good_index &= !indexed;
+        indexed = read_index(p);
+        if (at(p, '*')) {
+            sp->has_prec = take_count(p, &sp->prec, 0, "%!(BADPREC)");
+            indexed = false;
+        } else {
+            (void)read_number(p, &sp->prec);
+            sp->has_prec = true;
+        }
+    }
+    if (!indexed)
+        read_index(p);
+}
+
+static void print_verb(struct printer *p)
+{
+    struct fmt_spec sp = { 0 };
+    p->good_index = true;
+    read_flags(p, &sp);
+    read_width(p, &sp);
+    if (p->i >= p->format.n) {
+        kap_buf_adds(p->out, "%!(NOVERB)");
+        return;
+    }
+    uint32_t rune;
+    sp.verb_n = kap_utf8_decode(p->format.p + p->i, p->format.n - p->i, &rune);
+    if (sp.verb_n == 0)
+        sp.verb_n = 1;
+    memcpy(sp.verb, p->format.p + p->i, sp.verb_n);
+    p->i += sp.verb_n;
+    if (sp.verb[0] == 'v') {
+        sp.names = sp.plus;
+        sp.syntax = sp.sharp;
+        sp.plus = sp.sharp = false;
+    }
+    if (sp.verb[0] == '%')
+        kap_buf_addc(p->out, '%');
+    else if (!p->good_index)
+        kap_buf_addf(p->out, "%%!%.*s(BADINDEX)", (int)sp.verb_n, sp.verb);
+    else if (p->arg >= p->nargs)
+        kap_buf_addf(p->out, "%%!%.*s(MISSING)", (int)sp.verb_n, sp.verb);
+    else
+        fmt_value(p->out, &sp, p->args[p->arg++]);
+}
+
+void kap_t_printf(struct kap_buf *out, struct kap_str format, const struct kap_tvalue *args, size_t n)
+{
+    struct printer p = { .out = out, .format = format, .args = args, .nargs = n };
+    while (p.i < format.n && !out->failed) {
+        const char *percent = memchr(format.p + p.i, '%', format.n - p.i);
+        const size_t stop = percent ? (size_t)(percent - format.p) : format.n;
+        kap_buf_addn(out, format.p + p.i, stop - p.i);
+        p.i = stop;
+        if (percent) {
+            p.i++;
+            print_verb(&p);
+        }
+    }
+    if (p.reordered || p.arg >= n)
+        return;
+    kap_buf_adds(out, "%!(EXTRA ");
+    for (size_t i = p.arg; i < n; i++) {
+        const bool nil = kap_t_is_nil(args[i]);
+        kap_buf_addf(out, "%s%s%s", i > p.arg ? ", " : "", nil ? "<nil>" : kap_t_type(args[i]), nil ? "" : "=");
+        if (!nil)
+            fmt_value(out, &plain, args[i]);
+    }
+    kap_buf_addc(out, ')');
+}
+
+static bool is_string(struct kap_tvalue v)
+{
+    return kap_t_basic(v) == KAP_T_BASIC_STRING;
+}
+
+void kap_t_print(struct kap_buf *out, const struct kap_tvalue *args, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (i > 0 && !is_string(args[i]) && !is_string(args[i - 1]))
+            kap_buf_addc(out, ' ');
+        if (is_string(args[i]))
+            kap_buf_add(out, args[i].s);
+        else
+            fmt_value(out, &plain, args[i]);
+    }
+}

@@ -1,0 +1,124 @@
+#include "lang/template/template.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "lang/template/internal.h"
+
+#include <pthread.h>
+
+/* *ret is set on failure as well, unless the text is too long: it knows the place then. */
+static enum kap_status compile(const char *name, struct kap_str text, unsigned flags, struct kap_template **ret,
+                               struct kap_error *err)
+{
+    if (text.n > KAP_T_MAX_TEXT)
+        return kap_fail(err, KAP_ELIMIT, "template: %s: longer than %zu bytes", name, KAP_T_MAX_TEXT);
+    struct kap_template *t = KAP_NEW(struct kap_template);
+    t->arena = kap_arena_new_small();
+    t->name = kap_arena_strdup(t->arena, name);
+    t->text = kap_arena_str(t->arena, text);
+    t->flags = flags;
+    *ret = t;
+    KAP_TRY(kap_template_parse(t, err));
+    struct kap_error why;
+    if ((flags & KAP_TEMPLATE_HTML) && kap_template_escape(t, &why) != KAP_OK)
+        t->broken = kap_arena_strdup(t->arena, why.msg);
+    return KAP_OK;
+}
+
+/* --- shared ones: the tasks of an installation have few different texts --- */
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct kap_map *templates; /* by key_of(); NULL: there are none */
+
+static struct kap_str key_of(struct kap_buf *b, const char *name, struct kap_str text, unsigned flags)
+{
+    kap_buf_addf(b, "%u %s", flags, name);
+    kap_buf_addc(b, '\0');
+    kap_buf_add(b, text);
+    return kap_buf_str(b);
+}
+
+static void free_template(struct kap_template *t)
+{
+    if (!t)
+        return;
+    kap_arena_free(t->arena);
+    kap_free(t);
+}
+
+enum kap_status kap_template_new(const char *name, struct kap_str text, unsigned flags, struct kap_template **ret,
+                                 struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const struct kap_str key = key_of(&b, name, text, flags);
+    pthread_mutex_lock(&lock);
+    struct kap_template *t = templates ? kap_map_get(templates, key) : NULL;
+    enum kap_status status = KAP_OK;
+    if (!t) {
+        status = compile(name, text, flags, &t, err);
+        if (status == KAP_OK) {
+            if (!templates)
+                templates = kap_map_new();
+            kap_map_put(templates, key, t);
+        }
+    }
+    if (status == KAP_OK) {
+        t->shared++;
+        *ret = t;
+    } else {
+        free_template(t);
+    }
+    pthread_mutex_unlock(&lock);
+    return status;
+}
+
+void kap_template_free(struct kap_template *t)
+{
+    if (!t)
+        return;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const struct kap_str key = key_of(&b, t->name, t->text, t->flags);
+    pthread_mutex_lock(&lock);
+    if (--t->shared == 0) {
+        kap_map_del(templates, key);
+        if (kap_map_len(templates) == 0) {
+            kap_map_free(templates);
+            templates = NULL;
+        }
+        free_template(t);
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+enum kap_status kap_template_check(const char *name, struct kap_str text, unsigned flags, struct kap_error *err)
+{
+    struct kap_template *t = NULL;
+    struct kap_error found;
+    enum kap_status status = compile(name, text, flags, &t, &found);
+    if (status == KAP_OK && (t->broken || t->doubt))
+        status = kap_fail(&found, KAP_EINVAL, "%s", t->broken ? t->broken : t->doubt);
+    if (status != KAP_OK && t)
+        status = kap_fail(err, status, "%s, at line %zu column %zu", found.msg, kap_template_line(t, t->mistake),
+                          kap_template_column(t, t->mistake) + 1);
+    else if (status != KAP_OK)
+        status = kap_fail(err, status, "%s", found.msg);
+    free_template(t);
+    return status;
+}
+
+bool kap_template_constant(const struct kap_template *t, struct kap_str *ret)
+{
+    const bool text = t->root->nitems == 1 && t->root->items[0]->kind == KAP_N_TEXT;
+    if (t->broken || (t->root->nitems > 0 && !text))
+        return false;
+    *ret = text ? t->root->items[0]->value.s : KAP_STR("");
+    return true;
+}
+
+/* The last definition of a name counts; a block's body is one. */
+struct kap_tnode *kap_template_find(const struct kap_template *t, struct kap_str name)
+{
+    for (const struct kap_tdefine *d = t->defines; d; d = d->next)
+        if (kap_str_eq(d->name, name))
+            return d->body;
+    return kap_str_is(name, t->name) ? t->root : NULL;
+}

@@ -1,0 +1,262 @@
+/* Statements, and the graph that they make. */
+#include "base/buf.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "lang/tick/ast.h"
+#include "lang/tick/eval.h"
+#include "lang/tick/vars.h"
+
+#include <stdio.h>
+
+#define DEADMAN_ID "{{ .Group }}:NODE_NAME for task '{{ .TaskName }}'"
+#define DEADMAN_MESSAGE \
+    "{{ .ID }} is {{ if eq .Level \"OK\" }}alive{{ else }}dead{{ end }}: " \
+    "{{ index .Fields \"emitted\" | printf \"%0.3f\" }} points/INTERVAL."
+
+const struct kap_deadman kap_deadman_default = {
+    .interval_ns = 10 * KAP_S,
+    .id = { DEADMAN_ID, sizeof DEADMAN_ID - 1 },
+    .message = { DEADMAN_MESSAGE, sizeof DEADMAN_MESSAGE - 1 },
+};
+
+static void define(struct eval *x, struct kap_str name, const struct value *v)
+{
+    struct value *copy = KAP_ARENA_NEW(x->draft, struct value);
+    *copy = *v;
+    (void)kap_map_put(x->scope, name, copy);
+}
+
+static struct kap_str description(struct eval *x, const struct kap_comment *c)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (size_t i = 0; c && i < c->nlines; i++) {
+        if (i > 0)
+            kap_buf_addc(&text, '\n');
+        kap_buf_add(&text, c->lines[i]);
+    }
+    return kap_arena_str(x->draft, kap_buf_str(&text));
+}
+
+static enum kap_status given_value(struct eval *x, const struct kap_tick_var *given, const char *expected, bool matches,
+                                   struct value *ret)
+{
+    if (!matches)
+        return kap_fail(x->err, KAP_EINVAL, "invalid type supplied for %.*s, got %s exp %s", KAP_STR_ARG(given->name),
+                        kap_tick_type_name(given->type), expected);
+    struct value v = { .handler = -1 };
+    KAP_TRY(kap_tick_var_value(given, x->graph, &v.arg, x->err));
+    if (v.arg.kind == KAP_ARG_LAMBDA)
+        KAP_TRY(kap_eval_lambda(x, v.arg.lambda, NULL, &v));
+    *ret = v;
+    return KAP_OK;
+}
+
+static const struct kap_tick_var *given(const struct eval *x, struct kap_str name)
+{
+    return x->opt->vars ? kap_tick_vars_find(x->opt->vars, name) : NULL;
+}
+
+static enum kap_status eval_var(struct eval *x, const struct kap_tick_stmt *s)
+{
+    struct value v;
+    KAP_TRY(kap_eval_expr(x, s->expr, &v));
+    if (kap_map_get(x->scope, s->name) || kap_str_is(s->name, "time"))
+        return kap_fail(x->err, KAP_EINVAL, "attempted to redefine %.*s, vars are immutable", KAP_STR_ARG(s->name));
+    if (v.is_name)
+        KAP_TRY(kap_eval_look_up(x, v.name, s->expr, &v));
+    enum kap_var_type type = KAP_VAR_BOOL;
+    const bool is_plain = kap_tick_arg_type(&v.arg, &type);
+    if (is_plain)
+        kap_tick_vars_add(x->vars, s->name, description(x, s->comment), type, &v.arg);
+    const struct kap_tick_var *g = given(x, s->name);
+    if (g)
+        KAP_TRY(
+            given_value(x, g, is_plain ? kap_tick_type_name(type) : "invalid type", is_plain && g->type == type, &v));
+    define(x, s->name, &v);
+    return KAP_OK;
+}
+
+static enum kap_status eval_typed(struct eval *x, const struct kap_tick_stmt *s)
+{
+    enum kap_var_type type;
+    if (!kap_tick_type_find(s->type_name, &type))
+        return kap_fail(x->err, KAP_EINVAL, "invalid var type \"%.*s\"", KAP_STR_ARG(s->type_name));
+    kap_tick_vars_add(x->vars, s->name, description(x, s->comment), type, NULL);
+    struct value v = { .handler = -1 };
+    const struct kap_tick_var *g = given(x, s->name);
+    if (g)
+        KAP_TRY(given_value(x, g, kap_tick_type_name(type), g->type == type, &v));
+    else if (x->opt->is_template)
+        v.arg = kap_tick_zero_value(type, x->graph);
+    else
+        return kap_fail(x->err, KAP_EINVAL, "missing value for var \"%.*s\".", KAP_STR_ARG(s->name));
+    define(x, s->name, &v);
+    return KAP_OK;
+}
+
+static enum kap_status eval_stmt(struct eval *x, const struct kap_tick_stmt *s)
+{
+    struct value unused;
+    switch (s->kind) {
+    case KAP_TICK_EXPR: return (s->expr->kind == KAP_EXPR_CALL ? kap_eval_arg : kap_eval_expr)(x, s->expr, &unused);
+    case KAP_TICK_VAR: return eval_var(x, s);
+    case KAP_TICK_TYPED: return eval_typed(x, s);
+    case KAP_TICK_DBRP:
+    case KAP_TICK_COMMENT: break;
+    }
+    return KAP_OK;
+}
+
+/* Regexes and lambdas among the given values are checked first, those of unknown names too. */
+static enum kap_status check_given(struct eval *x)
+{
+    for (size_t i = 0; x->opt->vars && i < x->opt->vars->n; i++) {
+        struct kap_arg unused;
+        const struct kap_tick_var *v = &x->opt->vars->v[i];
+        const enum kap_status st = kap_tick_var_value(v, x->graph, &unused, x->err);
+        if (st != KAP_OK) {
+            (void)kap_wrap(x->err, "invalid var %.*s", KAP_STR_ARG(v->name));
+            return st;
+        }
+    }
+    return KAP_OK;
+}
+
+/* Given values that no var of the script takes: a misspelt one leaves the default in force. */
+static void report_strays(struct eval *x)
+{
+    const struct kap_tick_vars *given = x->opt->vars, *has = x->vars;
+    KAP_AUTO_FREE const char **names = KAP_ARRAY(const char *, has->n + 1);
+    for (size_t i = 0; i < has->n; i++)
+        names[i] = has->v[i].name.p; /* terminated, as all of the arena's */
+    for (size_t i = 0; given && x->opt->warn && i < given->n; i++) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        if (kap_map_get(x->scope, given->v[i].name))
+            continue;
+        const int closest = kap_closest(given->v[i].name.p, names, has->n);
+        kap_buf_addf(&text, "the script has no var %s%s%s%s", given->v[i].name.p, closest >= 0 ? ", did you mean " : "",
+                     closest >= 0 ? names[closest] : "", closest >= 0 ? "?" : "");
+        x->opt->warn(x->opt->warn_ctx, 1, 1, text.p);
+    }
+}
+
+/* ---- the whole ---- */
+
+static enum kap_status add_source(struct eval *x, struct kap_graph_node **ret)
+{
+    const char *name = x->graph->type == KAP_TASK_BATCH ? "batch" : "stream";
+    const struct kap_node_type *type = kap_registry_kind(x->opt->registry, name);
+    if (!type)
+        return kap_fail(x->err, KAP_EINTERNAL, "there is no node kind %s", name);
+    KAP_TRY(kap_graph_add(x->graph, NULL, type, ret, x->err));
+    const struct value v = { .arg = { .kind = KAP_ARG_NODE, .node = *ret }, .handler = -1 };
+    define(x, kap_str(name), &v);
+    return KAP_OK;
+}
+
+/* [deadman] global: one at the source of every task. */
+static enum kap_status add_global_deadman(struct eval *x, struct kap_graph_node *source)
+{
+    const struct kap_arg args[] = {
+        { .kind = KAP_ARG_VALUE, .value = kap_value_f(x->graph->deadman.threshold) },
+        { .kind = KAP_ARG_VALUE, .value = kap_value_dur(x->graph->deadman.interval_ns) },
+    };
+    const struct kap_bind_call call = { .op = KAP_OP_PIPE, .name = KAP_STR("deadman"), .args = args, .nargs = 2 };
+    struct kap_bind_target target = { source, -1 };
+    return kap_bind_call(target, &call, &target, NULL, x->err);
+}
+
+static enum kap_status eval_script(struct eval *x, const struct kap_tick_script *s)
+{
+    struct kap_graph_node *source = NULL;
+    KAP_TRY(kap_graph_check_size(s->npipes + 1, x->err));
+    kap_graph_set_dbrps(x->graph, s->dbrps, s->ndbrps);
+    KAP_TRY(add_source(x, &source));
+    KAP_TRY(check_given(x));
+    for (size_t i = 0; i < s->nstmts; i++)
+        KAP_TRY(eval_stmt(x, &s->stmts[i]));
+    if (x->graph->deadman.global)
+        KAP_TRY(add_global_deadman(x, source));
+    const struct kap_graph_node *failed;
+    const enum kap_status st = kap_graph_check(x->graph, &failed, x->err);
+    if (st != KAP_OK) {
+        x->hint->line = failed->line;
+        x->hint->character = failed->character;
+        return st;
+    }
+    if (!x->opt->is_template && x->graph->n <= 1)
+        return kap_fail(x->err, KAP_EINVAL, "task does nothing");
+    report_strays(x);
+    return kap_foresee_nodes(x);
+}
+
+/* The name that a chain starts from. */
+static const struct kap_expr *root_of(const struct kap_tick_stmt *stmt)
+{
+    const struct kap_expr *e = stmt->expr;
+    while (e && e->kind == KAP_EXPR_CHAIN)
+        e = e->left;
+    return e && e != stmt->expr && e->kind == KAP_EXPR_IDENTIFIER ? e : NULL;
+}
+
+/* "Stream|from()", or both in one script. */
+static void hint_at_type(const struct kap_tick_script *s, struct kap_tick_hint *hint)
+{
+    static const char *const sources[] = { "stream", "batch" };
+    int near = -1;
+    bool any = false;
+    for (size_t i = 0; i < s->nstmts && near < 0; i++) {
+        const struct kap_expr *e = root_of(&s->stmts[i]);
+        if (!e)
+            continue;
+        KAP_AUTO_FREE char *name = kap_strndup(e->name.p, e->name.n);
+        const bool right = strcmp(name, "stream") == 0 || strcmp(name, "batch") == 0;
+        any = any || right;
+        near = right ? -1 : kap_closest(name, sources, KAP_COUNT(sources));
+        hint->line = e->line;
+        hint->character = e->character;
+    }
+    if (any)
+        snprintf(hint->text, sizeof hint->text, "a task reads from stream or from batch, not from both");
+    else if (near >= 0)
+        snprintf(hint->text, sizeof hint->text, "did you mean \"%s\"?", sources[near]);
+    else
+        snprintf(hint->text, sizeof hint->text, "a script starts from stream or from batch");
+}
+
+enum kap_status kap_tick_eval(struct kap_tick_script *s, const struct kap_tick_options *opt, struct kap_graph **ret,
+                              struct kap_tick_vars *vars, struct kap_tick_hint *hint, struct kap_error *err)
+{
+    struct kap_error own_err = { 0 };
+    struct kap_tick_hint own_hint = { 0 };
+    struct kap_tick_vars found = { 0 };
+    const enum kap_task_type type = opt->type == KAP_TASK_INVALID ? kap_tick_task_type(s) : opt->type;
+    if (hint)
+        *hint = (struct kap_tick_hint){ 0 };
+    if (type == KAP_TASK_INVALID) {
+        hint_at_type(s, hint ? hint : &own_hint);
+        return kap_fail(err, KAP_EINVAL, "invalid task type: invalid");
+    }
+    struct eval x = { .opt = opt,
+                      .graph = kap_graph_new_for(type, kap_arena_bytes(s->arena) / 2), /* of the tree, mostly */
+                      .scope = kap_map_new(),
+                      .vars = &found,
+                      .hint = hint ? hint : &own_hint,
+                      .err = err ? err : &own_err };
+    x.draft = x.graph->draft;
+    x.graph->registry = opt->registry;
+    x.graph->deadman = opt->deadman ? *opt->deadman : kap_deadman_default;
+    const enum kap_status st = eval_script(&x, s);
+    kap_map_free(x.scope);
+    if (st != KAP_OK)
+        kap_graph_unref(x.graph);
+    else
+        *ret = x.graph;
+    if (st == KAP_OK && vars) {
+        kap_tick_vars_finish(&found);
+        *vars = found;
+    } else {
+        kap_tick_vars_done(&found);
+    }
+    return st;
+}

@@ -1,0 +1,177 @@
+#include "base/buf.h"
+#include "lang/tick/tick.h"
+
+#include <stdio.h>
+
+#define EXCERPT_BYTES 160 /* of a long line */
+
+/* The number after `word`, which must come at *p; moves *p behind it. */
+static bool number_after(const char **p, const char *word, int *ret)
+{
+    const size_t n = strlen(word);
+    if (strncmp(*p, word, n) != 0)
+        return false;
+    int v = 0;
+    const char *s = *p + n;
+    if (*s < '0' || *s > '9')
+        return false;
+    for (; *s >= '0' && *s <= '9' && v < 100000000; s++)
+        v = v * 10 + (*s - '0');
+    *p = s;
+    *ret = v;
+    return true;
+}
+
+static bool find_place(const char *message, int *line, int *character)
+{
+    for (const char *p = message; (p = strstr(p, "line ")) != NULL; p++) {
+        const char *q = p;
+        int l, c;
+        if (!number_after(&q, "line ", &l) || !number_after(&q, " char ", &c))
+            continue;
+        if (l == 0 || c == 0)
+            return false;
+        *line = l;
+        *character = c;
+        return true;
+    }
+    return false;
+}
+
+static bool find_line(struct kap_str script, int line, struct kap_str *ret)
+{
+    while (--line > 0) {
+        const char *newline = memchr(script.p, '\n', script.n);
+        if (!newline)
+            return false;
+        script.n -= (size_t)(newline + 1 - script.p);
+        script.p = newline + 1;
+    }
+    const char *end = memchr(script.p, '\n', script.n);
+    *ret = kap_strn(script.p, end ? (size_t)(end - script.p) : script.n);
+    return true;
+}
+
+static bool is_word_char(char c)
+{
+    return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '_';
+}
+
+/* What other languages write there, and what this one does. */
+static const struct form {
+    const char *foreign, *ours;
+} forms[] = {
+    { "&&", "AND" }, { "||", "OR" }, { "and", "AND" },   { "or", "OR" },       { "not", "!" },
+    { "=", "==" },   { "#", "//" },  { "true", "TRUE" }, { "false", "FALSE" },
+};
+
+static const struct form *find_form(struct kap_str line, size_t at)
+{
+    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
+        const size_t n = strlen(forms[i].foreign);
+        const bool is_word = is_word_char(forms[i].foreign[0]);
+        if (at + n <= line.n && memcmp(line.p + at, forms[i].foreign, n) == 0 &&
+            !(is_word && at + n < line.n && is_word_char(line.p[at + n])))
+            return &forms[i];
+    }
+    return NULL;
+}
+
+static bool is_not_equal(struct kap_str line, size_t at)
+{
+    return at > 0 && at < line.n && line.p[at] == '>' && line.p[at - 1] == '<';
+}
+
+/* The form that other languages have there, where this one has another; NULL: none. */
+static const char *other_language(struct kap_str line, size_t at)
+{
+    const bool behind_digit = at > 0 && at < line.n && line.p[at - 1] >= '0' && line.p[at - 1] <= '9';
+    if (behind_digit && strchr("eE_", line.p[at]))
+        return "numbers are written in full: 1000.0";
+    if (is_not_equal(line, at))
+        return "did you mean !=?";
+    const struct form *form = find_form(line, at);
+    return form ? form->ours : NULL;
+}
+
+/* The word, text or sign that begins there. */
+static size_t length_at(struct kap_str line, size_t at)
+{
+    const char c = at < line.n ? line.p[at] : ' ';
+    const char *end = c == '\'' || c == '"' ? memchr(line.p + at + 1, c, line.n - at - 1) : NULL;
+    if (end)
+        return (size_t)(end + 1 - line.p) - at;
+    size_t to = at + (c == '|' || c == '.' || c == '@');
+    while (to < line.n && is_word_char(line.p[to]))
+        to++;
+    return to > at ? to - at : 1;
+}
+
+/* The word that a hint such as "did you mean |from(..)?" proposes. */
+static struct kap_str proposed(const char *hint)
+{
+    static const char before[] = "did you mean ";
+    const char *from = strstr(hint, before);
+    if (!from)
+        return KAP_STR("");
+    from += sizeof before - 1;
+    from += *from == '"';
+    return kap_strn(from, strcspn(from, "(\"?"));
+}
+
+void kap_tick_find_mistake(struct kap_str script, const char *message, const struct kap_tick_hint *hint,
+                           struct kap_tick_mistake *ret)
+{
+    struct kap_str line;
+    *ret = (struct kap_tick_mistake){ .line = hint->line, .character = hint->character };
+    if ((!find_place(message, &ret->line, &ret->character) && ret->line == 0) || !find_line(script, ret->line, &line) ||
+        ret->character < 1 || (size_t)ret->character > line.n + 1) {
+        ret->line = ret->character = 0;
+        return;
+    }
+    size_t at = (size_t)ret->character - 1;
+    struct kap_str correction = proposed(hint->text);
+    const struct form *form = strstr(message, "parser: unexpected ") ? find_form(line, at) : NULL;
+    ret->length = length_at(line, at);
+    if (correction.n && !is_word_char(correction.p[0]) && at > 0 && is_word_char(line.p[at])) {
+        at--; /* the sign in front of the name is a part of it */
+        ret->length++;
+    } else if (form) {
+        correction = kap_str(form->ours);
+        ret->length = strlen(form->foreign);
+    } else if (is_not_equal(line, at)) {
+        correction = KAP_STR("!=");
+        at--;
+        ret->length = 2;
+    }
+    ret->character = (int)at + 1;
+    (void)snprintf(ret->correction, sizeof ret->correction, "%.*s", KAP_STR_ARG(correction));
+}
+
+bool kap_tick_error_excerpt(struct kap_buf *out, struct kap_str script, const char *message,
+                            const struct kap_tick_hint *hint)
+{
+    int line = hint ? hint->line : 0, character = hint ? hint->character : 0;
+    struct kap_str text;
+    if ((!find_place(message, &line, &character) && line == 0) || !find_line(script, line, &text) ||
+        (size_t)character > text.n + 1)
+        return false;
+    size_t from = 0;
+    const size_t at = (size_t)character - 1;
+    if (at > EXCERPT_BYTES / 2)
+        from = at - EXCERPT_BYTES / 2;
+    while (from > 0 && ((unsigned char)text.p[from] & 0xC0) == 0x80) /* not within a character */
+        from--;
+    const struct kap_str shown = kap_utf8_cut(kap_strn(text.p + from, text.n - from), EXCERPT_BYTES);
+    kap_buf_addf(out, "%5d | %.*s\n      | ", line, KAP_STR_ARG(shown));
+    for (size_t i = from; i < at; i++) {
+        const unsigned char c = (unsigned char)text.p[i];
+        if ((c & 0xC0) != 0x80) /* one column for each character; tabs stay tabs */
+            kap_buf_addc(out, c == '\t' ? '\t' : ' ');
+    }
+    kap_buf_adds(out, "^\n");
+    const char *ours = strstr(message, "parser: unexpected ") ? other_language(text, at) : NULL;
+    if (ours)
+        kap_buf_addf(out, strchr(ours, ' ') ? "      %s\n" : "      did you mean %s?\n", ours);
+    return true;
+}

@@ -1,0 +1,124 @@
+/* The numbers and durations of a script that people change. */
+#include "lang/tick/ast.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+
+struct search {
+    struct kap_arena *arena;
+    struct kap_tick_value *v;
+    size_t n, cap;
+    const char *level; /* of the condition that is being searched */
+};
+
+static bool is_number(const struct kap_expr *e)
+{
+    return e->kind == KAP_EXPR_LITERAL &&
+           (e->value.type == KAP_FLOAT || e->value.type == KAP_INT || e->value.type == KAP_DURATION);
+}
+
+/* A literal, which may have a minus sign. False: it is something else. */
+static bool read_number(const struct kap_expr *e, struct kap_tick_value *ret)
+{
+    const bool negative = e->kind == KAP_EXPR_UNARY && e->op == KAP_OP_NEG && is_number(e->left) && !e->left->parens &&
+                          e->left->line == e->line;
+    const struct kap_expr *literal = negative ? e->left : e;
+    if (!is_number(literal))
+        return false;
+    const size_t before = negative ? (size_t)(literal->character - e->character) : 0;
+    ret->text = kap_strn(literal->text.p - before, literal->text.n + before);
+    ret->type = literal->value.type;
+    ret->line = e->line;
+    ret->character = e->character;
+    return true;
+}
+
+static void add(struct search *s, const struct kap_tick_value *value)
+{
+    KAP_GROW(s->v, s->cap, s->n + 1);
+    s->v[s->n++] = *value;
+}
+
+/* The last paragraph of a comment, as one line. */
+static struct kap_str label_of(const struct kap_comment *c, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (size_t i = 0; c && i < c->nlines; i++) {
+        const struct kap_str line = kap_str_trim(c->lines[i]);
+        if (line.n == 0) {
+            if (i + 1 < c->nlines)
+                kap_buf_reset(&text);
+            continue;
+        }
+        kap_buf_adds(&text, text.n ? " " : "");
+        kap_buf_add(&text, line);
+    }
+    return kap_arena_str(arena, kap_buf_str(&text));
+}
+
+static void search_condition(struct search *s, const struct kap_expr *e)
+{
+    if (e->kind == KAP_EXPR_UNARY) {
+        search_condition(s, e->left);
+        return;
+    }
+    if (e->kind != KAP_EXPR_BINARY)
+        return;
+    if (e->op == KAP_OP_AND || e->op == KAP_OP_OR) {
+        search_condition(s, e->left);
+        search_condition(s, e->right);
+        return;
+    }
+    struct kap_tick_value value = { .level = s->level };
+    if (e->op >= KAP_OP_EQ && e->op <= KAP_OP_GE && (read_number(e->right, &value) || read_number(e->left, &value))) {
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        struct kap_expr bare = *e;
+        bare.parens = false;
+        kap_expr_format(&text, &bare);
+        value.label = kap_arena_str(s->arena, kap_buf_str(&text));
+        add(s, &value);
+    }
+}
+
+static const char *level_of(struct kap_str method)
+{
+    static const char *const levels[] = { "info", "warn", "crit", "infoReset", "warnReset", "critReset" };
+    for (size_t i = 0; i < KAP_COUNT(levels); i++)
+        if (kap_str_is(method, levels[i]))
+            return levels[i];
+    return NULL;
+}
+
+static void search_chain(struct search *s, const struct kap_expr *chain)
+{
+    size_t n;
+    const struct kap_expr **links = kap_tick_links(chain, &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_expr *call = links[i]->right;
+        s->level = call->kind == KAP_EXPR_CALL ? level_of(call->name) : NULL;
+        if (s->level && links[i]->op == KAP_OP_DOT && call->nargs == 1 && call->args[0]->kind == KAP_EXPR_LAMBDA)
+            search_condition(s, call->args[0]->left);
+    }
+    kap_free(links);
+}
+
+size_t kap_tick_values(const struct kap_tick_script *script, struct kap_arena *arena, const struct kap_tick_value **ret)
+{
+    struct search s = { .arena = arena };
+    for (size_t i = 0; i < script->nstmts; i++) {
+        const struct kap_tick_stmt *stmt = &script->stmts[i];
+        struct kap_tick_value value = { .name = stmt->name };
+        if (stmt->kind == KAP_TICK_VAR && read_number(stmt->expr, &value)) {
+            value.label = label_of(stmt->comment, arena);
+            add(&s, &value);
+        } else if (stmt->expr && stmt->expr->kind == KAP_EXPR_CHAIN) {
+            search_chain(&s, stmt->expr);
+        }
+    }
+    struct kap_tick_value *copy = KAP_ARENA_ARRAY(arena, struct kap_tick_value, s.n + 1);
+    if (s.n)
+        memcpy(copy, s.v, s.n * sizeof *copy);
+    kap_free(s.v);
+    *ret = copy;
+    return s.n;
+}

@@ -1,0 +1,226 @@
+/* Variables as JSON, from requests and for answers. */
+#include "lang/tick/vars.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+
+#define LIST_DEPTH 16 /* of lists in lists */
+
+static struct kap_str json_text(struct kap_arena *arena, const json_t *j)
+{
+    return kap_arena_str(arena, kap_strn(json_string_value(j), json_string_length(j)));
+}
+
+static enum kap_status mismatch(const struct kap_tick_var *v, struct kap_error *err)
+{
+    static const char *const wants[] = {
+        [KAP_VAR_INT] = "an int",
+        [KAP_VAR_FLOAT] = "a number",
+        [KAP_VAR_DURATION] = "an int or a string",
+        [KAP_VAR_LIST] = "a list of vars",
+    };
+    return kap_fail(err, KAP_EINVAL, "type %s expects %s as value", kap_tick_type_declared(v->type), wants[v->type]);
+}
+
+/* A text for something else, or something else for a text. */
+static enum kap_status misfit(const struct kap_tick_var *v, const json_t *value, struct kap_error *err)
+{
+    const char *type = kap_tick_type_declared(v->type);
+    if (v->type == KAP_VAR_LIST) /* null */
+        return kap_fail(err, KAP_ESTATE, "var has list type but value is not list, got <nil>");
+    if (json_is_string(value))
+        return kap_fail(err, KAP_ESTATE, "unexpected var type %s, value is a string", type);
+    if (json_is_boolean(value))
+        return kap_fail(err, KAP_ESTATE, "mismatched type and value: bool %s", type);
+    return kap_fail(err, KAP_ESTATE, "unsupported Var type %s.",
+                    json_is_number(value)   ? "json.Number"
+                    : json_is_array(value)  ? "[]interface {}"
+                    : json_is_object(value) ? "map[string]interface {}"
+                                            : "<nil>");
+}
+
+static enum kap_status duration_from_json(const json_t *value, struct kap_tick_var *v, struct kap_error *err)
+{
+    if (json_is_integer(value)) {
+        v->i = json_integer_value(value);
+        return KAP_OK;
+    }
+    if (!json_is_string(value))
+        return mismatch(v, err);
+    return kap_duration_parse_influx(kap_strn(json_string_value(value), json_string_length(value)), &v->i, err);
+}
+
+static enum kap_status var_from_json(struct kap_arena *arena, const json_t *json, int depth, struct kap_tick_var *ret,
+                                     struct kap_error *err);
+
+static enum kap_status list_from_json(struct kap_arena *arena, const json_t *value, int depth, struct kap_tick_var *v,
+                                      struct kap_error *err)
+{
+    if (!json_is_array(value))
+        return mismatch(v, err);
+    if (depth >= LIST_DEPTH)
+        return kap_fail(err, KAP_ELIMIT, "lists are nested more than %d deep", LIST_DEPTH);
+    v->list.n = json_array_size(value);
+    v->list.v = KAP_ARENA_ARRAY(arena, struct kap_tick_var, v->list.n + 1);
+    for (size_t i = 0; i < v->list.n; i++) {
+        const json_t *item = json_array_get(value, i);
+        KAP_TRY(var_from_json(arena, item, depth + 1, &v->list.v[i], err));
+        const enum kap_var_type type = v->list.v[i].type;
+        if (type == KAP_VAR_INT || type == KAP_VAR_FLOAT || type == KAP_VAR_DURATION) /* not in lists */
+            return misfit(&v->list.v[i], json_object_get(item, "value"), err);
+    }
+    return KAP_OK;
+}
+
+static enum kap_status value_from_json(struct kap_arena *arena, const json_t *value, int depth, struct kap_tick_var *v,
+                                       struct kap_error *err)
+{
+    switch (v->type) {
+    case KAP_VAR_BOOL:
+        if (!json_is_boolean(value))
+            return misfit(v, value, err);
+        v->b = json_is_true(value);
+        return KAP_OK;
+    case KAP_VAR_INT:
+        if (!json_is_integer(value))
+            return mismatch(v, err);
+        v->i = json_integer_value(value);
+        return KAP_OK;
+    case KAP_VAR_FLOAT:
+        if (!json_is_number(value))
+            return mismatch(v, err);
+        v->f = json_number_value(value);
+        return KAP_OK;
+    case KAP_VAR_DURATION: return duration_from_json(value, v, err);
+    case KAP_VAR_LIST: return list_from_json(arena, value, depth, v, err);
+    case KAP_VAR_STAR: return KAP_OK;
+    default:
+        if (!json_is_string(value))
+            return misfit(v, value, err);
+        v->s = json_text(arena, value);
+        return KAP_OK;
+    }
+}
+
+static enum kap_status var_from_json(struct kap_arena *arena, const json_t *json, int depth, struct kap_tick_var *ret,
+                                     struct kap_error *err)
+{
+    const json_t *type = json_object_get(json, "type"), *value = json_object_get(json, "value");
+    const json_t *description = json_object_get(json, "description");
+    struct kap_tick_var v = { 0 };
+    if (!json_is_string(type))
+        return kap_fail(err, KAP_EINVAL, "a type is missing");
+    const struct kap_str name = kap_strn(json_string_value(type), json_string_length(type));
+    if (!kap_tick_type_find(name, &v.type))
+        return kap_fail(err, KAP_EINVAL, "unknown VarType %.*s", KAP_STR_ARG(name));
+    if (description && !json_is_string(description))
+        return kap_fail(err, KAP_EINVAL, "the description is not a string");
+    if (description)
+        v.description = json_text(arena, description);
+    v.has_value = v.type == KAP_VAR_STAR || (value && !json_is_null(value));
+    if (!v.has_value)
+        return misfit(&v, value, err);
+    KAP_TRY(value_from_json(arena, value, depth, &v, err));
+    *ret = v;
+    return KAP_OK;
+}
+
+enum kap_status kap_tick_vars_from_json(const json_t *json, struct kap_tick_vars *ret, struct kap_error *err)
+{
+    struct kap_tick_vars vars = { 0 };
+    if (!json || json_is_null(json)) {
+        *ret = vars;
+        return KAP_OK;
+    }
+    if (!json_is_object(json))
+        return kap_fail(err, KAP_EINVAL, "vars are not an object");
+    vars.arena = kap_arena_new();
+    enum kap_status all = KAP_OK; /* KAP_ESTATE, unless something worse follows */
+    for (void *i = json_object_iter((json_t *)(uintptr_t)json); i;
+         i = json_object_iter_next((json_t *)(uintptr_t)json, i)) {
+        struct kap_tick_var v = { 0 };
+        const char *name = json_object_iter_key(i);
+        struct kap_error why;
+        const enum kap_status st = var_from_json(vars.arena, json_object_iter_value(i), 0, &v, &why);
+        if (st != KAP_OK && (all == KAP_OK || st != KAP_ESTATE)) {
+            all = kap_fail(err, st, "invalid var %s: %s", name, why.msg);
+            if (st != KAP_ESTATE)
+                break;
+        }
+        v.name = kap_arena_str(vars.arena, kap_strn(name, json_object_iter_key_len(i)));
+        kap_tick_vars_append(&vars, &v); /* an object has each name once */
+    }
+    if (all != KAP_OK) {
+        kap_tick_vars_done(&vars);
+        return all;
+    }
+    if (vars.n > 1)
+        qsort(vars.v, vars.n, sizeof *vars.v, kap_tick_vars_by_name);
+    *ret = vars;
+    return KAP_OK;
+}
+
+enum kap_status kap_tick_vars_parse(struct kap_str json, struct kap_tick_vars *ret, struct kap_error *err)
+{
+    json_error_t why;
+    json_t *j = json_loadb(json.p, json.n, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &why);
+    if (!j)
+        return kap_fail(err, KAP_EINVAL, "line %d char %d: %s", why.line, why.column, why.text);
+    const enum kap_status st = kap_tick_vars_from_json(j, ret, err);
+    json_decref(j);
+    return st;
+}
+
+static void var_json(struct kap_json *j, const struct kap_tick_var *v, bool declared);
+
+static void value_json(struct kap_json *j, const struct kap_tick_var *v, bool declared)
+{
+    switch (v->type) {
+    case KAP_VAR_BOOL: kap_json_bool(j, v->b); break;
+    case KAP_VAR_INT:
+    case KAP_VAR_DURATION: kap_json_i64(j, v->i); break;
+    case KAP_VAR_FLOAT: kap_json_f64(j, v->f); break;
+    case KAP_VAR_LIST:
+        kap_json_array(j);
+        for (size_t i = 0; i < v->list.n; i++)
+            var_json(j, &v->list.v[i], declared);
+        kap_json_array_end(j);
+        break;
+    case KAP_VAR_STAR:
+        if (!declared) {
+            kap_json_null(j);
+            break;
+        }
+        kap_json_object(j);
+        kap_json_key(j, "typeOf");
+        kap_json_cstr(j, "star");
+        kap_json_object_end(j);
+        break;
+    default: kap_json_str(j, v->s);
+    }
+}
+
+static void var_json(struct kap_json *j, const struct kap_tick_var *v, bool declared)
+{
+    kap_json_object(j);
+    kap_json_key(j, "type");
+    kap_json_cstr(j, kap_tick_type_declared(v->type));
+    kap_json_key(j, "value");
+    if (v->has_value)
+        value_json(j, v, declared);
+    else
+        kap_json_null(j);
+    kap_json_key(j, "description");
+    kap_json_str(j, v->description);
+    kap_json_object_end(j);
+}
+
+void kap_tick_vars_json(struct kap_json *j, const struct kap_tick_vars *v, bool declared)
+{
+    kap_json_object(j);
+    for (size_t i = 0; i < v->n; i++) {
+        kap_json_keyn(j, v->v[i].name);
+        var_json(j, &v->v[i], declared);
+    }
+    kap_json_object_end(j);
+}

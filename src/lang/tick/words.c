@@ -1,0 +1,86 @@
+/* The words of the language, from the descriptors. */
+#include "lang/tick/tick.h"
+
+#include "lang/lambda/functions.h"
+#include "lang/pipeline/bind.h"
+#include "lang/pipeline/handler.h"
+
+/* Up to the first full stop before a blank. */
+static struct kap_str sentence(const char *doc)
+{
+    const char *end = doc ? strstr(doc, ". ") : NULL;
+    return kap_strn(doc ? doc : "", end ? (size_t)(end + 1 - doc) : doc ? strlen(doc) : 0);
+}
+
+static void begin(struct kap_json *j, const char *name, const char *arguments, const char *doc)
+{
+    kap_json_object(j);
+    kap_json_key(j, "name");
+    kap_json_cstr(j, name);
+    kap_json_key(j, "arguments");
+    kap_json_cstr(j, arguments ? arguments : "()");
+    kap_json_key(j, "about");
+    kap_json_str(j, sentence(doc));
+}
+
+static void write_properties(struct kap_json *j, const struct kap_prop *props)
+{
+    kap_json_key(j, "properties");
+    kap_json_array(j);
+    for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
+        if (!p->name)
+            continue;
+        begin(j, p->name, kap_prop_arguments(p), p->doc);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void write_nodes(struct kap_json *j, const struct kap_node_type *const *t)
+{
+    kap_json_key(j, "nodes");
+    kap_json_array(j);
+    for (; *t; t++) {
+        if (!(*t)->name)
+            continue;
+        begin(j, (*t)->name, (*t)->signature, (*t)->doc);
+        if ((*t)->has_handlers) {
+            kap_json_key(j, "handlers");
+            kap_json_bool(j, true);
+        }
+        write_properties(j, (*t)->props);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void write_handlers(struct kap_json *j, const struct kap_handler_type *const *t)
+{
+    kap_json_key(j, "handlers");
+    kap_json_array(j);
+    for (; *t; t++) {
+        if (!(*t)->method)
+            continue;
+        begin(j, (*t)->method, (*t)->signature, (*t)->doc);
+        write_properties(j, (*t)->props);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+void kap_tick_words(const struct kap_registry *registry, struct kap_json *j)
+{
+    kap_json_object(j);
+    write_nodes(j, registry->nodes);
+    write_handlers(j, registry->handlers);
+    kap_json_key(j, "functions");
+    kap_json_array(j);
+    for (const struct kap_lambda_fn *f = kap_lambda_fns; f->name; f++) {
+        KAP_AUTO_BUF struct kap_buf signatures = { 0 };
+        kap_lambda_fn_signatures(&signatures, f);
+        begin(j, f->name, kap_buf_str(&signatures).p, f->doc);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+    kap_json_object_end(j);
+}

@@ -1,5 +1,0 @@
-module_sources = files(
-    'old_records.c',
-    'shadow.c',
-    'takeover.c',
-)

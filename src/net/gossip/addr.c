@@ -1,0 +1,163 @@
+#include "net/gossip/addr.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <stdio.h>
+#include <unistd.h>
+
+/* ---- forms ---- */
+
+bool kap_gossip_addr_split(const char *text, char host[KAP_GOSSIP_HOST_BYTES], char port[KAP_GOSSIP_PORT_BYTES])
+{
+    const char *colon = strrchr(text, ':');
+    if (!colon || colon[1] == 0 || strlen(colon + 1) >= KAP_GOSSIP_PORT_BYTES)
+        return false;
+    struct kap_str h = kap_strn(text, (size_t)(colon - text));
+    if (h.n >= 2 && h.p[0] == '[' && h.p[h.n - 1] == ']')
+        h = kap_strn(h.p + 1, h.n - 2);
+    int64_t number;
+    if (h.n >= KAP_GOSSIP_HOST_BYTES || !kap_str_to_i64(kap_str(colon + 1), &number) || number < 0 ||
+        number > UINT16_MAX)
+        return false;
+    memcpy(host, h.p, h.n);
+    host[h.n] = 0;
+    snprintf(port, KAP_GOSSIP_PORT_BYTES, "%u", (unsigned)number);
+    return true;
+}
+
+struct kap_swim_addr kap_gossip_addr_of(const struct sockaddr *sa)
+{
+    struct kap_swim_addr a = { .n = 0 };
+    if (sa->sa_family == AF_INET) {
+        const struct sockaddr_in *in = (const void *)sa;
+        a.n = 4;
+        a.port = ntohs(in->sin_port);
+        memcpy(a.ip, &in->sin_addr, 4);
+    } else if (sa->sa_family == AF_INET6) {
+        const struct sockaddr_in6 *in6 = (const void *)sa;
+        const bool mapped = IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr);
+        a.n = mapped ? 4 : 16;
+        a.port = ntohs(in6->sin6_port);
+        memcpy(a.ip, (const uint8_t *)&in6->sin6_addr + (mapped ? 12 : 0), a.n);
+    }
+    return a;
+}
+
+void kap_gossip_addr_put(const struct kap_swim_addr *a, int family, struct sockaddr_storage *ret)
+{
+    memset(ret, 0, sizeof *ret);
+    if (family == AF_INET) {
+        struct sockaddr_in *in = (void *)ret;
+        in->sin_family = AF_INET;
+        in->sin_port = htons(a->port);
+        memcpy(&in->sin_addr, a->ip, 4);
+        return;
+    }
+    struct sockaddr_in6 *in6 = (void *)ret;
+    in6->sin6_family = AF_INET6;
+    in6->sin6_port = htons(a->port);
+    if (a->n == 4) {
+        in6->sin6_addr.s6_addr[10] = in6->sin6_addr.s6_addr[11] = 0xff;
+        memcpy(&in6->sin6_addr.s6_addr[12], a->ip, 4);
+    } else {
+        memcpy(&in6->sin6_addr, a->ip, 16);
+    }
+}
+
+bool kap_gossip_addr_of_text(const char *ip, struct kap_swim_addr *ret)
+{
+    *ret = (struct kap_swim_addr){ .n = 0 };
+    if (inet_pton(AF_INET, ip, ret->ip) == 1)
+        ret->n = 4;
+    else if (inet_pton(AF_INET6, ip, ret->ip) == 1)
+        ret->n = 16;
+    return ret->n > 0;
+}
+
+/* ---- this machine's ---- */
+
+static int family_of(const struct kap_swim_addr *a)
+{
+    return a->n == 4 ? AF_INET : AF_INET6;
+}
+
+static socklen_t length_of(int family)
+{
+    return family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
+}
+
+static bool same_ip(const struct kap_swim_addr *a, const struct kap_swim_addr *b)
+{
+    return a->n == b->n && a->n > 0 && memcmp(a->ip, b->ip, a->n) == 0;
+}
+
+bool kap_gossip_addr_is_loopback(const struct kap_swim_addr *a)
+{
+    static const uint8_t loopback[16] = { [15] = 1 };
+    return a->n == 4 ? a->ip[0] == 127 : a->n == 16 && memcmp(a->ip, loopback, sizeof loopback) == 0;
+}
+
+bool kap_gossip_addr_source(const struct kap_swim_addr *to, struct kap_swim_addr *ret)
+{
+    struct sockaddr_storage ss;
+    const int family = family_of(to);
+    socklen_t n = length_of(family);
+    const int fd = to->n ? socket(family, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+    kap_gossip_addr_put(to, family, &ss);
+    const bool found = fd >= 0 && connect(fd, (const struct sockaddr *)&ss, n) == 0 &&
+                       getsockname(fd, (struct sockaddr *)&ss, &n) == 0;
+    if (fd >= 0)
+        close(fd);
+    if (found)
+        *ret = kap_gossip_addr_of((const struct sockaddr *)&ss);
+    return found;
+}
+
+bool kap_gossip_addr_is_here(const struct kap_swim_addr *a)
+{
+    struct ifaddrs *list = NULL;
+    bool found = kap_gossip_addr_is_loopback(a);
+    if (found || getifaddrs(&list) != 0)
+        return found;
+    for (const struct ifaddrs *i = list; i && !found; i = i->ifa_next) {
+        const struct kap_swim_addr has = i->ifa_addr ? kap_gossip_addr_of(i->ifa_addr)
+                                                     : (struct kap_swim_addr){ .n = 0 };
+        found = same_ip(&has, a);
+    }
+    freeifaddrs(list);
+    return found;
+}
+
+struct kap_swim_addr kap_gossip_addr_pick(const struct addrinfo *found)
+{
+    static const int families[] = { AF_INET, AF_INET6 };
+    struct kap_swim_addr source;
+    for (size_t f = 0; f < 2; f++)
+        for (const struct addrinfo *i = found; i; i = i->ai_next) {
+            const struct kap_swim_addr a = kap_gossip_addr_of(i->ai_addr);
+            if (i->ai_family == families[f] && kap_gossip_addr_source(&a, &source))
+                return a;
+        }
+    return kap_gossip_addr_of(found->ai_addr);
+}
+
+struct kap_swim_addr kap_gossip_addr_choose(const struct kap_gossip_own *own, const struct kap_swim_addr *sources,
+                                            size_t n)
+{
+    const struct kap_swim_addr *far = NULL, *wanted[] = { &own->current, &own->named };
+    if (own->seen.n && !own->seen_is_here)
+        return own->seen; /* translated on the way */
+    if (own->named.n && !own->is_here && !own->seen.n)
+        return own->named; /* the same, as far as we know; else the name is out of date */
+    for (size_t w = 0; w < 2; w++)
+        for (size_t i = 0; i < n; i++)
+            if (!kap_gossip_addr_is_loopback(&sources[i]) && same_ip(&sources[i], wanted[w]))
+                return *wanted[w];
+    for (size_t i = 0; i < n && !far; i++)
+        far = kap_gossip_addr_is_loopback(&sources[i]) ? NULL : &sources[i];
+    if (far)
+        return *far;
+    if (own->named.n && (n > 0 || !kap_gossip_addr_is_loopback(&own->named)))
+        return own->named; /* all others are on this machine, or there is none yet */
+    return n > 0 ? sources[0] : (struct kap_swim_addr){ .n = 0 };
+}

@@ -1,0 +1,364 @@
+#include "net/influxdb/flux.h"
+
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "base/number.h"
+
+#define LEADING_COLUMNS 3 /* annotation, result, table */
+
+/* --- records of CSV (RFC 4180), wherever the pieces end --- */
+
+enum csv_state { CSV_START, CSV_PLAIN, CSV_QUOTED, CSV_QUOTE }; /* of a field; QUOTE: after one inside quotes */
+
+struct field {
+    size_t from, n; /* in the text */
+};
+
+struct record {
+    struct kap_buf text;
+    struct field *fields;
+    size_t n, cap;
+    enum csv_state state;
+    size_t from; /* of the field that is being read */
+};
+
+/* --- tables --- */
+
+enum column_kind { COLUMN_NONE, COLUMN_NAME, COLUMN_TIME, COLUMN_TAG, COLUMN_FIELD };
+enum data_type { TYPE_STRING, TYPE_FLOAT, TYPE_INT, TYPE_UINT, TYPE_BOOL, TYPE_TIME };
+
+struct column {
+    enum column_kind kind;
+    enum data_type type;
+    bool group;
+    const struct kap_sym *name;
+    char *fallback; /* of #default; NULL: none */
+};
+
+struct kap_flux {
+    kap_result_fn fn;
+    void *ctx;
+    struct record record;
+    size_t line; /* of the record being read, from 1 */
+    struct column *columns;
+    size_t ncolumns, cap;
+    bool header_next, error_next, in_header;
+    struct kap_buf table; /* the number of the open one */
+    struct kap_block *open;
+    struct kap_field *row;
+    struct kap_tag *tags;
+};
+
+struct kap_flux *kap_flux_new(kap_result_fn fn, void *ctx)
+{
+    struct kap_flux *f = KAP_NEW(struct kap_flux);
+    f->fn = fn;
+    f->ctx = ctx;
+    f->line = 1;
+    f->record.text.max = KAP_FLUX_RECORD_BYTES;
+    return f;
+}
+
+static void forget_columns(struct kap_flux *f)
+{
+    for (size_t i = 0; i < f->ncolumns; i++)
+        kap_free(f->columns[i].fallback);
+    f->ncolumns = 0;
+}
+
+void kap_flux_free(struct kap_flux *f)
+{
+    if (!f)
+        return;
+    forget_columns(f);
+    kap_block_free(f->open);
+    kap_buf_done(&f->record.text);
+    kap_buf_done(&f->table);
+    kap_free(f->record.fields);
+    kap_free(f->columns);
+    kap_free(f->row);
+    kap_free(f->tags);
+    kap_free(f);
+}
+
+static struct kap_str field_at(const struct kap_flux *f, size_t i)
+{
+    const struct record *r = &f->record;
+    return i < r->n ? kap_strn(kap_buf_str(&r->text).p + r->fields[i].from, r->fields[i].n) : KAP_STR("");
+}
+
+static enum kap_status hand_over(struct kap_flux *f, struct kap_error *err)
+{
+    struct kap_block *b = KAP_STEAL(f->open);
+    return b ? f->fn(f->ctx, b, err) : KAP_OK;
+}
+
+/* --- what stands above a table --- */
+
+static enum kap_status read_type(struct kap_str s, enum data_type *ret, struct kap_error *err)
+{
+    static const struct {
+        const char *name;
+        enum data_type type;
+    } types[] = {
+        { "string", TYPE_STRING },   { "double", TYPE_FLOAT },        { "long", TYPE_INT },
+        { "boolean", TYPE_BOOL },    { "unsignedLong", TYPE_UINT },   { "dateTime", TYPE_TIME },
+        { "duration", TYPE_STRING }, { "base64Binary", TYPE_STRING },
+    };
+    const char *colon = s.n ? memchr(s.p, ':', s.n) : NULL;
+    const struct kap_str name = colon ? kap_strn(s.p, (size_t)(colon - s.p)) : s;
+    for (size_t i = 0; i < KAP_COUNT(types); i++) {
+        if (kap_str_is(name, types[i].name)) {
+            *ret = types[i].type;
+            return KAP_OK;
+        }
+    }
+    return kap_fail(err, KAP_EINVAL, "unknown data type \"%.*s\"", (int)KAP_MIN(s.n, 100), s.p);
+}
+
+/* Annotations are in any order; the first one of a header drops the columns of the previous table. */
+static enum kap_status annotate(struct kap_flux *f, struct kap_str kind, struct kap_error *err)
+{
+    const size_t n = f->record.n > LEADING_COLUMNS ? f->record.n - LEADING_COLUMNS : 0;
+    if (!f->in_header) {
+        KAP_TRY(hand_over(f, err));
+        forget_columns(f);
+        f->in_header = true;
+    }
+    if (n > KAP_FLUX_COLUMNS)
+        return kap_fail(err, KAP_ELIMIT, "a table has more than %d columns", KAP_FLUX_COLUMNS);
+    KAP_GROW(f->columns, f->cap, n);
+    for (; f->ncolumns < n; f->ncolumns++)
+        f->columns[f->ncolumns] = (struct column){ 0 };
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_str value = field_at(f, LEADING_COLUMNS + i);
+        struct column *c = &f->columns[i];
+        if (kap_str_is(kind, "#datatype")) {
+            KAP_TRY(read_type(value, &c->type, err));
+        } else if (kap_str_is(kind, "#group")) {
+            c->group = kap_str_is(value, "true");
+        } else if (kap_str_is(kind, "#default") && value.n) {
+            kap_free(c->fallback);
+            c->fallback = kap_strndup(value.p, value.n);
+        }
+    }
+    f->header_next = true;
+    return KAP_OK;
+}
+
+static enum column_kind kind_of(struct kap_str name, bool group)
+{
+    if (kap_str_is(name, "_measurement"))
+        return COLUMN_NAME;
+    if (kap_str_is(name, "_start") || kap_str_is(name, "_stop"))
+        return COLUMN_NONE;
+    if (kap_str_is(name, "_time") || kap_str_is(name, "time"))
+        return COLUMN_TIME;
+    return group ? COLUMN_TAG : COLUMN_FIELD;
+}
+
+static enum kap_status read_header(struct kap_flux *f, struct kap_error *err)
+{
+    if (f->record.n != f->ncolumns + LEADING_COLUMNS)
+        return kap_fail(err, KAP_EINVAL, "%zu names for %zu columns", f->record.n, f->ncolumns + LEADING_COLUMNS);
+    for (size_t i = 0; i < f->ncolumns; i++) {
+        const struct kap_str name = field_at(f, LEADING_COLUMNS + i);
+        f->columns[i].kind = kind_of(name, f->columns[i].group);
+        f->columns[i].name = kap_sym(name);
+    }
+    f->row = kap_realloc(f->row, (f->ncolumns + 1) * sizeof *f->row);
+    f->tags = kap_realloc(f->tags, (f->ncolumns + 1) * sizeof *f->tags);
+    f->header_next = f->in_header = false;
+    return KAP_OK;
+}
+
+/* --- rows --- */
+
+static struct kap_str value_at(const struct kap_flux *f, size_t column)
+{
+    const struct kap_str s = field_at(f, LEADING_COLUMNS + column);
+    const char *fallback = f->columns[column].fallback;
+    return s.n == 0 && fallback ? kap_str(fallback) : s;
+}
+
+static enum kap_status read_value(const struct column *c, struct kap_str s, struct kap_value *ret,
+                                  struct kap_error *err)
+{
+    int64_t i = 0;
+    double d = 0;
+    bool ok = true, capped;
+    *ret = (struct kap_value){ .type = KAP_MISSING };
+    if (s.n == 0 && c->type != TYPE_STRING)
+        return KAP_OK;
+    switch (c->type) {
+    case TYPE_FLOAT:
+        ok = kap_str_to_f64(s, &d);
+        *ret = kap_value_f(d);
+        break;
+    case TYPE_INT:
+        ok = kap_str_to_i64(s, &i);
+        *ret = kap_value_i(i);
+        break;
+    case TYPE_UINT:
+        ok = kap_number_unsigned(s, &i, &capped);
+        *ret = kap_value_i(i);
+        break;
+    case TYPE_BOOL:
+        ok = kap_str_is(s, "true") || kap_str_is(s, "false");
+        *ret = kap_value_b(kap_str_is(s, "true"));
+        break;
+    case TYPE_STRING:
+    case TYPE_TIME: *ret = kap_value_s(s); break;
+    }
+    return ok ? KAP_OK
+              : kap_fail(err, KAP_EINVAL, "column %s: bad value \"%.*s\"", c->name->s, (int)KAP_MIN(s.n, 100), s.p);
+}
+
+static void open_table(struct kap_flux *f)
+{
+    const struct kap_sym *name = kap_sym(KAP_STR(""));
+    size_t n = 0;
+    for (size_t i = 0; i < f->ncolumns; i++) {
+        const struct column *c = &f->columns[i];
+        if (c->kind == COLUMN_NAME)
+            name = kap_sym(value_at(f, i));
+        else if (c->kind == COLUMN_TAG)
+            f->tags[n++] = (struct kap_tag){ c->name, value_at(f, i) };
+    }
+    const struct kap_tags *tags = kap_tags_new(f->tags, n);
+    f->open = kap_block_new(name, tags, false);
+    kap_tags_unref(tags);
+    kap_buf_reset(&f->table);
+    kap_buf_add(&f->table, field_at(f, LEADING_COLUMNS - 1));
+}
+
+static enum kap_status read_row(struct kap_flux *f, struct kap_error *err)
+{
+    int64_t time_ns = 0;
+    size_t n = 0;
+    if (f->ncolumns == 0)
+        return kap_fail(err, KAP_EINVAL, "a row without #datatype and #group above it");
+    if (f->record.n != f->ncolumns + LEADING_COLUMNS)
+        return kap_fail(err, KAP_EINVAL, "%zu values for %zu columns", f->record.n, f->ncolumns + LEADING_COLUMNS);
+    if (f->open && !kap_str_eq(kap_buf_str(&f->table), field_at(f, LEADING_COLUMNS - 1)))
+        KAP_TRY(hand_over(f, err));
+    if (!f->open)
+        open_table(f);
+    bool has_time = false;
+    for (size_t i = 0; i < f->ncolumns; i++) {
+        const struct column *c = &f->columns[i];
+        const struct kap_str s = value_at(f, i);
+        if (c->kind == COLUMN_TIME && s.n) {
+            KAP_TRY(kap_time_parse_rfc3339(s, &time_ns, err));
+            has_time = true;
+        } else if (c->kind == COLUMN_FIELD) {
+            struct kap_value v;
+            KAP_TRY(read_value(c, s, &v, err));
+            if (v.type != KAP_MISSING)
+                f->row[n++] = (struct kap_field){ c->name, v };
+        }
+    }
+    if (n == 0)
+        return KAP_OK;
+    struct kap_block *b = f->open;
+    if (has_time && (!b->has_time || time_ns > b->time_ns)) {
+        b->time_ns = time_ns;
+        b->has_time = true;
+    }
+    kap_block_add(b, time_ns, NULL, f->row, n);
+    return KAP_OK;
+}
+
+/* A record of fewer fields is an empty line or a remark. */
+static enum kap_status read_record(struct kap_flux *f, struct kap_error *err)
+{
+    const struct kap_str first = field_at(f, 0);
+    if (f->record.n < LEADING_COLUMNS)
+        return KAP_OK;
+    if (f->error_next)
+        return kap_fail(err, KAP_EIO, "flux query error: %.*s", KAP_STR_ARG(field_at(f, 1)));
+    if (first.n && first.p[0] == '#')
+        return annotate(f, first, err);
+    if (first.n)
+        return KAP_OK;
+    if (kap_str_is(field_at(f, 1), "error") && kap_str_is(field_at(f, 2), "reference")) {
+        f->error_next = true;
+        return KAP_OK;
+    }
+    return f->header_next ? read_header(f, err) : read_row(f, err);
+}
+
+/* --- cutting --- */
+
+static void end_field(struct record *r)
+{
+    KAP_GROW(r->fields, r->cap, r->n + 1);
+    r->fields[r->n++] = (struct field){ r->from, r->text.n - r->from };
+    r->from = r->text.n;
+    r->state = CSV_START;
+}
+
+static enum kap_status named(enum kap_status st, const struct kap_flux *f, struct kap_error *err)
+{
+    if (st == KAP_EINVAL || st == KAP_ELIMIT)
+        kap_wrap(err, "annotated CSV, line %zu", f->line);
+    return st;
+}
+
+static enum kap_status end_record(struct kap_flux *f, struct kap_error *err)
+{
+    struct record *r = &f->record;
+    const bool empty = r->n == 0 && r->text.n == 0 && r->state == CSV_START;
+    if (!empty)
+        end_field(r);
+    const enum kap_status st = named(read_record(f, err), f, err);
+    kap_buf_reset(&r->text);
+    r->n = r->from = 0;
+    r->state = CSV_START;
+    f->line++;
+    return st;
+}
+
+static enum kap_status take_byte(struct kap_flux *f, char c, struct kap_error *err)
+{
+    struct record *r = &f->record;
+    if (r->state == CSV_QUOTED) {
+        if (c == '"')
+            r->state = CSV_QUOTE;
+        else
+            kap_buf_addc(&r->text, c);
+    } else if (c == '"' && r->state == CSV_START) {
+        r->state = CSV_QUOTED;
+    } else if (c == '"' && r->state == CSV_QUOTE) {
+        kap_buf_addc(&r->text, c);
+        r->state = CSV_QUOTED;
+    } else if (c == ',') {
+        end_field(r);
+    } else if (c == '\n') {
+        return end_record(f, err);
+    } else if (c != '\r') {
+        kap_buf_addc(&r->text, c);
+        r->state = CSV_PLAIN;
+    }
+    if (r->text.failed || r->n > KAP_FLUX_COLUMNS + LEADING_COLUMNS)
+        return named(kap_fail(err, KAP_ELIMIT, "a record is too long"), f, err);
+    return KAP_OK;
+}
+
+enum kap_status kap_flux_feed(struct kap_flux *f, struct kap_str piece, struct kap_error *err)
+{
+    for (size_t i = 0; i < piece.n; i++)
+        KAP_TRY(take_byte(f, piece.p[i], err));
+    return KAP_OK;
+}
+
+enum kap_status kap_flux_end(struct kap_flux *f, struct kap_error *err)
+{
+    if (f->record.state == CSV_QUOTED)
+        return named(kap_fail(err, KAP_EINVAL, "unexpected end inside quotes"), f, err);
+    if (f->record.n || f->record.text.n)
+        KAP_TRY(end_record(f, err));
+    if (f->error_next)
+        return named(kap_fail(err, KAP_EINVAL, "unexpected end: an error without its text"), f, err);
+    return hand_over(f, err);
+}

@@ -1,0 +1,179 @@
+/* Requests to InfluxDB over libcurl. */
+#include "net/influxdb/internal.h"
+
+#include "base/clock.h"
+#include "base/blocked.h"
+#include "base/http.h"
+#include "base/mem.h"
+#include "net/influxdb/query.h"
+
+#include <stdio.h>
+
+#define TOKEN_S 300
+
+CURL *kap_influxdb_take_handle(struct kap_influxdb *db)
+{
+    pthread_mutex_lock(&db->lock);
+    CURL *h = db->nhandles ? db->handles[--db->nhandles] : NULL;
+    pthread_mutex_unlock(&db->lock);
+    return h ? h : curl_easy_init();
+}
+
+void kap_influxdb_give_handle(struct kap_influxdb *db, CURL *h)
+{
+    if (!h)
+        return;
+    curl_easy_reset(h); /* forgets the call's buffers; connections stay */
+    pthread_mutex_lock(&db->lock);
+    if (db->nhandles < KAP_INFLUXDB_HANDLES)
+        db->handles[db->nhandles++] = KAP_STEAL(h);
+    pthread_mutex_unlock(&db->lock);
+    curl_easy_cleanup(h);
+}
+
+void kap_influxdb_answer_done(struct kap_influxdb_answer *a)
+{
+    kap_buf_done(&a->text);
+}
+
+static size_t keep(char *p, size_t size, size_t n, void *ctx)
+{
+    struct kap_influxdb_answer *a = ctx;
+    kap_buf_addn(&a->text, p, size * n);
+    return size * n;
+}
+
+static struct curl_slist *add_credentials(CURL *h, const struct kap_influxdb_settings *s, struct curl_slist *headers)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (s->token[0]) {
+        kap_buf_addf(&text, "Authorization: Token %s", s->token);
+        return kap_http_header(headers, text.p);
+    }
+    if (s->shared_secret[0]) {
+        const int64_t now_s = kap_clock_wall(&kap_clock_system) / INT64_C(1000000000);
+        kap_buf_adds(&text, "Authorization: Bearer ");
+        kap_influxdb_bearer(&text, kap_str(s->username), now_s + TOKEN_S, kap_str(s->shared_secret));
+        return kap_http_header(headers, text.p);
+    }
+    if (s->username[0]) {
+        curl_easy_setopt(h, CURLOPT_USERNAME, s->username);
+        curl_easy_setopt(h, CURLOPT_PASSWORD, s->password);
+        curl_easy_setopt(h, CURLOPT_HTTPAUTH, CURLAUTH_BASIC);
+    }
+    return headers;
+}
+
+struct curl_slist *kap_influxdb_set_up(CURL *h, const struct kap_influxdb_settings *s, struct curl_slist *headers)
+{
+    kap_http_follow(h);
+    curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(h, CURLOPT_USERAGENT, "KapacitorInfluxDBClient");
+    curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)(KAP_INFLUXDB_TIMEOUT_NS / 1000000));
+    kap_http_trust(h, s->ssl_ca);
+    if (s->ssl_cert[0])
+        curl_easy_setopt(h, CURLOPT_SSLCERT, s->ssl_cert);
+    if (s->ssl_key[0])
+        curl_easy_setopt(h, CURLOPT_SSLKEY, s->ssl_key);
+    if (s->insecure_skip_verify) {
+        curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
+    headers = add_credentials(h, s, headers);
+    curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
+    return headers;
+}
+
+static int watch_cancel(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
+{
+    const _Atomic bool *cancel = ctx;
+    return atomic_load(cancel);
+}
+
+void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const char *url,
+                        const struct kap_influxdb_call *c, struct kap_influxdb_answer *a)
+{
+    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    const int64_t timeout_ns = s->timeout_ns > 0 ? s->timeout_ns : KAP_INFLUXDB_TIMEOUT_NS;
+    a->status = 0;
+    a->retry_after_s = 0;
+    a->why[0] = '\0';
+    kap_buf_reset(&a->text);
+    a->text.max = KAP_INFLUXDB_ANSWER_BYTES;
+    curl_easy_reset(h);
+    struct curl_slist *headers = curl_slist_append(NULL, "Expect:");
+    if (c->body.n) /* else curl says that it is a form, which InfluxDB 3 wants of a query */
+        headers = curl_slist_append(headers, "Content-Type: text/plain; charset=utf-8");
+    if (c->packed)
+        headers = curl_slist_append(headers, "Content-Encoding: gzip");
+    a->headers = kap_influxdb_set_up(h, s, headers);
+    kap_buf_addf(&whole, "%s/%s", url, c->path);
+    kap_http_url(h, kap_buf_str(&whole));
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(timeout_ns / 1000000));
+    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, a->why);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep);
+    curl_easy_setopt(h, CURLOPT_WRITEDATA, a);
+    if (c->post) {
+        curl_easy_setopt(h, CURLOPT_POST, 1L);
+        curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
+        curl_easy_setopt(h, CURLOPT_POSTFIELDS, c->body.n ? c->body.p : "");
+    }
+    if (c->cancel) {
+        curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
+        curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, watch_cancel);
+        curl_easy_setopt(h, CURLOPT_XFERINFODATA, (void *)(uintptr_t)c->cancel);
+    }
+}
+
+void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_answer *a)
+{
+    curl_off_t retry_after_s = 0;
+    if (code == CURLE_OK) {
+        curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &a->status);
+        curl_easy_getinfo(h, CURLINFO_RETRY_AFTER, &retry_after_s);
+        a->retry_after_s = retry_after_s;
+    } else if (!a->why[0]) {
+        snprintf(a->why, sizeof a->why, "%s", kap_blocked_problem(code, NULL));
+    }
+    curl_slist_free_all(a->headers);
+    a->headers = NULL;
+}
+
+bool kap_influxdb_worth_repeating(long status)
+{
+    return status == 0 || status == 429 || status >= 500;
+}
+
+void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct kap_influxdb_call *c,
+                       struct kap_influxdb_answer *a)
+{
+    const size_t first = atomic_load(&s->url);
+    for (size_t i = 0; i < s->nurls; i++) {
+        const size_t at = (first + i) % s->nurls;
+        kap_influxdb_begin(h, s, s->urls[at], c, a);
+        kap_influxdb_end(h, curl_easy_perform(h), a);
+        if (!kap_influxdb_worth_repeating(a->status)) {
+            atomic_store(&s->url, at);
+            return;
+        }
+    }
+}
+
+void kap_influxdb_parameter(struct kap_buf *path, const char *name, struct kap_str value)
+{
+    const bool first = path->n && path->p[path->n - 1] == '?';
+    kap_buf_addf(path, "%s%s=", first ? "" : "&", name);
+    for (size_t i = 0; i < value.n; i++) {
+        const unsigned char c = (unsigned char)value.p[i];
+        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+                           c == '_' || c == '.' || c == '~';
+        kap_buf_addf(path, plain ? "%c" : "%%%02X", c);
+    }
+}
+
+enum kap_status kap_influxdb_refused(const struct kap_influxdb_answer *a, struct kap_error *err)
+{
+    return a->status == 0 ? kap_fail(err, KAP_EIO, "%s", a->why)
+                          : kap_result_refusal(a->status, kap_buf_str(&a->text), err);
+}

@@ -1,0 +1,392 @@
+#include "net/influxdb/internal.h"
+
+#include "base/files.h"
+#include "base/mem.h"
+#include "base/shadow.h"
+#include "net/influxdb/query.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* --- settings --- */
+
+static char *copy(struct kap_str s)
+{
+    return kap_strndup(s.p ? s.p : "", s.n);
+}
+
+/* Scheme and host: like the reference's client, a path in the URL is not kept. */
+static char *base_of(struct kap_str url)
+{
+    const char *host = memmem(url.p, url.n, "://", 3);
+    const size_t from = host ? (size_t)(host - url.p) + 3 : 0;
+    const char *slash = memchr(url.p + from, '/', url.n - from);
+    return kap_strndup(url.p, slash ? (size_t)(slash - url.p) : url.n);
+}
+
+static struct kap_influxdb_settings *settings_new(const struct kap_influxdb_cluster *o)
+{
+    struct kap_influxdb_settings *s = KAP_NEW(struct kap_influxdb_settings);
+    atomic_init(&s->refs, 1);
+    s->name = copy(o->name);
+    s->username = copy(o->username);
+    s->password = copy(o->password);
+    s->token = copy(o->token);
+    s->shared_secret = copy(o->shared_secret);
+    s->ssl_ca = copy(o->ssl_ca);
+    s->ssl_cert = copy(o->ssl_cert);
+    s->ssl_key = copy(o->ssl_key);
+    s->urls = KAP_ARRAY(char *, o->nurls + 1);
+    for (size_t i = 0; i < o->nurls; i++)
+        s->urls[s->nurls++] = base_of(o->urls[i]);
+    s->is_default = o->is_default;
+    s->insecure_skip_verify = o->insecure_skip_verify;
+    s->gzip = o->gzip;
+    s->timeout_ns = KAP_MAX(o->timeout_ns, 0);
+    s->keeping = o->keeping;
+    return s;
+}
+
+void kap_influxdb_settings_unref(struct kap_influxdb_settings *s)
+{
+    if (!s || atomic_fetch_sub(&s->refs, 1) > 1)
+        return;
+    for (size_t i = 0; i < s->nurls; i++)
+        kap_free(s->urls[i]);
+    kap_free(s->urls);
+    char *const texts[] = { s->name,          s->username, s->password, s->token,
+                            s->shared_secret, s->ssl_ca,   s->ssl_cert, s->ssl_key };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        kap_free(texts[i]);
+    kap_free(s);
+}
+
+static bool same(const struct kap_influxdb_settings *a, const struct kap_influxdb_settings *b)
+{
+    bool equal = a->nurls == b->nurls && a->is_default == b->is_default && a->gzip == b->gzip &&
+                 a->insecure_skip_verify == b->insecure_skip_verify && a->timeout_ns == b->timeout_ns &&
+                 a->keeping.on_disk == b->keeping.on_disk && a->keeping.max_bytes == b->keeping.max_bytes &&
+                 a->keeping.max_age_ns == b->keeping.max_age_ns && strcmp(a->username, b->username) == 0 &&
+                 strcmp(a->password, b->password) == 0 && strcmp(a->token, b->token) == 0 &&
+                 strcmp(a->shared_secret, b->shared_secret) == 0 && strcmp(a->ssl_ca, b->ssl_ca) == 0 &&
+                 strcmp(a->ssl_cert, b->ssl_cert) == 0 && strcmp(a->ssl_key, b->ssl_key) == 0;
+    for (size_t i = 0; equal && i < a->nurls; i++)
+        equal = strcmp(a->urls[i], b->urls[i]) == 0;
+    return equal;
+}
+
+/* --- the clusters; under the lock --- */
+
+static void set_settings(struct kap_influxdb_sender *s, struct kap_influxdb_settings *settings)
+{
+    kap_influxdb_settings_unref(s->last_settings);
+    s->last_settings = s->settings;
+    s->settings = settings;
+    s->changed = true;
+    curl_multi_wakeup(s->multi);
+}
+
+static struct kap_influxdb_sender *find_name(const struct kap_influxdb *db, const char *name)
+{
+    for (size_t i = 0; i < db->n; i++)
+        if (db->senders[i]->settings && strcmp(db->senders[i]->settings->name, name) == 0)
+            return db->senders[i];
+    return NULL;
+}
+
+static void add_cluster(struct kap_influxdb *db, const struct kap_influxdb_cluster *o)
+{
+    struct kap_influxdb_settings *settings = settings_new(o);
+    struct kap_influxdb_sender *s = find_name(db, settings->name);
+    if (s && same(s->settings, settings)) {
+        kap_influxdb_settings_unref(settings);
+    } else if (s) {
+        set_settings(s, settings);
+    } else {
+        KAP_GROW(db->senders, db->cap, db->n + 1);
+        db->senders[db->n++] = kap_influxdb_sender_new(db, settings);
+        if (db->dir)
+            kap_influxdb_sender_start(db->senders[db->n - 1]);
+    }
+}
+
+static bool wanted(const struct kap_influxdb_cluster *clusters, size_t n, const char *name)
+{
+    for (size_t i = 0; i < n; i++)
+        if (kap_str_is(clusters[i].name, name))
+            return true;
+    return false;
+}
+
+void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n)
+{
+    struct kap_influxdb_sender *ended = NULL; /* one at a time: there are few */
+    pthread_mutex_lock(&db->lock);
+    for (size_t i = 0; i < db->n; i++)
+        if (db->senders[i]->settings && !wanted(clusters, n, db->senders[i]->settings->name))
+            set_settings(db->senders[i], NULL);
+    for (size_t i = 0; i < n; i++)
+        add_cluster(db, &clusters[i]);
+    for (size_t i = 0; i < db->n && !ended; i++) {
+        if (db->senders[i]->ended || (!db->senders[i]->settings && !db->senders[i]->started)) {
+            ended = db->senders[i];
+            db->senders[i] = db->senders[--db->n];
+        }
+    }
+    pthread_mutex_unlock(&db->lock);
+    if (ended)
+        kap_influxdb_sender_free(ended);
+}
+
+struct kap_influxdb *kap_influxdb_new(const struct kap_influxdb_cluster *clusters, size_t n)
+{
+    struct kap_influxdb *db = KAP_NEW(struct kap_influxdb);
+    pthread_mutex_init(&db->lock, NULL);
+    pthread_mutex_init(&db->room_lock, NULL);
+    db->clock = kap_steady_open(NULL, &kap_clock_system);
+    kap_influxdb_configure(db, clusters, n);
+    return db;
+}
+
+enum kap_status kap_influxdb_keep(struct kap_influxdb *db, const char *dir, uint64_t min_free_bytes,
+                                  struct kap_error *err)
+{
+    if (kap_is_shadow())
+        return KAP_OK; /* the folder may be a copy of that of another server, which writes the points */
+    KAP_AUTO_FREE char *lock = kap_asprintf("%s/lock", dir);
+    if (mkdir(dir, 0700) != 0 && errno != EEXIST)
+        return kap_fail(err, KAP_EIO, "%s: %s", dir, strerror(errno));
+    kap_make_private(dir);
+    kap_make_private(lock);
+    const int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return kap_fail(err, KAP_EIO, "%s: %s", lock, strerror(errno));
+    if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+        close(fd);
+        return kap_fail(err, KAP_ESTATE, "another process uses %s", dir);
+    }
+    pthread_mutex_lock(&db->lock);
+    db->dir = kap_strdup(dir);
+    db->lock_fd = fd;
+    db->min_free_bytes = min_free_bytes;
+    db->clock = kap_steady_open(dir, &kap_clock_system);
+    (void)kap_steady_keep(&db->clock, dir);
+    atomic_store(&db->clock_kept_ns, kap_clock_mono(&kap_clock_system));
+    for (size_t i = 0; i < db->n; i++)
+        kap_influxdb_sender_start(db->senders[i]);
+    pthread_mutex_unlock(&db->lock);
+    return KAP_OK;
+}
+
+void kap_influxdb_cancel(struct kap_influxdb *db)
+{
+    atomic_store(&db->cancelled, true);
+}
+
+void kap_influxdb_free(struct kap_influxdb *db)
+{
+    if (!db)
+        return;
+    pthread_mutex_lock(&db->lock);
+    db->stopping = true;
+    for (size_t i = 0; i < db->n; i++)
+        curl_multi_wakeup(db->senders[i]->multi);
+    pthread_mutex_unlock(&db->lock);
+    for (size_t i = 0; i < db->n; i++)
+        kap_influxdb_sender_free(db->senders[i]);
+    while (db->nhandles)
+        curl_easy_cleanup(db->handles[--db->nhandles]);
+    if (db->dir) {
+        (void)kap_steady_keep(&db->clock, db->dir);
+        close(db->lock_fd);
+    }
+    kap_free(db->dir);
+    pthread_mutex_destroy(&db->lock);
+    pthread_mutex_destroy(&db->room_lock);
+    kap_free(db->senders);
+    kap_free(db);
+}
+
+struct kap_influxdb_settings *kap_influxdb_find(struct kap_influxdb *db, struct kap_str name, struct kap_error *err)
+{
+    struct kap_influxdb_settings *found = NULL;
+    pthread_mutex_lock(&db->lock);
+    for (size_t i = 0; i < db->n && !found; i++) {
+        struct kap_influxdb_settings *s = db->senders[i]->settings;
+        if (s && (name.n ? kap_str_is(name, s->name) : s->is_default))
+            found = s;
+    }
+    if (found)
+        atomic_fetch_add(&found->refs, 1);
+    pthread_mutex_unlock(&db->lock);
+    if (found)
+        return found;
+    if (name.n == 0)
+        (void)kap_fail(err, KAP_ENOTFOUND, "no default InfluxDB cluster is configured");
+    else
+        (void)kap_fail(err, KAP_ENOTFOUND, "no such InfluxDB config %.*s", KAP_STR_ARG(name));
+    return NULL;
+}
+
+bool kap_influxdb_name(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret)
+{
+    struct kap_error err;
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, &err);
+    if (s)
+        kap_buf_adds(ret, s->name);
+    kap_influxdb_settings_unref(s);
+    return s;
+}
+
+enum kap_status kap_influxdb_check(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err)
+{
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, err);
+    kap_influxdb_settings_unref(s);
+    return s ? KAP_OK : KAP_ENOTFOUND;
+}
+
+struct kap_influxdb_stats kap_influxdb_stats(struct kap_influxdb *db)
+{
+    struct kap_influxdb_stats s = { 0 };
+    pthread_mutex_lock(&db->lock);
+    for (size_t i = 0; i < db->n; i++) {
+        const struct kap_influxdb_sender *from = db->senders[i];
+        s.written += from->stats.written;
+        s.failed += from->stats.failed;
+        s.lost += from->stats.lost;
+        s.points += from->stats.points;
+        s.refused += from->stats.refused;
+        s.dropped += from->stats.dropped;
+        s.waiting += from->stats.waiting;
+        s.waiting_bytes += from->inbox_bytes + from->queued_bytes;
+    }
+    pthread_mutex_unlock(&db->lock);
+    return s;
+}
+
+/* --- commands --- */
+
+void kap_influxdb_quote(struct kap_buf *b, struct kap_str s)
+{
+    kap_buf_addc(b, '"');
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] == '"' || s.p[i] == '\\')
+            kap_buf_addc(b, '\\');
+        if (s.p[i] == '\n')
+            kap_buf_adds(b, "\\n");
+        else
+            kap_buf_addc(b, s.p[i]);
+    }
+    kap_buf_addc(b, '"');
+}
+
+static bool is_plain_identifier(struct kap_str s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        const char c = s.p[i];
+        if (!((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' || (i > 0 && c >= '0' && c <= '9')))
+            return false;
+    }
+    return s.n > 0;
+}
+
+/* One call; its answer is checked and kept. `ret_status` (may be NULL): the HTTP status; 0: there was no answer. */
+static enum kap_status call(struct kap_influxdb *db, struct kap_str cluster, const char *path, bool post,
+                            long *ret_status, struct kap_buf *ret, struct kap_error *err)
+{
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, err);
+    if (!s)
+        return KAP_ENOTFOUND;
+    CURL *h = kap_influxdb_take_handle(db);
+    struct kap_influxdb_answer a = { 0 };
+    enum kap_status st = h ? KAP_OK : kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
+    if (h)
+        kap_influxdb_call(h, s, &(struct kap_influxdb_call){ .path = path, .post = post, .cancel = &db->cancelled },
+                          &a);
+    if (h && a.status / 100 != 2)
+        st = kap_influxdb_refused(&a, err);
+    if (st == KAP_OK && ret)
+        kap_buf_add(ret, kap_buf_str(&a.text));
+    if (ret_status)
+        *ret_status = a.status;
+    kap_influxdb_answer_done(&a);
+    kap_influxdb_give_handle(db, h);
+    kap_influxdb_settings_unref(s);
+    return st;
+}
+
+enum kap_status kap_influxdb_command(struct kap_influxdb *db, struct kap_str cluster, struct kap_str statement,
+                                     struct kap_buf *ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_buf_adds(&path, "query?");
+    kap_influxdb_parameter(&path, "q", statement);
+    KAP_TRY(call(db, cluster, path.p, true, NULL, &text, err));
+    KAP_TRY(kap_result_check(kap_buf_str(&text), err));
+    if (ret)
+        kap_buf_add(ret, kap_buf_str(&text));
+    return KAP_OK;
+}
+
+void kap_influxdb_database_text(struct kap_buf *b, struct kap_str database, struct kap_str rp)
+{
+    kap_buf_adds(b, "CREATE DATABASE ");
+    kap_influxdb_quote(b, database);
+    if (rp.n) {
+        kap_buf_adds(b, " WITH NAME ");
+        if (is_plain_identifier(rp))
+            kap_buf_add(b, rp);
+        else
+            kap_influxdb_quote(b, rp);
+    }
+}
+
+void kap_influxdb_policy_text(struct kap_buf *b, struct kap_str database, struct kap_str rp)
+{
+    kap_buf_adds(b, "CREATE RETENTION POLICY ");
+    kap_influxdb_quote(b, rp);
+    kap_buf_adds(b, " ON ");
+    kap_influxdb_quote(b, database);
+    kap_buf_adds(b, " DURATION INF REPLICATION 1");
+}
+
+/* A version without CREATE DATABASE (3) creates a database with the first write. */
+static bool makes_databases_itself(struct kap_influxdb *db, struct kap_str cluster)
+{
+    bool found = false;
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
+    CURL *h = s ? kap_influxdb_take_handle(db) : NULL;
+    struct kap_influxdb_answer a = { 0 };
+    if (h) {
+        struct curl_header *version;
+        kap_influxdb_call(h, s, &(struct kap_influxdb_call){ .path = "ping", .cancel = &db->cancelled }, &a);
+        found = a.status && curl_easy_header(h, "X-Influxdb-Version", 0, CURLH_HEADER, -1, &version) == CURLHE_OK &&
+                strtol(version->value + (version->value[0] == 'v'), NULL, 10) >= 3;
+    }
+    kap_influxdb_answer_done(&a);
+    kap_influxdb_give_handle(db, h);
+    kap_influxdb_settings_unref(s);
+    return found;
+}
+
+enum kap_status kap_influxdb_create(struct kap_influxdb *db, struct kap_str cluster, struct kap_str database,
+                                    struct kap_str rp, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf query = { 0 };
+    kap_influxdb_database_text(&query, database, rp);
+    const enum kap_status st = kap_influxdb_command(db, cluster, kap_buf_str(&query), NULL, err);
+    return st == KAP_OK || st == KAP_ENOTFOUND || !makes_databases_itself(db, cluster) ? st : KAP_OK;
+}
+
+enum kap_status kap_influxdb_ping(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err)
+{
+    long status = 0;
+    KAP_TRY(call(db, cluster, "ping", false, NULL, NULL, err));
+    /* /ping needs no login; a query that every user may send shows whether the login is valid */
+    const enum kap_status st = call(db, cluster, "query?q=SHOW%20DATABASES", true, &status, NULL, err);
+    return status == 401 || status == 403 ? st : KAP_OK;
+}

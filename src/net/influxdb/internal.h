@@ -1,0 +1,162 @@
+/* What the files of this module share. */
+#ifndef KAP_NET_INFLUXDB_INTERNAL_H
+#define KAP_NET_INFLUXDB_INTERNAL_H
+
+#include "base/steady.h"
+#include "net/influxdb/influxdb.h"
+
+#include <curl/curl.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+
+#define KAP_INFLUXDB_TIMEOUT_NS (30 * INT64_C(1000000000))
+#define KAP_INFLUXDB_HANDLES 64             /* with open connections, for the next calls */
+#define KAP_INFLUXDB_ANSWER_BYTES (4 << 20) /* of an answer that is kept whole */
+
+/* How a cluster is reached: immutable but for the URL in use, and counted, so that a change of the
+ * configuration disturbs no request under way. */
+struct kap_influxdb_settings {
+    atomic_uint refs;
+    char *name, *username, *password, *token, *shared_secret, *ssl_ca, *ssl_cert, *ssl_key;
+    char **urls;
+    size_t nurls;
+    atomic_size_t url;     /* the one that answered last */
+    atomic_bool json_only; /* it has refused MessagePack */
+    bool is_default, insecure_skip_verify, gzip;
+    struct kap_influxdb_keeping keeping;
+    int64_t timeout_ns; /* as configured */
+};
+
+struct kap_write_entry;
+struct kap_write_queue;
+
+struct kap_influxdb_answer {
+    long status; /* 0: there was no answer */
+    int64_t retry_after_s;
+    char why[CURL_ERROR_SIZE];
+    struct kap_buf text;
+    struct curl_slist *headers; /* of the request, while it is under way */
+};
+struct kap_influxdb_call {
+    const char *path;
+    bool post, packed; /* packed: the body is gzip */
+    struct kap_str body;
+    const _Atomic bool *cancel; /* NULL: nothing ends it */
+};
+
+struct kap_write_place { /* a queue and its request */
+    const struct kap_sym *db, *rp;
+    struct kap_write_queue *queue;
+    CURL *handle;
+    struct kap_influxdb_settings *settings; /* of the request under way; NULL: there is none */
+    size_t url, tried;
+    struct kap_buf path, packed;
+    struct kap_influxdb_call call;
+    bool is_write;
+    struct kap_influxdb_answer answer;
+};
+
+struct kap_influxdb_sender;
+
+struct kap_influxdb_order { /* done by the thread, between two requests */
+    void (*fn)(struct kap_influxdb_sender *s, void *ctx);
+    void *ctx;
+    sem_t done;
+    struct kap_influxdb_order *next;
+};
+
+struct kap_influxdb_sender { /* of one cluster */
+    struct kap_influxdb *db;
+    CURLM *multi;
+
+    /* Guarded by the lock. */
+    struct kap_influxdb_settings *settings; /* NULL: the cluster is gone */
+    struct kap_influxdb_settings *last_settings;
+    struct kap_write_entry *inbox, **inbox_end; /* handed over, not yet seen by the thread */
+    size_t inbox_bytes, queued_bytes;
+    struct kap_influxdb_order *orders;
+    uint64_t oldest;      /* number of the oldest write that the thread has; UINT64_MAX: none */
+    int64_t taken_ns;     /* when InfluxDB last took a write */
+    bool changed;         /* the settings */
+    bool polling, brakes; /* the thread sleeps; writers are to wait */
+    bool started, ended;  /* the thread begins with the first write */
+    struct kap_influxdb_stats stats;
+    pthread_t thread;
+
+    /* The thread's own. */
+    struct kap_write_place **places;
+    size_t nplaces, cap_places;
+    char *cluster; /* its name */
+    struct kap_influxdb_keeping keeping;
+    int64_t checked_ns; /* when the disk was looked at last */
+    bool full, paused;
+};
+
+struct kap_influxdb {
+    pthread_mutex_t lock;
+    bool stopping;
+    _Atomic bool cancelled;
+    uint64_t requests;                    /* to write, ever: each has a number */
+    struct kap_influxdb_sender **senders; /* those that are gone last */
+    CURL *handles[KAP_INFLUXDB_HANDLES];  /* of calls that are over */
+    size_t nhandles;
+    size_t n, cap;
+    char *dir;   /* where what waits is kept; NULL: in memory alone */
+    int lock_fd; /* of that folder */
+    uint64_t min_free_bytes;
+    struct kap_steady clock;       /* dates what waits */
+    _Atomic int64_t clock_kept_ns; /* when it was written to the folder last; monotonic */
+    atomic_uint brakes;            /* senders that brake */
+    pthread_mutex_t room_lock;
+    void (*room)(void *ctx);
+    void *room_ctx;
+    void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns); /* set before the first write */
+    void *end_ctx;
+};
+
+/* influxdb.c: the settings of a cluster, referenced; NULL: err says why. */
+struct kap_influxdb_settings *kap_influxdb_find(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err);
+void kap_influxdb_settings_unref(struct kap_influxdb_settings *s); /* NULL is fine */
+
+/* sender.c; takes the reference. */
+struct kap_influxdb_sender *kap_influxdb_sender_new(struct kap_influxdb *db, struct kap_influxdb_settings *s);
+void kap_influxdb_sender_free(struct kap_influxdb_sender *s);  /* waits for its end */
+void kap_influxdb_sender_start(struct kap_influxdb_sender *s); /* under the lock; it may run already */
+/* The thread has it done, and the caller waits; false: it has ended. */
+bool kap_influxdb_sender_order(struct kap_influxdb_sender *s, void (*fn)(struct kap_influxdb_sender *s, void *ctx),
+                               void *ctx);
+
+/* sender_disk.c, for the thread. The queues that an earlier process left: */
+void kap_influxdb_load_queues(struct kap_influxdb_sender *s);
+/* A queue's folder, if it is to have one. */
+void kap_influxdb_keep_queue(struct kap_influxdb_sender *s, struct kap_write_place *p);
+struct kap_write_place *kap_influxdb_new_place(struct kap_influxdb_sender *s, const struct kap_sym *db,
+                                               const struct kap_sym *rp);
+/* Writes what has waited for a moment, and keeps the limits. True: again soon. */
+bool kap_influxdb_tick_queues(struct kap_influxdb_sender *s, int64_t now_ns, bool taking);
+
+/* http.c: a handle for one call, with the connections of others before it; NULL: the client cannot be set up. */
+CURL *kap_influxdb_take_handle(struct kap_influxdb *db);
+void kap_influxdb_give_handle(struct kap_influxdb *db, CURL *h); /* NULL is fine */
+
+/* http.c: one request to any of the URLs, the last good one first. */
+void kap_influxdb_answer_done(struct kap_influxdb_answer *a);
+void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct kap_influxdb_call *c,
+                       struct kap_influxdb_answer *ret);
+/* The same in two halves, at one URL: all but the transfer. What `c` and `a` hold must stay until the end. */
+void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const char *url,
+                        const struct kap_influxdb_call *c, struct kap_influxdb_answer *a);
+void kap_influxdb_end(CURL *h, CURLcode code, struct kap_influxdb_answer *a);
+bool kap_influxdb_worth_repeating(long status);
+/* Sets what every request needs; further headers are added to `headers`, which is the handle's until the
+ * request is over. */
+struct curl_slist *kap_influxdb_set_up(CURL *h, const struct kap_influxdb_settings *s, struct curl_slist *headers);
+/* jwt.c: appends a JSON web token (RFC 7519) for InfluxDB 1.x, signed with HS512. */
+void kap_influxdb_bearer(struct kap_buf *b, struct kap_str username, int64_t expires_s, struct kap_str secret);
+/* "path?a=b&c=d": adds a parameter, escaped. */
+void kap_influxdb_parameter(struct kap_buf *path, const char *name, struct kap_str value);
+/* The error in an answer: its own text, else why there is none. */
+enum kap_status kap_influxdb_refused(const struct kap_influxdb_answer *a, struct kap_error *err);
+
+#endif

@@ -1,0 +1,31 @@
+/* The token that stands for a user at InfluxDB 1.x when both sides know a secret (http-shared-secret). */
+#include "net/influxdb/internal.h"
+
+#include "base/escape.h"
+#include "base/json.h"
+
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+
+void kap_influxdb_bearer(struct kap_buf *b, struct kap_str username, int64_t expires_s, struct kap_str secret)
+{
+    static const char header[] = "{\"alg\":\"HS512\",\"typ\":\"JWT\"}";
+    KAP_AUTO_BUF struct kap_buf claims = { 0 };
+    unsigned char mac[EVP_MAX_MD_SIZE];
+    unsigned mac_bytes = 0;
+    struct kap_json j;
+    kap_json_init(&j, &claims, false);
+    kap_json_object(&j);
+    kap_json_key(&j, "exp");
+    kap_json_i64(&j, expires_s);
+    kap_json_key(&j, "username");
+    kap_json_str(&j, username);
+    kap_json_object_end(&j);
+    const size_t from = b->n;
+    kap_base64url(b, kap_str(header));
+    kap_buf_addc(b, '.');
+    kap_base64url(b, kap_buf_str(&claims));
+    HMAC(EVP_sha512(), secret.p, (int)secret.n, (const unsigned char *)b->p + from, b->n - from, mac, &mac_bytes);
+    kap_buf_addc(b, '.');
+    kap_base64url(b, kap_strn((const char *)mac, mac_bytes));
+}

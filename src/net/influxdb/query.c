@@ -1,0 +1,276 @@
+/* Queries: the answer is read as it comes. */
+#include "net/influxdb/query.h"
+
+#include "base/gotime.h"
+#include "base/blocked.h"
+#include "base/http.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "base/shadow.h"
+#include "net/influxdb/flux.h"
+#include "net/influxdb/internal.h"
+#include "net/influxdb/read_only.h"
+
+#define REFUSAL_BYTES 4096
+
+/* Who reads an answer: InfluxQL's or Flux's. */
+struct reader {
+    void *ctx;
+    enum kap_status (*feed)(void *ctx, struct kap_str piece, struct kap_error *err);
+    enum kap_status (*end)(void *ctx, struct kap_error *err);
+};
+
+struct reading {
+    struct reader reader;
+    struct kap_str body;
+    const char *content_type, *accept; /* headers; NULL: none */
+    CURL *handle;
+    const _Atomic bool *cancel;
+    struct kap_buf *copy; /* NULL: none */
+    long status;
+    bool began, stopped;
+    struct kap_error *err;
+    enum kap_status outcome;
+    struct kap_buf refusal; /* what a status other than 200 came with */
+    char why[CURL_ERROR_SIZE];
+};
+
+static size_t take_answer(char *p, size_t size, size_t n, void *ctx)
+{
+    struct reading *r = ctx;
+    if (!r->began) {
+        r->began = true;
+        curl_easy_getinfo(r->handle, CURLINFO_RESPONSE_CODE, &r->status);
+    }
+    if (r->status != 200) {
+        kap_buf_addn(&r->refusal, p, KAP_MIN(size * n, REFUSAL_BYTES - r->refusal.n));
+        return size * n;
+    }
+    if (r->copy)
+        kap_buf_addn(r->copy, p, size * n);
+    r->outcome = r->reader.feed(r->reader.ctx, kap_strn(p, size * n), r->err);
+    r->stopped = r->outcome != KAP_OK;
+    return r->stopped ? 0 : size * n;
+}
+
+static int watch_cancel(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
+{
+    const struct reading *r = ctx;
+    return r->cancel && atomic_load(r->cancel);
+}
+
+static void ask(const struct kap_influxdb_settings *s, const char *url, const char *path, struct reading *r)
+{
+    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    CURL *h = r->handle;
+    curl_easy_reset(h);
+    kap_buf_addf(&whole, "%s/%s", url, path);
+    struct curl_slist *headers = NULL;
+    if (r->content_type)
+        headers = curl_slist_append(headers, r->content_type);
+    if (r->accept)
+        headers = curl_slist_append(headers, r->accept);
+    headers = kap_influxdb_set_up(h, s, headers);
+    kap_http_url(h, kap_buf_str(&whole));
+    curl_easy_setopt(h, CURLOPT_POST, 1L);
+    curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)r->body.n);
+    curl_easy_setopt(h, CURLOPT_POSTFIELDS, r->body.n ? r->body.p : "");
+    curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
+    curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)(s->timeout_ns / 1000000));
+    curl_easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L);
+    curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->why);
+    curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, take_answer);
+    curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
+    curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, watch_cancel);
+    curl_easy_setopt(h, CURLOPT_XFERINFODATA, r);
+    const CURLcode code = curl_easy_perform(h);
+    curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &r->status);
+    if (code != CURLE_OK && !r->stopped) {
+        r->outcome = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ? KAP_ETIMEOUT : KAP_EIO;
+        (void)kap_fail(r->err, KAP_EIO, "%s", kap_blocked_problem(code, r->why));
+    }
+    curl_slist_free_all(headers);
+}
+
+/* KAP_ETIMEOUT: there is no answer at present. */
+static enum kap_status refused(const struct reading *r)
+{
+    const enum kap_status st = kap_result_refusal(r->status, kap_buf_str(&r->refusal), r->err);
+    return r->status == 502 || r->status == 503 || r->status == 504 ? KAP_ETIMEOUT : st;
+}
+
+static enum kap_status ask_any(struct kap_influxdb_settings *s, const char *path, struct reading *r)
+{
+    const size_t first = atomic_load(&s->url);
+    for (size_t i = 0; i < s->nurls; i++) {
+        const size_t at = (first + i) % s->nurls;
+        const bool last = i + 1 == s->nurls;
+        r->outcome = KAP_OK;
+        r->why[0] = '\0';
+        r->began = false;
+        kap_buf_reset(&r->refusal);
+        ask(s, s->urls[at], path, r);
+        const bool answered = r->outcome == KAP_OK && !kap_influxdb_worth_repeating(r->status);
+        if (answered)
+            atomic_store(&s->url, at);
+        if (answered || last || (r->began && r->status == 200)) /* what was handed out cannot be asked again */
+            break;
+    }
+    if (r->outcome == KAP_OK && r->status != 200)
+        return refused(r);
+    return r->outcome == KAP_OK ? r->reader.end(r->reader.ctx, r->err) : r->outcome;
+}
+
+static enum kap_status run(struct kap_influxdb *db, struct kap_str cluster, const char *path, struct reading *r,
+                           struct kap_error *err)
+{
+    struct kap_error local = { 0 };
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, err);
+    if (!s)
+        return KAP_ENOTFOUND;
+    r->err = err ? err : &local;
+    r->handle = kap_influxdb_take_handle(db);
+    const enum kap_status st = r->handle ? ask_any(s, path, r)
+                                         : kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
+    kap_influxdb_give_handle(db, r->handle);
+    kap_buf_done(&r->refusal);
+    kap_influxdb_settings_unref(s);
+    return st;
+}
+
+/* --- InfluxQL --- */
+
+static enum kap_status feed_result(void *ctx, struct kap_str piece, struct kap_error *err)
+{
+    return kap_result_feed(ctx, piece, err);
+}
+
+static enum kap_status end_result(void *ctx, struct kap_error *err)
+{
+    return kap_result_end(ctx, err);
+}
+
+enum types { TYPES_NONE, TYPES_PACKED, TYPES_JSON }; /* whether the answer has them, and in which form */
+
+static enum kap_status ask_influxql(struct kap_influxdb *db, const struct kap_influxdb_query *q, enum types types,
+                                    kap_result_fn fn, void *ctx, long *status, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    kap_buf_adds(&path, "query?"); /* without a `db`: InfluxDB 3 compares even an empty one with that of the text */
+    kap_influxdb_parameter(&path, "chunked", KAP_STR("true"));
+    if (types != TYPES_NONE)
+        kap_influxdb_parameter(&path, "epoch", KAP_STR("ns"));
+    kap_influxdb_parameter(&path, "q", q->text);
+    struct kap_result *result = kap_result_new(q->by_name, fn, ctx);
+    if (types != TYPES_NONE)
+        kap_result_keep_types(result, types == TYPES_JSON);
+    struct reading r = { .reader = { result, feed_result, end_result },
+                         .cancel = q->cancel,
+                         .copy = q->copy,
+                         .accept = types == TYPES_PACKED ? "Accept: application/x-msgpack" : NULL };
+    const enum kap_status st = run(db, q->cluster, path.p, &r, err);
+    *status = r.status;
+    kap_result_free(result);
+    return st;
+}
+
+static bool refuses_form(long status)
+{
+    return status == 400 || status == 406 || status == 415;
+}
+
+/* InfluxDB 3 has no MessagePack. What it refuses for another reason is refused a second time. */
+static enum kap_status ask_typed(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
+                                 void *ctx, struct kap_error *err)
+{
+    long status = 0;
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, q->cluster, err);
+    if (!s)
+        return KAP_ENOTFOUND;
+    enum kap_status st = KAP_EINVAL;
+    if (!atomic_load(&s->json_only))
+        st = ask_influxql(db, q, TYPES_PACKED, fn, ctx, &status, err);
+    if (atomic_load(&s->json_only) || (st != KAP_OK && refuses_form(status))) {
+        st = ask_influxql(db, q, TYPES_JSON, fn, ctx, &status, err);
+        if (!refuses_form(status))
+            atomic_store(&s->json_only, true);
+    }
+    kap_influxdb_settings_unref(s);
+    return st;
+}
+
+enum kap_status kap_influxdb_query(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
+                                   void *ctx, struct kap_error *err)
+{
+    long status;
+    if (kap_is_shadow())
+        KAP_TRY(kap_influxql_check_read_only(q->text, err));
+    return q->keep_types ? ask_typed(db, q, fn, ctx, err) : ask_influxql(db, q, TYPES_NONE, fn, ctx, &status, err);
+}
+
+/* --- Flux --- */
+
+static enum kap_status feed_flux(void *ctx, struct kap_str piece, struct kap_error *err)
+{
+    return kap_flux_feed(ctx, piece, err);
+}
+
+static enum kap_status end_flux(void *ctx, struct kap_error *err)
+{
+    return kap_flux_end(ctx, err);
+}
+
+/* https://docs.influxdata.com/influxdb/v2/api/#operation/PostQuery */
+static void flux_body(const struct kap_influxdb_flux *q, struct kap_buf *out)
+{
+    static const char *const annotations[] = { "datatype", "default", "group" };
+    struct kap_json j;
+    kap_json_init(&j, out, false);
+    kap_json_object(&j);
+    kap_json_key(&j, "type");
+    kap_json_cstr(&j, "flux");
+    kap_json_key(&j, "now");
+    kap_json_time(&j, q->now_ns);
+    kap_json_key(&j, "query");
+    kap_json_str(&j, q->text);
+    kap_json_key(&j, "dialect");
+    kap_json_object(&j);
+    kap_json_key(&j, "annotations");
+    kap_json_array(&j);
+    for (size_t i = 0; i < KAP_COUNT(annotations); i++)
+        kap_json_cstr(&j, annotations[i]);
+    kap_json_array_end(&j);
+    kap_json_key(&j, "delimiter");
+    kap_json_cstr(&j, ",");
+    kap_json_key(&j, "header");
+    kap_json_bool(&j, true);
+    kap_json_object_end(&j);
+    kap_json_object_end(&j);
+}
+
+enum kap_status kap_influxdb_query_flux(struct kap_influxdb *db, const struct kap_influxdb_flux *q, kap_result_fn fn,
+                                        void *ctx, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    if (kap_is_shadow())
+        KAP_TRY(kap_flux_check_read_only(q->text, err));
+    kap_buf_adds(&path, "api/v2/query?");
+    if (q->org.n)
+        kap_influxdb_parameter(&path, "org", q->org);
+    if (q->org_id.n)
+        kap_influxdb_parameter(&path, "orgID", q->org_id);
+    if (path.p[path.n - 1] == '?')
+        path.p[--path.n] = '\0';
+    flux_body(q, &body);
+    struct kap_flux *flux = kap_flux_new(fn, ctx);
+    struct reading r = { .reader = { flux, feed_flux, end_flux },
+                         .cancel = q->cancel,
+                         .copy = q->copy,
+                         .body = kap_buf_str(&body),
+                         .content_type = "Content-Type: application/json" };
+    const enum kap_status st = run(db, q->cluster, path.p, &r, err);
+    kap_flux_free(flux);
+    return st;
+}

@@ -1,0 +1,63 @@
+/* Queries to InfluxDB 1.x: one InfluxQL text by POST /query, chunked, and a reader for the answer as it arrives:
+ * {"results":[{"series":[{"name":..,"tags":{..},"columns":["time",..],"values":[[..],..]}]}]}
+ *
+ * Each series is a block: all consecutive rows with the same name and tags, in however many chunks they arrive.
+ * Numbers are floats, as the reference reads them, unless types are requested. JSON of InfluxDB 1 and 2 writes 5.0
+ * as 5, so MessagePack is requested then; InfluxDB 3 refuses that, but its JSON writes 5.0. Nulls are missing
+ * fields, and rows of nulls are left out. The block's time is that of its latest point. Memory: one series and one
+ * chunk. Threads: kap_influxdb_query() from any; a kap_result belongs to one at a time. */
+#ifndef KAP_NET_INFLUXDB_QUERY_H
+#define KAP_NET_INFLUXDB_QUERY_H
+
+#include "base/error.h"
+#include "base/data/block.h"
+#include "net/influxdb/influxdb.h"
+
+#define KAP_RESULT_CHUNK_BYTES (256 << 20)
+
+/* Takes the block. A failure ends the query and is its result. */
+typedef enum kap_status (*kap_result_fn)(void *ctx, struct kap_block *block, struct kap_error *err);
+
+struct kap_influxdb_query {
+    struct kap_str cluster; /* "": the default */
+    struct kap_str text;
+    bool by_name;               /* blocks are grouped by measurement too */
+    bool keep_types;            /* integers stay integers; else all numbers are floats, as live batch tasks get them */
+    const _Atomic bool *cancel; /* ends the query when it becomes true; NULL: nothing does */
+    struct kap_buf *copy;       /* gets the text of the answer, without keep_types; may be NULL */
+};
+
+/* Waits for the answer. KAP_ENOTFOUND: "no such InfluxDB config NAME". Other texts are InfluxDB's own. Series
+ * that were over before a failure were handed to fn. */
+enum kap_status kap_influxdb_query(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
+                                   void *ctx, struct kap_error *err);
+
+/* --- Flux, by POST /api/v2/query of InfluxDB 2 (and 1.8), answered with annotated CSV; see flux.h --- */
+
+struct kap_influxdb_flux {
+    struct kap_str cluster; /* "": the default */
+    struct kap_str text;
+    struct kap_str org, org_id; /* "": not sent */
+    int64_t now_ns;             /* what the query calls now() */
+    const _Atomic bool *cancel;
+    struct kap_buf *copy;
+};
+/* Waits. Each table is a block, grouped by its tags; those without a time column have none. */
+enum kap_status kap_influxdb_query_flux(struct kap_influxdb *db, const struct kap_influxdb_flux *q, kap_result_fn fn,
+                                        void *ctx, struct kap_error *err);
+
+/* --- the reading alone --- */
+struct kap_result;
+
+struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx);
+void kap_result_free(struct kap_result *r); /* NULL is fine */
+/* Before the first piece: integers stay integers in MessagePack, and in JSON if it distinguishes them from floats. */
+void kap_result_keep_types(struct kap_result *r, bool json_has_them);
+enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, struct kap_error *err);
+enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err);
+/* An answer that is there as a whole: does it hold an error? */
+enum kap_status kap_result_check(struct kap_str answer, struct kap_error *err);
+/* The error of an answer with a status other than 200: its own text, else "invalid response: code 502". */
+enum kap_status kap_result_refusal(long status, struct kap_str body, struct kap_error *err);
+
+#endif

@@ -1,0 +1,279 @@
+#include "net/influxdb/queues.h"
+
+#include "base/arena.h"
+#include "base/mem.h"
+#include "base/gzip.h"
+#include "net/influxdb/internal.h"
+#include "net/influxdb/spool.h"
+#include "net/influxdb/write_queue.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+/* Runs fn on the thread of an InfluxDB. Configurations change rarely: a sender that goes meanwhile has nothing to say. */
+static enum kap_status order(struct kap_influxdb *db, struct kap_str cluster,
+                             void (*fn)(struct kap_influxdb_sender *s, void *ctx), void *ctx, struct kap_error *err)
+{
+    struct kap_influxdb_settings *c = kap_influxdb_find(db, cluster, err);
+    if (!c)
+        return KAP_ENOTFOUND;
+    struct kap_influxdb_sender *s = NULL;
+    pthread_mutex_lock(&db->lock);
+    for (size_t i = 0; i < db->n; i++)
+        if (db->senders[i]->settings == c)
+            s = db->senders[i];
+    pthread_mutex_unlock(&db->lock);
+    kap_influxdb_settings_unref(c);
+    if (s)
+        (void)kap_influxdb_sender_order(s, fn, ctx);
+    return KAP_OK;
+}
+
+static bool is_chosen(const struct kap_influxdb_choice *c, const struct kap_write_place *p)
+{
+    return (!c->db.p || kap_str_eq(c->db, kap_sym_str(p->db))) && (!c->rp.p || kap_str_eq(c->rp, kap_sym_str(p->rp)));
+}
+
+/* --- looking --- */
+
+struct listing {
+    struct kap_arena *arena;
+    struct kap_influxdb_queue *v;
+    size_t n, cap;
+};
+
+static void list_on_thread(struct kap_influxdb_sender *s, void *ctx)
+{
+    struct listing *l = ctx;
+    for (size_t i = 0; i < s->nplaces; i++) {
+        const struct kap_write_place *p = s->places[i];
+        struct kap_write_queue_stats st;
+        kap_write_queue_stats(p->queue, &st);
+        KAP_GROW(l->v, l->cap, l->n + 1);
+        l->v[l->n++] = (struct kap_influxdb_queue){ .cluster = kap_arena_str(l->arena, kap_str(s->cluster)),
+                                                    .db = kap_sym_str(p->db),
+                                                    .rp = kap_sym_str(p->rp),
+                                                    .points = st.points,
+                                                    .came_ns = st.came_ns ? kap_steady_wall(&s->db->clock, st.came_ns)
+                                                                          : 0,
+                                                    .memory_bytes = st.memory,
+                                                    .disk_bytes = st.disk,
+                                                    .written = st.written,
+                                                    .refused = st.refused,
+                                                    .dropped = st.dropped,
+                                                    .aside = st.aside,
+                                                    .damaged_bytes = st.damaged,
+                                                    .behind = st.behind,
+                                                    .waits = st.waits,
+                                                    .paused = st.paused,
+                                                    .status = st.status,
+                                                    .error = kap_arena_str(l->arena, kap_str(st.error)) };
+    }
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const struct kap_influxdb_queue *x = a, *y = b;
+    int cmp = kap_str_cmp(x->cluster, y->cluster);
+    if (cmp == 0)
+        cmp = kap_str_cmp(x->db, y->db);
+    return cmp ? cmp : kap_str_cmp(x->rp, y->rp);
+}
+
+void kap_influxdb_queues(struct kap_influxdb *db, void (*fn)(void *ctx, const struct kap_influxdb_queue *q), void *ctx)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct listing l = { .arena = arena };
+    pthread_mutex_lock(&db->lock);
+    const size_t n = db->n;
+    struct kap_str *names = KAP_ARENA_ARRAY(arena, struct kap_str, n + 1);
+    for (size_t i = 0; i < n; i++)
+        names[i] = db->senders[i]->settings ? kap_arena_str(arena, kap_str(db->senders[i]->settings->name))
+                                            : KAP_STR("");
+    pthread_mutex_unlock(&db->lock);
+    for (size_t i = 0; i < n; i++)
+        if (names[i].n)
+            (void)order(db, names[i], list_on_thread, &l, NULL);
+    if (l.n)
+        qsort(l.v, l.n, sizeof *l.v, by_name);
+    for (size_t i = 0; i < l.n; i++)
+        fn(ctx, &l.v[i]);
+    kap_free(l.v);
+}
+
+/* --- doing --- */
+
+struct doing {
+    const struct kap_influxdb_choice *choice;
+    bool refused, paused;
+    int64_t before_ns, points;
+    enum kap_status status;
+    struct kap_error *err;
+};
+
+static void retry_on_thread(struct kap_influxdb_sender *s, void *ctx)
+{
+    struct doing *d = ctx;
+    for (size_t i = 0; i < s->nplaces; i++)
+        if (is_chosen(d->choice, s->places[i]))
+            d->points += kap_write_queue_retry(s->places[i]->queue);
+}
+
+enum kap_status kap_influxdb_retry(struct kap_influxdb *db, const struct kap_influxdb_choice *c, int64_t *ret_points,
+                                   struct kap_error *err)
+{
+    struct doing d = { .choice = c };
+    KAP_TRY(order(db, c->cluster, retry_on_thread, &d, err));
+    *ret_points = d.points;
+    return KAP_OK;
+}
+
+static void pause_on_thread(struct kap_influxdb_sender *s, void *ctx)
+{
+    struct doing *d = ctx;
+    if (s->db->dir) {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s.paused", s->db->dir, s->cluster);
+        const int fd = d->paused ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
+        if (d->paused ? fd < 0 : unlink(path) != 0 && errno != ENOENT)
+            d->status = kap_fail(d->err, KAP_EIO, "%s: %s", path, strerror(errno));
+        if (fd >= 0)
+            close(fd);
+    }
+    s->paused = d->paused;
+    for (size_t i = 0; i < s->nplaces; i++)
+        kap_write_queue_pause(s->places[i]->queue, d->paused);
+}
+
+enum kap_status kap_influxdb_pause(struct kap_influxdb *db, struct kap_str cluster, bool paused, struct kap_error *err)
+{
+    struct doing d = { .paused = paused, .err = err };
+    KAP_TRY(order(db, cluster, pause_on_thread, &d, err));
+    return d.status;
+}
+
+static void drop_on_thread(struct kap_influxdb_sender *s, void *ctx)
+{
+    struct doing *d = ctx;
+    for (size_t i = 0; i < s->nplaces; i++) {
+        struct kap_write_queue *q = s->places[i]->queue;
+        struct kap_write_queue_stats before, after;
+        if (!is_chosen(d->choice, s->places[i]))
+            continue;
+        if (d->refused) {
+            d->points += kap_write_queue_forget(q);
+            continue;
+        }
+        kap_write_queue_stats(q, &before);
+        if (d->before_ns)
+            (void)kap_write_queue_expire(q, d->before_ns, "dropped by an operator");
+        while (!d->before_ns && kap_write_queue_drop_segment(q, "dropped by an operator"))
+            continue;
+        if (!d->before_ns)
+            kap_write_queue_drop(q, 0, "dropped by an operator");
+        kap_write_queue_stats(q, &after);
+        d->points += after.dropped - before.dropped;
+    }
+}
+
+enum kap_status kap_influxdb_drop(struct kap_influxdb *db, const struct kap_influxdb_choice *c, bool refused,
+                                  int64_t before_ns, int64_t *ret_points, struct kap_error *err)
+{
+    struct doing d = { .choice = c, .refused = refused, .before_ns = before_ns };
+    KAP_TRY(order(db, c->cluster, drop_on_thread, &d, err));
+    *ret_points = d.points;
+    return KAP_OK;
+}
+
+/* --- export --- */
+
+struct kap_influxdb_export {
+    struct kap_influxdb_choice choice;
+    bool refused;
+    char **dirs;
+    size_t n, cap, at;
+    struct kap_spool *spool; /* of the folder before `at`; NULL: none is open */
+    struct kap_spool_place place;
+    struct kap_buf text, lines;
+    size_t given; /* of the lines */
+};
+
+static void export_on_thread(struct kap_influxdb_sender *s, void *ctx)
+{
+    struct kap_influxdb_export *x = ctx;
+    for (size_t i = 0; i < s->nplaces; i++) {
+        const char *dir = is_chosen(&x->choice, s->places[i]) ? kap_write_queue_flush(s->places[i]->queue) : NULL;
+        if (!dir)
+            continue;
+        KAP_GROW(x->dirs, x->cap, x->n + 1);
+        x->dirs[x->n++] = x->refused ? kap_asprintf("%s/aside", dir) : kap_strdup(dir);
+    }
+}
+
+enum kap_status kap_influxdb_export_new(struct kap_influxdb *db, const struct kap_influxdb_choice *c, bool refused,
+                                        struct kap_influxdb_export **ret, struct kap_error *err)
+{
+    struct kap_influxdb_export *x = KAP_NEW(struct kap_influxdb_export);
+    x->choice = *c;
+    x->refused = refused;
+    const enum kap_status st = order(db, c->cluster, export_on_thread, x, err);
+    if (st == KAP_OK)
+        *ret = x;
+    else
+        kap_influxdb_export_free(x);
+    return st;
+}
+
+/* As `influx -import` reads it. */
+static bool next_folder(struct kap_influxdb_export *x)
+{
+    kap_spool_close(x->spool);
+    x->spool = NULL;
+    while (!x->spool && x->at < x->n)
+        if (kap_spool_look(x->dirs[x->at++], &x->spool, NULL) != KAP_OK)
+            x->spool = NULL;
+    if (!x->spool)
+        return false;
+    const struct kap_spool_names names = kap_spool_names(x->spool);
+    x->place = kap_spool_head(x->spool);
+    kap_buf_addf(&x->lines, "# DML\n# CONTEXT-DATABASE: %.*s\n# CONTEXT-RETENTION-POLICY: %.*s\n",
+                 KAP_STR_ARG(names.db), KAP_STR_ARG(names.rp));
+    return true;
+}
+
+static bool next_lines(struct kap_influxdb_export *x)
+{
+    struct kap_spool_record r;
+    kap_buf_reset(&x->lines);
+    x->given = 0;
+    if (!x->spool || !kap_spool_read(x->spool, &x->place, kap_spool_tail(x->spool), &x->text, &r))
+        return next_folder(x);
+    if (r.note.n) {
+        const char *end = memchr(r.note.p, '\n', r.note.n);
+        kap_buf_addf(&x->lines, "# %.*s\n", end ? (int)(end - r.note.p) : (int)r.note.n, r.note.p);
+    }
+    (void)kap_gunzip(r.packed, r.raw_bytes, &x->lines);
+    return true;
+}
+
+size_t kap_influxdb_export_read(struct kap_influxdb_export *x, char *to, size_t n)
+{
+    while (x->given == x->lines.n)
+        if (!next_lines(x))
+            return 0;
+    n = KAP_MIN(n, x->lines.n - x->given);
+    memcpy(to, x->lines.p + x->given, n);
+    x->given += n;
+    return n;
+}
+
+void kap_influxdb_export_free(struct kap_influxdb_export *x)
+{
+    for (size_t i = 0; i < x->n; i++)
+        kap_free(x->dirs[i]);
+    kap_free(x->dirs);
+    kap_spool_close(x->spool);
+    kap_buf_done(&x->text);
+    kap_buf_done(&x->lines);
+    kap_free(x);
+}

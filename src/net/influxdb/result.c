@@ -1,0 +1,278 @@
+#include "net/influxdb/result_impl.h"
+
+#include "base/gotime.h"
+#include "base/mem.h"
+
+struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx)
+{
+    struct kap_result *r = KAP_NEW(struct kap_result);
+    r->by_name = by_name;
+    r->fn = fn;
+    r->ctx = ctx;
+    r->split.max_bytes = r->packed.max = KAP_RESULT_CHUNK_BYTES;
+    return r;
+}
+
+void kap_result_keep_types(struct kap_result *r, bool json_has_them)
+{
+    r->typed = true;
+    r->json_typed = json_has_them;
+}
+
+void kap_result_free(struct kap_result *r)
+{
+    if (!r)
+        return;
+    kap_block_free(r->open);
+    kap_json_split_done(&r->split);
+    kap_buf_done(&r->packed);
+    kap_free(r);
+}
+
+static struct kap_str text_of(const json_t *v)
+{
+    return kap_strn(json_string_value(v), json_string_length(v));
+}
+
+static const struct kap_tags *read_tags(json_t *object)
+{
+    const size_t n = json_object_size(object);
+    struct kap_tag *v = KAP_ARRAY(struct kap_tag, n + 1);
+    size_t used = 0;
+    const char *key;
+    json_t *value;
+    json_object_foreach(object, key, value) if (json_is_string(value))
+        v[used++] = (struct kap_tag){ kap_sym_c(key), text_of(value) };
+    const struct kap_tags *tags = kap_tags_new(v, used);
+    kap_free(v);
+    return tags;
+}
+
+static struct kap_value read_value(const json_t *v, bool typed)
+{
+    switch (json_typeof(v)) {
+    case JSON_STRING: return kap_value_s(text_of(v));
+    case JSON_INTEGER:
+        if (typed)
+            return kap_value_i(json_integer_value(v));
+        __attribute__((fallthrough));
+    case JSON_REAL: return kap_value_f(json_number_value(v));
+    case JSON_TRUE:
+    case JSON_FALSE: return kap_value_b(json_is_true(v));
+    default: return (struct kap_value){ .type = KAP_MISSING };
+    }
+}
+
+static enum kap_status read_time(const json_t *v, int64_t *ret, struct kap_error *err)
+{
+    if (json_is_integer(v)) {
+        *ret = json_integer_value(v);
+        return KAP_OK;
+    }
+    if (!json_is_string(v)) {
+        KAP_AUTO_FREE char *shown = json_dumps(v, JSON_ENCODE_ANY);
+        return kap_fail(err, KAP_EINVAL, "unexpected time value: %s", shown ? shown : "null");
+    }
+    if (kap_time_parse_rfc3339(text_of(v), ret, err) == KAP_OK)
+        return KAP_OK;
+    kap_wrap(err, "unexpected time format");
+    return KAP_EINVAL;
+}
+
+void kap_result_columns_done(struct kap_result_columns *c)
+{
+    kap_free((void *)c->names);
+    kap_free(c->row);
+}
+
+void kap_result_columns(struct kap_result_columns *c, size_t n)
+{
+    *c = (struct kap_result_columns){ n, KAP_ARRAY(const struct kap_sym *, n + 1), KAP_ARRAY(struct kap_field, n + 1) };
+}
+
+void kap_result_column(struct kap_result_columns *c, size_t i, struct kap_str name)
+{
+    c->names[i] = kap_str_is(name, "time") ? NULL : kap_sym(name.p ? name : KAP_STR(""));
+}
+
+void kap_result_row(struct kap_block *b, int64_t time_ns, const struct kap_field *row, size_t n)
+{
+    if (n == 0)
+        return;
+    if (!b->has_time || time_ns > b->time_ns)
+        b->time_ns = time_ns;
+    b->has_time = true;
+    kap_block_add(b, time_ns, NULL, row, n);
+}
+
+static enum kap_status add_row(struct kap_block *b, const struct kap_result_columns *c, const json_t *row, bool typed,
+                               struct kap_error *err)
+{
+    if (json_array_size(row) != c->n)
+        return kap_fail(err, KAP_EINVAL, "a row of series %s has %zu values for %zu columns", b->name->s,
+                        json_array_size(row), c->n);
+    int64_t time_ns = 0;
+    size_t n = 0;
+    for (size_t i = 0; i < c->n; i++) {
+        const json_t *v = json_array_get(row, i);
+        if (!c->names[i])
+            KAP_TRY(read_time(v, &time_ns, err));
+        else if (!json_is_null(v))
+            c->row[n++] = (struct kap_field){ c->names[i], read_value(v, typed) };
+    }
+    kap_result_row(b, time_ns, c->row, n);
+    return KAP_OK;
+}
+
+static enum kap_status add_rows(struct kap_block *b, const json_t *series, bool typed, struct kap_error *err)
+{
+    const json_t *columns = json_object_get(series, "columns"), *values = json_object_get(series, "values");
+    struct kap_result_columns c;
+    kap_result_columns(&c, json_array_size(columns));
+    for (size_t i = 0; i < c.n; i++)
+        kap_result_column(&c, i, text_of(json_array_get(columns, i)));
+    enum kap_status st = KAP_OK;
+    for (size_t i = 0; st == KAP_OK && i < json_array_size(values); i++)
+        st = add_row(b, &c, json_array_get(values, i), typed, err);
+    kap_result_columns_done(&c);
+    return st;
+}
+
+static enum kap_status close_series(struct kap_result *r, struct kap_error *err)
+{
+    struct kap_block *b = KAP_STEAL(r->open);
+    return b ? r->fn(r->ctx, b, err) : KAP_OK;
+}
+
+/* A series ends where the next one begins. Long ones have several parts, which InfluxDB 1 marks with "partial" and
+ * InfluxDB 3 does not. */
+enum kap_status kap_result_series(struct kap_result *r, int64_t statement, struct kap_str text,
+                                  const struct kap_tags *tags, struct kap_error *err)
+{
+    const struct kap_sym *name = kap_sym(text.p ? text : KAP_STR(""));
+    if (r->open && r->statement == statement && r->open->name == name && kap_tags_eq(r->open->tags, tags))
+        return KAP_OK;
+    KAP_TRY(close_series(r, err));
+    r->statement = statement;
+    r->open = kap_block_new(name, tags, r->by_name);
+    return KAP_OK;
+}
+
+static enum kap_status open_series(struct kap_result *r, int64_t statement, const json_t *series, struct kap_error *err)
+{
+    const struct kap_tags *tags = read_tags(json_object_get(series, "tags"));
+    const enum kap_status st = kap_result_series(r, statement, text_of(json_object_get(series, "name")), tags, err);
+    kap_tags_unref(tags);
+    return st;
+}
+
+static enum kap_status own_error(const json_t *object, struct kap_error *err)
+{
+    const struct kap_str text = text_of(json_object_get(object, "error"));
+    return text.n ? kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(text)) : KAP_OK;
+}
+
+static enum kap_status read_root(struct kap_result *r, const json_t *root, struct kap_error *err)
+{
+    if (!json_is_object(root))
+        return kap_fail(err, KAP_EINVAL, "failed to decode JSON: the answer is no object");
+    KAP_TRY(own_error(root, err));
+    size_t i, k;
+    json_t *result, *series;
+    json_array_foreach(json_object_get(root, "results"), i, result)
+    {
+        KAP_TRY(own_error(result, err));
+        const json_t *id = json_object_get(result, "statement_id"); /* older versions have none */
+        const int64_t statement = id ? (int64_t)json_number_value(id) : (int64_t)i;
+        json_array_foreach(json_object_get(result, "series"), k, series)
+        {
+            KAP_TRY(open_series(r, statement, series, err));
+            KAP_TRY(add_rows(r->open, series, r->json_typed, err));
+        }
+    }
+    return KAP_OK;
+}
+
+/* With types also times are integers. Numbers that are too large for one are floats. */
+static json_t *parse(const struct kap_result *r, struct kap_str text, json_error_t *why)
+{
+    const size_t usual = JSON_ALLOW_NUL | JSON_DECODE_ANY;
+    json_t *root = r->typed ? json_loadb(text.p, text.n, usual, why) : NULL;
+    return root ? root : json_loadb(text.p, text.n, usual | JSON_DECODE_INT_AS_REAL, why);
+}
+
+static enum kap_status read_document(void *ctx, struct kap_str text, struct kap_error *err)
+{
+    json_error_t why;
+    json_t *root = parse(ctx, text, &why);
+    if (!root)
+        return kap_fail(err, KAP_EINVAL, "failed to decode JSON: %s at byte %d", why.text, why.position);
+    const enum kap_status st = read_root(ctx, root, err);
+    json_decref(root);
+    return st;
+}
+
+/* The first byte shows it: a JSON document is no map of MessagePack. */
+static bool is_packed(struct kap_result *r, struct kap_str piece)
+{
+    if (r->typed && !r->began && piece.n) {
+        r->began = true;
+        r->is_packed = (unsigned char)piece.p[0] >= 0x80;
+    }
+    return r->is_packed;
+}
+
+enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, struct kap_error *err)
+{
+    if (is_packed(r, piece))
+        return kap_result_feed_packed(r, piece, err);
+    if (kap_json_split_feed(&r->split, piece, read_document, r, err) == KAP_OK)
+        return KAP_OK;
+    return err ? err->status : KAP_EINVAL;
+}
+
+enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err)
+{
+    if (r->is_packed) {
+        KAP_TRY(kap_result_end_packed(r, err));
+        return close_series(r, err);
+    }
+    if (kap_json_split_end(&r->split, read_document, r, err) != KAP_OK) {
+        if (r->split.depth > 0)
+            kap_wrap(err, "failed to decode JSON");
+        return KAP_EINVAL;
+    }
+    return close_series(r, err);
+}
+
+enum kap_status kap_result_check(struct kap_str answer, struct kap_error *err)
+{
+    json_error_t why;
+    json_t *root = json_loadb(answer.p, answer.n, JSON_ALLOW_NUL, &why);
+    if (!root)
+        return kap_fail(err, KAP_EINVAL, "failed to decode JSON: %s at byte %d", why.text, why.position);
+    enum kap_status st = own_error(root, err);
+    size_t i;
+    json_t *result;
+    json_array_foreach(json_object_get(root, "results"), i, result)
+    {
+        if (st == KAP_OK)
+            st = own_error(result, err);
+    }
+    json_decref(root);
+    return st;
+}
+
+/* InfluxDB 1.x says {"error":".."}, InfluxDB 2 {"code":"..","message":".."}. */
+enum kap_status kap_result_refusal(long status, struct kap_str body, struct kap_error *err)
+{
+    json_t *root = json_loadb(body.p, body.n, JSON_ALLOW_NUL, NULL);
+    enum kap_status st = own_error(root, err);
+    const struct kap_str message = text_of(json_object_get(root, "message"));
+    if (st == KAP_OK && message.n)
+        st = kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(message));
+    json_decref(root);
+    if (st == KAP_OK)
+        st = kap_fail(err, KAP_EIO, "invalid response: code %ld", status);
+    return st;
+}

@@ -1,0 +1,186 @@
+/* Answers in MessagePack: the same documents as in JSON, with types. InfluxDB 1 and 2 write floats as floats of 64 bits,
+ * integers in the shortest form. */
+#include "net/influxdb/result_impl.h"
+
+#include "base/mem.h"
+#include "base/data/msgpack.h"
+
+static enum kap_status damaged(struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the answer is damaged");
+}
+
+static const struct kap_tags *read_tags(struct kap_msgpack_reader *m)
+{
+    const uint32_t n = kap_msgpack_map(m);
+    struct kap_tag *v = NULL;
+    size_t used = 0, cap = 0;
+    for (uint32_t i = 0; i < n && m->state == KAP_MSGPACK_OK; i++) {
+        const struct kap_str key = kap_msgpack_raw(m), value = kap_msgpack_raw(m);
+        if (m->state != KAP_MSGPACK_OK)
+            break;
+        KAP_GROW(v, cap, used + 1);
+        v[used++] = (struct kap_tag){ kap_sym(key), value };
+    }
+    const struct kap_tags *tags = kap_tags_new(v, used);
+    kap_free(v);
+    return tags;
+}
+
+static void read_columns(struct kap_msgpack_reader *m, struct kap_result_columns *c)
+{
+    const uint32_t n = kap_msgpack_array(m);
+    const bool fits = n <= m->n - m->at; /* each takes a byte at least */
+    kap_result_columns(c, fits ? n : 0);
+    for (size_t i = 0; i < c->n && m->state == KAP_MSGPACK_OK; i++)
+        kap_result_column(c, i, kap_msgpack_raw(m));
+}
+
+static void read_row(struct kap_msgpack_reader *m, struct kap_block *b, const struct kap_result_columns *c)
+{
+    int64_t time_ns = 0;
+    size_t n = 0;
+    if (kap_msgpack_array(m) != c->n)
+        m->state = KAP_MSGPACK_BAD;
+    for (size_t i = 0; i < c->n && m->state == KAP_MSGPACK_OK; i++) {
+        const struct kap_value v = kap_msgpack_value(m);
+        if (!c->names[i])
+            time_ns = v.i;
+        else if (v.type != KAP_MISSING)
+            c->row[n++] = (struct kap_field){ c->names[i], v };
+    }
+    if (m->state == KAP_MSGPACK_OK)
+        kap_result_row(b, time_ns, c->row, n);
+}
+
+struct series { /* members of the answer that still have to be read: tags may stand behind the rows */
+    struct kap_str name, tags, columns, values;
+};
+
+static enum kap_status read_series(struct kap_result *r, int64_t statement, const struct series *s,
+                                   struct kap_error *err)
+{
+    struct kap_msgpack_reader tags = kap_msgpack_reader(s->tags), columns = kap_msgpack_reader(s->columns),
+                              values = kap_msgpack_reader(s->values);
+    const struct kap_tags *own = s->tags.n ? read_tags(&tags) : kap_tags_ref(kap_tags_empty);
+    const enum kap_status st = kap_result_series(r, statement, s->name, own, err);
+    kap_tags_unref(own);
+    KAP_TRY(st);
+    struct kap_result_columns c = { 0 };
+    read_columns(&columns, &c);
+    const uint32_t n = s->values.n ? kap_msgpack_array(&values) : 0;
+    for (uint32_t i = 0; i < n && values.state == KAP_MSGPACK_OK; i++)
+        read_row(&values, r->open, &c);
+    kap_result_columns_done(&c);
+    return values.state == KAP_MSGPACK_OK && columns.state == KAP_MSGPACK_OK && tags.state == KAP_MSGPACK_OK
+               ? KAP_OK
+               : damaged(err);
+}
+
+static enum kap_status read_all_series(struct kap_result *r, int64_t statement, struct kap_str list,
+                                       struct kap_error *err)
+{
+    struct kap_msgpack_reader m = kap_msgpack_reader(list);
+    const uint32_t n = list.n ? kap_msgpack_array(&m) : 0;
+    for (uint32_t i = 0; i < n; i++) {
+        struct series s = { 0 };
+        for (uint32_t k = kap_msgpack_map(&m); k > 0 && m.state == KAP_MSGPACK_OK; k--) {
+            const struct kap_str key = kap_msgpack_raw(&m);
+            if (kap_str_is(key, "name"))
+                s.name = kap_msgpack_raw(&m);
+            else if (kap_str_is(key, "tags"))
+                s.tags = kap_msgpack_skip(&m);
+            else if (kap_str_is(key, "columns"))
+                s.columns = kap_msgpack_skip(&m);
+            else if (kap_str_is(key, "values"))
+                s.values = kap_msgpack_skip(&m);
+            else
+                (void)kap_msgpack_skip(&m);
+        }
+        if (m.state != KAP_MSGPACK_OK)
+            return damaged(err);
+        KAP_TRY(read_series(r, statement, &s, err));
+    }
+    return KAP_OK;
+}
+
+static enum kap_status own_error(struct kap_msgpack_reader *m, struct kap_error *err)
+{
+    const struct kap_str text = kap_msgpack_raw(m);
+    return kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(text));
+}
+
+/* {"statement_id":0,"series":[..]} or {"error":".."} */
+static enum kap_status read_result(struct kap_result *r, struct kap_msgpack_reader *m, struct kap_error *err)
+{
+    struct kap_str series = { 0 };
+    int64_t statement = 0;
+    for (uint32_t k = kap_msgpack_map(m); k > 0 && m->state == KAP_MSGPACK_OK; k--) {
+        const struct kap_str key = kap_msgpack_raw(m);
+        if (kap_str_is(key, "error"))
+            return own_error(m, err);
+        if (kap_str_is(key, "series"))
+            series = kap_msgpack_skip(m);
+        else if (kap_str_is(key, "statement_id"))
+            statement = kap_msgpack_int(m);
+        else
+            (void)kap_msgpack_skip(m);
+    }
+    return m->state == KAP_MSGPACK_OK ? read_all_series(r, statement, series, err) : damaged(err);
+}
+
+static enum kap_status read_document(struct kap_result *r, struct kap_str text, struct kap_error *err)
+{
+    struct kap_msgpack_reader m = kap_msgpack_reader(text);
+    for (uint32_t k = kap_msgpack_map(&m); k > 0 && m.state == KAP_MSGPACK_OK; k--) {
+        const struct kap_str key = kap_msgpack_raw(&m);
+        if (kap_str_is(key, "error"))
+            return own_error(&m, err);
+        if (!kap_str_is(key, "results")) {
+            (void)kap_msgpack_skip(&m);
+            continue;
+        }
+        for (uint32_t n = kap_msgpack_array(&m); n > 0 && m.state == KAP_MSGPACK_OK; n--)
+            KAP_TRY(read_result(r, &m, err));
+    }
+    return m.state == KAP_MSGPACK_OK ? KAP_OK : damaged(err);
+}
+
+/* All documents that are complete; the rest stays. */
+static enum kap_status read_complete(struct kap_result *r, struct kap_error *err)
+{
+    struct kap_msgpack_reader m = kap_msgpack_reader(kap_buf_str(&r->packed));
+    size_t read = 0;
+    while (read < r->packed.n) {
+        const struct kap_str document = kap_msgpack_skip(&m);
+        if (m.state == KAP_MSGPACK_BAD)
+            return damaged(err);
+        if (m.state == KAP_MSGPACK_MORE)
+            break;
+        KAP_TRY(read_document(r, document, err));
+        read = m.at;
+    }
+    if (read)
+        memmove(r->packed.p, r->packed.p + read, r->packed.n - read);
+    r->packed.n -= read;
+    return KAP_OK;
+}
+
+/* A document is looked through from its beginning each time, so the next attempt waits for a quarter more. */
+enum kap_status kap_result_feed_packed(struct kap_result *r, struct kap_str piece, struct kap_error *err)
+{
+    kap_buf_add(&r->packed, piece);
+    if (r->packed.failed)
+        return kap_fail(err, KAP_ELIMIT, "a part of the answer has more than %d MiB", KAP_RESULT_CHUNK_BYTES >> 20);
+    if (r->packed.n < r->enough)
+        return KAP_OK;
+    KAP_TRY(read_complete(r, err));
+    r->enough = r->packed.n + r->packed.n / 4;
+    return KAP_OK;
+}
+
+enum kap_status kap_result_end_packed(struct kap_result *r, struct kap_error *err)
+{
+    KAP_TRY(read_complete(r, err));
+    return r->packed.n ? kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the answer is cut short") : KAP_OK;
+}

@@ -1,0 +1,250 @@
+#include "net/influxdb/standby.h"
+
+#include "base/mem.h"
+#include "base/receipt.h"
+
+#include <pthread.h>
+
+#define REPORTS_NS (5 * INT64_C(1000000000))     /* the writing member reports points within this time */
+#define REMEMBERED_NS (60 * INT64_C(1000000000)) /* that points arrived, at least */
+
+struct piece { /* of a request */
+    struct piece *next;
+    struct kap_influxdb_write w; /* its texts are in `text` */
+    struct kap_buf text;
+    struct kap_str task;
+    int64_t until_ns, arrived; /* arrived: of its points, in the end */
+};
+
+struct tally { /* how many equal points arrived; open addressing, a hash is never 0 */
+    struct count {
+        uint64_t hash;
+        uint32_t n;
+    } * v;
+    size_t used, cap;
+};
+
+struct kap_standby {
+    struct kap_standby_options opts;
+    pthread_mutex_t lock; /* all below */
+    struct piece *first, **end;
+    size_t bytes;
+    struct tally arrived, before; /* the latest, and those of the time before */
+    int64_t turned_ns;
+    int64_t late_ns, told_ns; /* of the latest word, and when it came */
+};
+
+/* --- what arrived --- */
+
+static struct count *place_of(const struct tally *t, uint64_t hash)
+{
+    size_t i = (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15)) & (t->cap - 1);
+    while (t->v[i].hash && t->v[i].hash != hash)
+        i = (i + 1) & (t->cap - 1);
+    return &t->v[i];
+}
+
+static void grow(struct tally *t)
+{
+    const struct tally old = *t;
+    t->cap = old.cap ? 2 * old.cap : 1024;
+    t->v = KAP_ARRAY(struct count, t->cap);
+    for (size_t i = 0; i < old.cap; i++)
+        if (old.v[i].hash)
+            *place_of(t, old.v[i].hash) = old.v[i];
+    kap_free(old.v);
+}
+
+static void count(struct tally *t, uint64_t hash)
+{
+    if (4 * (t->used + 1) > 3 * t->cap)
+        grow(t);
+    struct count *c = place_of(t, hash);
+    t->used += c->hash == 0;
+    c->hash = hash;
+    c->n++;
+}
+
+static bool take(const struct tally *t, uint64_t hash)
+{
+    struct count *c = t->cap ? place_of(t, hash) : NULL;
+    if (!c || c->n == 0)
+        return false;
+    c->n--;
+    return true;
+}
+
+static uint64_t target_of(const struct kap_influxdb_write *w)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const struct kap_str parts[] = { w->cluster, w->db, w->rp, w->precision };
+    for (size_t i = 0; i < KAP_COUNT(parts); i++) {
+        kap_buf_add(&b, parts[i]);
+        kap_buf_addc(&b, '\0');
+    }
+    return kap_str_hash(kap_buf_str(&b));
+}
+
+static bool next_line(struct kap_str *left, struct kap_str *ret)
+{
+    if (left->n == 0)
+        return false;
+    const char *end = memchr(left->p, '\n', left->n);
+    const size_t n = end ? (size_t)(end - left->p) + 1 : left->n;
+    *ret = kap_strn(left->p, n);
+    *left = kap_strn(left->p + n, left->n - n);
+    return true;
+}
+
+static uint64_t hash_of(uint64_t target, struct kap_str line)
+{
+    const struct kap_str text = kap_strn(line.p, line.n - (line.p[line.n - 1] == '\n'));
+    return (kap_str_hash(text) ^ target) | 1;
+}
+
+void kap_standby_hashes(const struct kap_influxdb_write *w, struct kap_buf *out)
+{
+    const uint64_t target = target_of(w);
+    struct kap_str left = w->lines, line;
+    while (next_line(&left, &line)) {
+        const uint64_t hash = hash_of(target, line);
+        kap_buf_addn(out, &hash, sizeof hash);
+    }
+}
+
+void kap_standby_written(struct kap_standby *s, struct kap_str hashes, int64_t late_ns, int64_t now_ns)
+{
+    pthread_mutex_lock(&s->lock);
+    s->late_ns = late_ns;
+    s->told_ns = now_ns;
+    if (now_ns - s->turned_ns > REMEMBERED_NS) {
+        kap_free(s->before.v);
+        s->before = s->arrived;
+        s->arrived = (struct tally){ 0 };
+        s->turned_ns = now_ns;
+    }
+    for (size_t i = 0; i + sizeof(uint64_t) <= hashes.n; i += sizeof(uint64_t)) {
+        uint64_t hash;
+        memcpy(&hash, hashes.p + i, sizeof hash);
+        count(&s->arrived, hash | 1);
+    }
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* --- what is held --- */
+
+static struct kap_str keep(struct kap_buf *to, struct kap_str text)
+{
+    const size_t at = to->n;
+    kap_buf_add(to, text);
+    return kap_strn(to->p + at, text.n);
+}
+
+void kap_standby_hold(struct kap_standby *s, struct kap_str task, const struct kap_influxdb_write *w, int64_t until_ns)
+{
+    struct piece *p = KAP_NEW(struct piece);
+    *p = (struct piece){ .w = *w, .until_ns = until_ns };
+    /* it does not move any more */
+    kap_buf_reserve(&p->text,
+                    task.n + w->cluster.n + w->db.n + w->rp.n + w->consistency.n + w->precision.n + w->lines.n + 1);
+    p->task = keep(&p->text, task);
+    p->w.cluster = keep(&p->text, w->cluster);
+    p->w.db = keep(&p->text, w->db);
+    p->w.rp = keep(&p->text, w->rp);
+    p->w.consistency = keep(&p->text, w->consistency);
+    p->w.precision = keep(&p->text, w->precision);
+    p->w.lines = keep(&p->text, w->lines);
+    p->w.more = false;
+    p->w.receipt = kap_receipt_ref(w->receipt);
+    pthread_mutex_lock(&s->lock);
+    *s->end = p;
+    s->end = &p->next;
+    s->bytes += p->text.n;
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* Leaves those that did not arrive. Returns how many did. With the lock held. */
+static int64_t sift(const struct kap_standby *s, struct piece *p)
+{
+    const uint64_t target = target_of(&p->w);
+    struct kap_str left = p->w.lines, line;
+    char *to = p->text.p + (p->w.lines.p - p->text.p);
+    size_t n = 0;
+    int64_t arrived = 0;
+    while (next_line(&left, &line)) {
+        const uint64_t hash = hash_of(target, line);
+        if (take(&s->before, hash) || take(&s->arrived, hash)) {
+            arrived++;
+            continue;
+        }
+        memmove(to + n, line.p, line.n);
+        n += line.n;
+    }
+    p->w.lines = kap_strn(to, n);
+    p->w.points -= arrived;
+    return arrived;
+}
+
+/* Without the lock. */
+static void end_piece(const struct kap_standby *s, struct piece *p)
+{
+    if (p->arrived && p->w.receipt)
+        p->w.receipt->told(p->w.receipt, p->arrived, 0);
+    if (p->w.lines.n)
+        s->opts.write(s->opts.ctx, &p->w);
+    kap_receipt_unref(p->w.receipt);
+    kap_buf_done(&p->text);
+    kap_free(p);
+}
+
+int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*leads)(void *ctx, struct kap_str task),
+                         void *leads_ctx)
+{
+    int64_t next_ns = INT64_MAX;
+    struct piece *due = NULL, **due_end = &due, **at = &s->first;
+    pthread_mutex_lock(&s->lock);
+    const int64_t late_ns = now_ns < s->told_ns + REPORTS_NS ? s->late_ns : 0;
+    for (struct piece *p; (p = *at);) {
+        if (p->until_ns + late_ns > now_ns && s->bytes <= s->opts.max_bytes && !(leads && leads(leads_ctx, p->task))) {
+            next_ns = KAP_MIN(next_ns, p->until_ns + late_ns);
+            at = &p->next;
+            continue;
+        }
+        *at = p->next;
+        s->bytes -= p->text.n;
+        p->arrived = sift(s, p);
+        p->next = NULL;
+        *due_end = p;
+        due_end = &p->next;
+    }
+    s->end = at;
+    pthread_mutex_unlock(&s->lock);
+    while (due) {
+        struct piece *p = due;
+        due = p->next;
+        end_piece(s, p);
+    }
+    return next_ns;
+}
+
+/* --- life --- */
+
+struct kap_standby *kap_standby_new(const struct kap_standby_options *opts)
+{
+    struct kap_standby *s = KAP_NEW(struct kap_standby);
+    s->opts = *opts;
+    s->end = &s->first;
+    pthread_mutex_init(&s->lock, NULL);
+    return s;
+}
+
+void kap_standby_free(struct kap_standby *s)
+{
+    if (!s)
+        return;
+    (void)kap_standby_tick(s, INT64_MAX, NULL, NULL);
+    kap_free(s->arrived.v);
+    kap_free(s->before.v);
+    pthread_mutex_destroy(&s->lock);
+    kap_free(s);
+}

@@ -1,0 +1,59 @@
+#include "net/influxdb/verdict.h"
+
+#include "base/mem.h"
+
+#include <ctype.h>
+
+#define RETRY_AFTER_MAX_S 900
+
+static const char *find(struct kap_str text, const char *words)
+{
+    return text.n ? memmem(text.p, text.n, words, strlen(words)) : NULL;
+}
+
+static int64_t count(struct kap_str text, const char *words)
+{
+    int64_t n = 0;
+    for (const char *at; (at = find(text, words)); n++)
+        text = kap_strn(at + strlen(words), (size_t)(text.p + text.n - at) - strlen(words));
+    return n;
+}
+
+/* "partial write: field type conflict: .. dropped=2"; or a text for each line that could not be read, which are not among those
+ * that were dropped, or an object (InfluxDB 3). */
+static int64_t refused_points(struct kap_str text)
+{
+    static const char dropped[] = "dropped=";
+    const char *end = text.p + text.n, *at = find(text, dropped);
+    int64_t n = 0;
+    for (at = at ? at + sizeof dropped - 1 : end; at < end && isdigit((unsigned char)*at) && n < INT32_MAX; at++)
+        n = 10 * n + (*at - '0');
+    return n + KAP_MAX(count(text, "unable to parse"), count(text, "\"line_number\""));
+}
+
+struct kap_write_verdict kap_write_judge(long status, int64_t retry_after_s, struct kap_str text)
+{
+    struct kap_write_verdict v = { .fate = KAP_WRITE_REFUSED };
+    const int64_t pause_ns = KAP_MIN(KAP_MAX(retry_after_s, 0), RETRY_AFTER_MAX_S) * INT64_C(1000000000);
+    if (status / 100 == 2) {
+        v.fate = KAP_WRITE_TAKEN;
+    } else if (find(text, "hinted handoff queue not empty")) { /* InfluxDB Enterprise keeps them for another node */
+        v.fate = KAP_WRITE_TAKEN;
+    } else if (find(text, "partial write")) {
+        v.fate = KAP_WRITE_TAKEN;
+        v.refused = refused_points(text);
+    } else if (find(text, "retention policy not found")) { /* with status 500 */
+        v.fate = KAP_WRITE_WAITS;
+        v.missing = KAP_WRITE_NO_POLICY;
+    } else if (status == 404 || status == 401 || status == 403) {
+        v.fate = KAP_WRITE_WAITS;
+        v.missing = find(text, "database not found") ? KAP_WRITE_NO_DATABASE : KAP_WRITE_NOTHING_MISSING;
+    } else if (status == 413) {
+        v.fate = KAP_WRITE_TOO_LARGE;
+    } else if (status == 0 || status == 408 || status == 429 || status >= 500) {
+        v.fate = KAP_WRITE_AGAIN;
+        v.pause_ns = pause_ns;
+        v.doubtful = status == 500;
+    }
+    return v;
+}

@@ -1,0 +1,488 @@
+#include "net/influxdb/write_queue_impl.h"
+
+#include "base/gotime.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "net/influxdb/cut.h"
+#include "base/gzip.h"
+#include "net/influxdb/influxdb.h"
+
+#define MS INT64_C(1000000)
+#define BACKOFF_MIN_NS (250 * MS)
+#define BACKOFF_MAX_NS (15000 * MS)
+#define REPORT_AGAIN_NS (600000 * MS) /* that a queue is behind */
+enum { DOUBTS = 5 };                  /* failures of the server at one request until that is taken for the cause */
+
+/* --- life --- */
+
+struct kap_write_queue *kap_write_queue_new(struct kap_str cluster, const struct kap_sym *db, const struct kap_sym *rp)
+{
+    struct kap_write_queue *q = KAP_NEW(struct kap_write_queue);
+    q->cluster = kap_strndup(cluster.p, cluster.n);
+    q->db = db;
+    q->rp = rp;
+    return q;
+}
+
+void kap_write_queue_free(struct kap_write_queue *q)
+{
+    kap_queue_free_spill(q);
+    kap_write_entries_free(&q->waiting);
+    kap_write_entries_free(&q->open);
+    kap_write_entries_free(&q->unit);
+    kap_write_entries_free(&q->suspect);
+    kap_buf_done(&q->joined);
+    kap_buf_done(&q->error);
+    kap_free(q->cluster);
+    kap_free(q);
+}
+
+void kap_write_queue_on_end(struct kap_write_queue *q,
+                            void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns), void *ctx)
+{
+    q->on_end = end;
+    q->on_end_ctx = ctx;
+}
+
+/* The request that the entry belongs to, taken out of those that are not complete; NULL: none has begun. */
+static struct kap_write_entry *take_open(struct kap_write_queue *q, const struct kap_write_entry *e)
+{
+    struct kap_write_entries rest = { 0 };
+    struct kap_write_entry *found = NULL;
+    while (q->open.first) {
+        struct kap_write_entry *o = kap_write_entries_take(&q->open);
+        if (!found && o->receipt == e->receipt)
+            found = o;
+        else
+            kap_write_entries_add(&rest, o);
+    }
+    q->open = rest;
+    return found;
+}
+
+void kap_write_queue_add(struct kap_write_queue *q, struct kap_write_entry *e)
+{
+    q->creates = q->creates || e->create;
+    e->bytes = e->lines.n;
+    e->unstored = e->range;
+    e->ready_ns = e->since_ns;
+    struct kap_write_entry *begun = q->open.first ? take_open(q, e) : NULL;
+    if (begun) {
+        begun->more = e->more;
+        begun->ready_ns = e->since_ns;
+        kap_buf_add(&begun->lines, kap_buf_str(&e->lines));
+        begun->bytes = begun->lines.n;
+        kap_write_range_add(&begun->range, &e->range);
+        kap_write_range_add(&begun->unstored, &e->range);
+        kap_write_entry_free(e);
+        e = begun;
+    } else if (e->lines.n == 0) { /* the end of a request that went in parts */
+        kap_write_entry_free(e);
+        return;
+    }
+    kap_write_entries_add(e->more && !q->behind ? &q->open : &q->waiting, e);
+}
+
+/* --- what users see --- */
+
+static int64_t waiting_points(const struct kap_write_queue *q)
+{
+    return q->waiting.points + q->open.points + q->unit.points + q->suspect.points + q->backlog;
+}
+
+static void log_event(const struct kap_write_queue *q, enum kap_log_level level, const char *what, long status,
+                      struct kap_str why)
+{
+    kap_log(level, "influxdb", what, kap_kv_s("cluster", q->cluster), kap_kv_n("database", kap_sym_str(q->db)),
+            kap_kv_n("retention_policy", kap_sym_str(q->rp)), kap_kv_i("status", status),
+            kap_kv_i("points_waiting", waiting_points(q)), kap_kv_n("err", kap_str_trim(why)));
+}
+
+void kap_queue_log_loss(const struct kap_write_queue *q, const struct kap_write_range *lost, struct kap_str why)
+{
+    KAP_AUTO_BUF struct kap_buf first = { 0 };
+    KAP_AUTO_BUF struct kap_buf last = { 0 };
+    if (lost->points == 0)
+        return;
+    kap_time_rfc3339nano(&first, lost->first_ns);
+    kap_time_rfc3339nano(&last, lost->last_ns);
+    kap_log(KAP_LOG_ERROR, "influxdb", "points are lost", kap_kv_s("cluster", q->cluster),
+            kap_kv_n("database", kap_sym_str(q->db)), kap_kv_n("retention_policy", kap_sym_str(q->rp)),
+            kap_kv_i("points", lost->points), kap_kv_s("from", first.p), kap_kv_s("to", last.p),
+            kap_kv_n("err", kap_str_trim(why)));
+}
+
+/* --- attempts --- */
+
+static bool fits(const struct kap_write_entry *e, const struct kap_write_entries *unit)
+{
+    return e->precision == unit->first->precision && e->consistency == unit->first->consistency &&
+           unit->points + e->range.points <= KAP_JOIN_POINTS && unit->bytes + e->bytes <= KAP_JOIN_BYTES;
+}
+
+/* Requests stay as they came, unless they wait behind a failure. */
+static bool take_unit(struct kap_write_queue *q)
+{
+    if (kap_queue_has_backlog(q))
+        kap_queue_load(q);
+    if (!q->waiting.first)
+        return false;
+    do
+        kap_write_entries_add(&q->unit, kap_write_entries_take(&q->waiting));
+    while (q->behind && q->alone <= 0 && q->waiting.first && fits(q->waiting.first, &q->unit));
+    q->alone = KAP_MAX(q->alone - q->unit.points, 0);
+    q->has_lines = false;
+    q->sent = 0;
+    q->unit_refused = 0;
+    q->doubts = 0;
+    return true;
+}
+
+/* What comes from disk is packed. One record is sent as it is; several are packed anew, as one member: InfluxDB 3.0 to 3.6 reads the first
+ * gzip member of a request only, and answers as if it had read all. */
+static bool is_packed(const struct kap_write_queue *q)
+{
+    const struct kap_write_entry *e = q->unit.first;
+    return q->unit.n == 1 && e->loaded && e->packed.n && !q->has_lines &&
+           (q->part_max == 0 || q->unit.bytes <= q->part_max);
+}
+
+static void unpack(struct kap_write_queue *q)
+{
+    if (q->has_lines)
+        return;
+    q->has_lines = true;
+    kap_buf_reset(&q->joined);
+    for (struct kap_write_entry *e = q->unit.first; e; e = e->next) {
+        if (e->loaded && e->lines.n == 0)
+            (void)kap_gunzip(kap_buf_str(&e->packed), e->bytes, &e->lines);
+        if (q->unit.n > 1)
+            kap_buf_add(&q->joined, kap_buf_str(&e->lines));
+    }
+}
+
+static struct kap_str unit_lines(struct kap_write_queue *q)
+{
+    unpack(q);
+    const struct kap_str all = kap_buf_str(q->unit.n > 1 ? &q->joined : &q->unit.first->lines);
+    return kap_strn(all.p + q->sent, all.n - q->sent);
+}
+
+bool kap_write_queue_next(struct kap_write_queue *q, int64_t now_ns, bool gzip, struct kap_write_attempt *ret)
+{
+    int64_t n;
+    if (q->busy || q->paused || now_ns < q->due_ns || (!q->unit.first && !take_unit(q)))
+        return false;
+    *ret = (struct kap_write_attempt){ .what = q->missing == KAP_WRITE_NO_DATABASE ? KAP_ATTEMPT_MAKE_DATABASE
+                                               : q->missing == KAP_WRITE_NO_POLICY ? KAP_ATTEMPT_MAKE_POLICY
+                                                                                   : KAP_ATTEMPT_WRITE,
+                                       .db = q->db,
+                                       .rp = q->rp,
+                                       .precision = q->unit.first->precision,
+                                       .consistency = q->unit.first->consistency };
+    if (gzip && is_packed(q)) {
+        ret->packed = true;
+        ret->lines = kap_buf_str(&q->unit.first->packed);
+        q->part = SIZE_MAX; /* all of it */
+    } else {
+        ret->lines = unit_lines(q);
+        if (q->part_max && ret->lines.n > q->part_max)
+            ret->lines.n = kap_cut_lines(ret->lines, q->part_max, &n);
+        q->part = ret->lines.n;
+    }
+    q->busy = true;
+    return true;
+}
+
+int64_t kap_write_queue_due(const struct kap_write_queue *q)
+{
+    const bool any = q->unit.first || q->waiting.first || kap_queue_has_backlog(q);
+    return q->busy || q->paused || !any ? INT64_MAX : q->due_ns;
+}
+
+void kap_write_queue_hurry(struct kap_write_queue *q)
+{
+    q->due_ns = 0;
+    q->part_max = 0;
+}
+
+void kap_write_queue_pause(struct kap_write_queue *q, bool paused)
+{
+    q->paused = paused;
+    q->due_ns = 0;
+}
+
+void kap_write_queue_abort(struct kap_write_queue *q)
+{
+    q->busy = false;
+}
+
+/* --- answers --- */
+
+static void report_end(const struct kap_write_queue *q, const struct kap_write_entry *e)
+{
+    if (q->on_end && e->shared && e->lines.n)
+        q->on_end(q->on_end_ctx,
+                  &(struct kap_influxdb_write){ .cluster = kap_str(q->cluster),
+                                                .db = kap_sym_str(q->db),
+                                                .rp = kap_sym_str(q->rp),
+                                                .precision = kap_sym_str(e->precision),
+                                                .lines = kap_buf_str(&e->lines),
+                                                .points = e->range.points },
+                  e->ready_ns);
+}
+
+/* The unit is complete: its sender gets the result. */
+static void end_unit(struct kap_write_queue *q)
+{
+    int64_t refused = KAP_MIN(q->unit_refused, q->unit.points);
+    q->stats.written += q->unit.points - refused;
+    q->stats.refused += refused;
+    if (refused < q->unit.points)
+        q->stats.writes++;
+    else
+        q->stats.lost++;
+    while (q->unit.first) {
+        struct kap_write_entry *e = kap_write_entries_take(&q->unit);
+        const int64_t lost = KAP_MIN(refused, e->range.points);
+        refused -= lost;
+        if (e->receipt)
+            e->receipt->told(e->receipt, e->range.points - lost, lost > 0);
+        else if (e->loaded)
+            kap_queue_pay(q, e->range.points, lost);
+        report_end(q, e);
+        kap_write_entry_free(e);
+    }
+    kap_queue_settle(q);
+}
+
+static void part_taken(struct kap_write_queue *q)
+{
+    q->failures = q->doubts = 0;
+    if (q->part != SIZE_MAX) {
+        q->sent += q->part;
+        if (unit_lines(q).n > 0)
+            return;
+    }
+    end_unit(q);
+    if (q->behind && !q->waiting.first && !q->suspect.first && !kap_queue_has_backlog(q)) {
+        q->behind = false;
+        kap_buf_reset(&q->error);
+        log_event(q, KAP_LOG_INFO, "writes have caught up", 204, KAP_STR(""));
+    }
+}
+
+/* Of a unit of several requests only one may be to blame: they are tried one by one. */
+static void part_refused(struct kap_write_queue *q, struct kap_str why)
+{
+    if (q->unit.n > 1) {
+        q->alone = q->unit.points;
+        kap_write_entries_prepend(&q->unit, &q->waiting);
+        return;
+    }
+    struct kap_write_range lost = q->unit.first->range;
+    struct kap_str lines = unit_lines(q);
+    if (q->part < lines.n)
+        lines.n = q->part;
+    if (lines.n < q->unit.first->lines.n)
+        (void)kap_cut_lines(lines, lines.n, &lost.points);
+    q->unit_refused += lost.points;
+    if (!kap_queue_put_aside(q, lines, q->unit.first, &lost, why))
+        kap_queue_log_loss(q, &lost, why);
+    part_taken(q);
+}
+
+/* Another request has shown whether the server fails at the suspect or at any request. */
+static void judge_suspect(struct kap_write_queue *q, bool taken)
+{
+    if (!q->suspect.first)
+        return;
+    if (!taken) {
+        kap_write_entries_prepend(&q->unit, &q->waiting);
+        kap_write_entries_prepend(&q->suspect, &q->waiting);
+        return;
+    }
+    if (q->suspect.n > 1) { /* one of them is to blame */
+        q->alone = q->suspect.points;
+        kap_write_entries_prepend(&q->suspect, &q->waiting);
+        return;
+    }
+    kap_write_entries_prepend(&q->unit, &q->waiting); /* the rest of one that was cut */
+    q->unit = q->suspect;
+    q->suspect = (struct kap_write_entries){ 0 };
+    q->has_lines = false;
+    q->sent = 0;
+    q->part = SIZE_MAX;
+    q->unit_refused = 0;
+    part_refused(q, KAP_STR("the server fails at these points and takes others"));
+}
+
+/* What an operator can do about it. */
+static void add_help(const struct kap_write_queue *q, long status, int missing, struct kap_buf *out)
+{
+    if (missing == KAP_WRITE_NO_DATABASE) {
+        kap_buf_adds(out, "CREATE DATABASE ");
+        kap_influxdb_quote(out, kap_sym_str(q->db));
+    } else if (missing == KAP_WRITE_NO_POLICY) {
+        kap_influxdb_policy_text(out, kap_sym_str(q->db), kap_sym_str(q->rp));
+    } else if (status == 401 || status == 403) {
+        kap_buf_adds(out, "check username, password and token in [[influxdb]], and what the user may do");
+    }
+}
+
+static void report_failure(struct kap_write_queue *q, const struct kap_write_verdict *v, long status,
+                           struct kap_str why, int64_t now_ns)
+{
+    KAP_AUTO_BUF struct kap_buf help = { 0 };
+    q->status = status;
+    q->waits = v->fate == KAP_WRITE_WAITS;
+    kap_buf_reset(&q->error);
+    kap_buf_add(&q->error, kap_str_trim(why));
+    if (q->behind && now_ns - q->told_ns < REPORT_AGAIN_NS)
+        return;
+    q->told_ns = now_ns;
+    add_help(q, status, v->missing, &help);
+    kap_log(KAP_LOG_ERROR, "influxdb", "write failed, will be repeated", kap_kv_s("cluster", q->cluster),
+            kap_kv_n("database", kap_sym_str(q->db)), kap_kv_n("retention_policy", kap_sym_str(q->rp)),
+            kap_kv_i("status", status), kap_kv_i("points_waiting", waiting_points(q)),
+            kap_kv_n("err", kap_str_trim(why)), help.n ? kap_kv_s("help", help.p) : (struct kap_kv){ 0 });
+}
+
+static void not_now(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
+{
+    const int64_t backoff_ns = KAP_MIN(BACKOFF_MIN_NS << KAP_MIN(q->failures, 10), BACKOFF_MAX_NS);
+    q->due_ns = now_ns + KAP_MAX(v->fate == KAP_WRITE_WAITS ? BACKOFF_MAX_NS : backoff_ns, v->pause_ns);
+    q->failures++;
+    q->behind = true;
+    q->doubts += v->doubtful;
+    if (q->suspect.first) {
+        judge_suspect(q, false);
+    } else if (q->doubts >= DOUBTS && (q->waiting.first || kap_queue_has_backlog(q))) {
+        q->suspect = q->unit;
+        q->unit = (struct kap_write_entries){ 0 };
+        q->due_ns = now_ns;
+    }
+}
+
+/* To the statement that makes the database or the policy. */
+static void made(struct kap_write_queue *q, const struct kap_write_verdict *v, int64_t now_ns)
+{
+    q->missing = KAP_WRITE_NOTHING_MISSING;
+    q->due_ns = v->fate == KAP_WRITE_TAKEN ? now_ns : now_ns + BACKOFF_MAX_NS;
+}
+
+static void too_large(struct kap_write_queue *q, struct kap_str why)
+{
+    int64_t lines;
+    struct kap_str part = unit_lines(q);
+    part.n = KAP_MIN(part.n, q->part);
+    (void)kap_cut_lines(part, part.n, &lines);
+    if (lines > 1)
+        q->part_max = part.n / 2;
+    else
+        part_refused(q, why);
+}
+
+void kap_write_queue_answer(struct kap_write_queue *q, long status, int64_t retry_after_s, struct kap_str text,
+                            int64_t now_ns)
+{
+    const struct kap_write_verdict v = kap_write_judge(status, retry_after_s, text);
+    q->busy = false;
+    q->due_ns = 0;
+    if (q->missing != KAP_WRITE_NOTHING_MISSING) {
+        made(q, &v, now_ns);
+        return;
+    }
+    q->stats.failures += v.fate != KAP_WRITE_TAKEN;
+    switch (v.fate) {
+    case KAP_WRITE_TAKEN:
+        q->unit_refused += v.refused;
+        if (v.refused)
+            log_event(q, KAP_LOG_ERROR, "InfluxDB refused some points of a write", status, text);
+        part_taken(q);
+        judge_suspect(q, true);
+        break;
+    case KAP_WRITE_TOO_LARGE: too_large(q, text); break;
+    case KAP_WRITE_REFUSED: part_refused(q, text); break;
+    case KAP_WRITE_AGAIN:
+    case KAP_WRITE_WAITS:
+        report_failure(q, &v, status, text, now_ns);
+        not_now(q, &v, now_ns);
+        if (q->creates && v.missing != KAP_WRITE_NOTHING_MISSING) {
+            q->missing = v.missing;
+            q->due_ns = q->failures == 1 ? now_ns : q->due_ns;
+        }
+        break;
+    }
+}
+
+/* --- looking and giving up --- */
+
+size_t kap_write_queue_bytes(const struct kap_write_queue *q)
+{
+    return q->waiting.bytes + q->open.bytes + q->unit.bytes + q->suspect.bytes;
+}
+
+uint64_t kap_write_queue_oldest(const struct kap_write_queue *q)
+{
+    const struct kap_write_entry *e = q->suspect.first ? q->suspect.first
+                                      : q->unit.first  ? q->unit.first
+                                                       : q->waiting.first;
+    return e ? e->number : UINT64_MAX;
+}
+
+bool kap_write_queue_failed(const struct kap_write_queue *q)
+{
+    return q->failures > 0;
+}
+
+void kap_write_queue_drop(struct kap_write_queue *q, size_t bytes, const char *reason)
+{
+    struct kap_write_range lost = { 0 };
+    uint64_t n = 0;
+    if (!q->busy) {
+        kap_write_entries_prepend(&q->unit, &q->waiting);
+        kap_write_entries_prepend(&q->suspect, &q->waiting);
+        if (bytes == 0)
+            kap_write_entries_prepend(&q->open, &q->waiting);
+    }
+    for (; q->waiting.first && kap_write_queue_bytes(q) > bytes; n++) {
+        struct kap_write_entry *e = kap_write_entries_take(&q->waiting);
+        kap_write_range_add(&lost, &e->range);
+        if (e->receipt)
+            e->receipt->told(e->receipt, 0, 1);
+        else if (e->loaded)
+            kap_queue_pay(q, e->range.points, e->range.points);
+        kap_write_entry_free(e);
+    }
+    q->stats.dropped += lost.points;
+    q->stats.lost += n;
+    kap_queue_log_loss(q, &lost, kap_str(reason));
+    kap_queue_settle(q);
+}
+
+void kap_write_queue_stats(const struct kap_write_queue *q, struct kap_write_queue_stats *ret)
+{
+    struct kap_spool_figures disk = { 0 }, aside = { 0 };
+    if (q->spool)
+        kap_spool_figures(q->spool, &disk);
+    if (q->aside)
+        kap_spool_figures(q->aside, &aside);
+    const struct kap_write_entry *oldest = q->suspect.first   ? q->suspect.first
+                                           : q->unit.first    ? q->unit.first
+                                           : q->waiting.first ? q->waiting.first
+                                                              : q->open.first;
+    *ret = q->stats;
+    ret->points = waiting_points(q);
+    ret->memory = kap_write_queue_bytes(q);
+    ret->disk = disk.bytes + aside.bytes;
+    ret->damaged = disk.damaged + aside.damaged;
+    ret->came_ns = oldest ? oldest->came_ns : kap_queue_has_backlog(q) ? disk.came_ns : 0;
+    ret->aside = aside.points;
+    ret->behind = q->behind;
+    ret->waits = q->behind && q->waits;
+    ret->paused = q->paused;
+    ret->kept = q->spool != NULL;
+    ret->status = q->status;
+    ret->error = q->error.n ? q->error.p : "";
+}

@@ -1,0 +1,3 @@
+subdir('gossip')
+subdir('influxdb')
+subdir('rpc')

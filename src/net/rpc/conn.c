@@ -1,0 +1,479 @@
+#include "net/rpc/impl.h"
+
+#include "net/rpc/tls.h"
+#include <stdio.h>
+
+/* ---- calls ---- */
+
+void kap_rpc_call_end(struct kap_rpc_net *net, struct call *call, enum kap_status status, struct kap_str bytes,
+                      const struct kap_error *err)
+{
+    struct call **at = &net->calls;
+    while (*at && *at != call)
+        at = &(*at)->next;
+    if (*at)
+        *at = call->next;
+    struct conn *c = call->conn;
+    if (call->address_fn)
+        call->address_fn(call->ctx, status, c ? kap_strn(c->hello.key, c->hello.key_n) : KAP_STR(""), bytes, err);
+    else
+        call->fn(call->ctx, status, bytes, err);
+    kap_free(call);
+    if (c && c->one_call)
+        c->queued_close = true;
+}
+
+struct call *kap_rpc_next_call_of(struct kap_rpc_net *net, const struct conn *c)
+{
+    struct call *call = net->calls;
+    while (call && call->conn != c)
+        call = call->next;
+    return call;
+}
+
+static void fail_calls(struct kap_rpc_net *net, const struct conn *c, const struct kap_error *err)
+{
+    for (struct call *call; (call = kap_rpc_next_call_of(net, c));)
+        kap_rpc_call_end(net, call, err->status, KAP_STR(""), err);
+}
+
+static void drop_inbound(struct kap_rpc_net *net, const struct conn *c)
+{
+    size_t i = 0;
+    struct kap_str key;
+    void *p;
+    while (kap_map_next(net->inbound, &i, &key, &p)) {
+        struct inbound *in = p;
+        if (in->conn != c)
+            continue;
+        kap_map_del(net->inbound, key);
+        kap_free(in);
+    }
+}
+
+/* ---- connections ---- */
+
+void kap_rpc_net_unref(struct kap_rpc_net *net)
+{
+    if (--net->handles > 0)
+        return;
+    for (size_t i = 0; i < net->n_peers; i++) {
+        kap_free(net->peers[i]->id);
+        kap_free(net->peers[i]->address);
+        kap_free(net->peers[i]->hint);
+        kap_buf_done(&net->peers[i]->key);
+        kap_free(net->peers[i]);
+    }
+    kap_free(net->peers);
+    kap_map_free(net->inbound);
+    kap_free(net);
+}
+
+static void conn_release(struct conn *c)
+{
+    struct kap_rpc_net *net = c->net;
+    if (--c->holds > 0)
+        return;
+    kap_tls_stream_free(c->tls);
+    kap_buf_done(&c->expected);
+    kap_buf_done(&c->waiting);
+    kap_buf_done(&c->in);
+    kap_buf_done(&c->out);
+    kap_buf_done(&c->on_wire);
+    kap_free(c->address);
+    kap_free(c);
+    kap_rpc_net_unref(net);
+}
+
+static void on_closed(uv_handle_t *h)
+{
+    conn_release(h->data);
+}
+
+static void peer_dial_later(struct peer *p)
+{
+    p->dial_at = kap_rpc_now_ns() + p->pause_ns;
+    p->pause_ns = KAP_MIN(2 * p->pause_ns, KAP_RPC_DIAL_MAX_NS);
+}
+
+void kap_rpc_conn_close(struct conn *c, bool hard, const char *why)
+{
+    struct kap_rpc_net *net = c->net;
+    if (c->closing)
+        return;
+    c->closing = true;
+    struct kap_error err;
+    kap_fail(&err, KAP_EIO, "%s", why);
+    drop_inbound(net, c);
+    if (c->prev)
+        c->prev->next = c->next;
+    else
+        net->conns = c->next;
+    if (c->next)
+        c->next->prev = c->prev;
+    net->n_conns--;
+    struct peer *link = c->link, *dialling = c->dialling;
+    if (link && link->link == c) {
+        link->link = NULL;
+        peer_dial_later(link);
+        net->stats.links--;
+    }
+    if (dialling && dialling->dialling == c) {
+        dialling->dialling = NULL;
+        peer_dial_later(dialling);
+    }
+    uv_close((uv_handle_t *)&c->tcp, on_closed);
+    if (c->resolving)
+        uv_cancel((uv_req_t *)&c->resolve);
+    fail_calls(net, c, &err);
+    if (net->closing)
+        return;
+    if (net->io.trace)
+        net->io.trace(net->io.ctx, kap_str(c->address ? c->address : ""), kap_str(c->hello.member_id), c->dialled, why);
+    if (link || (dialling && !dialling->link))
+        net->io.link(net->io.ctx, kap_str(link ? link->id : dialling->id), false, hard, why);
+}
+
+static void on_written(uv_write_t *req, int status);
+
+static void conn_flush(struct conn *c)
+{
+    if (c->writing || !c->open || c->closing || c->out.n == 0)
+        return;
+    const struct kap_buf done = c->on_wire;
+    c->on_wire = c->out;
+    c->out = done;
+    kap_buf_reset(&c->out);
+    uv_buf_t b = uv_buf_init(c->on_wire.p, (unsigned)c->on_wire.n);
+    c->writing = true;
+    c->net->stats.bytes_out += c->on_wire.n;
+    if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &b, 1, on_written) != 0)
+        c->writing = false; /* the read side reports the end */
+}
+
+static void on_written(uv_write_t *req, int status)
+{
+    struct conn *c = req->data;
+    c->writing = false;
+    if (c->closing)
+        return;
+    if (status < 0) {
+        kap_rpc_conn_close(c, status == UV_ECONNRESET || status == UV_EPIPE, uv_strerror(status));
+        return;
+    }
+    conn_flush(c);
+}
+
+size_t kap_rpc_conn_queued(const struct conn *c)
+{
+    return c->waiting.n + c->out.n + (c->writing ? c->on_wire.n : 0);
+}
+
+/* A peer that does not read its answers must not fill our memory. Queues to members have their own limit, which
+ * their senders check. */
+static bool too_much_unread(const struct conn *c)
+{
+    const size_t queued = kap_rpc_conn_queued(c);
+    return c->welcome == KAP_WELCOME_MEMBER ? queued > 2 * (size_t)KAP_RPC_QUEUE_BYTES
+                                            : !c->dialled && queued > KAP_RPC_STRANGER_QUEUE_BYTES;
+}
+
+/* Every byte on its way out passes here. */
+static void seal_stream(struct conn *c, struct kap_str plain)
+{
+    struct kap_error err;
+    if (!c->tls)
+        kap_buf_add(&c->out, plain);
+    else if (kap_tls_stream_seal(c->tls, plain, &c->out, &err) != KAP_OK)
+        kap_rpc_conn_close(c, false, err.msg);
+}
+
+/* Only the beginning of the body is copied behind the header, so that a short frame is one TLS record. */
+static void seal_frame(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
+                       struct kap_str body)
+{
+    char first[4096];
+    const size_t n = KAP_MIN(body.n, sizeof first - KAP_RPC_HEADER_BYTES);
+    kap_rpc_header_put(first, type, channel, id, body.n);
+    if (n)
+        memcpy(first + KAP_RPC_HEADER_BYTES, body.p, n);
+    seal_stream(c, kap_strn(first, KAP_RPC_HEADER_BYTES + n));
+    if (n < body.n && !c->closing)
+        seal_stream(c, kap_strn(body.p + n, body.n - n));
+}
+
+void kap_rpc_conn_send(struct conn *c, enum kap_rpc_type type, enum kap_rpc_channel channel, uint64_t id,
+                       struct kap_str body)
+{
+    if (c->closing)
+        return;
+    if (c->secure)
+        seal_frame(c, type, channel, id, body);
+    else
+        kap_rpc_frame_put(&c->waiting, type, channel, id, body);
+    if (too_much_unread(c))
+        kap_rpc_conn_close(c, false, "it does not read what it asked for");
+    conn_flush(c);
+}
+
+void kap_rpc_ip_text(const struct conn *c, bool own_end, char ret[KAP_IP_BYTES])
+{
+    static const char mapped[] = "::ffff:"; /* IPv4 through a socket of IPv6 */
+    struct sockaddr_storage ss;
+    char text[KAP_IP_BYTES] = "";
+    int n = sizeof ss;
+    const int status = own_end ? uv_tcp_getsockname(&c->tcp, (struct sockaddr *)&ss, &n)
+                               : uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&ss, &n);
+    if (status == 0)
+        uv_ip_name((const struct sockaddr *)&ss, text, sizeof text);
+    const bool is_mapped = strncmp(text, mapped, sizeof mapped - 1) == 0 && strchr(text, '.');
+    snprintf(ret, KAP_IP_BYTES, "%s", is_mapped ? text + sizeof mapped - 1 : text);
+}
+
+void kap_rpc_conn_send_hello(struct conn *c)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_rpc_hello hello = c->net->hello;
+    hello.one_call = c->one_call;
+    kap_rpc_ip_text(c, false, hello.peer_ip);
+    kap_rpc_hello_put(&b, &hello);
+    c->said_hello = true;
+    kap_rpc_conn_send(c, KAP_RPC_HELLO, KAP_RPC_NONE, 0, kap_buf_str(&b));
+}
+
+void kap_rpc_conn_send_failure(struct conn *c, enum kap_rpc_type type, uint64_t id, enum kap_status status,
+                               const char *text)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_rpc_failure_put(&b, status, text);
+    kap_rpc_conn_send(c, type, KAP_RPC_NONE, id, kap_buf_str(&b));
+}
+
+struct conn *kap_rpc_conn_new(struct kap_rpc_net *net)
+{
+    struct conn *c = KAP_NEW(struct conn);
+    c->net = net;
+    c->holds = 1;
+    c->tcp.data = c->connect.data = c->resolve.data = c->write.data = c;
+    c->opened_ns = c->heard_ns = kap_rpc_now_ns();
+    c->welcome = KAP_WELCOME_STRANGER;
+    uv_tcp_init(net->config.loop, &c->tcp);
+    c->next = net->conns;
+    if (net->conns)
+        net->conns->prev = c;
+    net->conns = c;
+    net->n_conns++;
+    net->handles++;
+    return c;
+}
+
+void kap_rpc_conn_part(struct conn *c, const char *why)
+{
+    if (c->secure && !c->one_call)
+        kap_rpc_conn_send_failure(c, KAP_RPC_GOODBYE, 0, KAP_ESTATE, why);
+    kap_rpc_conn_close(c, false, why);
+}
+
+/* ---- secure ---- */
+
+/* Is it whom we dialled? */
+static bool is_expected(struct conn *c)
+{
+    char wanted[KAP_FINGERPRINT_BYTES], shown[KAP_FINGERPRINT_BYTES];
+    const struct kap_str key = kap_tls_stream_peer_key(c->tls);
+    if (c->expected.n == 0 || kap_str_eq(kap_buf_str(&c->expected), key))
+        return true;
+    KAP_AUTO_FREE char *why = kap_asprintf("refused: at %s answers the key %s, not the %s that was vouched for",
+                                           c->address, kap_key_fingerprint(key, shown),
+                                           kap_key_fingerprint(kap_buf_str(&c->expected), wanted));
+    c->net->stats.refused++;
+    c->net->io.notice(c->net->io.ctx, why, kap_str(c->dialling ? c->dialling->id : c->address));
+    kap_rpc_conn_close(c, false, why);
+    return false;
+}
+
+/* From here on frames flow: hello, then what waited. */
+static void conn_secure(struct conn *c)
+{
+    if (c->tls) {
+        c->net->stats.handshakes++;
+        if (!is_expected(c))
+            return;
+    }
+    struct kap_buf waiting = c->waiting;
+    c->waiting = (struct kap_buf){ 0 };
+    c->secure = true;
+    kap_rpc_conn_send_hello(c);
+    if (waiting.n && !c->closing)
+        seal_stream(c, kap_buf_str(&waiting));
+    kap_buf_done(&waiting);
+    conn_flush(c);
+}
+
+static void handshake_failed(struct conn *c, const char *why)
+{
+    c->net->stats.bad_handshakes++;
+    conn_flush(c); /* the alert says why */
+    c->net->io.notice(c->net->io.ctx, why, kap_str(c->dialling ? c->dialling->id : c->address));
+    kap_rpc_conn_close(c, false, why);
+}
+
+/* Every byte on its way in passes here. False: the connection is closed. */
+static bool open_stream(struct conn *c, struct kap_str bytes)
+{
+    struct kap_error err;
+    const bool first = !c->heard;
+    c->heard = true;
+    if (first && bytes.n && (bytes.p[0] == KAP_TLS_FIRST_BYTE) != (c->tls != NULL)) {
+        handshake_failed(c, c->tls
+                                ? "refused: it does not use TLS; is that an RPC port, and no member set to plain text?"
+                                : "refused: it uses TLS, and [rpc] plain-text is set here");
+        return false;
+    }
+    if (!c->tls) {
+        kap_buf_add(&c->in, bytes);
+        return true;
+    }
+    const bool was_ready = kap_tls_stream_ready(c->tls);
+    if (kap_tls_stream_open(c->tls, bytes, &c->in, &c->out, &err) != KAP_OK) {
+        if (c->secure)
+            kap_rpc_bad_peer(c, err.msg);
+        else
+            handshake_failed(c, err.msg);
+        return false;
+    }
+    if (!was_ready && kap_tls_stream_ready(c->tls))
+        conn_secure(c);
+    conn_flush(c);
+    return !c->closing;
+}
+
+static void on_alloc(uv_handle_t *h, size_t wanted, uv_buf_t *ret)
+{
+    struct conn *c = h->data;
+    *ret = uv_buf_init(c->net->read_buffer, KAP_RPC_READ_BYTES);
+}
+
+static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
+{
+    struct conn *c = s->data;
+    if (c->closing)
+        return;
+    if (n < 0) {
+        kap_rpc_conn_close(c, n == UV_ECONNRESET || n == UV_EOF,
+                           n == UV_EOF ? "closed by the peer" : uv_strerror((int)n));
+        return;
+    }
+    c->heard_ns = kap_rpc_now_ns();
+    c->net->stats.bytes_in += (uint64_t)n;
+    if (n > 0 && open_stream(c, kap_strn(buf->base, (size_t)n)))
+        kap_rpc_read_frames(c);
+}
+
+void kap_rpc_conn_opened(struct conn *c)
+{
+    struct kap_error err;
+    c->open = true;
+    c->opened_ns = c->heard_ns = kap_rpc_now_ns();
+    uv_tcp_nodelay(&c->tcp, 1);
+    if (c->net->config.tls)
+        c->tls = kap_tls_stream_new(c->net->config.tls, c->dialled);
+    uv_read_start((uv_stream_t *)&c->tcp, on_alloc, on_read);
+    if (!c->tls)
+        conn_secure(c);
+    else if (c->dialled && kap_tls_stream_open(c->tls, KAP_STR(""), &c->in, &c->out, &err) != KAP_OK)
+        kap_rpc_conn_close(c, false, err.msg);
+    conn_flush(c);
+}
+
+/* ---- dialling ---- */
+
+static void on_connected(uv_connect_t *req, int status)
+{
+    struct conn *c = req->data;
+    if (c->closing)
+        return;
+    if (status == 0)
+        kap_rpc_conn_opened(c);
+    else if (!kap_rpc_conn_dial_next(c))
+        kap_rpc_conn_close(c, status == UV_ECONNREFUSED || status == UV_ECONNRESET, uv_strerror(status));
+}
+
+static const struct addrinfo *pick(struct conn *c, const struct addrinfo *found)
+{
+    unsigned n = 0;
+    for (const struct addrinfo *i = found; i; i = i->ai_next)
+        n++;
+    c->more = c->attempt + 1 < n;
+    const struct addrinfo *at = found;
+    for (unsigned i = c->attempt % n; i > 0; i--)
+        at = at->ai_next;
+    return at;
+}
+
+static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *found)
+{
+    struct conn *c = req->data;
+    c->resolving = false;
+    if (!c->closing && status < 0) {
+        KAP_AUTO_FREE char *why = kap_asprintf("the name cannot be resolved on this machine (%s)",
+                                               status == UV_EAI_NONAME ? "unknown host" : uv_strerror(status));
+        kap_rpc_conn_close(c, false, why);
+    } else if (!c->closing) {
+        const int code = uv_tcp_connect(&c->connect, &c->tcp, pick(c, found)->ai_addr, on_connected);
+        if (code != 0 && !kap_rpc_conn_dial_next(c))
+            kap_rpc_conn_close(c, false, uv_strerror(code));
+    }
+    uv_freeaddrinfo(found);
+    conn_release(c);
+}
+
+bool kap_rpc_split_address(const char *address, char host[256], char port[16])
+{
+    const char *colon = strrchr(address, ':');
+    if (!colon || !colon[1] || strlen(colon + 1) >= 16 || (size_t)(colon - address) >= 256)
+        return false;
+    size_t n = (size_t)(colon - address);
+    const char *from = address;
+    if (n >= 2 && from[0] == '[' && from[n - 1] == ']') {
+        from++;
+        n -= 2;
+    }
+    memcpy(host, from, n);
+    host[n] = '\0';
+    memcpy(port, colon + 1, strlen(colon + 1) + 1);
+    return true;
+}
+
+struct conn *kap_rpc_dial(struct kap_rpc_net *net, const char *address, struct kap_str expected, unsigned attempt)
+{
+    char host[256], port[16];
+    struct conn *c = kap_rpc_conn_new(net);
+    c->dialled = true;
+    c->attempt = attempt;
+    c->address = kap_strdup(address);
+    kap_buf_add(&c->expected, expected);
+    const struct addrinfo hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM };
+    const bool ok = kap_rpc_split_address(address, host, port);
+    c->resolving = ok &&
+                   uv_getaddrinfo(net->config.loop, &c->resolve, on_resolved, host[0] ? host : NULL, port, &hints) == 0;
+    c->holds += c->resolving;
+    return c;
+}
+
+bool kap_rpc_conn_dial_next(struct conn *c)
+{
+    struct kap_rpc_net *net = c->net;
+    if (!c->one_call || !c->more || c->open || net->closing)
+        return false;
+    struct conn *next = kap_rpc_dial(net, c->address, kap_buf_str(&c->expected), c->attempt + 1);
+    const struct kap_buf waiting = next->waiting;
+    next->one_call = true;
+    next->waiting = c->waiting;
+    c->waiting = waiting;
+    for (struct call *call = net->calls; call; call = call->next)
+        if (call->conn == c)
+            call->conn = next;
+    kap_rpc_conn_close(c, false, "another address is tried");
+    return true;
+}

@@ -1,0 +1,365 @@
+#include "net/rpc/impl.h"
+
+#include "base/random.h"
+#include "base/timeouts.h"
+#include "base/version.h"
+#include "net/rpc/tls.h"
+
+enum { TICK_MS = 250, BACKLOG = 128 };
+#define NOT_ADMITTED_NS (10 * KAP_S)
+#define HELLO_NS (5 * KAP_S) /* for the handshake and the peer's hello */
+
+/* ---- time ---- */
+
+/* That the peer takes what is sent is a sign of life as well: its answer may wait behind megabytes. */
+static void see_progress(struct conn *c, int64_t now)
+{
+    const size_t unsent = uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
+    if (unsent < c->unsent)
+        c->heard_ns = now;
+    c->unsent = unsent;
+}
+
+static void check_conn(struct kap_rpc_net *net, struct conn *c, int64_t now)
+{
+    const int64_t keep = net->config.keep_alive_ns;
+    if (c->closing)
+        return;
+    see_progress(c, now);
+    if (!c->open) {
+        if (now - c->opened_ns > net->config.connect_ns && !kap_rpc_conn_dial_next(c))
+            kap_rpc_conn_close(c, false, "no connection in time");
+    } else if (!c->heard_hello && now - c->opened_ns > HELLO_NS) {
+        kap_rpc_conn_close(c, false, "no hello in time");
+    } else if (c->queued_close && c->part_at <= now && !kap_rpc_next_call_of(net, c)) {
+        kap_rpc_conn_part(c, "not needed any more");
+    } else if (c->dialling && c->heard_hello && !c->link && now - c->opened_ns > NOT_ADMITTED_NS) {
+        kap_rpc_conn_part(c, "not admitted as a member");
+    } else if (c->link && now - c->heard_ns > KAP_LINK_DOWN_NS / KAP_KEEP_ALIVE_NS * keep) {
+        kap_rpc_conn_close(c, false, "no sign of life");
+    } else if (c->link && now - c->heard_ns > keep && now - c->pinged_ns > keep) {
+        c->pinged_ns = now;
+        kap_rpc_conn_send(c, KAP_RPC_PING, KAP_RPC_NONE, 0, KAP_STR(""));
+    } else if (!c->link && !c->one_call && !c->dialling && c->heard_hello && now - c->heard_ns > 60 * KAP_S) {
+        kap_rpc_conn_close(c, false, "idle stranger");
+    }
+}
+
+/* Time in which this process did not get to its connections (it was stopped, or busy) is no silence of theirs. */
+static void forgive_pause(struct kap_rpc_net *net, int64_t now)
+{
+    const int64_t paused = now - net->ticked_ns - TICK_MS * KAP_MS;
+    if (net->ticked_ns > 0 && paused > TICK_MS * KAP_MS)
+        for (struct conn *c = net->conns; c; c = c->next)
+            c->heard_ns += KAP_MIN(paused, now - c->heard_ns);
+    net->ticked_ns = now;
+}
+
+static struct call *overdue(struct kap_rpc_net *net, uint64_t last_call, int64_t now)
+{
+    struct call *call = net->calls;
+    while (call && (call->id > last_call || (call->conn && call->deadline_ns > now)))
+        call = call->next;
+    return call;
+}
+
+static void on_timer(uv_timer_t *t)
+{
+    struct kap_rpc_net *net = t->data;
+    const int64_t now = kap_rpc_now_ns();
+    /* Calls that begin in answers wait for the next turn of the loop: a caller that repeats a failed call at once would
+     * stop the loop otherwise. */
+    const uint64_t last_call = net->last_call;
+    forgive_pause(net, now);
+    for (struct call *call; (call = overdue(net, last_call, now));) {
+        struct kap_error err = call->err;
+        if (call->conn)
+            kap_fail(&err, KAP_ETIMEOUT, "no answer in time");
+        kap_rpc_call_end(net, call, err.status, KAP_STR(""), &err);
+    }
+    for (struct conn *c = net->conns, *next; c; c = next) {
+        next = c->next;
+        check_conn(net, c, now);
+    }
+    for (size_t i = 0; i < net->n_peers; i++) {
+        struct peer *p = net->peers[i];
+        if (p->listed && !p->link && !p->dialling && p->dial_at <= now)
+            kap_rpc_dial_peer(net, p);
+    }
+}
+
+void kap_rpc_net_wake(struct kap_rpc_net *net)
+{
+    uv_timer_start(&net->timer, on_timer, 1, TICK_MS); /* with 0 a timer that starts itself again stops the loop */
+}
+
+/* ---- listening ---- */
+
+/* Whom we do not know must not keep members out: of too many strangers the one that came first goes. */
+static void make_room(struct kap_rpc_net *net)
+{
+    struct conn *oldest = NULL;
+    size_t strangers = 0;
+    for (struct conn *c = net->conns; c; c = c->next)
+        if (!c->dialled && !c->link && c->welcome != KAP_WELCOME_MEMBER) {
+            oldest = c;
+            strangers++;
+        }
+    if (strangers <= KAP_RPC_STRANGERS)
+        return;
+    net->stats.refused++;
+    kap_rpc_conn_close(oldest, false, "too many connections");
+}
+
+static void on_connection(uv_stream_t *s, int status)
+{
+    struct kap_rpc_net *net = s->data;
+    if (status < 0 || net->closing)
+        return;
+    struct conn *c = kap_rpc_conn_new(net);
+    c->address = kap_strdup("?");
+    if (uv_accept(s, (uv_stream_t *)&c->tcp) != 0) {
+        kap_rpc_conn_close(c, false, "it was gone at once");
+        return;
+    }
+    make_room(net);
+    char name[KAP_IP_BYTES];
+    kap_rpc_ip_text(c, false, name);
+    kap_free(c->address);
+    c->address = kap_strdup(name[0] ? name : "?");
+    kap_rpc_conn_opened(c);
+}
+
+static enum kap_status resolve_bind(struct kap_rpc_net *net, const char *address, struct sockaddr_storage *ret,
+                                    struct kap_error *err)
+{
+    char host[256], port[16];
+    if (!kap_rpc_split_address(address, host, port))
+        return kap_fail(err, KAP_EINVAL, "rpc bind-address '%s' is not host:port", address);
+    if (!host[0]) { /* all addresses, both families */
+        char *end;
+        const long number = strtol(port, &end, 10);
+        if (*end || number < 0 || number > 65535)
+            return kap_fail(err, KAP_EINVAL, "rpc bind-address '%s' has a bad port", address);
+        uv_ip6_addr("::", (int)number, (struct sockaddr_in6 *)ret);
+        return KAP_OK;
+    }
+    const struct addrinfo hints = { .ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE };
+    uv_getaddrinfo_t req;
+    const int code = uv_getaddrinfo(net->config.loop, &req, NULL, host, port, &hints);
+    if (code != 0)
+        return kap_fail(err, KAP_EIO, "rpc bind-address '%s': %s", address, uv_strerror(code));
+    memcpy(ret, req.addrinfo->ai_addr, req.addrinfo->ai_addrlen);
+    uv_freeaddrinfo(req.addrinfo);
+    return KAP_OK;
+}
+
+static enum kap_status listen_at(struct kap_rpc_net *net, const char *address, struct kap_error *err)
+{
+    struct sockaddr_storage at = { 0 };
+    KAP_TRY(resolve_bind(net, address, &at, err));
+    int code = uv_tcp_bind(&net->listener, (struct sockaddr *)&at, 0);
+    if (code == UV_EAFNOSUPPORT || code == UV_EADDRNOTAVAIL) { /* no IPv6 here */
+        const int port = ntohs(((struct sockaddr_in6 *)&at)->sin6_port);
+        uv_ip4_addr("0.0.0.0", port, (struct sockaddr_in *)&at);
+        code = uv_tcp_bind(&net->listener, (struct sockaddr *)&at, 0);
+    }
+    if (code == 0)
+        code = uv_listen((uv_stream_t *)&net->listener, BACKLOG, on_connection);
+    if (code == UV_EADDRINUSE)
+        return kap_fail(err, KAP_EIO, "rpc address %s is in use by another process", address);
+    if (code != 0)
+        return kap_fail(err, KAP_EIO, "cannot listen on rpc address %s: %s", address, uv_strerror(code));
+    int n = sizeof at;
+    uv_tcp_getsockname(&net->listener, (struct sockaddr *)&at, &n);
+    net->port = ntohs(at.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&at)->sin6_port
+                                               : ((struct sockaddr_in *)&at)->sin_port);
+    return KAP_OK;
+}
+
+static void on_net_handle_closed(uv_handle_t *h)
+{
+    kap_rpc_net_unref(h->data);
+}
+
+static void copy_to(char *to, size_t size, struct kap_str s)
+{
+    const size_t n = KAP_MIN(s.n, size - 1);
+    if (n)
+        memcpy(to, s.p, n);
+    to[n] = '\0';
+}
+
+enum kap_status kap_rpc_net_new(const struct kap_rpc_net_config *config, const struct kap_rpc_net_io *io,
+                                struct kap_rpc_net **ret, struct kap_error *err)
+{
+    struct kap_rpc_net *net = KAP_NEW(struct kap_rpc_net);
+    net->config = *config;
+    net->io = *io;
+    if (!net->config.keep_alive_ns)
+        net->config.keep_alive_ns = KAP_KEEP_ALIVE_NS;
+    if (!net->config.connect_ns)
+        net->config.connect_ns = 2 * KAP_S;
+    net->hello.version_min = KAP_RPC_PROTOCOL_MIN;
+    net->hello.version_max = KAP_RPC_PROTOCOL_MAX;
+    copy_to(net->hello.program, sizeof net->hello.program, KAP_STR(KAP_VERSION));
+    net->hello.boot = kap_random_system_seed();
+    copy_to(net->hello.member_id, sizeof net->hello.member_id, config->self);
+    copy_to(net->hello.rpc_address, sizeof net->hello.rpc_address, config->advertise);
+    net->inbound = kap_map_new();
+    uv_tcp_init(config->loop, &net->listener);
+    uv_timer_init(config->loop, &net->timer);
+    net->listener.data = net->timer.data = net;
+    net->handles = 2;
+    KAP_AUTO_FREE char *address = kap_strndup(config->bind_address.p, config->bind_address.n);
+    const enum kap_status status = listen_at(net, address, err);
+    if (status != KAP_OK) {
+        kap_rpc_net_close(net);
+        return status;
+    }
+    uv_timer_start(&net->timer, on_timer, TICK_MS, TICK_MS);
+    *ret = net;
+    return KAP_OK;
+}
+
+void kap_rpc_net_close(struct kap_rpc_net *net)
+{
+    struct kap_error err;
+    kap_fail(&err, KAP_ESTATE, "shutting down");
+    net->closing = true;
+    while (net->conns)
+        kap_rpc_conn_part(net->conns, "shutting down");
+    while (net->calls)
+        kap_rpc_call_end(net, net->calls, err.status, KAP_STR(""), &err);
+    uv_close((uv_handle_t *)&net->listener, on_net_handle_closed);
+    uv_close((uv_handle_t *)&net->timer, on_net_handle_closed);
+}
+
+int kap_rpc_net_port(const struct kap_rpc_net *net)
+{
+    return net->port;
+}
+
+/* ---- use ---- */
+
+static void say_hello_again(struct kap_rpc_net *net)
+{
+    for (struct conn *c = net->conns, *next; c; c = next) {
+        next = c->next;
+        if (c->open && c->said_hello)
+            kap_rpc_conn_send_hello(c);
+    }
+}
+
+void kap_rpc_net_set_cluster_id(struct kap_rpc_net *net, struct kap_str cluster_id)
+{
+    copy_to(net->hello.cluster_id, sizeof net->hello.cluster_id, cluster_id);
+    say_hello_again(net);
+}
+
+void kap_rpc_net_set_advertise(struct kap_rpc_net *net, struct kap_str address)
+{
+    copy_to(net->hello.rpc_address, sizeof net->hello.rpc_address, address);
+}
+
+bool kap_rpc_net_send(struct kap_rpc_net *net, struct kap_str member, enum kap_rpc_channel channel,
+                      struct kap_str bytes)
+{
+    struct peer *p = kap_rpc_peer_find(net, member);
+    if (!p || !p->link || p->link->closing || bytes.n > KAP_RPC_FRAME_BYTES ||
+        kap_rpc_conn_queued(p->link) + bytes.n > KAP_RPC_QUEUE_BYTES) {
+        net->stats.dropped++;
+        return false;
+    }
+    net->stats.messages_out++;
+    kap_rpc_conn_send(p->link, KAP_RPC_MESSAGE, channel, 0, bytes);
+    return true;
+}
+
+static struct call *call_new(struct kap_rpc_net *net, struct conn *c, int64_t timeout_ns, kap_rpc_answer_fn fn,
+                             void *ctx)
+{
+    struct call *call = KAP_NEW(struct call);
+    call->id = ++net->last_call;
+    call->conn = c;
+    call->deadline_ns = kap_rpc_now_ns() + timeout_ns;
+    call->fn = fn;
+    call->ctx = ctx;
+    call->next = net->calls;
+    net->calls = call;
+    net->stats.calls_out++;
+    return call;
+}
+
+/* The answer comes from the loop, never from inside the call. */
+static struct call *fail_soon(struct kap_rpc_net *net, kap_rpc_answer_fn fn, void *ctx, const char *why)
+{
+    struct call *call = call_new(net, NULL, 0, fn, ctx);
+    kap_fail(&call->err, KAP_EIO, "%s", why);
+    kap_rpc_net_wake(net);
+    return call;
+}
+
+void kap_rpc_net_call(struct kap_rpc_net *net, struct kap_str member, enum kap_rpc_channel channel,
+                      struct kap_str bytes, int64_t timeout_ns, kap_rpc_answer_fn fn, void *ctx)
+{
+    struct peer *p = kap_rpc_peer_find(net, member);
+    if (!p || !p->link || kap_rpc_conn_queued(p->link) + bytes.n > KAP_RPC_QUEUE_BYTES ||
+        bytes.n > KAP_RPC_FRAME_BYTES) {
+        fail_soon(net, fn, ctx, p && p->link ? "too much is queued for it" : "there is no connection to it");
+        return;
+    }
+    struct call *call = call_new(net, p->link, timeout_ns, fn, ctx);
+    kap_rpc_conn_send(p->link, KAP_RPC_REQUEST, channel, call->id, bytes);
+}
+
+void kap_rpc_net_call_address(struct kap_rpc_net *net, struct kap_str address, struct kap_str key,
+                              enum kap_rpc_channel channel, struct kap_str bytes, int64_t timeout_ns,
+                              kap_rpc_address_fn fn, void *ctx)
+{
+    KAP_AUTO_FREE char *where = kap_strndup(address.n ? address.p : "", address.n);
+    struct conn *c = kap_rpc_dial(net, where, key, 0);
+    c->one_call = true;
+    if (!c->resolving) {
+        kap_rpc_conn_close(c, false, "bad address");
+        fail_soon(net, NULL, ctx, "bad address")->address_fn = fn;
+        return;
+    }
+    struct call *call = call_new(net, c, timeout_ns, NULL, ctx);
+    call->address_fn = fn;
+    kap_rpc_conn_send(c, KAP_RPC_REQUEST, channel, call->id, bytes);
+}
+
+struct kap_str kap_rpc_net_caller(const struct kap_rpc_net *net, uint64_t number)
+{
+    const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&number));
+    return in && !in->conn->dialled && strcmp(in->conn->address, "?") != 0 ? kap_str(in->conn->address) : KAP_STR("");
+}
+
+struct kap_str kap_rpc_net_caller_key(const struct kap_rpc_net *net, uint64_t number)
+{
+    const struct inbound *in = kap_map_get(net->inbound, kap_rpc_number_key(&number));
+    return in ? kap_strn(in->conn->hello.key, in->conn->hello.key_n) : KAP_STR("");
+}
+
+void kap_rpc_net_reply(struct kap_rpc_net *net, uint64_t number, enum kap_status status, struct kap_str bytes,
+                       const struct kap_error *err)
+{
+    struct inbound *in = kap_map_del(net->inbound, kap_rpc_number_key(&number));
+    if (!in)
+        return;
+    in->conn->unanswered--;
+    if (status == KAP_OK && bytes.n <= KAP_RPC_FRAME_BYTES)
+        kap_rpc_conn_send(in->conn, KAP_RPC_ANSWER, KAP_RPC_NONE, in->id, bytes);
+    else
+        kap_rpc_conn_send_failure(in->conn, KAP_RPC_ERROR, in->id, status == KAP_OK ? KAP_ELIMIT : status,
+                                  err ? err->msg : "the answer is too long");
+    kap_free(in);
+}
+
+struct kap_rpc_net_stats kap_rpc_net_stats(const struct kap_rpc_net *net)
+{
+    struct kap_rpc_net_stats s = net->stats;
+    s.connections = net->n_conns;
+    return s;
+}

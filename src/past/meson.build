@@ -1,1 +1,0 @@
-module_sources = files('fields.c', 'fill.c', 'kept.c', 'pack.c', 'points.c', 'reader.c', 'sources.c')

@@ -1,1 +1,0 @@
-module_sources = files('bind.c', 'dot.c', 'graph.c', 'json.c', 'property.c')

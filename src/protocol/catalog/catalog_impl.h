@@ -1,0 +1,93 @@
+/* What the files of the catalog share. Private to cluster/catalog*.c. */
+#ifndef KAP_PROTOCOL_CATALOG_CATALOG_IMPL_H
+#define KAP_PROTOCOL_CATALOG_CATALOG_IMPL_H
+
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "protocol/catalog/catalog.h"
+#include "protocol/catalog/hlc.h"
+
+enum { BUCKETS = 256, MESSAGE_BYTES = 1 << 20 };
+
+#define RETRY_NS KAP_S /* store again, compare again */
+#define RETRY_MAX_NS (15 * KAP_S)
+#define ROUND_NS (5 * KAP_S) /* one peer in turn is compared with */
+
+struct entry {
+    struct kap_catalog_entry e; /* strings owned */
+    uint64_t durable_hash;      /* of the version that is durable; 0: none */
+    uint64_t durable_seq;       /* when it became so, in our own count */
+    uint64_t token;             /* of the latest store, 0: it was answered */
+    bool unstored;              /* the latest version is not durable */
+    bool push;                  /* send it to the others then */
+    int64_t store_again_at;     /* INT64_MAX: not due */
+    uint8_t bucket;
+};
+
+/* A store that was not answered yet. */
+struct storing {
+    uint64_t token, user_token;
+    struct entry *entry; /* NULL: the entry is gone */
+    bool again;          /* it has failed before, so that later changes may be durable already */
+};
+
+struct peer {
+    char *id;
+    bool listed, linked;
+    bool behind;     /* compare at sync_at */
+    bool repairing;  /* a difference was seen */
+    bool digest_due; /* send our digest when all is durable */
+    int64_t sync_at, pause_ns;
+    uint64_t equal_seq; /* our count when its content was last seen equal to ours */
+    int64_t lags_at;    /* since when there is more, and it is linked and listed */
+    int64_t ahead_ns;   /* its clock, of ours, when it was heard last */
+    bool has_clock;
+};
+
+struct kap_catalog {
+    char *self;
+    struct kap_catalog_config config;
+    struct kap_catalog_io io;
+    struct kap_hlc hlc;
+    struct kap_map *kinds[KAP_CATALOG_KINDS];
+    uint64_t buckets[BUCKETS], root;
+    uint64_t watermark, durable_seq, last_token;
+    struct storing *storing;
+    size_t nstoring, storing_cap;
+    size_t failed_stores; /* entries with store_again_at, and those that are being stored again */
+    bool is_new;          /* was added, and has not agreed with another member since */
+    struct peer **peers;
+    size_t npeers, peers_cap, round;
+    int64_t full_at, round_at;
+    struct kap_catalog_stats stats;
+};
+
+static inline int64_t catalog_now(const struct kap_catalog *c)
+{
+    return kap_clock_mono(c->config.clock);
+}
+/* Not while a store has failed either: what is in no digest would count as seen by all. */
+static inline bool catalog_is_durable(const struct kap_catalog *c)
+{
+    return (c->nstoring == 0 && c->failed_stores == 0) || c->config.faults.no_durable_gate;
+}
+/* The time for stamps: that of most members, so that changes here and elsewhere have the right order, also while
+ * members do not reach each other. */
+int64_t catalog_wall(const struct kap_catalog *c);
+void catalog_notice(struct kap_catalog *c, enum kap_catalog_notice_kind kind, struct kap_str member, const char *text);
+/* What a peer sent: applied if it is newer. `watermark`: the peer's when it sent it. */
+void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct kap_catalog_entry *e, uint64_t watermark);
+bool catalog_hear_watermark(struct kap_catalog *c, uint64_t watermark); /* of a peer; true: it is new */
+void catalog_has_agreed(struct kap_catalog *c);                         /* with another member */
+struct entry *catalog_find(const struct kap_catalog *c, unsigned kind, struct kap_str id);
+/* Does a come after b? */
+bool catalog_newer(uint64_t stamp_a, struct kap_str origin_a, uint64_t stamp_b, struct kap_str origin_b);
+
+/* catalog_sync.c */
+void catalog_push(struct kap_catalog *c, const struct entry *e);
+void catalog_sync_tick(struct kap_catalog *c, int64_t now);
+void catalog_all_durable(struct kap_catalog *c); /* nothing is being stored: sends the digests that are due */
+void catalog_collect(struct kap_catalog *c);
+
+#endif

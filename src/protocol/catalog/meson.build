@@ -1,0 +1,6 @@
+sources += files(
+    'catalog.c',
+    'catalog_sync.c',
+    'hlc.c',
+    'outline.c',
+)

@@ -1,0 +1,452 @@
+#include "protocol/delivery/impl.h"
+
+#define HEARD_AGAIN_NS (3 * KAP_S) /* in which members are heard after a network is back */
+
+void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
+                     const char *text)
+{
+    const struct kap_delivery_notice n = { .kind = kind, .member = member, .text = text };
+    d->stats.bad_messages += kind == KAP_DELIVERY_BAD_MESSAGE;
+    d->io.notice(d->io.ctx, &n);
+}
+
+const char *handler_name(struct kap_delivery *d, struct kap_str name)
+{
+    if (d->latest_handler && kap_str_is(name, d->latest_handler))
+        return d->latest_handler;
+    char *known = kap_map_get(d->handlers, name);
+    if (!known) {
+        known = kap_strndup(name.n ? name.p : "", name.n);
+        kap_map_put(d->handlers, name, known);
+    }
+    return d->latest_handler = known;
+}
+
+void delivery_enter(struct kap_delivery *d)
+{
+    d->now = kap_clock_mono(d->config.clock);
+}
+
+static void commit(struct kap_delivery *d)
+{
+    d->unseen = false;
+    lead_commit(d);
+}
+
+/* ---- messages ---- */
+
+void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, struct kap_str bytes)
+{
+    struct reader r = { .in = bytes };
+    switch (part) {
+    case PART_LOG_ENTRY: log_on_entry(d, from, bytes); break;
+    case PART_OFFER: lead_on_offer(d, from, &r); break;
+    case PART_OLD: {
+        const uint64_t serial = get_number(&r);
+        const struct kap_delivery_key source = get_key(&r);
+        /* From a former leader the answer means nothing: its log with the event was not received here. */
+        if (d->view.role == FOLLOWS && d->view.leader == from->contact.process && !r.bad)
+            proposals_answered(d, source_of(d, source), serial);
+        break;
+    }
+    case PART_CLAIM: view_on_claim(d, from, &r); break;
+    case PART_TAIL: view_on_tail(d, from, &r); break;
+    case PART_JOIN: join_on_request(d, from, &r); break;
+    case PART_SEND_CHANGES: join_on_send_changes(d, from, &r); break;
+    case PART_DELIVERED: lead_on_delivered(d, from, &r); break;
+    case PART_TRY: route_on_try(d, from, &r); break;
+    case PART_FAILED: route_on_failed(d, from, &r); break;
+    case PART_DROP: lead_on_drop(d, bytes); break;
+    case PART_STATE_TAKEN: transfer_on_taken(d, from, &r); break;
+    case PART_STATE_CONFIRMED: transfer_on_confirmed(d, from, &r); break;
+    default: join_on_item(d, from, part, &r);
+    }
+    if (r.bad)
+        delivery_notice(d, KAP_DELIVERY_BAD_MESSAGE, kap_str(from->id), "a part of a message cannot be read");
+}
+
+void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct kap_str bytes)
+{
+    delivery_enter(d);
+    struct peer *p = peer_named(d, member);
+    if (!p || !p->listed || bytes.n == 0)
+        return;
+    if (bytes.p[0] == MESSAGE_RELAYED)
+        relay_receive(d, bytes);
+    else
+        delivery_receive(d, p, bytes, true);
+    if (d->view.role == LEADS && !view_has(d, p->contact.process))
+        view_look_for_rivals(d);
+    commit(d);
+}
+
+/* ---- events ---- */
+
+enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_delivery_event *given,
+                                    struct kap_error *err)
+{
+    delivery_enter(d);
+    struct kap_delivery_event ev = *given;
+    if (d->stats.pending + d->stats.proposals >= d->config.max_pending) {
+        d->io.release(d->io.ctx, ev.form);
+        d->stats.refused++;
+        return kap_fail(err, KAP_ELIMIT, "%zu alert events are pending", d->stats.pending);
+    }
+    isolation_note_event(d);
+    struct source *s = source_of(d, ev.source);
+    const struct report report = { .at = record_next(&s->own, ev.time_ns),
+                                   .level = ev.level,
+                                   .previous = ev.previous,
+                                   .tells_changes = ev.tells_changes && has_rule(d, KAP_DELIVERY_LEVEL),
+                                   .derived = ev.derived };
+    ev.nth = report.at.n - 1;
+    ev.blob = KAP_STR("");
+    d->stats.submitted++;
+    proposal_new(d, s, &ev, &report);
+    d->unseen = true;
+    return KAP_OK;
+}
+
+void kap_delivery_send_latest(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
+{
+    delivery_enter(d);
+    d->unseen = true;
+    lead_send_latest(d, chain_of(d, topic, id));
+}
+
+bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, struct kap_str handler,
+                          enum kap_delivery_verdict verdict)
+{
+    delivery_enter(d);
+    d->unseen = true;
+    if (verdict == KAP_DELIVERY_SENT)
+        isolation_note_sent(d);
+    return lead_outcome(d, key, handler_name(d, handler), verdict);
+}
+
+void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
+{
+    struct chain *c = chain_find(d, topic, id);
+    if (c && !c->queues && !c->dirty && !lead_is_due(d) && !sync_is_under_way(d))
+        chain_free(d, c);
+}
+
+void kap_delivery_drop_topic(struct kap_delivery *d, struct kap_str topic)
+{
+    delivery_enter(d);
+    lead_drop_topic(d, topic);
+}
+
+/* ---- members ---- */
+
+static struct peer *free_place(struct kap_delivery *d)
+{
+    if (d->npeers < KAP_COUNT(d->peers))
+        return &d->peers[d->npeers++];
+    for (size_t i = 0; i < d->npeers; i++)
+        if (!d->peers[i].listed) {
+            join_forget(&d->peers[i]);
+            link_free(&d->peers[i].link);
+            return &d->peers[i];
+        }
+    return NULL;
+}
+
+static struct peer *list_peer(struct kap_delivery *d, struct kap_str id)
+{
+    struct peer *p = peer_named(d, id);
+    if (!p && (p = free_place(d))) {
+        *p = (struct peer){ .link.stream = 0 };
+        snprintf(p->id, sizeof p->id, "%.*s", KAP_STR_ARG(id));
+        link_reset(&p->link);
+    }
+    if (p && !p->listed) {
+        p->listed = true;
+        p->listed_at = d->now;
+        link_greet(p);
+    }
+    return p;
+}
+
+void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *members, size_t n)
+{
+    delivery_enter(d);
+    bool still[KAP_DELIVERY_MEMBERS] = { false };
+    bool is_defined = true;
+    d->nlisted = 0;
+    for (size_t i = 0; i < n; i++) {
+        if (kap_str_eq(members[i].id, d->config.self)) {
+            is_defined = members[i].life != KAP_LIFE_UNKNOWN;
+            continue;
+        }
+        struct peer *p = list_peer(d, members[i].id);
+        if (!p)
+            continue;
+        still[p - d->peers] = true;
+        d->nlisted++;
+        kap_failure_report_update(&p->failure, &members[i], d->now);
+    }
+    for (size_t i = 0; i < d->npeers; i++)
+        d->peers[i].listed = still[i];
+    d->defined = d->defined || is_defined;
+    view_tick(d);
+    commit(d);
+}
+
+void kap_delivery_set_redundancy(struct kap_delivery *d, size_t redundancy)
+{
+    d->config.redundancy = redundancy;
+}
+
+void kap_delivery_leave(struct kap_delivery *d)
+{
+    delivery_enter(d);
+    view_begin_leaving(d);
+    proposals_hurry(d);
+    proposals_tick(d);
+    view_tick(d);
+}
+
+void delivery_new_replica(struct kap_delivery *d)
+{
+    d->replica = has_rule(d, KAP_DELIVERY_NEW_REPLICA) ? kap_random_u64(&d->random) | 1
+                                                       : kap_str_hash(d->config.self) | 1;
+}
+
+void kap_delivery_renewed(struct kap_delivery *d)
+{
+    delivery_enter(d);
+    size_t i = 0;
+    for (struct source *s; has_rule(d, KAP_DELIVERY_NEW_REPLICA) && (s = kap_table_next(&d->sources.by_key, &i));) {
+        s->own = (struct pace){ 0 };
+        s->record.reached = false;
+    }
+    delivery_new_replica(d);
+}
+
+void kap_delivery_stay(struct kap_delivery *d)
+{
+    delivery_enter(d);
+    view_stay(d);
+}
+
+void kap_delivery_detach(struct kap_delivery *d)
+{
+    delivery_enter(d);
+    lead_end(d);
+    log_drop_pending(d);
+}
+
+/* ---- time ---- */
+
+void kap_delivery_tick(struct kap_delivery *d)
+{
+    delivery_enter(d);
+    link_tick(d);
+    view_tick(d);
+    proposals_tick(d);
+    commit(d);
+    log_tick(d);
+    store_tick(d);
+    sources_forget(d);
+    transfer_tick(d);
+    sync_tick(d);
+    link_flush(d);
+    d->ticked_at = d->now;
+    delivery_check(d);
+}
+
+int64_t kap_delivery_deadline(const struct kap_delivery *d)
+{
+    const int64_t times[] = { link_deadline(d), view_deadline(d), proposals_deadline(d), store_deadline(d),
+                              sync_deadline(d), lead_deadline(d), transfer_deadline(d) };
+    int64_t at = d->unseen ? d->now : d->config.forget_ns > 0 ? d->sources.forget_at : INT64_MAX;
+    for (size_t i = 0; i < KAP_COUNT(times); i++)
+        at = KAP_MIN(at, times[i]);
+    return at;
+}
+
+static int64_t lease_end(const struct kap_delivery *d)
+{
+    int64_t until = INT64_MAX;
+    if (d->view.role == FOLLOWS) /* for deliveries that the leader asks this member for */
+        for (size_t i = 0; i < d->npeers; i++)
+            if (d->peers[i].contact.process == d->view.leader)
+                return d->peers[i].contact.answered_at + KAP_LEASE_NS;
+    if (d->view.role != LEADS || view_wait_ns(d) == INT64_MAX)
+        return 0;
+    for (size_t i = 0; i < d->npeers; i++)
+        if (view_has(d, d->peers[i].contact.process))
+            until = KAP_MIN(until, view_trusts_until(d, &d->peers[i]));
+    return until;
+}
+
+struct kap_delivery_lease kap_delivery_lease(const struct kap_delivery *d)
+{
+    const int64_t careful_ns = view_is_cut_off(d) ? HEARD_AGAIN_NS : 0;
+    const int64_t until_ns = has_rule(d, KAP_DELIVERY_LEASE) ? lease_end(d) : INT64_MAX;
+    return (struct kap_delivery_lease){ until_ns, careful_ns, careful_ns ? d->view.changed_at : 0 };
+}
+
+size_t kap_delivery_view(const struct kap_delivery *d, struct kap_str *ret, size_t max)
+{
+    const size_t n = KAP_MIN(d->view.n, max);
+    for (size_t i = 0; i < n; i++)
+        ret[i] = kap_str(d->view.members[i].id);
+    return n;
+}
+
+struct kap_delivery_stats kap_delivery_stats(const struct kap_delivery *d)
+{
+    struct kap_delivery_stats s = d->stats;
+    s.records = d->sources.by_key.n;
+    s.states = d->pending.chains.n;
+    for (size_t i = 0; i < d->npeers; i++)
+        s.link_bytes += d->peers[i].link.waits;
+    s.at_risk = d->view.n > 1 ? 0 : d->pending.nunstored;
+    s.backlog = d->view.n < 2 ? 0 : d->view.role == LEADS ? s.pending : s.proposals;
+    s.busy = d->pending.under_way + (d->view.leaving && (!d->view.left || link_is_busy(d)));
+    s.leads = d->view.role == LEADS;
+    s.view = d->view.number;
+    return s;
+}
+
+/* ---- life ---- */
+
+struct kap_delivery *kap_delivery_new(const struct kap_delivery_config *config, const struct kap_delivery_io *io)
+{
+    struct kap_delivery *d = KAP_NEW(struct kap_delivery);
+    d->config = *config;
+    d->io = *io;
+    snprintf(d->self, sizeof d->self, "%.*s", KAP_STR_ARG(config->self));
+    d->config.self = kap_str(d->self);
+    d->config.delay_ns = config->delay_ns ? config->delay_ns : 10 * KAP_S;
+    d->config.max_pending = config->max_pending ? config->max_pending : 1000000;
+    kap_random_seed(&d->random, config->seed);
+    d->process = kap_random_u64(&d->random) | 1;
+    delivery_new_replica(d);
+    delivery_enter(d);
+    d->started_at = d->ticked_at = d->now;
+    d->named.d = d;
+    view_init(d);
+    pending_init(d);
+    sources_init(d);
+    d->handlers = kap_map_new();
+    d->routes = kap_map_new();
+    return d;
+}
+
+static void free_all(struct kap_map *m)
+{
+    size_t i = 0;
+    void *value;
+    while (kap_map_next(m, &i, NULL, &value))
+        kap_free(value);
+    kap_map_free(m);
+}
+
+void kap_delivery_free(struct kap_delivery *d)
+{
+    if (!d)
+        return;
+    while (d->proposals.first)
+        proposal_free(d, d->proposals.first);
+    kap_spares_free(&d->proposals.spares);
+    pending_done(d);
+    log_done(d);
+    for (size_t i = 0; i < d->npeers; i++) {
+        join_forget(&d->peers[i]);
+        link_free(&d->peers[i].link);
+    }
+    lead_done(d);
+    sources_done(d);
+    kap_free((void *)d->named.v);
+    free_all(d->handlers);
+    free_all(d->routes);
+    kap_buf_done(&d->blob);
+    kap_buf_done(&d->text);
+    kap_free(d);
+}
+
+void kap_delivery_load_position(struct kap_delivery *d, struct kap_str blob)
+{
+    struct reader r = { .in = blob };
+    const uint64_t last = get_number(&r);
+    struct term terms[TERMS_MAX];
+    const size_t n = get_terms(&r, terms);
+    if (r.bad)
+        return;
+    const bool incomplete = r.in.n > 0 && get_number(&r) > 0; /* Kapacitor 0.1.0 stores neither this nor the time */
+    log_note_stop(d, r.in.n > 0 ? get_signed(&r) : 0);
+    log_restart_at(d, last);
+    log_set_terms(d, terms, n, incomplete);
+    log_note_restart(d);
+    isolation_restarted(d);
+    view_restore(d, n ? terms[n - 1].number : 0);
+}
+
+/* Data that members received while others were down are sent to those again after a restart. If all members were
+ * restarted, only the disk shows that these events are old. Events after the stored position may be lost, and are
+ * accepted again. */
+static void recall_record(struct kap_delivery *d, const struct kap_delivery_event *latest, uint64_t index)
+{
+    if (latest->derived || d->log.nterms == 0 || index == 0 || index > d->log.last)
+        return;
+    struct source *s = source_of(d, latest->source);
+    const struct place at = { latest->time_ns, 1 };
+    s->record = (struct record){ .newest = at,
+                                 .index = (uint32_t)index,
+                                 .latest = record_mark(at),
+                                 .level = (int8_t)latest->level,
+                                 .known = true,
+                                 .in_order = true };
+}
+
+void kap_delivery_load_state(struct kap_delivery *d, const struct kap_delivery_event *latest, uint64_t index,
+                             struct kap_str blob)
+{
+    struct chain *c = chain_of(d, latest->topic, latest->id);
+    recall_record(d, latest, index);
+    log_note_restart(d);
+    d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
+    c->index = d->log.nterms ? KAP_MIN(index, d->log.last + 1) : 0; /* earlier formats have no positions in a log */
+    c->time_ns = latest->time_ns;
+}
+
+void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_event *ev, struct kap_str meta,
+                             const struct kap_str *handlers, size_t nhandlers)
+{
+    struct reader r = { .in = meta };
+    uint64_t index = d->log.last;
+    log_note_restart(d);
+    struct report report = { .at = { ev->time_ns, ev->nth + 1 },
+                             .level = ev->level,
+                             .previous = ev->previous,
+                             .tells_changes = ev->tells_changes };
+    if (meta.n && get_bytes(&r, 1).p[0] == META_VERSION) {
+        index = get_number(&r);
+        report.at.n = (uint32_t)get_number(&r);
+        report.ordinal = r.in.n ? (uint32_t)get_number(&r) : 0;
+    }
+    const char *names[HANDLERS_MAX];
+    const size_t n = KAP_MIN(nhandlers, KAP_COUNT(names));
+    for (size_t i = 0; i < n; i++)
+        names[i] = handler_name(d, handlers[i]);
+    struct pending *e = pending_new(d, ev, &report, index, names, n);
+    if (e)
+        pending_is_stored(d, e);
+}
+
+/* An event may be on the disk without the state that it led to. An alert node would then raise it again. */
+void kap_delivery_loaded(struct kap_delivery *d)
+{
+    for (const struct pending *e = d->pending.oldest; e && d->config.persist_states && d->io.state_from_event;
+         e = e->next) {
+        struct chain *c = e->chain;
+        const bool is_later = c->index ? e->index >= c->index && e->ev.time_ns > c->time_ns : e->index > d->log.last;
+        if (!is_later)
+            continue;
+        d->io.state_from_event(d->io.ctx, &e->ev);
+        chain_changed(d, c, KAP_MIN(e->index, d->log.last + 1), e->ev.time_ns);
+    }
+}

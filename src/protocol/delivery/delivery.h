@@ -1,0 +1,260 @@
+/* Delivery of alert events in a cluster: each event reaches its handlers once, in order, also while members fail. A
+ * sans-I/O state machine.
+ *
+ * Members that reach each other share a view: a numbered list, the longest-running member first. The first one
+ * leads. It alone accepts events, writes them into a log that all members apply, and has them delivered. An event
+ * that a replica of a task raises on another member is a proposal. It is dropped when the log has it; if the log
+ * does not get it in time, it is offered to the leader. A delivery starts when the members have the log up to its
+ * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings
+ * its own events along when it joins the others again.
+ *
+ * Inputs: kap_delivery_submit (from a task of this member), _message, _outcome, _members, _tick. Outputs are calls
+ * of struct kap_delivery_io while an input is handled; they must not call inputs. Messages are sent by _tick, which
+ * is due at once when there are some, so that many events share a message.
+ * Time: mono_ns of the injected clock. Ownership: arguments are copied, except forms; what callbacks get is
+ * borrowed until they return. Threads: one at a time. Failure: a message that cannot be read is counted and
+ * dropped. */
+#ifndef KAP_PROTOCOL_DELIVERY_DELIVERY_H
+#define KAP_PROTOCOL_DELIVERY_DELIVERY_H
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/error.h"
+#include "base/liveness.h"
+
+struct kap_delivery;
+
+enum { KAP_DELIVERY_MEMBERS = 128, KAP_DELIVERY_ID = 64 /* bytes of a member's ID, with its terminating zero */ };
+
+struct kap_delivery_key {
+    uint64_t hi, lo;
+};
+
+/* An event as a replica of a task raises it. */
+struct kap_delivery_event {
+    /* What raised it: a series of data, in one run of an alert node, with one event ID. Its data times increase. */
+    struct kap_delivery_key source;
+    struct kap_str topic, id;
+    int64_t time_ns; /* of the data */
+    int32_t level, previous;
+    /* The level depends on this source alone, and each change of it raises an event. Replicas may see the same
+     * change at different data times. */
+    bool tells_changes;
+    bool derived; /* made of accepted events, not of data: every member makes it, and the leader's is enough */
+    bool again;   /* a repetition, as older events may have arrived after it: for handlers only */
+    void *form;   /* the driver's, which frees it with release(); NULL: there is only the blob */
+    /* Set on followers: the leader has decided whether a silence holds the event back. */
+    bool is_decided, held_back;
+    /* Set when it is accepted: */
+    struct kap_delivery_key key;
+    uint32_t nth;   /* among otherwise equal events */
+    uint64_t index; /* its position in the log: later events have higher ones */
+    struct kap_str blob;
+    /* Set when it is delivered: */
+    int64_t since_ns; /* when it was accepted, by the clock */
+    unsigned failed;  /* attempts of this member */
+};
+
+/* accept() adds the handlers that are to get the event. */
+struct kap_delivery_handlers;
+void kap_delivery_add_handler(struct kap_delivery_handlers *to, struct kap_str handler);
+void kap_delivery_hold_back(struct kap_delivery_handlers *to); /* a silence holds the event back */
+
+enum kap_delivery_verdict {
+    KAP_DELIVERY_SENT,    /* the endpoint accepted it */
+    KAP_DELIVERY_FAILED,  /* an attempt failed; the driver will make another one */
+    KAP_DELIVERY_GAVE_UP, /* it will never succeed */
+};
+
+enum kap_delivery_store_kind {
+    KAP_DELIVERY_STORE_EVENT,    /* key, meta, blob, handlers whose deliveries have not ended */
+    KAP_DELIVERY_STORE_DONE,     /* key, handler: this delivery has ended */
+    KAP_DELIVERY_STORE_DROP,     /* key: all deliveries have ended */
+    KAP_DELIVERY_STORE_STATE,    /* topic, id, index, blob */
+    KAP_DELIVERY_STORE_TOPIC,    /* topic: its states are deleted */
+    KAP_DELIVERY_STORE_POSITION, /* blob; written after all that was stored before */
+};
+struct kap_delivery_store {
+    enum kap_delivery_store_kind kind;
+    struct kap_delivery_key key;
+    struct kap_str meta, blob, handler, topic, id;
+    const struct kap_str *handlers;
+    size_t nhandlers;
+    uint64_t index;
+    bool is_marked; /* DROP: some handlers were stored as DONE */
+};
+
+enum kap_delivery_notice_kind {
+    KAP_DELIVERY_LEADS,   /* this member leads from now on */
+    KAP_DELIVERY_FOLLOWS, /* this member follows `member` */
+    KAP_DELIVERY_LEFT_OUT,
+
+    KAP_DELIVERY_BAD_MESSAGE,
+};
+struct kap_delivery_notice {
+    enum kap_delivery_notice_kind kind;
+    struct kap_str member, topic, id;
+    const char *text;
+};
+
+/* Which events of an ID a handler is still sent whose endpoint did not accept them, when there is a newer one. */
+enum kap_delivery_keeps {
+    KAP_DELIVERY_KEEPS_ALL,
+    KAP_DELIVERY_KEEPS_NEWEST,
+    KAP_DELIVERY_KEEPS_INCIDENT, /* the newest; none, if the alert is over and the endpoint was never sent a problem */
+};
+
+struct kap_delivery_io {
+    void (*send)(void *ctx, struct kap_str member, struct kap_str bytes); /* the message may be lost */
+    /* Appends the binary form of ev->form, including ev->nth. */
+    void (*encode)(void *ctx, const struct kap_delivery_event *ev, struct kap_buf *ret);
+    /* The event is accepted. Called on each member: updates the topic's state and runs internal handlers. Adds the
+     * external handlers; only the leader's list is used. Returns the form: ev->form, or a new one made of ev->blob;
+     * NULL: it cannot be read. */
+    void *(*accept)(void *ctx, const struct kap_delivery_event *ev, struct kap_delivery_handlers *ret);
+    /* a form made of ev->blob; NULL: it cannot be read */
+    void *(*decode)(void *ctx, const struct kap_delivery_event *ev);
+    /* the form of the ID's latest event, or NULL */
+    void *(*latest)(void *ctx, struct kap_str topic, struct kap_str id);
+    /* On followers: the leader has accepted the latest event of an ID for these handlers, once more or after it was held
+     * back. May be NULL. */
+    void (*accepted_again)(void *ctx, const struct kap_delivery_event *ev, const char *const *handlers, size_t n);
+    enum kap_delivery_keeps (*keeps)(void *ctx, struct kap_str topic, struct kap_str handler); /* NULL: all */
+    void (*release)(void *ctx, void *form);
+    /* Makes attempts until one succeeds or the delivery is given up. Each result is passed to
+     * kap_delivery_outcome(). */
+    void (*deliver)(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler);
+    /* Cancels a delivery, unless the event was already sent. */
+    bool (*withdraw)(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler);
+    /* Appends the state of an event ID, for members that lack it and for the disk. False: there is none. */
+    bool (*state_get)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret);
+    void (*state_set)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
+    /* Makes the event in ev->blob the state of its ID, without other effects. May be NULL. */
+    void (*state_from_event)(void *ctx, const struct kap_delivery_event *ev);
+    /* The leader lists what its internal handlers have collected, and a joining member takes each item at the same
+     * position of the log. False: the item is damaged. Both may be NULL. */
+    void (*each_collected)(void *ctx, void (*fn)(void *fn_ctx, struct kap_str item), void *fn_ctx);
+    bool (*take_collected)(void *ctx, struct kap_str item);
+    void (*topic_drop)(void *ctx, struct kap_str topic); /* another member deleted it */
+    void (*store)(void *ctx, const struct kap_delivery_store *op);
+    void (*notice)(void *ctx, const struct kap_delivery_notice *n);
+    void *ctx;
+};
+
+/* Rules of the protocol. Tests disable them one at a time to show that each is needed. */
+enum kap_delivery_rule {
+    KAP_DELIVERY_POSITION,         /* an event that is not later than the latest accepted one is old */
+    KAP_DELIVERY_LEVEL,            /* a change to the level that is already known is old */
+    KAP_DELIVERY_NEW_REPLICA,      /* a replica that was restarted, or took a state, is no longer primary */
+    KAP_DELIVERY_WAIT_FOR_PRIMARY, /* events of other replicas wait for the report of the primary.. */
+    KAP_DELIVERY_STATE_GAP,        /* ..and for events that are part of a transferred state and not accepted yet */
+    KAP_DELIVERY_LATE_DATA,        /* events of a member that was cut off wait for those of the others for a while */
+    KAP_DELIVERY_COMMIT,           /* an event is sent when the members have it.. */
+    KAP_DELIVERY_IN_ORDER,         /* ..and know that the previous one was delivered */
+    KAP_DELIVERY_LEASE,            /* a leader that does not hear the others sends nothing */
+    KAP_DELIVERY_WAIT_FOR_OTHERS,  /* members that were missed may deliver first */
+    KAP_DELIVERY_ONE_VIEW,         /* of two views that hear each other, one ends */
+    KAP_DELIVERY_CLAIM_ANSWERS,    /* a member that claims the lead first gets the others' end of the log */
+    KAP_DELIVERY_ONE_LEADER,       /* a member that hears its leader follows no other one */
+    KAP_DELIVERY_HAND_OVER,        /* a member that leaves waits until the others know all */
+    KAP_DELIVERY_SETTLED,          /* events that a joining member has delivered are not delivered again */
+    KAP_DELIVERY_NEWEST_AGAIN,     /* if both sides delivered events of an ID, the newest is delivered once more */
+    KAP_DELIVERY_LATE_OUTCOME,     /* deliveries that ended after a change of the leader are reported to it */
+    KAP_DELIVERY_OTHER_ROUTE,      /* if the leader does not reach an endpoint, other members try */
+    KAP_DELIVERY_RELAY,            /* a third member forwards messages */
+    KAP_DELIVERY_RESEND,           /* lost messages are sent again */
+    KAP_DELIVERY_RULES
+};
+
+struct kap_delivery_config {
+    struct kap_str self; /* member ID */
+    const struct kap_clock *clock;
+    uint64_t seed;     /* must differ at each start */
+    size_t redundancy; /* members that must have an event before it is sent; 0: all */
+    /* delay-per-member: how long an event that only another replica repeats waits for the primary; 0: 10 s */
+    int64_t delay_ns;
+    int64_t forget_ns;  /* event IDs and series that were OK and without events for this long are forgotten; 0: never */
+    size_t max_pending; /* events; 0: 1,000,000 */
+    bool persist_states; /* [alert] persist-topics */
+    uint32_t without;    /* disabled rules, a bit for each */
+};
+
+struct kap_delivery *kap_delivery_new(const struct kap_delivery_config *config, const struct kap_delivery_io *io);
+void kap_delivery_free(struct kap_delivery *d);
+
+/* At the start, before any input: what the disk has. The position comes first. */
+void kap_delivery_load_position(struct kap_delivery *d, struct kap_str blob);
+/* `latest`: the latest event of the event ID; its form is not taken. */
+void kap_delivery_load_state(struct kap_delivery *d, const struct kap_delivery_event *latest, uint64_t index,
+                             struct kap_str blob);
+/* ev->key as it was stored; meta: "" for events of an earlier format. Takes the form. */
+void kap_delivery_load_event(struct kap_delivery *d, const struct kap_delivery_event *ev, struct kap_str meta,
+                             const struct kap_str *handlers, size_t nhandlers);
+void kap_delivery_loaded(struct kap_delivery *d); /* after all of that */
+
+/* The event and outcomes are processed by the next kap_delivery_tick(), which is due at once, so that one call
+ * processes many. Takes the form, also on failure. KAP_ELIMIT: too many events are pending. */
+enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_delivery_event *ev, struct kap_error *err);
+/* Delivers the latest event of an ID to the handlers that accept() adds. For events that were held back. Does nothing on
+ * a follower. */
+void kap_delivery_send_latest(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
+void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct kap_str bytes);
+/* False: other members lead, and this delivery is no longer wanted. The driver makes no other attempt. */
+bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, struct kap_str handler,
+                          enum kap_delivery_verdict verdict);
+
+/* All listed members, after any change. The list may contain this member. Listed as KAP_LIFE_UNKNOWN, this
+ * member does not have the definitions of handlers yet; it does not lead until it has them, or for five seconds. */
+void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *members, size_t n);
+void kap_delivery_set_redundancy(struct kap_delivery *d, size_t redundancy);
+/* The driver has deleted the state of this ID. */
+void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
+void kap_delivery_drop_topic(struct kap_delivery *d, struct kap_str topic);
+
+/* This member leaves: it starts no deliveries and hands over the lead. It has left when kap_delivery_stats().busy
+ * is 0. */
+void kap_delivery_leave(struct kap_delivery *d);
+void kap_delivery_stay(struct kap_delivery *d);
+/* Our replicas are about to take the states of others: the others need not wait for their reports. */
+void kap_delivery_renewed(struct kap_delivery *d);
+/* A replica of this member has taken a state of `member`. It contains events that may not be accepted yet: later
+ * events of our replicas wait for these. */
+void kap_delivery_took_state(struct kap_delivery *d, struct kap_str member);
+/* This member was removed from its cluster: pending events belong to the others. */
+void kap_delivery_detach(struct kap_delivery *d);
+
+void kap_delivery_tick(struct kap_delivery *d);
+void kap_delivery_save(struct kap_delivery *d);              /* writes everything to the disk; before the end */
+int64_t kap_delivery_deadline(const struct kap_delivery *d); /* mono_ns; INT64_MAX: none */
+
+/* The driver checks this by itself, also right before an event is sent: a process that was suspended does not know
+ * that others have taken over. */
+struct kap_delivery_lease {
+    int64_t until_ns; /* no event is sent after this time */
+    /* others may have delivered the event, and may be heard again soon: its endpoint must have been reachable for
+     * this long.. */
+    int64_t careful_ns;
+    int64_t since_ns; /* ..after this time, when the others were missed */
+};
+struct kap_delivery_lease kap_delivery_lease(const struct kap_delivery *d);
+
+/* IDs of the members of the view, the leader first; borrowed until the next input. */
+size_t kap_delivery_view(const struct kap_delivery *d, struct kap_str *ret, size_t max);
+
+struct kap_delivery_stats {
+    size_t pending, pending_bytes, proposals, records, states;
+    size_t at_risk;    /* on a member that is alone: pending events that are not on the disk */
+    size_t backlog;    /* with other members: the pending events of a leader, the proposals of a follower */
+    size_t link_bytes; /* not acknowledged by other members */
+    size_t busy;       /* deliveries in progress; while leaving: 0 when it has left */
+    bool leads;
+    uint64_t view; /* number of the view */
+    /* events: of this member, from others, accepted, old, offered to the leader */
+    uint64_t submitted, received, counted, old, offered;
+    /* deliveries that succeeded; failed attempts; deliveries given up; delivered by a joining member */
+    uint64_t delivered, failed, gave_up, settled;
+    uint64_t repeated, refused, views, joins, take_overs, hand_overs, bad_messages;
+};
+struct kap_delivery_stats kap_delivery_stats(const struct kap_delivery *d);
+
+#endif

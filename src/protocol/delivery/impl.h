@@ -1,0 +1,694 @@
+/* What the files of src/protocol/delivery share:
+ *   record     which replica's reports of an event are accepted
+ *   proposals  events of this member's replicas that are not accepted yet
+ *   log        the entries that the leader writes and all members apply
+ *   pending    accepted events that are not delivered to all their handlers
+ *   lead       what the leader does: accepts events, starts deliveries
+ *   route      which member reaches the endpoint of a handler
+ *   view       the members that reach each other; leader and followers
+ *   join       how a member joins a view
+ *   sync       sends a joining member the changes that it lacks
+ *   transfer   events that are part of a transferred task state and are not accepted yet
+ *   isolation  members that were cut off, and late data
+ *   link       numbered messages between two processes
+ *   relay      messages by way of a third member
+ *   sources    the records of all series
+ *
+ * Each part of struct kap_delivery and of struct peer is written by the file of its name alone, `contact` by link.c, and
+ * what belongs to no part by delivery.c. scripts/check-layers enforces this. */
+#ifndef KAP_PROTOCOL_DELIVERY_IMPL_H
+#define KAP_PROTOCOL_DELIVERY_IMPL_H
+
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/random.h"
+#include "base/spares.h"
+#include "base/sym.h"
+#include "base/table.h"
+#include "base/timeouts.h"
+#include "protocol/delivery/record.h"
+#include "protocol/delivery/wire.h"
+#include <stdio.h>
+
+#define OFFER_AFTER_NS (50 * KAP_MS)         /* the leader's replica has usually raised the event by then */
+#define STORE_AFTER_NS (5 * KAP_MS)          /* an event that is delivered sooner is not written to the disk.. */
+#define STORE_SHARED_AFTER_NS (200 * KAP_MS) /* ..and this long if another member has it too */
+#define SAVE_EVERY_NS (50 * KAP_MS)          /* states and the position in the log */
+
+enum {
+    TERMS_MAX = 64,
+    LOG_SAMPLES = 64,         /* one a second */
+    FORMS_MAX = 16384,        /* pending events that stay decoded; the others are decoded when they are sent */
+    HANDLERS_MAX = 256,       /* of one event */
+    META_VERSION = 0xd1 - 256 /* earlier versions stored a protobuf message, which never begins with this byte */
+};
+
+/* ---- members ---- */
+
+enum role {
+    OUTSIDE, /* in no view: asks to join one, or begins one */
+    FOLLOWS,
+    CLAIMS, /* the leader is gone: collects from the others what they have of its log */
+    LEADS,
+};
+
+enum { PACKET_BYTES = 64 << 10 };
+
+struct packet {
+    struct packet *next;
+    uint64_t number;
+    size_t n;
+    char bytes[];
+};
+
+/* Messages between two processes. Each arrives once and in order, also when the connection breaks. */
+struct link {
+    struct kap_buf out;            /* parts of the next packet */
+    struct packet *first, **last;  /* not acknowledged */
+    struct packet *unsent;         /* the first one that was not sent; NULL: all were sent */
+    size_t in_flight, waits;       /* bytes: sent and not acknowledged; all that are not acknowledged */
+    uint64_t stream, number;       /* of this process; a new stream drops the packets of the old one */
+    uint64_t in_stream, in_number; /* of the other process: the last packet that was read */
+    int64_t resent_at, sent_at;
+    int64_t packet_sent_at; /* the latest message that had a packet */
+    bool has_gap;           /* a packet from the other process is missing */
+    bool due;               /* a message is to be sent, if only its header */
+};
+
+/* sends a member the changes that it lacks: the leader to a joining member, and a joining member to the leader */
+struct sync {
+    enum { SYNC_NONE, SYNC_EVENTS, SYNC_RECORDS, SYNC_STATES, SYNC_END } step;
+    bool admits;          /* the leader sends, and adds the member to the view at the end */
+    uint64_t since, upto; /* the last log entry that both have; the last one of this member when the sync began */
+    const struct pending *event; /* the next one to send */
+    size_t place, rebuilt;       /* position in a table, and how often the table had been rebuilt then */
+};
+
+struct contact {                 /* what the messages of a member show */
+    int64_t heard_at, direct_at; /* by any path; without a relay */
+    int64_t answered_at;         /* our time in the latest header that it answered */
+    int64_t trip_ns, late_ns;    /* duration of its fastest answer, 0: none yet; and of the latest one */
+    uint64_t clock;              /* of its latest header, to be returned in the answer */
+    uint64_t process, former;    /* 0: never heard */
+    struct status {              /* in the header of its latest message */
+        enum role role;
+        uint64_t number, leader, index, replica;
+        size_t size; /* members of its view that the leader hears */
+        bool leaves, incomplete;
+    } status;
+    bool left_well; /* it left its view before its restart, and has delivered nothing since */
+};
+
+struct peer_relay {
+    unsigned __int128 hears; /* the peers that it hears, one bit each, by their position in peers[] */
+    int64_t stalled_at;      /* when its connection seemed to stall; 0: never */
+};
+
+struct peer_view {
+    int64_t fits_at;               /* the last time that it was heard as a member of our view */
+    int64_t slow_at;               /* since when its answers are slow; 0: they are not */
+    uint64_t claimed;              /* the number of the view for which it was asked for its end of the log */
+    uint64_t claim, claim_last;    /* the claim that it answered, and its last log entry then */
+    uint64_t claims, claims_after; /* the view that it claims, until it is answered, and its last log entry */
+};
+
+struct peer_join {     /* on the leader, while the member joins */
+    uint64_t round;    /* number of its latest request */
+    uint64_t since;    /* the last log entry that we have in common.. */
+    uint64_t agreed;   /* ..and the entry up to which its log was the same as ours; its disk may lack some of these */
+    uint64_t admitted; /* the log entry that added it to the view, until it has that; 0: it has */
+    uint64_t overlaps; /* deliveries that ended here after this entry arrived after all of its deliveries */
+    bool kept_running; /* it was not restarted: an event that is not pending there was delivered */
+    bool stored_all;   /* it was restarted, and its disk had all undelivered events up to its last log entry */
+    bool incomplete;   /* an event that is not pending there may not have been delivered: see struct log */
+    bool has_unknown_events;       /* some events were accepted and delivered there, and not here */
+    struct kap_map *progress;      /* of each source there */
+    struct kap_map *pending_there; /* keys of events that are pending there too */
+};
+
+struct peer_transfer { /* of task states */
+    /* taken from it: the number of the latest transfer, and of the latest one whose events are all accepted */
+    uint64_t taken, confirmed;
+    int64_t taken_at;
+    /* taken by it: the number of its latest transfer until it is answered, and our latest proposal at that time */
+    uint64_t asked, upto;
+};
+
+struct peer { /* another member */
+    /* as the membership reports it */
+    char id[KAP_DELIVERY_ID];
+    bool listed;
+    int64_t listed_at;
+    struct kap_failure_report failure;
+
+    struct link link;
+    struct contact contact;
+    struct peer_relay relay;
+    struct peer_view view;
+    struct peer_join join;
+    struct sync sync;
+    struct peer_transfer transfer;
+};
+
+struct view_member { /* of the view */
+    char id[KAP_DELIVERY_ID];
+    uint64_t process;
+};
+
+struct term { /* the time of one view, in the log: it begins with the entry `from` */
+    uint64_t number, leader, from;
+};
+
+/* ---- events ---- */
+
+struct proposal {                   /* an event that a replica of this member raised, and that is not accepted yet */
+    struct proposal *next;          /* of its source */
+    struct proposal *last;          /* of the source, in its first proposal */
+    struct proposal *older, *newer; /* of all sources */
+    struct source *source;
+    struct kap_delivery_event ev; /* topic and ID belong to the form */
+    struct report report;
+    int64_t since;
+    uint64_t number; /* increasing */
+    uint64_t serial; /* of its offer to the leader; 0: not offered */
+    bool is_before;  /* a later event of this replica was accepted */
+    uint32_t waits;  /* in the first proposal: the latest pass in which one of its source had to wait */
+};
+
+struct source { /* a series in one run of an alert node; there may be hundreds of thousands */
+    struct kap_delivery_key key;
+    struct proposal *first;
+    struct pace own;
+    struct record record;
+};
+
+struct target {          /* an event that is to be delivered to one handler */
+    struct target *next; /* for the same event ID and handler */
+    struct pending *pending;
+    const char *handler; /* interned */
+    int64_t since;       /* when the delivery was due: members of another view may deliver first */
+    uint64_t by;         /* UNDER_WAY: the process that was asked to deliver it, or that asked this one; 0: neither */
+    uint32_t failed;     /* attempts of this member */
+    bool replaces;       /* earlier events, which the endpoint did not accept */
+    bool knows_problem;  /* then: the endpoint had accepted a problem before them */
+    bool ended;          /* the delivery that the leader asked for has ended; the log does not have that yet */
+    bool settled;        /* UNDER_WAY, and delivered by another member: there is no other attempt */
+    bool left_before;    /* UNDER_WAY, and sent before the present view began */
+    enum { WAITS, UNDER_WAY, DONE } state;
+};
+
+struct queue { /* the targets of an event ID with one handler, in the order of their events */
+    const char *handler;
+    struct target *first, **last;
+};
+
+struct queues {
+    uint32_t npending; /* events */
+    uint32_t n;
+    struct queue v[];
+};
+
+struct chain {             /* the events of one event ID; there may be hundreds of thousands */
+    struct queues *queues; /* NULL: none is pending */
+    int64_t time_ns;
+    uint64_t index : 48;       /* of the log entry that changed its state */
+    bool dirty : 1;            /* its state is to be stored */
+    bool delivered_before : 1; /* the latest delivery was sent before the view in which it ended */
+    bool both_delivered : 1;   /* this member and a joining one delivered events independently */
+    bool held_back : 1;        /* a silence held its latest event back, so no handler was sent it */
+    uint64_t delivered : 48;   /* the log entry at which the latest delivery ended.. */
+    uint32_t delivered_key;    /* ..and the event that it delivered */
+    uint32_t topic;            /* ID of a symbol */
+    uint32_t id_n;
+    char id[];
+};
+
+static inline struct kap_str chain_topic(const struct chain *c)
+{
+    return kap_sym_str(kap_sym_at(c->topic));
+}
+
+static inline struct kap_str chain_id(const struct chain *c)
+{
+    return kap_strn(c->id, c->id_n);
+}
+
+struct pending {                  /* an accepted event that is not delivered to all its handlers */
+    struct kap_delivery_event ev; /* topic and ID belong to the chain */
+    struct chain *chain;
+    struct pending *prev, *next; /* in the order of the log */
+    uint64_t index;
+    struct report report;
+    int64_t since;
+    size_t ntargets, left;
+    bool stored;
+    struct target targets[]; /* followed by the binary form of the event */
+};
+
+struct kap_delivery_handlers {
+    struct kap_delivery *d;
+    const char **v;
+    size_t n, cap;
+    bool held_back;
+};
+
+struct log_block { /* consecutive entries of the log */
+    struct log_block *next;
+    uint64_t last; /* the index of its last entry */
+    struct kap_buf entries;
+};
+
+struct due { /* the deliveries of a chain may start when all members have the log up to `index` */
+    uint64_t index;
+    struct chain *chain;
+    int64_t since;
+};
+
+struct due_queue {
+    struct due *v;
+    size_t at, n, cap;
+};
+
+struct dropped_topic {
+    char *name;
+    uint64_t index;
+};
+
+/* ---- the state of a member ---- */
+
+struct view {
+    enum role role;
+    struct view_member members[KAP_DELIVERY_MEMBERS];
+    size_t n;
+    uint64_t number, leader; /* outside: the number of the latest view */
+    uint64_t leads_from;     /* the view with which this member began to lead */
+    uint64_t follows;   /* the leader whose view was received. A member that only claims the lead accepts no offers */
+    int64_t changed_at; /* the view, or which other members are heard */
+    int64_t rival_at;   /* since when a member of another view is heard; 0: none is heard */
+    int64_t better_at;  /* since when there is a stronger view; 0: there is none */
+    bool leaving, left;
+    int64_t leaving_at;
+};
+
+struct log {
+    struct log_block *oldest, *newest; /* the blocks with entries that not all members have */
+    struct kap_buf entry;              /* the one that is being written */
+    uint64_t last;
+    struct term terms[TERMS_MAX];
+    size_t nterms;
+    bool restarted; /* this member was in no view since its start: all that it knows is from the disk */
+    /* Some events may be missing here: joining was interrupted, or others continued when this member stopped. */
+    bool incomplete;
+    uint64_t lacks_from; /* the first entry whose event was dropped when this member left; 0: none was */
+    int64_t stopped_ns;  /* restarted: when its position was stored last, by the wall clock; 0: not known */
+    struct log_sample {  /* a ring: the last entry at some times */
+        int64_t at;
+        uint64_t last;
+    } samples[LOG_SAMPLES];
+    size_t nsamples;
+    struct dropped_topic *dropped;
+    size_t ndropped, dropped_cap;
+};
+
+struct lead {
+    uint64_t stable, committed; /* all members have the log up to here; as many as an event needs before it is sent */
+    struct due_queue due, next; /* deliveries of new events; and those that follow a delivery that has ended */
+    struct due_queue backlog;   /* events of the former leader: new events do not wait for all of them */
+    struct late { /* deliveries that ended after this member had stopped leading, and that no leader knows of yet */
+        struct kap_delivery_key key;
+        const char *handler;
+    } * late;
+    size_t nlate, late_cap;
+    const char *const *only; /* handlers that the event being accepted may be delivered to; NULL: all */
+    size_t nonly;
+};
+
+struct join {       /* of this member */
+    uint64_t asked; /* the process that was asked to let it join */
+    uint64_t round; /* number of these requests */
+    int64_t asked_at;
+    bool is_welcomed;             /* that leader is sending what it has */
+    struct term terms[TERMS_MAX]; /* of its log, which are ours when all of it has arrived */
+    size_t nterms;
+};
+
+struct isolation {
+    int64_t heard_at;          /* the latest message of another member */
+    int64_t fed_at, fed_since; /* the latest event of our replicas, and since when they have come without a gap */
+    int64_t sent_at;           /* the first successful delivery while no other member was heard */
+    int64_t catches_up_until, late_until;
+};
+
+struct proposals {
+    struct proposal *first, *last;
+    uint64_t number; /* of the latest one */
+    uint64_t serial; /* of the latest offer */
+    uint32_t pass;   /* through all of them */
+    int64_t due_at;  /* of the next pass */
+    struct kap_spares spares;
+};
+
+struct pending_events {
+    struct kap_table by_key, chains;
+    struct pending *oldest, *newest, *unstored;
+    size_t nunstored;
+    size_t nforms;    /* events that are decoded */
+    size_t under_way; /* deliveries that the driver or another member has */
+    struct kap_spares spares;
+    struct chain **dirty; /* chains whose states are to be stored */
+    size_t ndirty, dirty_cap;
+    int64_t save_at;
+};
+
+struct sources {
+    struct kap_table by_key;
+    int64_t forget_at;  /* when sources without events are looked for next */
+    uint8_t forgets;    /* how often that was done */
+    uint64_t *replicas; /* replicas that are primary for sources, by their number in struct record */
+    uint16_t nreplicas;
+};
+
+struct kap_delivery {
+    struct kap_delivery_config config;
+    struct kap_delivery_io io;
+    char self[KAP_DELIVERY_ID];
+    /* `replica` identifies this member's replicas of tasks. It is replaced when the member was left out of a view */
+    uint64_t process, replica;
+    int64_t now, ticked_at, started_at;
+    bool defined; /* the definitions of handlers are known */
+    bool unseen;  /* there were inputs since the last tick */
+    struct peer peers[KAP_DELIVERY_MEMBERS];
+    size_t npeers, nlisted;
+    struct kap_map *handlers, *routes;
+    const char *latest_handler; /* the latest one that was looked up: the next one is often the same */
+
+    struct view view;
+    struct log log;
+    struct lead lead;
+    struct join join;
+    struct isolation isolation;
+    struct proposals proposals;
+    struct pending_events pending;
+    struct sources sources;
+
+    /* for all files */
+    struct kap_delivery_stats stats;
+    struct kap_random random;
+    struct kap_delivery_handlers named;
+    struct kap_buf blob, text;
+};
+
+static inline bool has_rule(const struct kap_delivery *d, enum kap_delivery_rule rule)
+{
+    return !(d->config.without >> rule & 1);
+}
+
+enum message { MESSAGE_DIRECT = 1, MESSAGE_RELAYED };
+
+/* The parts of a message. */
+enum part {
+    PART_LOG_ENTRY = 1, /* from the leader */
+    PART_OFFER,         /* an event, to the leader */
+    PART_OLD,           /* the answer: the event is not accepted, it is old */
+    PART_CLAIM,
+    PART_TAIL, /* the answer: the last log entry of this member */
+    PART_JOIN,
+    PART_SEND_CHANGES, /* the answer to PART_JOIN: asks for the changes since this log entry */
+    PART_PENDING,      /* keys of events up to that entry that are still pending at the joining member */
+    PART_EVENT,        /* a pending event that the other member may lack */
+    PART_RECORD,
+    PART_STATE,
+    PART_CHANGES_SENT,
+    PART_WELCOME,   /* the leader begins to send what it has */
+    PART_TOPIC,     /* the topic was deleted */
+    PART_DELIVERED, /* a delivery has ended, from a member that does not lead */
+    PART_DROP,      /* a topic was deleted here, to the leader */
+    PART_TRY,       /* the leader asks this member to deliver an event */
+    PART_FAILED,    /* the answer when the delivery failed */
+    /* a task state was taken from this member: asks for a confirmation when all events in it are accepted */
+    PART_STATE_TAKEN,
+    PART_STATE_CONFIRMED, /* the confirmation */
+    PART_COLLECTED,       /* an event that an internal handler of the leader has collected; 0.1.0 ignores it */
+};
+
+enum log_kind { LOG_EVENT = 1, LOG_DELIVERED, LOG_VIEW, LOG_TOPIC, LOG_STATE, LOG_RECORD };
+
+/* delivery.c */
+void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
+                     const char *text);
+void delivery_new_replica(struct kap_delivery *d);
+void delivery_enter(struct kap_delivery *d); /* each input begins here */
+const char *handler_name(struct kap_delivery *d, struct kap_str name);
+
+/* sources.c */
+void sources_init(struct kap_delivery *d);
+void sources_done(struct kap_delivery *d);
+struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key);
+void sources_forget(struct kap_delivery *d);
+/* The number of a replica that is primary for a source. 0 when there are no more numbers: then no replica is
+ * primary. */
+uint16_t replica_number(struct kap_delivery *d, uint64_t replica);
+static inline uint64_t primary_of(const struct kap_delivery *d, const struct source *s)
+{
+    return d->sources.replicas[s->record.primary];
+}
+
+/* invariants.c */
+void delivery_check(const struct kap_delivery *d);
+
+/* link.c */
+struct peer *peer_named(struct kap_delivery *d, struct kap_str id);     /* NULL: there is none */
+struct peer *peer_of_process(struct kap_delivery *d, uint64_t process); /* NULL: there is none */
+void link_part(struct peer *p, enum part part, struct kap_str bytes);
+void link_reset(struct link *l); /* drops all packets */
+void link_free(struct link *l);
+void link_greet(struct peer *p); /* a message is sent at the next tick */
+void link_flush(struct kap_delivery *d);
+void link_tick(struct kap_delivery *d);
+bool link_has_room(const struct peer *p);
+bool link_is_busy(const struct kap_delivery *d); /* a running member has not acknowledged all messages */
+int64_t link_deadline(const struct kap_delivery *d);
+void delivery_receive(struct kap_delivery *d, struct peer *p, struct kap_str bytes, bool direct);
+void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, struct kap_str bytes);
+
+/* relay.c: messages between two members that do not reach each other, or not in time, go through a third one */
+/* `was_sent`: the message was sent directly, and there was no answer in time. */
+void relay_send(struct kap_delivery *d, struct peer *to, struct kap_str bytes, bool was_sent);
+void relay_put_hears(const struct kap_delivery *d, struct kap_buf *b);
+void relay_get_hears(struct kap_delivery *d, struct peer *p, struct reader *r);
+void relay_receive(struct kap_delivery *d, struct kap_str bytes);
+void relay_note_stall(struct kap_delivery *d, struct peer *p);
+
+/* view.c */
+bool view_has(const struct kap_delivery *d, uint64_t process);
+/* the leader, if it accepts offers and outcomes now; NULL: it does not */
+struct peer *view_leader(struct kap_delivery *d);
+bool view_has_replica(const struct kap_delivery *d, uint64_t replica); /* the replica is on a member of the view */
+bool view_lags(const struct kap_delivery *d, const struct peer *p);    /* the others do not wait for its answers */
+/* it does not take the lead before this time without asking us */
+int64_t view_trusts_until(const struct kap_delivery *d, const struct peer *p);
+/* it may be running, and may have delivered events */
+bool view_misses(const struct kap_delivery *d, const struct peer *p);
+bool view_is_cut_off(const struct kap_delivery *d); /* most others are missed: this member may be cut off */
+void view_look_for_rivals(struct kap_delivery *d);
+/* this member leaves, and the others know what it knows, or its view does */
+bool view_may_go(const struct kap_delivery *d);
+/* How long an event waits before its delivery starts, in case a member of another view delivers it. INT64_MAX: such
+ * a member is heard. */
+int64_t view_wait_ns(const struct kap_delivery *d);
+size_t view_size(const struct kap_delivery *d); /* the number of members that hear each other */
+void view_tick(struct kap_delivery *d);
+int64_t view_deadline(const struct kap_delivery *d);
+void view_leave(struct kap_delivery *d, const char *why);
+void view_append(struct kap_delivery *d, const struct view_member *members, size_t n); /* as the leader */
+void view_set(struct kap_delivery *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index);
+void view_on_claim(struct kap_delivery *d, struct peer *from, struct reader *r);
+void view_on_tail(struct kap_delivery *d, struct peer *from, struct reader *r);
+void view_init(struct kap_delivery *d);
+void view_restore(struct kap_delivery *d, uint64_t number); /* of the latest view before the start */
+void view_begin_leaving(struct kap_delivery *d);
+void view_stay(struct kap_delivery *d);
+void view_confirm(struct kap_delivery *d, struct peer *p); /* it is a member of this view, as of now */
+void view_forget(struct peer *p);                          /* it was restarted */
+
+/* log.c */
+void log_done(struct kap_delivery *d);
+void log_skip(struct kap_delivery *d);                      /* an entry that no other member reads */
+void log_restart_at(struct kap_delivery *d, uint64_t last); /* an empty log after this entry, without terms */
+void log_set_terms(struct kap_delivery *d, const struct term *terms, size_t n, bool incomplete);
+void log_set_incomplete(struct kap_delivery *d, bool incomplete);
+void log_begin_term(struct kap_delivery *d, struct term term);
+void log_note_restart(struct kap_delivery *d);
+void log_note_stop(struct kap_delivery *d, int64_t wall_ns);
+void log_tick(struct kap_delivery *d);
+/* Entries after this one were written after that time. UINT64_MAX: that is known of none. */
+uint64_t log_last_at(const struct kap_delivery *d, int64_t at);
+void log_drop_pending(struct kap_delivery *d); /* the other members have these events, and deliver them */
+void terms_add(struct term *terms, size_t *n, struct term term);
+void put_terms(const struct kap_delivery *d, struct kap_buf *b);
+size_t get_terms(struct reader *r, struct term *ret);
+/* as the leader: writes and sends the entry, does not apply it */
+void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body);
+/* The same in two steps: the caller adds the body to the buffer. NULL: no member reads the log; the entry is complete. */
+struct kap_buf *log_begin_entry(struct kap_delivery *d, enum log_kind kind);
+void log_end_entry(struct kap_delivery *d);
+void log_send_after(struct kap_delivery *d, struct peer *to, enum part part, uint64_t index);
+void log_on_entry(struct kap_delivery *d, const struct peer *from, struct kap_str log_entry);
+void log_trim(struct kap_delivery *d, uint64_t upto);
+size_t get_handlers(struct kap_delivery *d, struct reader *r, const char **ret); /* room for HANDLERS_MAX */
+void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const struct report *report);
+void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *report);
+void topic_forget(struct kap_delivery *d, struct kap_str topic, uint64_t index, bool is_ours);
+
+/* pending.c */
+void pending_init(struct kap_delivery *d);
+void pending_done(struct kap_delivery *d);
+bool pending_decode(struct kap_delivery *d, struct pending *e);           /* false: it cannot be read */
+void target_start(struct kap_delivery *d, struct target *t, uint64_t by); /* `by`: see struct target */
+void target_stop(struct kap_delivery *d, struct target *t);               /* it waits again */
+struct pending *pending_new(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
+                            uint64_t index, const char *const *handlers, size_t nhandlers);
+/* The same for an event that is certainly new, in its chain. */
+struct pending *pending_add(struct kap_delivery *d, struct chain *c, const struct kap_delivery_event *ev,
+                            const struct report *report, uint64_t index, const char *const *handlers, size_t nhandlers);
+void pending_delivered(struct kap_delivery *d, struct pending *e, const char *handler, uint64_t index);
+void pending_free(struct kap_delivery *d, struct pending *e);
+void pending_is_stored(struct kap_delivery *d, struct pending *e);
+struct target *target_find(const struct kap_delivery *d, struct kap_delivery_key key, const char *handler);
+struct pending *pending_find(const struct kap_delivery *d, struct kap_delivery_key key);
+void pending_drop(struct kap_delivery *d, struct pending *e); /* also from the disk */
+/* NULL: there is none */
+struct chain *chain_find(const struct kap_delivery *d, struct kap_str topic, struct kap_str id);
+struct chain *chain_of(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
+void chain_free(struct kap_delivery *d, struct chain *c);
+void chains_fit(struct kap_delivery *d); /* returns the memory of freed ones */
+void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int64_t time_ns);
+void store_through(struct kap_delivery *d, const struct pending *e); /* this event and earlier ones, now */
+void store_position(struct kap_delivery *d);
+void store_soon(struct kap_delivery *d); /* states and position, at the next tick */
+void store_tick(struct kap_delivery *d);
+int64_t store_deadline(const struct kap_delivery *d);
+
+/* lead.c */
+void lead_done(struct kap_delivery *d);
+/* An event of a joining member, which is delivered to these handlers at most. */
+void lead_accept_for(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev,
+                     const struct report *report, const char *const *handlers, size_t n);
+void lead_accept(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev, const struct report *report,
+                 uint64_t replica, uint64_t from, uint64_t serial);
+/* Sets report.corrects, before the event is judged. */
+bool lead_corrects(const struct kap_delivery *d, const struct source *s, const struct report *report);
+struct kap_delivery_key event_key(const struct kap_delivery_event *ev);
+void lead_begin(struct kap_delivery *d);
+void lead_pause(struct kap_delivery *d); /* withdraws deliveries that were not sent yet */
+void lead_split(
+    struct kap_delivery
+        *d); /* continues without members that may be running, and may deliver the events that are sent from now on */
+void lead_end(struct kap_delivery *d);
+void lead_commit(struct kap_delivery *d);       /* starts deliveries of events that enough members have */
+bool lead_is_due(const struct kap_delivery *d); /* some chains are to be looked at */
+int64_t lead_deadline(const struct kap_delivery *d);
+void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r);
+void lead_on_delivered(struct kap_delivery *d, const struct peer *from, struct reader *r);
+void lead_on_drop(struct kap_delivery *d, struct kap_str topic);
+bool lead_outcome(struct kap_delivery *d, struct kap_delivery_key key, const char *handler,
+                  enum kap_delivery_verdict verdict);
+/* False: the event cannot be decoded. It stays for a later version that can. */
+bool lead_deliver(struct kap_delivery *d, struct target *t);
+bool lead_withdraw(struct kap_delivery *d, struct target *t);  /* false: it was sent already, or not started */
+void lead_take_back(struct kap_delivery *d, struct target *t); /* the delivery, from the member that was asked for it */
+void lead_repeat(struct kap_delivery *d, struct chain *c);     /* delivers its latest event again */
+void lead_send_latest(struct kap_delivery *d, struct chain *c); /* the same, also behind pending events */
+/* The event was delivered elsewhere, except to the handlers in `but`. */
+void lead_settled(struct kap_delivery *d, struct pending *e, const char *const *but, size_t n);
+void lead_report_late(struct kap_delivery *d); /* to a new leader: deliveries that ended here */
+void lead_keep_late(struct kap_delivery *d);   /* for lead_report_late(), before pending events are dropped */
+void lead_drop_topic(struct kap_delivery *d, struct kap_str topic);
+
+/* route.c */
+/* asks the member that reaches the endpoint; false: this member does */
+bool route_elsewhere(struct kap_delivery *d, struct target *t);
+void route_failed(struct kap_delivery *d, struct target *t); /* of this member, which leads */
+void route_worked(struct kap_delivery *d, const struct target *t);
+void route_succeeded(struct kap_delivery *d, const struct peer *from, const struct target *t);
+void route_give_back(struct kap_delivery *d, struct target *t);
+void route_on_try(struct kap_delivery *d, struct peer *from, struct reader *r);
+void route_on_failed(struct kap_delivery *d, const struct peer *from, struct reader *r);
+void route_members_changed(struct kap_delivery *d);
+void route_member_joined(struct kap_delivery *d, const struct peer *p);
+
+/* proposals.c */
+void proposal_new(struct kap_delivery *d, struct source *s, const struct kap_delivery_event *ev,
+                  const struct report *report);
+void proposals_settle(struct kap_delivery *d, struct source *s); /* after a change of its record */
+void proposals_accept_earlier(struct kap_delivery *d, struct source *s, const struct report *report);
+void proposals_again(struct kap_delivery *d); /* after a change of the leader */
+void proposals_tick(struct kap_delivery *d);
+void proposals_hurry(struct kap_delivery *d); /* the next tick looks at all of them */
+int64_t proposals_deadline(const struct kap_delivery *d);
+void proposals_answered(struct kap_delivery *d, const struct source *s, uint64_t serial);
+void proposal_free(struct kap_delivery *d, struct proposal *p);
+/* The event was accepted: removes its proposal, if there is one, and returns its form. */
+bool proposals_take(struct kap_delivery *d, struct source *s, const struct report *report, void **form);
+/* After a change of the record: has this member's replica raised the latest accepted event? */
+void proposals_compare(struct source *s);
+
+/* sync.c */
+void sync_begin(struct kap_delivery *d, struct peer *to, uint64_t since); /* the changes since that log entry */
+void sync_tick(struct kap_delivery *d);
+void sync_cancel(struct peer *p);
+int64_t sync_deadline(const struct kap_delivery *d);
+uint64_t sync_apart_from(const struct kap_delivery *d, uint64_t since);
+bool sync_is_under_way(const struct kap_delivery *d); /* a sync is running: nothing may be forgotten meanwhile */
+bool sync_takes_log(const struct peer *p);            /* it gets new log entries, as the members of the view do */
+uint64_t sync_needs_after(const struct kap_delivery *d, uint64_t index); /* log entries after this one are needed */
+void sync_skip(struct kap_delivery *d, const struct pending *e);         /* the event is about to be removed */
+
+/* transfer.c */
+bool transfer_is_ahead(const struct kap_delivery *d); /* our replicas took a state whose events are not all accepted */
+void transfer_on_taken(struct kap_delivery *d, struct peer *from, struct reader *r);
+void transfer_on_confirmed(struct kap_delivery *d, struct peer *from, struct reader *r);
+void transfer_tick(struct kap_delivery *d);
+void transfer_forget(struct peer *p); /* it was restarted */
+int64_t transfer_deadline(const struct kap_delivery *d);
+
+/* isolation.c */
+void isolation_note_event(struct kap_delivery *d); /* of our replicas */
+void isolation_note_sent(struct kap_delivery *d);  /* an endpoint accepted a delivery of this member */
+/* After a message of another member. `restarted`: the sender, if it is a new process, whose silence was a restart;
+ * else NULL. */
+void isolation_heard(struct kap_delivery *d, const struct peer *restarted);
+void isolation_restarted(struct kap_delivery *d);
+void isolation_view_changed(struct kap_delivery *d);
+bool isolation_has_late_data(const struct kap_delivery *d); /* it is possible */
+bool isolation_is_unsure(const struct kap_delivery *d);     /* our events wait for those of other replicas */
+
+/* join.c */
+/* False: we are still joining, and this view does not contain us. */
+bool join_may_follow(struct kap_delivery *d, uint64_t number, const struct view_member *members, size_t n,
+                     uint64_t index);
+void join_admit(struct kap_delivery *d, struct peer *to); /* it has received all changes */
+void join_ask(struct kap_delivery *d, struct peer *leader);
+void join_cancel(struct kap_delivery *d);
+void join_note_progress(struct kap_delivery *d);      /* the request need not be repeated yet */
+void join_note_index(struct peer *p, uint64_t index); /* the last log entry that it has */
+void join_on_request(struct kap_delivery *d, struct peer *from, struct reader *r);
+void join_on_send_changes(struct kap_delivery *d, struct peer *from, struct reader *r);
+void put_record(const struct kap_delivery *d, struct kap_buf *b, const struct source *s);
+struct source *get_record(struct kap_delivery *d, struct reader *r, struct record *ret); /* NULL: it cannot be read */
+bool join_is_receiving(const struct kap_delivery *d); /* changes of a joining member */
+void join_forget(struct peer *p);                     /* the state of its join */
+void join_on_item(struct kap_delivery *d, struct peer *from, enum part part, struct reader *r);
+
+static inline enum kap_liveness liveness(const struct kap_delivery *d, const struct peer *p)
+{
+    return kap_liveness_of(&p->failure, p->contact.heard_at, d->now);
+}
+
+static inline struct kap_str key_text(const struct kap_delivery_key *key)
+{
+    return kap_strn((const char *)key, sizeof *key);
+}
+
+#endif

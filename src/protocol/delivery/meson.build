@@ -1,0 +1,18 @@
+sources += files(
+    'delivery.c',
+    'invariants.c',
+    'isolation.c',
+    'join.c',
+    'lead.c',
+    'link.c',
+    'log.c',
+    'pending.c',
+    'proposals.c',
+    'record.c',
+    'relay.c',
+    'route.c',
+    'sources.c',
+    'sync.c',
+    'transfer.c',
+    'view.c',
+)

@@ -1,0 +1,68 @@
+/* The sources of events, each with its record (record.h) and its proposals. */
+#include "protocol/delivery/impl.h"
+
+#include "base/small.h"
+
+uint16_t replica_number(struct kap_delivery *d, uint64_t replica)
+{
+    for (uint16_t i = d->sources.nreplicas; i-- > 0;)
+        if (d->sources.replicas[i] == replica)
+            return i;
+    if (d->sources.nreplicas == UINT16_MAX)
+        return 0;
+    if ((d->sources.nreplicas & (d->sources.nreplicas - 1)) == 0)
+        d->sources.replicas = kap_realloc(d->sources.replicas,
+                                          2 * (d->sources.nreplicas + 1) * sizeof *d->sources.replicas);
+    d->sources.replicas[d->sources.nreplicas] = replica;
+    return d->sources.nreplicas++;
+}
+
+struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key)
+{
+    struct source *s;
+    size_t at = 0;
+    while ((s = kap_table_match(&d->sources.by_key, key.lo, &at)) && memcmp(&s->key, &key, sizeof key) != 0)
+        continue;
+    if (!s) {
+        s = kap_small_calloc(sizeof *s);
+        s->key = key;
+        kap_table_add(&d->sources.by_key, key.lo, s);
+    }
+    s->record.used = d->sources.forgets;
+    return s;
+}
+
+enum { FORGETS = 16 }; /* checks, within the time after which a source is forgotten */
+
+/* Sources without events, such as removed hosts. Those whose last level is not OK stay. */
+void sources_forget(struct kap_delivery *d)
+{
+    if (d->now < d->sources.forget_at || d->config.forget_ns <= 0 || sync_is_under_way(d))
+        return;
+    d->sources.forget_at = d->now + d->config.forget_ns / FORGETS;
+    d->sources.forgets++;
+    size_t i = 0;
+    for (struct source *s; (s = kap_table_next(&d->sources.by_key, &i));) {
+        if (s->first || s->record.level != 0 || (uint8_t)(d->sources.forgets - s->record.used) <= FORGETS)
+            continue;
+        kap_table_remove(&d->sources.by_key, s->key.lo, s);
+        kap_small_free(s);
+    }
+    kap_table_fit(&d->sources.by_key);
+    chains_fit(d);
+}
+
+void sources_init(struct kap_delivery *d)
+{
+    replica_number(d, 0);
+    d->sources.forget_at = d->now + d->config.forget_ns / FORGETS;
+}
+
+void sources_done(struct kap_delivery *d)
+{
+    struct source *s;
+    for (size_t i = 0; (s = kap_table_next(&d->sources.by_key, &i));)
+        kap_small_free(s);
+    kap_table_done(&d->sources.by_key);
+    kap_free(d->sources.replicas);
+}

@@ -1,0 +1,601 @@
+/* Leader and followers. The number of a view increases with each change. Its first member leads. When that one is
+ * gone, the next member claims the lead and asks the others for their end of the log. When members of two views
+ * hear each other, those of the weaker view leave it and join the other. */
+#include "protocol/delivery/impl.h"
+
+#define SURE_NS (300 * KAP_MS)     /* the other view must be stronger for this long */
+#define FINISHED_NS (900 * KAP_MS) /* or this long while deliveries are in progress: the other view would repeat them */
+#define SUCCESSOR_NS (8 * KAP_S)   /* how long a leaving member waits for one that is joining */
+#define RIVAL_NS (5 * KAP_S)       /* after this time two views that hear each other continue side by side */
+#define LAGS_AFTER_NS (2 * KAP_S)  /* of slow answers */
+#define ANSWER_NS (3 * KAP_S)      /* without an answer another leader is asked */
+#define GREETING_NS (800 * KAP_MS) /* in which members that were just added are heard */
+#define OTHERS_NS (200 * KAP_MS)   /* for the larger part of a cluster: the others are probably down */
+
+bool view_has(const struct kap_delivery *d, uint64_t process)
+{
+    for (size_t i = 0; i < d->view.n; i++)
+        if (d->view.members[i].process == process)
+            return true;
+    return false;
+}
+
+bool view_has_replica(const struct kap_delivery *d, uint64_t replica)
+{
+    if (replica == d->replica)
+        return true;
+    for (size_t i = 0; i < d->npeers && replica; i++)
+        if (d->peers[i].contact.status.replica == replica)
+            return view_has(d, d->peers[i].contact.process);
+    return false;
+}
+
+struct peer *view_leader(struct kap_delivery *d)
+{
+    return d->view.role == FOLLOWS && d->view.follows == d->view.leader ? peer_of_process(d, d->view.leader) : NULL;
+}
+
+/* ---- changes ---- */
+
+static void notify_role(struct kap_delivery *d)
+{
+    if (d->view.role == LEADS)
+        delivery_notice(d, KAP_DELIVERY_LEADS, d->config.self, "");
+    else if (d->view.role == FOLLOWS)
+        delivery_notice(d, KAP_DELIVERY_FOLLOWS, kap_str(d->view.members[0].id), "");
+}
+
+void view_set(struct kap_delivery *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index)
+{
+    const uint64_t leader_before = d->view.follows;
+    const bool led = d->view.role == LEADS;
+    memmove(d->view.members, members, n * sizeof *members);
+    d->view.n = n;
+    d->view.number = number;
+    d->view.leader = d->view.follows = n ? members[0].process : 0;
+    d->view.changed_at = d->now;
+    d->view.better_at = 0;
+    isolation_view_changed(d);
+    d->stats.views++;
+    store_soon(d); /* the disk must show after a restart that this member was in this view */
+    log_begin_term(d, (struct term){ number, d->view.leader, index });
+    if (!view_has(d, d->process)) {
+        d->view.left = d->view.leaving;
+        /* the others have them and deliver them; after a start they would be delivered again */
+        if (d->view.left) {
+            log_drop_pending(d);
+            log_set_incomplete(d, true);
+        }
+        view_leave(d, "the others continued without this member");
+        return;
+    }
+    d->view.role = d->view.leader == d->process ? LEADS : FOLLOWS;
+    if (d->view.leader != leader_before || (d->view.role == LEADS && !led))
+        notify_role(d);
+    if (d->view.role == LEADS && !led) {
+        d->view.leads_from = number;
+        lead_begin(d);
+    } else if (d->view.role == LEADS) {
+        route_members_changed(d);
+        if (view_is_cut_off(d))
+            lead_split(d);
+    } else if (d->view.leader != leader_before) {
+        lead_report_late(d);
+        proposals_again(d);
+    }
+}
+
+void view_append(struct kap_delivery *d, const struct view_member *members, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct view_member copy[KAP_DELIVERY_MEMBERS];
+    memcpy(copy, members, n * sizeof *members);
+    put_number(&b, d->view.number + 1);
+    put_number(&b, n);
+    for (size_t i = 0; i < n; i++) {
+        put_text(&b, kap_str(members[i].id));
+        put_word(&b, members[i].process);
+    }
+    if (n > d->view.n && n > 0) /* the new member receives the entry too */
+        d->view.members[d->view.n++] = copy[n - 1];
+    log_append(d, LOG_VIEW, kap_buf_str(&b));
+    view_set(d, d->view.number + 1, copy, n, d->log.last);
+}
+
+void view_leave(struct kap_delivery *d, const char *why)
+{
+    if (d->view.role != OUTSIDE)
+        delivery_notice(d, KAP_DELIVERY_LEFT_OUT, KAP_STR(""), why);
+    lead_end(d);
+    d->view.role = OUTSIDE;
+    d->view.n = 0;
+    d->view.leader = d->view.follows = 0;
+    join_cancel(d);
+    d->view.better_at = 0;
+    d->view.changed_at = d->now;
+    delivery_new_replica(d);
+}
+
+static struct view_member own_view_member(const struct kap_delivery *d)
+{
+    struct view_member s = { .process = d->process };
+    snprintf(s.id, sizeof s.id, "%.*s", KAP_STR_ARG(d->config.self));
+    return s;
+}
+
+/* A view of this member alone. */
+static void begin_view(struct kap_delivery *d)
+{
+    const struct view_member view_member = own_view_member(d);
+    log_skip(d); /* its first log entry has a number of its own */
+    d->view.role = CLAIMS;
+    view_set(d, d->view.number + 1, &view_member, 1, d->log.last);
+}
+
+/* ---- members that are gone ---- */
+
+static bool is_gone(const struct kap_delivery *d, const struct view_member *s)
+{
+    if (s->process == d->process)
+        return false;
+    for (size_t i = 0; i < d->npeers; i++) {
+        const struct peer *p = &d->peers[i];
+        if (strcmp(p->id, s->id) != 0)
+            continue;
+        if (p->contact.former == s->process)
+            /* it was restarted. If not, it or this member has just joined, and they have not heard each other yet */
+            return true;
+        if (p->contact.status.leaves && p->contact.status.role == FOLLOWS && d->view.role == LEADS)
+            return true; /* it has announced that it leaves */
+        const int64_t word_at = KAP_MAX(p->view.fits_at, d->view.changed_at);
+        return !p->listed || liveness(d, p) >= KAP_FAILED || kap_liveness_by_time(word_at, d->now) == KAP_SILENT;
+    }
+    return true;
+}
+
+static size_t without_gone(const struct kap_delivery *d, struct view_member *ret)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < d->view.n; i++)
+        if (!is_gone(d, &d->view.members[i]))
+            ret[n++] = d->view.members[i];
+    return n;
+}
+
+static void leave_out(struct kap_delivery *d)
+{
+    struct view_member members[KAP_DELIVERY_MEMBERS];
+    const size_t n = without_gone(d, members);
+    if (n < d->view.n)
+        view_append(d, members, n);
+}
+
+/* ---- slow members ----
+ * A member that is overloaded or far away answers late. It stays in the view, and the others do not wait for its
+ * answers. Before it takes the lead, it must ask them for log entries that it lacks, and a member that hears the
+ * leader does not answer. */
+
+static void watch_answers(struct kap_delivery *d)
+{
+    for (size_t i = 0; i < d->npeers; i++) {
+        struct peer *p = &d->peers[i];
+        const bool is_heard = view_has(d, p->contact.process) && d->now - p->view.fits_at < KAP_LEASE_NS;
+        const bool takes_long = is_heard && d->now - p->contact.answered_at > KAP_SILENCE_NS;
+        p->view.slow_at = !takes_long ? 0 : p->view.slow_at ? p->view.slow_at : d->now;
+    }
+}
+
+static bool is_slow(const struct kap_delivery *d, const struct peer *p)
+{
+    return p->view.slow_at && d->now - p->view.slow_at > LAGS_AFTER_NS;
+}
+
+bool view_lags(const struct kap_delivery *d, const struct peer *p)
+{
+    bool others_answer = false;
+    for (size_t i = 0; i < d->npeers && is_slow(d, p); i++)
+        others_answer |= view_has(d, d->peers[i].contact.process) && !is_slow(d, &d->peers[i]);
+    return others_answer;
+}
+
+int64_t view_trusts_until(const struct kap_delivery *d, const struct peer *p)
+{
+    if (view_lags(d, p))
+        return p->view.fits_at + KAP_LEASE_NS;
+    return p->contact.answered_at + (is_slow(d, p) ? KAP_SLOW_LEASE_NS : KAP_LEASE_NS);
+}
+
+/* ---- the lead is claimed ---- */
+
+/* Asks the members that were not asked yet. One that has just joined may have been heard only now. */
+static void ask_for_tails(struct kap_delivery *d)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_number(&b, d->view.number);
+    put_number(&b, d->log.last);
+    for (size_t i = 0; i < d->npeers; i++) {
+        struct peer *p = &d->peers[i];
+        if (p->view.claimed == d->view.number || !view_has(d, p->contact.process))
+            continue;
+        p->view.claimed = d->view.number;
+        link_part(p, PART_CLAIM, kap_buf_str(&b));
+    }
+}
+
+static void claim(struct kap_delivery *d)
+{
+    struct view_member members[KAP_DELIVERY_MEMBERS];
+    size_t n = without_gone(d, members);
+    uint64_t number = d->view.number;
+    for (size_t i = 0; i < d->npeers; i++)
+        number = KAP_MAX(number, d->peers[i].contact.status.number);
+    d->view.role = CLAIMS;
+    d->view.number = number + 1;
+    d->view.leader = d->process;
+    d->view.n = n;
+    memcpy(d->view.members, members, n * sizeof *members);
+    d->view.changed_at = d->now;
+    d->view.better_at = 0;
+    ask_for_tails(d);
+}
+
+/* The leader may still deliver: its lease depends on the answers of this member. */
+static bool hears_leader(struct kap_delivery *d)
+{
+    const struct peer *p = d->view.role == FOLLOWS ? peer_of_process(d, d->view.leader) : NULL;
+    return p && p->contact.status.role == LEADS && liveness(d, p) != KAP_DOWN &&
+           d->now - p->contact.heard_at < KAP_LEASE_NS && has_rule(d, KAP_DELIVERY_ONE_LEADER);
+}
+
+static void follow_claim(struct kap_delivery *d, struct peer *from)
+{
+    const uint64_t number = from->view.claims, last = from->view.claims_after;
+    from->view.claims = 0;
+    if (d->view.role == OUTSIDE || number < d->view.number ||
+        (number == d->view.number && from->contact.process <= d->view.leader) || !view_has(d, from->contact.process))
+        return;
+    if (d->view.role == LEADS)
+        lead_end(d);
+    d->view.role = FOLLOWS;
+    d->view.number = number;
+    d->view.leader = from->contact.process;
+    d->view.changed_at = d->now;
+    d->view.better_at = 0;
+    from->view.fits_at = d->now;
+    log_send_after(d, from, PART_LOG_ENTRY, last);
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    put_number(&b, number);
+    put_number(&b, d->log.last);
+    link_part(from, PART_TAIL, kap_buf_str(&b));
+}
+
+static void answer_claims(struct kap_delivery *d)
+{
+    for (size_t i = 0; i < d->npeers; i++)
+        if (d->peers[i].view.claims && !hears_leader(d))
+            follow_claim(d, &d->peers[i]);
+}
+
+void view_on_claim(struct kap_delivery *d, struct peer *from, struct reader *r)
+{
+    from->view.claims = get_number(r);
+    from->view.claims_after = get_number(r);
+    if (r->bad)
+        from->view.claims = 0;
+    answer_claims(d);
+}
+
+void view_on_tail(struct kap_delivery *d, struct peer *from, struct reader *r)
+{
+    from->view.claim = get_number(r);
+    from->view.claim_last = get_number(r);
+    from->view.fits_at = d->now;
+}
+
+static void lead_when_answered(struct kap_delivery *d)
+{
+    struct view_member members[KAP_DELIVERY_MEMBERS];
+    const size_t n = without_gone(d, members);
+    ask_for_tails(d);
+    for (size_t i = 0; i < n; i++) {
+        const struct peer *p = peer_of_process(d, members[i].process);
+        if (members[i].process != d->process && (!p || p->view.claim != d->view.number) &&
+            has_rule(d, KAP_DELIVERY_CLAIM_ANSWERS))
+            return;
+    }
+    memcpy(d->view.members, members, n * sizeof *members);
+    d->view.n = n;
+    for (size_t i = 0; i < n; i++) {
+        struct peer *p = peer_of_process(d, members[i].process);
+        if (p)
+            log_send_after(d, p, PART_LOG_ENTRY, p->view.claim_last);
+    }
+    view_append(d, members, n);
+}
+
+/* ---- outside of a view ---- */
+
+size_t view_size(const struct kap_delivery *d)
+{
+    for (size_t i = 0; i < d->npeers && d->view.role == FOLLOWS; i++)
+        if (d->peers[i].contact.process == d->view.leader)
+            return d->peers[i].contact.status.size;
+    size_t n = d->view.role != OUTSIDE;
+    for (size_t i = 0; i < d->npeers; i++)
+        n += view_has(d, d->peers[i].contact.process) &&
+             kap_liveness_by_time(d->peers[i].contact.answered_at, d->now) == KAP_HEARD;
+    return n;
+}
+
+/* of a view: a complete one is stronger than an incomplete one, then a larger one than a smaller one */
+struct strength {
+    bool incomplete;
+    uint64_t size, number, leader;
+};
+
+static bool is_stronger(struct strength a, struct strength b)
+{
+    if (a.incomplete != b.incomplete)
+        return b.incomplete;
+    if (a.size != b.size)
+        return a.size > b.size;
+    return a.number != b.number ? a.number > b.number : a.leader > b.leader;
+}
+
+static struct strength strength_of(const struct peer *p)
+{
+    return (struct strength){ p->contact.status.incomplete, p->contact.status.size, p->contact.status.number,
+                              p->contact.process };
+}
+
+static bool is_fresh(const struct kap_delivery *d, const struct peer *p)
+{
+    return p->listed && p->contact.process && liveness(d, p) == KAP_HEARD;
+}
+
+static struct peer *best_leader(struct kap_delivery *d)
+{
+    struct peer *best = NULL;
+    for (size_t i = 0; i < d->npeers; i++) {
+        struct peer *p = &d->peers[i];
+        if (!is_fresh(d, p) || p->contact.status.role != LEADS || p->contact.process == d->view.leader)
+            continue;
+        if (!best || is_stronger(strength_of(p), strength_of(best)))
+            best = p;
+    }
+    return best;
+}
+
+/* A member that may soon lead, or has a leader that we can join. */
+static bool may_wait_for(const struct kap_delivery *d, const struct peer *p)
+{
+    if (!p->listed || p->contact.status.leaves)
+        return false;
+    if (liveness(d, p) == KAP_DOWN) /* it may have events to deliver that only it has, and may be starting as well */
+        return d->log.incomplete && d->now - d->started_at < KAP_START_LEAD_NS;
+    if (!is_fresh(d, p))
+        return d->now - d->view.changed_at < KAP_START_LEAD_NS;
+    if (p->contact.status.role != OUTSIDE)
+        return d->now - d->view.changed_at < 2 * KAP_START_LEAD_NS;
+    if (p->contact.status.incomplete != d->log.incomplete)
+        return d->log.incomplete;
+    return strcmp(p->id, d->config.self.p) < 0;
+}
+
+static void join_or_begin(struct kap_delivery *d)
+{
+    struct peer *leader = best_leader(d);
+    if (d->view.leaving && (d->view.left || !leader || d->now - d->view.leaving_at > SUCCESSOR_NS)) {
+        d->view.left = true;
+        return;
+    }
+    if (leader) {
+        if (leader->contact.process != d->join.asked || d->now - d->join.asked_at > ANSWER_NS)
+            join_ask(d, leader);
+        return;
+    }
+    if (!d->defined && d->now - d->started_at < KAP_START_LEAD_NS)
+        return;
+    for (size_t i = 0; i < d->npeers; i++)
+        if (may_wait_for(d, &d->peers[i]))
+            return;
+    begin_view(d);
+}
+
+/* ---- another view ---- */
+
+static bool may_have_delivered(const struct kap_delivery *d, const struct peer *p)
+{
+    const bool gave_all = p->contact.left_well || (p->sync.admits && p->sync.step && p->contact.status.role == OUTSIDE);
+    const bool is_known = p->contact.status.leaves || (gave_all && is_fresh(d, p)); /* what it delivered */
+    return p->listed && !view_has(d, p->contact.process) && liveness(d, p) != KAP_DOWN && !is_known;
+}
+
+bool view_misses(const struct kap_delivery *d, const struct peer *p)
+{
+    return d->view.role == LEADS && may_have_delivered(d, p);
+}
+
+static bool misses_some(const struct kap_delivery *d)
+{
+    for (size_t i = 0; i < d->npeers; i++)
+        if (may_have_delivered(d, &d->peers[i]))
+            return true;
+    return false;
+}
+
+bool view_is_cut_off(const struct kap_delivery *d)
+{
+    return 2 * d->view.n <= d->nlisted + 1 && misses_some(d) && has_rule(d, KAP_DELIVERY_WAIT_FOR_OTHERS);
+}
+
+static bool is_rival(const struct kap_delivery *d, const struct peer *p)
+{
+    return view_misses(d, p) && is_fresh(d, p) && p->contact.status.role != OUTSIDE && p->contact.status.size > 0;
+}
+
+void view_look_for_rivals(struct kap_delivery *d)
+{
+    bool found = false;
+    for (size_t i = 0; i < d->npeers; i++)
+        found |= is_rival(d, &d->peers[i]);
+    d->view.rival_at = !found ? 0 : d->view.rival_at ? d->view.rival_at : d->now;
+}
+
+/* Members that were just added will be heard soon. They still lead views of their own. */
+static bool expects_some(const struct kap_delivery *d)
+{
+    bool found = false;
+    for (size_t i = 0; i < d->npeers; i++) {
+        const struct peer *p = &d->peers[i];
+        found |= !p->contact.status.replica && d->now - p->listed_at < GREETING_NS && view_misses(d, p);
+    }
+    return found;
+}
+
+int64_t view_wait_ns(const struct kap_delivery *d)
+{
+    if (!has_rule(d, KAP_DELIVERY_WAIT_FOR_OTHERS))
+        return 0;
+    if ((d->view.rival_at && d->now - d->view.rival_at < RIVAL_NS) || expects_some(d))
+        return INT64_MAX;
+    return misses_some(d) && !view_is_cut_off(d) ? OTHERS_NS : 0;
+}
+
+/* ---- time ---- */
+
+static bool leader_is_incomplete(struct kap_delivery *d)
+{
+    const struct peer *leader = view_leader(d);
+    return leader ? leader->contact.status.incomplete : d->log.incomplete;
+}
+
+static bool has_better(struct kap_delivery *d)
+{
+    const struct peer *p = has_rule(d, KAP_DELIVERY_ONE_VIEW) ? best_leader(d) : NULL;
+    if (!p || !is_stronger(strength_of(p), (struct strength){ leader_is_incomplete(d), view_size(d), d->view.number,
+                                                              d->view.leader })) {
+        d->view.better_at = 0;
+        return false;
+    }
+    if (!d->view.better_at)
+        d->view.better_at = d->now;
+    return d->now - d->view.better_at >= (d->pending.under_way ? FINISHED_NS : SURE_NS);
+}
+
+static void follow(struct kap_delivery *d)
+{
+    for (size_t i = 0; i < d->view.n; i++) {
+        if (d->view.members[i].process == d->process) {
+            claim(d);
+            return;
+        }
+        if (!is_gone(d, &d->view.members[i]))
+            return;
+    }
+}
+
+static bool knows_more(const struct kap_delivery *d)
+{
+    return d->stats.pending > 0 || (d->log.nterms && d->log.last > d->log.terms[d->log.nterms - 1].from);
+}
+
+/* Pending events would wait until this member is back, and delivered ones would be delivered again. A member that
+ * is joining can take them over. */
+static bool has_successor(const struct kap_delivery *d)
+{
+    bool found = false;
+    for (size_t i = 0; i < d->npeers; i++) {
+        const struct peer *p = &d->peers[i];
+        found |= p->listed && liveness(d, p) != KAP_DOWN && !p->contact.status.leaves &&
+                 (!p->failure.is_gone || is_fresh(d, p));
+    }
+    return found && knows_more(d) && d->now - d->view.leaving_at < SUCCESSOR_NS;
+}
+
+bool view_may_go(const struct kap_delivery *d)
+{
+    return d->view.leaving && !d->proposals.first && (d->view.left || d->view.role == FOLLOWS || d->view.n > 1);
+}
+
+static void hand_over(struct kap_delivery *d)
+{
+    if (d->view.left || (d->pending.under_way && has_rule(d, KAP_DELIVERY_HAND_OVER)))
+        return;
+    const bool is_known = d->lead.stable >= d->log.last || !has_rule(d, KAP_DELIVERY_HAND_OVER);
+    if (d->view.role == LEADS && is_known && d->view.n > 1) {
+        d->stats.hand_overs += d->stats.pending;
+        view_append(d, d->view.members + 1, d->view.n - 1);
+    }
+    if (d->view.role == LEADS && d->view.n == 1 && !has_successor(d))
+        d->view.left = true;
+}
+
+void view_tick(struct kap_delivery *d)
+{
+    if (d->now - d->ticked_at > KAP_S) /* the process was suspended: members of another view may deliver first */
+        d->view.changed_at = KAP_MAX(d->view.changed_at, d->now - KAP_TAKEOVER_NS + 3 * KAP_HEARTBEAT_NS);
+    if (d->view.role != OUTSIDE && has_better(d))
+        view_leave(d, "a larger view exists");
+    view_look_for_rivals(d);
+    answer_claims(d);
+    watch_answers(d);
+    if (d->view.role == LEADS)
+        leave_out(d);
+    if (d->view.role == LEADS && !misses_some(d))
+        log_set_incomplete(d, false); /* no other member knows more */
+    if (d->view.role == FOLLOWS)
+        follow(d);
+    if (d->view.role == CLAIMS)
+        lead_when_answered(d);
+    if (d->view.role == OUTSIDE)
+        join_or_begin(d);
+    if (d->view.leaving)
+        hand_over(d);
+}
+
+int64_t view_deadline(const struct kap_delivery *d)
+{
+    if (d->nlisted == 0 && d->view.role == LEADS)
+        return INT64_MAX;
+    return d->ticked_at +
+           (d->view.role == OUTSIDE || d->view.role == CLAIMS || d->view.better_at ? 20 * KAP_MS : 100 * KAP_MS);
+}
+
+/* ---- life ---- */
+
+void view_init(struct kap_delivery *d)
+{
+    d->view.changed_at = d->now;
+}
+
+void view_restore(struct kap_delivery *d, uint64_t number)
+{
+    d->view.number = number;
+}
+
+void view_begin_leaving(struct kap_delivery *d)
+{
+    d->view.leaving = true;
+    d->view.left = false;
+    d->view.leaving_at = d->now;
+    if (d->view.role == LEADS)
+        lead_pause(d);
+}
+
+void view_stay(struct kap_delivery *d)
+{
+    d->view.leaving = d->view.left = false;
+    if (d->view.role == LEADS)
+        lead_begin(d);
+}
+
+void view_confirm(struct kap_delivery *d, struct peer *p)
+{
+    p->view.fits_at = d->now;
+}
+
+void view_forget(struct peer *p)
+{
+    p->view = (struct peer_view){ .slow_at = p->view.slow_at };
+}

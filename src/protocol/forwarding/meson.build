@@ -1,0 +1,6 @@
+sources += files(
+    'claims.c',
+    'forward.c',
+    'forwarder.c',
+    'forwarder_step.c',
+)

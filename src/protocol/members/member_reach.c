@@ -1,0 +1,185 @@
+/* Addresses of members: what operators type, and under which one a member is reached. */
+#include "protocol/members/member_impl.h"
+
+#include <stdlib.h>
+
+struct kap_str members_host(struct kap_str address)
+{
+    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
+    return colon ? kap_strn(address.p, (size_t)(colon - address.p)) : address;
+}
+
+struct kap_str members_port(struct kap_str address)
+{
+    const char *colon = address.n ? memrchr(address.p, ':', address.n) : NULL;
+    return colon ? kap_strn(colon + 1, (size_t)(address.p + address.n - colon - 1)) : KAP_STR("");
+}
+
+bool members_is_local(struct kap_str host)
+{
+    static const char *const names[] = { "localhost", "localhost.localdomain", "[::1]", "::1", "ip6-localhost" };
+    for (size_t i = 0; i < KAP_COUNT(names); i++)
+        if (kap_str_is(host, names[i]))
+            return true;
+    return host.n > 4 && memcmp(host.p, "127.", 4) == 0;
+}
+
+/* ---- what operators type ---- */
+
+enum kap_status members_check_address(const struct kap_members *m, struct kap_str address, struct kap_error *err)
+{
+    const struct kap_str host = members_host(address), port = members_port(address),
+                         usual = members_port(m->self.rpc_address);
+    int64_t number;
+    if (address.n && memmem(address.p, address.n, "://", 3))
+        return kap_fail(err, KAP_EINVAL,
+                        "'%.*s' is a URL: give the member's RPC address as host:port, e.g. serverB:%.*s",
+                        KAP_STR_ARG(address), KAP_STR_ARG(usual));
+    if (host.n == address.n || host.n == 0)
+        return kap_fail(err, KAP_EINVAL, "'%.*s' is not an RPC address: give host:port, e.g. %.*s:%.*s",
+                        KAP_STR_ARG(address), KAP_STR_ARG(host.n && host.p[0] != ':' ? host : KAP_STR("serverB")),
+                        KAP_STR_ARG(usual));
+    if (memchr(host.p, ':', host.n) && host.p[0] != '[')
+        return kap_fail(err, KAP_EINVAL, "'%.*s': write an IPv6 address in brackets, e.g. [fd00::2]:%.*s",
+                        KAP_STR_ARG(address), KAP_STR_ARG(usual));
+    if (!kap_str_to_i64(port, &number) || number < 1 || number > UINT16_MAX)
+        return kap_fail(err, KAP_EINVAL,
+                        "'%.*s' is not a port (1 to 65535): the RPC port is usually %.*s, as in %.*s:%.*s",
+                        KAP_STR_ARG(port), KAP_STR_ARG(usual), KAP_STR_ARG(host), KAP_STR_ARG(usual));
+    return KAP_OK;
+}
+
+enum kap_status members_explain(const struct kap_members *m, const char *address, enum kap_status status,
+                                struct kap_error *err)
+{
+    const struct kap_str typed = kap_str(address), host = members_host(typed), port = members_port(typed);
+    const struct kap_str usual = members_port(m->self.rpc_address);
+    const bool is_gossip = kap_str_eq(port, members_port(m->self.gossip_address));
+    const bool is_api = kap_str_eq(port, members_port(m->self.api_address));
+    const struct kap_error why = *err;
+    if (strstr(why.msg, "cannot be resolved")) /* the port does not matter yet */
+        return kap_fail(err, status, "%s: %s", address, why.msg);
+    if ((is_gossip || is_api) && !kap_str_eq(port, usual))
+        return kap_fail(err, status, "%s: %s; %.*s is the port of %s: members are added by their RPC port, %.*s:%.*s",
+                        address, why.msg, KAP_STR_ARG(port), is_gossip ? "gossip" : "the HTTP API", KAP_STR_ARG(host),
+                        KAP_STR_ARG(usual));
+    if (!kap_str_eq(port, usual))
+        return kap_fail(err, status, "%s: %s; is it the RPC port of a member? That is usually %.*s:%.*s", address,
+                        why.msg, KAP_STR_ARG(host), KAP_STR_ARG(usual));
+    return kap_fail(err, status, "%s: %s", address, why.msg);
+}
+
+/* ---- the addresses of a member ---- */
+
+static void set_address(struct kap_str *address, struct kap_str host)
+{
+    char *text = kap_asprintf("%.*s:%.*s", KAP_STR_ARG(host), KAP_STR_ARG(members_port(*address)));
+    free((void *)(uintptr_t)address->p);
+    *address = kap_str(text);
+}
+
+void members_use_address(struct kap_member_info *info, struct kap_str rpc_address)
+{
+    const struct kap_str host = members_host(rpc_address);
+    const bool as_it_says = kap_str_eq(rpc_address, info->rpc_address);
+    struct {
+        unsigned bit;
+        struct kap_str *address;
+    } others[] = { { KAP_FIXED_GOSSIP, &info->gossip_address }, { KAP_FIXED_API, &info->api_address } };
+    for (size_t i = 0; i < KAP_COUNT(others); i++) {
+        const bool wrong = !as_it_says ||
+                           (members_is_local(members_host(*others[i].address)) && !members_is_local(host));
+        if (wrong && !(info->fixed & others[i].bit))
+            set_address(others[i].address, host);
+    }
+    if (as_it_says)
+        return;
+    free((void *)(uintptr_t)info->rpc_address.p);
+    info->rpc_address = kap_strn(kap_strndup(rpc_address.p, rpc_address.n), rpc_address.n);
+}
+
+/* ---- looking for one ---- */
+
+struct reach *members_reach_new(struct kap_members *m, const struct kap_member_info *whom,
+                                void (*done)(struct kap_members *m, struct reach *r, const char *address))
+{
+    struct reach *r = KAP_NEW(struct reach);
+    members_info_copy(&r->info, whom);
+    r->done = done;
+    r->next = m->reaches;
+    m->reaches = r;
+    return r;
+}
+
+void members_reach_free(struct reach *r)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        kap_free(r->tries[i].address);
+        kap_free(r->tries[i].why);
+    }
+    members_info_done(&r->info);
+    if (r->asked)
+        members_asked_free(r->asked);
+    kap_free(r);
+}
+
+void members_reach_try(struct reach *r, struct kap_str host, struct kap_str port)
+{
+    const bool is_ipv6 = port.n && host.n && host.p[0] != '[' && memchr(host.p, ':', host.n);
+    if (host.n == 0 || r->n == KAP_COUNT(r->tries))
+        return;
+    char *address = port.n ? kap_asprintf(is_ipv6 ? "[%.*s]:%.*s" : "%.*s:%.*s", KAP_STR_ARG(host), KAP_STR_ARG(port))
+                           : kap_strndup(host.p, host.n);
+    for (size_t i = 0; i < r->n; i++)
+        if (strcmp(r->tries[i].address, address) == 0) {
+            kap_free(address);
+            return;
+        }
+    r->tries[r->n++] = (struct reach_try){ .address = address };
+}
+
+static void decide(struct kap_members *m, struct reach *r)
+{
+    const char *found = NULL;
+    for (size_t i = 0; i < r->n && !found; i++) {
+        if (r->tries[i].state == REACH_OPEN)
+            return;
+        if (r->tries[i].state == REACH_FOUND)
+            found = r->tries[i].address;
+    }
+    struct reach **at = &m->reaches;
+    while (*at != r)
+        at = &(*at)->next;
+    *at = r->next;
+    for (struct asked *a = m->asked; a; a = a->next)
+        if (a->reach == r)
+            a->reach = NULL;
+    r->done(m, r, found);
+    members_reach_free(r);
+}
+
+void members_reach_start(struct kap_members *m, struct reach *r)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        const struct target to = { .address = kap_str(r->tries[i].address) };
+        struct asked *a = members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__WHO, "");
+        a->reach = r;
+        a->at = i;
+    }
+    if (r->n == 0)
+        decide(m, r);
+}
+
+void members_reach_heard(struct kap_members *m, const struct asked *a, const struct kap_member_info *info,
+                         struct kap_str key, const struct kap_error *err)
+{
+    struct reach *r = a->reach;
+    if (!r)
+        return;
+    const bool found = info && strcmp(info->id, r->info.id) == 0 &&
+                       (m->self.key.n == 0 || kap_str_eq(r->info.key, key));
+    r->tries[a->at].state = found ? REACH_FOUND : REACH_FAILED;
+    if (!found)
+        r->tries[a->at].why = kap_strdup(info ? "another member answers there" : err ? err->msg : "no answer");
+    decide(m, r);
+}

@@ -1,0 +1,66 @@
+#include "protocol/members/placement.h"
+#include "base/mem.h"
+#include "protocol/members/rendezvous.h"
+
+static void add(struct kap_placement *p, struct kap_str id)
+{
+    if (p->n == KAP_MEMBERS_MAX || id.n != KAP_UUID_LEN)
+        return;
+    memcpy(p->members[p->n], id.p, KAP_UUID_LEN);
+    p->members[p->n++][KAP_UUID_LEN] = '\0';
+}
+
+void kap_placement_set(struct kap_placement *p, const struct kap_placement_member *members, size_t n, size_t redundancy)
+{
+    p->n = 0;
+    p->redundancy = redundancy;
+    for (size_t i = 0; i < n; i++)
+        if (members[i].lives && !members[i].leaves)
+            add(p, members[i].id);
+    if (p->n > 0)
+        return;
+    for (size_t i = 0; i < n; i++)
+        if (members[i].lives)
+            add(p, members[i].id);
+}
+
+size_t kap_placement_copies(const struct kap_placement *p)
+{
+    return p->redundancy == 0 ? p->n : KAP_MIN(p->redundancy, p->n);
+}
+
+static void borrow(const struct kap_placement *p, struct kap_str ret[static KAP_MEMBERS_MAX])
+{
+    for (size_t i = 0; i < p->n; i++)
+        ret[i] = kap_strn(p->members[i], KAP_UUID_LEN);
+}
+
+size_t kap_placement_rank(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX])
+{
+    struct kap_str ids[KAP_MEMBERS_MAX];
+    borrow(p, ids);
+    return kap_rendezvous_rank(task, ids, p->n, 0, ret);
+}
+
+bool kap_placement_runs(const struct kap_placement *p, struct kap_str task, struct kap_str member)
+{
+    struct kap_str ids[KAP_MEMBERS_MAX];
+    borrow(p, ids);
+    size_t self = 0;
+    while (self < p->n && !kap_str_eq(ids[self], member))
+        self++;
+    return self < p->n && kap_rendezvous_has(task, ids, p->n, p->redundancy, self);
+}
+
+const char *kap_placement_standby(const struct kap_placement *p, struct kap_str task)
+{
+    uint32_t order[KAP_MEMBERS_MAX];
+    const size_t copies = kap_placement_copies(p);
+    return kap_placement_rank(p, task, order) > copies ? p->members[order[copies]] : NULL;
+}
+
+const char *kap_placement_first(const struct kap_placement *p, struct kap_str task)
+{
+    uint32_t order[KAP_MEMBERS_MAX];
+    return kap_placement_rank(p, task, order) > 0 ? p->members[order[0]] : NULL;
+}

@@ -1,0 +1,38 @@
+/* Placement: which members run a replica of a task. It depends only on the task's ID, the running members and
+ * `[cluster] task-redundancy` (rendezvous.h). Members that know the same list compute the same placement without
+ * exchanging messages. When a member is added or removed, only its own tasks move.
+ *
+ * A member that is about to leave gets no tasks, but runs long enough to transfer the state of its tasks. If no other
+ * member is left, it keeps them. Ownership: plain data, IDs are copied. Threads: pure functions over a value.
+ * Failure: none; members past KAP_MEMBERS_MAX are ignored. */
+#ifndef KAP_PROTOCOL_MEMBERS_PLACEMENT_H
+#define KAP_PROTOCOL_MEMBERS_PLACEMENT_H
+
+#include "protocol/members/member.h"
+
+struct kap_placement {
+    kap_uuid members[KAP_MEMBERS_MAX]; /* that run and are not leaving */
+    size_t n;
+    size_t redundancy; /* replicas of each task; 0: on all members */
+};
+
+struct kap_placement_member {
+    struct kap_str id;
+    bool lives;
+    bool leaves; /* it is stopping, or is being removed */
+};
+
+void kap_placement_set(struct kap_placement *p, const struct kap_placement_member *members, size_t n,
+                       size_t redundancy);
+/* The number of replicas that each task has now. */
+size_t kap_placement_copies(const struct kap_placement *p);
+/* The order of all members for a task, as indices into p->members. The first kap_placement_copies() run the task.
+ * Returns their number. */
+size_t kap_placement_rank(const struct kap_placement *p, struct kap_str task, uint32_t ret[static KAP_MEMBERS_MAX]);
+bool kap_placement_runs(const struct kap_placement *p, struct kap_str task, struct kap_str member);
+/* The member that would run the task next, and therefore stores its latest checkpoint. NULL: there is none. */
+const char *kap_placement_standby(const struct kap_placement *p, struct kap_str task);
+/* The first member that runs the task; it sends the checkpoint. NULL: no member runs it. */
+const char *kap_placement_first(const struct kap_placement *p, struct kap_str task);
+
+#endif

@@ -1,0 +1,4 @@
+subdir('catalog')
+subdir('delivery')
+subdir('forwarding')
+subdir('members')

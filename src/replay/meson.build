@@ -1,1 +1,0 @@
-module_sources = files('brpl.c', 'meta.c', 'record.c', 'replay.c', 'run.c', 'sources.c', 'srpl.c', 'zip.c')

@@ -1,6 +1,0 @@
-module_sources = files(
-    'conn.c', 'link.c', 'net.c', 'rpc.c', 'tls.c',
-)
-
-module_sources += custom_target('rpc.pb-c', input: 'rpc.proto', output: ['rpc.pb-c.c', 'rpc.pb-c.h'],
-    command: [find_program('protoc-c'), '--proto_path=@CURRENT_SOURCE_DIR@', '--c_out=@OUTDIR@', '@INPUT@'])

@@ -1,1 +1,0 @@
-module_sources = files('ec2.c', 'kubernetes.c', 'scaling.c', 'swarm.c')

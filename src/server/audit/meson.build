@@ -1,0 +1,6 @@
+sources += files(
+    'audit.c',
+    'caller.c',
+    'difference.c',
+    'routes.c',
+)

@@ -1,0 +1,167 @@
+#include "server/backtest.h"
+
+#include "api/v1/backtest_process.h"
+#include "tasks/offline/backtest/request.h"
+#include "base/clock.h"
+#include "base/cron.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "base/size.h"
+#include "config/config.h"
+#include "server/registry.h"
+#include "server/services.h"
+#include "alerts/handlers/handlers.h"
+#include "inputs/backfill/kept.h"
+#include "lang/pipeline/handler.h"
+
+#include <sched.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define MEMORY_BYTES ((rlim_t)1 << 30)
+#define PROCESSOR_S 300
+#define INPUT_BYTES (64 << 20)
+#define IDLE_CLASS (3 << 13) /* ioprio_set(2) */
+
+struct work {
+    json_t *tree;
+    const struct kap_config_backtest *settings;
+    struct kap_config *config;
+    struct kap_influxdb *influxdb;
+};
+
+/* --- limits --- */
+
+/* What others leave is enough. */
+static void step_back(void)
+{
+    const struct sched_param none = { 0 };
+    (void)sched_setscheduler(0, SCHED_IDLE, &none);
+    (void)syscall(SYS_ioprio_set, 1, 0, IDLE_CLASS);
+}
+
+static void set_limits(void)
+{
+    const struct rlimit cpu = { PROCESSOR_S, PROCESSOR_S + 5 }, none = { 0, 0 };
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    (void)setrlimit(RLIMIT_CPU, &cpu);
+    (void)setrlimit(RLIMIT_CORE, &none);
+#ifndef __SANITIZE_ADDRESS__ /* which maps terabytes */
+    const struct rlimit memory = { MEMORY_BYTES, MEMORY_BYTES };
+    (void)setrlimit(RLIMIT_AS, &memory);
+#endif
+}
+
+/* --- input --- */
+
+static enum kap_status read_input(json_t **ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { .max = INPUT_BYTES };
+    char piece[16384];
+    for (ssize_t n; (n = read(STDIN_FILENO, piece, sizeof piece)) > 0;)
+        kap_buf_addn(&text, piece, (size_t)n);
+    *ret = json_loadb(text.p ? text.p : "", text.n, 0, NULL);
+    return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "this command is for the server: use `kapacitor backtest`");
+}
+
+/* The text is complete: the environment has been put in. */
+static enum kap_status load_config(const json_t *text, struct kap_config **ret, struct kap_error *err)
+{
+    static const char *const no_env[] = { NULL };
+    const int fd = memfd_create("kapacitor.conf", MFD_CLOEXEC);
+    const size_t n = json_string_length(text);
+    if (fd < 0 || write(fd, json_string_value(text), n) != (ssize_t)n)
+        return kap_fail(err, KAP_EIO, "the configuration cannot be passed on");
+    KAP_AUTO_FREE char *path = kap_asprintf("/proc/self/fd/%d", fd);
+    const struct kap_config_args args = {
+        .path = path, .env = no_env, .handlers = kap_handler_types, .sections = kap_daemon_sections
+    };
+    const enum kap_status st = kap_config_load(&args, ret, err);
+    close(fd);
+    return st;
+}
+
+static void handler_env(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret)
+{
+    const struct work *w = ctx;
+    if (type->section)
+        ret->config = kap_config_elements(w->config, type->section, &ret->nconfigs);
+}
+
+/* --- output --- */
+
+static void print(json_t *line)
+{
+    char *text = json_dumps(line, JSON_COMPACT);
+    if (text)
+        puts(text);
+    fflush(stdout);
+    free(text);
+    json_decref(line);
+}
+
+static void show_progress(void *ctx, int64_t done_ns, uint64_t points)
+{
+    const struct kap_backtest *b = ctx;
+    const double part = (double)(done_ns - b->from_ns) / (double)(b->to_ns - b->from_ns);
+    print(
+        json_pack("{s:{s:f,s:I}}", "progress", "done", KAP_MIN(KAP_MAX(part, 0.0), 1.0), "points", (json_int_t)points));
+}
+
+/* --- the whole --- */
+
+static enum kap_status run(struct work *w, struct kap_error *err)
+{
+    struct kap_backtest_request own;
+    json_t *result = NULL;
+    uint64_t cache_bytes = 0;
+    struct kap_backtest b = { .registry = &kap_client_registry,
+                              .env = handler_env,
+                              .env_ctx = w,
+                              .zone = &kap_zone_local,
+                              .now_ns = kap_clock_wall(&kap_clock_system),
+                              .progress = show_progress,
+                              .ctx = &b };
+    (void)kap_size_parse(w->settings->cache_size, &cache_bytes);
+    const char *folder = json_string_value(json_object_get(w->tree, "folder"));
+    b.folder = cache_bytes ? folder : NULL;
+    b.influxdb = w->influxdb;
+    enum kap_status st = kap_backtest_read(w->tree, &own, &b, err);
+    if (st == KAP_OK)
+        st = kap_backtest_run(&b, &result, err);
+    if (folder)
+        kap_kept_limit(folder, cache_bytes);
+    kap_backtest_request_done(&own);
+    if (st == KAP_OK)
+        print(json_pack("{s:o}", "result", result));
+    return st;
+}
+
+static enum kap_status prepare_and_run(struct work *w, struct kap_error *err)
+{
+    KAP_TRY(read_input(&w->tree, err));
+    KAP_TRY(load_config(json_object_get(w->tree, "config"), &w->config, err));
+    w->settings = kap_config_section(w->config, "backtest");
+    if (w->settings->low_priority)
+        step_back();
+    w->influxdb = kap_daemon_influxdb(w->config);
+    return run(w, err);
+}
+
+int kap_daemon_backtest(void)
+{
+    struct work w = { 0 };
+    struct kap_error err;
+    set_limits();
+    const enum kap_status st = prepare_and_run(&w, &err);
+    if (st != KAP_OK)
+        print(json_pack("{s:s}", "error", err.msg));
+    kap_influxdb_free(w.influxdb);
+    kap_config_free(w.config);
+    json_decref(w.tree);
+    return st == KAP_OK ? 0 : KAP_BACKTEST_FAILED;
+}

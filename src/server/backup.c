@@ -1,0 +1,239 @@
+#include "server/backup.h"
+
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/uuid.h"
+#include "protocol/catalog/catalog.h"
+#include "cluster/alerts/alerts.h"
+#include "cluster/membership/cluster.h"
+#include "storage/alert_db.h"
+#include "storage/backup_alerts.h"
+#include "storage/catalog_db.h"
+#include "storage/restore.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* --- making --- */
+
+static enum kap_status open_copy(const char *path, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+{
+    struct stat st;
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &st) != 0) {
+        const int error = errno;
+        if (fd >= 0)
+            close(fd);
+        return kap_fail(err, KAP_EIO, "cannot read the copy %s: %s", path, strerror(error));
+    }
+    *ret_fd = fd;
+    *ret_bytes = (uint64_t)st.st_size;
+    return KAP_OK;
+}
+
+struct open_alert {
+    struct kap_str packed;
+    struct open_alert *next;
+};
+
+struct open_alerts {
+    struct kap_arena *arena;
+    struct open_alert *first, **last;
+};
+
+static void note_open(void *ctx, struct kap_str packed)
+{
+    struct open_alerts *all = ctx;
+    struct open_alert *one = KAP_ARENA_NEW(all->arena, struct open_alert);
+    one->packed = kap_arena_str(all->arena, packed);
+    *all->last = one;
+    all->last = &one->next;
+}
+
+static void add_open(struct kap_backup_alerts *to, struct kap_str packed)
+{
+    struct kap_event *ev;
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    if (kap_event_decode(packed, &ev, NULL) != KAP_OK)
+        return;
+    kap_alerts_pack_state(ev, &state);
+    kap_backup_alerts_add(to, ev->topic, ev->id, kap_buf_str(&state));
+    kap_event_unref(ev);
+}
+
+/* All of one moment, which is before that of the definitions: no alert is missing whose task is there. */
+static enum kap_status copy(struct kap_cluster *c, struct kap_alerts *a, const char *path, struct kap_error *err)
+{
+    struct open_alerts all = { .arena = kap_arena_new() };
+    struct kap_backup_alerts *to;
+    all.last = &all.first;
+    kap_topics_each_event(kap_alerts_topics(a), KAP_LEVEL_INFO, note_open, &all);
+    enum kap_status st = kap_cluster_copy_definitions(c, path, err);
+    if (st == KAP_OK)
+        st = kap_backup_alerts_begin(path, &to, err);
+    if (st == KAP_OK) {
+        for (const struct open_alert *one = all.first; one; one = one->next)
+            add_open(to, one->packed);
+        st = kap_backup_alerts_end(to, err);
+    }
+    kap_arena_free(all.arena);
+    return st;
+}
+
+/* In a folder that only this user can read: definitions contain secrets. */
+enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, const char *data_dir, int *ret_fd,
+                                uint64_t *ret_bytes, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/backup-XXXXXX", data_dir);
+    if (mkdtemp(folder) == NULL)
+        return kap_fail(err, KAP_EIO, "cannot make a folder in %s: %s", data_dir, strerror(errno));
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", folder), *journal = kap_asprintf("%s-journal", path);
+    enum kap_status st = copy(c, a, path, err);
+    if (st == KAP_OK)
+        st = open_copy(path, ret_fd, ret_bytes, err);
+    unlink(journal);
+    unlink(path);
+    rmdir(folder);
+    return st;
+}
+
+/* --- taking --- */
+
+struct taking {
+    const char *data_dir;
+    struct kap_alert_db *db; /* NULL: there was no alert yet */
+    struct kap_map *known;   /* topic, a zero byte and ID -> time of the latest event */
+    size_t n;
+    enum kap_status status;
+    struct kap_error *err;
+};
+
+/* In the store a hash and a version stand in front of the event. */
+static bool read_time(struct kap_str state, int64_t *ret_ns)
+{
+    enum { IN_FRONT = sizeof(uint64_t) + 1 };
+    struct kap_event *ev;
+    if (state.n <= IN_FRONT || kap_event_decode(kap_strn(state.p + IN_FRONT, state.n - IN_FRONT), &ev, NULL) != KAP_OK)
+        return false;
+    *ret_ns = ev->time_ns;
+    kap_event_unref(ev);
+    return true;
+}
+
+static void key_of(struct kap_buf *key, struct kap_str topic, struct kap_str id)
+{
+    kap_buf_add(key, topic);
+    kap_buf_addc(key, '\0');
+    kap_buf_add(key, id);
+}
+
+static void note_event(void *ctx, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
+                       const struct kap_str *handlers, size_t nhandlers)
+{
+}
+
+static void note_known(void *ctx, struct kap_str topic, struct kap_str id, uint64_t stamp, struct kap_str state)
+{
+    struct taking *t = ctx;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    int64_t time_ns;
+    if (!read_time(state, &time_ns))
+        return;
+    key_of(&key, topic, id);
+    int64_t *at = KAP_NEW(int64_t);
+    *at = time_ns;
+    kap_free(kap_map_put(t->known, kap_buf_str(&key), at));
+}
+
+static enum kap_status open_alerts(struct taking *t)
+{
+    const struct kap_alert_db_loader loader = { .event = note_event, .state = note_known, .ctx = t };
+    KAP_TRY(kap_alert_db_open(t->data_dir, &t->db, t->err));
+    return kap_alert_db_load(t->db, &loader, t->err);
+}
+
+static void take(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str state)
+{
+    struct taking *t = ctx;
+    int64_t time_ns;
+    if (t->status == KAP_OK && !t->db)
+        t->status = open_alerts(t);
+    if (t->status != KAP_OK || !read_time(state, &time_ns))
+        return;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    key_of(&key, topic, id);
+    const int64_t *known_ns = kap_map_get(t->known, kap_buf_str(&key));
+    if (known_ns && *known_ns >= time_ns)
+        return;
+    /* Its position in the log of deliveries is after everything that this server knows, so it is sent to other
+     * members. */
+    kap_alert_db_put_state(t->db, topic, id, INT64_MAX, state);
+    t->n++;
+}
+
+static void free_known(struct kap_map *known)
+{
+    size_t i = 0;
+    void *at;
+    while (kap_map_next(known, &i, NULL, &at))
+        kap_free(at);
+    kap_map_free(known);
+}
+
+static enum kap_status take_alerts(const char *data_dir, struct kap_error *err)
+{
+    struct taking t = { .data_dir = data_dir, .known = kap_map_new(), .err = err };
+    enum kap_status st = kap_backup_alerts_read(data_dir, take, &t, err);
+    if (st == KAP_OK)
+        st = t.status;
+    if (st == KAP_OK && t.db)
+        st = kap_alert_db_flush(t.db, err);
+    kap_alert_db_close(t.db);
+    free_known(t.known);
+    if (st == KAP_OK && t.n)
+        kap_log(KAP_LOG_INFO, "store", "the backup's open alerts are taken up", kap_kv_i("alerts", (int64_t)t.n));
+    return st;
+}
+
+struct members {
+    size_t n;
+    kap_uuid latest;
+};
+
+static void count_member(void *ctx, const struct kap_catalog_row *row)
+{
+    struct members *m = ctx;
+    if (row->kind != KAP_CATALOG_MEMBER || row->deleted || !kap_uuid_valid(row->id))
+        return;
+    m->n++;
+    memcpy(m->latest, row->id.p, row->id.n);
+}
+
+static enum kap_status leave_old_machine(const struct kap_restored *r, struct kap_error *err)
+{
+    struct kap_catalog_db *db;
+    struct members m = { .n = 0 };
+    uint64_t watermark;
+    KAP_TRY(kap_catalog_db_open(r->data_dir, &db, err));
+    enum kap_status st = kap_catalog_db_load(db, count_member, &m, &watermark, err);
+    if (st == KAP_OK && m.n == 1 && strcmp(m.latest, r->server_id) != 0) {
+        kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(m.latest));
+        st = kap_catalog_db_flush(db, err);
+    }
+    kap_catalog_db_close(db);
+    return st;
+}
+
+enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", r->data_dir);
+    if (!kap_restore_is_backup(catalog))
+        return KAP_OK;
+    if (r->takes_alerts)
+        KAP_TRY(take_alerts(r->data_dir, err));
+    kap_backup_alerts_drop(r->data_dir);
+    return leave_old_machine(r, err); /* opens the database: from here on it is this server's */
+}

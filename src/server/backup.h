@@ -1,0 +1,25 @@
+/* Backups: a copy of the definitions, and of the alerts that are open. */
+#ifndef KAP_SERVER_BACKUP_H
+#define KAP_SERVER_BACKUP_H
+
+#include "base/error.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct kap_alerts;
+struct kap_cluster;
+
+/* A file that is open for reading and has no name any more; the caller closes it. Any thread but the loop's. */
+enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, const char *data_dir, int *ret_fd,
+                                uint64_t *ret_bytes, struct kap_error *err);
+struct kap_restored {
+    const char *data_dir, *server_id;
+    bool takes_alerts; /* [alert] persist-topics */
+};
+/* Before the stores are opened: if catalog.db is a backup that no server has opened yet, its open alerts are copied
+ * to alert.db, except those with a later event there. A server that was alone, on another machine, does not become
+ * a member beside this one. */
+enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_error *err);
+
+#endif

@@ -1,0 +1,578 @@
+#include "server/daemon_impl.h"
+#include "api/console/console.h"
+#include "base/blocked.h"
+#include "base/mem.h"
+#include "base/shadow.h"
+#include "config/tls.h"
+#include "server/backup.h"
+#include "server/notify.h"
+#include "server/routes.h"
+#include "alerts/handlers/handlers.h"
+#include "inputs/scraping/discoveries.h"
+#include "server/import/shadow.h"
+#include "stream/nodes/sideload.h"
+#include "inputs/scaling/scaling.h"
+#include "storage/restore.h"
+#include <malloc.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#define OTHER_FILES 512
+#define DATA_DIR_DEFAULT "/var/lib/kapacitor"
+
+static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
+{
+    d->root = kap_config_section(d->config, "");
+    d->data_dir = kap_strdup(d->root->data_dir.n ? d->root->data_dir.p : DATA_DIR_DEFAULT);
+    KAP_TRY(kap_identity_open(d->data_dir, &d->identity, err));
+    d->identity_open = true;
+    KAP_TRY(kap_shadow_check_folder(d->data_dir, &d->identity, err));
+    if (kap_restore_is_needed(d->data_dir))
+        kap_log(
+            KAP_LOG_ERROR, "store",
+            "catalog.db is missing or empty, though a server has run here: tasks, templates, handlers, users and the "
+            "membership are lost; members of its cluster still have them, and so has a backup: kapacitord restore");
+    if (kap_restore_finish(d->data_dir))
+        kap_log(KAP_LOG_WARN, "store",
+                "catalog.db was replaced by a backup; the log of the old one, which would undo that, is now "
+                "catalog.db-wal.old");
+    const struct kap_config_alert *alert = kap_config_section(d->config, "alert");
+    const struct kap_restored restored = { d->data_dir, d->identity.server_id, alert->persist_topics };
+    KAP_TRY(kap_backup_take_up(&restored, err));
+    KAP_TRY(kap_shadow_forget_members(d->data_dir, &d->identity, err));
+    KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
+    d->loop = kap_loop_new();
+    d->console = kap_console_new(d->config, &kap_clock_system, d->data_dir);
+    const struct kap_alerts_options options = { .loop = d->loop,
+                                                .console = d->console,
+                                                .clock = &kap_clock_system,
+                                                .config = d->config,
+                                                .identity = &d->identity,
+                                                .data_dir = d->data_dir,
+                                                .hostname = d->root->hostname };
+    KAP_TRY(kap_alerts_new(&options, &d->alerts, err));
+    kap_console_recall(d->console, kap_alerts_board(d->alerts));
+    d->definitions = kap_catalog_definitions_new(d->loop);
+    d->audit = kap_audit_new(&(struct kap_audit_options){ .data_dir = d->data_dir,
+                                                          .hostname = d->root->hostname,
+                                                          .config = d->config,
+                                                          .clock = &kap_clock_system,
+                                                          .definitions = kap_catalog_definitions_api(d->definitions) });
+    const struct kap_cluster_options cluster = { .loop = d->loop,
+                                                 .clock = &kap_clock_system,
+                                                 .config = d->config,
+                                                 .identity = &d->identity,
+                                                 .data_dir = d->data_dir,
+                                                 .hostname = d->root->hostname };
+    const struct kap_cluster_io io = kap_daemon_cluster_io(d);
+    KAP_TRY(kap_cluster_new(&cluster, &io, &d->cluster, err));
+    d->peers = kap_peers_new(d->loop, d->cluster);
+    d->share = kap_console_share_new(d->loop, d->config, kap_alerts_board(d->alerts), kap_alerts_topics(d->alerts),
+                                     d->peers);
+    kap_console_set_share(d->console, d->share);
+    kap_catalog_definitions_connect(d->definitions, d->cluster);
+    return KAP_OK;
+}
+
+static void room_at_influxdb(void *ctx)
+{
+    kap_engine_room(ctx);
+}
+
+static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
+{
+    d->outputs = kap_outputs_new();
+    d->services.alerts = d->alerts;
+    d->services.outputs = d->outputs;
+    d->services.cluster = d->cluster;
+    const struct kap_config_override *override = kap_config_section(d->config, "config-override");
+    const struct kap_overrides_options overrides = {
+        .base = d->config,
+        .definitions = kap_audit_definitions(d->audit),
+        .skip = d->root->skip_config_overrides || !override->enabled,
+        .changed = kap_daemon_config_changed,
+        .changed_ctx = d,
+    };
+    KAP_TRY(kap_overrides_new(&overrides, &d->overrides, err));
+    kap_alerts_overrides(d->alerts, d->overrides);
+    d->services.overrides = d->overrides;
+    d->services.influxdb = d->influxdb = kap_daemon_influxdb(kap_overrides_config(d->overrides));
+    kap_daemon_influxdb_keep(d->influxdb, d->config, d->data_dir);
+    kap_daemon_services_init(&d->services, &kap_clock_system, d->root->hostname, &d->identity);
+    d->services.api.console_url = kap_alerts_console_url(d->alerts);
+    const struct kap_config_task *limits = kap_config_section(d->config, "task");
+    const struct kap_engine_options engine = { .clock = &kap_clock_system,
+                                               .services = &d->services.api,
+                                               .limits.task_bytes = (size_t)KAP_MAX(limits->memory_budget, 0) };
+    KAP_TRY(kap_engine_new(&engine, &d->engine, err));
+    kap_engine_set_brake(d->engine, kap_influxdb_brake(d->influxdb));
+    kap_influxdb_on_room(d->influxdb, room_at_influxdb, d->engine);
+    KAP_TRY(kap_udfs_new(d->config, d->data_dir, &d->udfs, err));
+    d->services.engine = d->engine;
+    const struct kap_forwarding_options forwarding = { .self = d->identity.server_id,
+                                                       .loop = d->loop,
+                                                       .cluster = d->cluster,
+                                                       .peers = d->peers,
+                                                       .engine = d->engine,
+                                                       .clock = &kap_clock_system,
+                                                       .definitions = kap_audit_definitions(d->audit) };
+    KAP_TRY(kap_forwarding_new(&forwarding, &d->forwarding, err));
+    const struct kap_standby_service_options standby = {
+        .cluster = d->cluster, .peers = d->peers, .influxdb = d->influxdb, .clock = &kap_clock_system
+    };
+    d->services.standby = kap_standby_service_new(&standby);
+    d->once = kap_once_service_new(&(struct kap_once_service_options){ .self = d->identity.server_id,
+                                                                       .loop = d->loop,
+                                                                       .cluster = d->cluster,
+                                                                       .peers = d->peers,
+                                                                       .clock = &kap_clock_system });
+    d->services.once = kap_once_service_api(d->once);
+    const struct kap_config_task *task = kap_config_section(d->config, "task");
+    struct kap_handover_options handover = { .self = d->identity.server_id,
+                                             .loop = d->loop,
+                                             .cluster = d->cluster,
+                                             .peers = d->peers,
+                                             .engine = d->engine,
+                                             .clock = &kap_clock_system,
+                                             .data_dir = d->data_dir,
+                                             .checkpoint_interval_ns = task->snapshot_interval_ns,
+                                             .feed = { .ctx = d->forwarding,
+                                                       .announce = kap_forwarding_announce,
+                                                       .held = kap_forwarding_held,
+                                                       .refuse = kap_forwarding_refuse,
+                                                       .accept = kap_forwarding_accept,
+                                                       .in_step = kap_forwarding_in_step,
+                                                       .others_live = kap_forwarding_others_live,
+                                                       .is_behind = kap_forwarding_is_behind } };
+    kap_daemon_handover_links(d, &handover);
+    d->handover = kap_handover_new(&handover);
+    d->proxy = kap_proxy_new(d->peers, d->handover);
+
+    const struct kap_batches_options batches = { .engine = d->engine,
+                                                 .influxdb = d->influxdb,
+                                                 .clock = &kap_clock_system,
+                                                 .zone = &kap_zone_local,
+                                                 .once = d->services.once };
+    d->batches = kap_batches_new(&batches);
+    const struct kap_config_deadman *deadman = kap_config_section(d->config, "deadman");
+    d->deadman = (struct kap_deadman){ .interval_ns = deadman->interval_ns,
+                                       .threshold = deadman->threshold,
+                                       .id = deadman->id,
+                                       .message = deadman->message,
+                                       .global = deadman->global };
+    d->checkpoints = kap_asprintf("%s/checkpoints", d->data_dir);
+    struct kap_tasks_options tasks = { .definitions = kap_audit_definitions(d->audit),
+                                       .engine = d->engine,
+                                       .registry = kap_udfs_registry(d->udfs),
+                                       .deadman = &d->deadman,
+                                       .clock = &kap_clock_system,
+                                       .checkpoints = d->checkpoints,
+                                       .checkpoint_interval_ns = task->snapshot_interval_ns,
+                                       .fill = { .influxdb = task->fill ? d->influxdb : NULL,
+                                                 .services = &d->services.api,
+                                                 .budget_bytes = KAP_MAX(task->memory_budget, 0) } };
+    kap_daemon_task_links(d, &tasks);
+    KAP_TRY(kap_tasks_new(&tasks, &d->tasks, err));
+    kap_handover_attach(d->handover, d->tasks);
+    kap_forwarding_attach(d->forwarding, d->tasks, d->handover);
+    const struct kap_config_replay *replay = kap_config_section(d->config, "replay");
+    KAP_AUTO_FREE char *recordings = replay->dir.n ? kap_strndup(replay->dir.p, replay->dir.n)
+                                                   : kap_asprintf("%s/replay", d->data_dir);
+    const struct kap_replays_options replays = { .engine = d->engine,
+                                                 .tasks = d->tasks,
+                                                 .influxdb = d->influxdb,
+                                                 .services = &d->services.api,
+                                                 .clock = &kap_clock_system,
+                                                 .zone = &kap_zone_local,
+                                                 .dir = recordings,
+                                                 .data_dir = d->data_dir };
+    KAP_TRY(kap_replays_new(&replays, &d->replays, err));
+    if (d->takeover)
+        kap_takeover_replays(d->takeover, d->replays);
+    kap_takeover_free(KAP_STEAL(d->takeover));
+    KAP_TRY(kap_topic_handlers_new(kap_audit_definitions(d->audit), kap_alerts_topics(d->alerts), &d->handlers, err));
+    KAP_TRY(
+        kap_stored_silences_new(kap_audit_definitions(d->audit), kap_alerts_silences(d->alerts), &d->silences, err));
+    kap_alerts_store_silences(d->alerts, d->silences);
+    const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
+    KAP_TRY(kap_users_new(kap_audit_definitions(d->audit), (int)auth->bcrypt_cost, &d->users, err));
+    kap_alerts_answers(d->alerts, d->users);
+    return kap_oncall_new(&(struct kap_oncall_options){ .clock = &kap_clock_system,
+                                                        .definitions = kap_audit_definitions(d->audit),
+                                                        .topics = kap_alerts_topics(d->alerts),
+                                                        .board = kap_alerts_board(d->alerts),
+                                                        .incidents = kap_console_incidents(d->console),
+                                                        .silences = kap_alerts_silences(d->alerts),
+                                                        .data_dir = d->data_dir },
+                          &d->oncall, err);
+}
+
+/* The server answers before there are inputs. */
+static size_t subscription_count(void *ctx)
+{
+    struct kap_inputs *in = atomic_load(&((struct kap_daemon *)ctx)->inputs);
+    return in ? kap_inputs_subscriptions(in) : 0;
+}
+
+static enum kap_status subscriptions_link(void *ctx, struct kap_error *err)
+{
+    struct kap_inputs *in = atomic_load(&((struct kap_daemon *)ctx)->inputs);
+    return in ? kap_inputs_link(in, err) : KAP_OK;
+}
+
+static enum kap_status backup(void *ctx, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+{
+    const struct kap_daemon *d = ctx;
+    return kap_backup_make(d->cluster, d->alerts, d->data_dir, ret_fd, ret_bytes, err);
+}
+
+/* Connections need descriptors: all that the system grants, less what databases, members and handlers use. */
+static unsigned possible_connections(int64_t wanted)
+{
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0)
+        return (unsigned)wanted;
+    files.rlim_cur = files.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &files);
+    const int64_t most = files.rlim_max > OTHER_FILES ? (int64_t)files.rlim_max - OTHER_FILES : OTHER_FILES;
+    if (files.rlim_max == RLIM_INFINITY || wanted <= most)
+        return (unsigned)wanted;
+    kap_log(KAP_LOG_INFO, "http", "fewer connections than [http] max-connections: the limit of open files is too low",
+            kap_kv_i("connections", most), kap_kv_i("open_files", (int64_t)files.rlim_max));
+    return (unsigned)most;
+}
+
+/* Whatever finds targets of scrapers, and what only scales. */
+static enum kap_status try_element(const struct kap_config *config, struct kap_str section, struct kap_str id,
+                                   struct kap_error *err)
+{
+    return kap_str_is(section, kap_swarm_section.name) ? kap_swarm_try(config, id, err)
+                                                       : kap_discoveries_try(config, section, id, err);
+}
+
+/* In shadow mode. */
+static enum kap_status add_no_member(void *ctx, struct kap_str rpc_address, struct kap_str fingerprint,
+                                     struct kap_str join_token, char ret_id[37], struct kap_error *err)
+{
+    return kap_fail(err, KAP_ESTATE, "a server in shadow mode has no cluster");
+}
+
+static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
+{
+    const struct kap_config_http *http = kap_config_section(d->config, "http");
+    KAP_AUTO_BUF struct kap_buf priorities = { 0 };
+    if (http->https_enabled)
+        KAP_TRY(kap_config_tls_priorities(kap_config_section(d->config, "tls"), &priorities, err));
+    const struct kap_httpd_options options = {
+        .tls_priorities = priorities.p,
+        .bind_address = http->bind_address,
+        .https = http->https_enabled,
+        .certificate_file = http->https_certificate.p,
+        .private_key_file = http->https_private_key.p,
+        .log_requests = http->log_enabled,
+        .max_connections = possible_connections(http->max_connections),
+        .max_large_bytes = (size_t)http->max_write_bytes,
+        .origins = d->origins = kap_origins_new(&(struct kap_origins_options){ .allowed = &http->allowed_origins,
+                                                                               .console_url = http->console_url,
+                                                                               .hostname = d->root->hostname,
+                                                                               .is_member = kap_cluster_has_api_address,
+                                                                               .ctx = d->cluster }),
+    };
+    d->httpd = kap_httpd_new(&options);
+    if (http->auth_enabled) {
+        d->auth = kap_auth_new(d->users, &http->shared_secret, &kap_clock_system);
+        kap_auth_guard(d->auth, d->httpd);
+    }
+    kap_cluster_api(d->cluster, &d->api_cluster);
+    if (kap_is_shadow())
+        d->api_cluster.add = add_no_member;
+    kap_forwarding_api(d->forwarding, &d->api_forwarding);
+    kap_proxy_api(d->proxy, &d->api_peers);
+    kap_alerts_dead_letters(d->alerts, &d->api_dead_letters);
+    const struct kap_disk_options disk = { .loop = d->loop,
+                                           .clock = &kap_clock_system,
+                                           .data_dir = d->data_dir,
+                                           .fails = kap_alerts_store_fails,
+                                           .ctx = d->alerts };
+    d->disk = kap_disk_new(&disk);
+    d->api_subscriptions = (struct kap_api_subscriptions){ d, subscription_count, subscriptions_link };
+    d->curve = kap_curve_new(d->loop, d->engine);
+    d->posted = kap_posted_alerts_new(d->loop, &kap_clock_system, d->alerts, d->data_dir);
+    d->api = (struct kap_api){
+        .tasks = d->tasks,
+        .engine = d->engine,
+        .outputs = d->outputs,
+        .replays = d->replays,
+        .topics = kap_alerts_topics(d->alerts),
+        .handlers = d->handlers,
+        .silences = d->silences,
+        .oncall = d->oncall,
+        .board = kap_alerts_board(d->alerts),
+        .changes = kap_console_changes(d->console),
+        .history = kap_console_history(d->console),
+        .incidents = kap_console_incidents(d->console),
+        .curve = kap_curve_read,
+        .curve_ctx = d->curve,
+        .users = d->users,
+        .audit = d->audit,
+        .dead_letters = &d->api_dead_letters,
+        .outbox = kap_alerts_outbox(d->alerts),
+        .disk_problem = kap_disk_problem,
+        .disk_ctx = d->disk,
+        .posted = kap_posted_alerts_api(d->posted),
+        .cluster = &d->api_cluster,
+        .subscriptions = &d->api_subscriptions,
+        .try_discovery = try_element,
+        .forwarding = &d->api_forwarding,
+        .peers = &d->api_peers,
+        .config = d->config,
+        .backup = backup,
+        .backup_ctx = d,
+        .reload_sideload = kap_sideload_reload,
+        .overrides = d->overrides,
+        .handler_types = kap_handler_types,
+        .influxdb = d->influxdb,
+        .hostname = d->root->hostname,
+        .default_rp = d->root->default_retention_policy,
+        .clock = &kap_clock_system,
+        .started_ns = kap_clock_wall(&kap_clock_system),
+        .more_stats = kap_daemon_stats,
+        .more_stats_ctx = d,
+    };
+    kap_audit_connect(d->audit, &d->api, d->httpd);
+    kap_api_routes(d->httpd, &d->api);
+    kap_console_routes(d->httpd, &d->api);
+    kap_proxy_attach(d->proxy, d->httpd, d->tasks);
+    return KAP_OK;
+}
+
+static enum kap_status start_loader(struct kap_daemon *d, struct kap_error *err)
+{
+    const struct kap_config_load *load = kap_config_section(d->config, "load");
+    if (!load->enabled)
+        return KAP_OK;
+    d->load_memory = kap_asprintf("%s/load.json", d->data_dir);
+    const struct kap_load_options options = {
+        .tasks = d->tasks,
+        .handlers = d->handlers,
+        .others = { d->oncall, kap_oncall_load, kap_oncall_unload },
+        .dir = load->dir.p,
+        .memory = d->load_memory,
+    };
+    return kap_loader_new(&options, &d->load_errors, &d->loader, err);
+}
+
+static enum kap_status start_stats(struct kap_daemon *d, struct kap_error *err)
+{
+    const struct kap_config_stats *stats = kap_config_section(d->config, "stats");
+    return stats->enabled ? kap_stats_service_new(stats, &d->api, d->httpd, &d->stats, err) : KAP_OK;
+}
+
+/* Left alone, malloc raises the size from which memory is mapped, and so returned, to that of the largest batch of
+ * input seen; what a burst of input took would then stay with the process. */
+static void return_memory(void)
+{
+    mallopt(M_MMAP_THRESHOLD, 128 << 10);
+    mallopt(M_TRIM_THRESHOLD, 256 << 10);
+}
+
+static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
+{
+    const struct kap_inputs_options options = { .config = d->config,
+                                                .overrides = d->overrides,
+                                                .engine = d->engine,
+                                                .forwarding = &d->api_forwarding,
+                                                .once = d->once,
+                                                .cluster = &d->api_cluster,
+                                                .users = d->auth ? d->users : NULL,
+                                                .hostname = d->root->hostname,
+                                                .default_rp = d->root->default_retention_policy,
+                                                .http_port = kap_httpd_port(d->httpd) };
+    struct kap_inputs *in;
+    KAP_TRY(kap_inputs_new(&options, &in, err));
+    atomic_store(&d->inputs, in);
+    return KAP_OK;
+}
+
+static void keep_mails(const struct kap_daemon *d)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/mail", d->data_dir);
+    struct kap_handler_env env;
+    kap_topics_env(kap_alerts_topics(d->alerts), &kap_handler_smtp, &env);
+    kap_mail_keep_in(folder, &env);
+}
+
+static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
+{
+    return_memory();
+    d->trimmer = kap_trimmer_new();
+    KAP_TRY(open_stores(d, err));
+    KAP_TRY(open_engine(d, err));
+    kap_daemon_watch_signals(d); /* who sees the server answer may send one; the loop takes it when all is there */
+    KAP_TRY(open_http(d, err));
+    kap_alerts_recall(d->alerts, d->tasks);
+    if (!kap_is_shadow())
+        keep_mails(d);
+    kap_console_locate(d->console, d->engine);
+    kap_tasks_start(d->tasks); /* before the server answers: what it takes in then is for them */
+    kap_handover_hold(d->handover);
+    if (kap_httpd_start(d->httpd, err) != KAP_OK)
+        return kap_wrap(err, "[http] bind-address");
+    kap_cluster_start(d->cluster);
+    kap_alerts_start(d->alerts, d->cluster);
+    KAP_TRY(start_stats(d, err));
+    KAP_TRY(kap_task_alerts_new(&d->api, &d->task_alerts, err));
+    KAP_TRY(kap_heartbeat_new(&d->api, &d->services.once, &d->heartbeat, err));
+    kap_first_admin_make(
+        &(struct kap_first_admin_options){ d->config, d->users, d->api_cluster.joins, d->api_cluster.ctx },
+        &d->first_admin);
+    KAP_TRY(start_loader(d, err));
+    KAP_TRY(kap_handover_start(d->handover, err));
+    KAP_TRY(start_inputs(d, err));
+    kap_log(KAP_LOG_INFO, "run", "started", kap_kv_s("cluster_id", d->identity.cluster_id),
+            kap_kv_s("server_id", d->identity.server_id), kap_kv_i("http_port", kap_httpd_port(d->httpd)));
+    kap_notify("READY=1");
+    return KAP_OK;
+}
+
+/* Also after a start that failed half-way: each part may be missing. */
+static void close_all(struct kap_daemon *d)
+{
+    kap_heartbeat_free(d->heartbeat);
+    kap_task_alerts_free(d->task_alerts);
+    if (d->console)
+        kap_console_locate(d->console, NULL);
+    kap_httpd_free(d->httpd);
+    kap_inputs_free(d->inputs);
+    kap_auth_free(d->auth);
+    kap_origins_free(d->origins);
+    if (d->alerts)
+        kap_alerts_answers(d->alerts, NULL);
+    kap_oncall_stop(d->oncall);
+    kap_first_admin_free(d->first_admin);
+    kap_users_free(d->users);
+    kap_stored_silences_free(d->silences);
+    kap_topic_handlers_free(d->handlers);
+    kap_replays_free(d->replays);
+    kap_takeover_free(d->takeover);
+    if (d->handover)
+        kap_handover_stop(d->handover);
+    if (d->forwarding)
+        kap_forwarding_stop(d->forwarding);
+    d->is_stuck = !kap_tasks_free(d->tasks);
+    if (d->is_stuck)
+        kap_engine_abandon_opening(d->engine);
+    kap_handover_free(d->handover);
+    kap_batches_free(d->batches);
+    if (d->influxdb)
+        kap_influxdb_on_room(d->influxdb, NULL, NULL);
+    kap_curve_close(d->curve);
+    kap_posted_alerts_close(d->posted);
+    kap_disk_close(d->disk);
+    kap_engine_free(d->engine);
+    kap_udfs_free(d->udfs);
+    kap_standby_service_stop(d->services.standby);
+    kap_influxdb_free(d->influxdb);
+    kap_standby_service_free(d->services.standby);
+    kap_once_service_free(d->once);
+    for (size_t i = 0; i < d->nsignals; i++)
+        uv_close((uv_handle_t *)&d->signals[i], NULL);
+    if (d->console)
+        kap_console_set_share(d->console, NULL);
+    kap_console_share_close(d->share);
+    kap_alerts_close(d->alerts);
+    kap_forwarding_close(d->forwarding);
+    kap_cluster_close(d->cluster);
+    if (d->loop)
+        kap_loop_drain(d->loop);
+    kap_proxy_free(d->proxy);
+    kap_forwarding_free(d->forwarding);
+    kap_peers_free(d->peers);
+    kap_cluster_free(d->cluster);
+    kap_oncall_free(d->oncall);
+    kap_alerts_free(d->alerts);
+    kap_trimmer_free(d->trimmer);
+    kap_console_free(d->console);
+    kap_console_share_free(d->share);
+    kap_curve_free(d->curve);
+    kap_posted_alerts_free(d->posted);
+    kap_disk_free(d->disk);
+    kap_overrides_free(d->overrides);
+    kap_audit_free(d->audit);
+    kap_catalog_definitions_free(d->definitions);
+    kap_outputs_free(d->outputs);
+    kap_daemon_services_done(&d->services);
+    kap_loop_free(d->loop);
+    if (d->identity_open)
+        kap_identity_close(&d->identity);
+    kap_free(d->load_memory);
+    kap_free(d->checkpoints);
+    kap_free(d->data_dir);
+}
+
+/* Until the identity is closed. */
+static enum kap_status lock_folder(const struct kap_config *config, const char **ret_dir, struct kap_identity *ret,
+                                   struct kap_error *err)
+{
+    const struct kap_config_root *root = kap_config_section(config, "");
+    *ret_dir = root->data_dir.n ? root->data_dir.p : DATA_DIR_DEFAULT;
+    return kap_identity_open(*ret_dir, ret, err);
+}
+
+enum kap_status kap_daemon_restore(const struct kap_config *config, const char *backup, bool *ret_kept,
+                                   struct kap_error *err)
+{
+    struct kap_identity identity;
+    const char *data_dir;
+    KAP_TRY(lock_folder(config, &data_dir, &identity, err));
+    const enum kap_status st = kap_restore(data_dir, backup, ret_kept, err);
+    kap_identity_close(&identity);
+    return st;
+}
+
+enum kap_status kap_daemon_import(const struct kap_config *config, const char *file, struct kap_error *err)
+{
+    struct kap_identity identity;
+    const char *data_dir;
+    KAP_TRY(lock_folder(config, &data_dir, &identity, err));
+    const enum kap_status st = kap_takeover_ask(config, data_dir, file, err);
+    kap_identity_close(&identity);
+    return st;
+}
+
+/* What this server must not do, whatever is defined. */
+static enum kap_status apply_limits(const struct kap_config *config, struct kap_error *err)
+{
+    const struct kap_config_root *root = kap_config_section(config, "");
+    for (size_t i = 0; i < root->disable_handlers.n; i++) {
+        const struct kap_handler_type *const *t = kap_handler_types;
+        while (*t && !kap_str_is(root->disable_handlers.v[i], (*t)->kind))
+            t++;
+        if (!*t)
+            return kap_fail(err, KAP_EINVAL, "disable-handlers: there is no kind of handler \"%.*s\"",
+                            KAP_STR_ARG(root->disable_handlers.v[i]));
+    }
+    if (kap_blocked_set(root->blacklist_cidrs.v, root->blacklist_cidrs.n, err) != KAP_OK)
+        return kap_wrap(err, "blacklist-cidrs");
+    if (root->shadow)
+        kap_shadow_begin();
+    return KAP_OK;
+}
+
+enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reload_fn again, void *ctx,
+                               struct kap_error *err)
+{
+    struct kap_daemon d = { .config = config, .again = again, .again_ctx = ctx };
+    KAP_TRY(apply_limits(config, err));
+    const enum kap_status status = start(&d, err);
+    if (status == KAP_OK) {
+        kap_loop_run(d.loop);
+        pthread_join(d.stopper, NULL);
+    }
+    close_all(&d);
+    if (status == KAP_OK)
+        kap_log(KAP_LOG_INFO, "run", "server shutdown completed");
+    if (d.is_stuck) /* the start of a task is still running, and uses data that exit() would free */
+        _exit(status == KAP_OK ? 0 : 1);
+    return status;
+}

@@ -1,0 +1,118 @@
+/* All parts of the server, for the files that start, connect and stop them. */
+#ifndef KAP_SERVER_DAEMON_IMPL_H
+#define KAP_SERVER_DAEMON_IMPL_H
+
+#include "api/v1/api.h"
+#include "server/audit/audit.h"
+#include "api/http/auth.h"
+#include "api/http/first_admin.h"
+#include "api/http/origin.h"
+#include "inputs/batch/batch.h"
+#include "cluster/alerts/alerts.h"
+#include "cluster/membership/cluster.h"
+#include "cluster/history/console.h"
+#include "cluster/history/console_share.h"
+#include "cluster/history/curve.h"
+#include "cluster/alerts/posted_alerts.h"
+#include "server/daemon.h"
+#include "cluster/membership/definitions.h"
+#include "server/disk.h"
+#include "cluster/forwarding/forwarding.h"
+#include "cluster/transfer/handover.h"
+#include "server/inputs.h"
+#include "tasks/loader.h"
+#include "cluster/membership/peers.h"
+#include "cluster/forwarding/proxy.h"
+#include "server/services.h"
+#include "cluster/forwarding/once.h"
+#include "cluster/forwarding/standby.h"
+#include "server/stats.h"
+#include "cluster/alerts/heartbeat.h"
+#include "cluster/alerts/task_alerts.h"
+#include "server/import/takeover.h"
+#include "stream/engine/trimmer.h"
+#include "server/udf.h"
+#include "alerts/oncall/oncall.h"
+#include "config/definitions/handlers.h"
+#include "config/definitions/silences.h"
+#include "config/definitions/users.h"
+#include "stream/engine/engine.h"
+#include "stream/engine/outputs.h"
+#include "tasks/offline/replay/replay.h"
+#include "tasks/task.h"
+#include <pthread.h>
+#include <stdatomic.h>
+
+struct kap_daemon {
+    const struct kap_config *config;
+    kap_daemon_reload_fn again;
+    void *again_ctx;
+    const struct kap_config_root *root;
+    char *data_dir, *checkpoints;
+    struct kap_loop *loop;
+    struct kap_identity identity;
+    bool identity_open;
+    struct kap_takeover *takeover;
+    struct kap_console *console;
+    struct kap_console_share *share;
+    struct kap_curve *curve;
+    struct kap_posted_alerts *posted;
+    struct kap_alerts *alerts;
+    struct kap_disk *disk;
+    struct kap_catalog_definitions *definitions;
+    struct kap_audit *audit;
+    struct kap_overrides *overrides;
+    struct kap_cluster *cluster;
+    struct kap_peers *peers;
+    struct kap_once_service *once;
+    struct kap_handover *handover;
+    struct kap_forwarding *forwarding;
+    struct kap_proxy *proxy;
+    struct kap_outputs *outputs;
+    struct kap_influxdb *influxdb;
+    struct kap_daemon_services services;
+    struct kap_engine *engine;
+    struct kap_udfs *udfs;
+    struct kap_batches *batches;
+    struct kap_tasks *tasks;
+    struct kap_replays *replays;
+    struct kap_topic_handlers *handlers;
+    struct kap_stored_silences *silences;
+    struct kap_oncall *oncall;
+    struct kap_users *users;
+    struct kap_auth *auth;
+    struct kap_first_admin *first_admin;
+    struct kap_loader *loader;
+    struct kap_stats_service *stats;
+    struct kap_task_alerts *task_alerts;
+    struct kap_heartbeat *heartbeat;
+    struct kap_trimmer *trimmer;
+    char *load_memory;
+    _Atomic size_t load_errors;
+    struct kap_origins *origins;
+    struct kap_httpd *httpd;
+    _Atomic(struct kap_inputs *) inputs;
+    struct kap_api_subscriptions api_subscriptions;
+    struct kap_api_cluster api_cluster;
+    struct kap_api_forwarding api_forwarding;
+    struct kap_api_peers api_peers;
+    struct kap_api_dead_letters api_dead_letters;
+    struct kap_api api;
+    struct kap_deadman deadman;
+    uv_signal_t signals[3];
+    size_t nsignals;
+    bool is_stuck; /* the start of a task is still busy at the end */
+    bool stopping;
+    int64_t stopping_ns; /* since then */
+    pthread_t stopper;
+};
+
+struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d);
+void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options *ret);
+void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
+/* For kap_overrides_options.changed and kap_api.more_stats. */
+void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
+void kap_daemon_stats(void *ctx, struct kap_api_stats *w);
+void kap_daemon_watch_signals(struct kap_daemon *d);
+
+#endif

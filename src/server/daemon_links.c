@@ -1,0 +1,239 @@
+/* Connections between the parts of the daemon. */
+#include "server/daemon_impl.h"
+#include "api/console/changes.h"
+#include "base/thread.h"
+#include <semaphore.h>
+
+/* For attempts that are under way. What is not over then is tried by the others as well. */
+#define REMOVAL_DRAIN_NS (8 * INT64_C(1000000000))
+
+static void definition_changed(void *ctx, const struct kap_catalog_entry *e, bool local)
+{
+    struct kap_daemon *d = ctx;
+    kap_catalog_definitions_changed(d->definitions, e, local);
+    if (e->kind == KAP_CATALOG_TASK && d->forwarding)
+        kap_forwarding_tasks_changed(d->forwarding);
+    kap_console_defined(d->console, e->kind == KAP_CATALOG_SILENCE, e->kind == KAP_CATALOG_HANDLER, e->id);
+}
+
+static void poke_inputs(struct kap_daemon *d)
+{
+    struct kap_inputs *in = atomic_load(&d->inputs);
+    if (in)
+        kap_inputs_poke(in);
+}
+
+void kap_daemon_config_changed(void *ctx, const struct kap_config *config)
+{
+    struct kap_daemon *d = ctx;
+    if (d->influxdb)
+        kap_daemon_influxdb_again(d->influxdb, config);
+    poke_inputs(d);
+}
+
+static void members_changed(void *ctx, const struct kap_member_life *members, size_t n)
+{
+    struct kap_daemon *d = ctx;
+    kap_alerts_members(d->alerts, members, n);
+    kap_tasks_replace(d->tasks);
+    kap_handover_members_changed(d->handover);
+    poke_inputs(d);
+    kap_forwarding_members(d->forwarding, members, n);
+    kap_standby_service_members_changed(d->services.standby);
+    kap_proxy_members_changed(d->proxy);
+    kap_changes_add(kap_console_changes(d->console), KAP_CHANGE_MEMBERS, KAP_STR(""));
+    kap_console_share_members(d->share);
+}
+
+static void delivery_message(void *ctx, struct kap_str member, struct kap_str bytes)
+{
+    struct kap_daemon *d = ctx;
+    kap_alerts_message(d->alerts, member, bytes);
+}
+
+static void peer_call(void *ctx, struct kap_str member, uint64_t number, struct kap_str bytes)
+{
+    struct kap_daemon *d = ctx;
+    kap_peers_request(d->peers, member, number, bytes);
+}
+
+static void detached(void *ctx)
+{
+    struct kap_daemon *d = ctx;
+    kap_alerts_detach(d->alerts);
+    kap_forwarding_removed(d->forwarding);
+    kap_handover_was_removed(d->handover);
+}
+
+struct draining {
+    struct kap_daemon *d;
+    sem_t done;
+};
+
+static void drained(void *ctx)
+{
+    sem_post(ctx);
+}
+
+static void drain_on_loop(void *arg)
+{
+    struct draining *w = arg;
+    kap_alerts_drain(w->d->alerts, REMOVAL_DRAIN_NS, drained, &w->done);
+}
+
+static void stay_on_loop(void *arg)
+{
+    struct kap_daemon *d = arg;
+    kap_alerts_stay(d->alerts);
+}
+
+/* For the hand-over, on one of its threads. */
+static void drain_alerts(void *ctx, bool leaves)
+{
+    struct draining w = { .d = ctx };
+    if (!leaves) {
+        kap_loop_post(w.d->loop, stay_on_loop, w.d);
+        return;
+    }
+    sem_init(&w.done, 0, 0);
+    if (kap_loop_call(w.d->loop, drain_on_loop, &w))
+        while (sem_wait(&w.done) != 0)
+            continue;
+    sem_destroy(&w.done);
+}
+
+static void renew_on_loop(void *arg)
+{
+    struct kap_daemon *d = arg;
+    kap_alerts_renewed(d->alerts);
+}
+
+/* For the hand-over, on its thread. */
+static void renewed(void *ctx)
+{
+    struct kap_daemon *d = ctx;
+    kap_loop_post(d->loop, renew_on_loop, d);
+}
+
+static void took_state(void *ctx, const char *member)
+{
+    kap_alerts_took_state(((struct kap_daemon *)ctx)->alerts, member);
+}
+
+static void before_removal(void *ctx, struct kap_str member)
+{
+    struct kap_daemon *d = ctx;
+    kap_handover_ask_to_leave(d->handover, member);
+}
+
+static void *disable_all(void *arg)
+{
+    struct kap_daemon *d = arg;
+    kap_tasks_disable_all(d->tasks);
+    kap_cluster_tasks_ended(d->cluster);
+    return NULL;
+}
+
+/* Disabling writes definitions, which needs the loop: so it cannot be done on it. */
+static void removed(void *ctx)
+{
+    pthread_t thread;
+    if (kap_thread_start(&thread, "removal", disable_all, ctx) == 0)
+        pthread_detach(thread);
+    else
+        kap_log(KAP_LOG_ERROR, "cluster",
+                "tasks could not be disabled after the removal; none runs until the next start");
+}
+
+static bool has_admin(void *ctx)
+{
+    const struct kap_daemon *d = ctx;
+    return d->auth && kap_users_has_admin(d->users);
+}
+
+/* Nothing is announced: it would be said in the name of the other. What is under way is on disk. */
+static void replaced(void *ctx, const char *addr)
+{
+    kap_log(KAP_LOG_ERROR, "run", "another process runs as this member: was its data folder copied? stopping",
+            kap_kv_s("addr", addr));
+    _exit(1);
+}
+
+static bool placed(void *ctx, struct kap_str id)
+{
+    const struct kap_daemon *d = ctx;
+    return kap_cluster_places(d->cluster, id);
+}
+
+static bool seeks(void *ctx, struct kap_str id, int64_t run_ns)
+{
+    const struct kap_daemon *d = ctx;
+    return kap_handover_seeks(d->handover, id, run_ns);
+}
+
+static bool gives(void *ctx, struct kap_str id)
+{
+    const struct kap_daemon *d = ctx;
+    return kap_handover_gives(d->handover, id);
+}
+
+static void saved(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state)
+{
+    const struct kap_daemon *d = ctx;
+    kap_handover_saved(d->handover, id, run_ns, graph, state);
+}
+
+static void deleted(void *ctx, struct kap_str id, int64_t run_ns)
+{
+    const struct kap_daemon *d = ctx;
+    kap_alerts_forget_task(d->alerts, id, run_ns);
+}
+
+static enum kap_status source_start(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
+                                    struct kap_error *err)
+{
+    const struct kap_daemon *d = ctx;
+    return kap_batches_start(d->batches, id, task->graph, task->dbrps, task->ndbrps, run_ns, err);
+}
+
+static void source_stop(void *ctx, struct kap_str id)
+{
+    const struct kap_daemon *d = ctx;
+    kap_batches_stop(d->batches, id);
+}
+
+struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d)
+{
+    return (struct kap_cluster_io){ .ctx = d,
+                                    .definition_changed = definition_changed,
+                                    .members_changed = members_changed,
+                                    .delivery_message = delivery_message,
+                                    .peer_call = peer_call,
+                                    .before_removal = before_removal,
+                                    .detached = detached,
+                                    .removed = removed,
+                                    .has_admin = has_admin,
+                                    .replaced = replaced };
+}
+
+void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options *ret)
+{
+    ret->drain = drain_alerts;
+    ret->drain_ctx = d;
+    ret->renewed = renewed;
+    ret->took_state = took_state;
+    ret->renewed_ctx = d;
+}
+
+void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
+{
+    ret->placed = placed;
+    ret->seeks = seeks;
+    ret->gives = gives;
+    ret->saved = saved;
+    ret->deleted = deleted;
+    ret->placed_ctx = d;
+    ret->source_start = source_start;
+    ret->source_stop = source_stop;
+    ret->source_ctx = d;
+}

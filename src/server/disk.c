@@ -1,0 +1,116 @@
+#include "server/disk.h"
+
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define LEAST_BYTES (128 << 10) /* with less left, the disk counts as full */
+#define AGAIN_NS (10 * KAP_MINUTE)
+#define WELL_NS (3 * KAP_S) /* a full disk has room for a moment now and then */
+enum { LOOK_MS = 500 };
+
+struct kap_disk {
+    struct kap_disk_options opts;
+    uv_timer_t timer;
+    bool is_full;               /* as the log says */
+    int64_t logged_ns, well_ns; /* the latest line; since when it could be written again, 0: it cannot */
+};
+
+struct room {
+    uint64_t bytes, left;
+    bool is_full;
+};
+
+static struct room look(const struct kap_disk *d)
+{
+    struct statvfs fs;
+    struct room r = { .left = UINT64_MAX };
+    if (statvfs(d->opts.data_dir, &fs) == 0 && fs.f_blocks > 0) {
+        r.bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
+        r.left = (uint64_t)(geteuid() == 0 ? fs.f_bfree : fs.f_bavail) * fs.f_frsize;
+    }
+    r.is_full = r.left < LEAST_BYTES || d->opts.fails(d->opts.ctx);
+    return r;
+}
+
+static void log_full(struct kap_disk *d, const struct room *r, int64_t now_ns)
+{
+    if (d->is_full && now_ns - d->logged_ns < AGAIN_NS)
+        return;
+    d->is_full = true;
+    d->logged_ns = now_ns;
+    kap_log(KAP_LOG_ERROR, "store",
+            "nothing can be written to data_dir: is the disk full? Alerts are sent from memory; a restart would lose "
+            "those that are not delivered",
+            kap_kv_s("data_dir", d->opts.data_dir), kap_kv_i("bytes_left", (int64_t)r->left));
+}
+
+static void log_well(struct kap_disk *d, int64_t now_ns)
+{
+    if (d->well_ns == 0)
+        d->well_ns = now_ns;
+    if (now_ns - d->well_ns < WELL_NS)
+        return;
+    d->is_full = false;
+    kap_log(KAP_LOG_INFO, "store", "data_dir can be written again", kap_kv_s("data_dir", d->opts.data_dir));
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct kap_disk *d = timer->data;
+    const struct room r = look(d);
+    const int64_t now_ns = kap_clock_mono(d->opts.clock);
+    if (r.is_full) {
+        d->well_ns = 0;
+        log_full(d, &r, now_ns);
+    } else if (d->is_full) {
+        log_well(d, now_ns);
+    }
+}
+
+struct kap_disk *kap_disk_new(const struct kap_disk_options *options)
+{
+    struct kap_disk *d = KAP_NEW(struct kap_disk);
+    d->opts = *options;
+    uv_timer_init(kap_loop_uv(options->loop), &d->timer);
+    d->timer.data = d;
+    uv_timer_start(&d->timer, on_timer, LOOK_MS, LOOK_MS);
+    return d;
+}
+
+void kap_disk_close(struct kap_disk *d)
+{
+    if (d)
+        uv_close((uv_handle_t *)&d->timer, NULL);
+}
+
+void kap_disk_free(struct kap_disk *d)
+{
+    kap_free(d);
+}
+
+bool kap_disk_problem(void *disk, struct kap_buf *ret)
+{
+    const struct kap_disk *d = disk;
+    const struct room r = look(d);
+    if (r.left < LEAST_BYTES)
+        kap_buf_addf(ret, "the disk of %s is full: %llu bytes are left", d->opts.data_dir, (unsigned long long)r.left);
+    else if (r.is_full)
+        kap_buf_addf(ret, "nothing can be written to %s: is the disk full?", d->opts.data_dir);
+    if (r.is_full)
+        kap_buf_adds(ret, ". Alerts are sent from memory; a restart would lose those that are not delivered");
+    return r.is_full;
+}
+
+void kap_disk_stats(const struct kap_disk *d, struct kap_api_stats *w)
+{
+    const struct room r = look(d);
+    kap_api_stat_begin(w, "kapacitor_disk", NULL);
+    kap_api_stat_value(w, "failing", r.is_full);
+    kap_api_stat_value(w, "bytes", (int64_t)r.bytes);
+    kap_api_stat_value(w, "free_bytes", r.bytes ? (int64_t)r.left : 0);
+    kap_api_stat_end(w);
+}

@@ -1,0 +1,273 @@
+#include "server/import/bolt.h"
+
+#include "base/mem.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    MAGIC = (int)0xED0CDAED,
+    VERSION = 2,
+    PAGE_HEADER = 16, /* id 8, flags 2, count 2, overflow 4 */
+    /* magic, version, page size, flags: 4 each; root, sequence, freelist, pages, transaction, checksum: 8 */
+    META_BYTES = 64,
+    ELEMENT = 16,
+    BUCKET_HEADER = 16, /* root 8, sequence 8 */
+    BRANCH = 1,
+    LEAF = 2,
+    META = 4,
+    IS_BUCKET = 1,
+    MAX_DEPTH = 64,
+};
+
+struct kap_bolt {
+    struct kap_str bytes;
+    void *mapped; /* NULL: the bytes belong to the caller */
+    int fd;
+    uint32_t page_size;
+    uint64_t root, npages;
+};
+
+static uint16_t get16(const char *p)
+{
+    uint16_t v;
+    memcpy(&v, p, sizeof v);
+    return v;
+}
+
+static uint32_t get32(const char *p)
+{
+    uint32_t v;
+    memcpy(&v, p, sizeof v);
+    return v;
+}
+
+static uint64_t get64(const char *p)
+{
+    uint64_t v;
+    memcpy(&v, p, sizeof v);
+    return v;
+}
+
+/* --- the file --- */
+
+static uint64_t fnv1a(const char *p, size_t n)
+{
+    uint64_t h = UINT64_C(14695981039346656037);
+    for (size_t i = 0; i < n; i++)
+        h = (h ^ (unsigned char)p[i]) * UINT64_C(1099511628211);
+    return h;
+}
+
+/* One of the two descriptions of the file, at `at`; NULL: none, or a damaged one. */
+static const char *meta_at(struct kap_str bytes, size_t at)
+{
+    if (at + PAGE_HEADER + META_BYTES > bytes.n || !(get16(bytes.p + at + 8) & META))
+        return NULL;
+    const char *m = bytes.p + at + PAGE_HEADER;
+    const uint64_t sum = get64(m + 56);
+    const uint32_t page_size = get32(m + 8);
+    const bool sound = get32(m) == (uint32_t)MAGIC && get32(m + 4) == VERSION && (sum == 0 || sum == fnv1a(m, 56)) &&
+                       page_size >= 512 && page_size <= 1 << 20 && (page_size & (page_size - 1)) == 0;
+    return sound ? m : NULL;
+}
+
+/* The newer one counts; a transaction that was cut off damaged the other. */
+static enum kap_status read_meta(struct kap_bolt *db, struct kap_error *err)
+{
+    const char *best = meta_at(db->bytes, 0);
+    for (size_t size = 512; size <= 1 << 20; size *= 2) {
+        const char *m = meta_at(db->bytes, size);
+        if (m && get32(m + 8) == size && (!best || get64(m + 48) > get64(best + 48)))
+            best = m;
+    }
+    if (!best)
+        return kap_fail(err, KAP_EINVAL, "is no BoltDB file, or its beginning is damaged");
+    db->page_size = get32(best + 8);
+    db->root = get64(best + 16);
+    db->npages = db->bytes.n / db->page_size;
+    return KAP_OK;
+}
+
+enum kap_status kap_bolt_open_bytes(struct kap_str bytes, struct kap_bolt **ret, struct kap_error *err)
+{
+    struct kap_bolt *db = KAP_NEW(struct kap_bolt);
+    *db = (struct kap_bolt){ .bytes = bytes, .fd = -1 };
+    const enum kap_status st = read_meta(db, err);
+    if (st != KAP_OK) {
+        kap_free(db);
+        return st;
+    }
+    *ret = db;
+    return KAP_OK;
+}
+
+static enum kap_status map_file(int fd, const char *path, struct kap_bolt **ret, struct kap_error *err)
+{
+    struct stat st;
+    if (flock(fd, LOCK_SH | LOCK_NB) != 0)
+        return kap_fail(err, KAP_ESTATE, "%s is in use: is another Kapacitor running on it?", path);
+    if (fstat(fd, &st) != 0 || st.st_size <= 0)
+        return kap_fail(err, KAP_EINVAL, "%s is empty", path);
+    void *p = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+    if (p == MAP_FAILED)
+        return kap_fail(err, KAP_EIO, "cannot read %s: %s", path, strerror(errno));
+    if (kap_bolt_open_bytes(kap_strn(p, (size_t)st.st_size), ret, err) != KAP_OK) {
+        munmap(p, (size_t)st.st_size);
+        return kap_wrap(err, "%s", path);
+    }
+    (*ret)->mapped = p;
+    (*ret)->fd = fd;
+    return KAP_OK;
+}
+
+enum kap_status kap_bolt_open(const char *path, struct kap_bolt **ret, struct kap_error *err)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return kap_fail(err, errno == ENOENT ? KAP_ENOTFOUND : KAP_EIO, "cannot open %s: %s", path, strerror(errno));
+    const enum kap_status st = map_file(fd, path, ret, err);
+    if (st != KAP_OK)
+        close(fd);
+    return st;
+}
+
+void kap_bolt_close(struct kap_bolt *db)
+{
+    if (db == NULL)
+        return;
+    if (db->mapped)
+        munmap(db->mapped, db->bytes.n);
+    if (db->fd >= 0)
+        close(db->fd);
+    kap_free(db);
+}
+
+/* --- walking --- */
+
+struct walk {
+    const struct kap_bolt *db;
+    bool (*fn)(void *ctx, const struct kap_bolt_item *item);
+    void *ctx;
+    uint64_t pages, damaged; /* looked at, of which nothing came */
+    bool over;
+};
+
+/* A page with those that continue it; false: there is none of that number. */
+static bool page_at(const struct kap_bolt *db, uint64_t id, struct kap_str *ret)
+{
+    if (id < 2 || id >= db->npages)
+        return false;
+    const size_t at = (size_t)id * db->page_size;
+    const uint64_t more = get32(db->bytes.p + at + 12);
+    if (more >= db->npages - id)
+        return false;
+    *ret = kap_strn(db->bytes.p + at, (size_t)(more + 1) * db->page_size);
+    return true;
+}
+
+/* `n` bytes at `pos` behind an element; false: beyond the page. */
+static bool slice(struct kap_str page, size_t element, uint32_t pos, uint32_t n, struct kap_str *ret)
+{
+    const size_t from = element + pos;
+    if (from > page.n || n > page.n - from)
+        return false;
+    *ret = kap_strn(page.p + from, n);
+    return true;
+}
+
+static bool leaf_item(const struct kap_bolt *db, struct kap_str page, size_t at, struct kap_bolt_item *ret)
+{
+    const char *e = page.p + at;
+    const uint32_t pos = get32(e + 4), nkey = get32(e + 8), nvalue = get32(e + 12);
+    if (!slice(page, at, pos, nkey, &ret->key) || !slice(page, at + nkey, pos, nvalue, &ret->value))
+        return false;
+    ret->is_bucket = get32(e) & IS_BUCKET;
+    if (!ret->is_bucket)
+        return true;
+    if (ret->value.n < BUCKET_HEADER)
+        return false;
+    ret->bucket = (struct kap_bolt_bucket){ .db = db, .root = get64(ret->value.p) };
+    if (ret->bucket.root == 0)
+        ret->bucket.inline_page = kap_strn(ret->value.p + BUCKET_HEADER, ret->value.n - BUCKET_HEADER);
+    return true;
+}
+
+static void walk_page(struct walk *w, struct kap_str page, int depth);
+
+static void walk_id(struct walk *w, uint64_t id, int depth)
+{
+    struct kap_str page;
+    if (depth < MAX_DEPTH && w->pages++ < w->db->npages && page_at(w->db, id, &page))
+        walk_page(w, page, depth);
+    else
+        w->damaged++;
+}
+
+static void walk_page(struct walk *w, struct kap_str page, int depth)
+{
+    const unsigned flags = page.n < PAGE_HEADER ? 0 : get16(page.p + 8);
+    const size_t n = flags ? get16(page.p + 10) : 0;
+    if (!(flags & (BRANCH | LEAF)) || PAGE_HEADER + n * ELEMENT > page.n) {
+        w->damaged++;
+        return;
+    }
+    for (size_t i = 0; i < n && !w->over; i++) {
+        const size_t at = PAGE_HEADER + i * ELEMENT;
+        struct kap_bolt_item item = { 0 };
+        if (flags & BRANCH)
+            walk_id(w, get64(page.p + at + 8), depth + 1);
+        else if (leaf_item(w->db, page, at, &item))
+            w->over = !w->fn(w->ctx, &item);
+        else
+            w->damaged++;
+    }
+}
+
+struct kap_bolt_bucket kap_bolt_root(const struct kap_bolt *db)
+{
+    return (struct kap_bolt_bucket){ .db = db, .root = db->root };
+}
+
+enum kap_status kap_bolt_each(const struct kap_bolt_bucket *bucket,
+                              bool (*fn)(void *ctx, const struct kap_bolt_item *item), void *ctx, struct kap_error *err)
+{
+    struct walk w = { .db = bucket->db, .fn = fn, .ctx = ctx };
+    if (bucket->root == 0)
+        walk_page(&w, bucket->inline_page, 0);
+    else
+        walk_id(&w, bucket->root, 0);
+    return w.damaged == 0
+               ? KAP_OK
+               : kap_fail(err, KAP_EINVAL, "%llu of its pages or entries are damaged", (unsigned long long)w.damaged);
+}
+
+struct find {
+    struct kap_str name;
+    struct kap_bolt_bucket *ret;
+    bool found;
+};
+
+static bool is_it(void *ctx, const struct kap_bolt_item *item)
+{
+    struct find *f = ctx;
+    f->found = item->is_bucket && kap_str_eq(item->key, f->name);
+    if (f->found)
+        *f->ret = item->bucket;
+    return !f->found;
+}
+
+enum kap_status kap_bolt_find(const struct kap_bolt_bucket *in, struct kap_str name, struct kap_bolt_bucket *ret,
+                              struct kap_error *err)
+{
+    struct find f = { .name = name, .ret = ret };
+    const enum kap_status st = kap_bolt_each(in, is_it, &f, err);
+    return f.found        ? KAP_OK
+           : st != KAP_OK ? st
+                          : kap_fail(err, KAP_ENOTFOUND, "there is no bucket \"%.*s\"", KAP_STR_ARG(name));
+}

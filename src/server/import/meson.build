@@ -1,0 +1,7 @@
+sources += files(
+    'bolt.c',
+    'gob.c',
+    'old_records.c',
+    'shadow.c',
+    'takeover.c',
+)

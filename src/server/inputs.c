@@ -1,0 +1,352 @@
+#include "server/inputs.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "server/services.h"
+#include "inputs/listeners/collectd.h"
+#include "inputs/listeners/graphite.h"
+#include "inputs/listeners/opentsdb.h"
+#include "inputs/scraping/scraper.h"
+#include "inputs/listeners/subscriptions.h"
+#include "inputs/listeners/tcp.h"
+#include "config/definitions/overrides.h"
+#include "config/definitions/users.h"
+#include "cluster/forwarding/once.h"
+
+enum { DATAGRAMS = 1000 }; /* of Graphite and collectd that may wait */
+
+struct kap_inputs {
+    struct kap_inputs_options opt;
+    struct kap_intake *intake;
+    struct kap_udp *udp;
+    struct kap_tcp *tcp; /* NULL: nothing listens */
+    struct kap_graphite **graphites;
+    size_t ngraphites;
+    struct kap_collectd *collectd;
+    struct kap_scraper *scraper;
+    struct kap_subscriptions *subscriptions;
+    struct kap_subscription_tokens tokens;
+};
+
+/* --- what subscriptions go by --- */
+
+static const struct kap_config *current_config(void *ctx)
+{
+    const struct kap_inputs *in = ctx;
+    return kap_overrides_config(in->opt.overrides);
+}
+
+static struct kap_influxdb *client_new(void *ctx, const struct kap_config *config)
+{
+    return kap_daemon_influxdb(config);
+}
+
+static void client_change(void *ctx, struct kap_influxdb *db, const struct kap_config *config)
+{
+    kap_daemon_influxdb_again(db, config);
+}
+
+static void ids(void *ctx, char cluster_id[37], char server_id[37])
+{
+    const struct kap_api_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    c->ids(c->ctx, cluster_id, server_id);
+}
+
+struct telling {
+    void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m);
+    void *fn_ctx;
+};
+
+static void report_member(void *ctx, const struct kap_api_member *m)
+{
+    const struct telling *t = ctx;
+    const struct kap_subscriptions_member member = { .id = m->id,
+                                                     .api_address = m->api_address,
+                                                     .alive = kap_str_is(m->status, "alive") };
+    t->fn(t->fn_ctx, &member);
+}
+
+static void members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx)
+{
+    const struct kap_api_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    c->members(c->ctx, report_member, &(struct telling){ fn, fn_ctx });
+}
+
+static bool removed(void *ctx, struct kap_str id)
+{
+    const struct kap_api_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    return c->was_removed(c->ctx, id);
+}
+
+/* --- tokens --- */
+
+static enum kap_status grant_token(void *ctx, struct kap_str token, struct kap_str db, struct kap_str rp,
+                                   struct kap_error *err)
+{
+    return kap_users_grant(((const struct kap_inputs *)ctx)->opt.users, token, db, err);
+}
+
+static enum kap_status revoke_token(void *ctx, struct kap_str token, struct kap_error *err)
+{
+    return kap_users_revoke(((const struct kap_inputs *)ctx)->opt.users, token, err);
+}
+
+static bool knows(void *ctx, struct kap_str token, struct kap_str db)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_str granted;
+    return kap_users_token(((const struct kap_inputs *)ctx)->opt.users, token, arena, &granted) &&
+           kap_str_eq(granted, db);
+}
+
+static void list(void *ctx, struct kap_arena *arena, struct kap_str **ret, size_t *ret_n)
+{
+    kap_users_tokens(((const struct kap_inputs *)ctx)->opt.users, arena, ret, ret_n);
+}
+
+/* --- life --- */
+
+static enum kap_status open_udp(struct kap_inputs *in, struct kap_error *err)
+{
+    size_t n;
+    const struct kap_config_udp *sections = kap_config_elements(in->opt.config, "udp", &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_config_udp *c = &sections[i];
+        if (!c->enabled)
+            continue;
+        const struct kap_udp_options o = { .bind = c->bind_address,
+                                           .db = c->database,
+                                           .rp = c->retention_policy.n ? c->retention_policy : in->opt.default_rp,
+                                           .read_buffer_bytes = c->read_buffer,
+                                           .buffer = c->buffer };
+        struct kap_udp_socket *socket;
+        if (c->database.n == 0)
+            return kap_fail(err, KAP_EINVAL, "[[udp]] database has to be specified in config");
+        if (kap_udp_open(in->udp, &o, &socket, err) != KAP_OK)
+            return kap_wrap(err, "[[udp]] bind-address");
+        kap_log(KAP_LOG_INFO, "udp", "listening", kap_kv_n("bind", c->bind_address), kap_kv_n("db", c->database));
+    }
+    return KAP_OK;
+}
+
+static enum kap_status listen_tcp(struct kap_inputs *in, const struct kap_tcp_options *o, struct kap_error *err)
+{
+    int port;
+    if (!in->tcp)
+        KAP_TRY(kap_tcp_new(in->intake, &in->tcp, err));
+    return kap_tcp_listen(in->tcp, o, &port, err);
+}
+
+static enum kap_status open_graphite(struct kap_inputs *in, const struct kap_graphite_config *c, struct kap_error *err)
+{
+    struct kap_graphite *g;
+    KAP_TRY(kap_graphite_new(c, &g, err));
+    in->graphites[in->ngraphites++] = g;
+    const struct kap_str rp = c->retention_policy.n ? c->retention_policy : in->opt.default_rp;
+    if (kap_str_is(c->protocol, "tcp"))
+        return listen_tcp(in,
+                          &(struct kap_tcp_options){ .bind = c->bind_address,
+                                                     .db = c->database,
+                                                     .rp = rp,
+                                                     .service = "graphite",
+                                                     .take = kap_graphite_take,
+                                                     .protocol = g },
+                          err);
+    const struct kap_udp_options o = { .bind = c->bind_address,
+                                       .db = c->database,
+                                       .rp = rp,
+                                       .read_buffer_bytes = c->udp_read_buffer,
+                                       .buffer = DATAGRAMS,
+                                       .service = "graphite",
+                                       .take = kap_graphite_take,
+                                       .protocol = g,
+                                       .lines = true };
+    struct kap_udp_socket *socket;
+    return kap_udp_open(in->udp, &o, &socket, err);
+}
+
+static enum kap_status open_graphites(struct kap_inputs *in, struct kap_error *err)
+{
+    size_t n;
+    const struct kap_graphite_config *sections = kap_config_elements(in->opt.config, "graphite", &n);
+    in->graphites = KAP_ARRAY(struct kap_graphite *, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        if (!sections[i].enabled)
+            continue;
+        if (open_graphite(in, &sections[i], err) != KAP_OK)
+            return kap_wrap(err, "[[graphite]]");
+        kap_log(KAP_LOG_INFO, "graphite", "listening", kap_kv_n("bind", sections[i].bind_address),
+                kap_kv_n("protocol", sections[i].protocol), kap_kv_n("db", sections[i].database));
+    }
+    return KAP_OK;
+}
+
+static enum kap_status open_collectd(struct kap_inputs *in, struct kap_error *err)
+{
+    const struct kap_collectd_config *c = kap_config_section(in->opt.config, "collectd");
+    if (!c->enabled)
+        return KAP_OK;
+    if (kap_collectd_new(c, &in->collectd, err) != KAP_OK)
+        return kap_wrap(err, "[collectd]");
+    const struct kap_udp_options o = { .bind = c->bind_address,
+                                       .db = c->database,
+                                       .rp = c->retention_policy.n ? c->retention_policy : in->opt.default_rp,
+                                       .read_buffer_bytes = c->read_buffer,
+                                       .buffer = DATAGRAMS,
+                                       .service = "collectd",
+                                       .take = kap_collectd_take,
+                                       .protocol = in->collectd };
+    struct kap_udp_socket *socket;
+    if (kap_udp_open(in->udp, &o, &socket, err) != KAP_OK)
+        return kap_wrap(err, "[collectd]");
+    kap_log(KAP_LOG_INFO, "collectd", "listening", kap_kv_n("bind", c->bind_address), kap_kv_n("db", c->database));
+    return KAP_OK;
+}
+
+static enum kap_status open_opentsdb(struct kap_inputs *in, struct kap_error *err)
+{
+    const struct kap_opentsdb_config *c = kap_config_section(in->opt.config, "opentsdb");
+    if (!c->enabled)
+        return KAP_OK;
+    const struct kap_tcp_options o = { .bind = c->bind_address,
+                                       .db = c->database,
+                                       .rp = c->retention_policy.n ? c->retention_policy : in->opt.default_rp,
+                                       .service = "opentsdb",
+                                       .quiet = !c->log_point_errors,
+                                       .take = kap_opentsdb_take };
+    if (listen_tcp(in, &o, err) != KAP_OK)
+        return kap_wrap(err, "[opentsdb]");
+    kap_log(KAP_LOG_INFO, "opentsdb", "listening", kap_kv_n("bind", c->bind_address), kap_kv_n("db", c->database));
+    return KAP_OK;
+}
+
+static bool is_first(void *ctx, struct kap_str url)
+{
+    return kap_once_service_is_first(((const struct kap_inputs *)ctx)->opt.once, url);
+}
+
+static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)
+{
+    const struct kap_api_forwarding *f = in->opt.forwarding;
+    const struct kap_intake_options intake = {
+        .engine = in->opt.engine, .forwards = f->wants, .forward = f->send, .ctx = f->ctx
+    };
+    KAP_TRY(kap_intake_new(&intake, &in->intake, err));
+    KAP_TRY(kap_udp_new(in->intake, &in->udp, err));
+    KAP_TRY(open_udp(in, err));
+    KAP_TRY(open_graphites(in, err));
+    KAP_TRY(open_collectd(in, err));
+    KAP_TRY(open_opentsdb(in, err));
+    const struct kap_scraper_options scraper = {
+        .ctx = in, .config = current_config, .intake = in->intake, .is_first = is_first
+    };
+    KAP_TRY(kap_scraper_new(&scraper, &in->scraper, err));
+    in->tokens = (struct kap_subscription_tokens){
+        .ctx = in, .grant = grant_token, .revoke = revoke_token, .knows = knows, .list = list
+    };
+    const struct kap_subscriptions_options o = {
+        .ctx = in,
+        .config = current_config,
+        .client_new = client_new,
+        .client_change = client_change,
+        .ids = ids,
+        .members = members,
+        .removed = removed,
+        .hostname = in->opt.hostname,
+        .http_port = in->opt.http_port,
+        .udp = in->udp,
+        .tokens = in->opt.users ? &in->tokens : NULL,
+    };
+    return kap_subscriptions_new(&o, &in->subscriptions, err);
+}
+
+enum kap_status kap_inputs_new(const struct kap_inputs_options *options, struct kap_inputs **ret, struct kap_error *err)
+{
+    struct kap_inputs *in = KAP_NEW(struct kap_inputs);
+    in->opt = *options;
+    const enum kap_status st = open_inputs(in, err);
+    if (st != KAP_OK) {
+        kap_inputs_free(in);
+        return st;
+    }
+    *ret = in;
+    return KAP_OK;
+}
+
+void kap_inputs_stop(struct kap_inputs *in)
+{
+    if (!in)
+        return;
+    kap_subscriptions_stop(in->subscriptions);
+    kap_udp_stop(in->udp);
+    kap_tcp_stop(in->tcp);
+    kap_scraper_stop(in->scraper);
+    kap_intake_free(KAP_STEAL(in->intake));
+}
+
+void kap_inputs_free(struct kap_inputs *in)
+{
+    if (!in)
+        return;
+    kap_subscriptions_free(in->subscriptions);
+    kap_udp_free(in->udp);
+    kap_tcp_free(in->tcp);
+    kap_scraper_free(in->scraper);
+    kap_intake_free(in->intake);
+    for (size_t i = 0; i < in->ngraphites; i++)
+        kap_graphite_free(in->graphites[i]);
+    kap_free((void *)in->graphites);
+    kap_collectd_free(in->collectd);
+    kap_free(in);
+}
+
+void kap_inputs_poke(struct kap_inputs *in)
+{
+    kap_subscriptions_poke(in->subscriptions);
+    kap_scraper_poke(in->scraper);
+}
+
+/* --- what the API shows --- */
+
+size_t kap_inputs_subscriptions(struct kap_inputs *in)
+{
+    return kap_subscriptions_count(in->subscriptions);
+}
+
+enum kap_status kap_inputs_link(struct kap_inputs *in, struct kap_error *err)
+{
+    return kap_subscriptions_sync(in->subscriptions, err);
+}
+
+static void show_udp(void *ctx, const struct kap_udp_stats *s)
+{
+    struct kap_api_stats *w = ctx;
+    const char *const tags[] = { "bind", s->bind, NULL };
+    kap_api_stat_begin(w, s->service, tags);
+    kap_api_stat_value(w, "bytes_rx", s->bytes_rx);
+    kap_api_stat_value(w, "points_parse_fail", s->points_parse_fail);
+    kap_api_stat_value(w, "points_rx", s->points_rx);
+    kap_api_stat_value(w, "points_tx", s->points_tx);
+    kap_api_stat_value(w, "read_fail", s->read_fail);
+    kap_api_stat_value(w, "tx_fail", s->tx_fail);
+    kap_api_stat_end(w);
+}
+
+static void show_tcp(void *ctx, const struct kap_tcp_stats *s)
+{
+    struct kap_api_stats *w = ctx;
+    const char *const tags[] = { "bind", s->bind, NULL };
+    kap_api_stat_begin(w, s->service, tags);
+    kap_api_stat_value(w, "bytes_rx", s->bytes_rx);
+    kap_api_stat_value(w, "connections", s->connections);
+    kap_api_stat_value(w, "points_parse_fail", s->points_parse_fail);
+    kap_api_stat_value(w, "points_rx", s->points_rx);
+    kap_api_stat_end(w);
+}
+
+void kap_inputs_stats(struct kap_inputs *in, struct kap_api_stats *w)
+{
+    kap_udp_each(in->udp, show_udp, w);
+    if (in->tcp)
+        kap_tcp_each(in->tcp, show_tcp, w);
+}

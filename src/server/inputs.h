@@ -1,0 +1,39 @@
+/* What brings data to the engine besides /write: listeners for other formats ([[udp]], [[graphite]], [collectd],
+ * [opentsdb]), scrapers, and the subscriptions at InfluxDB.
+ * Ownership: owned by the daemon; options are borrowed until freed. Threads: as each function says. */
+#ifndef KAP_SERVER_INPUTS_H
+#define KAP_SERVER_INPUTS_H
+
+#include "api/v1/api.h"
+#include "config/config.h"
+
+struct kap_inputs;
+struct kap_users;
+struct kap_once_service;
+
+struct kap_inputs_options {
+    const struct kap_config *config; /* of the start: what listens */
+    struct kap_overrides *overrides;
+    struct kap_engine *engine;
+    const struct kap_api_forwarding *forwarding;
+    struct kap_once_service *once;
+    const struct kap_api_cluster *cluster;
+    struct kap_users *users; /* NULL: no tokens are needed */
+    struct kap_str hostname, default_rp;
+    int http_port;
+};
+
+/* Listens, and begins to subscribe. */
+enum kap_status kap_inputs_new(const struct kap_inputs_options *options, struct kap_inputs **ret,
+                               struct kap_error *err);
+/* Nothing enters the engine by it any more, and what is under way at InfluxDB is cut off. Not on the loop; NULL is
+ * fine. */
+void kap_inputs_stop(struct kap_inputs *in);
+void kap_inputs_free(struct kap_inputs *in); /* NULL is fine */
+/* Configuration or members changed. Any thread; does not wait. */
+void kap_inputs_poke(struct kap_inputs *in);
+size_t kap_inputs_subscriptions(struct kap_inputs *in);
+enum kap_status kap_inputs_link(struct kap_inputs *in, struct kap_error *err); /* checks all InfluxDBs now */
+void kap_inputs_stats(struct kap_inputs *in, struct kap_api_stats *w);
+
+#endif

@@ -1,0 +1,28 @@
+#include "server/registry.h"
+
+#include "server/udf.h"
+#include "inputs/listeners/collectd.h"
+#include "inputs/scraping/discovery.h"
+#include "inputs/listeners/graphite.h"
+#include "inputs/listeners/opentsdb.h"
+#include "inputs/scraping/scraper.h"
+#include "alerts/handlers/handlers.h"
+#include "stream/nodes/nodes.h"
+#include "inputs/scaling/scaling.h"
+
+const struct kap_registry kap_daemon_registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
+const struct kap_registry kap_client_registry = { .nodes = kap_node_types,
+                                                  .handlers = kap_handler_types,
+                                                  .udf = kap_udf_unknown };
+const struct kap_section *const kap_daemon_sections[] = {
+    &kap_udf_section,
+    &kap_graphite_section,
+    &kap_collectd_section,
+    &kap_opentsdb_section,
+    &kap_scraper_section,
+    &kap_swarm_section,
+#define DISCOVERY(kind) &kap_discoverer_##kind.section,
+    KAP_DISCOVERERS(DISCOVERY)
+#undef DISCOVERY
+        NULL,
+};

@@ -1,0 +1,65 @@
+#include "server/routes.h"
+
+#include "api/v1/resource.h"
+#include "server/audit/audit.h"
+#include "base/mem.h"
+#include "api/compat/routes.h"
+#include "api/console/routes.h"
+
+void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
+{
+    const struct kap_route *const all[] = { kap_routes_basic,
+                                            kap_routes_write,
+                                            kap_routes_write_influxdb,
+                                            kap_routes_write_prometheus,
+                                            kap_routes_query,
+                                            kap_routes_alertmanager,
+                                            kap_routes_alertmanager_silences,
+                                            kap_routes_alertmanager_silence_make,
+                                            kap_routes_alertmanager_alerts,
+                                            kap_routes_alertmanager_status,
+                                            kap_routes_prometheus,
+                                            kap_routes_tasks,
+                                            kap_routes_templates,
+                                            kap_routes_topics,
+                                            kap_routes_alert_events,
+                                            kap_routes_alert_take,
+                                            kap_routes_incidents,
+                                            kap_routes_oncall,
+                                            kap_routes_alert_why,
+                                            kap_routes_answers,
+                                            kap_routes_handler_test,
+                                            kap_routes_session,
+                                            kap_routes_changes,
+                                            kap_routes_history,
+                                            kap_routes_deliveries,
+                                            kap_routes_figures,
+                                            kap_routes_activity,
+                                            kap_routes_watching,
+                                            kap_routes_cluster,
+                                            kap_routes_cluster_status,
+                                            kap_routes_vars,
+                                            kap_routes_logs,
+                                            kap_routes_silences,
+                                            kap_routes_recordings,
+                                            kap_routes_replays,
+                                            kap_routes_backtests,
+                                            kap_routes_scripts,
+                                            kap_routes_data,
+                                            kap_routes_dead_letters,
+                                            kap_routes_config,
+                                            kap_routes_service_tests,
+                                            kap_routes_storage,
+                                            kap_routes_subscriptions,
+                                            kap_routes_databases,
+                                            kap_routes_users,
+                                            kap_routes_audit,
+                                            kap_routes_metrics,
+                                            kap_routes_insight,
+                                            kap_routes_pprof };
+    for (size_t i = 0; i < KAP_COUNT(all); i++)
+        kap_httpd_add(h, all[i], (void *)(uintptr_t)api);
+    kap_httpd_add(h, kap_routes_influxdb, (void *)(uintptr_t)api);
+    if (api->cluster && api->cluster->clock_warning)
+        kap_httpd_remark(h, api->cluster->clock_warning, api->cluster->ctx);
+}

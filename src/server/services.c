@@ -1,0 +1,343 @@
+#include "server/services.h"
+
+#include "alerts/silences/inhibit.h"
+#include "cluster/membership/http_client.h"
+#include "cluster/forwarding/standby.h"
+#include "alerts/notify/httppost.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/shadow.h"
+#include "base/size.h"
+#include "net/influxdb/queues.h"
+#include "stream/runtime/shadow_services.h"
+#include "inputs/scaling/scaling.h"
+
+#define REQUEST_MARGIN_NS (2 * INT64_C(1000000000)) /* for its answer to become known */
+
+static bool alert_restore(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_topics_restore(kap_alerts_topics(s->alerts), who, ret);
+}
+
+static void alert_collect(void *ctx, struct kap_event *ev)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_alerts_collect(s->alerts, ev);
+}
+
+static void alert_bundle(void *ctx, bool open)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_alerts_bundle(s->alerts, open);
+}
+
+static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *changes_only)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_topics_globals(kap_alerts_topics(s->alerts), node, changes_only);
+}
+
+static enum kap_status alert_open(void *ctx, struct kap_str topic, const struct kap_graph_node *node,
+                                  struct kap_error *err)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_topics_open(kap_alerts_topics(s->alerts), topic, node, err);
+}
+
+static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_node *node)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_topics_close(kap_alerts_topics(s->alerts), topic);
+}
+
+static void alert_forget(void *ctx, struct kap_str topic)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_topics_delete(kap_alerts_topics(s->alerts), topic);
+}
+
+static void publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_outputs_publish(s->outputs, task, endpoint, json, ok);
+}
+
+static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
+{
+    const struct kap_daemon_services *s = ctx;
+    kap_outputs_unpublish(s->outputs, task, endpoint);
+}
+
+static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_engine_loop(s->engine, p, err);
+}
+
+/* Before a node waits for an answer from outside. Afterwards: kap_engine_pause(false). */
+static void ask_outside(const struct kap_daemon_services *s)
+{
+    kap_alerts_bundle(s->alerts, false); /* alerts do not wait for the answer */
+    kap_engine_pause(true);
+}
+
+static void http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+{
+    ask_outside(ctx);
+    kap_http_client_request(req, ret, arena);
+    kap_engine_pause(false);
+}
+
+struct request {
+    const struct kap_http_request *req;
+    struct kap_http_reply *reply;
+    struct kap_arena *arena;
+};
+
+static bool make_request(void *ctx, struct kap_once_result *ret)
+{
+    const struct request *r = ctx;
+    kap_http_client_request(r->req, r->reply, r->arena);
+    if (ret)
+        ret->code = r->reply->status;
+    return true;
+}
+
+static void name_request(struct kap_str name, const struct kap_http_request *req, struct kap_buf *out)
+{
+    const uint64_t body = kap_str_hash(req->body);
+    kap_buf_add(out, name);
+    kap_buf_addc(out, '\0');
+    kap_buf_add(out, req->url);
+    kap_buf_addn(out, &body, sizeof body);
+}
+
+static void http_once(void *ctx, struct kap_str task, struct kap_str name, const struct kap_http_request *req,
+                      struct kap_http_reply *ret, struct kap_arena *arena)
+{
+    const struct kap_daemon_services *s = ctx;
+    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    struct kap_once_result result;
+    struct request r = { req, ret, arena };
+    name_request(name, req, &whole);
+    const struct kap_once_work work = { .task = task,
+                                        .name = kap_buf_str(&whole),
+                                        .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS) +
+                                                   REQUEST_MARGIN_NS,
+                                        .run = make_request,
+                                        .ctx = &r };
+    ask_outside(s);
+    if (s->once.run(s->once.ctx, &work, &result) == KAP_ONCE_KNOWN)
+        *ret = (struct kap_http_reply){ .status = (int)result.code,
+                                        .body = KAP_STR("the log of another member has the answer"),
+                                        .error = "another member got no answer" };
+    kap_engine_pause(false);
+}
+
+static const struct kap_httppost_endpoint *httppost_endpoint(void *ctx, struct kap_str name)
+{
+    const struct kap_daemon_services *s = ctx;
+    size_t n;
+    const struct kap_httppost_endpoint *endpoints = kap_config_elements(kap_overrides_config(s->overrides), "httppost",
+                                                                        &n);
+    for (size_t i = 0; i < n; i++)
+        if (kap_str_eq(endpoints[i].endpoint, name))
+            return &endpoints[i];
+    return NULL;
+}
+
+static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines *l, struct kap_error *err)
+{
+    const struct kap_daemon_services *s = ctx;
+    struct kap_influxdb_write w = { .cluster = l->cluster,
+                                    .db = l->db,
+                                    .rp = l->rp,
+                                    .consistency = l->consistency,
+                                    .precision = l->precision,
+                                    .lines = l->lines,
+                                    .points = l->points,
+                                    .first_ns = l->first_ns,
+                                    .last_ns = l->last_ns,
+                                    .create = l->create,
+                                    .more = l->more,
+                                    .receipt = l->receipt };
+    return s->standby ? kap_standby_service_write(s->standby, l->task, l->single, l->flush_ns, &w, err)
+                      : kap_influxdb_write(s->influxdb, &w, err);
+}
+
+static enum kap_status influxdb_create(void *ctx, struct kap_str cluster, struct kap_str db, struct kap_str rp,
+                                       struct kap_error *err)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_influxdb_create(s->influxdb, cluster, db, rp, err);
+}
+
+static enum kap_status influxdb_check(void *ctx, struct kap_str cluster, struct kap_error *err)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_influxdb_check(s->influxdb, cluster, err);
+}
+
+static enum kap_status scale_check(void *ctx, const char *service, struct kap_str cluster, struct kap_error *err)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_scaling_check(kap_overrides_config(s->overrides), service, cluster, err);
+}
+
+static enum kap_status scale_get(void *ctx, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+{
+    const struct kap_daemon_services *s = ctx;
+    ask_outside(s);
+    const enum kap_status st = kap_scaling_get(kap_overrides_config(s->overrides), what, ret, err);
+    kap_engine_pause(false);
+    return st;
+}
+
+static enum kap_status scale_set(void *ctx, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+{
+    const struct kap_daemon_services *s = ctx;
+    ask_outside(s);
+    const enum kap_status st = kap_scaling_set(kap_overrides_config(s->overrides), what, copies, err);
+    kap_engine_pause(false);
+    return st;
+}
+
+static bool leads(void *ctx, struct kap_str task)
+{
+    const struct kap_daemon_services *s = ctx;
+    const struct kap_placement p = kap_cluster_placement(s->cluster);
+    const char *first = kap_placement_first(&p, task);
+    return !first || kap_cluster_is_self(s->cluster, kap_str(first));
+}
+
+void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_clock *clock, struct kap_str hostname,
+                              const struct kap_identity *identity)
+{
+    s->api = (struct kap_services){
+        .ctx = s,
+        .clock = clock,
+        .hostname = hostname,
+        .server_id = kap_str(identity->server_id),
+        .cluster_id = kap_str(identity->cluster_id),
+        .inhibitors = kap_inhibitors_new(),
+        .alert_restore = alert_restore,
+        .alert_collect = alert_collect,
+        .alert_bundle = alert_bundle,
+        .alert_globals = alert_globals,
+        .alert_open = alert_open,
+        .alert_close = alert_close,
+        .alert_forget = alert_forget,
+        .publish_on_request = true,
+        .publish = publish,
+        .unpublish = unpublish,
+        .loopback = loopback,
+        .http = http,
+        .http_once = http_once,
+        .httppost_endpoint = httppost_endpoint,
+        .influxdb_keeps = true,
+        .influxdb_write = influxdb_write,
+        .influxdb_create = influxdb_create,
+        .influxdb_check = influxdb_check,
+        .scale_check = scale_check,
+        .scale_get = scale_get,
+        .scale_set = scale_set,
+        .leads = leads,
+    };
+    if (kap_is_shadow())
+        kap_services_make_quiet(&s->api);
+}
+
+void kap_daemon_services_done(struct kap_daemon_services *s)
+{
+    kap_inhibitors_free(s->api.inhibitors);
+    s->api.inhibitors = NULL;
+}
+
+/* One alone is the default one. */
+static size_t influxdb_clusters(const struct kap_config *config, struct kap_influxdb_cluster **ret)
+{
+    const struct kap_config_http *http = kap_config_section(config, "http");
+    size_t n, used = 0;
+    const struct kap_config_influxdb *sections = kap_config_elements(config, "influxdb", &n);
+    struct kap_influxdb_cluster *clusters = *ret = KAP_ARRAY(struct kap_influxdb_cluster, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_config_influxdb *s = &sections[i];
+        uint64_t max_bytes = 0;
+        if (!s->enabled)
+            continue;
+        (void)kap_size_parse(s->queue_max_size, &max_bytes); /* it was checked */
+        clusters[used++] = (struct kap_influxdb_cluster){
+            .name = s->name,
+            .is_default = s->is_default,
+            .urls = s->urls.v,
+            .nurls = s->urls.n,
+            .username = s->username,
+            .password = s->password,
+            .token = s->token,
+            .shared_secret = s->http_shared_secret ? http->shared_secret : KAP_STR(""),
+            .ssl_ca = s->ssl_ca,
+            .ssl_cert = s->ssl_cert,
+            .ssl_key = s->ssl_key,
+            .insecure_skip_verify = s->insecure_skip_verify,
+            .gzip = !kap_str_is(s->compression, "none"),
+            .timeout_ns = s->timeout_ns,
+            .keeping = { s->queue, max_bytes, s->queue_max_age_ns },
+        };
+    }
+    if (used == 1)
+        clusters[0].is_default = true;
+    return used;
+}
+
+void kap_daemon_influxdb_keep(struct kap_influxdb *db, const struct kap_config *config, const char *data_dir)
+{
+    const struct kap_config_influxdb_queue *c = kap_config_section(config, "influxdb-queue");
+    KAP_AUTO_FREE char *usual = kap_asprintf("%s/influxdb-queue", data_dir);
+    uint64_t min_free = 0;
+    struct kap_error err;
+    (void)kap_size_parse(c->min_free, &min_free);
+    if (kap_influxdb_keep(db, c->dir.n ? c->dir.p : usual, min_free, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "influxdb", "the queue of points for InfluxDB is in memory only",
+                kap_kv_s("err", err.msg));
+}
+
+static void queue_stats(void *ctx, const struct kap_influxdb_queue *q)
+{
+    struct kap_api_stats *w = ctx;
+    KAP_AUTO_FREE char *cluster = kap_strndup(q->cluster.p, q->cluster.n);
+    KAP_AUTO_FREE char *db = kap_strndup(q->db.p, q->db.n);
+    KAP_AUTO_FREE char *rp = kap_strndup(q->rp.p, q->rp.n);
+    const int64_t now_ns = kap_clock_wall(&kap_clock_system);
+    kap_api_stat_begin(w, "kapacitor_influxdb_queue",
+                       (const char *const[]){ "cluster", cluster, "database", db, "retention_policy", rp, NULL });
+    kap_api_stat_value(w, "points_written", q->written);
+    kap_api_stat_value(w, "points_refused", q->refused);
+    kap_api_stat_value(w, "points_dropped", q->dropped);
+    kap_api_stat_value(w, "points_waiting", q->points);
+    kap_api_stat_value(w, "bytes_on_disk", (int64_t)q->disk_bytes);
+    kap_api_stat_value(w, "oldest_seconds", q->came_ns ? KAP_MAX(now_ns - q->came_ns, 0) / 1000000000 : 0);
+    kap_api_stat_end(w);
+}
+
+void kap_daemon_influxdb_stats(struct kap_influxdb *db, struct kap_api_stats *w)
+{
+    kap_influxdb_queues(db, queue_stats, w);
+}
+
+struct kap_influxdb *kap_daemon_influxdb(const struct kap_config *config)
+{
+    struct kap_influxdb_cluster *clusters;
+    const size_t n = influxdb_clusters(config, &clusters);
+    struct kap_influxdb *db = kap_influxdb_new(clusters, n);
+    kap_free(clusters);
+    return db;
+}
+
+void kap_daemon_influxdb_again(struct kap_influxdb *db, const struct kap_config *config)
+{
+    struct kap_influxdb_cluster *clusters;
+    const size_t n = influxdb_clusters(config, &clusters);
+    kap_influxdb_configure(db, clusters, n);
+    kap_free(clusters);
+}

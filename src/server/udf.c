@@ -1,0 +1,155 @@
+#include "server/udf.h"
+
+#include "base/duration.h"
+#include "base/files.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "server/registry.h"
+
+struct config {
+    struct kap_str name, prog, socket;
+    struct kap_strings args;
+    struct kap_config_pairs env;
+    int64_t timeout_ns;
+};
+
+struct kap_udfs {
+    struct kap_udf_host *host;
+    struct kap_udf_program *programs;
+    size_t n;
+    struct kap_udf_functions *functions;
+    struct kap_registry registry;
+};
+
+/* ---- [udf.functions.NAME] ---- */
+
+static void init(void *config)
+{
+    *(struct config *)config = (struct config){ .name = KAP_STR(""), .prog = KAP_STR(""), .socket = KAP_STR("") };
+}
+
+static enum kap_status set_env(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                               struct kap_error *err)
+{
+    return kap_config_add_pair(&((struct config *)config)->env, arena, args, nargs, false, err);
+}
+
+static enum kap_status check(const void *config, struct kap_error *err)
+{
+    const struct config *c = config;
+    if (c->timeout_ns <= KAP_MS)
+        kap_fail(err, KAP_EINVAL, "timeout is too small: it must be more than 1ms, e.g. \"10s\"");
+    else if (c->socket.n && (c->prog.n || c->args.n || c->env.n))
+        kap_fail(err, KAP_EINVAL, "both socket and process config provided");
+    else if (!c->socket.n && !c->prog.n)
+        kap_fail(err, KAP_EINVAL, "must set either prog or socket");
+    else
+        return KAP_OK;
+    return kap_wrap(err, "UDF %.*s", KAP_STR_ARG(c->name));
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(STRING, struct config, prog, NULL, "prog",
+                "Program that is started for each node that uses the function."),
+    KAP_PROP_AT(STRINGS, struct config, args, NULL, "args", "Its arguments."),
+    { .kind = KAP_PROP_CALL,
+      .option = "env",
+      .set = set_env,
+      .doc = "Environment variables of the program: { NAME = \"value\" }." },
+    KAP_PROP_AT(STRING, struct config, socket, NULL, "socket",
+                "Unix socket of a running function, instead of a program."),
+    KAP_PROP_AT(DURATION, struct config, timeout_ns, NULL, "timeout",
+                "Time without an answer after which the function has failed, such as \"10s\". Required."),
+    { .kind = KAP_PROP_END },
+};
+
+const struct kap_section kap_udf_section = {
+    .name = "udf.functions",
+    .doc = "A user defined function.",
+    .size = sizeof(struct config),
+    .init = init,
+    .props = props,
+    .many = true,
+    .keyed = true,
+    .key_offset = offsetof(struct config, name),
+    .check = check,
+};
+
+/* ---- life ---- */
+
+static void said(void *ctx, const struct kap_udf_line *line)
+{
+    kap_log(KAP_LOG_INFO, "udf", "UDF log", kap_kv_n("udf", line->udf), kap_kv_n("task", line->task),
+            kap_kv_n("node", line->node), kap_kv_n("text", line->text));
+}
+
+static struct kap_udf_program program_of(const struct config *c)
+{
+    struct kap_udf_program p = { .name = c->name,
+                                 .prog = c->prog,
+                                 .args = c->args.v,
+                                 .nargs = c->args.n,
+                                 .env = KAP_ARRAY(struct kap_udf_variable, c->env.n + 1),
+                                 .socket = c->socket,
+                                 .timeout_ns = c->timeout_ns };
+    for (; p.nenv < c->env.n; p.nenv++)
+        p.env[p.nenv] = (struct kap_udf_variable){ c->env.v[p.nenv].key, c->env.v[p.nenv].value };
+    return p;
+}
+
+/* They were all asked at the same time. */
+static void check_all(const struct kap_udfs *u)
+{
+    for (size_t i = 0; i < u->n; i++) {
+        struct kap_error err;
+        const struct kap_kv name = kap_kv_n("udf", u->programs[i].name);
+        if (kap_udf_function_check(u->functions, i, &err) == KAP_OK)
+            kap_log(KAP_LOG_INFO, "udf", "loaded UDF info", name);
+        else
+            kap_log(KAP_LOG_ERROR, "udf", "failed to load UDF info", name, kap_kv_s("err", err.msg));
+    }
+}
+
+enum kap_status kap_udfs_new(const struct kap_config *config, const char *data_dir, struct kap_udfs **ret,
+                             struct kap_error *err)
+{
+    size_t n;
+    const struct config *sections = kap_config_elements(config, "udf.functions", &n);
+    struct kap_udf_host *host = NULL;
+    if (n)
+        KAP_TRY(kap_udf_host_new(said, NULL, &host, err));
+    struct kap_udfs *u = KAP_NEW(struct kap_udfs);
+    *ret = u;
+    u->registry = kap_daemon_registry;
+    if (n == 0)
+        return KAP_OK;
+    u->host = host;
+    u->programs = KAP_ARRAY(struct kap_udf_program, n);
+    for (; u->n < n; u->n++)
+        u->programs[u->n] = program_of(&sections[u->n]);
+    KAP_AUTO_FREE char *dir = data_dir ? kap_asprintf("%s/udf", data_dir) : NULL;
+    if (dir && kap_make_folder(dir, 0700, NULL) == KAP_OK)
+        kap_make_private(dir);
+    u->functions = kap_udf_functions_new(u->host, u->programs, n, dir);
+    u->registry.udf = kap_udf_function;
+    u->registry.ctx = u->functions;
+    check_all(u);
+    return KAP_OK;
+}
+
+void kap_udfs_free(struct kap_udfs *u)
+{
+    if (!u)
+        return;
+    kap_udf_functions_free(u->functions);
+    kap_udf_host_free(u->host);
+    for (size_t i = 0; i < u->n; i++)
+        kap_free(u->programs[i].env);
+    kap_free(u->programs);
+    kap_free(u);
+}
+
+const struct kap_registry *kap_udfs_registry(const struct kap_udfs *u)
+{
+    return &u->registry;
+}

@@ -1,0 +1,446 @@
+#include "storage/alert_db.h"
+
+#include "base/buf.h"
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "storage/write_behind.h"
+#include <sqlite3.h>
+
+enum { MARKS_OF_EVENT = 256 }; /* numbers that each place has for marks; in the statements below as well */
+
+/* What is in the file, or on the way there, about one event. */
+struct stored {
+    int64_t place;
+    bool has_row;    /* that no put can be taken back for */
+    unsigned nmarks; /* of single deliveries */
+};
+
+/* Each event has a place, which is a number in the order of arrival, and its marks are numbered by it: rows that come and go
+ * together stand together, and no index is needed. Where an event stands is known in memory. A mark whose event is not known
+ * has a place of its own. */
+struct kap_alert_db {
+    struct kap_behind *db;
+    struct kap_map *events; /* key -> struct stored */
+    int64_t last_place;
+};
+
+/* event.handlers: its handlers when it was stored, each followed by a zero byte; marks show which of them are done. */
+static const char *const migrations[] = {
+    "CREATE TABLE event (place INTEGER PRIMARY KEY, hi INTEGER NOT NULL, lo INTEGER NOT NULL,"
+    " meta BLOB NOT NULL, blob BLOB NOT NULL, handlers BLOB NOT NULL);"
+    "CREATE TABLE delivered (place INTEGER NOT NULL, handler TEXT NOT NULL,"
+    " PRIMARY KEY (place, handler)) WITHOUT ROWID;"
+    "CREATE TABLE mark (seq INTEGER PRIMARY KEY, hi INTEGER NOT NULL, lo INTEGER NOT NULL,"
+    " handler TEXT NOT NULL, time INTEGER NOT NULL);"
+    "CREATE UNIQUE INDEX mark_key ON mark (hi, lo, handler);"
+    "CREATE TABLE topic (name TEXT PRIMARY KEY, dropped INTEGER NOT NULL) WITHOUT ROWID;"
+    "CREATE TABLE state (topic TEXT NOT NULL, id TEXT NOT NULL, stamp INTEGER NOT NULL, blob BLOB NOT NULL,"
+    " PRIMARY KEY (topic, id)) WITHOUT ROWID",
+    "CREATE TABLE dead (id INTEGER PRIMARY KEY, time INTEGER NOT NULL, handler TEXT NOT NULL,"
+    " error TEXT NOT NULL, blob BLOB NOT NULL)",
+    /* Marks are numbered by their event's place from here on. Older ones come before all places. */
+    "DROP INDEX mark_key;"
+    "UPDATE mark SET seq = seq - (SELECT max(seq) FROM mark) - 1;"
+    "INSERT INTO mark (seq, hi, lo, handler, time)"
+    " SELECT place * 256 + row_number() OVER (PARTITION BY place ORDER BY handler) - 1, hi, lo, handler,"
+    " strftime('%s', 'now') * 1000000000 FROM delivered JOIN event USING (place);"
+    "DROP TABLE delivered",
+    /* Events that are complete are not needed any more, nor are topics that were deleted. */
+    "DELETE FROM mark WHERE seq / 256 NOT IN (SELECT place FROM event);"
+    "DROP TABLE topic",
+};
+
+enum {
+    PUT_EVENT,
+    DROP_EVENT,
+    PUT_MARK,
+    DROP_MARKS,
+    PUT_STATE,
+    DROP_STATES,
+    DROP_STATE,
+    PUT_DEAD,
+    DROP_DEAD,
+};
+static const char *const statements[] = {
+    [PUT_EVENT] = "INSERT OR REPLACE INTO event (place, hi, lo, meta, blob, handlers) VALUES (?,?,?,?,?,?)",
+    [DROP_EVENT] = "DELETE FROM event WHERE place = ?",
+    [PUT_MARK] = "INSERT OR REPLACE INTO mark (seq, hi, lo, handler, time) VALUES (?,?,?,?,?)",
+    [DROP_MARKS] = "DELETE FROM mark WHERE seq BETWEEN ? AND ?",
+    [PUT_STATE] = "INSERT OR REPLACE INTO state (topic, id, stamp, blob) VALUES (?,?,?,?)",
+    [DROP_STATE] = "DELETE FROM state WHERE topic = ? AND id = ?",
+    [DROP_STATES] = "DELETE FROM state WHERE topic = ?",
+    [PUT_DEAD] = "INSERT OR REPLACE INTO dead (id, time, handler, error, blob) VALUES (?,?,?,?,?)",
+    [DROP_DEAD] = "DELETE FROM dead WHERE id = ?",
+};
+
+static const struct kap_db_schema schema = {
+    .name = "alert",
+    .migrations = migrations,
+    .nmigrations = KAP_COUNT(migrations),
+    .statements = statements,
+    .nstatements = KAP_COUNT(statements),
+    .keeps_copy = true,
+};
+#define LINGER_NS KAP_MS
+#define APPLY_NS (5 * KAP_S) /* most events have ended by then */
+
+static void run(struct kap_alert_db *db, const struct kap_db_step *steps, size_t n)
+{
+    kap_behind_run(db->db, &(struct kap_db_operation){ .steps = steps, .n = n });
+}
+
+static struct kap_str key_bytes(const struct kap_alert_key *key)
+{
+    return kap_strn((const char *)key, sizeof *key);
+}
+
+/* --- places --- */
+
+static struct stored *find_event(const struct kap_alert_db *db, struct kap_alert_key key)
+{
+    return kap_map_get(db->events, key_bytes(&key));
+}
+
+static struct stored *add_event(struct kap_alert_db *db, struct kap_alert_key key, int64_t place)
+{
+    struct stored *s = KAP_NEW(struct stored);
+    s->place = place;
+    kap_map_put(db->events, key_bytes(&key), s);
+    return s;
+}
+
+static struct kap_alert_key key_of(struct sqlite3_stmt *st, int column)
+{
+    return (struct kap_alert_key){ (uint64_t)sqlite3_column_int64(st, column),
+                                   (uint64_t)sqlite3_column_int64(st, column + 1) };
+}
+
+static bool load_place(void *ctx, struct sqlite3_stmt *st)
+{
+    struct kap_alert_db *db = ctx;
+    db->last_place = sqlite3_column_int64(st, 0);
+    add_event(db, key_of(st, 1), db->last_place)->nmarks = (unsigned)sqlite3_column_int64(st, 3);
+    return true;
+}
+
+static bool load_last_mark(void *ctx, struct sqlite3_stmt *st)
+{
+    struct kap_alert_db *db = ctx;
+    db->last_place = KAP_MAX(db->last_place, sqlite3_column_int64(st, 0));
+    return true;
+}
+
+static enum kap_status load_places(struct kap_alert_db *db, struct kap_error *err)
+{
+    KAP_TRY(kap_db_read(kap_behind_db(db->db),
+                        "SELECT place, hi, lo,"
+                        " (SELECT ifnull(max(seq) % 256 + 1, 0) FROM mark WHERE seq"
+                        " BETWEEN place * 256 AND place * 256 + 255)"
+                        " FROM event ORDER BY place",
+                        NULL, 0, load_place, db, err));
+    return kap_db_read(kap_behind_db(db->db), "SELECT ifnull(max(seq), 0) / 256 FROM mark", NULL, 0, load_last_mark, db,
+                       err);
+}
+
+enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **ret, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/alert.db", data_dir);
+    struct kap_behind *db = NULL;
+    KAP_TRY(kap_behind_open(path, &schema, (struct kap_behind_times){ LINGER_NS, APPLY_NS }, &db, err));
+    struct kap_alert_db *a = KAP_NEW(struct kap_alert_db);
+    a->db = db;
+    a->events = kap_map_new();
+    const enum kap_status status = load_places(a, err);
+    if (status != KAP_OK) {
+        kap_alert_db_close(a);
+        return status;
+    }
+    *ret = a;
+    return KAP_OK;
+}
+
+void kap_alert_db_close(struct kap_alert_db *db)
+{
+    if (!db)
+        return;
+    kap_behind_close(db->db);
+    size_t i = 0;
+    void *stored;
+    while (kap_map_next(db->events, &i, NULL, &stored))
+        kap_free(stored);
+    kap_map_free(db->events);
+    kap_free(db);
+}
+
+/* ---- load ---- */
+
+struct load {
+    const struct kap_alert_db_loader *to;
+    struct kap_map *done; /* deliveries: keys of events with handlers behind them */
+};
+
+static void done_key(struct kap_buf *key, struct kap_alert_key event, struct kap_str handler)
+{
+    kap_buf_reset(key);
+    kap_buf_add(key, key_bytes(&event));
+    kap_buf_add(key, handler);
+}
+
+static void is_done(const struct load *l, struct kap_alert_key key, struct kap_str handler)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    done_key(&b, key, handler);
+    kap_map_put(l->done, kap_buf_str(&b), l->done);
+}
+
+static bool load_mark(void *ctx, struct sqlite3_stmt *st)
+{
+    const struct load *l = ctx;
+    is_done(l, key_of(st, 0), kap_db_column(st, 2));
+    return true;
+}
+
+static bool load_event(void *ctx, struct sqlite3_stmt *st)
+{
+    const struct load *l = ctx;
+    const struct kap_alert_key key = key_of(st, 0);
+    struct kap_str left = kap_db_column(st, 4);
+    struct kap_str *pending = NULL;
+    size_t n = 0, cap = 0;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    while (left.n) {
+        const struct kap_str handler = kap_strn(left.p, strnlen(left.p, left.n));
+        const size_t used = KAP_MIN(handler.n + 1, left.n);
+        left = kap_strn(left.p + used, left.n - used);
+        done_key(&b, key, handler);
+        if (kap_map_get(l->done, kap_buf_str(&b)))
+            continue;
+        KAP_GROW(pending, cap, n + 1);
+        pending[n++] = handler;
+    }
+    l->to->event(l->to->ctx, key, kap_db_column(st, 2), kap_db_column(st, 3), pending, n);
+    kap_free(pending);
+    return true;
+}
+
+static bool load_state(void *ctx, struct sqlite3_stmt *st)
+{
+    const struct load *l = ctx;
+    l->to->state(l->to->ctx, kap_db_column(st, 0), kap_db_column(st, 1), (uint64_t)sqlite3_column_int64(st, 2),
+                 kap_db_column(st, 3));
+    return true;
+}
+
+static bool load_dead(void *ctx, struct sqlite3_stmt *st)
+{
+    const struct load *l = ctx;
+    const struct kap_alert_dead letter = { .id = (uint64_t)sqlite3_column_int64(st, 0),
+                                           .time_ns = sqlite3_column_int64(st, 1),
+                                           .handler = kap_db_column(st, 2),
+                                           .error = kap_db_column(st, 3),
+                                           .blob = kap_db_column(st, 4) };
+    if (l->to->dead)
+        l->to->dead(l->to->ctx, &letter);
+    return true;
+}
+
+static enum kap_status load_all(struct kap_alert_db *db, struct load *l, struct kap_error *err)
+{
+    KAP_TRY(kap_db_read(kap_behind_db(db->db), "SELECT hi, lo, handler FROM mark ORDER BY seq", NULL, 0, load_mark, l,
+                        err));
+    KAP_TRY(kap_db_read(kap_behind_db(db->db), "SELECT hi, lo, meta, blob, handlers FROM event ORDER BY place", NULL, 0,
+                        load_event, l, err));
+    KAP_TRY(kap_db_read(kap_behind_db(db->db), "SELECT topic, id, stamp, blob FROM state ORDER BY topic, id", NULL, 0,
+                        load_state, l, err));
+    return kap_db_read(kap_behind_db(db->db), "SELECT id, time, handler, error, blob FROM dead ORDER BY id", NULL, 0,
+                       load_dead, l, err);
+}
+
+enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_alert_db_loader *loader,
+                                  struct kap_error *err)
+{
+    KAP_TRY(kap_behind_settle(db->db, err));
+    struct load l = { .to = loader, .done = kap_map_new() };
+    const enum kap_status status = load_all(db, &l, err);
+    kap_map_free(l.done);
+    return status;
+}
+
+/* ---- changes ---- */
+
+/* What waiting operations are called: "e" and the place of an event, "m" and the number of a mark, "s" and the topic and ID
+ * of a state. */
+struct number_name {
+    char kind;
+    int64_t number;
+} __attribute__((packed));
+
+static struct kap_str name_of(const struct number_name *name)
+{
+    return kap_strn((const char *)name, sizeof *name);
+}
+
+/* True: it does not come to the file. */
+static bool take_back(struct kap_alert_db *db, char kind, int64_t number)
+{
+    return kap_behind_take_back(db->db, name_of(&(struct number_name){ kind, number }));
+}
+
+void kap_alert_db_put_event(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
+                            const struct kap_str *handlers, size_t nhandlers, kap_db_done_fn done, void *ctx,
+                            uint64_t token)
+{
+    struct stored *s = find_event(db, key);
+    const bool is_new = !s;
+    if (is_new)
+        s = add_event(db, key, ++db->last_place);
+    KAP_AUTO_BUF struct kap_buf pending = { 0 };
+    for (size_t i = 0; i < nhandlers; i++) {
+        kap_buf_add(&pending, handlers[i]);
+        kap_buf_addc(&pending, '\0');
+    }
+    const struct kap_db_value event[] = {
+        kap_db_int(s->place), kap_db_int((int64_t)key.hi), kap_db_int((int64_t)key.lo),
+        kap_db_blob(meta),    kap_db_blob(blob),           kap_db_blob(kap_buf_str(&pending)),
+    };
+    const struct kap_db_step step = { PUT_EVENT, 6, event };
+    const struct number_name name = { 'e', s->place };
+    const struct kap_db_operation put = {
+        .steps = &step, .n = 1, .name = name_of(&name), .done = done, .ctx = ctx, .token = token
+    };
+    s->has_row |= !kap_behind_run(db->db, &put) && !is_new;
+}
+
+/* Number of the next mark of the event. */
+static int64_t number_mark(struct kap_alert_db *db, struct kap_alert_key key)
+{
+    struct stored *s = find_event(db, key);
+    if (!s || s->nmarks == MARKS_OF_EVENT)
+        return ++db->last_place * MARKS_OF_EVENT;
+    return s->place * MARKS_OF_EVENT + s->nmarks++;
+}
+
+void kap_alert_db_done(struct kap_alert_db *db, struct kap_alert_key key, struct kap_str handler, int64_t wall_ns,
+                       kap_db_done_fn done, void *ctx, uint64_t token)
+{
+    const int64_t number = number_mark(db, key);
+    const struct kap_db_value mark[] = { kap_db_int(number), kap_db_int((int64_t)key.hi), kap_db_int((int64_t)key.lo),
+                                         kap_db_text(handler), kap_db_int(wall_ns) };
+    const struct kap_db_step step = { PUT_MARK, 5, mark };
+    const struct number_name name = { 'm', number };
+    kap_behind_run(db->db,
+                   &(struct kap_db_operation){
+                       .steps = &step, .n = 1, .name = name_of(&name), .done = done, .ctx = ctx, .token = token });
+}
+
+/* Owned; NULL: there is none. */
+static struct stored *take_event(struct kap_alert_db *db, struct kap_alert_key key)
+{
+    return kap_map_del(db->events, key_bytes(&key));
+}
+
+/* True: the file, or the log at least, has some of them. */
+static bool take_back_marks(struct kap_alert_db *db, const struct stored *s, unsigned first)
+{
+    bool some_stay = false;
+    for (unsigned i = first; i < s->nmarks; i++)
+        some_stay |= !take_back(db, 'm', s->place * MARKS_OF_EVENT + i);
+    return some_stay;
+}
+
+void kap_alert_db_drop(struct kap_alert_db *db, struct kap_alert_key key, bool is_marked)
+{
+    KAP_AUTO_FREE struct stored *s = take_event(db, key);
+    if (!s)
+        return;
+    const int64_t number = s->place * MARKS_OF_EVENT;
+    const struct kap_db_value place = kap_db_int(s->place);
+    const struct kap_db_value marks[] = { kap_db_int(number), kap_db_int(number + MARKS_OF_EVENT - 1) };
+    struct kap_db_step steps[2];
+    size_t n = 0;
+    if (!take_back(db, 'e', s->place) || s->has_row)
+        steps[n++] = (struct kap_db_step){ DROP_EVENT, 1, &place };
+    if (is_marked && take_back_marks(db, s, 0))
+        steps[n++] = (struct kap_db_step){ DROP_MARKS, 2, marks };
+    if (n)
+        run(db, steps, n);
+}
+
+/* It takes the place of what is still to be done with that state. */
+static void run_named(struct kap_alert_db *db, const struct kap_db_step *step, struct kap_str topic, struct kap_str id)
+{
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_buf_addc(&name, 's');
+    kap_buf_add(&name, topic);
+    kap_buf_addc(&name, '\0');
+    kap_buf_add(&name, id);
+    kap_behind_run(db->db, &(struct kap_db_operation){ .steps = step, .n = 1, .name = kap_buf_str(&name) });
+}
+
+void kap_alert_db_put_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id, uint64_t stamp,
+                            struct kap_str blob)
+{
+    const struct kap_db_value values[] = { kap_db_text(topic), kap_db_text(id), kap_db_int((int64_t)stamp),
+                                           kap_db_blob(blob) };
+    const struct kap_db_step step = { PUT_STATE, 4, values };
+    run_named(db, &step, topic, id);
+}
+
+void kap_alert_db_drop_state(struct kap_alert_db *db, struct kap_str topic, struct kap_str id)
+{
+    const struct kap_db_value values[] = { kap_db_text(topic), kap_db_text(id) };
+    run_named(db, &(struct kap_db_step){ DROP_STATE, 2, values }, topic, id);
+}
+
+void kap_alert_db_drop_topic(struct kap_alert_db *db, struct kap_str topic)
+{
+    const struct kap_db_value value = kap_db_text(topic);
+    run(db, &(struct kap_db_step){ DROP_STATES, 1, &value }, 1);
+}
+
+void kap_alert_db_put_dead(struct kap_alert_db *db, const struct kap_alert_dead *letter)
+{
+    const struct kap_db_value values[] = { kap_db_int((int64_t)letter->id), kap_db_int(letter->time_ns),
+                                           kap_db_text(letter->handler), kap_db_text(letter->error),
+                                           kap_db_blob(letter->blob) };
+    run(db, &(struct kap_db_step){ PUT_DEAD, 5, values }, 1);
+}
+
+void kap_alert_db_drop_dead(struct kap_alert_db *db, uint64_t id)
+{
+    const struct kap_db_value value = kap_db_int((int64_t)id);
+    run(db, &(struct kap_db_step){ DROP_DEAD, 1, &value }, 1);
+}
+
+static bool take_blob(void *ctx, struct sqlite3_stmt *st)
+{
+    kap_buf_add(ctx, kap_db_column(st, 0));
+    return false;
+}
+
+enum kap_status kap_alert_db_dead_blob(struct kap_alert_db *db, uint64_t id, struct kap_buf *ret, struct kap_error *err)
+{
+    const struct kap_db_value value = kap_db_int((int64_t)id);
+    const size_t before = ret->n;
+    KAP_TRY(kap_behind_settle(db->db, err));
+    KAP_TRY(kap_db_read(kap_behind_db(db->db), "SELECT blob FROM dead WHERE id = ?", &value, 1, take_blob, ret, err));
+    if (ret->n == before)
+        return kap_fail(err, KAP_ENOTFOUND, "dead letter %llu is not in the store", (unsigned long long)id);
+    return KAP_OK;
+}
+
+enum kap_status kap_alert_db_flush(struct kap_alert_db *db, struct kap_error *err)
+{
+    return kap_behind_flush(db->db, err);
+}
+
+bool kap_alert_db_failing(const struct kap_alert_db *db)
+{
+    return kap_behind_failing(db->db);
+}
+
+double kap_alert_db_fill(const struct kap_alert_db *db)
+{
+    return kap_behind_fill(db->db);
+}

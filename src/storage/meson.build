@@ -1,0 +1,11 @@
+sources += files(
+    'alert_db.c',
+    'backup_alerts.c',
+    'catalog_db.c',
+    'db.c',
+    'identity.c',
+    'journal.c',
+    'redo.c',
+    'restore.c',
+    'write_behind.c',
+)

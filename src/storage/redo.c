@@ -1,0 +1,391 @@
+#include "storage/redo.h"
+
+#include "base/buf.h"
+#include "base/mem.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define PROBE_BYTES 65536
+
+static const char magic[8] = { 'k', 'a', 'p', 'r', 'e', 'd', 'o', '1' };
+
+struct block { /* in front of its bytes */
+    char magic[8];
+    uint64_t turn, n, hash;
+};
+
+/* What follows in a block: its kind, then numbers of 8 bytes and texts with their lengths. */
+enum entry { ENTRY_STATEMENTS = 1, ENTRY_OPERATION, ENTRY_TAKEN_BACK };
+
+struct kap_redo {
+    char *paths[2];
+    int fds[2];
+    const char *const *statements;
+    size_t nstatements;
+    uint64_t turn; /* its lowest bit: which file */
+    size_t at;     /* where the next block goes */
+    bool unsynced;
+    struct kap_buf out; /* a block that is being filled */
+};
+
+static char *path_of(const char *path, int i)
+{
+    return kap_asprintf("%s%d", path, i);
+}
+
+static void put_u64(struct kap_buf *b, uint64_t u)
+{
+    kap_buf_addn(b, &u, sizeof u);
+}
+
+static void put_text(struct kap_buf *b, struct kap_str s)
+{
+    put_u64(b, s.n);
+    kap_buf_add(b, s);
+}
+
+/* ---- writing ---- */
+
+static void begin_block(struct kap_redo *r)
+{
+    const struct block empty = { .n = 0 };
+    if (r->out.n > 0)
+        return;
+    kap_buf_addn(&r->out, &empty, sizeof empty);
+    if (r->at > 0)
+        return;
+    put_u64(&r->out, ENTRY_STATEMENTS);
+    put_u64(&r->out, r->nstatements);
+    for (size_t i = 0; i < r->nstatements; i++)
+        put_text(&r->out, kap_str(r->statements[i]));
+}
+
+static size_t bytes_of(const struct kap_db_step *steps, size_t n)
+{
+    size_t words = 3 + 2 * n, bytes = 0;
+    for (size_t i = 0; i < n; i++) {
+        words += 2 * steps[i].n;
+        for (size_t k = 0; k < steps[i].n; k++)
+            bytes += steps[i].values[k].s.n;
+    }
+    return words * sizeof(uint64_t) + bytes;
+}
+
+static char *store_u64(char *to, uint64_t u)
+{
+    return (char *)memcpy(to, &u, sizeof u) + sizeof u;
+}
+
+void kap_redo_add(struct kap_redo *r, uint64_t number, const struct kap_db_step *steps, size_t n)
+{
+    begin_block(r);
+    char *to = kap_buf_reserve(&r->out, bytes_of(steps, n));
+    to = store_u64(store_u64(store_u64(to, ENTRY_OPERATION), number), n);
+    for (size_t i = 0; i < n; i++) {
+        to = store_u64(store_u64(to, steps[i].statement), steps[i].n);
+        for (size_t k = 0; k < steps[i].n; k++) {
+            const struct kap_db_value *v = &steps[i].values[k];
+            to = store_u64(to, v->kind);
+            to = store_u64(to, v->kind == KAP_DB_INT ? (uint64_t)v->i : v->s.n);
+            if (v->kind != KAP_DB_INT && v->s.n)
+                to = (char *)memcpy(to, v->s.p, v->s.n) + v->s.n;
+        }
+    }
+    r->out.n = (size_t)(to - r->out.p);
+}
+
+void kap_redo_take_back(struct kap_redo *r, uint64_t number)
+{
+    begin_block(r);
+    put_u64(&r->out, ENTRY_TAKEN_BACK);
+    put_u64(&r->out, number);
+}
+
+static uint64_t hash_of(uint64_t turn, const char *bytes, size_t n)
+{
+    return XXH3_64bits_withSeed(bytes, n, turn);
+}
+
+enum kap_status kap_redo_find_room(const struct kap_redo *r, size_t bytes, struct kap_error *err)
+{
+    const int file = r->turn & 1;
+    const int error = posix_fallocate(r->fds[file], (off_t)r->at, (off_t)(bytes + PROBE_BYTES));
+    return error ? kap_fail(err, KAP_EIO, "%s: cannot write: %s", r->paths[file], strerror(error)) : KAP_OK;
+}
+
+enum kap_status kap_redo_write(struct kap_redo *r, struct kap_error *err)
+{
+    const size_t n = r->out.n;
+    if (n == 0)
+        return KAP_OK;
+    struct block head = { .turn = r->turn, .n = n - sizeof head };
+    memcpy(head.magic, magic, sizeof magic);
+    head.hash = hash_of(r->turn, r->out.p + sizeof head, head.n);
+    memcpy(r->out.p, &head, sizeof head);
+    const int file = r->turn & 1;
+    const ssize_t written = pwrite(r->fds[file], r->out.p, n, (off_t)r->at);
+    const int error = written < 0 ? errno : ENOSPC;
+    kap_buf_reset(&r->out);
+    if (written != (ssize_t)n) /* the next one begins at the same place */
+        return kap_fail(err, KAP_EIO, "%s: cannot write: %s", r->paths[file], strerror(error));
+    r->at += n;
+    r->unsynced = true;
+    return KAP_OK;
+}
+
+void kap_redo_sync(struct kap_redo *r)
+{
+    if (r->unsynced)
+        fdatasync(r->fds[r->turn & 1]);
+    r->unsynced = false;
+}
+
+size_t kap_redo_bytes(const struct kap_redo *r)
+{
+    return r->at;
+}
+
+void kap_redo_turn(struct kap_redo *r)
+{
+    kap_redo_sync(r);
+    r->turn++;
+    r->at = 0;
+    kap_buf_done(&r->out); /* a burst may have made it large */
+}
+
+/* ---- life ---- */
+
+enum kap_status kap_redo_open(const char *path, const char *const *statements, size_t nstatements,
+                              struct kap_redo **ret, struct kap_error *err)
+{
+    struct kap_redo *r = KAP_NEW(struct kap_redo);
+    *r = (struct kap_redo){ .fds = { -1, -1 }, .statements = statements, .nstatements = nstatements, .turn = 1 };
+    for (int i = 0; i < 2; i++)
+        r->paths[i] = path_of(path, i);
+    for (int i = 0; i < 2; i++) {
+        struct stat st;
+        r->fds[i] = open(r->paths[i], O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        if (r->fds[i] >= 0 && fstat(r->fds[i], &st) == 0 &&
+            (st.st_size == 0 || (ftruncate(r->fds[i], 0) == 0 && fsync(r->fds[i]) == 0)))
+            continue;
+        const enum kap_status status = kap_fail(err, KAP_EIO, "%s: %s", r->paths[i], strerror(errno));
+        kap_redo_close(r, false);
+        return status;
+    }
+    *ret = r;
+    return KAP_OK;
+}
+
+void kap_redo_close(struct kap_redo *r, bool is_done)
+{
+    if (!r)
+        return;
+    kap_redo_sync(r);
+    for (int i = 0; i < 2; i++) {
+        if (r->fds[i] >= 0)
+            close(r->fds[i]);
+        if (is_done)
+            unlink(r->paths[i]);
+        kap_free(r->paths[i]);
+    }
+    kap_buf_done(&r->out);
+    kap_free(r);
+}
+
+/* ---- reading ---- */
+
+struct file {
+    char *bytes;
+    size_t n, at; /* the good blocks, without their heads */
+    uint64_t turn;
+};
+
+static enum kap_status read_file(const char *path, struct file *f, struct kap_error *err)
+{
+    struct stat st;
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT ? KAP_OK : kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
+    size_t size = fstat(fd, &st) == 0 ? (size_t)st.st_size : 0, got = 0;
+    f->bytes = kap_alloc(size + 1);
+    for (ssize_t n; got < size && (n = read(fd, f->bytes + got, size - got)) > 0;)
+        got += (size_t)n;
+    close(fd);
+    if (got < size)
+        return kap_fail(err, KAP_EIO, "%s: cannot be read", path);
+    struct block head;
+    for (size_t at = 0; size - at >= sizeof head; at += sizeof head + head.n) {
+        memcpy(&head, f->bytes + at, sizeof head);
+        const char *bytes = f->bytes + at + sizeof head;
+        if (memcmp(head.magic, magic, sizeof magic) != 0 || (at > 0 && head.turn != f->turn) ||
+            head.n > size - at - sizeof head || head.hash != hash_of(head.turn, bytes, head.n))
+            break;
+        f->turn = head.turn;
+        memmove(f->bytes + f->n, bytes, head.n);
+        f->n += head.n;
+    }
+    return KAP_OK;
+}
+
+struct taken_back {
+    uint64_t *v;
+    size_t n, cap;
+};
+
+static int by_number(const void *a, const void *b)
+{
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return x < y ? -1 : x > y;
+}
+
+static uint64_t get_u64(struct file *f)
+{
+    uint64_t u = 0;
+    if (f->n - f->at < sizeof u) {
+        f->at = f->n;
+        return 0;
+    }
+    memcpy(&u, f->bytes + f->at, sizeof u);
+    f->at += sizeof u;
+    return u;
+}
+
+static struct kap_str get_bytes(struct file *f, uint64_t n)
+{
+    const size_t most = KAP_MIN(n, f->n - f->at);
+    const struct kap_str s = kap_strn(f->bytes + f->at, most);
+    f->at += most;
+    return s;
+}
+
+struct reader {
+    kap_redo_fn fn; /* NULL: looks for what was taken back */
+    void *ctx;
+    struct taken_back gone;
+    struct kap_str *statements;
+    size_t nstatements;
+};
+
+static size_t get_count(struct file *f)
+{
+    const uint64_t n = get_u64(f);
+    return KAP_MIN(n, f->n - f->at); /* each takes a byte at least */
+}
+
+static void read_statements(struct reader *r, struct file *f)
+{
+    kap_free(r->statements);
+    r->nstatements = get_count(f);
+    r->statements = KAP_ARRAY(struct kap_str, r->nstatements + 1);
+    for (size_t i = 0; i < r->nstatements; i++)
+        r->statements[i] = get_bytes(f, get_u64(f));
+}
+
+static enum kap_status read_operation(struct reader *r, struct file *f, struct kap_error *err)
+{
+    const uint64_t number = get_u64(f);
+    const bool is_wanted = r->fn && !(r->gone.n && bsearch(&number, r->gone.v, r->gone.n, sizeof number, by_number));
+    enum kap_status status = KAP_OK;
+    for (size_t steps = get_count(f); steps > 0 && status == KAP_OK; steps--) {
+        const uint64_t statement = get_u64(f);
+        const size_t n = get_count(f);
+        KAP_AUTO_FREE struct kap_db_value *values = KAP_ARRAY(struct kap_db_value, n + 1);
+        for (size_t i = 0; i < n; i++) {
+            const uint64_t kind = get_u64(f), number_or_size = get_u64(f);
+            values[i].kind = kind;
+            if (kind == KAP_DB_INT)
+                values[i].i = (int64_t)number_or_size;
+            else
+                values[i].s = get_bytes(f, number_or_size);
+        }
+        if (is_wanted && statement < r->nstatements)
+            status = r->fn(r->ctx, r->statements[statement], values, n, err);
+    }
+    return status;
+}
+
+static enum kap_status read_entries(struct reader *r, struct file *f, struct kap_error *err)
+{
+    for (f->at = 0; f->at < f->n;) {
+        const uint64_t kind = get_u64(f);
+        if (kind == ENTRY_STATEMENTS) {
+            read_statements(r, f);
+        } else if (kind == ENTRY_OPERATION) {
+            KAP_TRY(read_operation(r, f, err));
+        } else if (kind == ENTRY_TAKEN_BACK) {
+            const uint64_t number = get_u64(f);
+            if (r->fn)
+                continue;
+            KAP_GROW(r->gone.v, r->gone.cap, r->gone.n + 1);
+            r->gone.v[r->gone.n++] = number;
+        } else {
+            return kap_fail(err, KAP_EIO, "the redo log has an entry of kind %llu", (unsigned long long)kind);
+        }
+    }
+    return KAP_OK;
+}
+
+static enum kap_status replay(struct file *files, struct reader *r, kap_redo_fn fn, struct kap_error *err)
+{
+    const int first = files[1].turn < files[0].turn;
+    KAP_TRY(read_entries(r, &files[first], err));
+    KAP_TRY(read_entries(r, &files[!first], err));
+    if (r->gone.n)
+        qsort(r->gone.v, r->gone.n, sizeof *r->gone.v, by_number);
+    r->fn = fn;
+    KAP_TRY(read_entries(r, &files[first], err));
+    return read_entries(r, &files[!first], err);
+}
+
+/* Blocks of earlier turns may follow, which do not count. */
+static size_t bytes_of_turn(int fd)
+{
+    struct stat st;
+    struct block head;
+    uint64_t turn = 0;
+    size_t at = 0, size = fstat(fd, &st) == 0 ? (size_t)st.st_size : 0;
+    while (size - at >= sizeof head && pread(fd, &head, sizeof head, (off_t)at) == (ssize_t)sizeof head) {
+        if (memcmp(head.magic, magic, sizeof magic) != 0 || (at > 0 && head.turn != turn) ||
+            head.n > size - at - sizeof head)
+            break;
+        turn = head.turn;
+        at += sizeof head + head.n;
+    }
+    return at;
+}
+
+size_t kap_redo_left(const char *path)
+{
+    size_t bytes = 0;
+    for (int i = 0; i < 2; i++) {
+        KAP_AUTO_FREE char *name = path_of(path, i);
+        const int fd = open(name, O_RDONLY | O_CLOEXEC);
+        if (fd < 0)
+            continue;
+        bytes += bytes_of_turn(fd);
+        close(fd);
+    }
+    return bytes;
+}
+
+enum kap_status kap_redo_replay(const char *path, kap_redo_fn fn, void *ctx, struct kap_error *err)
+{
+    struct file files[2] = { { 0 }, { 0 } };
+    struct reader r = { .ctx = ctx };
+    enum kap_status status = KAP_OK;
+    for (int i = 0; i < 2 && status == KAP_OK; i++) {
+        KAP_AUTO_FREE char *name = path_of(path, i);
+        status = read_file(name, &files[i], err);
+    }
+    if (status == KAP_OK)
+        status = replay(files, &r, fn, err);
+    kap_free(files[0].bytes);
+    kap_free(files[1].bytes);
+    kap_free(r.gone.v);
+    kap_free(r.statements);
+    return status;
+}

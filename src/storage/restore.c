@@ -1,0 +1,130 @@
+#include "storage/restore.h"
+
+#include "base/files.h"
+#include "base/mem.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sqlite3.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static enum kap_status fail_errno(struct kap_error *err, const char *what, const char *path)
+{
+    return kap_fail(err, KAP_EIO, "cannot %s %s: %s", what, path, strerror(errno));
+}
+
+static enum kap_status copy_file(const char *from, const char *to, struct kap_error *err)
+{
+    char block[65536];
+    size_t n;
+    FILE *in = fopen(from, "re");
+    if (!in)
+        return fail_errno(err, "open", from);
+    FILE *out = kap_create_private(to);
+    bool ok = out != NULL;
+    while (ok && (n = fread(block, 1, sizeof block, in)) > 0)
+        ok = fwrite(block, 1, n, out) == n;
+    ok = ok && !ferror(in) && fflush(out) == 0 && fsync(fileno(out)) == 0;
+    const enum kap_status st = ok ? KAP_OK : fail_errno(err, "write", to);
+    fclose(in);
+    if (out)
+        fclose(out);
+    return st;
+}
+
+/* One text that a statement answers; "": it has none. */
+static void ask(sqlite3 *db, const char *sql, char *ret, size_t size)
+{
+    sqlite3_stmt *st = NULL;
+    ret[0] = '\0';
+    if (sqlite3_prepare_v2(db, sql, -1, &st, NULL) == SQLITE_OK && sqlite3_step(st) == SQLITE_ROW &&
+        sqlite3_column_text(st, 0))
+        snprintf(ret, size, "%s", (const char *)sqlite3_column_text(st, 0));
+    sqlite3_finalize(st);
+}
+
+static enum kap_status check(const char *path, const char *name, struct kap_error *err)
+{
+    sqlite3 *db = NULL;
+    char sound[256] = "", entries[32] = "";
+    if (sqlite3_open_v2(path, &db, SQLITE_OPEN_READONLY, NULL) == SQLITE_OK) {
+        ask(db, "PRAGMA quick_check(1)", sound, sizeof sound);
+        ask(db, "SELECT count(*) FROM entry", entries, sizeof entries);
+    }
+    sqlite3_close(db);
+    if (strcmp(sound, "ok") != 0)
+        return kap_fail(err, KAP_EINVAL, "%s is damaged, or no backup%s%s", name, sound[0] ? ": " : "", sound);
+    return entries[0] ? KAP_OK : kap_fail(err, KAP_EINVAL, "%s is no backup of definitions", name);
+}
+
+/* The old database and its log, under another name; they stay where they are until the new one is in place. */
+static enum kap_status keep_old(const char *catalog, bool *ret_kept, struct kap_error *err)
+{
+    static const char *const beside[] = { "", "-wal" };
+    for (size_t i = 0; i < KAP_COUNT(beside); i++) {
+        KAP_AUTO_FREE char *from = kap_asprintf("%s%s", catalog, beside[i]);
+        KAP_AUTO_FREE char *to = kap_asprintf("%s.before-restore%s", catalog, beside[i]);
+        (void)unlink(to);
+        const bool is_kept = link(from, to) == 0;
+        if (!is_kept && errno != ENOENT)
+            return fail_errno(err, "keep", from);
+        *ret_kept = *ret_kept || is_kept;
+    }
+    return KAP_OK;
+}
+
+enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_kept, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir),
+                       *fresh = kap_asprintf("%s.restored", catalog);
+    *ret_kept = false;
+    enum kap_status st = copy_file(backup, fresh, err);
+    if (st == KAP_OK)
+        st = check(fresh, backup, err);
+    if (st == KAP_OK)
+        st = keep_old(catalog, ret_kept, err);
+    if (st == KAP_OK && rename(fresh, catalog) != 0)
+        st = fail_errno(err, "replace", catalog);
+    if (st != KAP_OK) {
+        (void)unlink(fresh);
+        return st;
+    }
+    KAP_AUTO_FREE char *log = kap_asprintf("%s-wal", catalog), *index = kap_asprintf("%s-shm", catalog);
+    (void)unlink(log);
+    (void)unlink(index);
+    const int dir = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (dir < 0 || fsync(dir) != 0)
+        st = fail_errno(err, "sync", data_dir);
+    if (dir >= 0)
+        close(dir);
+    return st;
+}
+
+bool kap_restore_is_needed(const char *data_dir)
+{
+    KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir),
+                       *alerts = kap_asprintf("%s/alert.db", data_dir);
+    struct stat st;
+    return access(alerts, F_OK) == 0 && (stat(catalog, &st) != 0 || st.st_size == 0);
+}
+
+bool kap_restore_is_backup(const char *path)
+{
+    /* Byte 18 of a database says whether it is written with a log. Ours always is, a backup never. */
+    enum { WRITE_VERSION = 18, WITH_LOG = 2 };
+    char head[WRITE_VERSION + 1] = { 0 };
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const bool whole = fd >= 0 && read(fd, head, sizeof head) == (ssize_t)sizeof head;
+    if (fd >= 0)
+        close(fd);
+    return whole && head[WRITE_VERSION] != WITH_LOG;
+}
+
+bool kap_restore_finish(const char *data_dir)
+{
+    KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir), *log = kap_asprintf("%s-wal", catalog),
+                       *aside = kap_asprintf("%s-wal.old", catalog);
+    return kap_restore_is_backup(catalog) && access(log, F_OK) == 0 && rename(log, aside) == 0;
+}

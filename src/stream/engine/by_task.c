@@ -1,0 +1,129 @@
+/* The points of a batch are grouped by the task that reads them, and each task processes several of them at a time.
+ * Its nodes and groups are then loaded into the processor's caches once for all of them, and nodes can process many
+ * points in one call (stream/runtime/rows.h).
+ *
+ * All points are in one array, and those of a task are linked: there may be thousands of tasks with one or two
+ * points each. */
+#include "stream/engine/core.h"
+
+#include "base/mem.h"
+
+enum { NONE = UINT32_MAX };
+
+/* The latest points join those that wait. */
+static void put_aside(struct kap_by_task *q)
+{
+    struct kap_task *t = q->now;
+    for (uint32_t i = 0; i < q->nlatest; i++) {
+        uint32_t at = q->free;
+        if (at != NONE) {
+            q->free = q->v[at].next;
+        } else {
+            KAP_GROW(q->v, q->cap, q->n + 1);
+            at = q->n++;
+        }
+        q->v[at].entry = q->latest[i];
+        if (t->npoints++)
+            q->v[t->last_point].next = at;
+        else
+            t->first_point = at;
+        t->last_point = at;
+    }
+    q->nlatest = 0;
+    q->now = NULL;
+    q->branch = NULL;
+}
+
+static void work_off(struct kap_worker *w, struct kap_task *t, const struct kap_lane_entry *v, uint32_t n)
+{
+    if (t->shard && !kap_lane_failed(t->shard)) /* it leaves when all is worked off */
+        kap_shard_rows(t->shard, w->batch, v, n);
+}
+
+static void work_off_waiting(struct kap_worker *w, struct kap_task *t)
+{
+    struct kap_by_task *q = &w->by_task;
+    struct kap_lane_entry v[KAP_ROWS_MAX];
+    uint32_t n = 0;
+    for (uint32_t at = t->first_point; n < t->npoints; at = q->v[at].next)
+        v[n++] = q->v[at].entry;
+    q->v[t->last_point].next = q->free;
+    q->free = t->first_point;
+    t->npoints = 0;
+    work_off(w, t, v, n);
+}
+
+void kap_by_task_run(struct kap_worker *w)
+{
+    struct kap_by_task *q = &w->by_task;
+    struct kap_task *failed = NULL;
+    put_aside(q);
+    for (struct kap_task *t = q->tasks, *next; t; t = next) {
+        next = t->next_by_task;
+        t->has_points = false;
+        if (t->npoints)
+            work_off_waiting(w, t);
+        if (t->shard && kap_lane_failed(t->shard)) {
+            t->next_by_task = failed;
+            failed = t;
+        }
+    }
+    q->tasks = NULL;
+    q->last = &q->tasks;
+    q->n = 0;
+    q->free = NONE;
+    while (failed) { /* routes are made anew then, and what waited knew the old ones */
+        struct kap_task *t = failed;
+        failed = failed->next_by_task;
+        kap_worker_task_failed(w, t);
+    }
+}
+
+static void change_task(struct kap_by_task *q, struct kap_task *t)
+{
+    put_aside(q);
+    q->now = t;
+    q->most = KAP_ROWS_MAX - t->npoints;
+    if (t->has_points)
+        return;
+    t->has_points = true;
+    t->next_by_task = NULL;
+    *q->last = t;
+    q->last = &t->next_by_task;
+}
+
+void kap_by_task_full(struct kap_worker *w)
+{
+    struct kap_by_task *q = &w->by_task;
+    struct kap_task *t = q->now;
+    if (t->npoints) {
+        put_aside(q);
+        work_off_waiting(w, t);
+    } else {
+        work_off(w, t, q->latest, q->nlatest);
+        q->nlatest = 0;
+    }
+    if (kap_lane_failed(t->shard))
+        kap_by_task_run(w);
+}
+
+void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point)
+{
+    struct kap_by_task *q = &w->by_task;
+    if (to->branch->task != q->now)
+        change_task(q, to->branch->task);
+    q->branch = to->branch;
+    q->node = to->branch->node->gn;
+    kap_by_task_add(w, to, point);
+}
+
+void kap_by_task_init(struct kap_by_task *q)
+{
+    q->last = &q->tasks;
+    q->free = NONE;
+}
+
+void kap_by_task_done(struct kap_by_task *q)
+{
+    kap_free(q->v);
+}

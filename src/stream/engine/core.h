@@ -1,0 +1,351 @@
+/* The engine's own structures: workers, their queues, and their index of what tasks read. Private to src/stream/engine.
+ *
+ * A worker's index, routes and shards belong to its thread. Other threads access them by messages, which are
+ * functions that the worker runs in the order in which they were sent. The list of tasks is protected by
+ * tasks_lock, which is held only for short look-ups, never while nodes run or a thread waits. */
+#ifndef KAP_STREAM_ENGINE_CORE_H
+#define KAP_STREAM_ENGINE_CORE_H
+
+#include "base/data/line.h"
+#include "stream/engine/engine.h"
+#include "stream/engine/received.h"
+#include "stream/runtime/lanes.h"
+#include "stream/runtime/rows.h"
+#include "stream/engine/idle_cpus.h"
+
+#include <pthread.h>
+#include <semaphore.h>
+
+enum { KAP_WORKERS_MAX = 64 };
+
+struct kap_worker;
+
+struct kap_msg {
+    struct kap_msg *next;
+    void (*run)(struct kap_worker *w, struct kap_msg *m);
+};
+
+/* ---- input ---- */
+
+struct kap_ingress { /* points of one measurement of one source */
+    const struct kap_sym *name;
+    _Atomic int64_t points;
+    _Atomic int64_t second, in_second, in_last_second; /* for rates: `second` is the one being counted */
+    _Atomic int64_t in_minute, in_last_minute;         /* of the data up to that second */
+    _Atomic int64_t pauses[2], npauses;                /* the longest ones, in seconds; how many there were */
+    struct kap_ingress *next;                          /* in order of first appearance */
+};
+
+struct kap_ingress_db { /* a database and policy; lives as long as the engine */
+    struct kap_source source;
+    _Atomic uint64_t workers;        /* bit set: that worker runs something that wants it */
+    uint32_t users[KAP_WORKERS_MAX]; /* under ingress_dbs_lock */
+    struct kap_map *by_name;         /* kap_ingress by address of the name; under ingress_lock */
+    struct kap_ingress *first, **last;
+    struct kap_ingress_db *next;
+};
+
+struct kap_input_msg {
+    struct kap_msg msg;
+    struct kap_input *in;
+};
+
+struct kap_input {
+    struct kap_engine *engine;
+    struct kap_line_parser *parser;
+    struct kap_line_batch batch;
+    struct kap_ingress_db *db;
+    size_t bytes;
+    int64_t began_ns;
+    bool discard; /* no task reads its points */
+    bool loop;    /* counts against loop_bytes */
+    /* While received points are noted (numbering.c): */
+    uint64_t first;     /* number of the first one; 0: they are not noted */
+    int64_t journal_ns; /* of its records in the journal; 0: it has none */
+    bool from_member;
+    struct kap_buf packed; /* see kap_input_pack() */
+    struct kap_repeats repeats;
+    _Atomic unsigned refs;
+    struct kap_input *next;      /* pool */
+    struct kap_input_msg msgs[]; /* one for each worker */
+};
+
+/* ---- tasks ---- */
+
+/* What a from() node wants, as a line in the index. Outlives its task as long as routes mention it. */
+struct kap_branch {
+    struct kap_node *node; /* NULL: a tap */
+    struct kap_shard *shard;
+    bool dead;
+    uint32_t refs; /* of routes, and one of the index while it is alive */
+    struct kap_task *task;
+    struct kap_route_key key;
+};
+
+struct kap_tap {
+    uint64_t handle;
+    void (*fn)(void *ctx, const struct kap_point *p);
+    void *ctx;
+};
+
+enum kap_task_state { KAP_TASK_RUNNING, KAP_TASK_FAILED, KAP_TASK_STOPPING };
+
+struct kap_task { /* a running task, or a tap */
+    struct kap_str id;
+    struct kap_str run;
+    enum kap_task_state state; /* under tasks_lock */
+    bool opening;              /* as well */
+    struct kap_shard *shard;   /* NULL: failed, or a tap */
+    char *error;               /* once it failed */
+    struct kap_worker *worker;
+    uint64_t seq; /* order of starts */
+    struct kap_ingress_db **ingress_dbs;
+    size_t ningress_dbs;
+    int64_t *bases; /* ingress counts at the start: see tasks.c */
+    size_t nbases;
+    bool all_names; /* some from() takes any measurement */
+    struct kap_branch **branches;
+    size_t nbranches;
+    struct kap_tap tap;
+    size_t timer_place;             /* in the worker's heap, SIZE_MAX: not in it */
+    struct kap_contains contains;   /* what its state had before it came here */
+    int64_t started_ns, stopped_ns; /* positions in the journal: see stream/engine/recovery.h */
+    struct kap_point_set *read;     /* see already_read.c; NULL: nothing of it may still arrive */
+    struct kap_task *next_read;
+    /* While a batch is worked off: see by_task.c. */
+    struct kap_task *next_by_task;
+    uint32_t first_point, last_point, npoints;
+    bool has_points;
+};
+
+/* ---- workers ---- */
+
+struct kap_target {
+    struct kap_branch *branch;
+    struct kap_group *group;
+    uint32_t version;     /* of a route: see there */
+    uint32_t n : 23;      /* likewise */
+    uint32_t decided : 1; /* nothing is left to be found out about its points */
+    uint32_t lane : 8;    /* of the group, once the task has several: stream/runtime/lanes.h */
+};
+
+/* The tasks that read the points of a series, by the ID of the series. There may be millions of them, and most have
+ * one target. A target has room for the data of the route: the number of targets, and the version of the index with
+ * which they were determined. A route of another version is stale. */
+struct kap_route {
+    union {
+        struct kap_target one;
+        struct kap_target *many; /* where its branch would be */
+    };
+};
+static inline const struct kap_target *kap_route_targets(const struct kap_route *r)
+{
+    return r->one.n == 1 ? &r->one : r->many;
+}
+
+struct kap_index; /* index.c */
+
+struct kap_by_task {                   /* by_task.c: points of the present batch that wait for their tasks */
+    struct kap_task *now;              /* that the latest ones are for; NULL: none */
+    const struct kap_branch *branch;   /* that the very latest came by; NULL: none */
+    const struct kap_graph_node *node; /* of that branch */
+    uint32_t most;                     /* so many latest ones, and the task's points are worked off */
+    struct kap_lane_entry latest[KAP_ROWS_MAX];
+    uint32_t nlatest;
+    struct kap_waiting_point {
+        struct kap_lane_entry entry;
+        uint32_t next;
+    } * v; /* the others, linked by task */
+    uint32_t n, cap, free;
+    struct kap_task *tasks, **last;
+};
+
+struct kap_worker {
+    struct kap_engine *engine;
+    unsigned number;
+    pthread_t thread;
+    /* the queue */
+    pthread_mutex_t lock;
+    pthread_cond_t ready;
+    struct kap_msg *head, **tail;
+    bool sleeping, quit;
+    _Atomic size_t queued_bytes;
+    /* the thread's own */
+    struct kap_index *index;
+    bool quiet; /* no message has come for a while */
+    int64_t last_message_ns;
+    uint32_t version;
+    struct kap_route *routes;
+    uint32_t nroutes;
+    struct kap_heap timers;             /* tasks by their next timer */
+    int64_t wall_ahead_ns;              /* of the monotonic clock; 0: there was no timer yet */
+    const struct kap_line_batch *batch; /* that is being worked off */
+    uint64_t number_of_point;           /* that is being worked off; 0: it has none */
+    uint64_t number_before;             /* when it came the last time; 0: never */
+    uint64_t upto;                      /* of the latest point that was worked off */
+    int64_t journal_ns;                 /* of the latest input that was worked off */
+    struct kap_lanes *waiting;          /* tasks whose points of it are worked off at its end, by several workers */
+    struct kap_by_task by_task;         /* the others */
+    struct kap_task *reads;             /* tasks with points that were read from InfluxDB a moment ago */
+    int64_t reads_until_ns;
+    _Atomic uint32_t ntasks;
+    /* outputs.c: a node waits for an answer from outside the process; its task does not change meanwhile */
+    pthread_mutex_t paused_lock;
+    pthread_cond_t paused_changed;
+    bool paused;
+};
+
+struct kap_waiter {
+    void (*wake)(void *ctx);
+    void *ctx;
+    struct kap_waiter *next;
+};
+
+struct kap_journaling { /* journaling.c; under order_lock */
+    void (*add)(void *ctx, int64_t time_ns, struct kap_str record);
+    void *ctx;
+    int64_t latest_ns;      /* later records have later times */
+    int64_t spent_until_ns; /* see has_budget() */
+    size_t point_bytes;     /* in the latest record, on average */
+};
+
+struct kap_engine {
+    const struct kap_clock *clock;
+    const struct kap_services *services;
+    struct kap_engine_limits limits;
+    struct kap_series_cache *cache;
+
+    pthread_mutex_t ingress_dbs_lock;
+    struct kap_map *ingress_dbs; /* by "db\0rp" */
+    struct kap_ingress_db *first_ingress_db;
+    uint32_t ningress_dbs;
+    pthread_mutex_t ingress_lock;
+    size_t ningress;
+
+    pthread_mutex_t pool_lock;
+    struct kap_input *pool;
+    unsigned npool;
+
+    pthread_mutex_t tasks_lock;
+    pthread_cond_t tasks_changed;
+    bool abandons_opening; /* tasks_lock; see kap_engine_abandon_opening() */
+    struct kap_map *tasks; /* by id; taps are not in it */
+    struct kap_map *taps;  /* by handle */
+    uint64_t task_seq;
+    void (*on_failure)(void *ctx, struct kap_str id, const char *error);
+    void *on_failure_ctx;
+
+    pthread_mutex_t waiters_lock;
+    struct kap_waiter *waiters;
+    _Atomic unsigned nwaiters;
+    const atomic_uint *brake; /* NULL: input is not slowed down */
+
+    pthread_mutex_t order_lock; /* numbered input reaches all workers in the same order */
+    struct kap_received *received;
+    struct kap_journaling journal;
+    uint64_t loaded;    /* number of the last point before this start: all states have them */
+    _Atomic bool notes; /* received points are noted */
+
+    pthread_mutex_t saves_lock; /* one snapshot at a time */
+    _Atomic int64_t save_pause_max_ns, save_cpu_max_ns;
+
+    _Atomic int64_t aged_ns; /* when the series cache was aged last */
+    _Atomic int64_t came_ns; /* when the latest points came */
+    _Atomic int64_t points, parse_errors, waits, not_journaled;
+    _Atomic size_t loop_bytes, inflight;
+    struct kap_idle_cpus idle_cpus;
+    bool spread_always, one_by_one;
+    unsigned nworkers;
+    struct kap_worker *workers;
+};
+
+/* worker.c */
+enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, unsigned number, struct kap_error *err);
+void kap_worker_stop(struct kap_worker *w);
+struct kap_worker *kap_worker_self(void); /* of the calling thread; NULL: it is none */
+void kap_worker_send(struct kap_worker *w, struct kap_msg *m);
+/* Runs fn on the worker, after what was sent before, and waits for it. */
+void kap_worker_call(struct kap_worker *w, void (*fn)(struct kap_worker *w, void *ctx), void *ctx);
+void kap_worker_input(struct kap_worker *w, struct kap_msg *m);
+/* On the worker: takes a task in, or out (its shard is left to the caller). */
+void kap_worker_add_task(struct kap_worker *w, struct kap_task *t);
+void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t);
+void kap_worker_forget_series(struct kap_worker *w, uint32_t id);
+/* On the worker: gives points to one of its tasks only. */
+void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b);
+
+/* by_task.c: all on the worker */
+void kap_by_task_init(struct kap_by_task *q);
+void kap_by_task_done(struct kap_by_task *q);
+/* A point of the worker's batch, for a task. */
+void kap_by_task_put(struct kap_worker *w, const struct kap_target *to, uint32_t point);
+void kap_by_task_full(struct kap_worker *w);
+/* Another one that comes by the same branch as the latest. */
+static inline void kap_by_task_add(struct kap_worker *w, const struct kap_target *to, uint32_t point)
+{
+    struct kap_by_task *q = &w->by_task;
+    q->latest[q->nlatest++] = (struct kap_lane_entry){
+        .group = to->group, .node = q->node, .point = point, .lane = to->lane & 15, .decided = to->decided
+    };
+    if (q->nlatest == q->most)
+        kap_by_task_full(w);
+}
+void kap_by_task_run(struct kap_worker *w); /* works off all that wait */
+
+/* already_read.c: all on the worker */
+void kap_already_read_begin(struct kap_worker *w, struct kap_task *t, struct kap_point_set *read);
+void kap_already_read_end(struct kap_worker *w, struct kap_task *t);
+/* Before each input: forgets what does not arrive any more. */
+void kap_already_read_expire(struct kap_worker *w, int64_t now_ns);
+/* Whether the state of the branch's task has the i-th point of the worker's batch from InfluxDB. */
+bool kap_already_read(const struct kap_worker *w, const struct kap_branch *b, size_t i);
+
+/* index.c: all on the worker */
+struct kap_index *kap_index_new(void);
+void kap_index_free(struct kap_index *ix);
+void kap_index_add(struct kap_index *ix, struct kap_branch *b);
+void kap_index_remove(struct kap_index *ix, struct kap_branch *b);
+/* Branches that may want a series, in any order, each once. The array is the index's, until the next call. */
+size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, struct kap_branch ***ret);
+
+/* numbering.c */
+/* Before input goes to the workers: true: the order lock is held until it has reached all of them. */
+bool kap_numbering_begin(struct kap_input *in);
+void kap_numbering_end(struct kap_engine *e);
+uint64_t kap_point_hash(const struct kap_point *p);
+void kap_numbering_hash(const struct kap_line_batch *b, struct kap_arrival *ret); /* of each point */
+
+/* journaling.c */
+void kap_journaling_write(struct kap_input *in, int64_t now_ns); /* under the order lock, when it is numbered */
+int64_t kap_journaling_position(struct kap_engine *e);           /* after all records so far, and before later ones */
+
+/* recovery.c: on the worker of the task, before its held input */
+void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
+
+/* input.c */
+void kap_input_done(struct kap_input *in); /* NULL is fine */
+struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool bounded);
+void kap_ingress_db_use(struct kap_engine *e, struct kap_ingress_db *en, unsigned worker, int add);
+void kap_input_unref(struct kap_input *in);
+void kap_input_quiet(struct kap_engine *e); /* gives memory back that the next input would have used */
+void kap_input_family_met(void *ctx, struct kap_family *f);
+void kap_input_series_retired(void *ctx, struct kap_series *list);
+void kap_input_wake(struct kap_engine *e, const struct kap_worker *w);
+int64_t kap_ingress_rate(const struct kap_ingress *in, int64_t now_ns);
+double kap_ingress_per_minute(const struct kap_ingress *in, int64_t now_ns);
+
+/* tasks.c */
+bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement);
+void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t);
+void kap_tasks_stop_all(struct kap_engine *e);
+struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id); /* NULL: it does not execute */
+/* On its worker: the task of that ID if it runs here, and is that one (seq 0: any). */
+struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64_t seq);
+/* As kap_engine_tap(), on a worker of choice. */
+uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const struct kap_dbrp *dbrps, size_t n,
+                           void (*fn)(void *ctx, const struct kap_point *p), void *ctx);
+
+/* held_input.c: on the worker of the task, which is there already */
+void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
+
+#endif

@@ -1,0 +1,233 @@
+/* The engine runs tasks and routes points to them.
+ *
+ * Input is parsed on the thread that receives it. A parsed batch goes to each worker with tasks for its database
+ * and policy, through one bounded queue per worker. A task runs on one worker, without locks and queues between its
+ * nodes. Each worker has an index that determines once per series which from() branches may read its points. The
+ * cost of a point therefore depends on the tasks that match it, not on the number of all tasks.
+ *
+ * No point is dropped: when a queue is full, kap_engine_write waits, and kap_engine_submit returns so that the
+ * caller tries again later. Input from workers (kap_engine_loop) never waits.
+ *
+ * When a task delays its worker, idle workers help with its groups. The output is the same (stream/runtime/lanes.h).
+ *
+ * Ownership: the caller of the constructor owns the engine; graphs are referenced; services must outlive the
+ * engine. Threads: all functions from any thread, unless their description says otherwise. Nodes and callbacks of
+ * the engine may call only kap_engine_loop (services run on workers). */
+#ifndef KAP_STREAM_ENGINE_ENGINE_H
+#define KAP_STREAM_ENGINE_ENGINE_H
+
+#include "base/clock.h"
+#include "stream/engine/received.h"
+#include "stream/runtime/stats.h"
+#include "stream/runtime/services.h"
+
+#include <stdatomic.h>
+
+struct kap_engine;
+struct kap_hold;      /* stream/engine/held_input.h */
+struct kap_input;     /* parsed points on their way */
+struct kap_point_set; /* stream/runtime/point_set.h */
+struct kap_recovery;  /* stream/engine/recovery.h */
+
+struct kap_engine_limits {   /* 0: the default */
+    size_t queue_bytes;      /* of parsed points waiting per worker (4 MiB: more would not be in its caches any more) */
+    size_t loop_bytes;       /* waiting from loopback and other input that cannot wait (64 MiB) */
+    size_t max_series;       /* in the series cache; the least used leave it, nothing else happens (1,048,576) */
+    size_t max_measurements; /* ingress counters; further measurements share one, named "" (100,000) */
+    size_t task_bytes;       /* that a task may hold before it is ended (no limit) */
+    size_t max_names;        /* distinct measurement, tag and field names in the process (4,194,304) */
+};
+
+struct kap_engine_options {
+    unsigned workers;              /* 0: one per core, at most 64 */
+    const struct kap_clock *clock; /* NULL: the system's */
+    const struct kap_services *services;
+    struct kap_engine_limits limits;
+    bool spread_always; /* for tests: tasks are worked off by several workers also where nothing is gained by it */
+    bool one_by_one;    /* for tests: each point goes through all nodes before the next one */
+};
+
+enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap_engine **ret, struct kap_error *err);
+/* Stops all tasks (without settle) and the workers. NULL is fine. No call may be under way. */
+void kap_engine_free(struct kap_engine *e);
+
+/* ---- tasks ---- */
+
+/* Points that came before a task starts: it gets those that were held since a mark, then all later ones, without those
+ * that its state has. See stream/engine/held_input.h. */
+struct kap_held {
+    const struct kap_hold *hold; /* stays the caller's; NULL: none */
+    uint32_t since;
+    struct kap_contains contains;
+    /* Points that the state has from InfluxDB. They may still arrive here, and do not count again: NULL: there are none. */
+    struct kap_point_set *read;
+    const struct kap_recovery *recovery; /* points from before the restart; stays the caller's; NULL: none */
+    int64_t position_ns;                 /* of the task's own checkpoint in the journal; 0: not known */
+};
+
+struct kap_task_options {
+    struct kap_str id;            /* copied */
+    struct kap_graph *graph;      /* referenced */
+    const struct kap_dbrp *dbrps; /* copied */
+    size_t ndbrps;
+    struct kap_str run;      /* the enable revision or the replay: identity of its events; copied */
+    struct kap_str snapshot; /* of kap_engine_task_save(); "": start empty. Refused: start empty, logged */
+    bool snapshot_changed;   /* it is of an earlier form of the task: nodes that are still the same take their state */
+    struct kap_held held;    /* what came before the start */
+    int64_t filled_from_ns;  /* the state has points that were read from InfluxDB, from then on; 0: none */
+    /* Called when the nodes are open, or could not be opened. It may change what is held; false: the task is not wanted any more.
+     * NULL: it is. */
+    bool (*opened)(void *ctx, struct kap_held *held);
+    void *opened_ctx;
+};
+
+/* Opens the nodes and lets points in. KAP_EEXIST: a task of that ID executes. Other failures are those of a
+ * node's open(), with its text unchanged. */
+enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_options *opts, struct kap_error *err);
+/* The process ends while tasks are being opened: kap_engine_free() is not to wait for them. */
+void kap_engine_abandon_opening(struct kap_engine *e);
+/* Processes what was accepted before, then closes the groups and nodes. What nodes hold back until more data comes (half
+ * a window, one side of a join) is dropped, as the data has not ended. `settle`: the results of user defined functions for
+ * what they were given are waited for. KAP_ENOTFOUND. */
+enum kap_status kap_engine_stop(struct kap_engine *e, struct kap_str id, bool settle, struct kap_error *err);
+/* As without `settle`, but then appends what kap_engine_task_save() would, with no input in between. The state is
+ * copied on the calling thread after the task has left its worker, which continues with other tasks. KAP_ESTATE: a
+ * node has ended the task, and its state is lost. It is stopped in this case, too. *ret_position_ns: see
+ * stream/engine/recovery.h; may be NULL. */
+enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                       int64_t *ret_position_ns, struct kap_error *err);
+/* Whether it executes. A task that a node has ended does not, and keeps its error until it is stopped or
+ * started again (starting replaces it). */
+bool kap_engine_executing(struct kap_engine *e, struct kap_str id);
+size_t kap_engine_count(struct kap_engine *e); /* how many do */
+/* The IDs of all that do, in byte order; in the arena. */
+const struct kap_str *kap_engine_ids(struct kap_engine *e, struct kap_arena *arena, size_t *ret_n);
+/* The error that ended it, "" if none; owned. */
+char *kap_engine_task_error(struct kap_engine *e, struct kap_str id);
+/* Called on a worker when a node has ended its task; must not call the engine. */
+void kap_engine_on_failure(struct kap_engine *e, void (*fn)(void *ctx, struct kap_str id, const char *error),
+                           void *ctx);
+
+/* KAP_ENOTFOUND. On success `*graph` holds a reference (names in `ret` are borrowed from it). */
+enum kap_status kap_engine_task_stats(struct kap_engine *e, struct kap_str id, struct kap_task_stats *ret,
+                                      struct kap_graph **graph, struct kap_error *err);
+/* A snapshot of all nodes' state between two messages (nothing when no node has any). It is copied on the task's
+ * worker in parts of about a millisecond, with messages worked off in between, and is yet that of one moment: see
+ * stream/runtime/run.h. One snapshot is taken at a time, others wait. */
+struct kap_save_sink {
+    void (*began)(void *ctx);                      /* on the worker, at that moment; may be NULL */
+    bool (*part)(void *ctx, struct kap_str bytes); /* on the calling thread; false: no more is wanted */
+    void *ctx;
+    int64_t *ret_position_ns; /* of the snapshot, see stream/engine/recovery.h; may be NULL */
+};
+/* KAP_ENOTFOUND: the task does not execute, or was stopped meanwhile. KAP_EIO: part() said no. */
+enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id, const struct kap_save_sink *sink,
+                                        struct kap_error *err);
+/* The same, appended to `out`. */
+enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                     struct kap_error *err);
+/* A number that moves on with everything that may change the state of the task's nodes; 0: it does not execute. */
+uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id);
+
+/* Runs fn on the task's worker, between two messages, after what was accepted before; waits for it. For what
+ * drives a task from outside, such as batch queries: fn pushes with kap_shard_* (stream/runtime/run.h). */
+struct kap_shard;
+enum kap_status kap_engine_with_task(struct kap_engine *e, struct kap_str id,
+                                     void (*fn)(struct kap_shard *s, void *ctx), void *ctx, struct kap_error *err);
+
+/* A node calls this on its thread before and after it waits for another process. That process may read the outputs
+ * of the worker's tasks (stream/engine/outputs.h) meanwhile. On other threads it has no effect. */
+void kap_engine_pause(bool begins);
+
+/* ---- input ---- */
+
+struct kap_write {
+    struct kap_str db, rp;    /* as they apply: defaults filled in by the caller */
+    struct kap_str precision; /* "n", "u", "ms", "s", "m", "h", or "auto": each time's own; nothing: nanoseconds */
+    struct kap_str body;      /* line protocol; borrowed for the call */
+    size_t expected;          /* bytes of a body that is still being received; 0: not known */
+    int64_t now_ns;           /* for lines without a time; 0: the clock's */
+    bool is_own;              /* made by this server: no sign that data come */
+    bool remote_write;        /* the body is no line protocol, but one of Prometheus (base/data/remote_write.h) */
+    bool packed;              /* the body is no line protocol, but points of another member (base/data/packed.h) */
+    bool is_forwarded;        /* its fields are needed also if no task of this member reads them */
+    bool from_member;         /* another member has forwarded it */
+    bool all_or_nothing;      /* a bad line refuses the others as well */
+    /* See struct kap_line_options. */
+    void (*bad_line)(void *ctx, size_t number, struct kap_str line, const char *why);
+    void *bad_line_ctx;
+};
+
+/* Parses. A bad line costs itself alone: on failure the text is "unable to parse 'LINE': REASON" for each of them, and *ret holds the
+ * points of the others; NULL: there are none. *ret is owned: give it to kap_engine_submit() or kap_input_free(). The number of
+ * points in *n may be 0. */
+enum kap_status kap_engine_parse(struct kap_engine *e, const struct kap_write *w, struct kap_input **ret, size_t *n,
+                                 struct kap_error *err);
+void kap_input_free(struct kap_input *in); /* NULL is fine */
+/* Its points as base/data/packed.h has them; borrowed from `in`. False: their fields were not kept. */
+bool kap_input_pack(struct kap_input *in, struct kap_str *ret);
+/* Appends the points of a write as line protocol, with times in nanoseconds. */
+void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct kap_buf *ret);
+/* kap_engine_parse() for line protocol that is still being received: w->body is not looked at. NULL: too many databases. */
+struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap_write *w);
+void kap_input_piece(struct kap_input *in, struct kap_str text);
+size_t kap_input_held(const struct kap_input *in); /* bytes of memory */
+/* As kap_engine_parse(). Without any point *in is gone, and set to NULL. */
+enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error *err);
+
+/* Hands parsed points to the tasks. True: taken. False: a queue is full; nothing was taken, and wake(ctx) is
+ * called once, from a worker and without locks held, when it is worth to try again (wake NULL: no call). */
+bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(void *ctx), void *ctx);
+/* While `brake` is not 0, a receiver of the tasks' data cannot accept more, and the queues count as full. Set
+ * before the first point arrives. The receiver calls kap_engine_room() when it has set `brake` to 0, without
+ * holding locks that callers of the engine need. */
+void kap_engine_set_brake(struct kap_engine *e, const atomic_uint *brake);
+void kap_engine_room(struct kap_engine *e);
+/* Parse and submit, waiting for room: on failure the good lines were taken. Not from a worker, nor from a thread that must not
+ * wait. */
+enum kap_status kap_engine_write(struct kap_engine *e, const struct kap_write *w, size_t *n, struct kap_error *err);
+/* Takes one point (copied) into the input without waiting; callable from nodes. KAP_ELIMIT: too much is
+ * waiting. */
+enum kap_status kap_engine_loop(struct kap_engine *e, const struct kap_point *p, struct kap_error *err);
+/* Returns when everything accepted before the call has been worked off. For tests and for a clean shutdown.
+ */
+void kap_engine_drain(struct kap_engine *e);
+
+/* Watches the input of some databases and policies, for stream recordings: fn is called on a worker for each
+ * point, in order, p->group is NULL. Returns a handle. After kap_engine_untap() returns, fn is not called any
+ * more. */
+uint64_t kap_engine_tap(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
+                        void (*fn)(void *ctx, const struct kap_point *p), void *ctx);
+void kap_engine_untap(struct kap_engine *e, uint64_t handle);
+
+/* Calls fn with the tags of each series that has had points in the last minutes, in parts between which new series can
+ * be added; then end(). The tags are valid until it returns. Any thread but a worker. */
+void kap_engine_each_series(struct kap_engine *e, void (*fn)(void *ctx, const struct kap_tags *tags),
+                            void (*end)(void *ctx), void *ctx);
+
+/* ---- counters ---- */
+
+/* Points received per database, policy and measurement, in byte order (ingress in /debug/vars). */
+void kap_engine_ingress(struct kap_engine *e,
+                        void (*fn)(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement,
+                                   int64_t points),
+                        void *ctx);
+
+/* When points of these measurements came last, to the second (names NULL: of any); 0: never. */
+int64_t kap_engine_came_ns(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
+                           const struct kap_sym *const *names, size_t nnames);
+
+struct kap_engine_stats {
+    int64_t points;            /* accepted since the start */
+    int64_t came_ns;           /* when the latest of them came that this server did not make; 0: none */
+    int64_t parse_errors;      /* refused requests */
+    int64_t waits;             /* submissions that found a queue full */
+    int64_t not_journaled;     /* points beyond the rate limit of the journal */
+    int64_t save_pause_max_ns; /* the longest that a snapshot has held up a worker at one time; and */
+    int64_t save_cpu_max_ns;   /* the most that it worked at one time: less where processors are scarce */
+    size_t tasks, series, series_bytes, queued_bytes;
+    unsigned workers;
+};
+void kap_engine_stats(struct kap_engine *e, struct kap_engine_stats *ret);
+
+#endif

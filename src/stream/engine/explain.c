@@ -1,0 +1,242 @@
+#include "stream/engine/explain.h"
+
+#include "base/mem.h"
+#include "stream/engine/core.h"
+#include "stream/runtime/lanes.h"
+
+#include <math.h>
+
+struct gathered {
+    struct kap_graph *graph;
+    int64_t filled_from_ns;
+    struct kap_node_reason (*reasons)[KAP_NODE_REASONS]; /* of each node; texts are copies */
+    const struct kap_explain *asked;
+    struct kap_buf why; /* an object; empty: nothing is known */
+    struct kap_why_values values;
+};
+
+/* To those of the same kind, or into a free place; the last one takes what is left. */
+static void add_reason(struct kap_node_reason *to, const struct kap_node_reason *r)
+{
+    size_t k = 0;
+    while (k + 1 < KAP_NODE_REASONS && to[k].count && to[k].fmt != r->fmt)
+        k++;
+    to[k].fmt = r->fmt;
+    to[k].count += r->count;
+    if (!to[k].text && r->text)
+        to[k].text = kap_strdup(r->text);
+}
+
+/* The first alert that knows an answer, or the one that is named. */
+static void ask_why(struct kap_shard *s, struct gathered *g)
+{
+    const struct kap_str name = g->asked->node;
+    bool known = false;
+    for (size_t i = 0; i < s->n && !known; i++) {
+        struct kap_node *n = &s->nodes[i];
+        struct kap_json j;
+        if (!n->run->why || (name.n && !kap_str_is(name, n->gn->name)))
+            continue;
+        kap_buf_reset(&g->why);
+        kap_json_init(&j, &g->why, false);
+        kap_json_object(&j);
+        kap_json_key(&j, "node");
+        kap_json_cstr(&j, n->gn->name);
+        known = n->run->why(n, n->state, &g->asked->why, &g->values, &j);
+        kap_json_object_end(&j);
+    }
+    if (!known)
+        kap_buf_reset(&g->why);
+}
+
+static void gather(struct kap_shard *s, void *ctx)
+{
+    struct gathered *g = ctx;
+    if (g->asked)
+        ask_why(s, g);
+    g->graph = kap_graph_ref(s->graph);
+    g->filled_from_ns = s->filled_from_ns;
+    g->reasons = kap_calloc(s->n, sizeof *g->reasons);
+    struct kap_shard *lane;
+    for (unsigned l = 0; (lane = kap_lane(s, l)); l++)
+        for (size_t i = 0; i < s->n; i++)
+            for (size_t k = 0; k < KAP_NODE_REASONS && lane->nodes[i].reasons; k++)
+                if (lane->nodes[i].reasons[k].count)
+                    add_reason(g->reasons[i], &lane->nodes[i].reasons[k]);
+}
+
+static void drop(struct gathered *g)
+{
+    for (size_t i = 0; i < g->graph->n; i++)
+        for (size_t k = 0; k < KAP_NODE_REASONS; k++)
+            kap_free(g->reasons[i][k].text);
+    kap_free(g->reasons);
+    kap_buf_done(&g->why);
+    kap_graph_unref(g->graph);
+}
+
+static void count_json(struct kap_json *j, int64_t count, const char *name, const char *text)
+{
+    kap_json_object(j);
+    kap_json_key(j, "count");
+    kap_json_i64(j, count);
+    kap_json_key(j, name);
+    kap_json_cstr(j, text);
+    kap_json_object_end(j);
+}
+
+static void number(struct kap_json *j, const char *name, int64_t value)
+{
+    kap_json_key(j, name);
+    kap_json_i64(j, value);
+}
+
+static void errors_json(struct kap_json *j, const struct kap_node_reason *reasons)
+{
+    kap_json_key(j, "errors");
+    kap_json_array(j);
+    for (size_t k = 0; k < KAP_NODE_REASONS; k++)
+        if (reasons[k].count > 0)
+            count_json(j, reasons[k].count, "error", reasons[k].text);
+    kap_json_array_end(j);
+}
+
+static void edges_json(struct kap_json *j, const struct kap_node_stats *st)
+{
+    kap_json_key(j, "edges");
+    kap_json_array(j);
+    for (size_t i = 0; i < st->nedges; i++) {
+        kap_json_object(j);
+        kap_json_key(j, "to");
+        kap_json_cstr(j, st->edges[i].to->name);
+        number(j, "processed", st->edges[i].processed);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+static void counters_json(struct kap_json *j, const struct kap_node_stats *st)
+{
+    kap_json_key(j, "counters");
+    kap_json_object(j);
+    for (size_t i = 0; i < st->ncounters; i++)
+        number(j, st->counter_names[i], st->counters[i]);
+    kap_json_object_end(j);
+}
+
+/* The fields of one kind; `kind` LOWEST: with the highest beside it. */
+static void fields_json(struct kap_json *j, const char *key, const struct kap_graph_node *n, enum kap_why_kind kind,
+                        const struct kap_why_values *values)
+{
+    bool any = false;
+    for (size_t i = 0; i < values->n; i++) {
+        const struct kap_why_value *v = &values->v[i];
+        if (v->node != n || !v->field || v->kind != kind || (kind == KAP_WHY_LOWEST && i + 1 == values->n))
+            continue;
+        if (!any) {
+            kap_json_key(j, key);
+            kap_json_object(j);
+        }
+        any = true;
+        kap_json_keyn(j, kap_sym_str(v->field));
+        if (kind == KAP_WHY_LOWEST) {
+            kap_json_array(j);
+            kap_json_f64(j, v->v);
+            kap_json_f64(j, v[1].v);
+            kap_json_array_end(j);
+        } else {
+            kap_json_f64(j, v->v);
+        }
+    }
+    if (any)
+        kap_json_object_end(j);
+}
+
+/* What it had passed on at the time that was asked for. */
+static void values_json(struct kap_json *j, const struct kap_graph_node *n, const struct kap_why_values *values)
+{
+    fields_json(j, "values", n, KAP_WHY_FIELD, values);
+    fields_json(j, "ranges", n, KAP_WHY_LOWEST, values);
+    for (size_t i = 0; i < values->n; i++)
+        if (values->v[i].node == n && !values->v[i].field)
+            number(j, "points", llround(values->v[i].v));
+}
+
+static void node_json(struct kap_json *j, const struct kap_node_stats *st, const struct kap_node_reason *reasons,
+                      const struct kap_why_values *values)
+{
+    const struct kap_graph_node *n = st->node;
+    const struct kap_node_run *run = n->type->run;
+    kap_json_object(j);
+    kap_json_key(j, "node");
+    kap_json_cstr(j, n->name);
+    kap_json_key(j, "kind");
+    kap_json_cstr(j, n->type->kind);
+    kap_json_key(j, "parents");
+    kap_json_array(j);
+    for (size_t i = 0; i < n->nparents; i++)
+        kap_json_cstr(j, n->parents[i]->name);
+    kap_json_array_end(j);
+    if (n->edge != KAP_EDGE_NONE) {
+        kap_json_key(j, "emits");
+        kap_json_cstr(j, n->edge == KAP_EDGE_BATCH ? "batches" : "points");
+    }
+    if (n->line) {
+        number(j, "line", n->line);
+        number(j, "character", n->character);
+    }
+    values_json(j, n, values);
+    number(j, "in", st->collected);
+    number(j, "out", st->nedges > 0 ? st->edges[0].processed : 0); /* each child is given the same */
+    kap_json_key(j, "dropped");
+    kap_json_array(j);
+    /* an end of a chain passes nothing on, whatever comes */
+    const int64_t dropped = st->nedges > 0 && run->drops ? st->collected - st->edges[0].processed - st->errors : 0;
+    if (dropped > 0)
+        count_json(j, dropped, "why", run->drops);
+    kap_json_array_end(j);
+    kap_json_key(j, "holds");
+    kap_json_cstr(j, st->nedges > 0 ? run->holds : NULL);
+    errors_json(j, reasons);
+    number(j, "groups", st->working_cardinality);
+    number(j, "bytes", st->bytes);
+    number(j, "cpu_ns", st->cpu_ns);
+    counters_json(j, st);
+    edges_json(j, st);
+    kap_json_object_end(j);
+}
+
+enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, const struct kap_explain *asked,
+                                   struct kap_json *j, struct kap_error *err)
+{
+    struct gathered g = { .asked = asked };
+    struct kap_task_stats stats;
+    struct kap_graph *graph;
+    KAP_TRY(kap_engine_with_task(e, id, gather, &g, err));
+    enum kap_status st = kap_engine_task_stats(e, id, &stats, &graph, err);
+    if (st == KAP_OK && graph == g.graph) {
+        kap_json_object(j);
+        kap_json_key(j, "nodes");
+        kap_json_array(j);
+        for (size_t i = 0; i < stats.n; i++)
+            node_json(j, &stats.nodes[i], g.reasons[stats.nodes[i].node->index], &g.values);
+        kap_json_array_end(j);
+        if (g.filled_from_ns) {
+            kap_json_key(j, "filled_from");
+            kap_json_time(j, g.filled_from_ns);
+        }
+        if (g.why.n) {
+            kap_json_key(j, "why");
+            kap_json_raw(j, kap_buf_str(&g.why));
+        }
+        kap_json_object_end(j);
+    } else if (st == KAP_OK) {
+        st = kap_fail(err, KAP_ESTATE, "task '%.*s' was started anew meanwhile", KAP_STR_ARG(id));
+    }
+    drop(&g);
+    if (st == KAP_OK || st == KAP_ESTATE) {
+        kap_task_stats_done(&stats);
+        kap_graph_unref(graph);
+    }
+    return st;
+}

@@ -1,0 +1,209 @@
+#include "stream/engine/held_input.h"
+
+#include "base/mem.h"
+#include "stream/engine/core.h"
+#include "stream/runtime/point_set.h"
+
+/* Lines are parsed again in pieces of about this size. */
+#define PIECE_BYTES (256u << 10)
+
+struct held {
+    const struct kap_source *source;
+    size_t at;
+    uint32_t n;
+    uint32_t mark;   /* the latest one before it */
+    uint32_t name;   /* hash of the measurement's */
+    uint64_t number; /* see stream/engine/received.h */
+    uint64_t before; /* when it came here the time before; 0: never */
+    uint64_t hash;
+    uint64_t key; /* see stream/runtime/point_set.h */
+};
+
+/* What one worker gets; all but `worker` and `tap` is its thread's own. */
+struct part {
+    struct kap_engine *engine;
+    struct kap_worker *worker;
+    uint64_t tap;
+    size_t max_bytes;
+    uint32_t mark, lost; /* points were dropped that are behind the mark `lost` */
+    struct kap_buf text;
+    struct held *v;
+    size_t n, cap;
+};
+
+struct kap_hold {
+    struct kap_engine *engine;
+    uint32_t mark;
+    struct part parts[]; /* one for each worker */
+};
+
+static uint32_t name_hash(const struct kap_sym *name)
+{
+    return (uint32_t)kap_str_hash(kap_sym_str(name));
+}
+
+/* No answer is wrong but a false one: what the task does not want is not let into it. */
+static bool may_read(const struct kap_task *t, uint32_t name)
+{
+    for (size_t i = 0; i < t->nbranches && !t->all_names; i++)
+        if (name_hash(t->branches[i]->key.name) == name)
+            return true;
+    return t->all_names;
+}
+
+/* So many at a time that what moves stays small beside what comes. */
+static void drop_older_half(struct part *p)
+{
+    const size_t gone = (p->n + 1) / 2, at = gone < p->n ? p->v[gone].at : p->text.n;
+    p->lost = p->v[gone - 1].mark;
+    p->n -= gone;
+    memmove(p->v, p->v + gone, p->n * sizeof *p->v);
+    for (size_t i = 0; i < p->n; i++)
+        p->v[i].at -= at;
+    p->text.n -= at;
+    if (p->text.n)
+        memmove(p->text.p, p->text.p + at, p->text.n);
+}
+
+static void on_point(void *ctx, const struct kap_point *point)
+{
+    struct part *p = ctx;
+    const size_t at = p->text.n;
+    kap_line_write(&p->text, point, 1);
+    const struct kap_str line = kap_strn(p->text.p + at, p->text.n - at);
+    if (line.n == 0)
+        return; /* no fields: no task can use it */
+    KAP_GROW(p->v, p->cap, p->n + 1);
+    p->v[p->n++] = (struct held){
+        /* Entrances live as long as the engine, and each has the one source that its points' symbols are of. */
+        .source = &kap_ingress_db_get(p->engine, kap_sym_str(point->db), kap_sym_str(point->rp), false)->source,
+        .at = at,
+        .n = (uint32_t)line.n,
+        .mark = p->mark,
+        .name = name_hash(point->name),
+        .number = p->worker->number_of_point,
+        .before = p->worker->number_before,
+        .hash = kap_point_hash(point),
+        .key = kap_point_key(point),
+    };
+    if (p->text.n + p->n * sizeof *p->v > p->max_bytes)
+        drop_older_half(p);
+}
+
+struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, size_t max_bytes)
+{
+    struct kap_hold *h = kap_calloc(1, sizeof *h + e->nworkers * sizeof h->parts[0]);
+    h->engine = e;
+    for (unsigned i = 0; i < e->nworkers; i++) {
+        struct part *p = &h->parts[i];
+        *p = (struct part){ .engine = e, .worker = &e->workers[i], .max_bytes = max_bytes };
+        p->tap = kap_engine_tap_on(e, p->worker, dbrps, n, on_point, p);
+    }
+    return h;
+}
+
+void kap_hold_free(struct kap_hold *h)
+{
+    if (!h)
+        return;
+    for (unsigned i = 0; i < h->engine->nworkers; i++) {
+        kap_engine_untap(h->engine, h->parts[i].tap);
+        kap_buf_done(&h->parts[i].text);
+        kap_free(h->parts[i].v);
+    }
+    kap_free(h);
+}
+
+static void set_mark(struct kap_worker *w, void *ctx)
+{
+    struct kap_hold *h = ctx;
+    h->parts[w->number].mark = h->mark;
+}
+
+uint32_t kap_hold_mark(struct kap_hold *h)
+{
+    h->mark++;
+    for (unsigned i = 0; i < h->engine->nworkers; i++)
+        kap_worker_call(h->parts[i].worker, set_mark, h);
+    return h->mark;
+}
+
+struct look {
+    const struct kap_hold *h;
+    uint32_t lost;
+};
+
+static void look(struct kap_worker *w, void *ctx)
+{
+    struct look *l = ctx;
+    l->lost = KAP_MAX(l->lost, l->h->parts[w->number].lost);
+}
+
+bool kap_hold_complete(const struct kap_hold *h, uint32_t mark)
+{
+    struct look l = { .h = h };
+    for (unsigned i = 0; i < h->engine->nworkers; i++)
+        kap_worker_call(h->parts[i].worker, look, &l);
+    return l.lost < mark;
+}
+
+/* Where the points behind a mark begin. */
+static size_t first_behind(const struct part *p, uint32_t mark)
+{
+    size_t low = 0, high = p->n;
+    while (low < high) {
+        const size_t mid = (low + high) / 2;
+        if (p->v[mid].mark < mark)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+/* The number of distinct names has a limit, at which single lines are refused. The task gets the others. */
+static void feed_piece(struct kap_worker *w, struct kap_task *t, const struct kap_source *source, struct kap_str lines)
+{
+    struct kap_line_parser *parser = kap_line_parser_new();
+    struct kap_line_batch batch = { 0 };
+    const struct kap_line_options opts = { .unit_ns = 1 };
+    (void)kap_line_parse(parser, w->engine->cache, source, lines, &opts, &batch, NULL);
+    if (batch.n > 0)
+        kap_worker_feed(w, t, &batch);
+    kap_line_batch_done(&batch);
+    kap_line_parser_free(parser);
+}
+
+/* Whether the state that the task starts with has the point. */
+static bool is_contained(struct kap_engine *e, const struct kap_task *t, const struct kap_held *held,
+                         const struct held *v)
+{
+    if (held->read && kap_point_set_has(held->read, v->key))
+        return true;
+    if (!v->number)
+        return false;
+    pthread_mutex_lock(&e->order_lock);
+    const bool had = kap_received_had(e->received, &t->contains, v->hash, v->before);
+    pthread_mutex_unlock(&e->order_lock);
+    return had;
+}
+
+void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held)
+{
+    const struct part *p = &held->hold->parts[w->number];
+    KAP_AUTO_BUF struct kap_buf lines = { 0 };
+    const size_t first = first_behind(p, held->since);
+    if (t->contains.history || t->contains.from) /* else its state was kept here, and has what came before */
+        t->contains.from = first < p->n ? p->v[first].number : KAP_MAX(w->upto, w->engine->loaded) + 1;
+    kap_recovery_feed(w, t, held);
+    for (size_t i = first; i < p->n; i++) {
+        const struct held *v = &p->v[i];
+        if (may_read(t, v->name) && !is_contained(w->engine, t, held, v))
+            kap_buf_addn(&lines, p->text.p + v->at, v->n);
+        const bool ends = i + 1 == p->n || v[1].source != v->source || lines.n >= PIECE_BYTES;
+        if (!ends || lines.n == 0)
+            continue;
+        feed_piece(w, t, v->source, kap_buf_str(&lines));
+        kap_buf_reset(&lines);
+    }
+}

@@ -1,0 +1,38 @@
+/* What a task needs to continue on another member without missing or repeating a point: its state, the points that
+ * the state contains (stream/engine/received.h), and the input that is held back until the state has arrived.
+ *
+ * Tasks that read the same databases share a hold. Each starts with the points after its mark.
+ *
+ * Ownership: a hold belongs to the caller until kap_hold_free(), after its last use. Threads: any except workers;
+ * marks are set by one thread at a time. Limits: when a hold exceeds its size in bytes, it keeps the newest points. */
+#ifndef KAP_STREAM_ENGINE_HELD_INPUT_H
+#define KAP_STREAM_ENGINE_HELD_INPUT_H
+
+#include "stream/engine/engine.h"
+
+struct kap_hold;
+
+/* Starts or stops recording which points arrive. Off at first: a single server does not need it. */
+void kap_engine_note_points(struct kap_engine *e, bool on);
+
+/* Collects the points written to these databases and policies from now on, on each worker up to `max_bytes` of them. */
+struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, size_t max_bytes);
+/* A new mark: what comes after this call is behind it and behind all earlier ones. 1 and up. */
+uint32_t kap_hold_mark(struct kap_hold *h);
+/* False: more came after the mark than is kept. */
+bool kap_hold_complete(const struct kap_hold *h, uint32_t mark);
+void kap_hold_free(struct kap_hold *h); /* NULL is fine */
+
+/* The state of an executing task (appended), and which points are in it. KAP_ENOTFOUND. */
+enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *state, struct kap_span *has,
+                                struct kap_error *err);
+/* Which points have come, for kap_engine_learn_points() of another member: see kap_received_give(). */
+void kap_engine_points(struct kap_engine *e, uint64_t origin, uint64_t last, struct kap_buf *out);
+enum kap_status kap_engine_learn_points(struct kap_engine *e, struct kap_str points, struct kap_span in_states,
+                                        struct kap_history_id *ret, struct kap_error *err);
+/* For the next start of this member: appended; and taken in before any point comes. `away_ns`: since it was saved. */
+void kap_engine_save_points(struct kap_engine *e, struct kap_buf *out);
+enum kap_status kap_engine_load_points(struct kap_engine *e, struct kap_str saved, int64_t away_ns,
+                                       struct kap_error *err);
+
+#endif

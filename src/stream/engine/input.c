@@ -1,0 +1,647 @@
+/* The way in: ingress_dbs (database and policy), counters, parsing, and handing batches to workers. */
+#include "stream/engine/core.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/data/packed.h"
+#include "base/data/remote_write.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+
+/* Kept for the next request; few when all is quiet. */
+enum { POOLED_INPUTS = 16, POOLED_QUIET = 1 };
+enum { FORWARDED_QUEUES = 8 }; /* see full() */
+#define POOLED_BYTES (8u << 20)
+
+/* ---- ingress_dbs ---- */
+
+struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool bounded)
+{
+    char few[256];
+    const size_t n = db.n + 1 + rp.n;
+    char *key = n <= sizeof few ? few : (char *)kap_alloc(n);
+    memcpy(key, db.p, db.n);
+    key[db.n] = '\0';
+    if (rp.n)
+        memcpy(key + db.n + 1, rp.p, rp.n);
+    pthread_mutex_lock(&e->ingress_dbs_lock);
+    struct kap_ingress_db *en = (struct kap_ingress_db *)kap_map_get(e->ingress_dbs, kap_strn(key, n));
+    if (!en && (!bounded || e->ningress_dbs < e->limits.max_measurements)) {
+        en = KAP_NEW(struct kap_ingress_db);
+        en->source = (struct kap_source){ kap_sym(db), kap_sym(rp), e->ningress_dbs++ };
+        en->by_name = kap_map_new();
+        en->last = &en->first;
+        kap_map_put(e->ingress_dbs, kap_strn(key, n), en);
+        en->next = e->first_ingress_db;
+        e->first_ingress_db = en;
+    }
+    pthread_mutex_unlock(&e->ingress_dbs_lock);
+    if (key != few)
+        kap_free(key);
+    return en;
+}
+
+void kap_ingress_db_use(struct kap_engine *e, struct kap_ingress_db *en, unsigned worker, int add)
+{
+    pthread_mutex_lock(&e->ingress_dbs_lock);
+    en->users[worker] = (uint32_t)((int)en->users[worker] + add);
+    const uint64_t bit = UINT64_C(1) << worker;
+    const uint64_t mask = atomic_load(&en->workers);
+    atomic_store(&en->workers, en->users[worker] ? mask | bit : mask & ~bit);
+    pthread_mutex_unlock(&e->ingress_dbs_lock);
+}
+
+/* ---- counters ---- */
+
+static struct kap_ingress *ingress_of(struct kap_engine *e, struct kap_ingress_db *en, const struct kap_sym *name)
+{
+    pthread_mutex_lock(&e->ingress_lock);
+    if (e->ningress >= e->limits.max_measurements &&
+        !kap_map_get(en->by_name, kap_strn((const char *)&name, sizeof(void *))))
+        name = kap_sym_empty;
+    const struct kap_str key = kap_strn((const char *)&name, sizeof(void *));
+    struct kap_ingress *in = (struct kap_ingress *)kap_map_get(en->by_name, key);
+    if (!in) {
+        in = KAP_NEW(struct kap_ingress);
+        in->name = name;
+        kap_map_put(en->by_name, key, in);
+        *en->last = in;
+        en->last = &in->next;
+        e->ningress++;
+    }
+    pthread_mutex_unlock(&e->ingress_lock);
+    return in;
+}
+
+void kap_input_family_met(void *ctx, struct kap_family *f)
+{
+    struct kap_ingress_db *en = (struct kap_ingress_db *)(uintptr_t)f->source; /* its first member */
+    f->user = ingress_of((struct kap_engine *)ctx, en, f->name);
+}
+
+static void note_pause(struct kap_ingress *in, int64_t seconds)
+{
+    atomic_fetch_add(&in->npauses, 1);
+    if (seconds > atomic_load(&in->pauses[0]))
+        seconds = atomic_exchange(&in->pauses[0], seconds);
+    if (seconds > atomic_load(&in->pauses[1]))
+        atomic_store(&in->pauses[1], seconds);
+}
+
+/* A second is over, in which so many came. */
+static void add_to_minute(struct kap_ingress *in, int64_t n, int64_t second, int64_t next)
+{
+    atomic_fetch_add(&in->in_minute, n);
+    if (next / 60 == second / 60)
+        return;
+    const int64_t whole = atomic_exchange(&in->in_minute, 0);
+    atomic_store(&in->in_last_minute, next / 60 == second / 60 + 1 ? whole : 0);
+}
+
+static void ingress_add(struct kap_ingress *in, int64_t n, int64_t second)
+{
+    atomic_fetch_add_explicit(&in->points, n, memory_order_relaxed);
+    int64_t counted = atomic_load_explicit(&in->second, memory_order_relaxed);
+    if (counted != second && atomic_compare_exchange_strong(&in->second, &counted, second)) {
+        const int64_t last = atomic_exchange(&in->in_second, 0);
+        atomic_store(&in->in_last_second, second == counted + 1 ? last : 0);
+        add_to_minute(in, last, counted, second);
+        if (counted)
+            note_pause(in, second - counted);
+    }
+    atomic_fetch_add_explicit(&in->in_second, n, memory_order_relaxed);
+}
+
+int64_t kap_ingress_rate(const struct kap_ingress *in, int64_t now_ns)
+{
+    const int64_t second = now_ns / INT64_C(1000000000), counted = atomic_load(&in->second);
+    if (second == counted)
+        return atomic_load(&in->in_last_second);
+    return second == counted + 1 ? atomic_load(&in->in_second) : 0;
+}
+
+/* Agents write every ten seconds or every minute, so a rate per second has no meaning. Of the previous minute, the
+ * part within the last 60 seconds counts. */
+double kap_ingress_per_minute(const struct kap_ingress *in, int64_t now_ns)
+{
+    const int64_t second = now_ns / INT64_C(1000000000), minutes = second / 60 - atomic_load(&in->second) / 60;
+    const double before = (double)(60 - second % 60) / 60,
+                 now = (double)(atomic_load(&in->in_minute) + atomic_load(&in->in_second));
+    if (minutes == 0)
+        return now + before * (double)atomic_load(&in->in_last_minute);
+    return minutes == 1 ? before * now : 0;
+}
+
+static void count(struct kap_engine *e, const struct kap_line_batch *b, int64_t now_ns)
+{
+    const int64_t second = now_ns / INT64_C(1000000000);
+    for (size_t i = 0; i < b->n;) {
+        const struct kap_line_shape *shape = b->points[i].shape;
+        const struct kap_family *f = b->points[i].series->family;
+        const size_t start = i;
+        while (i < b->n && ((shape->family && b->points[i].shape == shape) || b->points[i].series->family == f))
+            i++;
+        ingress_add((struct kap_ingress *)f->user, (int64_t)(i - start), second);
+    }
+    atomic_fetch_add(&e->points, (int64_t)b->n);
+}
+
+struct ingress_row {
+    const struct kap_source *source;
+    const struct kap_ingress *in;
+};
+
+static int ingress_cmp(const void *a, const void *b)
+{
+    const struct ingress_row *x = (const struct ingress_row *)a, *y = (const struct ingress_row *)b;
+    int cmp = kap_sym_cmp(x->source->db, y->source->db);
+    if (cmp == 0)
+        cmp = kap_sym_cmp(x->source->rp, y->source->rp);
+    return cmp ? cmp : kap_sym_cmp(x->in->name, y->in->name);
+}
+
+void kap_engine_ingress(struct kap_engine *e,
+                        void (*fn)(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement,
+                                   int64_t points),
+                        void *ctx)
+{
+    pthread_mutex_lock(&e->ingress_dbs_lock);
+    pthread_mutex_lock(&e->ingress_lock);
+    struct ingress_row *rows = KAP_ARRAY(struct ingress_row, e->ningress + 1);
+    size_t n = 0;
+    for (const struct kap_ingress_db *en = e->first_ingress_db; en; en = en->next)
+        for (const struct kap_ingress *in = en->first; in; in = in->next)
+            rows[n++] = (struct ingress_row){ &en->source, in };
+    pthread_mutex_unlock(&e->ingress_lock);
+    pthread_mutex_unlock(&e->ingress_dbs_lock);
+    qsort(rows, n, sizeof *rows, ingress_cmp);
+    for (size_t i = 0; i < n; i++)
+        fn(ctx, kap_sym_str(rows[i].source->db), kap_sym_str(rows[i].source->rp), kap_sym_str(rows[i].in->name),
+           atomic_load(&rows[i].in->points));
+    kap_free(rows);
+}
+
+static bool is_one_of(const struct kap_ingress *in, const struct kap_sym *const *names, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (names[i] == in->name)
+            return true;
+    return names == NULL;
+}
+
+static int64_t last_second(struct kap_engine *e, const struct kap_ingress_db *en, const struct kap_sym *const *names,
+                           size_t nnames)
+{
+    int64_t last = 0;
+    pthread_mutex_lock(&e->ingress_lock);
+    for (const struct kap_ingress *in = en->first; in; in = in->next)
+        if (is_one_of(in, names, nnames))
+            last = KAP_MAX(last, atomic_load(&in->second));
+    pthread_mutex_unlock(&e->ingress_lock);
+    return last;
+}
+
+int64_t kap_engine_came_ns(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
+                           const struct kap_sym *const *names, size_t nnames)
+{
+    int64_t last = 0;
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_ingress_db *en = kap_ingress_db_get(e, dbrps[i].db, dbrps[i].rp, true);
+        if (en)
+            last = KAP_MAX(last, last_second(e, en, names, nnames));
+    }
+    return last * INT64_C(1000000000);
+}
+
+/* ---- batches ---- */
+
+static struct kap_input *input_new(struct kap_engine *e)
+{
+    pthread_mutex_lock(&e->pool_lock);
+    struct kap_input *in = e->pool;
+    if (in) {
+        e->pool = in->next;
+        e->npool--;
+    }
+    pthread_mutex_unlock(&e->pool_lock);
+    if (in)
+        return in;
+    in = (struct kap_input *)kap_calloc(1, sizeof *in + e->nworkers * sizeof *in->msgs);
+    in->engine = e;
+    in->parser = kap_line_parser_new();
+    for (unsigned i = 0; i < e->nworkers; i++)
+        in->msgs[i] = (struct kap_input_msg){ { .run = kap_worker_input }, in };
+    return in;
+}
+
+void kap_input_done(struct kap_input *in)
+{
+    if (!in)
+        return;
+    kap_line_batch_done(&in->batch);
+    kap_line_parser_free(in->parser);
+    kap_buf_done(&in->packed);
+    kap_free(in->repeats.v);
+    kap_free(in);
+}
+
+void kap_input_free(struct kap_input *in)
+{
+    if (!in)
+        return;
+    struct kap_engine *e = in->engine;
+    kap_line_batch_clear(&in->batch);
+    const bool keep = kap_line_batch_bytes(&in->batch) + in->packed.cap <= POOLED_BYTES;
+    pthread_mutex_lock(&e->pool_lock);
+    if (keep && e->npool < POOLED_INPUTS) {
+        in->next = e->pool;
+        e->pool = in;
+        e->npool++;
+        in = NULL;
+    }
+    pthread_mutex_unlock(&e->pool_lock);
+    kap_input_done(in);
+}
+
+/* Nothing came for a while. */
+void kap_input_quiet(struct kap_engine *e)
+{
+    pthread_mutex_lock(&e->pool_lock);
+    struct kap_input *surplus = NULL;
+    while (e->npool > POOLED_QUIET) {
+        struct kap_input *in = e->pool;
+        e->pool = in->next;
+        e->npool--;
+        in->next = surplus;
+        surplus = in;
+    }
+    pthread_mutex_unlock(&e->pool_lock);
+    while (surplus) {
+        struct kap_input *next = surplus->next;
+        kap_input_done(surplus);
+        surplus = next;
+    }
+}
+
+void kap_input_unref(struct kap_input *in)
+{
+    if (atomic_fetch_sub(&in->refs, 1) != 1)
+        return;
+    struct kap_engine *e = in->engine;
+    if (in->loop)
+        atomic_fetch_sub(&e->loop_bytes, in->bytes);
+    kap_input_free(in);
+    atomic_fetch_sub(&e->inflight, 1);
+}
+
+/* The series cache is gone through once in this time, a second's share at a time. */
+#define SERIES_AGE_NS INT64_C(300000000000)
+#define AGE_STEP_NS INT64_C(1000000000)
+enum { AGE_AT_LEAST = 64, AGE_AT_MOST = 16384 };
+
+static void age_series(struct kap_engine *e, int64_t now_ns)
+{
+    int64_t last_ns = atomic_load_explicit(&e->aged_ns, memory_order_relaxed);
+    const int64_t passed_ns = now_ns - last_ns;
+    if ((passed_ns >= 0 && passed_ns < AGE_STEP_NS) || !atomic_compare_exchange_strong(&e->aged_ns, &last_ns, now_ns))
+        return;
+    if (passed_ns < 0 || last_ns == 0) /* the clock was moved, or this is the beginning */
+        return;
+    const double share = (double)passed_ns / (double)SERIES_AGE_NS;
+    const double n = share * (double)kap_series_cache_len(e->cache);
+    kap_series_age(e->cache, KAP_MIN((size_t)n + AGE_AT_LEAST, (size_t)AGE_AT_MOST));
+}
+
+/* Members of version 0.1.0 forward what their clients gave, and take any other word for nanoseconds: so must their copies here. */
+static int64_t unit_of(struct kap_str precision)
+{
+    const int64_t unit_ns = kap_line_precision(precision);
+    if (kap_str_is(precision, "auto"))
+        return 0;
+    return kap_str_is(precision, kap_line_precision_name(unit_ns)) ? unit_ns : 1;
+}
+
+/* NULL: there are too many databases. */
+static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, struct kap_line_options *ret_opts,
+                               struct kap_error *err)
+{
+    struct kap_ingress_db *en = kap_ingress_db_get(e, w->db, w->rp, true);
+    if (!en) {
+        (void)kap_fail(err, KAP_ELIMIT, "too many databases and retention policies");
+        return NULL;
+    }
+    struct kap_input *in = input_new(e);
+    in->db = en;
+    in->loop = false;
+    in->from_member = w->from_member;
+    in->began_ns = kap_clock_wall(e->clock);
+    in->discard = atomic_load(&en->workers) == 0 && !w->is_forwarded;
+    age_series(e, in->began_ns);
+    *ret_opts = (struct kap_line_options){
+        .unit_ns = unit_of(w->precision),
+        .now_ns = w->now_ns ? w->now_ns : in->began_ns,
+        .expected = in->discard ? 0 : KAP_MAX(w->body.n, w->expected),
+        .discard = in->discard,
+        .bad_line = w->bad_line,
+        .bad_line_ctx = w->bad_line_ctx,
+    };
+    return in;
+}
+
+static void log_capped(const struct kap_input *in)
+{
+    if (in->batch.capped)
+        kap_log_often(KAP_LOG_WARN, "engine", "an unsigned integer is too large and counts as 9223372036854775807",
+                      kap_kv_s("database", in->db->source.db->s), kap_kv_s("field", in->batch.capped->s));
+}
+
+/* Sets *ret to `in`, or frees it when nothing of it counts. */
+static enum kap_status parsed(struct kap_input *in, enum kap_status st, const struct kap_write *w,
+                              struct kap_input **ret, size_t *n)
+{
+    struct kap_engine *e = in->engine;
+    *ret = NULL;
+    if (st != KAP_OK)
+        atomic_fetch_add(&e->parse_errors, 1);
+    if (st != KAP_OK && (in->batch.n == 0 || w->all_or_nothing)) {
+        kap_input_free(in);
+        return st;
+    }
+    log_capped(in);
+    count(e, &in->batch, in->began_ns);
+    if (in->batch.n && !w->is_own)
+        atomic_store_explicit(&e->came_ns, in->began_ns, memory_order_relaxed);
+    *n = in->batch.n;
+    in->bytes = sizeof *in + kap_line_batch_used(&in->batch);
+    if (in->discard) /* no task reads them; a task that starts now gets the points that are written later */
+        in->batch.n = 0;
+    *ret = in;
+    return st;
+}
+
+static enum kap_status parse(struct kap_input *in, const struct kap_write *w, const struct kap_line_options *opts,
+                             struct kap_error *err)
+{
+    struct kap_series_cache *cache = in->engine->cache;
+    const struct kap_source *source = &in->db->source;
+    if (w->packed)
+        return kap_packed_parse(in->parser, cache, source, w->body, opts, &in->batch, err);
+    return w->remote_write ? kap_remote_write_parse(in->parser, cache, source, w->body, opts, &in->batch, err)
+                           : kap_line_parse(in->parser, cache, source, w->body, opts, &in->batch, err);
+}
+
+enum kap_status kap_engine_parse(struct kap_engine *e, const struct kap_write *w, struct kap_input **ret, size_t *n,
+                                 struct kap_error *err)
+{
+    struct kap_line_options opts;
+    struct kap_input *in = *ret = begin(e, w, &opts, err);
+    if (!in)
+        return KAP_ELIMIT;
+    const enum kap_status st = parse(in, w, &opts, err);
+    return parsed(in, st, w, ret, n);
+}
+
+void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct kap_buf *ret)
+{
+    struct kap_line_options opts;
+    struct kap_input *in = begin(e, w, &opts, NULL);
+    if (!in)
+        return;
+    opts.discard = false;
+    opts.bad_line = NULL;
+    (void)parse(in, w, &opts, NULL);
+    for (size_t i = 0; i < in->batch.n; i++) {
+        struct kap_line_room room;
+        struct kap_point p;
+        kap_line_batch_point(&in->batch, i, &room, &p);
+        kap_line_write(ret, &p, 1);
+    }
+    kap_input_free(in);
+}
+
+bool kap_input_pack(struct kap_input *in, struct kap_str *ret)
+{
+    kap_buf_reset(&in->packed);
+    kap_packed_write(&in->batch, &in->packed);
+    *ret = kap_buf_str(&in->packed);
+    return !in->discard;
+}
+
+struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap_write *w)
+{
+    struct kap_line_options opts;
+    struct kap_input *in = begin(e, w, &opts, NULL);
+    if (in)
+        kap_line_begin_pieces(in->parser, e->cache, &in->db->source, &opts, &in->batch);
+    return in;
+}
+
+void kap_input_piece(struct kap_input *in, struct kap_str text)
+{
+    kap_line_piece(in->parser, text);
+}
+
+size_t kap_input_held(const struct kap_input *in)
+{
+    return kap_line_batch_bytes(&in->batch);
+}
+
+enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error *err)
+{
+    static const struct kap_write from_outside = { .is_own = false };
+    const enum kap_status st = kap_line_end_pieces((*in)->parser, err);
+    return parsed(*in, st, &from_outside, in, n);
+}
+
+/* A write of another member may exceed the limit. That member makes its clients wait when its own queue is full, and would
+ * continue without this one if it had to wait here too. */
+static bool full(const struct kap_input *in, uint64_t workers)
+{
+    const struct kap_engine *e = in->engine;
+    const size_t limit = e->limits.queue_bytes * (in->from_member ? FORWARDED_QUEUES : 1);
+    if (e->brake && atomic_load_explicit(e->brake, memory_order_relaxed))
+        return true;
+    for (unsigned i = 0; i < e->nworkers; i++)
+        if (workers >> i & 1 && atomic_load(&e->workers[i].queued_bytes) >= limit)
+            return true;
+    return false;
+}
+
+void kap_engine_set_brake(struct kap_engine *e, const atomic_uint *brake)
+{
+    e->brake = brake;
+}
+
+/* Wakes those who wait for room, when a worker has worked off half of what it may hold. */
+void kap_input_wake(struct kap_engine *e, const struct kap_worker *w)
+{
+    if (atomic_load(&e->nwaiters) && atomic_load(&w->queued_bytes) <= e->limits.queue_bytes / 2 &&
+        !(e->brake && atomic_load(e->brake)))
+        kap_engine_room(e);
+}
+
+void kap_engine_room(struct kap_engine *e)
+{
+    pthread_mutex_lock(&e->waiters_lock);
+    struct kap_waiter *list = e->waiters;
+    e->waiters = NULL;
+    atomic_store(&e->nwaiters, 0);
+    pthread_mutex_unlock(&e->waiters_lock);
+    while (list) {
+        struct kap_waiter *next = list->next;
+        list->wake(list->ctx);
+        kap_free(list);
+        list = next;
+    }
+}
+
+/* Registers first and looks again after, so that room made in between is not missed. False: there is room
+ * now. */
+static bool wait_for_room(const struct kap_input *in, uint64_t workers, void (*wake)(void *ctx), void *ctx)
+{
+    struct kap_engine *e = in->engine;
+    if (!wake)
+        return true;
+    struct kap_waiter *waiter = KAP_NEW(struct kap_waiter);
+    *waiter = (struct kap_waiter){ wake, ctx, NULL };
+    pthread_mutex_lock(&e->waiters_lock);
+    waiter->next = e->waiters;
+    e->waiters = waiter;
+    atomic_fetch_add(&e->nwaiters, 1);
+    const bool waits = full(in, workers);
+    if (!waits) {
+        e->waiters = waiter->next;
+        atomic_fetch_sub(&e->nwaiters, 1);
+    }
+    pthread_mutex_unlock(&e->waiters_lock);
+    if (!waits)
+        kap_free(waiter);
+    return waits;
+}
+
+static void send(struct kap_input *in, uint64_t workers)
+{
+    struct kap_engine *e = in->engine;
+    const bool ordered = kap_numbering_begin(in);
+    atomic_store(&in->refs, (unsigned)__builtin_popcountll(workers));
+    atomic_fetch_add(&e->inflight, 1);
+    const size_t bytes = in->bytes;
+    for (unsigned i = 0; i < e->nworkers; i++) {
+        if (!(workers >> i & 1))
+            continue;
+        workers &= ~(UINT64_C(1) << i);
+        atomic_fetch_add(&e->workers[i].queued_bytes, bytes);
+        kap_worker_send(&e->workers[i], &in->msgs[i].msg); /* `in` may be gone after the last one */
+        if (workers == 0)
+            break;
+    }
+    if (ordered)
+        kap_numbering_end(e);
+}
+
+bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(void *ctx), void *ctx)
+{
+    const uint64_t workers = in->batch.n ? atomic_load(&in->db->workers) : 0;
+    if (workers == 0) {
+        kap_input_free(in);
+        return true;
+    }
+    if (full(in, workers)) {
+        atomic_fetch_add(&e->waits, 1);
+        if (wait_for_room(in, workers, wake, ctx))
+            return false;
+    }
+    send(in, workers);
+    return true;
+}
+
+static void post(void *ctx)
+{
+    sem_post((sem_t *)ctx);
+}
+
+enum kap_status kap_engine_write(struct kap_engine *e, const struct kap_write *w, size_t *n, struct kap_error *err)
+{
+    struct kap_input *in = NULL;
+    size_t points = 0;
+    const enum kap_status st = kap_engine_parse(e, w, &in, &points, err);
+    if (!in)
+        return st;
+    sem_t room;
+    sem_init(&room, 0, 0);
+    while (!kap_engine_submit(e, in, post, &room))
+        while (sem_wait(&room) != 0)
+            continue;
+    sem_destroy(&room);
+    if (n)
+        *n = points;
+    return st;
+}
+
+enum kap_status kap_engine_loop(struct kap_engine *e, const struct kap_point *p, struct kap_error *err)
+{
+    if (atomic_load(&e->loop_bytes) >= e->limits.loop_bytes)
+        return kap_fail(err, KAP_ELIMIT, "too many looped points are waiting (%zu bytes)", e->limits.loop_bytes);
+    KAP_AUTO_BUF struct kap_buf line = { 0 };
+    kap_line_write(&line, p, 1);
+    const struct kap_write w = { .db = kap_sym_str(p->db),
+                                 .rp = kap_sym_str(p->rp),
+                                 .precision = KAP_STR("n"),
+                                 .body = kap_buf_str(&line),
+                                 .is_own = true };
+    struct kap_input *in = NULL;
+    size_t n = 0;
+    KAP_TRY(kap_engine_parse(e, &w, &in, &n, err)); /* one line: there is nothing else to keep */
+    const uint64_t workers = in->batch.n ? atomic_load(&in->db->workers) : 0;
+    if (workers == 0) {
+        kap_input_free(in);
+        return KAP_OK;
+    }
+    in->loop = true;
+    atomic_fetch_add(&e->loop_bytes, in->bytes);
+    send(in, workers);
+    return KAP_OK;
+}
+
+/* ---- series that have left the cache ---- */
+
+struct forget {
+    struct kap_engine *engine;
+    struct kap_series *list;
+    _Atomic unsigned refs;
+    struct forget_msg {
+        struct kap_msg msg;
+        struct forget *of;
+    } msgs[];
+};
+
+static void run_forget(struct kap_worker *w, struct kap_msg *m)
+{
+    struct forget *f = ((struct forget_msg *)(void *)m)->of;
+    for (const struct kap_series *s = f->list; s; s = s->retired)
+        kap_worker_forget_series(w, s->id);
+    if (atomic_fetch_sub(&f->refs, 1) != 1)
+        return;
+    struct kap_engine *e = f->engine;
+    for (struct kap_series *s = f->list, *next; s; s = next) {
+        next = s->retired;
+        kap_series_free(e->cache, s);
+    }
+    kap_free(f);
+}
+
+void kap_input_series_retired(void *ctx, struct kap_series *list)
+{
+    struct kap_engine *e = (struct kap_engine *)ctx;
+    const unsigned n = e->nworkers;
+    struct forget *f = (struct forget *)kap_calloc(1, sizeof *f + n * sizeof *f->msgs);
+    f->engine = e;
+    f->list = list;
+    atomic_init(&f->refs, n);
+    for (unsigned i = 0; i < n; i++) {
+        f->msgs[i] = (struct forget_msg){ { .run = run_forget }, f };
+    }
+    for (unsigned i = 0; i < n; i++)
+        kap_worker_send(&e->workers[i], &f->msgs[i].msg);
+}

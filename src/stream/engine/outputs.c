@@ -1,0 +1,183 @@
+#include "stream/engine/outputs.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "stream/engine/core.h"
+
+#include <stdatomic.h>
+
+struct kap_outputs {
+    pthread_mutex_t lock;
+    struct kap_map *by_key; /* struct output */
+};
+
+struct output {
+    struct kap_buf json;
+    bool ok;
+};
+
+struct kap_outputs *kap_outputs_new(void)
+{
+    struct kap_outputs *o = KAP_NEW(struct kap_outputs);
+    pthread_mutex_init(&o->lock, NULL);
+    o->by_key = kap_map_new();
+    return o;
+}
+
+static void free_output(struct output *out)
+{
+    if (!out)
+        return;
+    kap_buf_done(&out->json);
+    kap_free(out);
+}
+
+void kap_outputs_free(struct kap_outputs *o)
+{
+    if (!o)
+        return;
+    void *value;
+    for (size_t i = 0; kap_map_next(o->by_key, &i, NULL, &value);)
+        free_output(value);
+    kap_map_free(o->by_key);
+    pthread_mutex_destroy(&o->lock);
+    kap_free(o);
+}
+
+/* Task IDs hold no slash. */
+static struct kap_str key_of(struct kap_buf *b, struct kap_str task, struct kap_str endpoint)
+{
+    kap_buf_add(b, task);
+    kap_buf_addc(b, '/');
+    kap_buf_add(b, endpoint);
+    return kap_buf_str(b);
+}
+
+void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint, struct kap_str json,
+                         bool ok)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const struct kap_str key = key_of(&b, task, endpoint);
+    pthread_mutex_lock(&o->lock);
+    struct output *out = kap_map_get(o->by_key, key);
+    if (!out) {
+        out = KAP_NEW(struct output);
+        kap_map_put(o->by_key, key, out);
+    }
+    kap_buf_reset(&out->json);
+    if (ok)
+        kap_buf_add(&out->json, json);
+    out->ok = ok;
+    pthread_mutex_unlock(&o->lock);
+}
+
+/* A worker may be held up for long, by an outbox that cannot be written or by its input. */
+#define PATIENCE_NS INT64_C(1000000000)
+
+struct refresh { /* may outlive the call that sends it */
+    struct kap_msg msg;
+    bool done; /* under the worker's paused_lock */
+    _Atomic unsigned refs;
+    struct kap_str task;
+    char id[];
+};
+
+static void refresh_unref(struct refresh *r)
+{
+    if (atomic_fetch_sub(&r->refs, 1) == 1)
+        kap_free(r);
+}
+
+static void publish_task(struct kap_worker *w, struct kap_str id)
+{
+    const struct kap_task *t = kap_worker_task(w, id, 0);
+    for (size_t i = 0; t && i < t->shard->n; i++) {
+        struct kap_node *n = &t->shard->nodes[i];
+        if (strcmp(n->gn->type->kind, "http_out") == 0)
+            (void)n->run->wake(n, n->state);
+    }
+}
+
+static void publish_now(struct kap_worker *w, struct kap_msg *m)
+{
+    struct refresh *r = (struct refresh *)(void *)m;
+    publish_task(w, r->task);
+    pthread_mutex_lock(&w->paused_lock);
+    r->done = true;
+    pthread_cond_broadcast(&w->paused_changed);
+    pthread_mutex_unlock(&w->paused_lock);
+    refresh_unref(r);
+}
+
+/* A thread that publishes for the worker holds the lock, so the worker continues after that. */
+void kap_engine_pause(bool begins)
+{
+    struct kap_worker *w = kap_worker_self();
+    if (!w)
+        return;
+    pthread_mutex_lock(&w->paused_lock);
+    w->paused = begins;
+    if (begins)
+        pthread_cond_broadcast(&w->paused_changed);
+    pthread_mutex_unlock(&w->paused_lock);
+}
+
+static void send_refresh(struct kap_worker *w, struct kap_str task, struct refresh **ret)
+{
+    struct refresh *r = *ret = kap_calloc(1, sizeof *r + task.n + 1);
+    memcpy(r->id, task.p, task.n);
+    r->task = kap_strn(r->id, task.n);
+    r->msg.run = publish_now;
+    atomic_init(&r->refs, 2);
+    kap_worker_send(w, &r->msg);
+}
+
+void kap_outputs_refresh(struct kap_engine *e, struct kap_str task)
+{
+    struct kap_worker *w = kap_task_worker(e, task);
+    struct refresh *r = NULL;
+    if (!w)
+        return;
+    const int64_t until_ns = kap_clock_mono(&kap_clock_system) + PATIENCE_NS;
+    pthread_mutex_lock(&w->paused_lock);
+    if (!w->paused)
+        send_refresh(w, task, &r);
+    while (!w->paused && !r->done) {
+        const int64_t left_ns = until_ns - kap_clock_mono(&kap_clock_system);
+        if (left_ns <= 0)
+            break;
+        kap_cond_wait_for(&w->paused_changed, &w->paused_lock, left_ns);
+    }
+    if (w->paused && !(r && r->done))
+        publish_task(w, task);
+    pthread_mutex_unlock(&w->paused_lock);
+    if (r)
+        refresh_unref(r);
+}
+
+void kap_outputs_unpublish(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const struct kap_str key = key_of(&b, task, endpoint);
+    pthread_mutex_lock(&o->lock);
+    free_output(kap_map_del(o->by_key, key));
+    pthread_mutex_unlock(&o->lock);
+}
+
+enum kap_status kap_outputs_get(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint,
+                                struct kap_buf *out, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const struct kap_str key = key_of(&b, task, endpoint);
+    pthread_mutex_lock(&o->lock);
+    const struct output *found = kap_map_get(o->by_key, key);
+    if (found && found->ok)
+        kap_buf_add(out, kap_buf_str(&found->json));
+    const bool missing = !found, bad = found && !found->ok;
+    pthread_mutex_unlock(&o->lock);
+    if (missing)
+        return kap_fail(err, KAP_ENOTFOUND, "no output");
+    if (bad)
+        return kap_fail(err, KAP_EINTERNAL, "json: unsupported value: NaN");
+    return KAP_OK;
+}

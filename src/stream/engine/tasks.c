@@ -1,0 +1,816 @@
+/* Starting, stopping and watching tasks. */
+#include "stream/engine/core.h"
+#include "stream/runtime/lanes.h"
+#include <stdatomic.h>
+
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <time.h>
+
+enum { STEADY = 12 }; /* number of pauses that show a regular interval */
+
+static enum kap_status no_task(struct kap_str id, struct kap_error *err)
+{
+    return kap_fail(err, KAP_ENOTFOUND, "task %.*s is not executing", KAP_STR_ARG(id));
+}
+
+static struct kap_str dup_str(struct kap_str s)
+{
+    return kap_strn(kap_strndup(s.p ? s.p : "", s.n), s.n);
+}
+
+/* ---- the counters of a task's root ----
+ * The index keeps points from a task that does not want them, yet its stream node has, for the user,
+ * collected all points of its databases and of the measurements that its from() nodes name. That is the
+ * difference of the engine's own counters between the start of the task and now. */
+
+bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement)
+{
+    if (t->all_names)
+        return true;
+    for (size_t i = 0; i < t->nbranches; i++)
+        if (t->branches[i]->key.name == measurement)
+            return true;
+    return false;
+}
+
+/* Counters only ever come behind the ones that are there, so that the first nbases are those seen at the
+ * start. */
+static void set_bases(struct kap_engine *e, struct kap_task *t)
+{
+    size_t cap = 0;
+    pthread_mutex_lock(&e->ingress_lock);
+    for (size_t i = 0; i < t->ningress_dbs; i++) {
+        size_t n = 0;
+        const size_t at = t->nbases++;
+        KAP_GROW(t->bases, cap, t->nbases);
+        for (const struct kap_ingress *in = t->ingress_dbs[i]->first; in; in = in->next) {
+            if (!kap_task_reads(t, in->name))
+                continue;
+            KAP_GROW(t->bases, cap, t->nbases + 1);
+            t->bases[t->nbases++] = atomic_load(&in->points);
+            n++;
+        }
+        t->bases[at] = (int64_t)n; /* how many follow for this db */
+    }
+    pthread_mutex_unlock(&e->ingress_lock);
+    if (t->nbases)
+        t->bases = kap_realloc(t->bases, t->nbases * sizeof *t->bases);
+}
+
+/* `st` gets the time of the latest input; may be NULL. */
+static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
+{
+    int64_t sum = 0, per_second = 0;
+    double per_minute = 0;
+    const int64_t *base = t->bases;
+    const int64_t now_ns = kap_clock_wall(e->clock);
+    pthread_mutex_lock(&e->ingress_lock);
+    for (size_t i = 0; i < t->ningress_dbs; i++) {
+        int64_t known = *base++;
+        for (const struct kap_ingress *in = t->ingress_dbs[i]->first; in; in = in->next) {
+            if (!kap_task_reads(t, in->name))
+                continue;
+            sum += atomic_load(&in->points) - (known > 0 ? *base++ : 0);
+            known--;
+            per_second += kap_ingress_rate(in, now_ns);
+            per_minute += kap_ingress_per_minute(in, now_ns);
+            const int64_t latest_ns = atomic_load(&in->second) * INT64_C(1000000000);
+            if (st && latest_ns >= st->latest_ns) {
+                st->latest_ns = latest_ns;
+                st->is_steady = atomic_load(&in->npauses) >= STEADY;
+                st->pause_ns = atomic_load(&in->pauses[st->is_steady]) * INT64_C(1000000000);
+            }
+        }
+    }
+    pthread_mutex_unlock(&e->ingress_lock);
+    if (st) {
+        st->throughput = (double)per_second;
+        st->points_a_minute = per_minute;
+    }
+    return sum;
+}
+
+/* For a stats node at the root, on the task's worker. */
+static int64_t entered(void *ctx)
+{
+    const struct kap_task *t = ctx;
+    return came_in(t->worker->engine, t, NULL);
+}
+
+static void show_root(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
+{
+    const int64_t n = came_in(e, t, st);
+    for (size_t i = 0; i < t->nbranches; i++) {
+        const struct kap_graph_node *from = t->branches[i]->node->gn;
+        st->nodes[from->index].collected = n;
+        for (size_t k = 0; k < from->nparents; k++) {
+            struct kap_node_stats *root = &st->nodes[from->parents[k]->index];
+            root->collected = n;
+            for (size_t m = 0; m < root->nedges; m++) {
+                if (root->edges[m].to != from)
+                    continue;
+                root->edges[m].processed = n;
+                root->emitted += n;
+            }
+        }
+    }
+}
+
+/* ---- start ---- */
+
+static void add_branch(struct kap_task *t, struct kap_node *node)
+{
+    struct kap_branch *b = KAP_NEW(struct kap_branch);
+    b->task = t;
+    b->node = node;
+    b->shard = t->shard;
+    b->refs = 1;
+    if (node && node->run->route_key)
+        node->run->route_key(node, node->state, &b->key);
+    t->all_names = t->all_names || !b->key.name;
+    t->branches = kap_realloc((void *)t->branches, (t->nbranches + 1) * sizeof *t->branches);
+    t->branches[t->nbranches++] = b;
+}
+
+/* The children of the stream root, which is how points come into the graph. */
+static void find_branches(struct kap_task *t)
+{
+    for (size_t i = 0; i < t->shard->n; i++) {
+        struct kap_node *root = &t->shard->nodes[i];
+        if (root->gn->nparents || strcmp(root->gn->type->kind, "stream") != 0) /* stats are roots too, but no input */
+            continue;
+        for (size_t k = 0; k < root->nout; k++)
+            add_branch(t, root->out[k].to);
+    }
+}
+
+static void find_entrances(struct kap_engine *e, struct kap_task *t, const struct kap_dbrp *dbrps, size_t n)
+{
+    t->ingress_dbs = KAP_ARRAY(struct kap_ingress_db *, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        struct kap_ingress_db *en = kap_ingress_db_get(e, dbrps[i].db, dbrps[i].rp, false);
+        bool twice = false;
+        for (size_t k = 0; k < t->ningress_dbs; k++)
+            twice = twice || t->ingress_dbs[k] == en;
+        if (!twice)
+            t->ingress_dbs[t->ningress_dbs++] = en;
+    }
+}
+
+static struct kap_worker *idlest(struct kap_engine *e)
+{
+    struct kap_worker *best = &e->workers[0];
+    for (unsigned i = 1; i < e->nworkers; i++)
+        if (atomic_load(&e->workers[i].ntasks) < atomic_load(&best->ntasks))
+            best = &e->workers[i];
+    return best;
+}
+
+static void task_free(struct kap_task *t)
+{
+    for (size_t i = 0; i < t->nbranches; i++)
+        kap_free(t->branches[i]);
+    kap_free((void *)t->branches);
+    kap_shard_free(t->shard);
+    kap_free((void *)t->ingress_dbs);
+    kap_free(t->bases);
+    kap_free(t->error);
+    kap_free((void *)(uintptr_t)t->id.p);
+    kap_free((void *)(uintptr_t)t->run.p);
+    kap_free(t);
+}
+
+static enum kap_status new_shard(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
+                                 struct kap_error *err)
+{
+    KAP_TRY(kap_shard_new(opts->graph, t->id, e->services, &t->shard, err));
+    kap_lanes_prepare(t->shard, e->nworkers);
+    return KAP_OK;
+}
+
+/* What cannot be used may have been loaded in part: the task begins anew then. */
+static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
+                                          struct kap_error *err)
+{
+    struct kap_error damage;
+    KAP_TRY(new_shard(e, t, opts, err));
+    if (opts->snapshot.n == 0 || kap_shard_load(t->shard, opts->snapshot, opts->snapshot_changed, &damage) == KAP_OK)
+        return KAP_OK;
+    kap_log(KAP_LOG_WARN, "kapacitor", "task starts without state: its snapshot cannot be used",
+            kap_kv_n("task", t->id), kap_kv_s("err", damage.msg));
+    kap_shard_free(t->shard);
+    t->shard = NULL;
+    return new_shard(e, t, opts, err);
+}
+
+static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
+                                  struct kap_error *err)
+{
+    KAP_TRY(open_from_snapshot(e, t, opts, err));
+    t->shard->run = t->run;
+    t->shard->filled_from_ns = opts->filled_from_ns;
+    t->shard->budget_bytes = (int64_t)KAP_MIN(e->limits.task_bytes, (size_t)INT64_MAX);
+    return KAP_OK;
+}
+
+struct add {
+    struct kap_msg msg;
+    struct kap_task *t;
+    bool fresh;
+    const struct kap_held *held; /* the caller's until `fed`; NULL: none */
+    sem_t *fed;
+};
+
+static void run_add(struct kap_worker *w, struct kap_msg *m)
+{
+    struct add *a = (struct add *)(void *)m;
+    if (a->fresh)
+        a->t->contains.from = w->upto + 1;
+    kap_worker_add_task(w, a->t);
+    if (a->held) {
+        kap_hold_feed(w, a->t, a->held);
+        if (a->held->read && a->t->shard)
+            kap_already_read_begin(w, a->t, a->held->read);
+        sem_post(a->fed);
+    }
+    kap_free(a);
+}
+
+static void let_in(struct kap_engine *e, struct kap_task *t, bool fresh, const struct kap_held *held, sem_t *fed)
+{
+    struct add *a = KAP_NEW(struct add);
+    *a = (struct add){ { .run = run_add }, t, fresh, held, fed };
+    for (size_t i = 0; i < t->ningress_dbs; i++)
+        kap_ingress_db_use(e, t->ingress_dbs[i], t->worker->number, 1);
+    kap_worker_send(t->worker, &a->msg);
+}
+
+/* Takes the ID, waiting for one that is on its way out; a failed one is replaced. */
+static enum kap_status take_id(struct kap_engine *e, struct kap_task *t, struct kap_error *err)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    for (;;) {
+        struct kap_task *old = (struct kap_task *)kap_map_get(e->tasks, t->id);
+        if (!old)
+            break;
+        if (old->state == KAP_TASK_RUNNING) {
+            pthread_mutex_unlock(&e->tasks_lock);
+            return kap_fail(err, KAP_EEXIST, "task %.*s is already executing", KAP_STR_ARG(t->id));
+        }
+        if (old->state == KAP_TASK_FAILED) {
+            kap_map_del(e->tasks, t->id);
+            task_free(old);
+            break;
+        }
+        pthread_cond_wait(&e->tasks_changed, &e->tasks_lock);
+    }
+    t->seq = ++e->task_seq;
+    kap_map_put(e->tasks, t->id, t);
+    pthread_mutex_unlock(&e->tasks_lock);
+    return KAP_OK;
+}
+
+static void give_up_id(struct kap_engine *e, struct kap_task *t)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    kap_map_del(e->tasks, t->id);
+    pthread_cond_broadcast(&e->tasks_changed);
+    pthread_mutex_unlock(&e->tasks_lock);
+}
+
+/* Points that came before are new to it when they come again, as they are to its author, who tries it out. */
+static bool is_fresh(const struct kap_task_options *opts)
+{
+    return opts->snapshot.n == 0 || opts->snapshot_changed;
+}
+
+enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_options *opts, struct kap_error *err)
+{
+    struct kap_task *t = KAP_NEW(struct kap_task);
+    t->id = dup_str(opts->id);
+    t->run = dup_str(opts->run);
+    t->state = KAP_TASK_STOPPING; /* for the others: neither here nor gone */
+    t->opening = true;
+    t->timer_place = SIZE_MAX;
+    enum kap_status st = take_id(e, t, err);
+    if (st != KAP_OK) {
+        task_free(t);
+        return st;
+    }
+    struct kap_held held = opts->held;
+    st = open_shard(e, t, opts, err);
+    if (opts->opened && !opts->opened(opts->opened_ctx, &held) && st == KAP_OK)
+        st = kap_fail(err, KAP_ESTATE, "the task is not wanted any more");
+    if (st != KAP_OK) {
+        give_up_id(e, t);
+        task_free(t);
+        return st;
+    }
+    find_branches(t);
+    find_entrances(e, t, opts->dbrps, opts->ndbrps);
+    set_bases(e, t);
+    if (t->shard) {
+        t->shard->entered = entered;
+        t->shard->entered_ctx = t;
+    }
+    t->contains = held.contains;
+    t->started_ns = kap_journaling_position(e);
+    t->worker = idlest(e);
+    atomic_fetch_add(&t->worker->ntasks, 1);
+    sem_t fed;
+    sem_init(&fed, 0, 0);
+    pthread_mutex_lock(&e->tasks_lock);
+    t->state = KAP_TASK_RUNNING;
+    t->opening = false;
+    let_in(e, t, is_fresh(opts), held.hold ? &held : NULL, &fed); /* before another thread can stop it */
+    pthread_cond_broadcast(&e->tasks_changed);
+    pthread_mutex_unlock(&e->tasks_lock);
+    if (held.hold)
+        while (sem_wait(&fed) != 0)
+            continue;
+    sem_destroy(&fed);
+    return KAP_OK;
+}
+
+/* ---- stop ---- */
+
+static void leave(struct kap_engine *e, struct kap_task *t)
+{
+    for (size_t i = 0; i < t->ningress_dbs; i++)
+        kap_ingress_db_use(e, t->ingress_dbs[i], t->worker->number, -1);
+    t->ningress_dbs = 0;
+    atomic_fetch_sub(&t->worker->ntasks, 1);
+}
+
+/* On its worker: see stream/engine/recovery.h. */
+static int64_t position_of(const struct kap_task *t)
+{
+    return KAP_MAX(t->started_ns, t->worker->journal_ns);
+}
+
+static void run_stop(struct kap_worker *w, void *ctx)
+{
+    struct kap_task *t = ctx;
+    t->stopped_ns = position_of(t);
+    kap_worker_remove_task(w, t);
+}
+
+struct last_state {
+    struct kap_buf *snapshot; /* NULL: it is not wanted */
+    int64_t *position_ns;     /* likewise */
+};
+
+static enum kap_status no_state(struct kap_str id, struct kap_error *err)
+{
+    return kap_fail(err, KAP_ESTATE, "task %.*s has failed: it has no state", KAP_STR_ARG(id));
+}
+
+/* After it has left the worker, no other thread knows the shard: slow operations are done here. */
+static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool settle, struct last_state ret,
+                                 struct kap_error *err)
+{
+    enum kap_status st = KAP_OK;
+    kap_worker_call(t->worker, run_stop, t);
+    if (ret.position_ns)
+        *ret.position_ns = t->stopped_ns;
+    leave(e, t);
+    if (t->shard && settle)
+        kap_shard_settle(t->shard);
+    if (t->shard && ret.snapshot)
+        kap_shard_save(t->shard, ret.snapshot);
+    if (ret.snapshot && (!t->shard || atomic_load(&t->shard->failed)))
+        st = no_state(t->id, err);
+    kap_shard_free(t->shard);
+    t->shard = NULL;
+    give_up_id(e, t);
+    task_free(t);
+    return st;
+}
+
+static enum kap_status stop(struct kap_engine *e, struct kap_str id, bool settle, struct last_state ret,
+                            struct kap_error *err)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);
+    if (!t || t->state == KAP_TASK_STOPPING) {
+        pthread_mutex_unlock(&e->tasks_lock);
+        return no_task(id, err);
+    }
+    if (t->state == KAP_TASK_FAILED) {
+        kap_map_del(e->tasks, id);
+        pthread_mutex_unlock(&e->tasks_lock);
+        task_free(t);
+        return ret.snapshot ? no_state(id, err) : KAP_OK;
+    }
+    t->state = KAP_TASK_STOPPING;
+    pthread_mutex_unlock(&e->tasks_lock);
+    return stop_task(e, t, settle, ret, err);
+}
+
+enum kap_status kap_engine_stop(struct kap_engine *e, struct kap_str id, bool settle, struct kap_error *err)
+{
+    return stop(e, id, settle, (struct last_state){ 0 }, err);
+}
+
+enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                       int64_t *ret_position_ns, struct kap_error *err)
+{
+    return stop(e, id, false, (struct last_state){ out, ret_position_ns }, err);
+}
+
+/* On the worker: a node has ended its task. One that is being stopped anyway is left to who stops it. */
+void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t)
+{
+    struct kap_engine *e = w->engine;
+    pthread_mutex_lock(&e->tasks_lock);
+    if (t->state != KAP_TASK_RUNNING) {
+        pthread_mutex_unlock(&e->tasks_lock);
+        return;
+    }
+    struct kap_shard *s = t->shard;
+    t->error = kap_strdup(s->failure->msg);
+    t->state = KAP_TASK_STOPPING;
+    pthread_mutex_unlock(&e->tasks_lock);
+
+    kap_worker_remove_task(w, t);
+    kap_shard_free(s);
+    t->shard = NULL;
+    leave(e, t);
+    kap_log(KAP_LOG_ERROR, "kapacitor", "task failed", kap_kv_n("task", t->id), kap_kv_s("err", t->error));
+    if (e->on_failure)
+        e->on_failure(e->on_failure_ctx, t->id, t->error);
+
+    pthread_mutex_lock(&e->tasks_lock);
+    t->state = KAP_TASK_FAILED;
+    pthread_cond_broadcast(&e->tasks_changed);
+    pthread_mutex_unlock(&e->tasks_lock);
+}
+
+void kap_engine_abandon_opening(struct kap_engine *e)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    e->abandons_opening = true;
+    pthread_mutex_unlock(&e->tasks_lock);
+}
+
+/* Under the lock. NULL: there is none. */
+static struct kap_task *next_to_stop(struct kap_engine *e)
+{
+    size_t i = 0;
+    void *t;
+    while (kap_map_next(e->tasks, &i, NULL, &t))
+        if (!e->abandons_opening || !((const struct kap_task *)t)->opening)
+            return t;
+    return NULL;
+}
+
+/* One after the other; one that is failing at this moment is waited for. */
+static bool stop_next(struct kap_engine *e)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    struct kap_task *task = next_to_stop(e);
+    if (!task) {
+        pthread_mutex_unlock(&e->tasks_lock);
+        return false;
+    }
+    if (task->state == KAP_TASK_STOPPING) {
+        pthread_cond_wait(&e->tasks_changed, &e->tasks_lock);
+        pthread_mutex_unlock(&e->tasks_lock);
+        return true;
+    }
+    KAP_AUTO_FREE char *id = kap_strndup(task->id.p, task->id.n);
+    const size_t n = task->id.n;
+    pthread_mutex_unlock(&e->tasks_lock);
+    (void)kap_engine_stop(e, kap_strn(id, n), false, NULL);
+    return true;
+}
+
+void kap_tasks_stop_all(struct kap_engine *e)
+{
+    while (stop_next(e))
+        continue;
+    size_t i = 0;
+    void *t;
+    while (kap_map_next(e->taps, &i, NULL, &t))
+        kap_engine_untap(e, ((struct kap_task *)t)->tap.handle);
+}
+
+/* ---- what others may know ---- */
+
+bool kap_engine_executing(struct kap_engine *e, struct kap_str id)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
+    const bool executing = t && t->state == KAP_TASK_RUNNING;
+    pthread_mutex_unlock(&e->tasks_lock);
+    return executing;
+}
+
+size_t kap_engine_count(struct kap_engine *e)
+{
+    size_t n = 0, i = 0;
+    void *t;
+    pthread_mutex_lock(&e->tasks_lock);
+    while (kap_map_next(e->tasks, &i, NULL, &t))
+        n += ((const struct kap_task *)t)->state == KAP_TASK_RUNNING;
+    pthread_mutex_unlock(&e->tasks_lock);
+    return n;
+}
+
+static int by_id(const void *a, const void *b)
+{
+    return kap_str_cmp(*(const struct kap_str *)a, *(const struct kap_str *)b);
+}
+
+const struct kap_str *kap_engine_ids(struct kap_engine *e, struct kap_arena *arena, size_t *ret_n)
+{
+    size_t n = 0, i = 0;
+    struct kap_str id;
+    void *t;
+    pthread_mutex_lock(&e->tasks_lock);
+    struct kap_str *ids = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(e->tasks) + 1);
+    while (kap_map_next(e->tasks, &i, &id, &t))
+        if (((const struct kap_task *)t)->state == KAP_TASK_RUNNING)
+            ids[n++] = kap_arena_str(arena, id);
+    pthread_mutex_unlock(&e->tasks_lock);
+    qsort(ids, n, sizeof *ids, by_id);
+    *ret_n = n;
+    return ids;
+}
+
+char *kap_engine_task_error(struct kap_engine *e, struct kap_str id)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
+    char *error = kap_strdup(t && t->error ? t->error : "");
+    pthread_mutex_unlock(&e->tasks_lock);
+    return error;
+}
+
+void kap_engine_on_failure(struct kap_engine *e, void (*fn)(void *ctx, struct kap_str id, const char *error), void *ctx)
+{
+    e->on_failure_ctx = ctx;
+    e->on_failure = fn;
+}
+
+enum kap_status kap_engine_task_stats(struct kap_engine *e, struct kap_str id, struct kap_task_stats *ret,
+                                      struct kap_graph **graph, struct kap_error *err)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
+    if (!t || t->state != KAP_TASK_RUNNING) {
+        pthread_mutex_unlock(&e->tasks_lock);
+        return no_task(id, err);
+    }
+    kap_shard_stats(t->shard, ret);
+    if (t->shard->graph->type == KAP_TASK_STREAM)
+        show_root(e, t, ret);
+    *graph = kap_graph_ref(t->shard->graph);
+    pthread_mutex_unlock(&e->tasks_lock);
+    return KAP_OK;
+}
+
+struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
+    struct kap_worker *w = t && t->state == KAP_TASK_RUNNING ? t->worker : NULL;
+    pthread_mutex_unlock(&e->tasks_lock);
+    return w;
+}
+
+struct with {
+    struct kap_engine *e;
+    struct kap_str id;
+    void (*fn)(struct kap_shard *s, void *ctx);
+    void *ctx;
+    bool done;
+};
+
+/* On the worker no task of its own can go away meanwhile, but it may have since the message was sent. */
+struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64_t seq)
+{
+    struct kap_engine *e = w->engine;
+    pthread_mutex_lock(&e->tasks_lock);
+    struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);
+    const bool here = t && t->worker == w && t->shard && t->state == KAP_TASK_RUNNING && (!seq || t->seq == seq);
+    pthread_mutex_unlock(&e->tasks_lock);
+    return here ? t : NULL;
+}
+
+static void run_with(struct kap_worker *w, void *ctx)
+{
+    struct with *c = (struct with *)ctx;
+    struct kap_task *t = kap_worker_task(w, c->id, 0);
+    if (!t)
+        return;
+    c->fn(t->shard, c->ctx);
+    c->done = true;
+    if (atomic_load(&t->shard->failed))
+        kap_worker_task_failed(w, t);
+}
+
+enum kap_status kap_engine_with_task(struct kap_engine *e, struct kap_str id,
+                                     void (*fn)(struct kap_shard *s, void *ctx), void *ctx, struct kap_error *err)
+{
+    struct kap_worker *w = kap_task_worker(e, id);
+    struct with c = { e, id, fn, ctx, false };
+    if (w)
+        kap_worker_call(w, run_with, &c);
+    return c.done ? KAP_OK : no_task(id, err);
+}
+
+/* ---- snapshots ---- */
+
+#define SAVE_PART_NS INT64_C(1000000)
+#define READY_PAUSE_MAX_NS INT64_C(50000000)
+
+struct save {
+    struct kap_engine *e;
+    const struct kap_save_sink *sink;
+    const struct kap_shard *shard; /* NULL: not begun */
+    uint32_t number;
+    bool all, lost, early; /* early: a node has to fetch its state first */
+    struct kap_buf out;
+};
+
+static int64_t read_ns(clockid_t clock)
+{
+    struct timespec ts;
+    clock_gettime(clock, &ts);
+    return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
+}
+
+static void raise_to(_Atomic int64_t *max, int64_t value)
+{
+    int64_t seen = atomic_load(max);
+    while (value > seen && !atomic_compare_exchange_weak(max, &seen, value))
+        continue;
+}
+
+static void save_part(struct kap_shard *s, void *ctx)
+{
+    struct save *sv = ctx;
+    const int64_t start_ns = read_ns(CLOCK_MONOTONIC), start_cpu_ns = read_ns(CLOCK_THREAD_CPUTIME_ID);
+    sv->early = !sv->shard && !kap_shard_save_ready(s);
+    sv->lost = atomic_load(&s->failed);
+    if (sv->early || sv->lost)
+        return;
+    if (!sv->shard) {
+        kap_shard_save_begin(s);
+        sv->shard = s;
+        sv->number = s->saves;
+        const struct kap_task *t = kap_worker_task(kap_worker_self(), s->task, 0);
+        if (t && sv->sink->ret_position_ns)
+            *sv->sink->ret_position_ns = position_of(t);
+        if (sv->sink->began)
+            sv->sink->began(sv->sink->ctx);
+    } else if (sv->shard != s || !s->saving || sv->number != s->saves) { /* it was started anew meanwhile */
+        sv->lost = true;
+        return;
+    }
+    sv->all = kap_shard_save_part(s, SAVE_PART_NS, &sv->out);
+    if (sv->all)
+        kap_shard_save_end(s);
+    raise_to(&sv->e->save_pause_max_ns, read_ns(CLOCK_MONOTONIC) - start_ns);
+    raise_to(&sv->e->save_cpu_max_ns, read_ns(CLOCK_THREAD_CPUTIME_ID) - start_cpu_ns);
+}
+
+static void save_end(struct kap_shard *s, void *ctx)
+{
+    const struct save *sv = ctx;
+    if (sv->shard == s && sv->number == s->saves)
+        kap_shard_save_end(s);
+}
+
+static enum kap_status save_all(struct save *sv, struct kap_str id, struct kap_error *err)
+{
+    while (!sv->all) {
+        kap_buf_reset(&sv->out);
+        KAP_TRY(kap_engine_with_task(sv->e, id, save_part, sv, err));
+        if (sv->lost)
+            return no_task(id, err);
+        if (sv->early)
+            return KAP_OK;
+        if (sv->out.n == 0 || sv->sink->part(sv->sink->ctx, kap_buf_str(&sv->out)))
+            continue;
+        (void)kap_engine_with_task(sv->e, id, save_end, sv, NULL);
+        return kap_fail(err, KAP_EIO, "the snapshot was not taken");
+    }
+    return KAP_OK;
+}
+
+static void ask_ready(struct kap_shard *s, void *ctx)
+{
+    *(bool *)ctx = kap_shard_save_ready(s);
+}
+
+/* Some nodes have to fetch their state, for which they need their worker; other tasks may be saved meanwhile. */
+static enum kap_status make_ready(struct kap_engine *e, struct kap_str id, struct kap_error *err)
+{
+    struct timespec pause = { .tv_nsec = SAVE_PART_NS };
+    for (;;) {
+        bool ready = false;
+        KAP_TRY(kap_engine_with_task(e, id, ask_ready, &ready, err));
+        if (ready)
+            return KAP_OK;
+        nanosleep(&pause, NULL);
+        pause.tv_nsec = (long)KAP_MIN(pause.tv_nsec * 2, READY_PAUSE_MAX_NS);
+    }
+}
+
+enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id, const struct kap_save_sink *sink,
+                                        struct kap_error *err)
+{
+    struct save sv = { .e = e, .sink = sink };
+    enum kap_status st;
+    do {
+        st = make_ready(e, id, err);
+        if (st != KAP_OK)
+            break;
+        pthread_mutex_lock(&e->saves_lock);
+        st = save_all(&sv, id, err);
+        pthread_mutex_unlock(&e->saves_lock);
+    } while (st == KAP_OK && sv.early); /* another thread has saved it meanwhile */
+    kap_buf_done(&sv.out);
+    return st;
+}
+
+static bool append(void *ctx, struct kap_str bytes)
+{
+    kap_buf_add((struct kap_buf *)ctx, bytes);
+    return true;
+}
+
+enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                     struct kap_error *err)
+{
+    const size_t n = out->n;
+    const enum kap_status st = kap_engine_task_save_to(e, id, &(struct kap_save_sink){ .part = append, .ctx = out },
+                                                       err);
+    if (st != KAP_OK)
+        out->n = n;
+    return st;
+}
+
+uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
+    const bool running = t && t->state == KAP_TASK_RUNNING;
+    uint64_t moves = running;
+    const struct kap_shard *lane;
+    for (unsigned i = 0; running && (lane = kap_lane(t->shard, i)); i++)
+        moves += (uint64_t)kap_counter_get(&lane->moves);
+    pthread_mutex_unlock(&e->tasks_lock);
+    return moves;
+}
+
+/* ---- taps ---- */
+
+static struct kap_str handle_key(const uint64_t *handle)
+{
+    return kap_strn((const char *)handle, sizeof *handle);
+}
+
+uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const struct kap_dbrp *dbrps, size_t n,
+                           void (*fn)(void *ctx, const struct kap_point *p), void *ctx)
+{
+    struct kap_task *t = KAP_NEW(struct kap_task);
+    t->id = dup_str(kap_strn("", 0));
+    t->run = dup_str(kap_strn("", 0));
+    t->state = KAP_TASK_RUNNING;
+    t->timer_place = SIZE_MAX;
+    t->worker = w;
+    atomic_fetch_add(&t->worker->ntasks, 1);
+    add_branch(t, NULL);
+    find_entrances(e, t, dbrps, n);
+    pthread_mutex_lock(&e->tasks_lock);
+    t->seq = ++e->task_seq;
+    const uint64_t handle = t->seq;
+    t->tap = (struct kap_tap){ handle, fn, ctx };
+    kap_map_put(e->taps, handle_key(&handle), t);
+    let_in(e, t, false, NULL, NULL);
+    pthread_mutex_unlock(&e->tasks_lock);
+    return handle;
+}
+
+uint64_t kap_engine_tap(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n,
+                        void (*fn)(void *ctx, const struct kap_point *p), void *ctx)
+{
+    return kap_engine_tap_on(e, idlest(e), dbrps, n, fn, ctx);
+}
+
+void kap_engine_untap(struct kap_engine *e, uint64_t handle)
+{
+    pthread_mutex_lock(&e->tasks_lock);
+    struct kap_task *t = (struct kap_task *)kap_map_del(e->taps, handle_key(&handle));
+    pthread_mutex_unlock(&e->tasks_lock);
+    if (!t)
+        return;
+    kap_worker_call(t->worker, run_stop, t);
+    leave(e, t);
+    task_free(t);
+}

@@ -1,0 +1,109 @@
+#include "stream/engine/trimmer.h"
+
+#include "alerts/state/event.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+#include <malloc.h>
+#include <pthread.h>
+#include <stdbool.h>
+#include <time.h>
+
+#define EVERY_NS (500 * KAP_MS)
+enum {
+    PAUSE = 100,     /* times what a trim took: it uses a hundredth of a processor at most.. */
+    AFTER_BURST = 8, /* ..except for so many rounds after a burst, in which its memory becomes free */
+    CALM = 20,       /* a calm server uses less than a twentieth of a processor */
+};
+/* Free since the last time: a trim of a large heap takes some milliseconds, which only a calm server has to spare. */
+#define WORTH_BYTES ((size_t)4 << 20)
+#define WORTH_WHEN_CALM_BYTES ((size_t)256 << 10)
+
+struct kap_trimmer {
+    pthread_t thread;
+    bool has_thread, ending;
+    pthread_mutex_t lock;
+    pthread_cond_t ended;
+    size_t left;            /* free, and in pages that others use as well */
+    int64_t at_ns, used_ns; /* the last time: when, and what the other threads had taken of processors */
+    int64_t next_ns;        /* the end of the pause */
+    unsigned calm_rounds;   /* in a row */
+};
+
+static int64_t read_clock(clockid_t clock)
+{
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return now.tv_sec * KAP_S + now.tv_nsec;
+}
+
+static bool was_calm(struct kap_trimmer *t)
+{
+    const int64_t now_ns = read_clock(CLOCK_MONOTONIC),
+                  used_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID) - read_clock(CLOCK_THREAD_CPUTIME_ID);
+    const bool is_calm = (used_ns - t->used_ns) * CALM < now_ns - t->at_ns;
+    t->at_ns = now_ns;
+    t->used_ns = used_ns;
+    return is_calm;
+}
+
+static void trim(struct kap_trimmer *t, size_t worth)
+{
+    kap_events_trim();
+    const size_t free_bytes = mallinfo2().fordblks;
+    t->left = KAP_MIN(t->left, free_bytes);
+    if (free_bytes - t->left < worth)
+        return;
+    malloc_trim(0);
+    t->left = mallinfo2().fordblks;
+}
+
+static void run_round(struct kap_trimmer *t)
+{
+    t->calm_rounds = was_calm(t) ? t->calm_rounds + 1 : 0;
+    if (t->at_ns < t->next_ns && (t->calm_rounds == 0 || t->calm_rounds > AFTER_BURST))
+        return;
+    const int64_t began_ns = read_clock(CLOCK_THREAD_CPUTIME_ID);
+    trim(t, t->calm_rounds ? WORTH_WHEN_CALM_BYTES : WORTH_BYTES);
+    t->next_ns = t->at_ns + KAP_MAX(KAP_S, PAUSE * (read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns));
+}
+
+static void *work(void *arg)
+{
+    struct kap_trimmer *t = arg;
+    pthread_mutex_lock(&t->lock);
+    while (!t->ending) {
+        if (kap_cond_wait_for(&t->ended, &t->lock, EVERY_NS) == 0)
+            continue;
+        pthread_mutex_unlock(&t->lock);
+        run_round(t);
+        pthread_mutex_lock(&t->lock);
+    }
+    pthread_mutex_unlock(&t->lock);
+    return NULL;
+}
+
+struct kap_trimmer *kap_trimmer_new(void)
+{
+    struct kap_trimmer *t = KAP_NEW(struct kap_trimmer);
+    pthread_mutex_init(&t->lock, NULL);
+    pthread_cond_init(&t->ended, NULL);
+    t->has_thread = kap_thread_start(&t->thread, "trimmer", work, t) == 0;
+    return t;
+}
+
+void kap_trimmer_free(struct kap_trimmer *t)
+{
+    if (!t)
+        return;
+    pthread_mutex_lock(&t->lock);
+    t->ending = true;
+    pthread_cond_signal(&t->ended);
+    pthread_mutex_unlock(&t->lock);
+    if (t->has_thread)
+        pthread_join(t->thread, NULL);
+    pthread_mutex_destroy(&t->lock);
+    pthread_cond_destroy(&t->ended);
+    kap_free(t);
+}

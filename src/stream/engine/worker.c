@@ -1,0 +1,658 @@
+#include "stream/engine/core.h"
+#include "stream/engine/lane_workers.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+#include <time.h>
+
+/* How long a worker sleeps at most while timers are set: the wall clock may be moved under it. */
+#define SLEEP_MAX_NS INT64_C(1000000000)
+#define SET_BACK_NS INT64_C(1000000000) /* what is less passes by itself */
+/* After this time without a message it is quiet. */
+#define QUIET_NS INT64_C(1000000000)
+
+/* ---- the queue ---- */
+
+void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
+{
+    m->next = NULL;
+    pthread_mutex_lock(&w->lock);
+    *w->tail = m;
+    w->tail = &m->next;
+    const bool wake = w->sleeping;
+    w->sleeping = false;
+    pthread_mutex_unlock(&w->lock);
+    if (wake)
+        pthread_cond_signal(&w->ready);
+}
+
+static struct timespec in_future(int64_t wait_ns)
+{
+    struct timespec ts;
+    clock_gettime(CLOCK_MONOTONIC, &ts);
+    const int64_t ns = ts.tv_nsec + wait_ns % INT64_C(1000000000);
+    ts.tv_sec += wait_ns / INT64_C(1000000000) + ns / INT64_C(1000000000);
+    ts.tv_nsec = ns % INT64_C(1000000000);
+    return ts;
+}
+
+/* With the lock held: sleeps until there is a message, or the timer's time, or it is quiet. */
+static void sleep_until(struct kap_worker *w, int64_t next_timer_ns)
+{
+    int64_t wait_ns = w->quiet ? INT64_MAX : QUIET_NS;
+    if (next_timer_ns) {
+        const int64_t timer_ns = next_timer_ns - kap_clock_wall(w->engine->clock);
+        wait_ns = KAP_MIN(wait_ns, KAP_MIN(timer_ns, SLEEP_MAX_NS));
+    }
+    if (wait_ns <= 0)
+        return;
+    w->sleeping = true;
+    if (wait_ns == INT64_MAX) {
+        pthread_cond_wait(&w->ready, &w->lock);
+    } else {
+        const struct timespec until = in_future(wait_ns);
+        pthread_cond_timedwait(&w->ready, &w->lock, &until);
+    }
+    w->sleeping = false;
+}
+
+/* All messages that wait; NULL when the time for a timer may have come, or the end, or when it is quiet. */
+static struct kap_msg *take(struct kap_worker *w, int64_t next_timer_ns, bool *quit)
+{
+    pthread_mutex_lock(&w->lock);
+    if (!w->head && !w->quit)
+        sleep_until(w, next_timer_ns);
+    struct kap_msg *m = w->head;
+    w->head = NULL;
+    w->tail = &w->head;
+    *quit = w->quit && !m;
+    pthread_mutex_unlock(&w->lock);
+    return m;
+}
+
+struct call {
+    struct kap_msg msg;
+    void (*fn)(struct kap_worker *w, void *ctx);
+    void *ctx;
+    sem_t done;
+};
+
+static void run_call(struct kap_worker *w, struct kap_msg *m)
+{
+    struct call *c = (struct call *)(void *)m;
+    c->fn(w, c->ctx);
+    sem_post(&c->done);
+}
+
+void kap_worker_call(struct kap_worker *w, void (*fn)(struct kap_worker *w, void *ctx), void *ctx)
+{
+    struct call c = { .msg.run = run_call, .fn = fn, .ctx = ctx };
+    sem_init(&c.done, 0, 0);
+    kap_worker_send(w, &c.msg);
+    while (sem_wait(&c.done) != 0)
+        continue;
+    sem_destroy(&c.done);
+}
+
+/* ---- timers ---- */
+
+static int timer_cmp(const void *a, const void *b)
+{
+    const struct kap_task *x = (const struct kap_task *)a, *y = (const struct kap_task *)b;
+    const int64_t at_x = kap_shard_next_timer(x->shard), at_y = kap_shard_next_timer(y->shard);
+    if (at_x != at_y)
+        return at_x < at_y ? -1 : 1;
+    return x->seq < y->seq ? -1 : x->seq > y->seq;
+}
+
+static void timer_moved(void *item, size_t index)
+{
+    ((struct kap_task *)item)->timer_place = index;
+}
+
+static void out_of_timers(struct kap_worker *w, struct kap_task *t)
+{
+    if (t->timer_place != SIZE_MAX)
+        kap_heap_remove(&w->timers, t->timer_place);
+    t->timer_place = SIZE_MAX;
+}
+
+/* The order of the heap must not change under it: a task leaves it before its timers change and comes back
+ * after. */
+static void into_timers(struct kap_worker *w, struct kap_task *t)
+{
+    if (t->shard && kap_shard_next_timer(t->shard))
+        kap_heap_push(&w->timers, t);
+}
+
+static void shard_timers_moved(struct kap_shard *s, void *ctx)
+{
+    struct kap_task *t = (struct kap_task *)ctx;
+    struct kap_worker *w = t->worker;
+    if (t->timer_place != SIZE_MAX) {
+        kap_heap_remove(&w->timers, t->timer_place);
+        t->timer_place = SIZE_MAX;
+    }
+    into_timers(w, t);
+}
+
+/* Timers are set by the wall clock: one that is set back by days would hold them up for days. */
+static void follow_clock(struct kap_worker *w)
+{
+    const struct kap_clock *clock = w->engine->clock;
+    const bool is_first = w->wall_ahead_ns == 0;
+    const int64_t ahead_ns = kap_clock_wall(clock) - kap_clock_mono(clock), back_ns = w->wall_ahead_ns - ahead_ns;
+    w->wall_ahead_ns = ahead_ns;
+    for (size_t i = 0; !is_first && back_ns > SET_BACK_NS && i < w->timers.n; i++)
+        kap_shard_clock_set_back(((struct kap_task *)w->timers.items[i])->shard, back_ns);
+}
+
+static int64_t fire_timers(struct kap_worker *w)
+{
+    if (kap_heap_peek(&w->timers))
+        follow_clock(w);
+    else
+        w->wall_ahead_ns = 0; /* timers to come are set by the clock as it is then */
+    for (;;) {
+        struct kap_task *t = (struct kap_task *)kap_heap_peek(&w->timers);
+        if (!t)
+            return 0;
+        const int64_t at_ns = kap_shard_next_timer(t->shard), now_ns = kap_clock_wall(w->engine->clock);
+        if (at_ns > now_ns)
+            return at_ns;
+        out_of_timers(w, t);
+        t->shard->timers_moved = NULL;
+        (void)kap_shard_fire(t->shard, now_ns);
+        t->shard->timers_moved = shard_timers_moved;
+        if (atomic_load_explicit(&t->shard->failed, memory_order_relaxed))
+            kap_worker_task_failed(w, t);
+        else
+            into_timers(w, t);
+    }
+}
+
+/* ---- routes ---- */
+
+static void branch_unref(struct kap_branch *b)
+{
+    if (--b->refs == 0)
+        kap_free(b);
+}
+
+static void drop_targets(struct kap_route *r)
+{
+    const struct kap_target *targets = kap_route_targets(r);
+    for (uint32_t i = 0; i < r->one.n; i++) {
+        struct kap_branch *b = targets[i].branch;
+        if (!b->dead && targets[i].group) /* a dead one took its groups along */
+            kap_group_unref(b->shard->groups, targets[i].group);
+        branch_unref(b);
+    }
+    if (r->one.n > 1)
+        kap_free(r->many);
+    *r = (struct kap_route){ 0 };
+}
+
+static int target_cmp(const void *a, const void *b)
+{
+    const struct kap_branch *x = ((const struct kap_target *)a)->branch, *y = ((const struct kap_target *)b)->branch;
+    if (x->task->seq != y->task->seq)
+        return x->task->seq < y->task->seq ? -1 : 1;
+    const int id_x = x->node ? x->node->gn->id : 0, id_y = y->node ? y->node->gn->id : 0;
+    return id_x < id_y ? -1 : id_x > id_y;
+}
+
+static bool enters(const struct kap_task *t, const struct kap_source *source)
+{
+    for (size_t i = 0; i < t->ningress_dbs; i++)
+        if (&t->ingress_dbs[i]->source == source)
+            return true;
+    return false;
+}
+
+static enum kap_wanted wants(struct kap_branch *b, const struct kap_series *s, struct kap_group **group)
+{
+    const struct kap_source *source = s->family->source;
+    if (!enters(b->task, source) || (b->key.db && b->key.db != source->db) || (b->key.rp && b->key.rp != source->rp))
+        return KAP_UNWANTED;
+    if (!b->node || !b->node->run->route)
+        return KAP_MAYBE_WANTED;
+    const struct kap_point p = {
+        .db = source->db, .rp = source->rp, .name = s->family->name, .tags = kap_series_tags(s)
+    };
+    const enum kap_wanted wanted = b->node->run->route(b->node, b->node->state, &p, group);
+    kap_arena_reset(b->shard->scratch);
+    return wanted;
+}
+
+static uint8_t lane_number(const struct kap_branch *b, const struct kap_group *g)
+{
+    return b->shard ? kap_lane_number(b->shard, g) : 0;
+}
+
+static void make_route(struct kap_worker *w, struct kap_route *r, const struct kap_series *s)
+{
+    drop_targets(r);
+    struct kap_branch **found;
+    const size_t n = kap_index_candidates(w->index, s, &found);
+    struct kap_target *targets = n > 1 ? KAP_ARRAY(struct kap_target, n) : &r->one;
+    uint32_t wanting = 0;
+    for (size_t i = 0; i < n; i++) {
+        struct kap_group *group = NULL;
+        const enum kap_wanted wanted = wants(found[i], s, &group);
+        if (wanted == KAP_UNWANTED)
+            continue;
+        targets[wanting++] = (struct kap_target){
+            .branch = found[i], .group = group, .decided = wanted == KAP_WANTED, .lane = lane_number(found[i], group)
+        };
+        found[i]->refs++;
+    }
+    if (wanting > 1) {
+        qsort(targets, wanting, sizeof *targets, target_cmp);
+        r->many = wanting < n ? kap_realloc(targets, wanting * sizeof *targets) : targets;
+    } else if (n > 1) {
+        r->one = targets[0];
+        kap_free(targets);
+    }
+    r->one.n = wanting;
+    r->one.version = w->version;
+}
+
+void kap_worker_forget_series(struct kap_worker *w, uint32_t id)
+{
+    if (id < w->nroutes)
+        drop_targets(&w->routes[id]);
+}
+
+static struct kap_route *route_of(struct kap_worker *w, const struct kap_line_point *p)
+{
+    if (p->series_id >= w->nroutes) {
+        uint32_t cap = w->nroutes;
+        KAP_GROW(w->routes, cap, p->series_id + 1);
+        memset(w->routes + w->nroutes, 0, (cap - w->nroutes) * sizeof *w->routes);
+        w->nroutes = cap;
+    }
+    struct kap_route *r = &w->routes[p->series_id];
+    if (r->one.version != w->version)
+        make_route(w, r, p->series);
+    return r;
+}
+
+/* Decided with the first point of a batch that is for the task. */
+static bool is_spread(const struct kap_worker *w, const struct kap_branch *b)
+{
+    const struct kap_lanes *ls = b->shard->lanes;
+    if (b->task->has_points || !ls || atomic_load_explicit(&ls->n, memory_order_relaxed) == 1)
+        return false;
+    return ls->task || w->engine->spread_always || kap_lanes_worth(ls, w->batch->n);
+}
+
+static void put_in_lane(struct kap_worker *w, const struct kap_target *to, size_t i)
+{
+    struct kap_lanes *ls = to->branch->shard->lanes;
+    if (!ls->task) {
+        ls->task = to->branch->task;
+        ls->next_waiting = w->waiting;
+        w->waiting = ls;
+    }
+    kap_lanes_put(ls, to->lane,
+                  &(struct kap_lane_entry){ to->group, to->branch->node->gn, (uint32_t)i, .decided = to->decided });
+}
+
+/* Tasks that fail leave last: routes are made anew then, and what waits knows the old ones. */
+static void run_lanes(struct kap_worker *w)
+{
+    struct kap_lanes *failed = NULL;
+    while (w->waiting) {
+        struct kap_lanes *ls = w->waiting;
+        w->waiting = ls->next_waiting;
+        kap_lanes_run(ls, w->batch, w->engine->spread_always, kap_crew_run, w);
+        if (kap_lane_failed(ls->v[0])) {
+            ls->next_waiting = failed;
+            failed = ls;
+        } else {
+            ls->task = NULL;
+        }
+    }
+    while (failed) {
+        struct kap_task *t = failed->task;
+        failed = failed->next_waiting;
+        kap_worker_task_failed(w, t);
+    }
+}
+
+static void task_failed(struct kap_worker *w, struct kap_task *t)
+{
+    run_lanes(w);
+    kap_by_task_run(w);
+    kap_worker_task_failed(w, t);
+}
+
+static void deliver(struct kap_worker *w, const struct kap_target *to, struct kap_point *p)
+{
+    const struct kap_branch *b = to->branch;
+    if (b->dead)
+        return;
+    if (!b->node) {
+        b->task->tap.fn(b->task->tap.ctx, p);
+        return;
+    }
+    struct kap_shard *lane = kap_lane_of(b->shard, to->group);
+    p->group = to->group;
+    p->decided = to->decided;
+    kap_shard_point(lane, &lane->nodes[b->node->gn->index], p);
+    p->group = NULL;
+    p->decided = false;
+    if (kap_lane_failed(lane))
+        task_failed(w, b->task);
+}
+
+/* As the index would have it. */
+static bool may_want(const struct kap_branch *b, const struct kap_series *s)
+{
+    if (b->key.name && b->key.name != s->family->name)
+        return false;
+    const struct kap_str *value = b->key.tag ? kap_tags_get(kap_series_tags(s), b->key.tag) : NULL;
+    return !value || kap_str_eq(*value, b->key.tag_value);
+}
+
+static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct kap_line_batch *batch, size_t i)
+{
+    struct kap_target to = { .branch = b };
+    const struct kap_series *s = batch->points[i].series;
+    const enum kap_wanted wanted = may_want(b, s) ? wants(b, s, &to.group) : KAP_UNWANTED;
+    if (wanted == KAP_UNWANTED)
+        return;
+    to.decided = wanted == KAP_WANTED;
+    struct kap_line_room room;
+    struct kap_point p;
+    kap_line_batch_point(batch, i, &room, &p);
+    b->refs++;
+    deliver(w, &to, &p);
+    if (to.group && !b->dead)
+        kap_group_unref(b->shard->groups, to.group);
+    branch_unref(b);
+}
+
+void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b)
+{
+    for (size_t i = 0; i < b->n; i++)
+        for (size_t k = 0; k < t->nbranches; k++) /* none are left once it has failed */
+            feed_branch(w, t->branches[k], b, i); /* NOLINT(clang-analyzer-unix.Malloc): then there are none */
+}
+
+/* With many series nearly every look-up below misses the processor's caches. The data for later points are fetched
+ * in steps; each step follows the pointer that the previous one has fetched. */
+enum { FETCH_ROUTE = 12, FETCH_TARGETS = 8, FETCH_GROUP = 4, FETCH_FROM_ROUTES = 8192 };
+
+static void fetch_ahead(const struct kap_worker *w, const struct kap_line_batch *b, size_t i)
+{
+    if (w->nroutes < FETCH_FROM_ROUTES || i + FETCH_ROUTE >= b->n)
+        return;
+    const struct kap_line_point *p = &b->points[i];
+    if (p[FETCH_ROUTE].series_id < w->nroutes)
+        __builtin_prefetch(&w->routes[p[FETCH_ROUTE].series_id]);
+    __builtin_prefetch(p[FETCH_TARGETS].series);
+    if (p[FETCH_TARGETS].series_id < w->nroutes) {
+        const struct kap_route *r = &w->routes[p[FETCH_TARGETS].series_id];
+        __builtin_prefetch(r->one.n > 1 ? (const void *)r->many : r->one.group);
+    }
+    if (p[FETCH_GROUP].series_id >= w->nroutes)
+        return;
+    const struct kap_route *r = &w->routes[p[FETCH_GROUP].series_id];
+    if (r->one.version == w->version && r->one.n > 1)
+        __builtin_prefetch(r->many[0].group);
+}
+
+/* More input waits behind the present one, and another worker has none, and a processor. */
+static bool needs_help(const struct kap_worker *w, size_t present_bytes)
+{
+    struct kap_engine *e = w->engine;
+    if (e->nworkers == 1 || atomic_load(&w->queued_bytes) <= present_bytes)
+        return false;
+    for (unsigned i = 0; i < e->nworkers; i++)
+        if (atomic_load(&e->workers[i].queued_bytes) == 0)
+            return kap_idle_cpus_some(&e->idle_cpus, kap_clock_mono(&kap_clock_system));
+    return false;
+}
+
+/* Whether the task's state has the i-th point already; `at`: where what is known of it begins. */
+static bool is_repeat(const struct kap_repeats *r, size_t at, size_t i, const struct kap_branch *b)
+{
+    bool had = false;
+    for (size_t k = at; k < r->n && r->v[k].point == i && b->node && !b->dead; k++)
+        had = had || kap_contains(&b->task->contains, &r->v[k]);
+    return had;
+}
+
+/* For whoever holds the i-th point back. */
+static void report_numbers(struct kap_worker *w, const struct kap_input *in, size_t i, size_t repeat)
+{
+    const struct kap_repeat *r = repeat < in->repeats.n ? &in->repeats.v[repeat] : NULL;
+    w->number_of_point = in->first ? in->first + i : 0;
+    w->number_before = r && r->point == i && !r->history ? r->number : 0;
+}
+
+static inline void take_in(struct kap_worker *w, const struct kap_target *to, size_t i, bool spread)
+{
+    const struct kap_branch *b = to->branch;
+    if (b->dead)
+        return;
+    if (!b->node || w->engine->one_by_one) {
+        struct kap_line_room room;
+        struct kap_point p;
+        kap_line_batch_point(w->batch, i, &room, &p);
+        deliver(w, to, &p);
+    } else if (spread && is_spread(w, b)) {
+        put_in_lane(w, to, i);
+    } else {
+        kap_by_task_put(w, to, (uint32_t)i);
+    }
+}
+
+void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
+{
+    struct kap_input *in = ((struct kap_input_msg *)(void *)m)->in;
+    const struct kap_line_batch *b = &in->batch;
+    const bool spread = w->engine->spread_always || needs_help(w, in->bytes);
+    size_t repeat = 0;
+    w->batch = b;
+    kap_already_read_expire(w, in->began_ns);
+    for (size_t i = 0; i < b->n; i++) {
+        fetch_ahead(w, b, i);
+        const struct kap_route *r = route_of(w, &b->points[i]);
+        const struct kap_target *targets = kap_route_targets(r);
+        if (r->one.n == 1 && r->one.branch == w->by_task.branch && in->repeats.n == 0 && !w->reads) {
+            kap_by_task_add(w, &r->one, (uint32_t)i);
+            continue;
+        }
+        while (repeat < in->repeats.n && in->repeats.v[repeat].point < i)
+            repeat++;
+        report_numbers(w, in, i, repeat);
+        for (uint32_t k = 0; k < r->one.n; k++)
+            if (!is_repeat(&in->repeats, repeat, i, targets[k].branch) &&
+                !(w->reads && kap_already_read(w, targets[k].branch, i)))
+                take_in(w, &targets[k], i, spread);
+    }
+    run_lanes(w);
+    kap_by_task_run(w);
+    w->batch = NULL;
+    if (in->first)
+        w->upto = in->first + b->n - 1;
+    w->journal_ns = KAP_MAX(w->journal_ns, in->journal_ns);
+    atomic_fetch_sub(&w->queued_bytes, in->bytes);
+    struct kap_engine *e = w->engine;
+    kap_input_unref(in);
+    kap_input_wake(e, w);
+}
+
+/* ---- tasks ---- */
+
+struct wake {
+    struct kap_msg msg;
+    uint64_t seq;
+    size_t n;
+    char id[];
+};
+
+static void run_wake(struct kap_worker *w, struct kap_msg *m)
+{
+    struct wake *k = (struct wake *)(void *)m;
+    struct kap_task *t = kap_worker_task(w, kap_strn(k->id, k->n), k->seq);
+    kap_free(k);
+    if (!t)
+        return;
+    kap_shard_wake(t->shard);
+    if (atomic_load(&t->shard->failed))
+        kap_worker_task_failed(w, t);
+}
+
+/* A node of the task is called from outside; the task may be gone when the worker comes to it. */
+static void call_in(void *ctx)
+{
+    const struct kap_task *t = ctx;
+    struct wake *k = kap_calloc(1, sizeof *k + t->id.n + 1);
+    k->msg.run = run_wake;
+    k->seq = t->seq;
+    k->n = t->id.n;
+    memcpy(k->id, t->id.p, t->id.n);
+    kap_worker_send(t->worker, &k->msg);
+}
+
+void kap_worker_add_task(struct kap_worker *w, struct kap_task *t)
+{
+    for (size_t i = 0; i < t->nbranches; i++)
+        kap_index_add(w->index, t->branches[i]);
+    if (t->shard) {
+        t->shard->timers_ctx = t;
+        t->shard->timers_moved = shard_timers_moved;
+        kap_shard_attach(t->shard, call_in, t);
+    }
+    into_timers(w, t);
+    w->version++;
+}
+
+void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
+{
+    for (size_t i = 0; i < t->nbranches; i++) {
+        kap_index_remove(w->index, t->branches[i]);
+        t->branches[i]->dead = true;
+        branch_unref(t->branches[i]);
+    }
+    kap_free((void *)t->branches);
+    t->branches = NULL;
+    t->nbranches = 0;
+    kap_already_read_end(w, t);
+    out_of_timers(w, t);
+    if (t->shard) {
+        t->shard->timers_moved = NULL;
+        kap_shard_attach(t->shard, NULL, NULL);
+    }
+    w->version++;
+}
+
+/* ---- the thread ---- */
+
+static void bundle_alerts(const struct kap_worker *w, bool open)
+{
+    const struct kap_services *s = w->engine->services;
+    if (s && s->alert_bundle)
+        s->alert_bundle(s->ctx, open);
+}
+
+static void look_for_quiet(struct kap_worker *w, bool busy)
+{
+    if (w->quiet && !busy)
+        return;
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    if (busy) {
+        w->quiet = false;
+        w->last_message_ns = now_ns;
+    } else if (now_ns - w->last_message_ns >= QUIET_NS) {
+        w->quiet = true;
+        kap_input_quiet(w->engine);
+    }
+}
+
+static _Thread_local struct kap_worker *self;
+
+struct kap_worker *kap_worker_self(void)
+{
+    return self;
+}
+
+static void *work(void *arg)
+{
+    struct kap_worker *w = self = (struct kap_worker *)arg;
+    for (bool quit = false; !quit;) {
+        const int64_t next_ns = fire_timers(w);
+        struct kap_msg *m = take(w, next_ns, &quit);
+        look_for_quiet(w, m != NULL);
+        while (m) {
+            struct kap_msg *next = m->next;
+            bundle_alerts(w, true);
+            m->run(w, m);
+            bundle_alerts(w, false);
+            m = next;
+            if (m)
+                (void)fire_timers(w);
+        }
+    }
+    return NULL;
+}
+
+static void destroy_locks(struct kap_worker *w)
+{
+    pthread_cond_destroy(&w->ready);
+    pthread_cond_destroy(&w->paused_changed);
+    pthread_mutex_destroy(&w->paused_lock);
+    pthread_mutex_destroy(&w->lock);
+}
+
+enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, unsigned number, struct kap_error *err)
+{
+    w->engine = e;
+    w->number = number;
+    w->tail = &w->head;
+    w->version = 1;
+    w->index = kap_index_new();
+    kap_by_task_init(&w->by_task);
+    kap_heap_init(&w->timers, timer_cmp, timer_moved);
+    pthread_mutex_init(&w->lock, NULL);
+    pthread_mutex_init(&w->paused_lock, NULL);
+    pthread_cond_init(&w->paused_changed, NULL);
+    pthread_condattr_t attr;
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&w->ready, &attr);
+    pthread_condattr_destroy(&attr);
+    char name[16];
+    snprintf(name, sizeof name, "worker %u", number);
+    const int rc = kap_thread_start(&w->thread, name, work, w);
+    if (rc == 0)
+        return KAP_OK;
+    kap_index_free(w->index);
+    kap_heap_done(&w->timers);
+    destroy_locks(w);
+    return kap_fail(err, KAP_ELIMIT, "cannot start a worker thread: %s", strerror(rc));
+}
+
+void kap_worker_stop(struct kap_worker *w)
+{
+    pthread_mutex_lock(&w->lock);
+    w->quit = true;
+    pthread_mutex_unlock(&w->lock);
+    pthread_cond_signal(&w->ready);
+    pthread_join(w->thread, NULL);
+    for (uint32_t i = 0; i < w->nroutes; i++)
+        drop_targets(&w->routes[i]);
+    kap_free(w->routes);
+    kap_by_task_done(&w->by_task);
+    kap_index_free(w->index);
+    kap_heap_done(&w->timers);
+    destroy_locks(w);
+}

@@ -1,0 +1,4 @@
+subdir('engine')
+subdir('nodes')
+subdir('runtime')
+subdir('udf')

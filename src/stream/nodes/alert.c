@@ -1,0 +1,188 @@
+/* alert: determines levels with lambdas, and creates events for points and batches.
+ *
+ * The new level is the highest one, not below the present level, whose expression is true. If there is none, and the
+ * reset expression of the present level is false, the level does not change. Otherwise it is the highest lower level
+ * whose expression is true. A level whose expression fails is skipped. The first message of a group gets its initial
+ * state from the topic, by its event ID.
+ *
+ * All groups share the state of the expressions (sigma, count, spread), as in the reference. */
+#include "alerts/notify/event_template.h"
+#include "base/error.h"
+#include "stream/nodes/alert_impl.h"
+#include "stream/nodes/nodes.h"
+#include "lang/pipeline/handler.h"
+
+#define DEFAULT_HISTORY 21
+
+static void init(void *config)
+{
+    *(struct config *)config = (struct config){
+        .id = KAP_STR("{{ .Name }}:{{ .Group }}"),
+        .message = KAP_STR("{{ .ID }} is {{ .Level }}"),
+        .details = KAP_STR("{{ json . }}"),
+        .topic = KAP_STR(""),
+        .category = KAP_STR(""),
+        .history = DEFAULT_HISTORY,
+        .level_tag = KAP_STR(""),
+        .level_field = KAP_STR(""),
+        .message_field = KAP_STR(""),
+        .duration_field = KAP_STR(""),
+        .id_tag = KAP_STR(""),
+        .id_field = KAP_STR(""),
+    };
+}
+
+static enum kap_status set_state_changes(void *config, struct kap_arena *arena, const struct kap_arg *args,
+                                         size_t nargs, struct kap_error *err)
+{
+    struct config *c = config;
+    if (nargs > 1)
+        return kap_fail(err, KAP_EINVAL, "stateChangesOnly expects at most one duration");
+    if (nargs == 1)
+        KAP_TRY(kap_arg_check(args, nargs, 0, KAP_DURATION, "stateChangesOnly", err));
+    c->state_changes_only = true;
+    c->max_silence_ns = nargs ? args[0].value.i : 0;
+    return KAP_OK;
+}
+
+static enum kap_status set_flapping(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                    struct kap_error *err)
+{
+    struct config *c = config;
+    if (nargs != 2)
+        return kap_fail(err, KAP_EINVAL, "flapping expects a low and a high threshold");
+    KAP_TRY(kap_arg_check(args, nargs, 0, KAP_FLOAT, "flapping", err));
+    KAP_TRY(kap_arg_check(args, nargs, 1, KAP_FLOAT, "flapping", err));
+    c->use_flapping = true;
+    c->flap_low = args[0].value.f;
+    c->flap_high = args[1].value.f;
+    return KAP_OK;
+}
+
+static enum kap_status set_inhibit(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                   struct kap_error *err)
+{
+    struct config *c = config;
+    struct kap_strings texts;
+    KAP_TRY(kap_args_strings(&texts, arena, args, nargs, "inhibit", err));
+    if (texts.n == 0)
+        return kap_fail(err, KAP_EINVAL, "inhibit expects a category");
+    c->inhibits = KAP_ARENA_ROOM(arena, c->inhibits, c->ninhibits);
+    c->inhibits[c->ninhibits++] = (struct inhibit){ texts.v[0], { texts.v + 1, texts.n - 1 } };
+    return KAP_OK;
+}
+
+#define PROP(k, member, name, text) KAP_PROP_AT(k, struct config, member, name, NULL, text)
+
+static const struct kap_prop props[] = {
+    PROP(STRING, topic, "topic",
+         "The topic that events are sent to, in addition to the handlers of the node. The handlers of a topic are "
+         "defined separately from the task, and several alert nodes may use the same topic. By default the node only "
+         "has its own topic, main:TASK:NODE."),
+    PROP(STRING, category, "category",
+         "The category of the events. Other alert nodes can suppress them with inhibit(). Events without a category "
+         "are never inhibited."),
+    PROP(STRING, id, "id",
+         "The template of the event ID. Each ID has its own level, so objects that need separate alerts must have "
+         "different IDs. The template may use .Name, .TaskName, .Group and .Tags."),
+    PROP(STRING, message, "message",
+         "The template of the message. In addition to the names of the ID template it may use .ID, .Level, .Fields, "
+         ".Time, .Duration and .Link, the URL of the alert on the console."),
+    PROP(STRING, details, "details",
+         "The HTML template of the details, which are the text of emails. In addition to the names of the message "
+         "template it may use .Message. If it is empty, no details are generated, which saves time."),
+    PROP(LAMBDA, levels[KAP_LEVEL_INFO], "info",
+         "The condition of the level INFO. It is used if the conditions of all higher levels are false."),
+    PROP(LAMBDA, levels[KAP_LEVEL_WARNING], "warn", "The condition of the level WARNING. It is used if crit is false."),
+    PROP(LAMBDA, levels[KAP_LEVEL_CRITICAL], "crit", "The condition of the level CRITICAL."),
+    PROP(LAMBDA, resets[KAP_LEVEL_INFO], "infoReset",
+         "An additional condition for the change from INFO to OK. By default the level changes as soon as info is "
+         "false."),
+    PROP(LAMBDA, resets[KAP_LEVEL_WARNING], "warnReset",
+         "An additional condition for the change from WARNING to a lower level. By default the level changes as soon "
+         "as warn is false."),
+    PROP(LAMBDA, resets[KAP_LEVEL_CRITICAL], "critReset",
+         "An additional condition for the change from CRITICAL to a lower level. By default the level changes as soon "
+         "as crit is false."),
+    PROP(FLAG, all, "all", "A batch has a level only if all its points reach it. By default one point is sufficient."),
+    PROP(FLAG, no_recoveries, "noRecoveries", "No event is sent when the level returns to OK."),
+    { .kind = KAP_PROP_CALL,
+      .name = "stateChangesOnly",
+      .signature = "(maxInterval ...duration)",
+      .set = set_state_changes,
+      .doc = "An event is sent only when the level changes. With maxInterval a level other than OK is also sent again "
+             "when this time has passed since the latest event, by the time of the data. By default every point that "
+             "is not OK causes an event." },
+    { .kind = KAP_PROP_CALL,
+      .name = "flapping",
+      .signature = "(low float, high float)",
+      .set = set_flapping,
+      .doc = "Suppresses events while the level changes too often. This begins when the weighted share of changes in "
+             "the history (0 to 1) is above high, and ends when it is below low." },
+    PROP(INT, history, "history", "The number of latest levels that flapping uses; 21 by default."),
+    PROP(STRING, level_tag, "levelTag",
+         "The name of a tag for the level in the output data. By default the level is not added."),
+    PROP(STRING, level_field, "levelField", "The name of a string field for the level in the output data."),
+    PROP(STRING, message_field, "messageField", "The name of a string field for the message in the output data."),
+    PROP(STRING, duration_field, "durationField",
+         "The name of an integer field for the duration of the alert in the output data, in nanoseconds since the "
+         "level left OK."),
+    PROP(STRING, id_tag, "idTag", "The name of a tag for the event ID in the output data."),
+    PROP(STRING, id_field, "idField", "The name of a string field for the event ID in the output data."),
+    { .kind = KAP_PROP_CALL,
+      .name = "inhibit",
+      .signature = "(category string, equalTags ...string)",
+      .set = set_inhibit,
+      .doc = "While this alert is not OK, events of other alerts are not sent if they have that category and the same "
+             "values of equalTags. May be given several times." },
+    { .kind = KAP_PROP_END },
+};
+
+void kap_alert_only_when(struct kap_graph_node *alert, const struct kap_expr *when)
+{
+    ((struct config *)alert->config)->when = when;
+}
+
+static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+{
+    for (size_t i = 0; i < node->nhandlers; i++) {
+        const struct kap_graph_handler *h = &node->handlers[i];
+        if (h->type->check_script)
+            KAP_TRY(h->type->check_script(h->options, err));
+    }
+    return KAP_OK;
+}
+
+/* Finds handlers of discontinued services, and names in templates that do not exist. */
+static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+{
+    const struct config *c = node->config;
+    for (size_t i = 0; i < node->nhandlers; i++) {
+        const struct kap_graph_handler *h = &node->handlers[i];
+        if (h->type->gone)
+            return kap_fail(err, KAP_EINVAL, "%s: %s", h->type->method, h->type->gone);
+        const char *why = h->type->foresee ? h->type->foresee(h->options, NULL) : NULL;
+        if (why)
+            return kap_fail(err, KAP_EINVAL, "%s: %s", h->type->method, why);
+        if (kap_options_check(h->type, h->options, err) != KAP_OK)
+            return kap_wrap(err, "%s is sent as it is written", h->type->method);
+    }
+    return kap_alert_texts_foresee(c->id, c->message, c->details, err);
+}
+
+const struct kap_node_type kap_node_alert = {
+    .name = "alert",
+    .kind = "alert",
+    .doc = "Determines the level of each point or batch, and sends events to the node's handlers and topic. Data are "
+           "passed on only if they cause an event.",
+    .signature = "()",
+    .wants = KAP_EDGE_ANY,
+    .provides = KAP_EDGE_SAME,
+    .config_size = sizeof(struct config),
+    .init = init,
+    .props = props,
+    .check = check,
+    .foresee = foresee,
+    .has_handlers = true,
+    .run = &alert_run,
+};

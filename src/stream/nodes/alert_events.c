@@ -1,0 +1,128 @@
+#include "stream/nodes/alert_impl.h"
+
+#include "alerts/silences/inhibit.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "stream/runtime/services.h"
+
+enum { KNOWN_IDS = 1024 }; /* maximum; a power of two */
+
+/* Enlarges the cache of IDs for this number of groups, up to its maximum. */
+static void make_room_for_ids(struct kap_node *n, struct state *s, uint32_t groups)
+{
+    uint32_t want = KAP_MAX(s->nids, 1U);
+    while (want < groups && want < KNOWN_IDS)
+        want *= 2;
+    if (want == s->nids)
+        return;
+    struct known_id *ids = KAP_ARRAY(struct known_id, want);
+    for (uint32_t i = 0; i < s->nids; i++)
+        if (s->ids[i].id.tags)
+            ids[s->ids[i].group->index & (want - 1)] = s->ids[i];
+    kap_node_charge(n, (int64_t)((want - s->nids) * sizeof *ids));
+    kap_free(s->ids);
+    s->ids = ids;
+    s->nids = want;
+}
+
+/* False: the template failed. *ret is borrowed until the next call. */
+bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret)
+{
+    if (s->constant_id)
+        return kap_alert_id(n, &s->compiled->texts, NULL, sub, ret);
+    if (sub->group->index >= s->nids && s->nids < KNOWN_IDS)
+        make_room_for_ids(n, s, sub->group->index + 1);
+    struct known_id *known = &s->ids[sub->group->index & (s->nids - 1)];
+    if (known->group != sub->group)
+        kap_alert_id_forget(n, &known->id);
+    known->group = sub->group;
+    return kap_alert_id(n, &s->compiled->texts, &known->id, sub, ret);
+}
+
+/* A number that identifies the name and tags of a group's message. If two of them have the same number, a failing
+ * template of the ID is noticed when the event is created, not before. */
+uint32_t alert_number_of(const struct state *s, const struct kap_sym *name, const struct kap_tags *tags)
+{
+    const uint32_t of_tags = s->id_has_tags ? (uint32_t)((uintptr_t)tags >> 3) : 0;
+    return s->constant_id ? 1 : (of_tags ^ name->id * UINT32_C(0x9e3779b1)) | 1;
+}
+
+/* Whether the subject has an event ID. Messages without one are ignored. */
+bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub)
+{
+    struct kap_str id;
+    const uint32_t subject = alert_number_of(s, sub->name, sub->tags);
+    if (g->subject == subject)
+        return true;
+    if (!alert_event_id(n, s, sub, &id))
+        return false;
+    alert_turn_to(n, s, g, sub->group, id);
+    g->subject = subject;
+    return true;
+}
+
+/* --- events --- */
+
+/* Creates the event of a point, or of the batch that has just ended (p NULL). */
+struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub,
+                                   const struct kap_alert_verdict *v, struct kap_str id, const struct kap_point *p)
+{
+    struct kap_event *ev = kap_alert_event(n, &s->compiled->texts, id, sub, v);
+    ev->topic = kap_sym_str(s->compiled->topic);
+    ev->category = kap_sym_str(s->compiled->category);
+    ev->recoverable = !s->cfg->no_recoveries;
+    ev->quiet = s->cfg->no_recoveries && v->level == KAP_LEVEL_OK;
+    ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
+    ev->rows[ev->nrows++] = p ? kap_row_from_point_in(ev->arena, p) : kap_row_from_batch_in(ev->arena, &s->batch);
+    if (s->nids == 0)
+        return ev;
+    struct kap_alert_id *known = &s->ids[sub->group->index & (s->nids - 1)].id;
+    if (id.p != known->text) /* the ID of an earlier event of the group */
+        return ev;
+    if (!known->source[0])
+        kap_event_source(ev, known->source);
+    memcpy(ev->source, known->source, sizeof ev->source);
+    return ev;
+}
+
+/* Writes the event to the task's log. */
+static void log_event(const struct kap_node *n, const struct kap_event *ev)
+{
+    if (!kap_log_enabled(KAP_LOG_DEBUG))
+        return;
+    KAP_AUTO_BUF struct kap_buf data = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &data, false);
+    kap_event_data_json(ev, &j);
+    kap_log(KAP_LOG_DEBUG, "kapacitor", "alert triggered", kap_kv_n("task", ev->task), kap_kv_n("node", ev->node),
+            kap_kv_s("level", kap_level_name(ev->level)), kap_kv_n("id", ev->id),
+            kap_kv_n("event_message", ev->message), kap_kv_n("data", kap_buf_str(&data)));
+}
+
+/* Events that are not sent to handlers still change the state of their topics. */
+void alert_collect(struct kap_node *n, struct state *s, struct group *of, struct kap_event *ev)
+{
+    const struct kap_services *sv = kap_node_services(n);
+    if (of->is == ALERTED)
+        alert_know_id(s, of->alerted, ev->id);
+    if (sv->inhibitors && kap_inhibited(sv->inhibitors, ev->category, ev->tags)) {
+        kap_node_count(n, INHIBITED, 1);
+        return;
+    }
+    of->sent_level = ev->level & 3U;
+    alert_forget_if_over(n, s, of);
+    if (!ev->quiet) {
+        kap_node_count(n, TRIGGERED, 1);
+        kap_node_count(n, OKS + (size_t)ev->level, 1);
+        log_event(n, ev);
+    }
+    if (!sv->alert_collect || ev->topic.n == 0)
+        return;
+    alert_note_latest(n, s, ev);
+    sv->alert_collect(sv->ctx, ev);
+    if (s->anonymous && s->cfg->topic.n) {
+        struct kap_event *named = kap_event_derive(ev, s->cfg->topic);
+        sv->alert_collect(sv->ctx, named);
+        kap_event_unref(named);
+    }
+}

@@ -1,0 +1,206 @@
+/* What the files of the alert node share: alert.c has its definition, alert_run.c processes data, alert_open.c opens
+ * and closes the node, alert_levels.c has the levels of groups, alert_ids.c the states of groups with several event
+ * IDs, alert_events.c creates events, alert_pass.c emits data, alert_save.c has snapshots. */
+#ifndef KAP_STREAM_NODES_ALERT_IMPL_H
+#define KAP_STREAM_NODES_ALERT_IMPL_H
+
+#include "base/table.h"
+#include "lang/lambda/lambda.h"
+#include "stream/nodes/alert_texts.h"
+#include "stream/nodes/judged.h"
+#include "stream/runtime/util.h"
+
+#define LEVELS (KAP_LEVEL_CRITICAL + 1)
+
+struct inhibit {
+    struct kap_str category;
+    struct kap_strings tags;
+};
+
+struct config {
+    struct kap_str id, message, details, topic, category;
+    const struct kap_expr *levels[LEVELS], *resets[LEVELS]; /* [KAP_LEVEL_OK] unused */
+    const struct kap_expr *when; /* points for which it is false are ignored; NULL: all points are used */
+    bool state_changes_only, no_recoveries, all, use_flapping;
+    int64_t max_silence_ns; /* of stateChangesOnly; 0: unlimited */
+    double flap_low, flap_high;
+    int64_t history;
+    struct kap_str level_tag, level_field, message_field, duration_field, id_tag, id_field;
+    struct inhibit *inhibits;
+    size_t ninhibits;
+};
+
+/* Cache of the latest event ID of a group, for its next event. Usually few groups have events at the same time. */
+struct known_id {
+    const struct kap_group *group;
+    struct kap_alert_id id;
+};
+
+/* The latest event of an ID. The topic may not have it yet when the next message of that ID arrives. */
+struct latest {
+    uint64_t id; /* its hash and that of the group; 0: a free slot */
+    int64_t time_ns;
+    enum kap_level level;
+};
+
+/* Data times of the messages of a group with several event IDs. */
+struct alert_times {
+    int64_t latest_ns;
+    int64_t ok_ns[2];   /* the latest two with an OK message, newest first */
+    int64_t checked_ns; /* all problems that were over by then have been found */
+    bool are_shared;    /* several messages have the same data time */
+};
+
+/* States of event IDs that are not the latest one of their group: see alert_ids.c. */
+struct aside {
+    struct kap_table states;          /* struct aside_state, by group and ID */
+    struct aside_state *first, *last; /* those that are OK, in the order in which they were stored */
+    size_t nfine;
+};
+
+struct compiled { /* expressions and templates */
+    struct kap_lambda *levels[LEVELS], *resets[LEVELS];
+    struct kap_lambda_state *level_states[LEVELS], *reset_states[LEVELS];
+    struct kap_lambda *when;
+    struct kap_lambda_state *when_state;
+    struct kap_alert_texts texts;
+    const struct kap_sym *topic, *category; /* of events */
+};
+
+struct state {
+    const struct config *cfg;
+    struct compiled *compiled; /* NULL: no data have arrived yet */
+    uint64_t sequence;         /* of the first event */
+    struct latest *latest;     /* by hash; NULL before the first event */
+    struct aside aside;
+    struct known_id *ids; /* by the index of the group */
+    uint32_t nids;        /* a power of two, or none */
+    struct kap_judged judged;
+    char *anonymous;   /* topic of the inline handlers; NULL: none */
+    bool opened;       /* the anonymous topic was opened */
+    bool changes_only; /* stateChangesOnly, from the script or the configuration */
+    bool constant_id;
+    bool id_has_tags; /* the ID may differ between points of a group */
+    bool looks_back;  /* groups need more than their level: a history of levels, or inhibitors */
+    size_t history;
+    struct kap_batch batch;
+    bool annotates_tags, annotates_fields;
+    struct kap_field_buf fields;
+    struct kap_tag_buf tags;
+};
+
+/* The state of a group that is not OK, or whose node has `looks_back` set. */
+struct alerted {
+    uint64_t id;   /* hash of the event ID; 0: unknown */
+    char *id_text; /* of a group that may have several IDs, after its first event; else NULL */
+    size_t at;     /* index of the newest level */
+    bool triggered, flapping;
+    int64_t first_ns, last_ns; /* triggered */
+    int64_t seen_ns;           /* data time of the latest message */
+    struct kap_inhibitor **inhibitors;
+    uint8_t history[]; /* levels, a ring */
+};
+
+/* The state of an event ID, that of the group's latest message. There may be millions that are OK, which use no other
+ * memory. */
+struct group {
+    union {
+        struct alerted *alerted; /* ALERTED */
+        int64_t last_ns;         /* RECOVERED: when its latest event was triggered */
+    };
+    uint32_t subject;         /* alert_number_of() of the latest message with an event ID; 0: none has arrived */
+    uint32_t id : 20;         /* the lowest bits of the ID's hash */
+    unsigned is : 2;          /* FINE.. */
+    bool restored : 1;        /* from a snapshot */
+    bool has_others : 1;      /* there are stored states of other IDs */
+    unsigned event_level : 2; /* of its latest event */
+    unsigned sent_level : 2;  /* of its latest event that was not inhibited */
+};
+enum { FINE, RECOVERED, ALERTED }; /* FINE: has always been OK */
+enum { ID_BITS = (1 << 20) - 1 };
+
+enum { TRIGGERED, INHIBITED, OKS, INFOS, WARNS, CRITS }; /* counters */
+
+/* alert_run.c */
+extern const struct kap_node_run alert_run;
+
+/* alert_open.c */
+enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *err);
+void alert_close(struct kap_node *n, void *state);
+void alert_make_ready(struct kap_node *n, struct state *s); /* called when the first data arrive */
+
+/* alert_levels.c */
+static inline enum kap_level alert_current_level(const struct group *g)
+{
+    return g->is == ALERTED ? (enum kap_level)g->alerted->history[g->alerted->at] : KAP_LEVEL_OK;
+}
+enum kap_level alert_level_of(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current);
+/* Returns the state of a group that is not OK, and creates it if necessary. alert_forget_if_over() frees it when the
+ * group is OK again. */
+struct alerted *alert_alerted_of(struct kap_node *n, const struct state *s, struct group *g);
+void alert_know_id(const struct state *s, struct alerted *g, struct kap_str id);
+struct alerted *alert_new_alerted(const struct state *s, const struct group *g);
+void alert_forget_if_over(struct kap_node *n, const struct state *s, struct group *g);
+void alert_group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg);
+void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg);
+/* alert_state_open() creates the state of an event ID without messages. alert_state_close() frees a state. */
+void alert_state_open(struct kap_node *n, const struct state *s, struct group *g, const struct kap_group *kg);
+void alert_state_close(struct kap_node *n, const struct state *s, struct group *g);
+/* alert_note_latest() notes an event that is sent to the topic. alert_start() handles the first message of an ID, whose
+ * initial level is that of the topic. */
+void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev);
+void alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+                 struct kap_str id);
+/* While the task recovers: the topic has an event of the ID with this data time or a later one. */
+bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns);
+/* Notes the level. True: an event has to be sent, and *v is complete. */
+bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct kap_alert_verdict *v, bool is_batch);
+/* True: the latest event was inhibited, and the inhibition has ended. The present state has to be sent, and *v is
+ * complete. */
+bool alert_is_owed(struct kap_node *n, struct state *s, struct group *of, const struct kap_tags *tags,
+                   struct kap_alert_verdict *v);
+
+/* alert_ids.c */
+bool alert_id_has_tags(struct kap_str text);
+/* Makes the state of this event ID the present one of the group. */
+void alert_turn_to(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, struct kap_str id);
+/* For groups with several IDs. alert_ids_note() notes a message. alert_ids_take_over(), called before and after a
+ * message is evaluated, removes the next state whose problem is over. False: there is none. The caller closes the state
+ * or stores it again. */
+void alert_ids_note(const struct state *s, const struct kap_group *kg, int64_t time_ns, enum kap_level level);
+bool alert_ids_take_over(struct kap_node *n, struct state *s, const struct kap_group *kg, int64_t time_ns,
+                         struct group *ret);
+struct alert_times *alert_ids_times(const struct state *s, const struct kap_group *kg);
+void alert_ids_close(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg);
+void alert_ids_done(struct state *s); /* after all groups were closed */
+/* Calls fn for each stored state of the group. */
+void alert_ids_each(const struct state *s, const struct group *g, const struct kap_group *kg,
+                    void (*fn)(void *ctx, const struct group *state), void *ctx);
+/* alert_ids_begin() prepares a group for several IDs. alert_ids_add() stores the state of an ID that is not its
+ * latest. */
+void alert_ids_begin(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg);
+void alert_ids_add(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg,
+                   const struct group *state);
+
+/* alert_events.c */
+/* False: the template failed. *ret is borrowed until the next call. */
+bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, struct kap_str *ret);
+/* A number that identifies the name and tags of a group's message. */
+uint32_t alert_number_of(const struct state *s, const struct kap_sym *name, const struct kap_tags *tags);
+/* Whether the subject has an event ID. Messages without one are ignored. */
+bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub);
+/* Creates the event of a point, or of the batch that has just ended (p NULL). */
+struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub,
+                                   const struct kap_alert_verdict *v, struct kap_str id, const struct kap_point *p);
+void alert_collect(struct kap_node *n, struct state *s, struct group *of, struct kap_event *ev);
+
+/* alert_pass.c */
+void alert_pass_point(struct kap_node *n, struct state *s, const struct kap_point *p, const struct kap_event *ev);
+void alert_pass_batch(struct kap_node *n, struct state *s, const struct kap_event *ev);
+
+/* alert_save.c */
+void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out);
+enum kap_status alert_load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                           struct kap_error *err);
+
+#endif

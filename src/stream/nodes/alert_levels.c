@@ -1,0 +1,288 @@
+#include "stream/nodes/alert_impl.h"
+
+#include "alerts/silences/inhibit.h"
+#include "base/mem.h"
+#include "stream/runtime/services.h"
+
+/* Weights of changes in the history: from MIN_WEIGHT for the oldest to MAX_WEIGHT for the newest. */
+#define MIN_WEIGHT 0.8
+#define MAX_WEIGHT 1.2
+
+enum { LATEST_SLOTS = 256 }; /* more than the events that groups with common IDs have in transit at a time */
+
+/* --- levels --- */
+
+static bool holds(struct kap_node *n, struct kap_lambda *l, struct kap_lambda_state *ls, const struct kap_point *p,
+                  enum kap_level level, const char *what, bool *ret)
+{
+    struct kap_error err;
+    if (kap_node_predicate(n, l, ls, p, ret, &err) == KAP_OK)
+        return true;
+    kap_node_error(n, p->group, "error evaluating %s for level %s: %s", what, kap_level_name(level), err.msg);
+    return false;
+}
+
+/* The highest level from `from` down to above `to` whose expression holds; OK: none. */
+static enum kap_level first_match(struct kap_node *n, struct state *s, const struct kap_point *p, int from, int to)
+{
+    for (int l = from; l > KAP_MAX(to, (int)KAP_LEVEL_OK); l--) {
+        bool match;
+        if (s->compiled->levels[l] &&
+            holds(n, s->compiled->levels[l], s->compiled->level_states[l], p, (enum kap_level)l, "expression",
+                  &match) &&
+            match)
+            return (enum kap_level)l;
+    }
+    return KAP_LEVEL_OK;
+}
+
+enum kap_level alert_level_of(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current)
+{
+    const enum kap_level higher = first_match(n, s, p, KAP_LEVEL_CRITICAL, (int)current - 1);
+    if (higher != KAP_LEVEL_OK)
+        return higher;
+    bool reset = true;
+    if (s->compiled->resets[current] &&
+        holds(n, s->compiled->resets[current], s->compiled->reset_states[current], p, current, "reset expression",
+              &reset) &&
+        !reset)
+        return current;
+    return first_match(n, s, p, current, KAP_LEVEL_OK);
+}
+
+/* --- state of a group --- */
+
+static double share_of_changes(const struct state *s, const struct alerted *g)
+{
+    const size_t n = s->history;
+    double changes = 0, weight = MIN_WEIGHT;
+    const double step = (MAX_WEIGHT - weight) / (double)(n - 1);
+    for (size_t i = 0; i < n - 1; i++) {
+        const size_t c = (i + g->at) % n, p = (c + n - 1) % n;
+        if (g->history[c] != g->history[p])
+            changes += weight;
+        weight += step;
+    }
+    return changes / (double)(n - 1);
+}
+
+static void add_level(const struct state *s, struct alerted *g, enum kap_level level)
+{
+    const struct config *c = s->cfg;
+    g->at = (g->at + 1) % s->history;
+    g->history[g->at] = (uint8_t)level;
+    if (c->use_flapping) {
+        const double share = share_of_changes(s, g);
+        if (g->flapping ? share < c->flap_low : share > c->flap_high)
+            g->flapping = !g->flapping;
+    }
+}
+
+/* Whether an event with an unchanged level has to be repeated. */
+static bool is_expired(const struct kap_node *n, const struct config *c, const struct alerted *g, int64_t time_ns)
+{
+    return c->max_silence_ns != 0 &&
+           (time_ns - g->last_ns >= c->max_silence_ns || kap_was_ahead(n, g->last_ns, time_ns));
+}
+
+static void triggered(struct kap_node *n, const struct state *s, struct alerted *g, int64_t time_ns)
+{
+    g->last_ns = time_ns;
+    /* The first event of the alert may have been suppressed by flapping. */
+    if (!g->triggered || g->history[(g->at + s->history - 1) % s->history] == KAP_LEVEL_OK || time_ns < g->first_ns)
+        g->first_ns = time_ns;
+    g->triggered = true;
+    for (size_t i = 0; g->inhibitors && i < s->cfg->ninhibits; i++)
+        kap_inhibitor_set(kap_node_services(n)->inhibitors, g->inhibitors[i], g->history[g->at] != KAP_LEVEL_OK);
+}
+
+static size_t alerted_bytes(const struct state *s)
+{
+    return sizeof(struct alerted) + s->history;
+}
+
+struct alerted *alert_new_alerted(const struct state *s, const struct group *g)
+{
+    struct alerted *a = kap_calloc(1, alerted_bytes(s));
+    if (g->is == RECOVERED) {
+        a->triggered = true;
+        a->first_ns = a->last_ns = g->last_ns;
+    }
+    return a;
+}
+
+void alert_know_id(const struct state *s, struct alerted *g, struct kap_str id)
+{
+    g->id = kap_str_hash(id);
+    if (s->id_has_tags && !s->constant_id && !g->id_text)
+        g->id_text = kap_strndup(id.p, id.n);
+}
+
+struct alerted *alert_alerted_of(struct kap_node *n, const struct state *s, struct group *g)
+{
+    if (g->is != ALERTED) {
+        g->alerted = alert_new_alerted(s, g);
+        g->is = ALERTED;
+        kap_node_charge(n, (int64_t)alerted_bytes(s));
+    }
+    return g->alerted;
+}
+
+/* If the alert has ended and its end was sent, only the time is kept. */
+void alert_forget_if_over(struct kap_node *n, const struct state *s, struct group *g)
+{
+    if (g->is != ALERTED || s->looks_back || alert_current_level(g) != KAP_LEVEL_OK || g->sent_level != KAP_LEVEL_OK)
+        return;
+    struct alerted *a = g->alerted;
+    g->last_ns = a->last_ns;
+    g->is = RECOVERED;
+    kap_free(a->id_text);
+    kap_free(a);
+    kap_node_charge(n, -(int64_t)alerted_bytes(s));
+}
+
+void alert_state_open(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg)
+{
+    struct kap_inhibitors *registry = kap_node_services(n)->inhibitors;
+    if (s->cfg->use_flapping)
+        (void)alert_alerted_of(n, s, of);
+    if (!registry || s->cfg->ninhibits == 0)
+        return;
+    struct alerted *g = alert_alerted_of(n, s, of);
+    g->inhibitors = KAP_ARRAY(struct kap_inhibitor *, s->cfg->ninhibits);
+    for (size_t i = 0; i < s->cfg->ninhibits; i++) {
+        const struct inhibit *in = &s->cfg->inhibits[i];
+        struct kap_tag *tags = KAP_ARRAY(struct kap_tag, in->tags.n + 1);
+        for (size_t t = 0; t < in->tags.n; t++) {
+            tags[t].key = kap_sym(in->tags.v[t]);
+            const struct kap_str *v = kap_tags_get(kg->tags, tags[t].key);
+            tags[t].val = v ? *v : KAP_STR("");
+        }
+        const struct kap_tags *set = kap_tags_new(tags, in->tags.n);
+        g->inhibitors[i] = kap_inhibitors_add(registry, in->category, set);
+        kap_tags_unref(set);
+        kap_free(tags);
+    }
+}
+
+void alert_state_close(struct kap_node *n, const struct state *s, struct group *of)
+{
+    if (of->is != ALERTED)
+        return;
+    struct alerted *g = of->alerted;
+    for (size_t i = 0; g->inhibitors && i < s->cfg->ninhibits; i++)
+        kap_inhibitors_remove(kap_node_services(n)->inhibitors, g->inhibitors[i]);
+    kap_free((void *)g->inhibitors);
+    kap_free(g->id_text);
+    kap_free(g);
+    kap_node_charge(n, -(int64_t)alerted_bytes(s));
+    of->is = FINE;
+}
+
+void alert_group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+{
+    alert_state_open(n, state, gs, kg);
+}
+
+void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+{
+    struct state *s = state;
+    kap_judged_forget(&s->judged, kg);
+    struct known_id *known = s->nids ? &s->ids[kg->index & (s->nids - 1)] : NULL;
+    if (known && known->group == kg)
+        kap_alert_id_forget(n, &known->id);
+    alert_ids_close(n, s, gs, kg);
+    alert_state_close(n, s, gs);
+}
+
+static uint64_t slot_of(struct kap_str id, struct kap_str group)
+{
+    return (kap_str_hash(id) ^ kap_str_hash(group) << 1) | 1;
+}
+
+void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev)
+{
+    if (!s->latest) {
+        s->latest = KAP_ARRAY(struct latest, LATEST_SLOTS);
+        kap_node_charge(n, LATEST_SLOTS * (int64_t)sizeof *s->latest);
+    }
+    const uint64_t id = slot_of(ev->id, ev->group);
+    s->latest[(id >> 32) % LATEST_SLOTS] = (struct latest){ id, ev->time_ns, ev->level };
+}
+
+/* The state of an ID in its topic, or after a later event that the topic does not have yet. OK: there is none. */
+static struct latest known_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                              struct kap_str event_id)
+{
+    const struct kap_services *sv = kap_node_services(n);
+    const struct kap_alert_of who = { .anonymous = kap_str(s->anonymous ? s->anonymous : ""),
+                                      .named = s->cfg->topic,
+                                      .task = kap_node_task(n),
+                                      .run = kap_node_task_run(n),
+                                      .group = kap_group_id(kg),
+                                      .id = event_id };
+    const uint64_t id = slot_of(event_id, who.group);
+    struct latest known = { .time_ns = INT64_MIN };
+    struct kap_event_state st;
+    if (sv->alert_restore && sv->alert_restore(sv->ctx, &who, &st))
+        known = (struct latest){ id, st.time_ns, st.level };
+    const struct latest *latest = s->latest ? &s->latest[(id >> 32) % LATEST_SLOTS] : NULL;
+    return latest && latest->id == id && latest->time_ns >= known.time_ns ? *latest : known;
+}
+
+bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
+{
+    struct kap_str id;
+    return alert_event_id(n, s, sub, &id) && time_ns <= known_of(n, s, sub->group, id).time_ns;
+}
+
+/* The first message of an ID: its level is that of the topic. */
+void alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+                 struct kap_str id)
+{
+    const struct latest known = known_of(n, s, kg, id);
+    const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
+    if (of->restored ? known.time_ns <= last_ns : known.level == KAP_LEVEL_OK)
+        return; /* a snapshot has more data than the topic, unless the topic has a later event */
+    struct alerted *g = alert_alerted_of(n, s, of);
+    alert_know_id(s, g, id);
+    g->seen_ns = known.time_ns;
+    add_level(s, g, known.level);
+    triggered(n, s, g, known.time_ns);
+    of->event_level = of->sent_level = known.level & 3U;
+    alert_forget_if_over(n, s, of);
+}
+
+/* An event has to be sent if the level differs from that of the latest event. This may not be the level of the previous
+ * point, as there are no events during flapping. */
+bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct kap_alert_verdict *v, bool is_batch)
+{
+    if (of->is != ALERTED && v->level == KAP_LEVEL_OK)
+        return false;
+    struct alerted *g = alert_alerted_of(n, s, of);
+    v->previous = (enum kap_level)of->sent_level;
+    g->seen_ns = v->time_ns;
+    add_level(s, g, v->level);
+    const bool is_news = v->level != of->event_level, is_ok = v->level == KAP_LEVEL_OK;
+    if (!is_news && (is_ok || (s->changes_only && !is_expired(n, s->cfg, g, v->time_ns))))
+        return false;
+    if (s->cfg->use_flapping && g->flapping && !(is_batch && is_ok)) /* the end of a batch's alert is always sent */
+        return false;
+    triggered(n, s, g, v->time_ns);
+    v->duration_ns = g->last_ns - g->first_ns;
+    of->event_level = v->level & 3U;
+    return true;
+}
+
+bool alert_is_owed(struct kap_node *n, struct state *s, struct group *of, const struct kap_tags *tags,
+                   struct kap_alert_verdict *v)
+{
+    struct kap_inhibitors *registry = kap_node_services(n)->inhibitors;
+    if (of->is != ALERTED || of->sent_level == of->event_level || v->level != of->event_level ||
+        (registry && kap_inhibited(registry, kap_sym_str(s->compiled->category), tags)))
+        return false;
+    triggered(n, s, of->alerted, v->time_ns);
+    v->previous = (enum kap_level)of->sent_level;
+    v->duration_ns = of->alerted->last_ns - of->alerted->first_ns;
+    return true;
+}

@@ -1,0 +1,146 @@
+#include "stream/nodes/alert_impl.h"
+
+#include "base/mem.h"
+#include "stream/runtime/services.h"
+
+#define MAX_HISTORY 100000
+
+/* Expressions and templates are compiled when the task starts, to find errors, and freed. They are compiled again when
+ * the first data arrive. This saves memory, as there may be thousands of tasks without data. */
+
+static enum kap_status open_texts(struct state *s, struct kap_error *err)
+{
+    const struct config *c = s->cfg;
+    s->compiled = KAP_NEW(struct compiled);
+    s->compiled->texts.sequence = s->sequence;
+    return kap_alert_texts_open(&s->compiled->texts, c->id, c->message, c->details, err);
+}
+
+static enum kap_status open_expressions(struct state *s, struct kap_error *err)
+{
+    static const char *const names[] = { "", "info", "warn", "crit" };
+    for (int l = KAP_LEVEL_INFO; l <= KAP_LEVEL_CRITICAL; l++) {
+        const struct kap_expr *level = s->cfg->levels[l], *reset = level ? s->cfg->resets[l] : NULL;
+        if (level && kap_lambda_borrow(level, NULL, &s->compiled->levels[l], err) != KAP_OK)
+            return kap_wrap(err, "Failed to compile stateful expression for %s", names[l]);
+        if (reset && kap_lambda_borrow(reset, NULL, &s->compiled->resets[l], err) != KAP_OK)
+            return kap_wrap(err, "Failed to compile stateful expression for %sReset", names[l]);
+        if (level)
+            s->compiled->level_states[l] = kap_lambda_state_new(s->compiled->levels[l]);
+        if (reset)
+            s->compiled->reset_states[l] = kap_lambda_state_new(s->compiled->resets[l]);
+    }
+    if (s->cfg->when) {
+        KAP_TRY(kap_lambda_borrow(s->cfg->when, NULL, &s->compiled->when, err));
+        s->compiled->when_state = kap_lambda_state_new(s->compiled->when);
+    }
+    return KAP_OK;
+}
+
+static enum kap_status open_topic(struct kap_node *n, struct state *s, struct kap_error *err)
+{
+    const struct kap_graph_node *gn = kap_node_graph(n);
+    const struct kap_services *sv = kap_node_services(n);
+    bool changes_only = false;
+    const size_t globals = sv->alert_globals ? sv->alert_globals(sv->ctx, gn, &changes_only) : 0;
+    s->changes_only = s->cfg->state_changes_only || changes_only;
+    if (gn->nhandlers + globals == 0)
+        return KAP_OK;
+    const struct kap_str scope = sv->scope.n ? sv->scope : KAP_STR("main");
+    s->anonymous = kap_asprintf("%.*s:%.*s:%s", KAP_STR_ARG(scope), KAP_STR_ARG(kap_node_task(n)), kap_node_name(n));
+    if (sv->alert_open)
+        KAP_TRY(sv->alert_open(sv->ctx, kap_str(s->anonymous), gn, err));
+    s->opened = true;
+    return KAP_OK;
+}
+
+static void close_compiled(struct state *s)
+{
+    struct compiled *c = KAP_STEAL(s->compiled);
+    kap_judged_close(&s->judged);
+    if (!c)
+        return;
+    for (int l = 0; l < LEVELS; l++) {
+        kap_lambda_state_free(c->level_states[l]);
+        kap_lambda_state_free(c->reset_states[l]);
+        kap_lambda_free(c->levels[l]);
+        kap_lambda_free(c->resets[l]);
+    }
+    kap_lambda_state_free(c->when_state);
+    kap_lambda_free(c->when);
+    kap_alert_texts_close(&c->texts);
+    kap_free(c);
+}
+
+void alert_close(struct kap_node *n, void *state)
+{
+    struct state *s = state;
+    const struct kap_services *sv = kap_node_services(n);
+    if (s->opened && sv->alert_close)
+        sv->alert_close(sv->ctx, kap_str(s->anonymous), kap_node_graph(n));
+    close_compiled(s);
+    kap_batch_clear(kap_node_groups(n), &s->batch);
+    kap_free((void *)s->batch.points);
+    kap_free(s->latest);
+    alert_ids_done(s);
+    kap_free(s->ids); /* the groups have freed their IDs */
+    kap_field_buf_done(&s->fields);
+    kap_tag_buf_done(&s->tags);
+    kap_free(s->anonymous);
+}
+
+/* The order is that in which the reference reports errors. */
+static enum kap_status open_parts(struct kap_node *n, struct state *s, struct kap_error *err)
+{
+    const struct config *c = s->cfg;
+    KAP_TRY(open_texts(s, err));
+    KAP_TRY(open_topic(n, s, err));
+    KAP_TRY(open_expressions(s, err));
+    if (c->use_flapping && (c->flap_low > 1 || c->flap_high > 1))
+        return kap_fail(err, KAP_EINVAL, "alert flap thresholds are percentages and should be between 0 and 1");
+    return KAP_OK;
+}
+
+static void open_judged(struct kap_node *n, struct state *s)
+{
+    if (!kap_node_services(n)->hurries) /* replays need no samples for GET /explain */
+        kap_judged_open(&s->judged, s->compiled->levels, kap_node_task(n), kap_node_name(n));
+    kap_node_follow(n, kap_judged_follows(&s->judged));
+}
+
+enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *err)
+{
+    struct state *s = state;
+    const struct config *c = s->cfg = kap_node_config(n);
+    s->history = (size_t)KAP_MIN(KAP_MAX(c->history, 2), MAX_HISTORY);
+    s->id_has_tags = alert_id_has_tags(c->id);
+    s->looks_back = c->use_flapping || c->ninhibits > 0;
+    s->annotates_tags = c->level_tag.n || c->id_tag.n;
+    s->annotates_fields = c->level_field.n || c->id_field.n || c->duration_field.n || c->message_field.n;
+    s->sequence = (uint64_t)kap_node_now(n); /* increases across restarts as well */
+    s->judged.from_ns = INT64_MAX;
+    const enum kap_status status = open_parts(n, s, err);
+    if (status != KAP_OK) {
+        alert_close(n, s);
+        return status;
+    }
+    open_judged(n, s);
+    close_compiled(s);
+    return KAP_OK;
+}
+
+void alert_make_ready(struct kap_node *n, struct state *s)
+{
+    const struct config *c = s->cfg;
+    struct kap_error err;
+    struct kap_str id;
+    if (open_texts(s, &err) != KAP_OK || open_expressions(s, &err) != KAP_OK) { /* it has succeeded before */
+        kap_node_fail(n, "%s", err.msg);
+        return;
+    }
+    s->compiled->texts.topic = c->topic.n ? c->topic : kap_str(s->anonymous ? s->anonymous : "");
+    s->compiled->topic = s->anonymous ? kap_sym_c(s->anonymous) : kap_sym(c->topic);
+    s->compiled->category = kap_sym(c->category);
+    s->constant_id = kap_template_constant(s->compiled->texts.id, &id);
+    open_judged(n, s);
+}

@@ -1,0 +1,223 @@
+/* Processes points and batches. */
+#include "stream/nodes/alert_impl.h"
+
+#include "base/expect.h"
+#include "base/mem.h"
+#include "stream/runtime/rows.h"
+
+static const char *const counters[] = { "alerts_triggered",
+                                        "alerts_inhibited",
+                                        "oks_triggered",
+                                        "infos_triggered",
+                                        "warns_triggered",
+                                        "crits_triggered",
+                                        NULL };
+
+/* Stores a sample for GET /explain. */
+static void note_judged(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level level)
+{
+    struct kap_str id = KAP_STR("");
+    const struct kap_alert_subject sub = { p->name, p->group, p->tags, p->fields, p->nfields };
+    if (kap_judged_knows(&s->judged, p->group) || alert_event_id(n, s, &sub, &id))
+        kap_judged_note(&s->judged, p, id, level, kap_node_steps(n));
+    kap_node_follow(n, kap_judged_follows(&s->judged));
+}
+
+static bool counts(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    bool ret;
+    struct kap_error err;
+    if (!s->compiled->when)
+        return true;
+    if (kap_node_predicate(n, s->compiled->when, s->compiled->when_state, p, &ret, &err) == KAP_OK)
+        return ret;
+    kap_node_error(n, p->group, "error evaluating condition: %s", err.msg);
+    return false;
+}
+
+static void judge_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                        const struct kap_point *p)
+{
+    struct kap_alert_verdict v = { .time_ns = p->time_ns };
+    v.level = alert_level_of(n, s, p, alert_current_level(g));
+    if (g->has_others)
+        alert_ids_note(s, p->group, p->time_ns, v.level);
+    if (kap_judged_wants(&s->judged, p))
+        note_judged(n, s, p, v.level);
+    struct kap_str id;
+    const bool is_due = alert_decide(n, s, g, &v, false);
+    if ((!is_due && !alert_is_owed(n, s, g, p->tags, &v)) || !alert_event_id(n, s, sub, &id))
+        return;
+    struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
+    alert_collect(n, s, g, ev);
+    if (is_due && !ev->quiet)
+        alert_pass_point(n, s, p, ev);
+    kap_event_unref(ev);
+}
+
+/* Ends problems whose event ID the group no longer has: see alert_ids.c. The events have the data of the present
+ * point. */
+static void end_others(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                       const struct kap_point *p)
+{
+    struct group over;
+    while (alert_ids_take_over(n, s, p->group, p->time_ns, &over)) {
+        struct kap_alert_verdict v = { .time_ns = p->time_ns, .level = KAP_LEVEL_OK };
+        if (alert_decide(n, s, &over, &v, false)) {
+            const struct kap_str id = kap_str(over.alerted->id_text);
+            struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
+            alert_collect(n, s, &over, ev);
+            kap_event_unref(ev);
+        }
+        alert_ids_add(n, s, g, p->group, &over);
+    }
+}
+
+static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    struct state *s = state;
+    struct group *g = gs;
+    const struct kap_alert_subject sub = { p->name, p->group, p->tags, p->fields, p->nfields };
+    kap_expect_change(p->tags); /* an event will reference the tags, which other CPUs have read since */
+    if (__builtin_expect(!s->compiled, 0))
+        alert_make_ready(n, s);
+    if ((kap_node_recovers(n) && alert_is_recorded(n, s, &sub, p->time_ns)) || !counts(n, s, p))
+        return;
+    if (g->has_others)
+        end_others(n, s, g, &sub, p);
+    if (!alert_has_id(n, s, g, &sub))
+        return;
+    judge_point(n, s, g, &sub, p);
+    if (g->has_others)
+        end_others(n, s, g, &sub, p);
+}
+
+/* Whether the point has no effect if its level is OK: the group is OK, there is an event ID, and no sample is
+ * needed. */
+static bool is_fine(const struct state *s, const struct group *g, const struct kap_row_points *p, uint8_t at)
+{
+    return g->is != ALERTED && g->subject == alert_number_of(s, p->name, p->tags[at]) &&
+           p->time_ns[at] < s->judged.from_ns;
+}
+
+/* Processes the leading rows that have no effect, and returns their number. */
+static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+{
+    const struct state *s = state;
+    struct kap_rows fine = *r, alarming;
+    if (!s->compiled || s->compiled->when)
+        return 0;
+    fine.n = 0;
+    while (fine.n < r->n && is_fine(s, gs[fine.n], r->points, r->at[fine.n]))
+        fine.n++;
+    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK && fine.n; l--) {
+        if (!s->compiled->levels[l])
+            continue;
+        const uint32_t judged = s->compiled->level_states[l]
+                                    ? 0
+                                    : kap_rows_where(n, s->compiled->levels[l], NULL, &fine, &alarming);
+        fine.n = 0;
+        while (fine.n < judged && (alarming.n == 0 || r->at[fine.n] != alarming.at[0]))
+            fine.n++;
+    }
+    return fine.n;
+}
+
+static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+    struct state *s = state;
+    kap_batch_clear(kap_node_groups(n), &s->batch);
+    s->batch.begin = *b;
+}
+
+static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    kap_batch_add(&((struct state *)state)->batch, p);
+}
+
+/* The level of the batch, and the point whose data the event gets. */
+static const struct kap_point *level_of_batch(struct kap_node *n, struct state *s, const struct group *g,
+                                              enum kap_level *level)
+{
+    enum kap_level lowest = KAP_LEVEL_CRITICAL, highest = KAP_LEVEL_OK;
+    const struct kap_point *chosen = NULL;
+    for (size_t i = 0; i < s->batch.n; i++) {
+        const enum kap_level l = alert_level_of(n, s, s->batch.points[i], alert_current_level(g));
+        lowest = KAP_MIN(lowest, l);
+        if (l > highest || !chosen) {
+            highest = l;
+            chosen = s->batch.points[i];
+        }
+    }
+    *level = s->cfg->all ? lowest : highest;
+    return chosen;
+}
+
+static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
+{
+    const struct kap_batch_begin *b = &s->batch.begin;
+    struct kap_alert_subject sub = { b->name, b->group, b->group->tags, NULL, 0 };
+    if (!alert_has_id(n, s, g, &sub) || s->batch.n == 0)
+        return;
+    struct kap_alert_verdict v;
+    const struct kap_point *chosen = level_of_batch(n, s, g, &v.level);
+    v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
+    if (kap_node_recovers(n) && alert_is_recorded(n, s, &sub, v.time_ns))
+        return;
+    struct kap_point judged = *chosen;
+    judged.name = b->name;
+    judged.group = b->group;
+    judged.tags = b->group->tags;
+    if (kap_judged_wants(&s->judged, &judged))
+        note_judged(n, s, &judged, v.level);
+    struct kap_str id;
+    const bool is_due = alert_decide(n, s, g, &v, true);
+    if ((!is_due && !alert_is_owed(n, s, g, sub.tags, &v)) || !alert_event_id(n, s, &sub, &id))
+        return;
+    sub.fields = chosen->fields;
+    sub.nfields = chosen->nfields;
+    struct kap_event *ev = alert_make_event(n, s, &sub, &v, id, NULL);
+    alert_collect(n, s, g, ev);
+    if (is_due && !ev->quiet)
+        alert_pass_batch(n, s, ev);
+    kap_event_unref(ev);
+}
+
+static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+    struct state *s = state;
+    s->batch.begin = *b;
+    if (!s->compiled)
+        alert_make_ready(n, s);
+    judge_batch(n, s, gs);
+    kap_batch_clear(kap_node_groups(n), &s->batch);
+}
+
+static bool why(struct kap_node *n, const void *state, const struct kap_why *q, struct kap_why_values *values,
+                struct kap_json *j)
+{
+    const struct state *s = state;
+    return s->compiled && kap_judged_why(&s->judged, q, values, j);
+}
+
+const struct kap_node_run alert_run = {
+    .on_past = KAP_PAST_STOPS,
+    .recovers = true,
+    .drops = "no event: the level is OK and was so before, or the state did not "
+             "change (stateChangesOnly), is inhibited or flapping",
+    .state_size = sizeof(struct state),
+    .group_size = sizeof(struct group),
+    .open = alert_open,
+    .close = alert_close,
+    .group_open = alert_group_open,
+    .group_close = alert_group_close,
+    .point = point,
+    .rows = rows,
+    .begin = begin,
+    .batch_point = batch_point,
+    .end = end,
+    .save = alert_save,
+    .load = alert_load,
+    .counters = counters,
+    .why = why,
+};

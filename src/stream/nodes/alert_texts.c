@@ -1,0 +1,284 @@
+#include "stream/nodes/alert_texts.h"
+
+#include "alerts/state/details.h"
+#include "alerts/notify/link.h"
+#include "base/mem.h"
+#include "base/small.h"
+#include "stream/runtime/services.h"
+#include "stream/runtime/util.h"
+
+enum { SAME_SLOTS = 256 };
+
+struct kap_alert_same { /* number of events with one (event ID, time, level) */
+    uint64_t key;
+    uint32_t n;
+};
+
+enum kap_status kap_alert_texts_open(struct kap_alert_texts *t, struct kap_str id, struct kap_str message,
+                                     struct kap_str details, struct kap_error *err)
+{
+    KAP_TRY(kap_template_new("id", id, KAP_TEMPLATE_TEXT, &t->id, err));
+    KAP_TRY(kap_template_new("message", message, KAP_TEMPLATE_TEXT, &t->message, err));
+    t->has_link = kap_template_has_link(message) || kap_template_has_link(details);
+    t->whole_details = kap_str_is(details, KAP_DETAILS_WHOLE);
+    if (t->whole_details) /* whole details are generated without a template */
+        return KAP_OK;
+    return kap_template_new("details", details, KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, &t->details, err);
+}
+
+void kap_alert_texts_close(struct kap_alert_texts *t)
+{
+    kap_template_free(t->id);
+    kap_template_free(t->message);
+    kap_template_free(t->details);
+    kap_buf_done(&t->text);
+    kap_free(t->same);
+}
+
+void kap_alert_id_forget(struct kap_node *n, struct kap_alert_id *known)
+{
+    if (!known->tags)
+        return;
+    kap_node_charge(n, -(int64_t)known->n);
+    kap_tags_unref(known->tags);
+    kap_small_free(known->text);
+    *known = (struct kap_alert_id){ 0 };
+}
+
+/* --- templates --- */
+
+/* The names in the three templates: those of the ID, and the additional ones of the message and the details. */
+enum {
+    ID_NAMES = 5,
+    MESSAGE_NAMES = ID_NAMES + 6,
+    DETAILS_NAMES = MESSAGE_NAMES + 1
+}; /* the link is added only if it is used */
+
+static size_t id_names(struct kap_arena *a, const struct kap_services *sv, struct kap_str task, struct kap_str name,
+                       struct kap_str group, const struct kap_tags *tags, struct kap_tpair *v)
+{
+    struct kap_tpair *server = KAP_ARENA_ARRAY(a, struct kap_tpair, 3);
+    server[0] = (struct kap_tpair){ KAP_STR("Hostname"), kap_t_str(sv->hostname) };
+    server[1] = (struct kap_tpair){ KAP_STR("ClusterID"), kap_t_str(sv->cluster_id) };
+    server[2] = (struct kap_tpair){ KAP_STR("ServerID"), kap_t_str(sv->server_id) };
+    struct kap_tstruct *info = KAP_ARENA_NEW(a, struct kap_tstruct);
+    *info = (struct kap_tstruct){ "kapacitor.serverInfo", 3, server, NULL };
+    v[0] = (struct kap_tpair){ KAP_STR("Name"), kap_t_str(name) };
+    v[1] = (struct kap_tpair){ KAP_STR("TaskName"), kap_t_str(task) };
+    v[2] = (struct kap_tpair){ KAP_STR("Group"), kap_t_str(group) };
+    v[3] = (struct kap_tpair){ KAP_STR("Tags"), kap_t_tags(a, tags) };
+    v[4] = (struct kap_tpair){ KAP_STR("ServerInfo"), kap_t_struct(info) };
+    return ID_NAMES;
+}
+
+static size_t id_info(struct kap_node *n, const struct kap_alert_subject *sub, struct kap_tpair *v)
+{
+    return id_names(kap_node_scratch(n), kap_node_services(n), kap_node_task(n), kap_sym_str(sub->name),
+                    kap_group_id(sub->group), sub->tags, v);
+}
+
+static void message_names(struct kap_str id, struct kap_tvalue fields, enum kap_level level, int64_t time_ns,
+                          int64_t duration_ns, struct kap_tpair *v)
+{
+    v[0] = (struct kap_tpair){ KAP_STR("ID"), kap_t_str(id) };
+    v[1] = (struct kap_tpair){ KAP_STR("Fields"), fields };
+    v[2] = (struct kap_tpair){ KAP_STR("Level"), kap_t_str(kap_str(kap_level_name(level))) };
+    v[3] = (struct kap_tpair){ KAP_STR("Time"), kap_t_time(time_ns) };
+    v[4] = (struct kap_tpair){ KAP_STR("Duration"), kap_t_duration(duration_ns) };
+}
+
+/* Renders the template with a generic event, once for each level, as templates may depend on it. */
+static enum kap_status try_template(const char *name, struct kap_str text, unsigned flags, size_t nnames,
+                                    struct kap_error *err)
+{
+    static const struct kap_services server;
+    struct kap_template *t;
+    struct kap_error found = { 0 };
+    if (kap_template_new(name, text, flags, &t, &found) != KAP_OK)
+        return KAP_OK; /* this error is reported elsewhere */
+    KAP_AUTO_ARENA struct kap_arena *a = kap_arena_new();
+    enum kap_status st = KAP_OK;
+    for (int l = KAP_LEVEL_OK; l <= KAP_LEVEL_CRITICAL && st == KAP_OK; l++) {
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        struct kap_tpair v[DETAILS_NAMES];
+        id_names(a, &server, KAP_STR("t"), KAP_STR("m"), KAP_STR("nil"), kap_tags_empty, v);
+        message_names(KAP_STR("x"), kap_t_fields(a, NULL, 0), (enum kap_level)l, 0, 0, v + ID_NAMES);
+        v[MESSAGE_NAMES - 1] = (struct kap_tpair){ KAP_STR("Link"), kap_t_str(KAP_STR("x")) };
+        v[MESSAGE_NAMES] = (struct kap_tpair){ KAP_STR("Message"), kap_t_str(KAP_STR("x")) };
+        const struct kap_tstruct data = { "an alert's data", nnames, v, NULL };
+        if (kap_template_render(t, kap_t_struct(&data), a, &out, &found) != KAP_OK &&
+            strstr(found.msg, "can't evaluate field"))
+            st = kap_fail(err, KAP_EINVAL, "%s", found.msg);
+    }
+    kap_template_free(t);
+    return st;
+}
+
+enum kap_status kap_alert_texts_foresee(struct kap_str id, struct kap_str message, struct kap_str details,
+                                        struct kap_error *err)
+{
+    KAP_TRY(try_template("id", id, KAP_TEMPLATE_TEXT, ID_NAMES, err));
+    KAP_TRY(try_template("message", message, KAP_TEMPLATE_TEXT, MESSAGE_NAMES, err));
+    return try_template("details", details, KAP_TEMPLATE_HTML | KAP_TEMPLATE_JSON, DETAILS_NAMES, err);
+}
+
+/* *ret is valid until the next template is rendered. */
+static bool render(struct kap_node *n, struct kap_alert_texts *t, const struct kap_template *which,
+                   const struct kap_tstruct *data, const struct kap_group *g, struct kap_str *ret)
+{
+    if (kap_template_constant(which, ret))
+        return true;
+    struct kap_error err;
+    kap_buf_reset(&t->text);
+    if (kap_template_render(which, kap_t_struct(data), kap_node_scratch(n), &t->text, &err) != KAP_OK) {
+        kap_node_error(n, g, "%s", err.msg);
+        return false;
+    }
+    *ret = kap_buf_str(&t->text);
+    return true;
+}
+
+/* The ID depends only on the node, the group, the name and the tags, so it is cached. */
+bool kap_alert_id(struct kap_node *n, struct kap_alert_texts *t, struct kap_alert_id *known,
+                  const struct kap_alert_subject *sub, struct kap_str *ret)
+{
+    if (kap_template_constant(t->id, ret))
+        return true;
+    if (known->tags != sub->tags || known->name != sub->name) {
+        struct kap_tpair v[ID_NAMES];
+        const struct kap_tstruct data = { "kapacitor.idInfo", id_info(n, sub, v), v, NULL };
+        struct kap_str id;
+        if (!render(n, t, t->id, &data, sub->group, &id))
+            return false;
+        kap_alert_id_forget(n, known);
+        *known = (struct kap_alert_id){
+            .name = sub->name, .tags = kap_tags_ref(sub->tags), .text = kap_small_alloc(id.n + 1), .n = id.n
+        };
+        memcpy(known->text, id.p, id.n);
+        known->text[id.n] = '\0';
+        kap_node_charge(n, (int64_t)id.n);
+    }
+    *ret = kap_strn(known->text, known->n);
+    return true;
+}
+
+/* Most messages use only these names, so the other data of templates need not be created. */
+static bool fill_message(struct kap_alert_texts *t, struct kap_event *ev)
+{
+    const struct kap_tpair fields[] = { { KAP_STR("ID"), kap_t_str(ev->id) },
+                                        { KAP_STR("Level"), kap_t_str(kap_str(kap_level_name(ev->level))) },
+                                        { KAP_STR("Name"), kap_t_str(ev->name) },
+                                        { KAP_STR("TaskName"), kap_t_str(ev->task) },
+                                        { KAP_STR("Group"), kap_t_str(ev->group) } };
+    kap_buf_reset(&t->text);
+    if (!kap_template_fill(t->message, fields, KAP_COUNT(fields), &t->text))
+        return false;
+    ev->message = kap_arena_str(ev->arena, kap_buf_str(&t->text));
+    return true;
+}
+
+/* If a template fails, the event is created without that text. */
+static void render_texts(struct kap_node *n, struct kap_alert_texts *t, const struct kap_alert_subject *sub,
+                         const struct kap_alert_verdict *v, struct kap_event *ev)
+{
+    struct kap_tpair info[DETAILS_NAMES];
+    size_t m = id_info(n, sub, info);
+    const struct kap_tstruct for_id = { "kapacitor.idInfo", m, info, NULL };
+    message_names(ev->id, kap_t_fields(kap_node_scratch(n), sub->fields, sub->nfields), v->level, v->time_ns,
+                  v->duration_ns, info + m);
+    m = MESSAGE_NAMES - 1;
+    KAP_AUTO_BUF struct kap_buf link = { 0 };
+    if (t->has_link) {
+        kap_alert_link(kap_node_services(n)->console_url, t->topic, ev->id, &link);
+        info[m++] = (struct kap_tpair){ KAP_STR("Link"), kap_t_str(kap_buf_str(&link)) };
+    }
+    const struct kap_tstruct for_message = { "kapacitor.messageInfo", m, info, &for_id };
+    struct kap_str text;
+    if (render(n, t, t->message, &for_message, sub->group, &text))
+        ev->message = kap_arena_str(ev->arena, text);
+    else
+        ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s is %s", KAP_STR_ARG(ev->id), kap_level_name(v->level)));
+    if (t->whole_details)
+        return;
+    info[m++] = (struct kap_tpair){ KAP_STR("Message"), kap_t_str(ev->message) };
+    const struct kap_tstruct for_details = { "kapacitor.detailsInfo", m, info, &for_message };
+    ev->details = render(n, t, t->details, &for_details, sub->group, &text) ? kap_arena_str(ev->arena, text)
+                                                                            : KAP_STR("");
+}
+
+/* The details are generated when they are read. */
+static void leave_details(const struct kap_alert_texts *t, struct kap_event *ev)
+{
+    ev->whole_details = true;
+    ev->details = KAP_STR("");
+    ev->hostname = kap_sym_str(t->hostname);
+    ev->cluster_id = kap_sym_str(t->cluster_id);
+    ev->server_id = kap_sym_str(t->server_id);
+}
+
+static void find_names(struct kap_node *n, struct kap_alert_texts *t)
+{
+    const struct kap_services *sv = kap_node_services(n);
+    t->task = kap_sym(kap_node_task(n));
+    t->node = kap_sym_c(kap_node_name(n));
+    t->hostname = kap_sym(sv->hostname);
+    t->cluster_id = kap_sym(sv->cluster_id);
+    t->server_id = kap_sym(sv->server_id);
+}
+
+/* The number of earlier events with the same ID, time and level, so that each event has a unique key. There are few
+ * slots; if a count was lost, src/protocol/delivery finds a free number. */
+static uint32_t count_same(struct kap_node *n, struct kap_alert_texts *t, const struct kap_event *ev)
+{
+    uint64_t key = t->id_hash ^ ((uint64_t)ev->time_ns * UINT64_C(0x9e3779b97f4a7c15));
+    key = (key ^ (key >> 29)) * UINT64_C(0xbf58476d1ce4e5b9) + (uint64_t)ev->level + 1;
+    if (!t->same) {
+        t->same = KAP_ARRAY(struct kap_alert_same, SAME_SLOTS);
+        kap_node_charge(n, SAME_SLOTS * (int64_t)sizeof *t->same);
+    }
+    struct kap_alert_same *slot = &t->same[(key >> 32) % SAME_SLOTS];
+    if (slot->key != key)
+        *slot = (struct kap_alert_same){ .key = key };
+    return slot->n++;
+}
+
+static void copy_subject(struct kap_event *ev, const struct kap_alert_subject *sub)
+{
+    ev->name = kap_sym_str(sub->name);
+    ev->group = kap_arena_str(ev->arena, kap_group_id(sub->group));
+    kap_tags_unref(ev->tags);
+    ev->tags = kap_tags_ref(sub->tags);
+    ev->tells_changes = sub->tags->n == sub->group->tags->n;
+    ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, sub->nfields + 1);
+    for (size_t i = 0; i < sub->nfields; i++) {
+        ev->fields[i] = sub->fields[i];
+        if (ev->fields[i].v.type == KAP_STRING)
+            ev->fields[i].v.s = kap_arena_str(ev->arena, sub->fields[i].v.s);
+    }
+    ev->nfields = sub->nfields;
+}
+
+struct kap_event *kap_alert_event(struct kap_node *n, struct kap_alert_texts *t, struct kap_str id,
+                                  const struct kap_alert_subject *sub, const struct kap_alert_verdict *v)
+{
+    struct kap_event *ev = kap_event_new();
+    if (!t->task)
+        find_names(n, t);
+    t->id_hash = kap_str_hash(id);
+    ev->task = kap_sym_str(t->task);
+    ev->node = kap_sym_str(t->node);
+    ev->run = kap_arena_str(ev->arena, kap_node_task_run(n));
+    ev->id = kap_arena_str(ev->arena, id);
+    ev->time_ns = v->time_ns;
+    ev->level = v->level;
+    ev->previous = v->previous;
+    ev->duration_ns = v->duration_ns;
+    ev->nth = count_same(n, t, ev);
+    ev->sequence = t->sequence++;
+    copy_subject(ev, sub);
+    if (!t->whole_details || !fill_message(t, ev))
+        render_texts(n, t, sub, v, ev);
+    if (t->whole_details)
+        leave_details(t, ev);
+    return ev;
+}

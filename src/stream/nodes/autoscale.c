@@ -1,0 +1,327 @@
+#include "stream/nodes/autoscale.h"
+
+#include "base/log.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "stream/runtime/snapshot.h"
+#include "stream/runtime/util.h"
+
+enum direction { UP, DOWN, DIRECTIONS };
+enum { INCREASES, DECREASES, COOLDOWN_DROPS };
+static const char *const counters[] = { "increase_events", "decrease_events", "cooldown_drops", NULL };
+
+struct scaled { /* by name */
+    bool known; /* the number of replicas is known: as far as visible, no other program has changed it since */
+    int64_t copies;
+    bool changed[DIRECTIONS];
+    int64_t changed_ns[DIRECTIONS]; /* the last time */
+};
+
+struct state {
+    const struct kap_autoscale_config *cfg;
+    struct kap_lambda *replicas;
+    const struct kap_sym *name_tag, *current; /* NULL: there is none */
+    const struct kap_sym *to_namespace, *to_kind, *to_name;
+    struct kap_map *scaled;
+    struct kap_tag_buf tags;
+};
+
+struct group {
+    struct kap_lambda_state *replicas;
+};
+
+/* ---- life ---- */
+
+static void close_autoscale(struct kap_node *n, void *state)
+{
+    struct state *s = state;
+    size_t i = 0;
+    void *scaled;
+    while (s->scaled && kap_map_next(s->scaled, &i, NULL, &scaled))
+        kap_free(scaled);
+    kap_map_free(s->scaled);
+    kap_lambda_free(s->replicas);
+    kap_tag_buf_done(&s->tags);
+}
+
+static const struct kap_sym *sym_of(struct kap_str name)
+{
+    return name.n ? kap_sym(name) : NULL;
+}
+
+static enum kap_status open_autoscale(struct kap_node *n, void *state, struct kap_error *err)
+{
+    struct state *s = state;
+    const struct kap_services *services = kap_node_services(n);
+    const struct kap_autoscale_config *c = s->cfg = kap_node_config(n);
+    if (services->scale_check(services->ctx, c->what.service, c->what.cluster, err) != KAP_OK)
+        return kap_wrap(err, "cannot use the %s node, could not create %s client", kap_node_graph(n)->type->name,
+                        c->what.service);
+    if (kap_lambda_new(c->replicas, NULL, &s->replicas, err) != KAP_OK)
+        return kap_wrap(err, "invalid replicas expression");
+    s->name_tag = sym_of(c->name_tag);
+    s->current = sym_of(c->current_field);
+    s->to_namespace = sym_of(c->to_namespace_tag);
+    s->to_kind = sym_of(c->to_kind_tag);
+    s->to_name = sym_of(c->to_name_tag.n || c->what.kind.n ? c->to_name_tag : c->name_tag);
+    s->scaled = kap_map_new();
+    return KAP_OK;
+}
+
+static void group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+{
+    ((struct group *)gs)->replicas = kap_lambda_state_new(((struct state *)state)->replicas);
+}
+
+static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+{
+    kap_lambda_state_free(((struct group *)gs)->replicas);
+}
+
+/* ---- what is scaled ---- */
+
+static struct scaled *scaled_named(struct state *s, struct kap_str name)
+{
+    struct scaled *x = kap_map_get(s->scaled, name);
+    if (!x) {
+        x = KAP_NEW(struct scaled);
+        kap_map_put(s->scaled, name, x);
+    }
+    return x;
+}
+
+/* As messages name it. */
+static const char *show(struct kap_node *n, const struct kap_scaled *what)
+{
+    struct kap_buf b = { 0 };
+    if (what->kind.n)
+        kap_buf_addf(&b, "%.*s/%.*s/", KAP_STR_ARG(what->namespace), KAP_STR_ARG(what->kind));
+    kap_buf_add(&b, what->name);
+    const char *text = kap_arena_str(kap_node_scratch(n), kap_buf_str(&b)).p;
+    kap_buf_done(&b);
+    return text;
+}
+
+static enum kap_status name_it(const struct state *s, const struct kap_point *p, struct kap_scaled *ret,
+                               struct kap_error *err)
+{
+    *ret = s->cfg->what;
+    const struct kap_str *tag = s->name_tag ? kap_tags_get(p->tags, s->name_tag) : NULL;
+    if (tag)
+        ret->name = *tag;
+    return ret->name.n ? KAP_OK : kap_fail(err, KAP_EINVAL, "could not determine the name of the resource");
+}
+
+/* ---- how many copies ---- */
+
+static bool has_name(const struct kap_point *p, const struct kap_sym *name)
+{
+    for (uint32_t i = 0; i < p->nfields; i++)
+        if (p->fields[i].key == name)
+            return true;
+    return kap_tags_get(p->tags, name) != NULL;
+}
+
+static enum kap_status evaluate(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p,
+                                int64_t copies, int64_t *ret, struct kap_error *err)
+{
+    struct kap_lambda_env env = kap_lambda_env_point(p);
+    const struct kap_field current = { .key = s->current, .v = kap_value_i(copies) };
+    struct kap_value v;
+    env.clock = kap_node_services(n)->clock;
+    env.scratch = kap_node_scratch(n);
+    if (s->current && !has_name(p, s->current)) {
+        env.made = &current;
+        env.nmade = 1;
+    }
+    KAP_TRY(kap_lambda_eval(s->replicas, g->replicas, &env, &v, err));
+    if (v.type != KAP_INT)
+        return kap_fail(err, KAP_EINVAL, "TypeGuard: expression returned unexpected type %s, expected int",
+                        kap_type_name(v.type));
+    *ret = KAP_MAX(s->cfg->max > 0 ? KAP_MIN(v.i, s->cfg->max) : v.i, s->cfg->min);
+    return KAP_OK;
+}
+
+static bool is_cooling(const struct state *s, const struct scaled *x, enum direction to, int64_t time_ns)
+{
+    const int64_t cooldown_ns = to == UP ? s->cfg->increase_cooldown_ns : s->cfg->decrease_cooldown_ns;
+    return x->changed[to] && time_ns < x->changed_ns[to] + cooldown_ns;
+}
+
+static enum kap_status change(struct kap_node *n, const struct kap_scaled *what, struct scaled *x, int64_t copies,
+                              struct kap_error *err)
+{
+    const struct kap_services *services = kap_node_services(n);
+    kap_log(KAP_LOG_INFO, "kapacitor", "setting replicas", kap_kv_n("task", kap_node_task(n)),
+            kap_kv_s("resource", show(n, what)), kap_kv_i("old", x->copies), kap_kv_i("new", copies));
+    if (services->scale_set(services->ctx, what, copies, err) != KAP_OK)
+        return kap_wrap(err, "failed to apply scaling event: failed to set new replica count for \"%s\"",
+                        show(n, what));
+    x->copies = copies;
+    return KAP_OK;
+}
+
+/* ---- points ---- */
+
+static void add_tag(struct kap_tag_buf *b, const struct kap_sym *key, struct kap_str value)
+{
+    if (key)
+        kap_tag_buf_set(b, key, value);
+}
+
+static void emit(struct kap_node *n, struct state *s, const struct kap_point *p, const struct kap_scaled *what,
+                 int64_t before, int64_t now)
+{
+    struct kap_field fields[] = { { .key = kap_sym_c("new"), .v = kap_value_i(now) },
+                                  { .key = kap_sym_c("old"), .v = kap_value_i(before) } };
+    s->tags.n = 0;
+    for (uint32_t i = 0; i < p->group->dims->n; i++) {
+        const struct kap_str *v = kap_tags_get(p->tags, p->group->dims->names[i]);
+        kap_tag_buf_set(&s->tags, p->group->dims->names[i], v ? *v : KAP_STR(""));
+    }
+    add_tag(&s->tags, s->to_namespace, what->namespace);
+    add_tag(&s->tags, s->to_kind, what->kind);
+    add_tag(&s->tags, s->to_name, what->name);
+    const struct kap_tags *tags = kap_tag_buf_tags(&s->tags);
+    struct kap_group *group = kap_regroup(n, p->group, p->name, tags);
+    const struct kap_point q = { .time_ns = p->time_ns,
+                                 .db = kap_sym_empty,
+                                 .rp = kap_sym_empty,
+                                 .name = p->name,
+                                 .tags = tags,
+                                 .group = group,
+                                 .nfields = KAP_COUNT(fields),
+                                 .fields = fields };
+    kap_emit_point(n, &q);
+    kap_group_unref(kap_node_groups(n), group);
+    kap_tags_unref(tags);
+}
+
+static bool is_ours(struct kap_node *n)
+{
+    const struct kap_services *services = kap_node_services(n);
+    return !services->leads || services->leads(services->ctx, kap_node_task(n));
+}
+
+static enum kap_status scale(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p,
+                             struct kap_error *err)
+{
+    const struct kap_services *services = kap_node_services(n);
+    struct kap_scaled what;
+    int64_t copies = 0;
+    KAP_TRY(name_it(s, p, &what, err));
+    struct scaled *x = scaled_named(s, what.name);
+    const bool ours = is_ours(n);
+    if (ours && !x->known && services->scale_get(services->ctx, &what, &x->copies, err) != KAP_OK)
+        return kap_wrap(err, "could not determine initial scale for \"%s\"", show(n, &what));
+    x->known = ours;
+    if (evaluate(n, s, g, p, x->copies, &copies, err) != KAP_OK)
+        return kap_wrap(err, "failed to evaluate the replicas expression");
+    if (!ours || copies == x->copies)
+        return KAP_OK;
+    const enum direction to = copies > x->copies ? UP : DOWN;
+    if (is_cooling(s, x, to, p->time_ns)) {
+        kap_node_count(n, COOLDOWN_DROPS, 1);
+        return KAP_OK;
+    }
+    const int64_t before = x->copies;
+    KAP_TRY(change(n, &what, x, copies, err));
+    x->changed[to] = true;
+    x->changed_ns[to] = p->time_ns;
+    kap_node_count(n, to == UP ? INCREASES : DECREASES, 1);
+    emit(n, s, p, &what, before, copies);
+    return KAP_OK;
+}
+
+static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    struct kap_error err;
+    if (scale(n, state, gs, p, &err) != KAP_OK)
+        kap_node_error(n, p->group, "error handling point: %s", err.msg);
+}
+
+static void no_begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+}
+
+static void no_end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+}
+
+/* ---- snapshots: how many copies there are is asked again, when it changed last is not known elsewhere ---- */
+
+static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+{
+    const struct state *s = state;
+    struct kap_snap w = kap_snap_writer(out, 1);
+    size_t i = 0;
+    struct kap_str name;
+    void *v;
+    if (kg) {
+        kap_snap_lambda(&w, ((const struct group *)gs)->replicas);
+        return;
+    }
+    kap_snap_u64(&w, kap_map_len(s->scaled));
+    while (kap_map_next(s->scaled, &i, &name, &v)) {
+        const struct scaled *x = v;
+        kap_snap_bytes(&w, name);
+        for (int to = 0; to < DIRECTIONS; to++) {
+            kap_snap_byte(&w, x->changed[to]);
+            kap_snap_i64(&w, x->changed_ns[to]);
+        }
+    }
+}
+
+static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                            struct kap_error *err)
+{
+    struct kap_snap r;
+    if (!data.n)
+        return KAP_OK;
+    KAP_TRY(kap_snap_reader(&r, data, 1, err));
+    if (kg) {
+        KAP_TRY(kap_snap_get_lambda(&r, ((struct group *)gs)->replicas, err));
+        return kap_snap_end(&r, err);
+    }
+    for (size_t left = kap_snap_get_count(&r); left && !r.bad; left--) {
+        struct scaled *x = scaled_named(state, kap_snap_get_bytes(&r));
+        for (int to = 0; to < DIRECTIONS; to++) {
+            x->changed[to] = kap_snap_get_byte(&r) != 0;
+            x->changed_ns[to] = kap_snap_get_i64(&r);
+        }
+    }
+    return kap_snap_end(&r, err);
+}
+
+/* ---- definition ---- */
+
+enum kap_status kap_autoscale_check(const struct kap_autoscale_config *c, const char *name, const char *tag,
+                                    struct kap_error *err)
+{
+    if ((c->what.name.n != 0) == (c->name_tag.n != 0))
+        return kap_fail(err, KAP_EINVAL, "must specify exactly one of %s or %s", name, tag);
+    if (c->min < 1)
+        return kap_fail(err, KAP_EINVAL, "min must be >= 1, got %lld", (long long)c->min);
+    if (!c->replicas)
+        return kap_fail(err, KAP_EINVAL, "must provide a replicas lambda expression");
+    return KAP_OK;
+}
+
+const struct kap_node_run kap_autoscale_run = {
+    .on_past = KAP_PAST_STOPS,
+    .progress = kap_stop_progress,
+    .drops = "there are as many copies as are wanted, or another member sees to it",
+    .counters = counters,
+    .state_size = sizeof(struct state),
+    .group_size = sizeof(struct group),
+    .open = open_autoscale,
+    .close = close_autoscale,
+    .group_open = group_open,
+    .group_close = group_close,
+    .point = point,
+    .begin = no_begin,
+    .batch_point = point,
+    .end = no_end,
+    .save = save,
+    .load = load,
+};

@@ -1,0 +1,40 @@
+#include "stream/nodes/autoscale.h"
+#include "stream/nodes/nodes.h"
+
+static void init(void *config)
+{
+    *(struct kap_autoscale_config *)config = (struct kap_autoscale_config){ .what = { .service = "ec2" }, .min = 1 };
+}
+
+static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+{
+    return kap_autoscale_check(node->config, "GroupName", "GroupNameTag", err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.cluster, "cluster", NULL,
+                "The id of a [[ec2]] section of the configuration."),
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.name, "groupName", NULL,
+                "The name of the Auto Scaling group."),
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, name_tag, "groupNameTag", NULL,
+                "A tag of the points that contains the name, instead of groupName."),
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, to_name_tag, "outputGroupNameTag", NULL,
+                "The tag of emitted points for the name; that of groupNameTag by default."),
+    KAP_AUTOSCALE_PROPS,
+    { 0 },
+};
+
+const struct kap_node_type kap_node_ec2_autoscale = {
+    .name = "ec2Autoscale",
+    .kind = "ec2_autoscale",
+    .doc = "Changes the desired capacity of an Auto Scaling group of AWS, and emits a point for each change. If "
+           "several members run the task, one of them does this.",
+    .signature = "()",
+    .wants = KAP_EDGE_ANY,
+    .provides = KAP_EDGE_STREAM,
+    .config_size = sizeof(struct kap_autoscale_config),
+    .init = init,
+    .props = props,
+    .check = check,
+    .run = &kap_autoscale_run,
+};

@@ -1,0 +1,40 @@
+#include "stream/nodes/nodes.h"
+#include "stream/nodes/reduce.h"
+#include "stream/nodes/select.h"
+
+/* Earlier; of points of one time the largest (of booleans the false) value. */
+static bool better(const struct kap_select *a, const struct kap_value *v, int64_t time_ns)
+{
+    if (time_ns != a->time_ns)
+        return time_ns < a->time_ns;
+    const int order = kap_select_cmp(a, v);
+    return v->type == KAP_BOOL ? order < 0 : order > 0;
+}
+
+static enum kap_reduce_choice add(void *acc, const struct kap_reduce_config *c, struct kap_value v,
+                                  const struct kap_point *p)
+{
+    struct kap_select *a = acc;
+    return a->has && !better(a, &v, p->time_ns) ? KAP_REDUCE_PASS : kap_select_take(a, &v, p->time_ns);
+}
+
+struct acc {
+    struct kap_select chosen;
+};
+
+static const struct kap_reducer reducer = {
+    .name = "first",
+    .accepts = KAP_ACCEPT_ALL,
+    .selector = true,
+    .reset = kap_select_reset,
+    .add = add,
+    .to_floats = kap_select_to_floats,
+    .pick_column = kap_first_pick,
+    .column_accepts = KAP_ACCEPT_NUMBERS,
+    .done = kap_select_done,
+    .save = kap_select_save,
+    .load = kap_select_load,
+};
+
+KAP_REDUCE_NODE(first, "first", KAP_EDGE_STREAM, "(field string)", kap_reduce_args,
+                "The point with the earliest time.");

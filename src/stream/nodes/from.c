@@ -1,0 +1,428 @@
+#include "stream/nodes/from.h"
+
+#include "base/mem.h"
+#include "stream/nodes/lateness.h"
+#include "stream/runtime/rows.h"
+
+struct state {
+    const struct kap_from *cfg;
+    const struct kap_sym *db, *rp, *name; /* NULL: any */
+    struct kap_lambda *where;             /* see condition() */
+    struct kap_lambda_state *where_state;
+    struct kap_grouper grouper;
+    const struct kap_sym *tag; /* of a condition "tag" == 'value' that must hold; NULL: none */
+    struct kap_str tag_value;
+    bool routed;                 /* below the root: the router may have found the group */
+    struct kap_late_points late; /* with lateness() */
+};
+
+static const struct kap_sym *wanted(struct kap_str s)
+{
+    return s.n ? kap_sym(s) : NULL;
+}
+
+/* A condition on one tag among those that are joined with AND. */
+static void find_tag(struct state *s, const struct kap_expr *e)
+{
+    if (s->tag || e->kind != KAP_EXPR_BINARY)
+        return;
+    if (e->op == KAP_OP_AND) {
+        find_tag(s, e->left);
+        find_tag(s, e->right);
+        return;
+    }
+    if (e->op != KAP_OP_EQ)
+        return;
+    const struct kap_expr *ref = e->left, *lit = e->right;
+    if (ref->kind != KAP_EXPR_REFERENCE) {
+        ref = e->right;
+        lit = e->left;
+    }
+    if (ref->kind == KAP_EXPR_REFERENCE && lit->kind == KAP_EXPR_LITERAL && lit->value.type == KAP_STRING) {
+        s->tag = kap_sym(ref->name);
+        s->tag_value = lit->value.s;
+    }
+}
+
+static enum kap_status open_from(struct kap_node *n, void *state, struct kap_error *err)
+{
+    struct state *s = state;
+    s->cfg = kap_node_config(n);
+    if (s->cfg->where) {
+        if (kap_lambda_borrow(s->cfg->where, NULL, &s->where, err) != KAP_OK)
+            return kap_wrap(err, "Failed to compile from expression");
+        s->where_state = kap_lambda_state_new(s->where);
+        if (!kap_lambda_stateful(s->where)) { /* a stateful one must see every point */
+            find_tag(s, s->cfg->where);
+            kap_lambda_free(KAP_STEAL(s->where));
+        }
+    }
+    const struct kap_graph_node *gn = kap_node_graph(n);
+    s->routed = gn->nparents == 1 && gn->parents[0]->type == &kap_node_stream;
+    s->db = wanted(s->cfg->database);
+    s->rp = wanted(s->cfg->retention_policy);
+    s->name = wanted(s->cfg->measurement);
+    kap_grouper_open(&s->grouper, &s->cfg->group_by);
+    if (s->cfg->lateness_ns < 0)
+        return kap_fail(err, KAP_EINVAL, "lateness must not be negative");
+    kap_late_open(&s->late, s->cfg->lateness_ns);
+    return KAP_OK;
+}
+
+static void close_from(struct kap_node *n, void *state)
+{
+    struct state *s = state;
+    kap_late_close(&s->late, n);
+    kap_grouper_close(&s->grouper);
+    kap_lambda_state_free(s->where_state);
+    kap_lambda_free(s->where);
+}
+
+/* NULL: there is none. It is compiled when the first point comes: there may be thousands of tasks that none comes for. */
+static inline const struct kap_lambda *condition(struct state *s)
+{
+    if (__builtin_expect(!s->where && s->cfg->where, 0) &&
+        kap_lambda_borrow(s->cfg->where, NULL, &s->where, NULL) != KAP_OK)
+        s->where = NULL; /* it was well before */
+    return s->where;
+}
+
+/* A name that is both a tag and a field is an error in the expression; only a point shows it. */
+static bool names_a_field(const struct state *s, const struct kap_point *p)
+{
+    const struct kap_sym *const *refs;
+    const size_t n = kap_lambda_refs(s->where, &refs);
+    for (size_t i = 0; i < n; i++)
+        if (kap_point_field(p, refs[i]))
+            return true;
+    return false;
+}
+
+static bool names_series(const struct state *s, const struct kap_point *p)
+{
+    return (!s->db || p->db == s->db) && (!s->rp || p->rp == s->rp) && (!s->name || p->name == s->name);
+}
+
+static inline bool passes(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    if (!condition(s) || (s->routed && p->decided && !names_a_field(s, p)))
+        return true;
+    struct kap_error err;
+    bool pass = false;
+    if (kap_node_predicate(n, s->where, s->where_state, p, &pass, &err) != KAP_OK) {
+        kap_node_error(n, p->group, "failed to evaluate WHERE expression: %s", err.msg);
+        return false;
+    }
+    return pass;
+}
+
+static struct kap_group *group_of(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    const struct kap_dims dims = kap_grouper_dims(&s->grouper, p->tags);
+    return kap_groups_get(kap_node_groups(n), &dims, p->name, p->tags);
+}
+
+static void route_key(struct kap_node *n, void *state, struct kap_route_key *ret)
+{
+    const struct state *s = state;
+    *ret = (struct kap_route_key){ .db = s->db, .rp = s->rp, .name = s->name };
+    ret->tag = s->tag;
+    ret->tag_value = s->tag_value;
+}
+
+/* A pure condition on tags alone has one result for the whole series; where that is an error, points find out. */
+static enum kap_wanted where_of_series(struct kap_node *n, struct state *s, const struct kap_point *series)
+{
+    if (!condition(s))
+        return KAP_WANTED;
+    if (!kap_lambda_pure(s->where))
+        return KAP_MAYBE_WANTED;
+    const struct kap_sym *const *refs;
+    const size_t nrefs = kap_lambda_refs(s->where, &refs);
+    for (size_t i = 0; i < nrefs; i++)
+        if (!kap_tags_get(series->tags, refs[i]))
+            return KAP_MAYBE_WANTED;
+    bool pass;
+    if (kap_node_predicate(n, s->where, NULL, series, &pass, NULL) != KAP_OK)
+        return KAP_MAYBE_WANTED;
+    return pass ? KAP_WANTED : KAP_UNWANTED;
+}
+
+static enum kap_wanted route(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group)
+{
+    struct state *s = state;
+    if (!names_series(s, series))
+        return KAP_UNWANTED;
+    const enum kap_wanted wanted = where_of_series(n, s, series);
+    if (wanted != KAP_UNWANTED)
+        *group = group_of(n, s, series);
+    return wanted;
+}
+
+/* The condition has dropped a point of a series that is wanted. Of others nothing is said, as the index keeps them from
+ * this node. */
+static bool reports_progress(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    if (!kap_node_progress_wanted(n))
+        return false;
+    const struct kap_str *tag = s->tag ? kap_tags_get(p->tags, s->tag) : NULL;
+    return !(tag && !kap_str_eq(*tag, s->tag_value)) && where_of_series(n, s, p) != KAP_UNWANTED;
+}
+
+static inline int64_t cut(const struct state *s, int64_t time_ns)
+{
+    if (__builtin_expect((s->cfg->truncate_ns | s->cfg->round_ns) == 0, 1))
+        return time_ns;
+    return kap_time_round(kap_time_truncate(time_ns, s->cfg->truncate_ns), s->cfg->round_ns);
+}
+
+/* The condition is false. */
+static __attribute__((noinline)) void leave_out(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    if (!reports_progress(n, s, p))
+        return;
+    struct kap_group *g = s->routed && p->group ? kap_group_ref(p->group) : group_of(n, s, p);
+    kap_emit_progress(n, &(struct kap_progress){ cut(s, p->time_ns), g });
+    kap_group_unref(kap_node_groups(n), g);
+}
+
+static inline void take(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    if (!passes(n, s, p)) {
+        leave_out(n, s, p);
+        return;
+    }
+    struct kap_point q = *p;
+    q.time_ns = cut(s, p->time_ns);
+    if (s->routed && p->group) {
+        kap_emit_point(n, &q);
+        return;
+    }
+    q.group = group_of(n, s, p);
+    kap_emit_point(n, &q);
+    kap_group_unref(kap_node_groups(n), q.group);
+}
+
+static __attribute__((noinline)) void take_sorted(struct kap_node *n, struct state *s, bool all)
+{
+    for (struct kap_point *p; (p = kap_late_next(&s->late, all)); kap_late_done(n, p))
+        take(n, s, p);
+}
+
+enum { NOTHING_COMES = 1 };
+
+static __attribute__((noinline)) void sort_in(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    if (kap_node_ahead(n, p->time_ns)) { /* all others would be late */
+        take(n, s, p);
+        return;
+    }
+    const bool first = s->late.waiting.n == 0;
+    struct kap_point q = *p;
+    if (!q.group)
+        q.group = group_of(n, s, p);
+    if (!kap_late_add(&s->late, n, &q))
+        kap_node_error(n, q.group, "dropped a point that came later than lateness() allows");
+    if (!p->group)
+        kap_group_unref(kap_node_groups(n), q.group);
+    if (first)
+        kap_node_set_timer(n, NOTHING_COMES, s->late.arrived_ns + s->cfg->lateness_ns);
+    take_sorted(n, s, false);
+}
+
+/* The last points are not held back until others come. */
+static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+{
+    struct state *s = state;
+    s->late.arrived_ns = KAP_MIN(s->late.arrived_ns, now_ns); /* the clock may have been set back */
+    const int64_t due_ns = s->late.arrived_ns + s->cfg->lateness_ns;
+    if (now_ns < due_ns)
+        kap_node_set_timer(n, NOTHING_COMES, due_ns);
+    else
+        take_sorted(n, s, true);
+}
+
+static void finish(struct kap_node *n, void *state, int in)
+{
+    take_sorted(n, state, true);
+}
+
+static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    struct state *s = state;
+    if (!names_series(s, p))
+        return;
+    if (__builtin_expect(s->cfg->lateness_ns != 0, 0))
+        sort_in(n, s, p);
+    else
+        take(n, s, p);
+}
+
+static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+{
+    struct state *s = state;
+    const struct kap_row_points *p = r->points;
+    const struct kap_point series = { .db = p->db, .rp = p->rp, .name = p->name };
+    if (!s->routed || s->where_state || s->cfg->lateness_ns || s->cfg->truncate_ns || s->cfg->round_ns ||
+        !names_series(s, &series))
+        return 0;
+    if (!condition(s)) {
+        kap_emit_rows(n, r);
+        return r->n;
+    }
+    struct kap_rows passed;
+    if (kap_node_progress_wanted(n))
+        return 0;
+    const uint32_t done = kap_rows_where(n, s->where, NULL, r, &passed);
+    kap_emit_rows(n, &passed);
+    return done;
+}
+
+static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
+{
+    const struct state *s = state;
+    if (g)
+        return;
+    if (s->cfg->lateness_ns) {
+        struct kap_snap w = kap_snap_writer(out, 1);
+        kap_snap_lambda(&w, s->where_state);
+        kap_late_save(&s->late, &w);
+    } else if (s->where_state) {
+        kap_lambda_state_save(s->where_state, out);
+    }
+}
+
+static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                            struct kap_error *err)
+{
+    struct state *s = state;
+    if (g || !data.n)
+        return KAP_OK;
+    if (!s->cfg->lateness_ns)
+        return s->where_state ? kap_lambda_state_load(s->where_state, data, err) : KAP_OK;
+    struct kap_snap r;
+    KAP_TRY(kap_snap_reader(&r, data, 1, err));
+    KAP_TRY(kap_snap_get_lambda(&r, s->where_state, err));
+    kap_late_load(&s->late, n, &r);
+    s->late.arrived_ns = kap_node_now(n);
+    if (s->late.waiting.n)
+        kap_node_set_timer(n, NOTHING_COMES, s->late.arrived_ns + s->cfg->lateness_ns);
+    return kap_snap_end(&r, err);
+}
+
+static enum kap_status set_where(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                 struct kap_error *err)
+{
+    struct kap_from *c = config;
+    if (nargs != 1 || args[0].kind != KAP_ARG_LAMBDA)
+        return kap_fail(err, KAP_EINVAL, "where expects one lambda expression");
+    if (!c->where) {
+        c->where = args[0].lambda;
+        return KAP_OK;
+    }
+    struct kap_expr *and = KAP_ARENA_NEW(arena, struct kap_expr);
+    and->kind = KAP_EXPR_BINARY;
+    and->op = KAP_OP_AND;
+    and->left = (struct kap_expr *)(uintptr_t)c->where; /* trees of a graph do not change */
+    and->right = (struct kap_expr *)(uintptr_t)args[0].lambda;
+    and->depth = KAP_MAX(and->left->depth, and->right->depth) + 1;
+    if (and->depth > KAP_LAMBDA_DEPTH)
+        return kap_fail(err, KAP_ELIMIT, "more than %d levels of conditions", KAP_LAMBDA_DEPTH);
+    and->line = args[0].lambda->line;
+    and->character = args[0].lambda->character;
+    c->where = and;
+    return KAP_OK;
+}
+
+static enum kap_status set_group_by(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                    struct kap_error *err)
+{
+    struct kap_from *c = config;
+    return kap_group_by_set(&c->group_by, arena, args, nargs, err);
+}
+
+static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+{
+    const struct kap_from *c = node->config;
+    return kap_group_by_check(&c->group_by, err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(STRING, struct kap_from, database, "database", NULL,
+                "Selects points of this database; by default those of all databases of the task."),
+    KAP_PROP_AT(STRING, struct kap_from, retention_policy, "retentionPolicy", NULL,
+                "Selects points of this retention policy; by default those of all policies of the task."),
+    KAP_PROP_AT(STRING, struct kap_from, measurement, "measurement", NULL,
+                "Selects points of this measurement; by default those of any. With a measurement, the server skips the "
+                "task for all other points."),
+    { .kind = KAP_PROP_CALL,
+      .name = "where",
+      .signature = "(expression lambda)",
+      .set = set_where,
+      .doc = "Selects points for which the expression is true. Several calls are combined with AND. Conditions that "
+             "use only tags are evaluated once for each series. If a condition cannot be evaluated, for example "
+             "because its field is missing, it counts as false, and an error is counted." },
+    { .kind = KAP_PROP_CALL,
+      .name = "groupBy",
+      .signature = "(tags ...string or *)",
+      .set = set_group_by,
+      .doc = "The tags whose values split the stream into groups; * stands for all tags of each point. Without it all "
+             "points are in one group. A missing tag counts as empty." },
+    { .kind = KAP_PROP_FLAG,
+      .name = "groupByMeasurement",
+      .offset = offsetof(struct kap_from, group_by.by_name),
+      .doc =
+          "Makes the measurement a part of the group, so that points of several measurements are in separate groups." },
+    KAP_PROP_AT(DURATION, struct kap_from, truncate_ns, "truncate", NULL,
+                "Truncates the times of points to multiples of this duration, counted from year 1. 0s, the default, "
+                "does not change them."),
+    KAP_PROP_AT(DURATION, struct kap_from, round_ns, "round", NULL,
+                "Rounds the times of points to the nearest multiple of this duration, halves up. 0s, the default, does "
+                "not change them."),
+    KAP_PROP_AT(DURATION, struct kap_from, lateness_ns, "lateness", NULL,
+                "Sorts late points into their order. Each point is held back until another one arrives that is newer "
+                "by this duration, or until no point has arrived for as long. Points that are later than this are "
+                "dropped and counted as errors. Points that are dated more than ten minutes ahead of the clock are not "
+                "held back. 0s, the default, passes on all points as they arrive."),
+    { 0 },
+};
+
+/* A stateful condition counts over all groups. */
+static bool per_group(struct kap_node *n, const void *state)
+{
+    const struct state *s = state;
+    return s->routed && !s->where_state && !s->cfg->lateness_ns;
+}
+
+static const struct kap_node_run run = {
+    .progress = kap_stop_progress,
+    .drops = "another database, policy or measurement, or the where() condition was false",
+    .state_size = sizeof(struct state),
+    .open = open_from,
+    .close = close_from,
+    .point = point,
+    .rows = rows,
+    .timer = timer,
+    .finish = finish,
+    .save = save,
+    .load = load,
+    .per_group = per_group,
+    .route_key = route_key,
+    .route = route,
+};
+
+const struct kap_node_type kap_node_from = {
+    .name = "from",
+    .kind = "from",
+    .doc =
+        "Selects points from the stream by database, retention policy, measurement and a condition, and groups them.",
+    .signature = "()",
+    .below = KAP_BELOW_SOURCE,
+    .repeatable = true,
+    .wants = KAP_EDGE_STREAM,
+    .provides = KAP_EDGE_STREAM,
+    .config_size = sizeof(struct kap_from),
+    .props = props,
+    .check = check,
+    .run = &run,
+};

@@ -1,0 +1,360 @@
+#include "base/mem.h"
+#include "base/receipt.h"
+#include "base/data/line.h"
+#include "stream/nodes/nodes.h"
+#include "stream/runtime/services.h"
+#include "stream/runtime/util.h"
+
+struct config {
+    struct kap_str cluster, database, retention_policy, measurement, precision, consistency;
+    struct kap_keyed_values tags;
+    int64_t buffer, flush_interval_ns;
+    bool create;
+};
+
+enum { POINTS_WRITTEN, WRITE_ERRORS };
+static const char *const counters[] = { "points_written", "write_errors", NULL };
+enum { FLUSH_TIMER = 1, KEEP_TIMER };
+#define KEEP_NS INT64_C(300000000) /* points are handed over after this time, also when their request is not complete */
+
+/* The result for the points, which another thread reports, also after the node has ended. */
+struct outlet {
+    struct kap_receipt receipt;
+    pthread_mutex_t lock;
+    struct kap_node *node; /* NULL: it is closed */
+    int64_t written, errors;
+};
+
+/* Lines for one database and retention policy. */
+struct target {
+    const struct kap_sym *db, *rp;
+    struct kap_buf lines; /* not handed over yet */
+    int64_t n, first_ns, last_ns;
+    int64_t handed; /* points of the same request */
+};
+
+struct column {
+    const struct kap_sym *key;
+    uint32_t index; /* in the fields of a point */
+};
+
+struct state {
+    const struct config *cfg;
+    const struct kap_sym *db, *rp, *name; /* NULL: the point's */
+    int64_t unit_ns;
+    struct target *targets;
+    size_t ntargets, cap;
+    bool timer, keep_timer;
+    struct kap_tag_buf tags;
+    struct kap_field_buf fields; /* of the latest point, sorted by key */
+    struct column *columns;      /* one for each of them */
+    size_t columns_cap;
+    struct outlet *outlet;
+};
+
+/* --- the outlet --- */
+
+static void told(struct kap_receipt *r, int64_t done, int64_t errors)
+{
+    struct outlet *o = (struct outlet *)(void *)r;
+    pthread_mutex_lock(&o->lock);
+    o->written += done;
+    o->errors += errors;
+    if (o->node)
+        kap_node_wake(o->node);
+    pthread_mutex_unlock(&o->lock);
+}
+
+static void free_outlet(struct kap_receipt *r)
+{
+    struct outlet *o = (struct outlet *)(void *)r;
+    pthread_mutex_destroy(&o->lock);
+    kap_free(o);
+}
+
+static struct outlet *new_outlet(struct kap_node *n)
+{
+    struct outlet *o = KAP_NEW(struct outlet);
+    *o = (struct outlet){ .receipt = { .refs = 1, .told = told, .free = free_outlet }, .node = n };
+    pthread_mutex_init(&o->lock, NULL);
+    return o;
+}
+
+static bool wake(struct kap_node *n, void *state)
+{
+    struct outlet *o = ((struct state *)state)->outlet;
+    pthread_mutex_lock(&o->lock);
+    const int64_t written = o->written, errors = o->errors;
+    o->written = o->errors = 0;
+    pthread_mutex_unlock(&o->lock);
+    kap_node_count(n, POINTS_WRITTEN, written);
+    kap_node_count(n, WRITE_ERRORS, errors);
+    return false;
+}
+
+/* --- life --- */
+
+static const struct kap_sym *given(struct kap_str s)
+{
+    return s.n ? kap_sym(s) : NULL;
+}
+
+static enum kap_status open_out(struct kap_node *n, void *state, struct kap_error *err)
+{
+    struct state *s = state;
+    const struct kap_services *services = kap_node_services(n);
+    const struct config *c = s->cfg = kap_node_config(n);
+    if (!services->influxdb_write || !services->influxdb_create)
+        return kap_fail(err, KAP_EINVAL, "no InfluxDB cluster configured cannot use the InfluxDBOutNode");
+    if (services->influxdb_check && services->influxdb_check(services->ctx, c->cluster, err) != KAP_OK)
+        return kap_wrap(err, "failed to get InfluxDB client");
+    s->db = given(c->database);
+    s->rp = given(c->retention_policy);
+    s->name = given(c->measurement);
+    s->unit_ns = KAP_MAX(kap_line_precision(c->precision), 1); /* an unknown word: nanoseconds */
+    s->outlet = new_outlet(n);
+    struct kap_error create_err;
+    if (c->create &&
+        services->influxdb_create(services->ctx, c->cluster, c->database, c->retention_policy, &create_err) != KAP_OK)
+        kap_node_error(n, NULL, "failed to create database: %s", create_err.msg);
+    return KAP_OK;
+}
+
+static void hand_over(struct kap_node *n, struct state *s, struct target *t, bool more)
+{
+    const struct kap_services *services = kap_node_services(n);
+    const struct config *c = s->cfg;
+    struct kap_error err;
+    if (t->n == 0 && (more || t->handed == 0))
+        return;
+    (void)wake(n, s);
+    const struct kap_influxdb_lines lines = { .task = kap_node_task(n),
+                                              .flush_ns = c->flush_interval_ns,
+                                              .cluster = c->cluster,
+                                              .db = kap_sym_str(t->db),
+                                              .rp = kap_sym_str(t->rp),
+                                              .consistency = c->consistency,
+                                              .precision = c->precision.n ? kap_str(kap_line_precision_name(s->unit_ns))
+                                                                          : KAP_STR("ns"),
+                                              .lines = kap_buf_str(&t->lines),
+                                              .points = t->n,
+                                              .first_ns = t->first_ns,
+                                              .last_ns = t->last_ns,
+                                              .create = c->create,
+                                              .more = more,
+                                              .receipt = &s->outlet->receipt };
+    if (services->influxdb_write(services->ctx, &lines, &err) != KAP_OK) {
+        kap_node_count(n, WRITE_ERRORS, 1);
+        kap_node_error(n, NULL, "failed to write points to InfluxDB: %s", err.msg);
+    }
+    kap_node_charge(n, -(int64_t)t->lines.n);
+    kap_buf_reset(&t->lines);
+    t->handed = more ? t->handed + t->n : 0;
+    t->n = 0;
+}
+
+static void hand_over_all(struct kap_node *n, struct state *s, bool more)
+{
+    for (size_t i = 0; i < s->ntargets; i++)
+        hand_over(n, s, &s->targets[i], more);
+}
+
+static void close_out(struct kap_node *n, void *state)
+{
+    struct state *s = state;
+    hand_over_all(n, s, false);
+    pthread_mutex_lock(&s->outlet->lock);
+    s->outlet->node = NULL;
+    pthread_mutex_unlock(&s->outlet->lock);
+    kap_receipt_unref(&s->outlet->receipt);
+    for (size_t i = 0; i < s->ntargets; i++)
+        kap_buf_done(&s->targets[i].lines);
+    kap_free(s->targets);
+    kap_tag_buf_done(&s->tags);
+    kap_field_buf_done(&s->fields);
+    kap_free(s->columns);
+}
+
+static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+{
+    struct state *s = state;
+    if (id == KEEP_TIMER)
+        s->keep_timer = false;
+    else
+        s->timer = false;
+    hand_over_all(n, s, id == KEEP_TIMER);
+}
+
+static struct target *target_of(struct state *s, const struct kap_sym *db, const struct kap_sym *rp)
+{
+    for (size_t i = 0; i < s->ntargets; i++)
+        if (s->targets[i].db == db && s->targets[i].rp == rp)
+            return &s->targets[i];
+    KAP_GROW(s->targets, s->cap, s->ntargets + 1);
+    struct target *t = &s->targets[s->ntargets++];
+    *t = (struct target){ .db = db, .rp = rp };
+    return t;
+}
+
+static int by_key(const void *a, const void *b)
+{
+    const struct column *x = a, *y = b;
+    return kap_sym_cmp(x->key, y->key);
+}
+
+static bool has_same_keys(const struct state *s, const struct kap_point *p)
+{
+    bool same = s->fields.n == p->nfields;
+    for (uint32_t i = 0; i < p->nfields && same; i++)
+        same = p->fields[s->columns[i].index].key == s->columns[i].key;
+    return same;
+}
+
+/* Sets s->fields to the fields of the point in the order of their keys. Most points have the keys of the one before. */
+static void sort_fields(struct state *s, const struct kap_point *p)
+{
+    if (!has_same_keys(s, p)) {
+        KAP_GROW(s->columns, s->columns_cap, p->nfields);
+        for (uint32_t i = 0; i < p->nfields; i++)
+            s->columns[i] = (struct column){ p->fields[i].key, i };
+        if (p->nfields > 1)
+            qsort(s->columns, p->nfields, sizeof *s->columns, by_key);
+        kap_field_buf_copy(&s->fields, p->fields, p->nfields);
+    }
+    for (uint32_t i = 0; i < p->nfields; i++)
+        s->fields.v[i] = p->fields[s->columns[i].index];
+}
+
+static struct target *write_point(struct kap_node *n, struct state *s, const struct kap_point *p)
+{
+    sort_fields(s, p);
+    struct kap_point q = kap_point_with(p, &s->fields);
+    struct target *t = target_of(s, s->db ? s->db : p->db, s->rp ? s->rp : p->rp);
+    q.name = s->name ? s->name : p->name;
+    if (s->cfg->tags.n) {
+        kap_tag_buf_copy(&s->tags, p->tags);
+        for (size_t i = 0; i < s->cfg->tags.n; i++)
+            kap_tag_buf_set(&s->tags, s->cfg->tags.v[i].key, s->cfg->tags.v[i].v.s);
+        q.tags = kap_tag_buf_tags(&s->tags);
+    }
+    const size_t before = t->lines.n;
+    kap_line_write(&t->lines, &q, s->unit_ns);
+    if (s->cfg->tags.n)
+        kap_tags_unref(q.tags);
+    kap_node_charge(n, (int64_t)(t->lines.n - before));
+    if (t->lines.n > before) { /* a point of nothing but nulls has no line */
+        t->first_ns = t->n ? KAP_MIN(t->first_ns, p->time_ns) : p->time_ns;
+        t->last_ns = t->n ? KAP_MAX(t->last_ns, p->time_ns) : p->time_ns;
+        t->n++;
+    }
+    return t;
+}
+
+static void written(struct kap_node *n, struct state *s, struct target *t)
+{
+    const struct kap_services *services = kap_node_services(n);
+    if (t->handed + t->n >= s->cfg->buffer) {
+        hand_over(n, s, t, false);
+    } else if (t->n && !services->hurries) {
+        if (!s->timer)
+            kap_node_set_timer(n, FLUSH_TIMER, kap_node_now(n) + s->cfg->flush_interval_ns);
+        if (!s->keep_timer && services->influxdb_keeps && s->cfg->flush_interval_ns > KEEP_NS)
+            kap_node_set_timer(n, KEEP_TIMER, kap_node_now(n) + KEEP_NS);
+        s->timer = s->keep_timer = true;
+    }
+}
+
+static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    struct state *s = state;
+    written(n, s, write_point(n, s, p));
+}
+
+static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    write_point(n, state, p);
+}
+
+/* A batch is not cut: the size is looked at when it is whole. */
+static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+    struct state *s = state;
+    for (size_t i = 0; i < s->ntargets; i++)
+        written(n, s, &s->targets[i]);
+}
+
+static void finish(struct kap_node *n, void *state, int in)
+{
+    hand_over_all(n, state, false);
+}
+
+static void init(void *config)
+{
+    struct config *c = config;
+    c->buffer = 1000;
+    c->flush_interval_ns = 10 * INT64_C(1000000000);
+}
+
+static enum kap_status set_tag(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                               struct kap_error *err)
+{
+    return kap_keyed_set_string(&((struct config *)config)->tags, arena, args, nargs, "tag", err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(STRING, struct config, cluster, "cluster", NULL,
+                "The name of an [[influxdb]] section of the configuration; by default the default section."),
+    KAP_PROP_AT(STRING, struct config, database, "database", NULL,
+                "The database to write to; by default that of the point."),
+    KAP_PROP_AT(STRING, struct config, retention_policy, "retentionPolicy", NULL,
+                "The retention policy to write to; by default that of the point."),
+    KAP_PROP_AT(STRING, struct config, measurement, "measurement", NULL,
+                "The measurement of the points; by default they keep theirs."),
+    KAP_PROP_AT(STRING, struct config, consistency, "writeConsistency", NULL,
+                "The number of members of an InfluxDB Enterprise cluster that must accept a write: any, one, quorum or "
+                "all. By default InfluxDB decides."),
+    KAP_PROP_AT(STRING, struct config, precision, "precision", NULL,
+                "The precision of written times: n, u, ms, s, m or h; n by default. Times are truncated to it."),
+    KAP_PROP_AT(INT, struct config, buffer, "buffer", NULL,
+                "The largest number of points in a request; 1000 by default."),
+    KAP_PROP_AT(DURATION, struct config, flush_interval_ns, "flushInterval", NULL,
+                "The longest time that points wait until there are enough for a request; 10s by default."),
+    KAP_PROP_AT(FLAG, struct config, create, "create", NULL,
+                "Creates the database, and the retention policy with its defaults, when the task starts, and again if "
+                "they are dropped. Without it, points wait until the database exists."),
+    { .kind = KAP_PROP_CALL,
+      .name = "tag",
+      .signature = "(key string, value string)",
+      .set = set_tag,
+      .doc = "A tag to add to each point; it replaces a tag of the same name. May be given for several tags." },
+    { 0 },
+};
+
+static const struct kap_node_run run = {
+    .on_past = KAP_PAST_PASSES,
+    .state_size = sizeof(struct state),
+    .open = open_out,
+    .close = close_out,
+    .point = point,
+    .batch_point = batch_point,
+    .end = end,
+    .finish = finish,
+    .timer = timer,
+    .wake = wake,
+    .counters = counters,
+};
+
+const struct kap_node_type kap_node_influxdb_out = {
+    .name = "influxDBOut",
+    .kind = "influxdb_out",
+    .shown = "InfluxDBOutNode",
+    .doc = "Writes data to InfluxDB.",
+    .signature = "()",
+    .wants = KAP_EDGE_ANY,
+    .provides = KAP_EDGE_NONE,
+    .config_size = sizeof(struct config),
+    .init = init,
+    .props = props,
+    .no_children = true,
+    .run = &run,
+};

@@ -1,0 +1,323 @@
+/* The columns that the parents of an outer join have, group by group: what is filled in for one that is absent. Most groups have
+ * the same columns, so groups share lists of them, and refer to a list by its number. */
+#include "stream/nodes/join_impl.h"
+
+#include "base/mem.h"
+
+struct list {
+    struct join_column *v; /* NULL: the number is free */
+    size_t n, cap;
+    size_t users; /* groups */
+};
+
+struct join_columns {
+    size_t nparents;
+    struct kap_map *loaded; /* kap_group pointer -> struct loaded; NULL: none */
+    struct lists {          /* of a parent */
+        struct list *v;
+        size_t n, cap;
+    } of[];
+};
+
+struct join_columns *join_columns_new(size_t nparents)
+{
+    struct join_columns *c = kap_calloc(1, sizeof *c + nparents * sizeof *c->of);
+    c->nparents = nparents;
+    return c;
+}
+
+static void charge(struct kap_node *n, const struct list *l, int sign)
+{
+    kap_node_charge(n, sign * (int64_t)(l->cap * sizeof *l->v));
+}
+
+static void free_list(struct kap_node *n, struct list *l)
+{
+    charge(n, l, -1);
+    kap_free(l->v);
+    *l = (struct list){ 0 };
+}
+
+void join_columns_release(struct kap_node *n, struct join_columns *c, size_t parent, uint16_t *number)
+{
+    if (*number && --c->of[parent].v[*number - 1].users == 0)
+        free_list(n, &c->of[parent].v[*number - 1]);
+    *number = 0;
+}
+
+const struct join_column *join_columns_get(const struct join_columns *c, size_t parent, uint16_t number, size_t *n)
+{
+    *n = number ? c->of[parent].v[number - 1].n : 0;
+    return number ? c->of[parent].v[number - 1].v : NULL;
+}
+
+/* ---- what a point adds ---- */
+
+/* A field that is a float at times is one: integers are what some clients make of 5.0. */
+static enum kap_type type_with(enum kap_type old, enum kap_type type)
+{
+    return type == KAP_MISSING || (type == KAP_INT && old == KAP_FLOAT) ? old : type;
+}
+
+static struct join_column *find(const struct list *l, const struct kap_field *f, size_t likely)
+{
+    if (likely < l->n && l->v[likely].field == f->key)
+        return &l->v[likely];
+    for (size_t i = 0; i < l->n; i++)
+        if (l->v[i].field == f->key)
+            return &l->v[i];
+    return NULL;
+}
+
+static bool has_all(const struct list *l, const struct kap_point *p)
+{
+    for (uint32_t i = 0; i < p->nfields; i++) {
+        const struct join_column *c = find(l, &p->fields[i], i);
+        if (c ? type_with(c->type, p->fields[i].v.type) != c->type : p->fields[i].v.type != KAP_MISSING)
+            return false;
+    }
+    return true;
+}
+
+static struct list with_point(const struct list *l, const struct kap_point *p)
+{
+    struct list all = { KAP_ARRAY(struct join_column, l->n + p->nfields), .n = l->n, .cap = l->n + p->nfields };
+    if (l->n)
+        memcpy(all.v, l->v, l->n * sizeof *l->v);
+    for (uint32_t i = 0; i < p->nfields; i++) {
+        struct join_column *c = find(&all, &p->fields[i], i);
+        if (c)
+            c->type = type_with(c->type, p->fields[i].v.type);
+        else if (p->fields[i].v.type != KAP_MISSING)
+            all.v[all.n++] = (struct join_column){ p->fields[i].key, p->fields[i].v.type };
+    }
+    return all;
+}
+
+static bool is_same(const struct list *a, const struct list *b)
+{
+    bool same = a->n == b->n;
+    for (size_t i = 0; same && i < a->n; i++)
+        same = a->v[i].field == b->v[i].field && a->v[i].type == b->v[i].type;
+    return same;
+}
+
+/* The number of a list with the same columns, or of this one, which is added; 0: there are too many. */
+static uint16_t number_of(struct kap_node *n, struct lists *of, struct list all)
+{
+    size_t free_one = of->n;
+    for (size_t i = 0; i < of->n; i++)
+        if (!of->v[i].v) {
+            free_one = KAP_MIN(free_one, i);
+        } else if (is_same(&of->v[i], &all)) {
+            kap_free(all.v);
+            return (uint16_t)(i + 1);
+        }
+    if (all.n == 0 || free_one == UINT16_MAX) {
+        kap_free(all.v);
+        return 0;
+    }
+    if (free_one == of->n) {
+        KAP_GROW(of->v, of->cap, of->n + 1);
+        of->n++;
+    }
+    of->v[free_one] = all;
+    charge(n, &all, 1);
+    return (uint16_t)(free_one + 1);
+}
+
+static void use(struct kap_node *n, struct join_columns *c, size_t parent, uint16_t *number, uint16_t with)
+{
+    if (!with)
+        return;
+    c->of[parent].v[with - 1].users++;
+    join_columns_release(n, c, parent, number);
+    *number = with;
+}
+
+void join_columns_add(struct kap_node *n, struct join_columns *c, size_t parent, uint16_t *number,
+                      const struct kap_point *p)
+{
+    static const struct list none = { 0 };
+    struct lists *of = &c->of[parent];
+    const struct list *l = *number ? &of->v[*number - 1] : &none;
+    if (!has_all(l, p))
+        use(n, c, parent, number, number_of(n, of, with_point(l, p)));
+}
+
+/* ---- snapshots ---- */
+
+/* Each list is a point that waits in a group of this measurement. Servers that do not know of it keep it as any other, and no
+ * point ever meets it. The last field of the point has the groups that use the list. Earlier versions had no such field: the
+ * numbers of lists were in the upper bits of the bytes that have enum kap_stay. */
+#define COLUMNS_GROUP "\1columns"
+#define USERS_FIELD "\1groups"
+
+struct loaded { /* the lists of a group that is not loaded yet, which count as used */
+    struct kap_group *group;
+    uint16_t numbers[]; /* by parent */
+};
+
+static struct kap_str key_of(struct kap_group *const *g)
+{
+    return kap_strn((const char *)g, sizeof *g);
+}
+
+static void free_loaded(struct kap_node *n, struct join_columns *c, struct loaded *l)
+{
+    for (size_t i = 0; i < c->nparents; i++)
+        join_columns_release(n, c, i, &l->numbers[i]);
+    kap_group_unref(kap_node_groups(n), l->group);
+    kap_free(l);
+}
+
+void join_columns_free(struct kap_node *n, struct join_columns *c)
+{
+    void *l;
+    if (!c)
+        return;
+    for (size_t i = 0; c->loaded && kap_map_next(c->loaded, &i, NULL, &l);)
+        free_loaded(n, c, l);
+    kap_map_free(c->loaded);
+    for (size_t i = 0; i < c->nparents; i++) {
+        for (size_t k = 0; k < c->of[i].n; k++)
+            free_list(n, &c->of[i].v[k]);
+        kap_free(c->of[i].v);
+    }
+    kap_free(c);
+}
+
+size_t join_columns_groups(const struct join_columns *c)
+{
+    for (size_t i = 0; c && i < c->nparents; i++)
+        for (size_t k = 0; k < c->of[i].n; k++)
+            if (c->of[i].v[k].users)
+                return 1;
+    return 0;
+}
+
+static void save_list(struct kap_snap *w, size_t parent, const struct list *l, struct kap_str users,
+                      struct kap_group *g)
+{
+    struct kap_field *fields = KAP_ARRAY(struct kap_field, l->n + 1);
+    for (size_t i = 0; i < l->n; i++)
+        fields[i] = (struct kap_field){ l->v[i].field, { .type = l->v[i].type } };
+    fields[l->n] = (struct kap_field){ kap_sym_c(USERS_FIELD), { .type = KAP_STRING, .s = users } };
+    struct kap_point p = { .db = kap_sym_empty,
+                           .rp = kap_sym_empty,
+                           .name = g->dims->name,
+                           .tags = g->tags,
+                           .group = g,
+                           .nfields = (uint32_t)l->n + 1,
+                           .fields = fields };
+    kap_snap_i64(w, (int64_t)parent);
+    kap_snap_byte(w, false);
+    kap_snap_message(w, &(struct kap_message){ .kind = KAP_MESSAGE_POINT, .point = &p });
+    kap_free(fields);
+}
+
+/* The groups that use each list of a parent, in the order of the lists. */
+static struct kap_buf *users_of(struct kap_node *n, const struct join_columns *c, size_t parent)
+{
+    struct kap_buf *users = KAP_ARRAY(struct kap_buf, c->of[parent].n + 1);
+    struct kap_group *kg;
+    void *g;
+    for (uint32_t i = 0; kap_node_next_group(n, &i, &kg, &g);) {
+        const uint16_t number = ((const struct group *)g)->columns[parent];
+        if (!number)
+            continue;
+        struct kap_buf *b = &users[number - 1];
+        struct kap_snap w = { .out = b };
+        if (b->n == 0)
+            w = kap_snap_writer(b, 1);
+        kap_snap_group(&w, kg);
+    }
+    return users;
+}
+
+static void save_lists(struct kap_node *n, const struct join_columns *c, size_t parent, struct kap_group *g,
+                       struct kap_snap *w)
+{
+    struct kap_buf *users = users_of(n, c, parent);
+    for (size_t k = 0; k < c->of[parent].n; k++) {
+        if (c->of[parent].v[k].users)
+            save_list(w, parent, &c->of[parent].v[k], kap_buf_str(&users[k]), g);
+        kap_buf_done(&users[k]);
+    }
+    kap_free(users);
+}
+
+void join_columns_save(struct kap_node *n, const struct join_columns *c, struct kap_snap *w)
+{
+    struct kap_group *g = kap_groups_get(kap_node_groups(n), &(struct kap_dims){ .by_name = true },
+                                         kap_sym_c(COLUMNS_GROUP), kap_tags_empty);
+    size_t lists = 0;
+    kap_snap_group(w, g);
+    for (size_t i = 0; i < c->nparents; i++) {
+        kap_snap_i64(w, JOIN_NEVER);
+        for (size_t k = 0; k < c->of[i].n; k++)
+            lists += c->of[i].v[k].users != 0;
+    }
+    kap_snap_u64(w, lists);
+    for (size_t i = 0; i < c->nparents; i++)
+        save_lists(n, c, i, g, w);
+    kap_snap_u64(w, 0);
+    kap_group_unref(kap_node_groups(n), g);
+}
+
+static struct loaded *loaded_of(struct join_columns *c, struct kap_group *g)
+{
+    if (!c->loaded)
+        c->loaded = kap_map_new();
+    struct loaded *l = kap_map_get(c->loaded, key_of(&g));
+    if (l)
+        return l;
+    l = kap_calloc(1, sizeof *l + c->nparents * sizeof *l->numbers);
+    l->group = kap_group_ref(g);
+    kap_map_put(c->loaded, key_of(&g), l);
+    return l;
+}
+
+static void load_list(struct kap_node *n, struct join_columns *c, size_t parent, const struct kap_point *saved)
+{
+    static const struct list none = { 0 };
+    struct kap_point p = *saved;
+    const struct kap_field *last = p.nfields ? &p.fields[p.nfields - 1] : NULL;
+    const bool has_users = last && last->key == kap_sym_c(USERS_FIELD) && last->v.type == KAP_STRING;
+    struct kap_snap r;
+    struct kap_error err;
+    p.nfields -= has_users;
+    const uint16_t number = number_of(n, &c->of[parent], with_point(&none, &p));
+    if (!has_users || !number || kap_snap_reader(&r, last->v.s, 1, &err) != KAP_OK)
+        return;
+    while (r.in.n && !r.bad) {
+        struct kap_group *g = kap_snap_get_group(&r, kap_node_groups(n));
+        if (!g)
+            return;
+        use(n, c, parent, &loaded_of(c, g)->numbers[parent], number);
+        kap_group_unref(kap_node_groups(n), g);
+    }
+}
+
+bool join_columns_load(struct kap_node *n, struct join_columns *c, const struct on_group *o)
+{
+    if (!o->group->dims->name || !kap_str_is(kap_sym_str(o->group->dims->name), COLUMNS_GROUP))
+        return false;
+    for (size_t i = 0; c && i < o->coarse.n; i++)
+        if (o->coarse.v[i].m.kind == KAP_MESSAGE_POINT)
+            load_list(n, c, (size_t)o->coarse.v[i].src, o->coarse.v[i].m.point);
+    return true;
+}
+
+void join_columns_load_group(struct kap_node *n, struct join_columns *c, struct kap_group *kg, struct group *g,
+                             const uint8_t *stays)
+{
+    struct loaded *l = c && c->loaded ? kap_map_del(c->loaded, key_of(&kg)) : NULL;
+    for (size_t i = 0; c && i < c->nparents; i++) {
+        const unsigned number = l ? l->numbers[i] : stays[i] >> JOIN_STAY_BITS;
+        if (number <= c->of[i].n && (!number || c->of[i].v[number - 1].v))
+            use(n, c, i, &g->columns[i], (uint16_t)number);
+    }
+    if (l)
+        free_loaded(n, c, l);
+}

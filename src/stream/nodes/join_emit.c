@@ -1,0 +1,202 @@
+/* What comes out of a set of a join: one point or one batch with the fields of all parents, each under its parent's prefix. An
+ * outer join fills in the columns of a parent that has nothing: those that it has sent before, in their types. */
+#include "stream/nodes/join_impl.h"
+
+#include <math.h>
+
+/* ---- points ---- */
+
+static const struct kap_sym *joined_name(struct state *s, size_t parent, const struct kap_sym *field)
+{
+    struct names *names = &s->names[parent];
+    for (size_t i = 0; i < names->n; i++)
+        if (names->v[i].field == field)
+            return names->v[i].joined;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_buf_add(&b, s->cfg->as.v[parent]);
+    kap_buf_add(&b, s->cfg->delimiter);
+    kap_buf_add(&b, kap_sym_str(field));
+    KAP_GROW(names->v, names->cap, names->n + 1);
+    names->v[names->n] = (struct name){ field, kap_sym(kap_buf_str(&b)) };
+    return names->v[names->n++].joined;
+}
+
+static void add_fields(struct state *s, size_t parent, const struct kap_point *p)
+{
+    for (uint32_t i = 0; i < p->nfields; i++)
+        kap_field_buf_set(&s->fields, joined_name(s, parent, p->fields[i].key), p->fields[i].v);
+}
+
+/* A number is no value of a text or a boolean, whose columns get nulls. */
+static struct kap_value fill_value(const struct state *s, enum kap_type type)
+{
+    const struct kap_value *v = &s->fill_value;
+    if (type == KAP_FLOAT && v->type == KAP_INT)
+        return kap_value_f((double)v->i);
+    if (type == KAP_INT && v->type == KAP_FLOAT && fabs(v->f) < 0x1p63)
+        return kap_value_i((int64_t)v->f);
+    return type == KAP_FLOAT || type == KAP_INT ? *v : (struct kap_value){ .type = KAP_MISSING };
+}
+
+/* What a parent that has nothing contributes. As long as nothing has ever come from it, its fields are taken to be those of
+ * `like`, a point of another parent. */
+static void add_fill(struct state *s, const struct group *g, size_t parent, const struct kap_point *like)
+{
+    size_t n;
+    const struct join_column *c = join_columns_get(s->columns, parent, g->columns[parent], &n);
+    for (size_t i = 0; i < n; i++)
+        kap_field_buf_set(&s->fields, joined_name(s, parent, c[i].field), fill_value(s, c[i].type));
+    for (uint32_t i = 0; n == 0 && i < like->nfields; i++)
+        kap_field_buf_set(&s->fields, joined_name(s, parent, like->fields[i].key),
+                          fill_value(s, like->fields[i].v.type));
+}
+
+/* Makes the fields of what comes out of a set of points; false: an inner join drops it. */
+static bool join_fields(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
+{
+    if (set->size < s->nparents && s->fill == FILL_NONE)
+        return false;
+    s->fields.n = 0;
+    for (size_t i = 0; i < s->nparents; i++) {
+        if (set->v[i].kind == KAP_MESSAGE_NONE) {
+            add_fill(s, g, i, set->v[set->first].point);
+            continue;
+        }
+        add_fields(s, i, set->v[i].point);
+        if (g->columns)
+            join_columns_add(n, s->columns, i, &g->columns[i], set->v[i].point);
+    }
+    return true;
+}
+
+/* Of a parent that has sent nothing before this set, the next one of the group may have something. */
+static void look_ahead(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
+{
+    for (size_t i = 0; g->columns && i < s->nparents; i++)
+        for (const struct set *x = set; x && !g->columns[i]; x = x->next) {
+            const struct kap_message *m = &x->v[i];
+            if (m->kind == KAP_MESSAGE_POINT)
+                join_columns_add(n, s->columns, i, &g->columns[i], m->point);
+            for (size_t k = 0; m->kind == KAP_MESSAGE_BATCH && k < m->batch->n; k++)
+                join_columns_add(n, s->columns, i, &g->columns[i], m->batch->points[k]);
+        }
+}
+
+static struct kap_point joined_point(const struct state *s, int64_t time_ns, const struct kap_sym *name,
+                                     struct kap_group *g)
+{
+    return (struct kap_point){
+        .time_ns = time_ns,
+        .db = kap_sym_empty,
+        .rp = kap_sym_empty,
+        .name = name,
+        .tags = g->tags,
+        .group = g,
+        .nfields = s->fields.n,
+        .fields = s->fields.v,
+    };
+}
+
+/* ---- batches ---- */
+
+static struct set *new_row(struct kap_node *n, const struct state *s)
+{
+    struct set *row = kap_arena_alloc(kap_node_scratch(n), sizeof *row + s->nparents * sizeof *row->v);
+    row->first = s->nparents;
+    return row;
+}
+
+static void clear_row(const struct state *s, struct set *row)
+{
+    row->size = 0;
+    row->first = s->nparents;
+    memset(row->v, 0, s->nparents * sizeof *row->v);
+}
+
+/* Fills the row with the next points of the batches that have one time, the earliest; indexes move past them. */
+static bool next_row(const struct state *s, const struct set *set, size_t *index, struct set *row)
+{
+    for (size_t i = 0; i < s->nparents; i++) {
+        const struct kap_batch *b = set->v[i].kind == KAP_MESSAGE_BATCH ? set->v[i].batch : NULL;
+        if (!b || index[i] >= b->n)
+            continue;
+        struct kap_point *p = b->points[index[i]];
+        const int64_t t_ns = kap_time_round(p->time_ns, s->cfg->tolerance_ns);
+        if (row->size && t_ns > row->time_ns)
+            continue;
+        if (row->size && t_ns < row->time_ns) { /* those taken so far are later: their turn comes again */
+            for (size_t k = 0; k < i; k++)
+                index[k] -= row->v[k].kind != KAP_MESSAGE_NONE;
+            clear_row(s, row);
+        }
+        row->time_ns = t_ns;
+        row->v[i] = (struct kap_message){ .kind = KAP_MESSAGE_POINT, .point = p };
+        row->first = KAP_MIN(row->first, i);
+        row->size++;
+        index[i]++;
+    }
+    return row->size;
+}
+
+struct batch { /* that comes out */
+    const struct kap_sym *name;
+    struct kap_group *group;
+};
+
+static void emit_row(struct kap_node *n, struct state *s, struct group *g, const struct set *row,
+                     const struct batch *out)
+{
+    if (row->size == 0 || !join_fields(n, s, g, row))
+        return;
+    const struct kap_point q = joined_point(s, row->time_ns, out->name, out->group);
+    kap_emit_batch_point(n, &q);
+}
+
+/* All rows are there before those that are near to each other are joined. */
+static void emit_near_rows(struct kap_node *n, struct state *s, struct group *g, const struct set *set, size_t *index,
+                           const struct batch *out)
+{
+    struct set *first = NULL, **end = &first;
+    for (struct set *row = new_row(n, s); next_row(s, set, index, row); row = new_row(n, s)) {
+        *end = row;
+        end = &row->next;
+    }
+    for (struct set *row = first; row; row = row->next) {
+        if (row->size && row->size < s->nparents)
+            (void)join_near(s, NULL, row);
+        emit_row(n, s, g, row, out);
+    }
+}
+
+static void join_batches(struct kap_node *n, struct state *s, struct group *g, const struct set *set,
+                         const struct batch *out)
+{
+    size_t *index = KAP_ARENA_ARRAY(kap_node_scratch(n), size_t, s->nparents);
+    const struct kap_batch_begin begin = { .time_ns = set->time_ns, .name = out->name, .group = out->group };
+    kap_emit_begin(n, &begin);
+    if (s->cfg->tolerance_ns) {
+        emit_near_rows(n, s, g, set, index, out);
+    } else {
+        struct set *row = new_row(n, s);
+        for (; next_row(s, set, index, row); clear_row(s, row))
+            emit_row(n, s, g, row, out);
+    }
+    kap_emit_end(n, &begin);
+}
+
+/* ---- sets ---- */
+
+void join_set_emit(struct kap_node *n, struct state *s, struct group *g, const struct set *set)
+{
+    const struct kap_message *first = &set->v[set->first];
+    const struct kap_sym *name = s->stream_name ? s->stream_name : kap_message_name(first);
+    struct kap_group *group = kap_group_renamed(n, kap_message_group(first), name);
+    look_ahead(n, s, g, set);
+    if (first->kind == KAP_MESSAGE_BATCH) {
+        join_batches(n, s, g, set, &(struct batch){ name, group });
+    } else if (join_fields(n, s, g, set)) {
+        const struct kap_point q = joined_point(s, set->time_ns, name, group);
+        kap_emit_point(n, &q);
+    }
+    kap_group_unref(kap_node_groups(n), group);
+}

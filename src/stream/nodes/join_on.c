@@ -1,0 +1,361 @@
+/* on() of a join, whose parents differ in their grouping: points of the coarse one are kept until those of the finer ones that
+ * belong to them have come, and are joined in the groups of the finer ones. */
+#include "stream/nodes/join_impl.h"
+
+static void queue_drop(struct kap_node *n, struct state *s, struct queue *q, size_t from, size_t to)
+{
+    if (from == to)
+        return;
+    for (size_t i = from; i < to; i++) {
+        s->held_bytes -= (int64_t)q->v[i].m.bytes;
+        kap_message_done(n, &q->v[i].m);
+    }
+    memmove(q->v + from, q->v + to, (q->n - to) * sizeof *q->v);
+    q->n -= to - from;
+}
+
+static void queue_pop(struct kap_node *n, struct state *s, struct queue *q, size_t count)
+{
+    queue_drop(n, s, q, 0, count);
+}
+
+static void queue_push(struct state *s, struct queue *q, const struct queued *item)
+{
+    const int64_t t_ns = queued_time(s, item);
+    size_t at = q->n;
+    s->held_bytes += (int64_t)item->m.bytes;
+    KAP_GROW(q->v, q->cap, q->n + 1);
+    while (at && queued_time(s, &q->v[at - 1]) > t_ns)
+        at--;
+    memmove(q->v + at + 1, q->v + at, (q->n++ - at) * sizeof *q->v);
+    q->v[at] = *item;
+}
+
+/* The first of that time or a later one. */
+static size_t queue_find(const struct state *s, const struct queue *q, int64_t t_ns)
+{
+    size_t from = 0, to = q->n;
+    while (from < to) {
+        const size_t middle = from + (to - from) / 2;
+        if (queued_time(s, &q->v[middle]) < t_ns)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    return from;
+}
+
+void join_on_free(struct kap_node *n, struct state *s, struct on_group *o)
+{
+    queue_pop(n, s, &o->coarse, o->coarse.n);
+    queue_pop(n, s, &o->fine, o->fine.n);
+    kap_free(o->coarse.v);
+    kap_free(o->fine.v);
+    kap_free(o->low_ns);
+    kap_group_unref(kap_node_groups(n), o->group);
+    kap_free(o);
+}
+
+/* ---- matching ---- */
+
+static struct kap_message copy(struct kap_node *n, const struct kap_message *m, struct kap_group *g)
+{
+    if (m->kind == KAP_MESSAGE_POINT) {
+        struct kap_point p = *m->point;
+        p.group = g;
+        p.tags = g->tags;
+        return kap_message_point(n, &p);
+    }
+    struct kap_batch b = { .begin = m->batch->begin };
+    b.begin.group = g;
+    for (size_t i = 0; i < m->batch->n; i++)
+        kap_batch_add(&b, m->batch->points[i]);
+    return kap_message_batch(n, &b);
+}
+
+/* Puts one of both, which may be of the next time within the tolerance, into a set of the finer one's group and time. */
+static void put(struct kap_node *n, struct state *s, const struct queued *fine, const struct queued *q)
+{
+    struct kap_group *kg = kap_message_group(&fine->m);
+    struct group *g = kap_node_group_state(n, kg);
+    join_set_came(s, g, (size_t)q->src, kap_message_time(&q->m));
+    join_set_put(s, join_set_find(n, s, g, queued_time(s, fine), (size_t)q->src), (size_t)q->src, copy(n, &q->m, kg));
+}
+
+static void put_fine(struct kap_node *n, struct state *s, struct queued *fine)
+{
+    if (!fine->sent)
+        put(n, s, fine, fine);
+    fine->sent = true;
+}
+
+/* A set of that time has nothing of this parent yet. */
+static bool is_awaited(const struct group *g, int64_t t_ns, int src)
+{
+    const struct set *set = g->last;
+    while (set && (set->time_ns > t_ns || (set->time_ns == t_ns && set->v[src].kind != KAP_MESSAGE_NONE)))
+        set = set->prev;
+    return set && set->time_ns == t_ns;
+}
+
+/* Of several coarser ones of one parent and time the first one is joined. */
+static void put_coarse(struct kap_node *n, struct state *s, const struct queued *fine, const struct queued *coarse)
+{
+    if (is_awaited(kap_node_group_state(n, kap_message_group(&fine->m)), queued_time(s, fine), coarse->src))
+        put(n, s, fine, coarse);
+}
+
+static void release(struct kap_node *n, struct state *s, const struct queued *fine)
+{
+    join_release(n, s, kap_node_group_state(n, kap_message_group(&fine->m)), false);
+}
+
+/* No coarser one of its time comes any more: those that are near to it are taken. */
+static void send_rest(struct kap_node *n, struct state *s, const struct on_group *o, struct queued *fine)
+{
+    const int64_t t_ns = queued_time(s, fine), tolerance_ns = s->cfg->tolerance_ns;
+    put_fine(n, s, fine);
+    for (size_t i = tolerance_ns ? queue_find(s, &o->coarse, t_ns - tolerance_ns) : o->coarse.n; i < o->coarse.n; i++)
+        if (kap_is_near(kap_message_time(&fine->m), kap_message_time(&o->coarse.v[i].m), tolerance_ns))
+            put_coarse(n, s, fine, &o->coarse.v[i]);
+        else if (queued_time(s, &o->coarse.v[i]) > t_ns)
+            break;
+    release(n, s, fine);
+}
+
+/* The group of the dimensions that are joined on; a reference. */
+struct kap_group *join_on_group(struct kap_node *n, const struct state *s, const struct kap_group *g,
+                                const struct kap_sym *name)
+{
+    const struct kap_dims d = { .by_name = g->dims->by_name, .n = (uint32_t)s->cfg->on.n, .names = s->on };
+    return kap_groups_get(kap_node_groups(n), &d, name, g->tags);
+}
+
+static struct on_group *on_group_of(struct kap_node *n, struct state *s, const struct kap_message *m)
+{
+    struct kap_group *g = join_on_group(n, s, kap_message_group(m), kap_message_name(m));
+    const struct kap_str key = kap_strn((const char *)&g, sizeof g);
+    struct on_group *o = kap_map_get(s->on_groups, key);
+    if (o) {
+        kap_group_unref(kap_node_groups(n), g);
+        return o;
+    }
+    o = KAP_NEW(struct on_group);
+    o->group = g; /* takes the reference */
+    o->low_ns = KAP_ARRAY(int64_t, s->nparents);
+    for (size_t i = 0; i < s->nparents; i++)
+        o->low_ns[i] = s->passed_ns[i];
+    kap_map_put(s->on_groups, key, o);
+    return o;
+}
+
+/* The oldest of the parents' last times, once all parents have reported at all. */
+static int64_t low_mark(const struct state *s, const struct on_group *o)
+{
+    int64_t low_ns = s->nreported == s->nparents ? INT64_MAX : JOIN_NEVER;
+    for (size_t i = 0; i < s->nparents; i++)
+        low_ns = KAP_MIN(low_ns, o->low_ns[i]);
+    return low_ns;
+}
+
+static void match_fine(struct kap_node *n, struct state *s, struct on_group *o, struct queued *q, int64_t low_ns)
+{
+    const int64_t t_ns = queued_time(s, q);
+    for (size_t i = queue_find(s, &o->coarse, t_ns); i < o->coarse.n && queued_time(s, &o->coarse.v[i]) == t_ns; i++) {
+        put_fine(n, s, q);
+        put_coarse(n, s, q, &o->coarse.v[i]);
+    }
+    if (q->sent)
+        release(n, s, q);
+    const bool passed = t_ns < low_ns;
+    if (!passed && (!q->sent || s->nparents > 2)) {
+        queue_push(s, &o->fine, q); /* its match may still come */
+        return;
+    }
+    send_rest(n, s, o, q);
+    kap_message_done(n, &q->m);
+}
+
+static void match_coarse(struct kap_node *n, struct state *s, struct on_group *o, const struct queued *q)
+{
+    const int64_t t_ns = queued_time(s, q);
+    const size_t first = queue_find(s, &o->fine, t_ns);
+    size_t end = first;
+    for (; end < o->fine.n && queued_time(s, &o->fine.v[end]) == t_ns; end++) {
+        put_fine(n, s, &o->fine.v[end]);
+        put_coarse(n, s, &o->fine.v[end], q);
+        release(n, s, &o->fine.v[end]);
+    }
+    if (s->nparents == 2)
+        queue_drop(n, s, &o->fine, first, end);
+}
+
+static void report(struct state *s, size_t src)
+{
+    s->nreported += !s->reported[src];
+    s->reported[src] = true;
+}
+
+/* Sides that are idle are taken for as far as they are waited for. */
+static void pass_idle(struct kap_node *n, struct state *s, struct on_group *o)
+{
+    bool any = false;
+    if (!join_gives_up(s))
+        return;
+    int64_t latest_ns = JOIN_NEVER;
+    for (size_t i = 0; i < s->nparents; i++)
+        latest_ns = KAP_MAX(latest_ns, o->low_ns[i]);
+    for (size_t i = 0; i < s->nparents; i++)
+        if (join_is_idle(s, KAP_MAX(o->low_ns[i], INT64_MIN / 2), latest_ns)) {
+            o->low_ns[i] = latest_ns - s->idle_ns;
+            report(s, i);
+            any = true;
+        }
+    size_t old = 0;
+    while (any && old < o->coarse.n && queued_time(s, &o->coarse.v[old]) < latest_ns - s->idle_ns)
+        old++;
+    queue_pop(n, s, &o->coarse, old);
+}
+
+/* Points without a match are emitted alone. */
+static int64_t send_unmatched(struct kap_node *n, struct state *s, struct on_group *o)
+{
+    const int64_t low_ns = low_mark(s, o);
+    size_t i = 0;
+    for (; s->nreported == s->nparents && i < o->fine.n && queued_time(s, &o->fine.v[i]) < low_ns; i++)
+        send_rest(n, s, o, &o->fine.v[i]);
+    queue_pop(n, s, &o->fine, i);
+    return low_ns;
+}
+
+void join_on_match(struct kap_node *n, struct state *s, size_t src, struct kap_message m)
+{
+    struct queued q = { .src = (int)src, .m = m };
+    struct on_group *o = on_group_of(n, s, &m);
+    report(s, src);
+    for (size_t i = 0; i < s->nparents; i++)
+        if (kap_was_ahead(n, o->low_ns[i], queued_time(s, &q)))
+            o->low_ns[i] = JOIN_NEVER;
+    o->low_ns[src] = queued_time(s, &q);
+    pass_idle(n, s, o);
+    const bool is_fine = kap_message_group(&m)->dims->n > s->cfg->on.n;
+    if (!is_fine)
+        queue_push(s, &o->coarse, &q);
+    const int64_t low_ns = send_unmatched(n, s, o);
+    if (is_fine)
+        match_fine(n, s, o, &q, low_ns);
+    else
+        match_coarse(n, s, o, &q);
+    if (low_ns > INT64_MIN + s->cfg->tolerance_ns)
+        queue_pop(n, s, &o->coarse, queue_find(s, &o->coarse, low_ns - s->cfg->tolerance_ns));
+}
+
+void join_on_pass(struct kap_node *n, struct state *s, struct on_group *o, size_t src, int64_t t_ns)
+{
+    if (o->low_ns[src] >= t_ns)
+        return;
+    o->low_ns[src] = t_ns;
+    report(s, src);
+    pass_idle(n, s, o);
+    (void)send_unmatched(n, s, o);
+}
+
+/* Points of a finer group that is going do not wait for their match any more. */
+void join_on_end(struct kap_node *n, struct state *s, struct kap_group *kg)
+{
+    struct kap_group *g = join_on_group(n, s, kg, kg->dims->name);
+    struct on_group *o = kap_map_get(s->on_groups, kap_strn((const char *)&g, sizeof g));
+    size_t left = 0;
+    for (size_t i = 0; o && i < o->fine.n; i++) {
+        struct queued *q = &o->fine.v[i];
+        if (g != kg && kap_message_group(&q->m) != kg) {
+            o->fine.v[left++] = *q;
+            continue;
+        }
+        put_fine(n, s, q);
+        release(n, s, q);
+        s->held_bytes -= (int64_t)q->m.bytes;
+        kap_message_done(n, &q->m);
+    }
+    if (o)
+        o->fine.n = left;
+    if (o && g == kg) {
+        kap_map_del(s->on_groups, kap_strn((const char *)&g, sizeof g));
+        join_on_free(n, s, o);
+    }
+    kap_group_unref(kap_node_groups(n), g);
+}
+
+/* ---- snapshots ---- */
+
+static void save_queue(struct kap_snap *w, const struct queue *q)
+{
+    kap_snap_u64(w, q->n);
+    for (size_t i = 0; i < q->n; i++) {
+        kap_snap_i64(w, q->v[i].src);
+        kap_snap_byte(w, q->v[i].sent);
+        kap_snap_message(w, &q->v[i].m);
+    }
+}
+
+void join_load_values(struct kap_snap *r, struct kap_node *n, struct state *s, struct queue *q)
+{
+    for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
+        const int64_t src = kap_snap_get_i64(r);
+        struct queued item = { .src = (int)src, .sent = r->version > 3 && kap_snap_get_byte(r) };
+        r->bad |= src < 0 || src >= (int64_t)s->nparents;
+        if (!r->bad && kap_snap_get_message(r, n, &item.m))
+            queue_push(s, q, &item);
+    }
+}
+
+void join_on_save(struct kap_node *n, const struct state *s, struct kap_snap *w)
+{
+    for (size_t i = 0; i < s->nparents; i++) {
+        kap_snap_u64(w, s->reported[i]);
+        kap_snap_i64(w, s->passed_ns[i]);
+    }
+    const size_t columns = join_columns_groups(s->columns);
+    kap_snap_u64(w, kap_map_len(s->on_groups) + columns);
+    if (columns)
+        join_columns_save(n, s->columns, w);
+    void *v;
+    for (size_t i = 0; kap_map_next(s->on_groups, &i, NULL, &v);) {
+        const struct on_group *o = v;
+        kap_snap_group(w, o->group);
+        for (size_t k = 0; k < s->nparents; k++)
+            kap_snap_i64(w, o->low_ns[k]);
+        save_queue(w, &o->coarse);
+        save_queue(w, &o->fine);
+    }
+}
+
+void join_on_load(struct kap_node *n, struct state *s, struct kap_snap *r)
+{
+    for (size_t i = 0; i < s->nparents; i++) {
+        s->reported[i] = kap_snap_get_u64(r) != 0;
+        s->nreported += s->reported[i];
+        if (r->version > 2)
+            s->passed_ns[i] = kap_snap_get_i64(r);
+    }
+    for (size_t left = kap_snap_get_count(r); left && !r->bad; left--) {
+        struct on_group *o = KAP_NEW(struct on_group);
+        o->group = kap_snap_get_group(r, kap_node_groups(n));
+        if (!o->group) {
+            kap_free(o);
+            return;
+        }
+        o->low_ns = KAP_ARRAY(int64_t, s->nparents);
+        for (size_t k = 0; k < s->nparents; k++)
+            o->low_ns[k] = kap_snap_get_i64(r);
+        join_load_values(r, n, s, &o->coarse);
+        join_load_values(r, n, s, &o->fine);
+        if (join_columns_load(n, s->columns, o)) {
+            join_on_free(n, s, o);
+            continue;
+        }
+        struct on_group *same = kap_map_put(s->on_groups, kap_strn((const char *)&o->group, sizeof o->group), o);
+        if (same)
+            join_on_free(n, s, same);
+    }
+}

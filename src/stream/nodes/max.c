@@ -1,0 +1,23 @@
+#include "stream/nodes/extreme.h"
+#include "stream/nodes/nodes.h"
+
+struct acc {
+    struct kap_extreme extreme;
+};
+
+static const struct kap_reducer reducer = {
+    .name = "max",
+    .accepts = KAP_ACCEPT_NUMBERS,
+    .selector = true,
+    .reset = kap_extreme_reset,
+    .add = kap_max_add,
+    .to_floats = kap_extreme_to_floats,
+    .pick_column = kap_max_pick,
+    .column_accepts = KAP_ACCEPT_NUMBERS,
+    .done = kap_extreme_done,
+    .save = kap_extreme_save,
+    .load = kap_extreme_load,
+};
+
+KAP_REDUCE_NODE(max, "max", KAP_EDGE_STREAM, "(field string)", kap_reduce_args,
+                "The point with the largest value of a field.");

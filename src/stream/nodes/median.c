@@ -1,0 +1,63 @@
+#include "stream/nodes/nodes.h"
+#include "stream/nodes/order.h"
+
+struct acc {
+    struct kap_samples samples;
+};
+
+/* The mean of two neighbours. */
+static double middle(enum kap_type type, union kap_ring_cell lo, union kap_ring_cell hi)
+{
+    return type == KAP_INT ? (double)lo.i + (double)kap_sub_wrap(hi.i, lo.i) / 2 : lo.f + (hi.f - lo.f) / 2;
+}
+
+static void emit(void *acc, const struct kap_reduce_config *c, struct kap_results *out)
+{
+    struct kap_samples *s = &((struct acc *)acc)->samples;
+    if (!s->n)
+        return;
+    kap_samples_sort(s);
+    double m = kap_sample_f(s, s->n / 2);
+    if (s->n % 2 == 0) {
+        const union kap_ring_cell lo = { .i = s->v[s->n / 2 - 1].i }, hi = { .i = s->v[s->n / 2].i };
+        m = middle(s->type, lo, hi);
+    }
+    /* A single float is the result itself, with its time, as InfluxQL has it. */
+    const bool timed = s->n == 1 && s->type == KAP_FLOAT;
+    kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(m), .timed = timed, .time_ns = s->v[0].time_ns });
+}
+
+static void column(void *acc, const struct kap_reduce_config *c, const struct kap_column *col, struct kap_results *out)
+{
+    struct kap_order o;
+    struct acc *a = acc;
+    if (col->ring->n == 1) {
+        kap_samples_fill(&a->samples, col);
+        emit(acc, c, out);
+        kap_samples_done(&a->samples);
+        return;
+    }
+    kap_order_begin(&o, col);
+    const union kap_ring_cell hi = o.v[kap_order_index(&o, o.n / 2)];
+    const struct kap_value v = { .type = o.type, .i = hi.i };
+    const double m = o.n % 2 ? kap_number(v) : middle(o.type, o.v[kap_order_index(&o, o.n / 2 - 1)], hi);
+    kap_order_done(&o);
+    kap_results_add(out, (struct kap_reduced){ .v = kap_value_f(m) });
+}
+
+static const struct kap_reducer reducer = {
+    .name = "median",
+    .accepts = KAP_ACCEPT_NUMBERS,
+    .reset = kap_samples_reset,
+    .add = kap_samples_add,
+    .to_floats = kap_samples_to_floats,
+    .emit = emit,
+    .column = column,
+    .column_accepts = KAP_ACCEPT_NUMBERS,
+    .done = kap_samples_done,
+    .save = kap_samples_save,
+    .load = kap_samples_load,
+};
+
+KAP_REDUCE_NODE(median, "median", KAP_EDGE_STREAM, "(field string)", kap_reduce_args,
+                "The middle value of a field, or the mean of the two middle ones; a float.");

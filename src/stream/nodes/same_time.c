@@ -1,0 +1,99 @@
+#include "stream/nodes/same_time.h"
+
+#include "base/gotime.h"
+#include "base/mem.h"
+
+bool kap_is_near(int64_t a_ns, int64_t b_ns, int64_t tolerance_ns)
+{
+    const uint64_t distance = a_ns < b_ns ? (uint64_t)b_ns - (uint64_t)a_ns : (uint64_t)a_ns - (uint64_t)b_ns;
+    return distance < (uint64_t)tolerance_ns;
+}
+
+static int64_t time_of(const struct kap_same_time *s, size_t i, int64_t tolerance_ns)
+{
+    return kap_time_round(s->v[i].point->time_ns, tolerance_ns);
+}
+
+static void emit(struct kap_same_time *s, struct kap_node *n, size_t count, int64_t time_ns,
+                 const struct kap_same_time_fns *fns)
+{
+    fns->emit(fns->ctx, s->v, count, time_ns);
+    for (size_t i = 0; i < count; i++)
+        kap_message_done(n, &s->v[i]);
+    s->n -= count;
+    memmove(s->v, s->v + count, s->n * sizeof *s->v);
+    s->first = s->n;
+}
+
+/* Two points of neighbouring multiples go together when nothing else is of their multiples. */
+static bool go_together(const struct kap_point *a, const struct kap_point *b, int64_t tolerance_ns,
+                        const struct kap_same_time_fns *fns)
+{
+    return kap_is_near(a->time_ns, b->time_ns, tolerance_ns) && fns->differ(fns->ctx, a, b);
+}
+
+/* All points of the later time are known: one that is alone goes with another that is alone, or the earlier ones go. */
+static void decide(struct kap_same_time *s, struct kap_node *n, int64_t tolerance_ns,
+                   const struct kap_same_time_fns *fns)
+{
+    const bool both = s->n == 2 && s->first == 1 && go_together(s->v[0].point, s->v[1].point, tolerance_ns, fns);
+    emit(s, n, both ? 2 : s->first, time_of(s, 0, tolerance_ns), fns);
+}
+
+/* The point is of another multiple, and it is not known yet which go together. */
+static bool is_open(const struct kap_same_time *s, const struct kap_point *p, int64_t tolerance_ns,
+                    const struct kap_same_time_fns *fns)
+{
+    for (size_t i = 0; s->first == s->n && i < s->n; i++)
+        if (go_together(s->v[i].point, p, tolerance_ns, fns))
+            return true;
+    return false;
+}
+
+void kap_same_time_add(struct kap_same_time *s, struct kap_node *n, const struct kap_point *p, int64_t tolerance_ns,
+                       const struct kap_same_time_fns *fns)
+{
+    const int64_t t_ns = kap_time_round(p->time_ns, tolerance_ns);
+    while (s->n && t_ns != time_of(s, 0, tolerance_ns) && t_ns != time_of(s, s->n - 1, tolerance_ns) &&
+           !is_open(s, p, tolerance_ns, fns))
+        decide(s, n, tolerance_ns, fns);
+    KAP_GROW(s->v, s->cap, s->n + 1);
+    size_t at = s->n;
+    if (s->n == 0 || t_ns <= time_of(s, 0, tolerance_ns)) {
+        at = s->n && t_ns == time_of(s, 0, tolerance_ns) ? s->first : 0;
+        s->first = at + 1;
+    }
+    memmove(s->v + at + 1, s->v + at, (s->n++ - at) * sizeof *s->v);
+    s->v[at] = kap_message_point(n, p);
+}
+
+void kap_same_time_pass(struct kap_same_time *s, struct kap_node *n, int64_t time_ns, int64_t tolerance_ns,
+                        const struct kap_same_time_fns *fns)
+{
+    const int64_t t_ns = time_ns == INT64_MAX ? INT64_MAX : kap_time_round(time_ns, tolerance_ns);
+    while (s->n && t_ns > time_of(s, s->n - 1, tolerance_ns) &&
+           (s->first < s->n || time_ns == INT64_MAX || !kap_is_near(s->v[0].point->time_ns, time_ns, tolerance_ns)))
+        decide(s, n, tolerance_ns, fns);
+}
+
+int64_t kap_same_time_passed(const struct kap_same_time *s, int64_t time_ns, int64_t tolerance_ns)
+{
+    if (time_ns != INT64_MAX)
+        time_ns = KAP_MIN(time_ns, kap_time_round(time_ns, tolerance_ns));
+    return s && s->n ? KAP_MIN(time_ns, time_of(s, 0, tolerance_ns)) : time_ns;
+}
+
+void kap_same_time_load(struct kap_same_time *s, struct kap_node *n, const struct kap_point *p, int64_t tolerance_ns)
+{
+    KAP_GROW(s->v, s->cap, s->n + 1);
+    s->v[s->n++] = kap_message_point(n, p);
+    s->first += time_of(s, s->n - 1, tolerance_ns) == time_of(s, 0, tolerance_ns);
+}
+
+void kap_same_time_done(struct kap_same_time *s, struct kap_node *n)
+{
+    for (size_t i = 0; i < s->n; i++)
+        kap_message_done(n, &s->v[i]);
+    kap_free(s->v);
+    *s = (struct kap_same_time){ 0 };
+}

@@ -1,0 +1,238 @@
+#include "base/mem.h"
+#include "stream/nodes/state_tracking.h"
+#include "stream/runtime/columns.h"
+#include "stream/nodes/query.h"
+#include "stream/runtime/snapshot.h"
+
+enum { SNAPSHOT_VERSION = 3 }; /* 1 did not know which points were seen, 2 not those that came late */
+
+struct state {
+    const struct kap_tracking_config *cfg;
+    const struct kap_sym *as;
+    struct kap_lambda *lambda;
+    struct kap_field_buf fields;
+};
+
+struct run {
+    bool inside;
+    int64_t since_ns, count;
+    int64_t last_ns; /* the latest point */
+};
+
+/* Points that come late are followed by themselves, so that they end nothing. */
+struct group {
+    struct kap_lambda_state *lambda;
+    bool seen, late;      /* seen: there is a last_ns; late: the latest point came late */
+    struct run now, held; /* held: of the late ones */
+    int64_t before_ns;    /* with acrossBatches(): the latest point of the batches before */
+};
+
+static enum kap_status open_tracking(struct kap_node *n, void *state, struct kap_error *err)
+{
+    struct state *s = state;
+    s->cfg = kap_node_config(n);
+    s->as = kap_sym(s->cfg->as);
+    return kap_lambda_new(s->cfg->expression, NULL, &s->lambda, err);
+}
+
+static void close_tracking(struct kap_node *n, void *state)
+{
+    struct state *s = state;
+    kap_lambda_free(s->lambda);
+    kap_field_buf_done(&s->fields);
+}
+
+static void group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+{
+    ((struct group *)gs)->lambda = kap_lambda_state_new(((struct state *)state)->lambda);
+}
+
+static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+{
+    kap_lambda_state_free(((struct group *)gs)->lambda);
+}
+
+static struct kap_value track(const struct state *s, struct run *r, int64_t time_ns, bool inside)
+{
+    if (inside && !r->inside) {
+        r->since_ns = time_ns;
+        r->count = 0;
+    }
+    r->inside = inside;
+    r->last_ns = time_ns;
+    if (s->cfg->counts_points)
+        return kap_value_i(inside ? ++r->count : -1);
+    return kap_value_f(inside ? (double)KAP_MAX(time_ns - r->since_ns, 0) / (double)s->cfg->unit_ns : -1);
+}
+
+/* A late point shows that the state was different in between. */
+static struct kap_value track_late(const struct state *s, struct group *g, int64_t time_ns, bool inside)
+{
+    struct run *now = &g->now;
+    if (inside && now->inside && s->cfg->counts_points)
+        return kap_value_i(++now->count);
+    if (inside && now->inside && time_ns >= now->since_ns)
+        return kap_value_f((double)(time_ns - now->since_ns) / (double)s->cfg->unit_ns);
+    if (!inside && now->inside && time_ns >= now->since_ns) {
+        now->since_ns = now->last_ns;
+        now->count = 1;
+    }
+    if (!g->late || time_ns < g->held.last_ns)
+        g->held.inside = false;
+    return track(s, &g->held, time_ns, inside);
+}
+
+/* The points of a batch by itself are taken in their order. */
+static struct kap_value track_point(const struct state *s, struct group *g, int64_t time_ns, bool inside, bool in_batch)
+{
+    const bool late = !in_batch && g->seen && time_ns < g->now.last_ns;
+    const struct kap_value v = late ? track_late(s, g, time_ns, inside) : track(s, &g->now, time_ns, inside);
+    g->late = late;
+    g->seen = true;
+    return v;
+}
+
+/* The point with the new field; false: it is dropped and the state stays. */
+static bool make(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p, bool in_batch,
+                 struct kap_point *q)
+{
+    struct kap_error err;
+    bool inside;
+    if (kap_node_predicate(n, s->lambda, g->lambda, p, &inside, &err) != KAP_OK) {
+        kap_node_error(n, p->group, "error while evaluating expression: %s", err.msg);
+        return false;
+    }
+    kap_field_buf_copy(&s->fields, p->fields, p->nfields);
+    kap_field_buf_set(&s->fields, s->as, track_point(s, g, p->time_ns, inside, in_batch));
+    *q = kap_point_with(p, &s->fields);
+    return true;
+}
+
+static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    struct kap_point q;
+    if (make(n, state, gs, p, false, &q))
+        kap_emit_point(n, &q);
+}
+
+static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+    struct group *g = gs;
+    if (((const struct state *)state)->cfg->across_batches)
+        g->before_ns = g->seen ? g->now.last_ns : INT64_MIN;
+    else
+        g->now.inside = false;
+    kap_emit_begin(n, b);
+}
+
+static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    const bool across = ((const struct state *)state)->cfg->across_batches;
+    struct kap_point q;
+    if (across && p->time_ns <= ((const struct group *)gs)->before_ns)
+        return;
+    if (make(n, state, gs, p, !across, &q))
+        kap_emit_batch_point(n, &q);
+}
+
+static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+{
+    const struct group *g = gs;
+    if (!kg)
+        return;
+    struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
+    kap_snap_u64(&w, g->now.inside);
+    kap_snap_i64(&w, g->now.since_ns);
+    kap_snap_i64(&w, g->now.count);
+    kap_snap_u64(&w, g->seen);
+    kap_snap_i64(&w, g->now.last_ns);
+    kap_snap_u64(&w, g->late);
+    kap_snap_u64(&w, g->held.inside);
+    kap_snap_i64(&w, g->held.since_ns);
+    kap_snap_i64(&w, g->held.count);
+    kap_snap_i64(&w, g->held.last_ns);
+    kap_snap_lambda(&w, g->lambda);
+}
+
+static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                            struct kap_error *err)
+{
+    struct group *g = gs;
+    if (!kg || !data.n)
+        return KAP_OK;
+    struct kap_snap r;
+    KAP_TRY(kap_snap_reader_since(&r, data, 1, SNAPSHOT_VERSION, err));
+    g->now.inside = kap_snap_get_u64(&r) != 0;
+    g->now.since_ns = kap_snap_get_i64(&r);
+    g->now.count = kap_snap_get_i64(&r);
+    if (r.version > 1) {
+        g->seen = kap_snap_get_u64(&r) != 0;
+        g->now.last_ns = kap_snap_get_i64(&r);
+    }
+    if (r.version > 2) {
+        g->late = kap_snap_get_u64(&r) != 0;
+        g->held.inside = kap_snap_get_u64(&r) != 0;
+        g->held.since_ns = kap_snap_get_i64(&r);
+        g->held.count = kap_snap_get_i64(&r);
+        g->held.last_ns = kap_snap_get_i64(&r);
+    }
+    KAP_TRY(kap_snap_get_lambda(&r, g->lambda, err));
+    return kap_snap_end(&r, err);
+}
+
+static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+{
+    const struct kap_tracking_config *cfg = node->config;
+    kap_columns_pass(node, c, kap_sym(cfg->as));
+    kap_columns_expr(c, cfg->expression);
+}
+
+/* States may last longer; this is enough for most rules. */
+#define TRACKED_NS (3600 * INT64_C(1000000000))
+
+static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+{
+    if (kap_state_goes_on(node, ((const struct kap_tracking_config *)node->config)->across_batches))
+        ret->ns = TRACKED_NS;
+}
+
+static int64_t latest_ns(const void *state, const void *gs)
+{
+    const struct group *g = gs;
+    return g->seen ? g->now.last_ns : INT64_MIN;
+}
+
+enum kap_status kap_tracking_foresee(const struct kap_graph_node *node, struct kap_error *err)
+{
+    const struct kap_tracking_config *c = node->config;
+    if (!c->counts_points && c->unit_ns <= 0)
+        return kap_fail(err, KAP_EINVAL, "the unit must be positive");
+    return kap_query_foresee_state(node, c->across_batches, err);
+}
+
+enum kap_status kap_tracking_args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                                  const struct kap_arg *args, size_t nargs, struct kap_error *err)
+{
+    if (nargs != 1 || args[0].kind != KAP_ARG_LAMBDA)
+        return kap_fail(err, KAP_EINVAL, "%s expects one lambda expression", node->type->name);
+    ((struct kap_tracking_config *)config)->expression = args[0].lambda;
+    return KAP_OK;
+}
+
+const struct kap_node_run kap_tracking_run = {
+    .state_size = sizeof(struct state),
+    .group_size = sizeof(struct group),
+    .open = open_tracking,
+    .close = close_tracking,
+    .group_open = group_open,
+    .group_close = group_close,
+    .point = point,
+    .begin = begin,
+    .batch_point = batch_point,
+    .save = save,
+    .load = load,
+    .per_group = kap_node_is_per_group,
+    .reach = reach,
+    .latest_ns = latest_ns,
+    .needs = needs,
+};

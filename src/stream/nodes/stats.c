@@ -1,0 +1,220 @@
+#include "stream/nodes/stats.h"
+#include "stream/nodes/nodes.h"
+#include "stream/runtime/snapshot.h"
+#include "stream/runtime/util.h"
+
+struct config {
+    const struct kap_graph_node *source;
+    int64_t interval_ns;
+    bool align; /* kept for scripts: times are multiples of the interval in any case, alike on every member */
+};
+
+struct state {
+    uint64_t ticks;        /* since the start */
+    bool goes_on;          /* what was loaded is of this moment: there was no start in between */
+    uint64_t ticks_before; /* of the run that ended before this start */
+};
+
+struct group { /* that the source has emitted */
+    int64_t points;
+    bool silent; /* since the start; it was there before */
+};
+
+enum { TICK = 1 };
+/* A silent group is also kept across the next restart if this process ran too briefly to report it. */
+#define REPORTED_TICKS 3
+
+static void next_tick(struct kap_node *n)
+{
+    const struct config *c = kap_node_config(n);
+    kap_node_set_timer(n, TICK, kap_time_truncate(kap_node_now(n), c->interval_ns) + c->interval_ns);
+}
+
+static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+{
+    if (((const struct config *)node->config)->interval_ns <= 0)
+        return kap_fail(err, KAP_EINVAL, "stats node must have positive interval");
+    return KAP_OK;
+}
+
+static enum kap_status open_stats(struct kap_node *n, void *state, struct kap_error *err)
+{
+    const struct config *c = kap_node_config(n);
+    KAP_TRY(foresee(kap_node_graph(n), err));
+    kap_node_watch(n, c->source);
+    next_tick(n);
+    return KAP_OK;
+}
+
+static void emit(struct kap_node *n, struct kap_group *g, int64_t time_ns, int64_t points)
+{
+    struct kap_field emitted = { .key = kap_sym_c("emitted"), .v = kap_value_i(points) };
+    const struct kap_point p = {
+        .time_ns = time_ns,
+        .db = kap_sym_empty,
+        .rp = kap_sym_empty,
+        .name = kap_sym_c("stats"),
+        .tags = g->tags,
+        .group = g,
+        .nfields = 1,
+        .fields = &emitted,
+    };
+    kap_emit_point(n, &p);
+}
+
+/* A node that has emitted nothing has no groups, but is reported too: a deadman waits for exactly that. */
+static void report_nothing(struct kap_node *n, int64_t time_ns)
+{
+    const struct kap_dims none = { 0 };
+    struct kap_group *g = kap_groups_get(kap_node_groups(n), &none, NULL, kap_tags_empty);
+    emit(n, g, time_ns, 0);
+    kap_group_unref(kap_node_groups(n), g);
+}
+
+static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
+{
+    const struct config *c = kap_node_config(n);
+    struct state *s = state;
+    const int64_t time_ns = kap_time_truncate(now_ns, c->interval_ns);
+    struct kap_group *kg;
+    void *gs;
+    bool told = false;
+    s->ticks++;
+    kap_node_watched(n, c->source);
+    for (uint32_t i = 0; kap_node_next_group(n, &i, &kg, &gs); told = true)
+        emit(n, kg, time_ns, ((const struct group *)gs)->points);
+    if (!told)
+        report_nothing(n, time_ns);
+    next_tick(n);
+}
+
+static void emitted(struct kap_node *n, void *state, void *gs, int64_t points)
+{
+    struct group *g = gs;
+    g->points += points;
+    g->silent = false;
+}
+
+static bool prepare(struct kap_node *n, void *state)
+{
+    kap_node_watched(n, ((const struct config *)kap_node_config(n))->source);
+    return true;
+}
+
+static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+{
+    const struct state *s = state;
+    const struct group *g = gs;
+    struct kap_snap w = kap_snap_writer(out, 2);
+    if (kg) {
+        kap_snap_i64(&w, g->points);
+        kap_snap_byte(&w, g->silent);
+    } else {
+        kap_snap_i64(&w, kap_node_now(n));
+        kap_snap_u64(&w, s->ticks);
+    }
+}
+static enum kap_status load_state(struct kap_node *n, struct state *s, struct kap_snap *r, struct kap_error *err)
+{
+    const int64_t interval_ns = ((const struct config *)kap_node_config(n))->interval_ns;
+    const int64_t saved_ns = kap_snap_get_i64(r);
+    s->ticks_before = kap_snap_get_u64(r);
+    s->goes_on = kap_stats_go_on(interval_ns, saved_ns, kap_node_now(n));
+    if (s->goes_on) {
+        s->ticks = s->ticks_before;
+        kap_node_set_timer(n, TICK, kap_time_truncate(saved_ns, interval_ns) + interval_ns);
+    }
+    return kap_snap_end(r, err);
+}
+
+static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                            struct kap_error *err)
+{
+    struct state *s = state;
+    struct group *g = gs;
+    struct kap_snap r;
+    KAP_TRY(kap_snap_reader_since(&r, data, 1, 2, err));
+    if (!kg)
+        return load_state(n, s, &r, err);
+    g->points = kap_snap_get_i64(&r);
+    g->silent = r.version > 1 && kap_snap_get_byte(&r) != 0;
+    if (!s->goes_on && g->silent && s->ticks_before >= REPORTED_TICKS)
+        kap_node_forget_group(n, kg);
+    else if (!s->goes_on)
+        g->silent = true;
+    return kap_snap_end(&r, err);
+}
+
+bool kap_stats_go_on(int64_t interval_ns, int64_t saved_ns, int64_t now_ns)
+{
+    return now_ns >= saved_ns && now_ns - saved_ns <= interval_ns / 100;
+}
+
+int64_t kap_stats_interval(const struct kap_graph_node *node)
+{
+    return node->type == &kap_node_stats ? ((const struct config *)node->config)->interval_ns : 0;
+}
+
+enum kap_status kap_stats_add(struct kap_graph_node *node, int64_t interval_ns, bool align, struct kap_graph_node **ret,
+                              struct kap_error *err)
+{
+    struct kap_graph_node *stats;
+    KAP_TRY(kap_graph_add(node->graph, NULL, &kap_node_stats, &stats, err));
+    *(struct config *)stats->config = (struct config){ .source = node, .interval_ns = interval_ns, .align = align };
+    if (node->nchildren == 0) {
+        struct kap_graph_node *noop;
+        KAP_TRY(kap_graph_add(node->graph, node, &kap_node_noop, &noop, err));
+    }
+    *ret = stats;
+    return KAP_OK;
+}
+
+static enum kap_status expand(struct kap_graph_node *parent, const struct kap_arg *args, size_t nargs,
+                              struct kap_graph_node **ret, struct kap_error *err)
+{
+    KAP_TRY(kap_arg_check(args, nargs, 0, KAP_DURATION, "stats", err));
+    if (nargs != 1)
+        return kap_fail(err, KAP_EINVAL, "stats expects one interval");
+    return kap_stats_add(parent, args[0].value.i, false, ret, err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(FLAG, struct config, align, "align", NULL,
+                "Emits at multiples of the interval, by the clock of the server, instead of counting from the start of "
+                "the task."),
+    { 0 },
+};
+
+static int64_t interval_ns(const struct kap_graph_node *node)
+{
+    return ((const struct config *)node->config)->interval_ns;
+}
+
+static const struct kap_node_run run = {
+    .on_past = KAP_PAST_STOPS,
+    .progress = kap_stop_progress,
+    .state_size = sizeof(struct state),
+    .group_size = sizeof(struct group),
+    .open = open_stats,
+    .timer = timer,
+    .interval_ns = interval_ns,
+    .emitted = emitted,
+    .prepare = prepare,
+    .save = save,
+    .load = load,
+};
+
+const struct kap_node_type kap_node_stats = {
+    .name = "stats",
+    .kind = "stats",
+    .doc = "Emits, at each interval and for each group, the number of points that the node above has emitted.",
+    .signature = "(interval duration)",
+    .below = KAP_BELOW_ANY,
+    .wants = KAP_EDGE_ANY,
+    .provides = KAP_EDGE_STREAM,
+    .config_size = sizeof(struct config),
+    .props = props,
+    .expand = expand,
+    .foresee = foresee,
+    .run = &run,
+};

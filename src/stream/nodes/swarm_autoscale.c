@@ -1,0 +1,39 @@
+#include "stream/nodes/autoscale.h"
+#include "stream/nodes/nodes.h"
+
+static void init(void *config)
+{
+    *(struct kap_autoscale_config *)config = (struct kap_autoscale_config){ .what = { .service = "swarm" }, .min = 1 };
+}
+
+static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+{
+    return kap_autoscale_check(node->config, "ServiceName", "ServiceNameTag", err);
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.cluster, "cluster", NULL,
+                "The id of a [[swarm]] section of the configuration."),
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, what.name, "serviceName", NULL, "The name of the service."),
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, name_tag, "serviceNameTag", NULL,
+                "A tag of the points that contains the name, instead of serviceName."),
+    KAP_PROP_AT(STRING, struct kap_autoscale_config, to_name_tag, "outputServiceNameTag", NULL,
+                "The tag of emitted points for the name; that of serviceNameTag by default."),
+    KAP_AUTOSCALE_PROPS,
+    { 0 },
+};
+
+const struct kap_node_type kap_node_swarm_autoscale = {
+    .name = "swarmAutoscale",
+    .kind = "swarm_autoscale",
+    .doc = "Changes the number of replicas of a service in Docker Swarm, and emits a point for each change. If several "
+           "members run the task, one of them does this.",
+    .signature = "()",
+    .wants = KAP_EDGE_ANY,
+    .provides = KAP_EDGE_STREAM,
+    .config_size = sizeof(struct kap_autoscale_config),
+    .init = init,
+    .props = props,
+    .check = check,
+    .run = &kap_autoscale_run,
+};

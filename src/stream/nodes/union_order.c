@@ -1,0 +1,247 @@
+#include "stream/nodes/union_order.h"
+
+#include "base/mem.h"
+#include "stream/runtime/util.h"
+
+enum {
+    SHOWN = 0x80,   /* the parent had a message of the present time */
+    MISSES_MAX = 8, /* so many times without one in a row: none is expected */
+    KEYS_MAX = 8,   /* kinds of tag sets that are distinguished for a parent */
+    SWEEP_SERIES = 1000
+};
+#define SERIES_KEPT_NS INT64_C(600000000000)
+#define WAIT_NS INT64_C(1000000000)
+
+struct series { /* of one tag set */
+    uint64_t hash, keys;
+    int64_t time_ns;   /* the last one with a message */
+    size_t first;      /* of those that wait, by rank: place + 1; 0: none */
+    uint8_t parents[]; /* by rank: times without a message since the last one, and SHOWN */
+};
+
+struct kap_turns_keys {
+    uint64_t v[KEYS_MAX];
+    size_t n; /* KEYS_MAX: there may be any */
+};
+
+void kap_turns_open(struct kap_turns *t, struct kap_node *n, size_t nparents)
+{
+    t->node = n;
+    t->nparents = nparents;
+    t->time_ns = INT64_MIN;
+    t->keys = KAP_ARRAY(struct kap_turns_keys, nparents);
+}
+
+static size_t series_bytes(const struct kap_turns *t)
+{
+    return sizeof(struct series) + t->nparents;
+}
+
+static void forget(struct kap_turns *t, struct series *s)
+{
+    kap_table_remove(&t->series, s->hash, s);
+    kap_free(s);
+    kap_node_charge(t->node, -(int64_t)series_bytes(t));
+}
+
+void kap_turns_close(struct kap_turns *t)
+{
+    struct series *s;
+    for (size_t i = 0; (s = kap_table_next(&t->series, &i));)
+        forget(t, s);
+    kap_table_done(&t->series);
+    for (size_t i = 0; i < t->n; i++)
+        kap_message_done(t->node, &t->v[i].m);
+    kap_free(t->v);
+    kap_free(t->keys);
+}
+
+/* ---- series ---- */
+
+static uint64_t hash_keys(const struct kap_tags *tags)
+{
+    uint64_t hash = tags->n;
+    for (uint32_t i = 0; i < tags->n; i++)
+        hash = (hash ^ (uintptr_t)tags->v[i].key) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash;
+}
+
+static bool has_keys(const struct kap_turns_keys *k, uint64_t keys)
+{
+    for (size_t i = 0; i < k->n; i++)
+        if (k->v[i] == keys)
+            return true;
+    return k->n == KEYS_MAX;
+}
+
+static void forget_old(struct kap_turns *t)
+{
+    struct series *s;
+    int64_t before_ns;
+    if (__builtin_sub_overflow(t->time_ns, SERIES_KEPT_NS, &before_ns))
+        return;
+    for (size_t i = 0; (s = kap_table_next(&t->series, &i));)
+        if (!s->first && s->time_ns < before_ns)
+            forget(t, s);
+    kap_table_fit(&t->series);
+    t->swept = t->series.n;
+}
+
+static struct series *new_series(struct kap_turns *t, const struct kap_tags *tags)
+{
+    if (t->series.n > 2 * t->swept + SWEEP_SERIES)
+        forget_old(t);
+    struct series *s = kap_calloc(1, series_bytes(t));
+    s->hash = tags->hash;
+    s->keys = hash_keys(tags);
+    s->time_ns = t->time_ns;
+    kap_table_add(&t->series, s->hash, s);
+    kap_node_charge(t->node, (int64_t)series_bytes(t));
+    return s;
+}
+
+static struct series *find_series(const struct kap_turns *t, const struct kap_tags *tags)
+{
+    struct series *s;
+    for (size_t at = 0; (s = kap_table_match(&t->series, tags->hash, &at));)
+        if (s->hash == tags->hash)
+            return s;
+    return NULL;
+}
+
+/* The series at the present time. */
+static struct series *series_of(struct kap_turns *t, const struct kap_tags *tags)
+{
+    struct series *s = find_series(t, tags);
+    if (!s)
+        return new_series(t, tags);
+    for (size_t i = 0; s->time_ns != t->time_ns && i < t->nparents; i++)
+        s->parents[i] = s->parents[i] & SHOWN ? 0 : (uint8_t)KAP_MIN(s->parents[i] + 1, MISSES_MAX);
+    s->time_ns = t->time_ns;
+    return s;
+}
+
+/* ---- turns ---- */
+
+/* A parent of lower rank may have one as well. */
+static bool is_early(const struct kap_turns *t, const struct series *s, size_t rank)
+{
+    for (size_t i = 0; i < rank; i++)
+        if (s->parents[i] < MISSES_MAX && has_keys(&t->keys[i], s->keys) && t->may_send(t->ctx, i, t->time_ns))
+            return true;
+    return false;
+}
+
+static void start_timer(struct kap_turns *t, int64_t due_ns)
+{
+    t->has_timer = true;
+    kap_node_set_timer(t->node, KAP_TURNS_TIMER, due_ns);
+}
+
+/* Sorted by rank; those of one rank in the order of their arrival. The first of each rank has the place of its last, so that the
+ * search takes one step for each rank. */
+static void keep(struct kap_turns *t, struct series *s, size_t rank, const struct kap_message *m)
+{
+    if (t->n == 0) {
+        t->since_ns = kap_node_now(t->node);
+        if (!t->has_timer)
+            start_timer(t, t->since_ns + WAIT_NS);
+    }
+    KAP_GROW(t->v, t->cap, t->n + 1);
+    const size_t place = t->n + 1;
+    size_t *next = &s->first;
+    while (*next && t->v[*next - 1].rank <= rank) {
+        struct kap_turn *first = &t->v[*next - 1];
+        next = &t->v[first->last - 1].next;
+        if (first->rank == rank)
+            first->last = place;
+    }
+    t->v[t->n++] = (struct kap_turn){ .m = *m, .rank = rank, .next = *next, .last = place };
+    *next = place;
+}
+
+static void emit_first(struct kap_turns *t, struct series *s)
+{
+    struct kap_turn *first = &t->v[s->first - 1];
+    struct kap_message m = first->m;
+    first->m = (struct kap_message){ 0 };
+    s->first = first->next;
+    if (s->first && t->v[s->first - 1].rank == first->rank)
+        t->v[s->first - 1].last = first->last;
+    s->parents[first->rank] = SHOWN;
+    t->emit(t->node, t->ctx, first->rank, &m);
+}
+
+static void emit_ready(struct kap_turns *t, struct series *s)
+{
+    while (s->first && !is_early(t, s, t->v[s->first - 1].rank))
+        emit_first(t, s);
+}
+
+static const struct kap_tags *tags_of(const struct kap_message *m)
+{
+    return m->kind == KAP_MESSAGE_POINT ? m->point->tags : m->batch->begin.group->tags;
+}
+
+void kap_turns_recheck(struct kap_turns *t)
+{
+    for (size_t i = 0; i < t->n; i++)
+        if (t->v[i].m.kind != KAP_MESSAGE_NONE)
+            emit_ready(t, series_of(t, tags_of(&t->v[i].m)));
+}
+
+void kap_turns_pass(struct kap_turns *t)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        if (t->v[i].m.kind == KAP_MESSAGE_NONE)
+            continue;
+        struct series *s = series_of(t, tags_of(&t->v[i].m));
+        while (s->first)
+            emit_first(t, s);
+    }
+    t->n = 0;
+}
+
+void kap_turns_start_timer(struct kap_turns *t)
+{
+    start_timer(t, kap_node_now(t->node) + WAIT_NS);
+}
+
+void kap_turns_timer(struct kap_turns *t, int64_t now_ns)
+{
+    t->has_timer = false;
+    t->since_ns = KAP_MIN(t->since_ns, now_ns); /* the clock may have been set back */
+    if (t->n && now_ns < t->since_ns + WAIT_NS)
+        start_timer(t, t->since_ns + WAIT_NS);
+    else
+        kap_turns_pass(t);
+}
+
+void kap_turns_take(struct kap_turns *t, size_t rank, struct kap_message *m)
+{
+    const int64_t time_ns = kap_message_time(m);
+    const bool has_tags = m->kind == KAP_MESSAGE_POINT || m->kind == KAP_MESSAGE_BATCH;
+    if (m->kind == KAP_MESSAGE_DELETE) {
+        kap_turns_pass(t);
+        struct series *ended = find_series(t, m->barrier.group->tags);
+        if (ended)
+            forget(t, ended);
+    } else if (time_ns > t->time_ns || kap_was_ahead(t->node, t->time_ns, time_ns)) {
+        kap_turns_pass(t);
+        t->time_ns = time_ns;
+    }
+    if (!has_tags || time_ns != t->time_ns) { /* late ones do not wait */
+        t->emit(t->node, t->ctx, rank, m);
+        return;
+    }
+    struct series *s = series_of(t, tags_of(m));
+    if (!has_keys(&t->keys[rank], s->keys))
+        t->keys[rank].v[t->keys[rank].n++] = s->keys;
+    if (is_early(t, s, rank)) {
+        keep(t, s, rank, m);
+        return;
+    }
+    s->parents[rank] = SHOWN;
+    t->emit(t->node, t->ctx, rank, m);
+    emit_ready(t, s);
+}

@@ -1,0 +1,475 @@
+/* Windows over a stream, by time or by count of points.
+ *
+ * By time with every > 0 a window is [oldest, emit time): it is emitted when a point at or past the emit time arrives,
+ * before that point goes in. With every 0 it is (oldest, now]: emitted at each point, the point included. Points stay
+ * in the order of their arrival, late ones too; what is too old goes from the oldest end only. */
+#include "base/mem.h"
+#include "stream/nodes/nodes.h"
+#include "stream/runtime/window_ring.h"
+#include "stream/runtime/rows.h"
+
+/* 1 kept points one by one, 2 did not know windows that were emitted early, 3 not what came late for them. */
+enum { SNAPSHOT_VERSION = 4 };
+
+struct config {
+    int64_t period_ns, every_ns;
+    int64_t period_count, every_count;
+    bool align, fill_period;
+};
+
+struct state {
+    const struct config *cfg;
+    struct kap_columns keep;
+    struct kap_field_buf fields;    /* of the point that is being emitted */
+    const struct kap_sym *nameless; /* name of a window before its first point */
+    struct kap_windows *windows;    /* in rows(): what is emitted goes there; else NULL */
+    int64_t span_ns;                /* at most so long after a point the window is due that it is in */
+};
+
+struct group {
+    bool started;
+    bool early; /* the window that is due was emitted before a point came that is past it */
+    const struct kap_sym *name;
+    bool late_stay; /* points behind the first old_n came when their window had been emitted early */
+    size_t old_n;
+    int64_t next_emit_ns;     /* by time */
+    int64_t count, next_emit; /* by count */
+    struct kap_ring ring;
+    size_t charged;
+};
+
+static enum kap_status check_span(const struct config *c, struct kap_error *err)
+{
+    if (c->period_ns == 0 && c->period_count == 0)
+        return kap_fail(err, KAP_EINVAL, "window node must have either a non zero period or non zero period count");
+    return KAP_OK;
+}
+
+static enum kap_status foresee(const struct kap_graph_node *node, struct kap_error *err)
+{
+    const struct config *c = node->config;
+    if (c->period_ns < 0 || c->every_ns < 0)
+        return kap_fail(err, KAP_EINVAL, "the period and every of a window must not be negative");
+    return check_span(c, err);
+}
+
+static enum kap_status open_window(struct kap_node *n, void *state, struct kap_error *err)
+{
+    struct state *s = state;
+    s->cfg = kap_node_config(n);
+    KAP_TRY(check_span(s->cfg, err));
+    kap_columns_below(kap_node_graph(n), &s->keep);
+    s->nameless = kap_sym_c("barrier");
+    const int64_t fill_ns = s->cfg->fill_period ? s->cfg->period_ns : 0;
+    if (__builtin_add_overflow(s->cfg->every_ns, fill_ns, &s->span_ns))
+        s->span_ns = INT64_MAX;
+    return KAP_OK;
+}
+
+static void close_window(struct kap_node *n, void *state)
+{
+    struct state *s = state;
+    kap_columns_done(&s->keep);
+    kap_field_buf_done(&s->fields);
+}
+
+static void charge(struct kap_node *n, struct group *g)
+{
+    if (g->ring.bytes == g->charged)
+        return;
+    kap_node_charge(n, (int64_t)g->ring.bytes - (int64_t)g->charged);
+    g->charged = g->ring.bytes;
+}
+
+static void group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
+{
+    struct group *g = gs;
+    kap_ring_done(&g->ring);
+    charge(n, g);
+}
+
+/* At the ends of time. */
+static int64_t plus(int64_t t_ns, int64_t d_ns)
+{
+    int64_t sum_ns;
+    return !__builtin_add_overflow(t_ns, d_ns, &sum_ns) ? sum_ns : d_ns < 0 ? INT64_MIN : INT64_MAX;
+}
+
+static void start(const struct config *c, struct group *g, const struct kap_sym *name, int64_t t_ns)
+{
+    g->started = true;
+    g->name = name;
+    g->next_emit = c->fill_period ? c->period_count : c->every_count;
+    if (!c->fill_period) {
+        g->next_emit_ns = plus(t_ns, c->every_ns);
+        if (c->align)
+            g->next_emit_ns = kap_time_truncate(g->next_emit_ns, c->every_ns);
+        return;
+    }
+    const int64_t full_ns = plus(t_ns, c->period_ns);
+    g->next_emit_ns = full_ns;
+    if (c->align) {
+        /* The first period is never a partial one: its first few points are left out. */
+        g->next_emit_ns = kap_time_truncate(full_ns, c->every_ns);
+        if (g->next_emit_ns <= full_ns)
+            g->next_emit_ns += c->every_ns;
+    }
+}
+
+static void emit(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg, int64_t tmax_ns)
+{
+    const struct kap_batch_begin b = {
+        .time_ns = tmax_ns,
+        .name = g->name,
+        .group = kg,
+        .size_hint = (uint32_t)KAP_MIN(g->ring.n, (size_t)UINT32_MAX),
+    };
+    if (s->windows)
+        kap_windows_emit(s->windows, n, &b, &g->ring, &s->fields);
+    else
+        kap_emit_ring(n, &b, &g->ring, &s->fields);
+}
+
+/* Lets go what is older. What came too late for a window that was emitted early counts in the next one, as all late points do. */
+static void pop_before(struct group *g, int64_t oldest_ns)
+{
+    if (!g->late_stay) {
+        kap_ring_pop_before(&g->ring, oldest_ns);
+        return;
+    }
+    for (; g->old_n && g->ring.n && kap_ring_first_time(&g->ring) < oldest_ns; g->old_n--)
+        kap_ring_pop(&g->ring, 1);
+    g->late_stay = false;
+}
+
+/* The time has come to t_ns: emits the window if it is due. */
+static void pass_time(struct kap_node *n, struct state *s, struct group *g, struct kap_group *kg, int64_t t_ns)
+{
+    const struct config *c = s->cfg;
+    if (t_ns < g->next_emit_ns)
+        return;
+    const bool early = g->early;
+    g->early = false;
+    if (c->every_ns == 0) {
+        kap_ring_pop_before(&g->ring, plus(t_ns, 1 - c->period_ns));
+        emit(n, s, g, kg, t_ns);
+        g->next_emit_ns = t_ns;
+        return;
+    }
+    if (!early) {
+        pop_before(g, plus(g->next_emit_ns, -c->period_ns));
+        emit(n, s, g, kg, g->next_emit_ns);
+    }
+    /* Counted from now, not from the last emission: windows that were missed are skipped. */
+    g->next_emit_ns = plus(t_ns, c->every_ns);
+    if (c->align)
+        g->next_emit_ns = kap_time_truncate(g->next_emit_ns, c->every_ns);
+}
+
+/* So much older than the window that is due that its time may have been a mistake. */
+static inline bool is_far_back(const struct state *s, const struct group *g, int64_t t_ns)
+{
+    return __builtin_expect(t_ns < g->next_emit_ns && (uint64_t)g->next_emit_ns - (uint64_t)t_ns >
+                                                          (uint64_t)s->span_ns + (uint64_t)KAP_AHEAD_NS,
+                            0);
+}
+
+/* Takes the time back from points that are dated ahead of the clock, and them out. */
+static __attribute__((noinline)) void set_back(struct kap_node *n, struct state *s, struct group *g,
+                                               const struct kap_point *p)
+{
+    const struct config *c = s->cfg;
+    if (!kap_was_ahead(n, g->next_emit_ns - s->span_ns, p->time_ns))
+        return;
+    struct kap_ring kept = { .chunks = g->ring.chunks }; /* a reader has to begin again */
+    struct kap_point q = { .name = g->name, .group = p->group };
+    for (struct kap_ring_iter it = kap_ring_begin(&g->ring); kap_ring_next(&g->ring, &it, &s->fields, &q);)
+        if (!kap_was_ahead(n, q.time_ns, p->time_ns))
+            kap_ring_push(&kept, &q, &s->keep);
+    kap_ring_done(&g->ring);
+    g->ring = kept;
+    g->early = g->late_stay = false;
+    g->next_emit_ns = plus(p->time_ns, c->every_ns);
+    if (c->align)
+        g->next_emit_ns = kap_time_truncate(g->next_emit_ns, c->every_ns);
+}
+
+static void by_count(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
+{
+    const struct config *c = s->cfg;
+    kap_ring_push(&g->ring, p, &s->keep);
+    if (g->ring.n > (size_t)c->period_count)
+        kap_ring_pop(&g->ring, g->ring.n - (size_t)c->period_count);
+    if (++g->count == g->next_emit) {
+        g->next_emit += c->every_count;
+        emit(n, s, g, p->group, p->time_ns);
+    }
+}
+
+static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    struct state *s = state;
+    struct group *g = gs;
+    if (!g->started)
+        start(s->cfg, g, p->name, p->time_ns);
+    else if (g->name == s->nameless)
+        g->name = p->name;
+    if (s->cfg->period_ns && is_far_back(s, g, p->time_ns))
+        set_back(n, s, g, p);
+    if (s->cfg->period_ns == 0) {
+        by_count(n, s, g, p);
+    } else if (s->cfg->every_ns == 0) {
+        kap_ring_push(&g->ring, p, &s->keep);
+        pass_time(n, s, g, p->group, p->time_ns);
+    } else {
+        pass_time(n, s, g, p->group, p->time_ns);
+        kap_ring_push(&g->ring, p, &s->keep);
+    }
+    charge(n, g);
+}
+
+/* The one number that is kept of the points; -1: it is another number of things. */
+static int kept_number(const struct state *s, const struct kap_rows *r)
+{
+    int kept = -1;
+    if (s->keep.all || s->keep.tags)
+        return -1;
+    for (uint32_t i = 0; i < r->nfields; i++) {
+        if (!kap_columns_has(&s->keep, r->fields[i].key))
+            continue;
+        if (kept >= 0 || (r->fields[i].type != KAP_FLOAT && r->fields[i].type != KAP_INT))
+            return -1;
+        kept = (int)i;
+    }
+    return kept;
+}
+
+static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
+{
+    struct state *s = state;
+    const int field = s->cfg->period_ns && s->cfg->every_ns ? kept_number(s, r) : -1;
+    const union kap_cell *v = field < 0 ? NULL : kap_rows_cells(r, (uint32_t)field);
+    if (!v)
+        return 0;
+    const struct kap_sym *key = r->fields[field].key, *name = r->points->name;
+    const enum kap_type type = r->fields[field].type;
+    struct kap_windows windows; /* most of it is filled as it is needed */
+    kap_windows_begin(&windows, n, r);
+    uint32_t k = 0;
+    s->windows = &windows;
+    for (bool ended = false; k < r->n && !ended; k++) {
+        struct group *g = gs[k];
+        const uint8_t i = r->at[k];
+        const int64_t time_ns = r->points->time_ns[i];
+        if (!g->started)
+            start(s->cfg, g, name, time_ns);
+        else if (g->name == s->nameless)
+            g->name = name;
+        if (is_far_back(s, g, time_ns))
+            break;
+        windows.k = k;
+        if (time_ns >= g->next_emit_ns) {
+            pass_time(kap_rows_turn(n, r, k), s, g, r->points->groups[i], time_ns);
+            ended = kap_rows_failed(r);
+        }
+        kap_ring_push_number(&g->ring, time_ns, key, type, v[i]);
+        if (g->ring.bytes == g->charged)
+            continue;
+        kap_windows_settle(&windows);
+        charge(kap_rows_turn(n, r, k), g);
+        ended = kap_rows_failed(r);
+    }
+    s->windows = NULL;
+    kap_windows_end(&windows);
+    return k;
+}
+
+/* A window by time takes a barrier for the passing of time; by count it lets it pass. */
+static void barrier(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in)
+{
+    struct state *s = state;
+    struct group *g = gs;
+    if (s->cfg->period_ns == 0) {
+        kap_emit_barrier(n, b);
+        return;
+    }
+    if (!g->started)
+        start(s->cfg, g, b->group->dims->name ? b->group->dims->name : s->nameless, b->time_ns);
+    pass_time(n, s, g, b->group, b->time_ns);
+    charge(n, g);
+}
+
+/* The window that the next point would let out need not wait for it. Those that follow do: while no points come a window is
+ * not emitted again. */
+static void pass_progress(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int64_t time_ns)
+{
+    struct state *s = state;
+    struct group *g = gs;
+    if (!g->started || s->cfg->period_ns == 0 || s->cfg->every_ns == 0)
+        return;
+    const int64_t due_ns = g->next_emit_ns;
+    if (time_ns >= due_ns && !g->early) {
+        g->early = true;
+        pop_before(g, plus(due_ns, -s->cfg->period_ns));
+        emit(n, s, g, kg, due_ns);
+        g->late_stay = true;
+        g->old_n = g->ring.n;
+        charge(n, g);
+    }
+    /* the batch that is due has that time itself */
+    kap_emit_progress(n, &(struct kap_progress){ due_ns + g->early - 1, kg });
+}
+
+static void progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
+{
+    kap_progress_groups(n, state, gs, p, pass_progress);
+}
+
+static int64_t interval_ns(const struct kap_graph_node *node)
+{
+    const struct config *c = node->config;
+    return c->fill_period ? KAP_MAX(c->every_ns, c->period_ns) : c->every_ns;
+}
+
+static int64_t span_ns(const struct kap_graph_node *node)
+{
+    const int64_t period_ns = ((const struct config *)node->config)->period_ns;
+    return period_ns ? period_ns : INT64_MAX; /* it counts points */
+}
+
+/* The next window covers the period before its end, which is still to come. */
+static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+{
+    const struct config *c = node->config;
+    ret->ns = c->fill_period ? plus(c->period_ns, c->every_ns) : c->period_ns;
+    ret->points = c->fill_period ? plus(c->period_count, c->every_count) : c->period_count;
+}
+
+static int64_t latest_ns(const void *state, const void *gs)
+{
+    return kap_ring_newest_time(&((const struct group *)gs)->ring);
+}
+
+static void needs(const struct kap_graph_node *node, struct kap_columns *c)
+{
+    kap_columns_below(node, c);
+}
+
+static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
+{
+    const struct group *g = gs;
+    if (!kg || !g->started)
+        return;
+    struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
+    kap_snap_sym(&w, g->name);
+    kap_snap_i64(&w, g->next_emit_ns);
+    kap_snap_i64(&w, g->count);
+    kap_snap_i64(&w, g->next_emit);
+    kap_snap_byte(&w, g->early);
+    kap_snap_byte(&w, g->late_stay);
+    kap_snap_u64(&w, g->old_n);
+    kap_ring_save(&g->ring, &w);
+}
+
+static enum kap_status load(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_str data,
+                            struct kap_error *err)
+{
+    struct state *s = state;
+    struct group *g = gs;
+    if (!kg || !data.n)
+        return KAP_OK;
+    struct kap_snap r;
+    KAP_TRY(kap_snap_reader_since(&r, data, 1, SNAPSHOT_VERSION, err));
+    g->name = kap_snap_get_sym(&r);
+    g->next_emit_ns = kap_snap_get_i64(&r);
+    g->count = kap_snap_get_i64(&r);
+    g->next_emit = kap_snap_get_i64(&r);
+    g->early = r.version > 2 && kap_snap_get_byte(&r);
+    g->late_stay = r.version > 3 && kap_snap_get_byte(&r);
+    g->old_n = r.version > 3 ? kap_snap_get_u64(&r) : 0;
+    kap_ring_load(&g->ring, &r, &s->keep);
+    g->started = g->name != NULL;
+    charge(n, g);
+    return kap_snap_end(&r, err);
+}
+
+static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
+{
+    const struct config *c = node->config;
+    if (c->period_count != 0 && c->period_ns != 0)
+        return kap_fail(err, KAP_EINVAL, "cannot specify both period and periodCount");
+    if (c->period_count != 0 && c->align)
+        return kap_fail(err, KAP_EINVAL, "can only align windows based off time, not count");
+    if (c->period_count != 0 && c->every_count <= 0)
+        return kap_fail(err, KAP_EINVAL, "everyCount must be greater than zero");
+    if (c->period_count < 0)
+        return kap_fail(err, KAP_EINVAL, "periodCount must be greater than zero");
+    return KAP_OK;
+}
+
+static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+{
+    if (nargs)
+        return kap_fail(err, KAP_EINVAL, "window takes no arguments");
+    if (node->nparents && node->parents[0]->edge == KAP_EDGE_BATCH)
+        return kap_fail(err, KAP_EINVAL, "cannot Window batch edge");
+    return KAP_OK;
+}
+
+static const struct kap_prop props[] = {
+    KAP_PROP_AT(DURATION, struct config, period_ns, "period", NULL,
+                "The time range that a window covers. Exclusive with periodCount; one of the two is needed."),
+    KAP_PROP_AT(DURATION, struct config, every_ns, "every", NULL,
+                "How often the window is emitted, by the times of the data. If it is less than period, windows "
+                "overlap; if it is more, there are gaps. 0s, the default, emits at every point. A window is emitted "
+                "when a point or barrier after its end arrives."),
+    KAP_PROP_AT(FLAG, struct config, align, "align", NULL,
+                "Aligns the ends of windows to multiples of every (10:00, 10:05, ..). Without it they count from the "
+                "first point of the group."),
+    KAP_PROP_AT(FLAG, struct config, fill_period, "fillPeriod", NULL,
+                "Emits the first window after a whole period. Without it the first windows contain only a part."),
+    KAP_PROP_AT(INT, struct config, period_count, "periodCount", NULL,
+                "The number of points in a window, the newest ones. Exclusive with period."),
+    KAP_PROP_AT(INT, struct config, every_count, "everyCount", NULL,
+                "The number of points of the group after which the window is emitted; required with "
+                "periodCount, and then at least 1."),
+    { 0 },
+};
+
+static const struct kap_node_run run = {
+    .holds = "it is kept in the window until that is due",
+    .state_size = sizeof(struct state),
+    .group_size = sizeof(struct group),
+    .open = open_window,
+    .close = close_window,
+    .group_close = group_close,
+    .point = point,
+    .rows = rows,
+    .barrier = barrier,
+    .progress = progress,
+    .interval_ns = interval_ns,
+    .span_ns = span_ns,
+    .reach = reach,
+    .latest_ns = latest_ns,
+    .needs = needs,
+    .save = save,
+    .load = load,
+    .per_group = kap_node_is_per_group,
+};
+
+const struct kap_node_type kap_node_window = {
+    .name = "window",
+    .kind = "window",
+    .doc = "Collects the latest points of each group and emits them as a batch, by time (period, every) or by number "
+           "(periodCount, everyCount).",
+    .signature = "()",
+    .wants = KAP_EDGE_ANY, /* a batch is refused by args, in the words users know */
+    .provides = KAP_EDGE_BATCH,
+    .config_size = sizeof(struct config),
+    .args = args,
+    .props = props,
+    .check = check,
+    .foresee = foresee,
+    .run = &run,
+};

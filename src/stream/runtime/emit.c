@@ -1,0 +1,427 @@
+#include "stream/runtime/run.h"
+#include "stream/runtime/timing.h"
+#include "stream/runtime/trace.h"
+
+#include "base/mem.h"
+#include "stream/runtime/lanes.h"
+#include "stream/runtime/window_ring.h"
+
+#include <stdatomic.h>
+
+static inline void *state_of(struct kap_node *n, struct kap_group *g)
+{
+    if (!n->grouped)
+        return NULL;
+    if (g->index >= n->nby_index || !n->by_index[g->index] || n->shard->saving)
+        return kap_node_group_state(n, g);
+    return n->run->group_size ? n->by_index[g->index]->data : NULL;
+}
+
+void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase)
+{
+    struct kap_shard *lane;
+    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
+        lane->recovery = phase;
+}
+
+/* What the node does with the present message. */
+static inline enum kap_on_past handling(const struct kap_node *n)
+{
+    const enum kap_recovery_phase phase = n->shard->recovery;
+    return phase == KAP_RECOVERY_NONE || (phase == KAP_RECOVERY_RECENT && n->run->recovers) ? KAP_PAST_RUNS
+                                                                                            : n->run->on_past;
+}
+
+/* A message that is watched may be timed, or followed, or both. */
+static struct kap_timed timed_begin(struct kap_shard *s)
+{
+    return s->timing ? kap_timed_begin(s) : (struct kap_timed){ 0 };
+}
+
+static void timed_end(struct kap_node *n, struct kap_timed t)
+{
+    if (n->shard->timing)
+        kap_timed_end(n, t, 1);
+}
+
+static struct kap_step step_to(const struct kap_node *n, int in, const struct kap_point *p,
+                               const struct kap_batch_begin *b, const struct kap_ring *ring)
+{
+    return (struct kap_step){ n->shard->steps, (size_t)in < n->gn->nparents ? n->gn->parents[in] : NULL, p, b, ring };
+}
+
+/* One message to one node that has a function for it. */
+#define DELIVER(n, in, group, point, batch, ring, call_own) \
+    do { \
+        void *gs = state_of((n), (group)); \
+        if (!(n)->shard->watched) { \
+            call_own; \
+            break; \
+        } \
+        if (handling(n) != KAP_PAST_RUNS) \
+            break; \
+        const struct kap_step step = step_to((n), (in), (point), (batch), (ring)); \
+        const struct kap_timed started = timed_begin((n)->shard); \
+        (n)->shard->steps = &step; \
+        call_own; \
+        (n)->shard->steps = step.before; \
+        timed_end((n), started); \
+    } while (0)
+
+/* Apart, so that the way of the others is short. */
+static __attribute__((noinline)) void watched_point(struct kap_node *n, void *gs, const struct kap_point *p, int in)
+{
+    struct kap_shard *s = n->shard;
+    if (handling(n) == KAP_PAST_PASSES)
+        kap_emit_point(n, p);
+    if (handling(n) != KAP_PAST_RUNS)
+        return;
+    const struct kap_step step = step_to(n, in, p, NULL, NULL);
+    const struct kap_timed started = timed_begin(s);
+    s->steps = &step;
+    n->run->point(n, n->state, gs, p, in);
+    s->steps = step.before;
+    timed_end(n, started);
+}
+
+static inline void deliver_point(struct kap_node *n, const struct kap_point *p, int in)
+{
+    void *gs = state_of(n, p->group);
+    if (!n->run->point)
+        kap_emit_point(n, p);
+    else if (n->shard->watched)
+        watched_point(n, gs, p, in);
+    else
+        n->run->point(n, n->state, gs, p, in);
+}
+
+static void deliver_begin(struct kap_node *n, const struct kap_batch_begin *b, int in)
+{
+    if (!n->run->begin || handling(n) == KAP_PAST_PASSES) {
+        state_of(n, b->group);
+        kap_emit_begin(n, b);
+        return;
+    }
+    DELIVER(n, in, b->group, NULL, b, NULL, n->run->begin(n, n->state, gs, b, in));
+}
+
+static void deliver_batch_point(struct kap_node *n, const struct kap_point *p, int in)
+{
+    if (!n->run->batch_point || handling(n) == KAP_PAST_PASSES) {
+        kap_emit_batch_point(n, p);
+        return;
+    }
+    DELIVER(n, in, p->group, p, NULL, NULL, n->run->batch_point(n, n->state, gs, p, in));
+}
+
+static void deliver_end(struct kap_node *n, const struct kap_batch_begin *b, int in)
+{
+    if (!n->run->end || handling(n) == KAP_PAST_PASSES) {
+        kap_emit_end(n, b);
+        return;
+    }
+    DELIVER(n, in, b->group, NULL, b, NULL, n->run->end(n, n->state, gs, b, in));
+}
+
+static void deliver_barrier(struct kap_node *n, const struct kap_barrier *b, int in)
+{
+    if (!n->run->barrier || handling(n) == KAP_PAST_PASSES) {
+        kap_emit_barrier(n, b);
+        return;
+    }
+    DELIVER(n, in, b->group, NULL, NULL, NULL, n->run->barrier(n, n->state, gs, b, in));
+}
+
+static void deliver_delete_group(struct kap_node *n, struct kap_group *g, int in)
+{
+    if (n->shard->saving && n->grouped && kap_node_has_group(n, g))
+        (void)kap_node_group_state(n, g);
+    bool gone = true;
+    if (!n->run->delete_group)
+        kap_emit_delete_group(n, g);
+    else
+        gone = n->run->delete_group(n, n->state, n->grouped ? kap_node_find_state(n, g) : NULL, g, in);
+    if (gone)
+        kap_node_forget_group(n, g);
+}
+
+/* A group that is not known here is not made known by the passing of time. */
+void kap_node_deliver_progress(struct kap_node *n, const struct kap_progress *p, int in)
+{
+    void *gs = NULL;
+    if (p->group && n->grouped && kap_node_has_group(n, p->group))
+        gs = state_of(n, p->group);
+    if (n->run->progress)
+        n->run->progress(n, n->state, gs, p, in);
+    else
+        kap_emit_progress(n, p);
+}
+
+void kap_node_deliver(struct kap_node *to, const struct kap_point *p, int in)
+{
+    deliver_point(to, p, in);
+}
+
+void kap_emit_point(struct kap_node *n, const struct kap_point *p)
+{
+    if (n->capture && n->capture->point)
+        n->capture->point(n->capture->ctx, p);
+    if (n->watch)
+        kap_watch_emitted(n, p->group, 1);
+    for (size_t i = 0; i < n->nout; i++) {
+        kap_counter_add(&n->out[i].count, 1);
+        deliver_point(n->out[i].to, p, n->out[i].in);
+    }
+}
+
+void kap_emit_begin(struct kap_node *n, const struct kap_batch_begin *b)
+{
+    if (n->capture && n->capture->begin)
+        n->capture->begin(n->capture->ctx, b);
+    if (n->watch)
+        kap_watch_emitted(n, b->group, 0);
+    for (size_t i = 0; i < n->nout; i++)
+        deliver_begin(n->out[i].to, b, n->out[i].in);
+}
+
+void kap_emit_batch_point(struct kap_node *n, const struct kap_point *p)
+{
+    if (n->capture && n->capture->batch_point)
+        n->capture->batch_point(n->capture->ctx, p);
+    if (n->watch)
+        kap_watch_emitted(n, p->group, 1);
+    for (size_t i = 0; i < n->nout; i++)
+        deliver_batch_point(n->out[i].to, p, n->out[i].in);
+}
+
+void kap_emit_end(struct kap_node *n, const struct kap_batch_begin *b)
+{
+    if (n->capture && n->capture->end)
+        n->capture->end(n->capture->ctx, b);
+    for (size_t i = 0; i < n->nout; i++) {
+        kap_counter_add(&n->out[i].count, 1);
+        deliver_end(n->out[i].to, b, n->out[i].in);
+    }
+}
+
+void kap_emit_barrier(struct kap_node *n, const struct kap_barrier *b)
+{
+    if (n->capture && n->capture->barrier)
+        n->capture->barrier(n->capture->ctx, b);
+    for (size_t i = 0; i < n->nout; i++)
+        deliver_barrier(n->out[i].to, b, n->out[i].in);
+}
+
+void kap_emit_progress(struct kap_node *n, const struct kap_progress *p)
+{
+    for (size_t i = 0; n->progress_wanted && i < n->nout; i++)
+        kap_node_deliver_progress(n->out[i].to, p, n->out[i].in);
+}
+
+bool kap_node_progress_wanted(const struct kap_node *n)
+{
+    return n->progress_wanted;
+}
+
+void kap_stop_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in)
+{
+}
+
+void kap_emit_delete_group(struct kap_node *n, struct kap_group *g)
+{
+    if (n->capture && n->capture->delete_group)
+        n->capture->delete_group(n->capture->ctx, g);
+    if (n->watch)
+        kap_watch_forget(n, g);
+    for (size_t i = 0; i < n->nout; i++)
+        deliver_delete_group(n->out[i].to, g, n->out[i].in);
+}
+
+void kap_emit_batch(struct kap_node *n, const struct kap_batch *b)
+{
+    kap_emit_begin(n, &b->begin);
+    for (size_t i = 0; i < b->n; i++)
+        kap_emit_batch_point(n, b->points[i]);
+    kap_emit_end(n, &b->begin);
+}
+
+static bool all_read_rings(const struct kap_node *n)
+{
+    if (n->capture)
+        return false;
+    for (size_t i = 0; i < n->nout; i++)
+        if (!n->out[i].to->run->batch_ring)
+            return false;
+    return true;
+}
+
+static struct kap_point ring_point(const struct kap_batch_begin *b)
+{
+    return (struct kap_point){ .db = kap_sym_empty, .rp = kap_sym_empty, .name = b->name, .group = b->group };
+}
+
+static void deliver_ring(struct kap_out *out, const struct kap_batch_begin *b, const struct kap_ring *ring,
+                         struct kap_field_buf *scratch)
+{
+    struct kap_node *n = out->to;
+    bool done = false;
+    DELIVER(n, out->in, b->group, NULL, b, ring, done = n->run->batch_ring(n, n->state, gs, b, ring, out->in));
+    kap_counter_add(&out->count, 1);
+    if (done)
+        return;
+    struct kap_point p = ring_point(b);
+    deliver_begin(n, b, out->in);
+    for (struct kap_ring_iter it = kap_ring_begin(ring); kap_ring_next(ring, &it, scratch, &p);)
+        deliver_batch_point(n, &p, out->in);
+    deliver_end(n, b, out->in);
+}
+
+void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const struct kap_ring *ring,
+                   struct kap_field_buf *scratch)
+{
+    if (all_read_rings(n)) {
+        if (n->watch)
+            kap_watch_emitted(n, b->group, (int64_t)ring->n);
+        for (size_t i = 0; i < n->nout; i++)
+            deliver_ring(&n->out[i], b, ring, scratch);
+        return;
+    }
+    struct kap_point p = ring_point(b);
+    kap_emit_begin(n, b);
+    for (struct kap_ring_iter it = kap_ring_begin(ring); kap_ring_next(ring, &it, scratch, &p);)
+        kap_emit_batch_point(n, &p);
+    kap_emit_end(n, b);
+}
+
+static void end_turn(struct kap_shard *s)
+{
+    kap_timing_end(s, 1);
+    s->entering = NULL;
+    kap_arena_reset(s->scratch);
+}
+
+static void enter(struct kap_shard *s)
+{
+    kap_counter_add(&s->moves, 1);
+    kap_timing_begin(s, 1);
+}
+
+static void leave(struct kap_shard *s)
+{
+    if (s->trace)
+        kap_trace_leave(s->trace);
+    end_turn(s);
+}
+
+void kap_shard_relay(struct kap_shard *s, struct kap_node *to, const struct kap_point *p, int in)
+{
+    kap_timing_begin(s, 1);
+    s->entering = p;
+    deliver_point(to, p, in);
+    end_turn(s);
+}
+
+void kap_shard_relay_progress(struct kap_shard *s, struct kap_node *to, const struct kap_progress *p, int in)
+{
+    kap_timing_begin(s, 1);
+    kap_node_deliver_progress(to, p, in);
+    end_turn(s);
+}
+
+void kap_shard_point(struct kap_shard *s, struct kap_node *to, const struct kap_point *p)
+{
+    enter(s);
+    if (s->trace)
+        kap_trace_enter(s->trace, to, p, NULL);
+    s->entering = p;
+    kap_counter_add(&to->collected, 1);
+    deliver_point(to, p, 0);
+    leave(s);
+}
+
+void kap_shard_batch(struct kap_shard *s, struct kap_node *to, const struct kap_batch *b)
+{
+    enter(s);
+    kap_counter_add(&s->moves, (int64_t)b->n); /* nodes may emit each point as a message */
+    if (s->trace)
+        kap_trace_enter(s->trace, to, NULL, &b->begin);
+    kap_counter_add(&to->collected, 1);
+    deliver_begin(to, &b->begin, 0);
+    for (size_t i = 0; i < b->n; i++) {
+        s->entering = b->points[i];
+        deliver_batch_point(to, b->points[i], 0);
+    }
+    s->entering = NULL;
+    deliver_end(to, &b->begin, 0);
+    leave(s);
+}
+
+void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_block *b)
+{
+    const struct kap_sym **names = KAP_ARRAY(const struct kap_sym *, b->tags->n + 1);
+    for (uint32_t i = 0; i < b->tags->n; i++)
+        names[i] = b->tags->v[i].key;
+    const struct kap_dims dims = { .by_name = b->by_name, .n = b->tags->n, .names = names };
+    struct kap_batch batch = { .n = b->n, .points = KAP_ARRAY(struct kap_point *, b->n + 1) };
+    struct kap_group *g = kap_groups_get(s->groups, &dims, b->name, b->tags);
+    batch.begin = (struct kap_batch_begin){ b->time_ns, b->name, g, (uint32_t)b->n };
+    for (size_t i = 0; i < b->n; i++) {
+        b->points[i].group = g;
+        batch.points[i] = &b->points[i];
+    }
+    kap_shard_batch(s, to, &batch);
+    for (size_t i = 0; i < b->n; i++)
+        b->points[i].group = NULL;
+    kap_group_unref(s->groups, g);
+    kap_free((void *)batch.points);
+    kap_free((void *)names);
+}
+
+void kap_shard_barrier(struct kap_shard *s, struct kap_node *to, const struct kap_barrier *b)
+{
+    enter(s);
+    deliver_barrier(to, b, 0);
+    leave(s);
+}
+
+void kap_shard_progress(struct kap_shard *s, struct kap_node *from, const struct kap_progress *p)
+{
+    enter(s);
+    kap_emit_progress(from, p);
+    leave(s);
+}
+
+void kap_shard_delete_group(struct kap_shard *s, struct kap_node *to, struct kap_group *g)
+{
+    enter(s);
+    kap_group_ref(g); /* the last node that closes the group must not free it while others use it */
+    deliver_delete_group(to, g, 0);
+    kap_group_unref(s->groups, g);
+    leave(s);
+}
+
+static void finish_node(struct kap_node *n, int in)
+{
+    if (n->run->finish)
+        n->run->finish(n, n->state, in);
+    if (++n->finished < n->gn->nparents)
+        return;
+    for (size_t i = 0; i < n->nout; i++) /* not out[i].to: the way of points may leave the lane there */
+        finish_node(&n->shard->nodes[n->gn->children[i]->index], n->out[i].in);
+}
+
+void kap_shard_finish(struct kap_shard *s)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (s->nodes[i].gn->nparents == 0)
+            finish_node(&s->nodes[i], 0);
+    leave(s);
+}
+
+void kap_shard_settle(struct kap_shard *s)
+{
+    for (size_t i = 0; i < s->n; i++) /* parents before children */
+        if (s->nodes[i].run->settle)
+            s->nodes[i].run->settle(&s->nodes[i], s->nodes[i].state);
+    leave(s);
+}

@@ -1,0 +1,411 @@
+#include "stream/runtime/lanes.h"
+#include "stream/runtime/trace.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/small.h"
+#include "base/data/line.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+
+enum { POINT_SHOWN_BYTES = 400 };
+
+const void *kap_node_config(const struct kap_node *n)
+{
+    return n->gn->config;
+}
+
+const struct kap_graph_node *kap_node_graph(const struct kap_node *n)
+{
+    return n->gn;
+}
+
+const char *kap_node_name(const struct kap_node *n)
+{
+    return n->gn->name;
+}
+
+struct kap_str kap_node_task(const struct kap_node *n)
+{
+    return n->shard->task;
+}
+
+bool kap_node_recovers(const struct kap_node *n)
+{
+    return n->shard->recovery != KAP_RECOVERY_NONE;
+}
+
+struct kap_str kap_node_task_run(const struct kap_node *n)
+{
+    return n->shard->run.p ? n->shard->run : KAP_STR("");
+}
+
+const struct kap_services *kap_node_services(const struct kap_node *n)
+{
+    return n->shard->services;
+}
+
+struct kap_groups *kap_node_groups(const struct kap_node *n)
+{
+    return n->shard->groups;
+}
+
+int64_t kap_node_now(const struct kap_node *n)
+{
+    return kap_clock_wall(n->shard->services->clock);
+}
+
+struct kap_arena *kap_node_scratch(struct kap_node *n)
+{
+    return n->shard->scratch;
+}
+
+static size_t group_state_bytes(const struct kap_node *n)
+{
+    return sizeof(struct kap_group_state) + n->run->group_size;
+}
+
+/* Closes the holes that forgotten groups left, once they are the larger part. */
+static void pack_order(struct kap_node *n)
+{
+    if (n->holes < 16 || n->holes * 2 < n->norder || n->shard->saving)
+        return;
+    uint32_t to = 0;
+    for (uint32_t i = 0; i < n->norder; i++) {
+        if (!n->order[i])
+            continue;
+        n->order[to] = n->order[i];
+        kap_node_at(n, to)->order = to;
+        to++;
+    }
+    n->norder = to;
+    n->holes = 0;
+}
+
+bool kap_node_has_group(const struct kap_node *n, const struct kap_group *g)
+{
+    return g->index < n->nby_index && n->by_index[g->index];
+}
+
+static bool ends_groups(const struct kap_graph_node *node)
+{
+    return node->type->run->ends_groups && node->type->run->ends_groups(node);
+}
+
+/* Each node is looked at once, however many ways lead to it. */
+static bool above_has_group(struct kap_shard *s, const struct kap_graph_node *node, const struct kap_group *g)
+{
+    struct kap_node *n = &s->nodes[node->index];
+    if (n->search == s->searches)
+        return false;
+    n->search = s->searches;
+    bool has = kap_node_has_group(n, g);
+    for (size_t i = 0; i < node->nparents && !has && !ends_groups(node); i++)
+        has = above_has_group(s, node->parents[i], g);
+    return has;
+}
+
+bool kap_node_group_may_come(const struct kap_node *n, const struct kap_graph_node *parent, const struct kap_group *g)
+{
+    n->shard->searches++;
+    return above_has_group(n->shard, parent, g);
+}
+
+void *kap_node_find_state(const struct kap_node *n, const struct kap_group *g)
+{
+    if (!kap_node_has_group(n, g) || !n->run->group_size)
+        return NULL;
+    return n->by_index[g->index]->data;
+}
+
+void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
+{
+    if (!n->grouped)
+        return NULL;
+    if (g->index >= n->nby_index) {
+        uint32_t cap = n->nby_index;
+        KAP_GROW(n->by_index, cap, g->index + 1);
+        memset((void *)(n->by_index + n->nby_index), 0, (cap - n->nby_index) * sizeof *n->by_index);
+        n->nby_index = cap;
+    }
+    struct kap_group_state *gs = n->by_index[g->index];
+    if (!gs) {
+        pack_order(n);
+        gs = kap_small_calloc(group_state_bytes(n));
+        gs->group = kap_group_ref(g);
+        gs->order = n->norder;
+        gs->saved = n->shard->saves;
+        KAP_GROW(n->order, n->cap_order, n->norder + 1);
+        n->order[n->norder++] = g->index + 1;
+        n->by_index[g->index] = gs;
+        kap_counter_add(&n->cardinality, 1);
+        kap_node_charge(n, (int64_t)group_state_bytes(n));
+        if (n->run->group_open)
+            n->run->group_open(n, n->state, n->run->group_size ? gs->data : NULL, g);
+    }
+    if (n->shard->saving)
+        kap_saving_touch(n, gs);
+    return n->run->group_size ? gs->data : NULL;
+}
+
+void kap_node_forget_group(struct kap_node *n, struct kap_group *g)
+{
+    if (!kap_node_has_group(n, g))
+        return;
+    struct kap_group_state *gs = n->by_index[g->index];
+    if (n->shard->saving)
+        kap_saving_touch(n, gs);
+    if (n->run->group_close)
+        n->run->group_close(n, n->state, n->run->group_size ? gs->data : NULL, g);
+    n->by_index[g->index] = NULL;
+    n->order[gs->order] = 0;
+    n->holes++;
+    kap_counter_add(&n->cardinality, -1);
+    kap_node_charge(n, -(int64_t)group_state_bytes(n));
+    kap_group_unref(n->shard->groups, gs->group);
+    kap_small_free(gs);
+}
+
+bool kap_node_next_group(struct kap_node *n, uint32_t *i, struct kap_group **g, void **gs)
+{
+    while (*i < n->norder && !n->order[*i])
+        (*i)++;
+    if (*i >= n->norder)
+        return false;
+    struct kap_group_state *s = kap_node_at(n, (*i)++);
+    if (g)
+        *g = s->group;
+    if (gs)
+        *gs = n->run->group_size ? s->data : NULL;
+    return true;
+}
+
+static struct kap_node_reason *reason_of(struct kap_node *n, const char *fmt)
+{
+    if (!n->reasons)
+        n->reasons = KAP_ARRAY(struct kap_node_reason, KAP_NODE_REASONS);
+    for (size_t i = 0; i + 1 < KAP_NODE_REASONS; i++) {
+        if (!n->reasons[i].fmt)
+            n->reasons[i].fmt = fmt;
+        if (n->reasons[i].fmt == fmt)
+            return &n->reasons[i];
+    }
+    return &n->reasons[KAP_NODE_REASONS - 1];
+}
+
+/* The point that is being worked off, as a line that could be written again; a long one is cut. */
+static void point_text(const struct kap_shard *s, struct kap_buf *b)
+{
+    if (!s->entering)
+        return;
+    kap_line_write(b, s->entering, 1);
+    if (b->n && b->p[b->n - 1] == '\n')
+        b->n--;
+    if (b->n > POINT_SHOWN_BYTES) {
+        b->n = POINT_SHOWN_BYTES;
+        kap_buf_adds(b, "..");
+    }
+}
+
+void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *fmt, ...)
+{
+    int64_t missed = 0;
+    kap_counter_add(&n->errors, 1);
+    struct kap_node_reason *reason = reason_of(n, fmt);
+    reason->count++;
+    const bool told = !n->gn->quiet && !n->shard->silent && !kap_node_recovers(n) && kap_log_enabled(KAP_LOG_ERROR) &&
+                      kap_log_may(&n->told, kap_node_now(n), &missed);
+    const bool traced = n->shard->trace != NULL;
+    if (reason->text && !told && !traced) /* one text of a kind is enough, they cost more than all else here */
+        return;
+    char text[512];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    kap_free(reason->text);
+    reason->text = kap_strdup(text);
+    if (traced)
+        kap_trace_error(n->shard->trace, n, text);
+    if (!told)
+        return;
+    KAP_AUTO_BUF struct kap_buf point = { 0 };
+    point_text(n->shard, &point);
+    struct kap_kv kvs[8] = { kap_kv_n("task", n->shard->task), kap_kv_s("node", n->gn->name) };
+    size_t k = 2;
+    if (g)
+        kvs[k++] = kap_kv_n("group", kap_group_id(g));
+    if (point.n)
+        kvs[k++] = kap_kv_n("point", kap_buf_str(&point));
+    kvs[k++] = kap_kv_s("err", text);
+    if (missed)
+        kvs[k++] = kap_kv_i("not_logged", missed);
+    kap_log_write(KAP_LOG_ERROR, "kapacitor", "error evaluating node", kvs);
+}
+
+void kap_node_follow(struct kap_node *n, bool on)
+{
+    n->shard->follows = on;
+}
+
+const struct kap_step *kap_node_steps(const struct kap_node *n)
+{
+    return n->shard->steps;
+}
+
+void kap_node_fail(struct kap_node *n, const char *fmt, ...)
+{
+    kap_counter_add(&n->errors, 1);
+    struct kap_shard *s = n->shard;
+    if (atomic_load(&s->failed))
+        return;
+    va_list ap;
+    va_start(ap, fmt);
+    s->failure = KAP_NEW(struct kap_error);
+    (void)kap_vfail(s->failure, KAP_ESTATE, fmt, ap);
+    va_end(ap);
+    (void)kap_wrap(s->failure, "%s", n->gn->name);
+    atomic_store(&s->failed, true);
+}
+
+void kap_node_count(struct kap_node *n, size_t counter, int64_t add)
+{
+    if (counter < n->ncounters)
+        kap_counter_add(&n->counters[counter], add);
+}
+
+void kap_node_set_cardinality(struct kap_node *n, int64_t groups)
+{
+    kap_counter_add(&n->cardinality, groups - kap_counter_get(&n->cardinality));
+}
+
+static int64_t held_bytes(const struct kap_shard *s)
+{
+    int64_t bytes = 0;
+    const struct kap_shard *lane;
+    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
+        bytes += kap_counter_get(&lane->bytes);
+    return bytes;
+}
+
+void kap_node_charge(struct kap_node *n, int64_t bytes)
+{
+    const struct kap_shard *s = n->shard->first;
+    kap_counter_add(&n->bytes, bytes);
+    kap_counter_add(&n->shard->bytes, bytes);
+    const int64_t held = bytes > 0 && s->budget_bytes ? held_bytes(s) : 0;
+    if (held > s->budget_bytes)
+        kap_node_fail(n, "the task holds %lld bytes, which is more than its memory budget of %lld", (long long)held,
+                      (long long)s->budget_bytes);
+}
+
+static struct kap_str timer_key(const uint64_t *id)
+{
+    return kap_strn((const char *)id, sizeof *id);
+}
+
+static void report_timers_moved(struct kap_shard *s)
+{
+    if (s->timers_moved)
+        s->timers_moved(s, s->timers_ctx);
+}
+
+void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns)
+{
+    struct kap_shard *s = n->shard;
+    if (!n->timers)
+        n->timers = kap_map_new();
+    struct kap_timer *t = (struct kap_timer *)kap_map_get(n->timers, timer_key(&id));
+    if (t)
+        kap_heap_remove(&s->timers, t->place);
+    if (at_ns == 0) {
+        kap_map_del(n->timers, timer_key(&id));
+        kap_free(t);
+    } else {
+        if (!t) {
+            t = KAP_NEW(struct kap_timer);
+            t->node = n;
+            t->id = id;
+            kap_map_put(n->timers, timer_key(&id), t);
+        }
+        t->at_ns = at_ns;
+        t->seq = ++s->timer_seq;
+        kap_heap_push(&s->timers, t);
+    }
+    report_timers_moved(s);
+}
+
+int64_t kap_shard_next_timer(const struct kap_shard *s)
+{
+    const struct kap_timer *t = (const struct kap_timer *)kap_heap_peek(&s->timers);
+    return t ? t->at_ns : 0;
+}
+
+void kap_shard_clock_set_back(struct kap_shard *s, int64_t by_ns)
+{
+    for (size_t i = 0; i < s->timers.n; i++)
+        ((struct kap_timer *)s->timers.items[i])->at_ns -= by_ns;
+}
+
+int64_t kap_shard_fire(struct kap_shard *s, int64_t now_ns)
+{
+    const uint64_t last_seq = s->timer_seq; /* one set by a timer waits for the next call */
+    for (;;) {
+        struct kap_timer *t = (struct kap_timer *)kap_heap_peek(&s->timers);
+        if (!t || t->at_ns > now_ns || t->seq > last_seq)
+            break;
+        kap_heap_pop(&s->timers);
+        struct kap_node *n = t->node;
+        const uint64_t id = t->id;
+        kap_map_del(n->timers, timer_key(&id));
+        kap_free(t);
+        kap_counter_add(&s->moves, 1);
+        if (n->run->timer)
+            n->run->timer(n, n->state, id, now_ns);
+        kap_arena_reset(s->scratch);
+    }
+    return kap_shard_next_timer(s);
+}
+
+/* ---- calls from outside ---- */
+
+void kap_node_wake(struct kap_node *n)
+{
+    struct kap_shard *s = n->shard;
+    atomic_store(&n->woken, true);
+    pthread_mutex_lock(&s->outside);
+    if (s->call_in && !s->called_in)
+        s->call_in(s->call_in_ctx);
+    s->called_in = true;
+    pthread_mutex_unlock(&s->outside);
+}
+
+bool kap_node_alone(const struct kap_node *n)
+{
+    return !n->shard->call_in;
+}
+
+void kap_shard_attach(struct kap_shard *s, void (*call_in)(void *ctx), void *ctx)
+{
+    pthread_mutex_lock(&s->outside);
+    s->call_in = call_in;
+    s->call_in_ctx = ctx;
+    if (call_in && s->called_in)
+        call_in(ctx);
+    pthread_mutex_unlock(&s->outside);
+}
+
+void kap_shard_wake(struct kap_shard *s)
+{
+    pthread_mutex_lock(&s->outside);
+    s->called_in = false;
+    pthread_mutex_unlock(&s->outside);
+    bool moved = false;
+    for (size_t i = 0; i < s->n; i++)
+        if (atomic_exchange(&s->nodes[i].woken, false) && s->nodes[i].run->wake)
+            moved = s->nodes[i].run->wake(&s->nodes[i], s->nodes[i].state) || moved;
+    if (moved)
+        kap_counter_add(&s->moves, 1);
+    kap_arena_reset(s->scratch);
+}

@@ -1,0 +1,276 @@
+/* The run time of nodes: what a node file implements (struct kap_node_run) and what it may call (kap_emit_*, ...).
+ *
+ * A running task is one or more shards; a shard has one kap_node for each node of the graph. All calls into a node come
+ * from the worker that runs the shard, one at a time: no locks, no queues between nodes, a node pushes to its children by
+ * calling kap_emit_*. Messages are borrowed for the call.
+ *
+ * Group state: `run->group_size` bytes, zeroed, made at the group's first message, then group_open(); group_close() when
+ * the group is deleted or the task stops. Nodes with several parents get `in`, the index of the parent (0..).
+ *
+ * Nothing may depend on thread timing, hash order, the wall clock (kap_node_now() is injected) or the system's random
+ * numbers: the same input gives the same output on every member, byte for byte. */
+#ifndef KAP_STREAM_RUNTIME_NODE_H
+#define KAP_STREAM_RUNTIME_NODE_H
+
+#include "base/clock.h"
+#include "base/data/point.h"
+#include "lang/pipeline/graph.h"
+
+struct kap_node;
+struct kap_columns;   /* stream/runtime/columns.h */
+struct kap_field_buf; /* stream/runtime/util.h */
+struct kap_ring;      /* stream/runtime/window_ring.h */
+struct kap_rows;      /* base/data/rows.h */
+struct kap_services;  /* stream/runtime/services.h */
+struct kap_json;      /* base/json.h */
+
+struct kap_why {          /* why did an alert come, or not? */
+    struct kap_str event; /* its ID; "": the one that is nearest to its next level */
+    int64_t at_ns;        /* of the data's time */
+};
+
+/* What nodes had passed on by then: fields of a point; of a batch how many points it had (field NULL), and between what their fields were. */
+enum { KAP_WHY_VALUES = 32 };
+enum kap_why_kind { KAP_WHY_FIELD, KAP_WHY_LOWEST, KAP_WHY_HIGHEST };
+struct kap_why_values {
+    size_t n;
+    struct kap_why_value {
+        const struct kap_graph_node *node;
+        const struct kap_sym *field;
+        enum kap_why_kind kind;
+        double v;
+    } v[KAP_WHY_VALUES];
+};
+
+/* How a node came to what it is working off: messages from the latest back to the one that entered. */
+struct kap_step {
+    const struct kap_step *before;     /* NULL: that one entered */
+    const struct kap_graph_node *from; /* the node that raised the message; NULL: none */
+    const struct kap_point *point;     /* NULL: a batch, or none of both */
+    const struct kap_batch_begin *batch;
+    const struct kap_ring *ring; /* its points, if they are stored in a ring */
+};
+
+struct kap_barrier {
+    int64_t time_ns; /* no later message of the group is older */
+    struct kap_group *group;
+};
+
+/* How far the time of the data has advanced on an edge, when no point shows it: a query returned no rows, or a
+ * condition dropped a point. No older data follow. It only ends waiting, and has no other effect. */
+struct kap_progress {
+    int64_t time_ns;
+    struct kap_group *group; /* NULL: of all groups */
+};
+
+/* What a source asks for, as far as an index can use it. NULL: any. A point whose tag `tag` is there and differs from
+ * `tag_value` is never wanted. */
+struct kap_route_key {
+    const struct kap_sym *db, *rp, *name;
+    const struct kap_sym *tag;
+    struct kap_str tag_value; /* borrowed from the node until it closes */
+};
+
+struct kap_ring_value {
+    int64_t time_ns;
+    const struct kap_sym *name, *key;
+    struct kap_value v; /* MISSING: nothing comes out; else a number */
+};
+
+/* What the state of a node needs of the past. */
+struct kap_node_reach {
+    int64_t ns;     /* so much time */
+    int64_t points; /* and so many points of each group */
+    bool unlimited; /* all points that ever came: it cannot be filled */
+};
+
+/* What a node does while the state of its task is filled with points of the past: see stream/runtime/filling.h. */
+enum kap_on_past {
+    KAP_PAST_RUNS,
+    KAP_PAST_PASSES, /* passes messages on, and neither sends nor writes them */
+    KAP_PAST_STOPS,  /* keeps its state, and passes nothing on */
+};
+
+/* After a restart a task processes points again that its checkpoint lacks: see stream/engine/recovery.h. */
+enum kap_recovery_phase {
+    KAP_RECOVERY_NONE,
+    KAP_RECOVERY_OLD,    /* nodes do what enum kap_on_past says */
+    KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` run too */
+};
+
+enum kap_wanted {
+    KAP_UNWANTED,
+    KAP_MAYBE_WANTED, /* it depends on the point */
+    KAP_WANTED,       /* all points of the series */
+};
+
+struct kap_node_run {
+    size_t state_size; /* node-wide state, zeroed */
+    size_t group_size; /* state per group, zeroed; 0: none (gs is NULL) */
+    /* task start; compile lambdas here */
+    enum kap_status (*open)(struct kap_node *n, void *state, struct kap_error *err);
+    void (*close)(struct kap_node *n, void *state); /* task stop; groups are closed before */
+    void (*group_open)(struct kap_node *n, void *state, void *gs, struct kap_group *g);
+    void (*group_close)(struct kap_node *n, void *state, void *gs, struct kap_group *g);
+
+    /* NULL members pass the message on to the children (for points and batches too). `gs` is NULL for a node without
+     * group_size, group_open and group_close; such a node shows a working_cardinality of 0. */
+    void (*point)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
+    /* Several points of a stream, of whatever groups, in place of point() for each: see stream/runtime/rows.h. `gs` has the states
+     * of their groups. Returns how many it has worked off, from the first on; what came of them was emitted. The next one comes
+     * to point(), and those behind it here again: so all that is out of the ordinary, errors above all, is point()'s. */
+    uint32_t (*rows)(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r);
+    void (*begin)(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in);
+    void (*batch_point)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
+    void (*end)(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in);
+    /* A whole batch in columns, in place of begin, batch_point.. and end: for nodes that read one column of it and emit
+     * nothing before the end. False: nothing was done, it shall come point by point. NULL: always so. */
+    bool (*batch_ring)(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b,
+                       const struct kap_ring *ring, int in);
+    /* The same for nodes of which one point with one field comes out for a batch: that, in place of emitting it. */
+    bool (*ring_value)(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b,
+                       const struct kap_ring *ring, struct kap_ring_value *ret);
+    void (*barrier)(struct kap_node *n, void *state, void *gs, const struct kap_barrier *b, int in);
+    /* For nodes that wait for time to pass. NULL: it is passed on; kap_stop_progress: it is not, as the node emits at times of its
+     * own. `gs` is NULL when the group has no state here, or for all groups. */
+    void (*progress)(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in);
+    /* True: the run time closes and forgets the group's state here. False: it stays, as another parent still has the
+     * group. NULL: just passed on. */
+    bool (*delete_group)(struct kap_node *n, void *state, void *gs, struct kap_group *g, int in);
+    /* A finite stream (replay) has ended on parent `in`: emit what is held back. The run time passes it on when all
+     * parents are done. */
+    void (*finish)(struct kap_node *n, void *state, int in);
+    /* The task is being stopped: wait for what others still make of the messages that they were given, and emit it. What the
+     * node itself holds back is not emitted: the end of a task says nothing about the data. */
+    void (*settle)(struct kap_node *n, void *state);
+    void (*timer)(struct kap_node *n, void *state, uint64_t id, int64_t now_ns);
+    /* The watched node has emitted points of a group, alone or in a batch (0: a batch begins). */
+    void (*emitted)(struct kap_node *n, void *state, void *gs, int64_t points);
+    /* Something outside has called kap_node_wake(), once or more often. True: the task's state may have changed. */
+    bool (*wake)(struct kap_node *n, void *state);
+
+    /* Snapshot and restore; NULL: the node has no state worth keeping. One blob per group, in a versioned encoding;
+     * and one for the node-wide state (g and gs NULL). */
+    void (*save)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out);
+    /* For state that lives outside: begins to fetch it, and says whether it is there. Called again until it is, with
+     * messages worked off in between, then comes save(). What the node lets out meanwhile is in the snapshot. */
+    bool (*prepare)(struct kap_node *n, void *state);
+    enum kap_status (*load)(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
+                            struct kap_error *err);
+    /* Sources below the stream root (from). The engine has an index of what each of them reads, determined once per
+     * series. It saves calls and group look-ups; `point` must check again what the index did not decide.
+     *
+     * route_key fills what the index may use (ret is zeroed: everything is read). route returns whether points of
+     * this series are read and, if it can be determined, the group that they belong to (*group, a reference; if it
+     * stays NULL, `point` finds the group). Points then arrive with p->group set, otherwise NULL, and with
+     * p->decided set if the answer was KAP_WANTED. Both may be NULL. */
+    void (*route_key)(struct kap_node *n, void *state, struct kap_route_key *ret);
+    enum kap_wanted (*route)(struct kap_node *n, void *state, const struct kap_point *series, struct kap_group **group);
+
+    /* True: what comes out for a group depends on what came in for that group and nothing else; no service is called but
+     * the clock, no timer set, no group looked for or made; the state that is kept is that of groups. Such a node may be
+     * there several times, for different groups, on different workers (stream/runtime/lanes.h). NULL: no. */
+    bool (*per_group)(struct kap_node *n, const void *state);
+
+    /* The time between two messages that are emitted for a group, as the script defines it: every() of a window.
+     * NULL: the same as between incoming ones. */
+    int64_t (*interval_ns)(const struct kap_graph_node *node);
+    /* How much older than its batch an emitted point may be; INT64_MAX: unknown. NULL: as much as incoming ones. */
+    int64_t (*span_ns)(const struct kap_graph_node *node);
+    /* What the node's own state needs of the past; *ret is zeroed. NULL: nothing. */
+    void (*reach)(const struct kap_graph_node *node, struct kap_node_reach *ret);
+    /* The time of the latest point that a group's state has, by the clock of incoming ones; INT64_MIN: none. NULL: unknown. */
+    int64_t (*latest_ns)(const void *state, const void *gs);
+    bool moves_times; /* messages leave with other times than they had */
+    enum kap_on_past on_past;
+    bool recovers; /* it runs in KAP_RECOVERY_RECENT, and repeats no output there */
+    /* True: the node reports the end of a group to its children, and keeps the group as long as data of it may
+     * arrive. NULL: never. */
+    bool (*ends_groups)(const struct kap_graph_node *node);
+
+    /* Adds to `c` what this node and those below read of its input (see stream/runtime/columns.h); NULL: everything. */
+    void (*needs)(const struct kap_graph_node *node, struct kap_columns *c);
+    /* Members of the object that is open, see GET /explain, and what led to it. False: nothing is known. */
+    bool (*why)(struct kap_node *n, const void *state, const struct kap_why *q, struct kap_why_values *values,
+                struct kap_json *j);
+    /* For people who ask why nothing comes (stream/engine/explain.h). Where each message in means one out: why one was dropped,
+     * "the condition was false". Where messages are kept until more come: what for, "the window is not full yet". */
+    const char *drops, *holds;
+    /* Extra counters shown in node-stats; ends with NULL name; values are counted with kap_node_count(). */
+    const char *const *counters;
+};
+
+/* What a node knows. */
+const void *kap_node_config(const struct kap_node *n);
+const struct kap_graph_node *kap_node_graph(const struct kap_node *n);
+const char *kap_node_name(const struct kap_node *n);        /* "window2" */
+struct kap_str kap_node_task(const struct kap_node *n);     /* task ID */
+struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision or replay; identity of its events */
+bool kap_node_recovers(const struct kap_node *n);           /* the present message was processed before a restart */
+const struct kap_services *kap_node_services(const struct kap_node *n);
+struct kap_groups *kap_node_groups(const struct kap_node *n);
+int64_t kap_node_now(const struct kap_node *n); /* wall clock, ns */
+/* Reset when the message that entered the shard has been worked off: for results of one call. */
+struct kap_arena *kap_node_scratch(struct kap_node *n);
+
+/* Emitting to all children. Fields and tags may be the caller's own or borrowed from the input. */
+void kap_emit_point(struct kap_node *n, const struct kap_point *p);
+void kap_emit_begin(struct kap_node *n, const struct kap_batch_begin *b);
+void kap_emit_batch_point(struct kap_node *n, const struct kap_point *p);
+void kap_emit_end(struct kap_node *n, const struct kap_batch_begin *b);
+void kap_emit_barrier(struct kap_node *n, const struct kap_barrier *b);
+void kap_emit_delete_group(struct kap_node *n, struct kap_group *g);
+/* Next to nothing where no node below acts on it. */
+void kap_emit_progress(struct kap_node *n, const struct kap_progress *p);
+bool kap_node_progress_wanted(const struct kap_node *n);
+/* For kap_node_run.progress. */
+void kap_stop_progress(struct kap_node *n, void *state, void *gs, const struct kap_progress *p, int in);
+void kap_emit_batch(struct kap_node *n, const struct kap_batch *b); /* begin, points, end */
+/* The same from a ring; `scratch` holds the fields of one point. */
+void kap_emit_ring(struct kap_node *n, const struct kap_batch_begin *b, const struct kap_ring *ring,
+                   struct kap_field_buf *scratch);
+
+/* State of a group at this node; made when missing. Who changes the state of another group than that of the message
+ * asks for it here each time: a snapshot that is being taken wants to see it before. */
+void *kap_node_group_state(struct kap_node *n, struct kap_group *g);
+/* All groups with state here, in order of first appearance: uint32_t i = 0; while (kap_node_next_group(...)). */
+bool kap_node_next_group(struct kap_node *n, uint32_t *i, struct kap_group **g, void **gs);
+
+/* Messages of the group may still come from `parent`: it has state of the group, or a node above it up to the next ones that
+ * end groups. */
+bool kap_node_group_may_come(const struct kap_node *n, const struct kap_graph_node *parent, const struct kap_group *g);
+/* Closes and frees the group's state at this node; kap_emit_delete_group() reports it to the children. */
+void kap_node_forget_group(struct kap_node *n, struct kap_group *g);
+/* In open(): the node gets a call of run->emitted for the output of `source`, another node of the task. A group
+ * that `source` deletes is also deleted here. */
+void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source);
+/* The output of a stream node is counted when it is needed, as its points do not pass it. */
+void kap_node_watched(struct kap_node *n, const struct kap_graph_node *source);
+
+/* Steps are taken down for nodes of tasks that ask for it, from the next message that enters on; it costs a few nanoseconds a node. */
+void kap_node_follow(struct kap_node *n, bool on);
+/* valid while the message is worked off; NULL: none are known */
+const struct kap_step *kap_node_steps(const struct kap_node *n);
+
+/* A run-time error: counted, logged with task, node, group (rate-limited, not when quiet); never stops other groups. */
+void kap_node_error(struct kap_node *n, const struct kap_group *g, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* A failure that ends the task: it stops executing once the present message is worked off, and shows this text as its
+ * error, with the node's name in front. */
+void kap_node_fail(struct kap_node *n, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void kap_node_count(struct kap_node *n, size_t counter, int64_t add); /* index into run->counters */
+/* The working cardinality of a node without group state that keeps groups in its own way. */
+void kap_node_set_cardinality(struct kap_node *n, int64_t groups);
+/* Retained memory, charged to the node from the first byte (negative: given back). */
+void kap_node_charge(struct kap_node *n, int64_t bytes);
+/* timer(id) at wall time at_ns on the shard's worker; setting an id again replaces it; at_ns 0 cancels. */
+void kap_node_set_timer(struct kap_node *n, uint64_t id, int64_t at_ns);
+
+/* For nodes that work with something outside their worker. Any thread may call kap_node_wake() while the node is open:
+ * wake() is called soon, on the worker. */
+void kap_node_wake(struct kap_node *n);
+/* No other task needs this thread: it belongs to a replay or a test, or the task is being stopped. The node may
+ * wait. */
+bool kap_node_alone(const struct kap_node *n);
+
+#endif

@@ -1,0 +1,60 @@
+#include "stream/runtime/plan.h"
+#include "base/mem.h"
+#include "stream/runtime/columns.h"
+#include "stream/runtime/node.h"
+
+static int64_t add_ns(int64_t a, int64_t b)
+{
+    int64_t sum;
+    return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
+}
+
+static void plan_from_parents(const struct kap_graph_node *node, struct kap_plan *plan)
+{
+    const struct kap_node_run *run = node->type->run;
+    plan->ends_groups = run && run->ends_groups && run->ends_groups(node);
+    plan->span_ns = node->nparents ? 0 : INT64_MAX;
+    for (size_t i = 0; i < node->nparents; i++) {
+        const struct kap_plan *parent = kap_plan(node->parents[i]);
+        plan->interval_ns = KAP_MAX(plan->interval_ns, parent->interval_ns);
+        plan->span_ns = KAP_MAX(plan->span_ns, parent->span_ns);
+        plan->ends_groups |= parent->ends_groups;
+    }
+    if (run && run->interval_ns)
+        plan->interval_ns = add_ns(plan->interval_ns, run->interval_ns(node));
+    if (run && run->span_ns)
+        plan->span_ns = run->span_ns(node);
+}
+
+static void free_columns(void *p)
+{
+    kap_columns_done(p);
+    kap_free(p);
+}
+
+static void plan_from_children(const struct kap_graph_node *node, struct kap_plan *plan)
+{
+    for (size_t i = 0; i < node->nchildren && !plan->progress_wanted; i++) {
+        const struct kap_node_run *run = node->children[i]->type->run;
+        plan->progress_wanted = run && run->progress != kap_stop_progress &&
+                                (run->progress || kap_plan(node->children[i])->progress_wanted);
+    }
+    if (node->nparents < 2)
+        return;
+    struct kap_columns *below = KAP_NEW(struct kap_columns);
+    kap_columns_below(node, below);
+    plan->below = below;
+    kap_graph_own(node->graph, below, free_columns);
+}
+
+void kap_plan_make(struct kap_graph *g)
+{
+    if (g->plan)
+        return;
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
+    g->plan = KAP_ARENA_ARRAY(g->arena, struct kap_plan, g->n + 1);
+    for (size_t i = 0; i < g->n; i++)
+        plan_from_parents(sorted[i], &g->plan[sorted[i]->index]);
+    for (size_t i = g->n; i-- > 0;)
+        plan_from_children(sorted[i], &g->plan[sorted[i]->index]);
+}

@@ -1,0 +1,82 @@
+#include "stream/runtime/point_set.h"
+
+#include "base/mem.h"
+
+#include <stdatomic.h>
+
+enum { SLOTS_MIN = 64 };
+
+struct kap_point_set {
+    _Atomic uint32_t refs;
+    uint64_t *v; /* open addressing; 0: free */
+    size_t n, slots;
+};
+
+struct kap_point_set *kap_point_set_new(void)
+{
+    struct kap_point_set *s = KAP_NEW(struct kap_point_set);
+    s->refs = 1;
+    return s;
+}
+
+struct kap_point_set *kap_point_set_ref(struct kap_point_set *s)
+{
+    atomic_fetch_add(&s->refs, 1);
+    return s;
+}
+
+void kap_point_set_unref(struct kap_point_set *s)
+{
+    if (!s || atomic_fetch_sub(&s->refs, 1) > 1)
+        return;
+    kap_free(s->v);
+    kap_free(s);
+}
+
+static uint64_t mix(uint64_t hash, uint64_t v)
+{
+    hash = (hash ^ v) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash ^ hash >> 32;
+}
+
+uint64_t kap_point_key(const struct kap_point *p)
+{
+    const uint64_t series = mix(mix(mix(p->db->hash, p->rp->hash), p->name->hash), p->tags->hash);
+    const uint64_t key = mix(series, (uint64_t)p->time_ns);
+    return key ? key : 1;
+}
+
+/* The key's slot, or the free one where it belongs. */
+static uint64_t *slot_of(const struct kap_point_set *s, uint64_t key)
+{
+    size_t i = key & (s->slots - 1);
+    while (s->v[i] && s->v[i] != key)
+        i = (i + 1) & (s->slots - 1);
+    return &s->v[i];
+}
+
+static void grow(struct kap_point_set *s)
+{
+    uint64_t *old = s->v;
+    const size_t nold = s->slots;
+    s->slots = nold ? 2 * nold : SLOTS_MIN;
+    s->v = KAP_ARRAY(uint64_t, s->slots);
+    for (size_t i = 0; i < nold; i++)
+        if (old[i])
+            *slot_of(s, old[i]) = old[i];
+    kap_free(old);
+}
+
+void kap_point_set_add(struct kap_point_set *s, uint64_t key)
+{
+    if (4 * (s->n + 1) > 3 * s->slots)
+        grow(s);
+    uint64_t *slot = slot_of(s, key);
+    s->n += !*slot;
+    *slot = key;
+}
+
+bool kap_point_set_has(const struct kap_point_set *s, uint64_t key)
+{
+    return s->slots && *slot_of(s, key);
+}

@@ -1,0 +1,19 @@
+/* How much of the past the state of a stream task depends on: what has to be read to fill it. Each type of node says what
+ * its own state needs (kap_node_run.reach). Along a path through the graph it adds up: the mean of ten windows of a minute
+ * needs eleven minutes.
+ * Ownership: borrows the graph. Threads: any. */
+#ifndef KAP_STREAM_RUNTIME_REACH_H
+#define KAP_STREAM_RUNTIME_REACH_H
+
+#include "stream/runtime/node.h"
+
+struct kap_graph_reach {
+    int64_t ns;                             /* 0: nothing of the past is needed */
+    bool counts_points;                     /* it depends on the time between two points */
+    const struct kap_graph_node *unlimited; /* a node whose state depends on all points that ever came; NULL: none */
+};
+
+/* `interval_ns`: the time between two points of a series. */
+struct kap_graph_reach kap_graph_reach(struct kap_graph *g, int64_t interval_ns);
+
+#endif

@@ -1,0 +1,397 @@
+#include "stream/runtime/rows.h"
+
+#include "base/data/line.h"
+#include "stream/runtime/lanes.h"
+#include "stream/runtime/window_ring.h"
+#include "stream/runtime/timing.h"
+
+#include <stdatomic.h>
+
+/* A node that has left so many points of a set to point() gets the others that way too. */
+enum { STOPS_MAX = 2 };
+
+/* Points on their way, and all that is made of them. */
+struct way {
+    struct kap_shard *shard;
+    struct kap_lanes *lanes; /* where the points' groups are in several lanes; NULL: all are in the shard */
+    bool taped;              /* what leaves the lane is kept */
+    const struct kap_line_batch *batch;
+    const struct kap_lane_entry *entries;
+    struct kap_point entering; /* that something is done for alone */
+    struct kap_line_room room_of_entering;
+    struct kap_row_points points;
+    int64_t time_ns[KAP_ROWS_MAX];
+    const struct kap_tags *tags[KAP_ROWS_MAX];
+    struct kap_group *groups[KAP_ROWS_MAX];
+    const union kap_cell *cells[KAP_ROWS_MAX];
+    uint8_t lane[KAP_ROWS_MAX]; /* by place among those that entered */
+    struct kap_rows_field own[KAP_ROWS_FIELDS];
+    const union kap_cell *loaded[KAP_ROWS_FIELDS];
+    struct kap_rows_room room;
+};
+
+static const uint8_t places[KAP_ROWS_MAX] = {
+    0,  1,  2,  3,  4,  5,  6,  7,  8,  9,  10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21,
+    22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43,
+    44, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 55, 56, 57, 58, 59, 60, 61, 62, 63,
+};
+
+static struct way *way_of(const struct kap_rows *r)
+{
+    return (struct way *)(void *)((char *)r->points->room - offsetof(struct way, room));
+}
+
+static bool failed(const struct way *w)
+{
+    if (!w->lanes)
+        return atomic_load_explicit(&w->shard->failed, memory_order_relaxed);
+    for (unsigned i = 0; i < w->lanes->most; i++)
+        if (kap_lane_failed(w->lanes->v[i]))
+            return true;
+    return false;
+}
+
+bool kap_rows_failed(const struct kap_rows *r)
+{
+    return failed(way_of(r));
+}
+
+/* --- point by point --- */
+
+static const struct kap_lane_entry *entry_of(const struct kap_rows *r, uint32_t k)
+{
+    return &way_of(r)->entries[r->points->entered[r->at[k]]];
+}
+
+struct kap_node *kap_rows_turn(struct kap_node *n, const struct kap_rows *r, uint32_t k)
+{
+    struct way *w = way_of(r);
+    const struct kap_lane_entry *x = entry_of(r, k);
+    kap_line_batch_point(w->batch, x->point, &w->room_of_entering, &w->entering);
+    w->entering.group = x->group;
+    struct kap_node *own = w->lanes ? kap_lane_node(w->lanes->v[x->lane], n->gn->index) : n;
+    own->shard->entering = w->shard->entering = &w->entering;
+    if (w->taped)
+        kap_lane_turn(w->shard, x->turn);
+    return own;
+}
+
+static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, uint32_t k)
+{
+    struct kap_field fields[KAP_ROWS_FIELDS];
+    struct kap_point p;
+    kap_rows_point(r, r->at[k], fields, &p);
+    kap_node_deliver(kap_rows_turn(to, r, k), &p, in);
+}
+
+/* --- several at once --- */
+
+static void *state_in(const struct kap_node *n, const struct kap_group *g)
+{
+    struct kap_group_state *gs = g->index < n->nby_index ? n->by_index[g->index] : NULL;
+    return gs ? gs->data : NULL;
+}
+
+/* States of the points' groups, up to the first that the node has none for yet. */
+static uint32_t find_states(struct kap_node *n, const struct kap_rows *r, void **gs)
+{
+    const struct way *w = way_of(r);
+    struct kap_group *const *const groups = r->points->groups;
+    const uint8_t *const at = r->at, *const entered = r->points->entered;
+    const uint32_t all = r->n;
+    uint32_t k = 0;
+    if (!n->grouped)
+        return all;
+    if (!w->lanes) {
+        while (k < all && (gs[k] = state_in(n, groups[at[k]])) != NULL)
+            k++;
+        return k;
+    }
+    const struct kap_node *own[KAP_LANES_MAX];
+    for (unsigned i = 0; i < w->lanes->most; i++)
+        own[i] = kap_lane_node(w->lanes->v[i], n->gn->index);
+    while (k < all && (gs[k] = state_in(own[w->lane[entered[at[k]]]], groups[at[k]])) != NULL)
+        k++;
+    return k;
+}
+
+static uint32_t call(struct kap_node *n, void *const *gs, const struct kap_rows *r)
+{
+    if (__builtin_expect(!n->shard->timing, 1))
+        return n->run->rows(n, n->state, gs, r);
+    const struct kap_timed started = kap_timed_begin(n->shard);
+    const uint32_t done = n->run->rows(n, n->state, gs, r);
+    kap_timed_end(n, started, r->n);
+    return done;
+}
+
+static void deliver(struct kap_node *to, int in, struct kap_rows r)
+{
+    const struct way *w = way_of(&r);
+    void *gs[KAP_ROWS_MAX];
+    for (unsigned stops = 0; r.n && !failed(w);) {
+        const uint32_t all = r.n;
+        uint32_t done = 0;
+        r.n = to->run->rows && stops < STOPS_MAX ? find_states(to, &r, gs) : 0;
+        if (r.n >= KAP_ROWS_LEAST) {
+            done = call(to, gs, &r);
+            stops += done < r.n;
+        }
+        r.n = all;
+        if (done < all && !failed(w))
+            deliver_one(to, in, &r, done++);
+        r.at += done;
+        r.n -= done;
+    }
+}
+
+void kap_emit_rows(struct kap_node *n, const struct kap_rows *r)
+{
+    const bool watched = n->capture || n->watch;
+    if (n->nout == 1 && !watched) {
+        kap_counter_add(&n->out[0].count, r->n);
+        deliver(kap_lane_exit(n->out[0].to), n->out[0].in, *r);
+        return;
+    }
+    struct kap_field fields[KAP_ROWS_FIELDS];
+    struct kap_point p;
+    for (uint32_t k = 0; (n->nout || watched) && k < r->n && !kap_rows_failed(r); k++) {
+        kap_rows_point(r, r->at[k], fields, &p);
+        kap_emit_point(kap_rows_turn(n, r, k), &p);
+    }
+}
+
+/* --- windows --- */
+
+static void let_go(struct kap_windows *w)
+{
+    if (w->n == 0)
+        return;
+    const struct kap_rows_field field = { w->key, w->type, 0, w->v };
+    const struct kap_row_points points = {
+        .n = w->n,
+        .db = kap_sym_empty,
+        .rp = kap_sym_empty,
+        .name = w->name,
+        .time_ns = w->time_ns,
+        .tags = w->tags,
+        .groups = w->groups,
+        .entered = w->entered,
+        .room = w->rows->points->room,
+    };
+    const struct kap_rows rows = { &points, places, w->n, 1, &field };
+    const size_t below = w->node->gn->children[0]->index;
+    kap_emit_rows(&way_of(w->rows)->shard->nodes[below], &rows);
+    w->n = 0;
+}
+
+static bool value_of(struct kap_node *n, const struct kap_batch_begin *b, const struct kap_ring *ring,
+                     struct kap_ring_value *ret)
+{
+    struct kap_node *to = n->out[0].to;
+    void *gs = to->run->ring_value ? kap_node_find_state(to, b->group) : NULL;
+    if (!gs)
+        return false;
+    if (!to->shard->timing)
+        return to->run->ring_value(to, to->state, gs, b, ring, ret);
+    const struct kap_timed started = kap_timed_begin(to->shard);
+    const bool done = to->run->ring_value(to, to->state, gs, b, ring, ret);
+    kap_timed_end(to, started, 1);
+    return done;
+}
+
+void kap_windows_emit(struct kap_windows *w, struct kap_node *n, const struct kap_batch_begin *b,
+                      const struct kap_ring *ring, struct kap_field_buf *scratch)
+{
+    struct kap_ring_value v;
+    if (n->nout != 1 || n->capture || n->watch || !value_of(n, b, ring, &v)) {
+        let_go(w);
+        (void)kap_rows_turn(w->node, w->rows, w->k); /* it was that of others in between */
+        kap_emit_ring(n, b, ring, scratch);
+        return;
+    }
+    kap_counter_add(&n->out[0].count, 1);
+    if (v.v.type == KAP_MISSING)
+        return;
+    if (w->type != v.v.type || w->name != v.name)
+        let_go(w);
+    w->type = v.v.type;
+    w->name = v.name;
+    w->key = v.key;
+    w->time_ns[w->n] = v.time_ns;
+    w->tags[w->n] = b->group->tags;
+    w->groups[w->n] = b->group;
+    w->v[w->n].i = v.v.i;
+    w->entered[w->n++] = w->rows->points->entered[w->rows->at[w->k]];
+}
+
+void kap_windows_settle(struct kap_windows *w)
+{
+    if (w->node->shard->first->budget_bytes)
+        let_go(w);
+}
+
+void kap_windows_end(struct kap_windows *w)
+{
+    let_go(w);
+}
+
+uint32_t kap_rows_where(struct kap_node *n, struct kap_lambda *l, struct kap_lambda_state *const *states,
+                        const struct kap_rows *r, struct kap_rows *ret)
+{
+    struct kap_lambda_rows form;
+    const union kap_cell *holds = NULL;
+    const struct kap_lambda_env env = { .clock = n->shard->services->clock, .scratch = n->shard->scratch };
+    uint8_t *at = kap_rows_alloc(r, KAP_ROWS_MAX);
+    *ret = *r;
+    ret->n = 0;
+    if (!at || !kap_lambda_rows_type(l, r, &form) || form.type != KAP_BOOL || (form.may_fail && kap_lambda_stateful(l)))
+        return 0;
+    const uint32_t done = kap_lambda_rows_eval(l, r, states, &env, &holds);
+    for (uint32_t k = 0; k < done; k++) {
+        at[ret->n] = r->at[k];
+        ret->n += holds[r->at[k]].i != 0;
+    }
+    ret->at = at;
+    return done;
+}
+
+/* --- the way in --- */
+
+static bool same_keys(const struct kap_tags *a, const struct kap_tags *b)
+{
+    if (a == b)
+        return true;
+    if (a->n != b->n)
+        return false;
+    for (uint32_t i = 0; i < a->n; i++)
+        if (a->v[i].key != b->v[i].key)
+            return false;
+    return true;
+}
+
+/* Those from the first on that can stand in columns together. */
+static uint32_t gather(struct way *w, const struct kap_lane_entry *v, size_t n)
+{
+    const struct kap_line_batch *b = w->batch;
+    const struct kap_line_point *points = b->points, *first = &points[v->point];
+    const union kap_cell *cells = b->cells;
+    const struct kap_line_shape *shape = first->shape;
+    const struct kap_family *family = first->series->family;
+    const struct kap_tags *tags = kap_series_tags(first->series);
+    const struct kap_graph_node *node = v->node;
+    const unsigned decided = v->decided;
+    const bool lanes = w->lanes != NULL;
+    uint32_t i = 0;
+    if (shape->whole)
+        return 0;
+    for (; i < n && i < KAP_ROWS_MAX; i++) {
+        const struct kap_line_point *p = &points[v[i].point];
+        const struct kap_tags *own = kap_series_tags(p->series);
+        if (p->shape != shape || (!shape->family && p->series->family != family) || v[i].node != node ||
+            v[i].decided != decided || !v[i].group || !same_keys(own, tags))
+            break;
+        w->time_ns[i] = p->time_ns;
+        w->tags[i] = own;
+        w->groups[i] = v[i].group;
+        w->cells[i] = cells + p->first;
+        if (lanes)
+            w->lane[i] = v[i].lane;
+    }
+    w->entries = v;
+    w->points = (struct kap_row_points){
+        .n = i,
+        .nfields = shape->n,
+        .decided = decided,
+        .db = family->source->db,
+        .rp = family->source->rp,
+        .name = family->name,
+        .time_ns = w->time_ns,
+        .tags = w->tags,
+        .groups = w->groups,
+        .cells = w->cells,
+        .own = w->own,
+        .loaded = w->loaded,
+        .room = &w->room,
+    };
+    return i;
+}
+
+static void work_off_rows(struct way *w, struct kap_node *entry, const struct kap_line_shape *shape)
+{
+    struct kap_shard *s = w->shard;
+    const uint32_t n = w->points.n, nfields = w->points.nfields;
+    for (uint32_t i = 0; i < nfields; i++) {
+        const struct kap_field *f = &shape->fields[i];
+        w->own[i] = (struct kap_rows_field){ .key = f->key, .type = f->v.type, .source = i };
+        w->loaded[i] = NULL;
+    }
+    w->points.entered = places;
+    w->room.used = 0;
+    kap_counter_add(&s->moves, n);
+    kap_counter_add(&entry->collected, n);
+    kap_timing_begin(s, n);
+    s->in_rows = true;
+    deliver(entry, 0, (struct kap_rows){ &w->points, places, n, nfields, w->own });
+    s->in_rows = false;
+    kap_timing_end(s, n);
+    s->entering = NULL;
+    kap_arena_reset(s->scratch);
+    for (unsigned i = 1; w->lanes && i < w->lanes->most; i++) {
+        w->lanes->v[i]->entering = NULL;
+        kap_arena_reset(w->lanes->v[i]->scratch);
+    }
+}
+
+/* From the second node on there are functions for it. Traces, and alerts that take samples, need single points; a
+ * snapshot needs each changed group. */
+static bool takes_rows(const struct kap_shard *s, const struct kap_node *entry)
+{
+    return !s->trace && !s->follows && !s->saving && entry->run->rows && entry->nout == 1 && !entry->capture &&
+           !entry->watch && kap_lane_exit(entry->out[0].to)->run->rows;
+}
+
+static void work_off_one(const struct way *w, const struct kap_lane_entry *x)
+{
+    struct kap_shard *lane = w->taped ? w->shard : kap_lane_of(w->shard, x->group);
+    struct kap_line_room room;
+    struct kap_point p;
+    kap_line_batch_point(w->batch, x->point, &room, &p);
+    p.group = x->group;
+    p.decided = x->decided;
+    if (w->taped)
+        kap_lane_turn(lane, x->turn);
+    kap_shard_point(lane, &lane->nodes[x->node->index], &p);
+    (void)kap_lane_failed(lane);
+}
+
+/* Opens them if there are groups for them now. */
+static struct kap_lanes *lanes_of(struct kap_shard *s, const struct kap_lane_entry *v, size_t n)
+{
+    if (!s->lanes)
+        return NULL;
+    for (size_t i = 0; i < n && atomic_load_explicit(&s->lanes->n, memory_order_relaxed) == 1; i++)
+        (void)kap_lane_of(s, v[i].group);
+    return atomic_load_explicit(&s->lanes->n, memory_order_relaxed) > 1 ? s->lanes : NULL;
+}
+
+void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_lane_entry *v, size_t n)
+{
+    struct way w;
+    w.shard = s;
+    w.batch = b;
+    w.taped = kap_lane_taped(s);
+    w.lanes = w.taped ? NULL : lanes_of(s, v, n);
+    while (n && !failed(&w)) {
+        struct kap_node *entry = &s->nodes[v->node->index];
+        uint32_t some = takes_rows(s, entry) ? gather(&w, v, n) : 0;
+        if (some >= KAP_ROWS_LEAST) {
+            work_off_rows(&w, entry, b->points[v->point].shape);
+        } else {
+            some = 1;
+            work_off_one(&w, v);
+        }
+        v += some;
+        n -= some;
+    }
+}

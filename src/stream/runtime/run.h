@@ -1,0 +1,216 @@
+/* The run time of one graph: a shard, the nodes in it and the edges between them. Private to the engine;
+ * node files see it through stream/runtime/node.h.
+ *
+ * A node pushes a message to its children by calling them (run to completion): there is no queue inside a
+ * shard. Ownership: a shard owns its nodes, their states and its groups; it holds a reference to the graph.
+ * Threads: one at a time, except for counters, which are written by that one and may be read by all. */
+#ifndef KAP_STREAM_RUNTIME_RUN_H
+#define KAP_STREAM_RUNTIME_RUN_H
+
+#include "base/heap.h"
+#include "base/log.h"
+#include "base/map.h"
+#include "base/data/block.h"
+#include "stream/runtime/capture.h"
+#include "stream/runtime/stats.h"
+#include "stream/runtime/node.h"
+#include "stream/runtime/services.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+/* A counter with one writer. */
+typedef _Atomic int64_t kap_counter;
+static inline void kap_counter_add(kap_counter *c, int64_t n)
+{
+    atomic_store_explicit(c, atomic_load_explicit(c, memory_order_relaxed) + n, memory_order_relaxed);
+}
+static inline int64_t kap_counter_get(const kap_counter *c)
+{
+    return atomic_load_explicit(c, memory_order_relaxed);
+}
+
+struct kap_out { /* one edge */
+    struct kap_node *to;
+    int in;            /* index of this parent at `to` */
+    kap_counter count; /* points, or whole batches */
+};
+
+struct kap_group_state {
+    struct kap_group *group;
+    uint32_t order; /* place in kap_node.order */
+    uint32_t saved; /* number of the last save that has it, or that it came after */
+    _Alignas(8) char data[];
+};
+
+struct kap_timer {
+    struct kap_node *node;
+    uint64_t id;
+    int64_t at_ns;
+    uint64_t seq; /* equal times fire in the order they were set */
+    size_t place;
+};
+
+/* Errors are counted by kind: by the format that a node passes to kap_node_error(). */
+enum { KAP_NODE_REASONS = 4 };
+struct kap_node_reason {
+    const char *fmt; /* identifies the kind; NULL in the last place: all others */
+    int64_t count;
+    char *text; /* the latest one that was looked at; owned */
+};
+
+struct kap_lanes;  /* lanes.h */
+struct kap_tape;   /* lanes.c */
+struct kap_watch;  /* watch.c */
+struct kap_trace;  /* trace.h */
+struct kap_saving; /* snapshot.c */
+
+/* What every message touches stands first. */
+struct kap_node {
+    const struct kap_node_run *run;
+    struct kap_shard *shard;
+    void *state;
+    struct kap_out *out;
+    uint32_t nout, nby_index;
+    struct kap_group_state **by_index; /* groups with state, by index of the group */
+    const struct kap_capture *capture;
+    struct kap_watch *watch; /* stats nodes that count what it emits; may be NULL */
+    bool grouped, opened;
+    bool progress_wanted;  /* a node below acts on it */
+    _Atomic bool woken;    /* from outside: wake() is to be called */
+    kap_counter collected; /* what entered at this node, not over an edge */
+    uint32_t *order;       /* indices of groups + 1 in order of appearance; 0: a hole */
+    uint32_t norder, cap_order, holes;
+    const struct kap_graph_node *gn;
+    size_t finished; /* parents that are done */
+    uint64_t search; /* the latest one that came here: see kap_shard.searches */
+    struct kap_map *timers;
+    struct kap_log_limit told;       /* log lines about errors */
+    struct kap_node_reason *reasons; /* KAP_NODE_REASONS of them; NULL: no error yet */
+    kap_counter errors, cardinality, bytes, avg_exec_ns, cpu_ns;
+    int64_t timed_ns, timed_calls; /* in the message that is being timed */
+    size_t ncounters;
+    kap_counter *counters;
+};
+
+struct kap_shard {
+    kap_counter moves;                /* messages that entered and timers that fired */
+    uint32_t turns;                   /* moves, and points that came over from other lanes */
+    uint32_t timed_turns, next_timed; /* see timing.h */
+    bool timing;
+    bool in_rows; /* several points are on their way: stream/runtime/rows.h */
+    bool follows; /* a node wants to know the steps of messages */
+    bool watched; /* the present message is timed, followed or recovered */
+    enum kap_recovery_phase recovery;
+    bool silent;                              /* errors are counted, and not logged */
+    const struct kap_step *steps;             /* of the present message, while it is watched */
+    struct kap_shard *first;                  /* the task's own shard: this one, or the one that this is a lane of */
+    struct kap_lanes *lanes;                  /* of the first; NULL: the task has no others */
+    struct kap_tape *tape;                    /* what leaves a lane; NULL: there is but one */
+    struct kap_trace *trace;                  /* a sample of the messages is followed; NULL: none is */
+    struct kap_saving *saving;                /* a snapshot is being taken, part by part; NULL: none is */
+    uint32_t saves;                           /* that were begun */
+    uint64_t searches;                        /* for groups above a node */
+    _Atomic bool failed;                      /* a node has ended the task: see failure */
+    const struct kap_point *entering;         /* the point that is being worked off, for messages; NULL: none is */
+    int64_t child_ns;                         /* what the children of the node that is being timed took */
+    int64_t turn_began_ns, turn_began_cpu_ns; /* while timing */
+    kap_counter bytes;                        /* charged to these nodes */
+    int64_t budget_bytes;                     /* how much may be charged to the task (0: any); of the first */
+    struct kap_arena *scratch;
+    struct kap_groups *groups;
+    const struct kap_services *services;
+    struct kap_node *nodes; /* in the order of the graph */
+    size_t n;
+    struct kap_graph *graph;
+    struct kap_str task;
+    struct kap_str run; /* revision of the enabled task, or replay; set by the creator of the shard; borrowed */
+    struct kap_heap timers;
+    uint64_t timer_seq;
+    void (*timers_moved)(struct kap_shard *s, void *ctx); /* the earliest timer changed */
+    void *timers_ctx;
+    /* Points that came for the stream node, where an index keeps them from it; NULL: they pass it. */
+    int64_t (*entered)(void *ctx);
+    void *entered_ctx;
+    struct kap_error *failure; /* the first of kap_node_fail(); NULL until then */
+    int64_t filled_from_ns;    /* its state has points that were read from InfluxDB, from then on; 0: none */
+    /* Calls from outside. While a worker runs the shard, `call_in` asks it to call kap_shard_wake(), once. */
+    pthread_mutex_t outside;
+    void (*call_in)(void *ctx);
+    void *call_in_ctx;
+    bool called_in;
+};
+
+/* Makes the nodes of a graph and opens them, parents first. On failure nothing is left open. */
+enum kap_status kap_shard_new(struct kap_graph *g, struct kap_str task, const struct kap_services *services,
+                              struct kap_shard **ret, struct kap_error *err);
+/* A shard with those nodes only for which `per_group` is set, by index, and the groups of `first`, which must outlive it. */
+enum kap_status kap_shard_new_lane(struct kap_shard *first, const bool *per_group, struct kap_shard **ret,
+                                   struct kap_error *err);
+void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase); /* also of its lanes */
+/* Closes all groups and nodes, children first. NULL is fine. */
+void kap_shard_free(struct kap_shard *s);
+struct kap_node *kap_shard_node(struct kap_shard *s, const char *name); /* NULL: none of that name */
+
+/* The group at that place in the order; NULL: a hole. */
+static inline struct kap_group_state *kap_node_at(const struct kap_node *n, uint32_t place)
+{
+    return n->order[place] ? n->by_index[n->order[place] - 1] : NULL;
+}
+bool kap_node_has_group(const struct kap_node *n, const struct kap_group *g);
+/* State of a group, NULL when there is none yet; closes and forgets it. */
+void *kap_node_find_state(const struct kap_node *n, const struct kap_group *g);
+void kap_node_forget_group(struct kap_node *n, struct kap_group *g);
+
+/* One message enters; the scratch arena is reset when it has been worked off. */
+void kap_shard_point(struct kap_shard *s, struct kap_node *to, const struct kap_point *p);
+/* A point comes over an edge from another lane; and from a node of the same shard. */
+void kap_shard_relay(struct kap_shard *s, struct kap_node *to, const struct kap_point *p, int in);
+void kap_shard_relay_progress(struct kap_shard *s, struct kap_node *to, const struct kap_progress *p, int in);
+void kap_node_deliver(struct kap_node *to, const struct kap_point *p, int in);
+void kap_node_deliver_progress(struct kap_node *to, const struct kap_progress *p, int in);
+void kap_shard_batch(struct kap_shard *s, struct kap_node *to, const struct kap_batch *b);
+/* A batch without a group: it gets that of its tags, and of its name when it asks for it. */
+void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_block *b);
+void kap_shard_barrier(struct kap_shard *s, struct kap_node *to, const struct kap_barrier *b);
+void kap_shard_progress(struct kap_shard *s, struct kap_node *from, const struct kap_progress *p);
+void kap_shard_delete_group(struct kap_shard *s, struct kap_node *to, struct kap_group *g);
+void kap_shard_finish(struct kap_shard *s); /* the data has ended */
+void kap_shard_settle(struct kap_shard *s); /* the task is being stopped, but its data continue */
+
+/* A worker begins to run the shard, or (call_in NULL) does so no more. */
+void kap_shard_attach(struct kap_shard *s, void (*call_in)(void *ctx), void *ctx);
+/* Lets the nodes know that were called from outside. */
+void kap_shard_wake(struct kap_shard *s);
+
+/* Timers that are due; returns the time of the next one, 0: none. */
+int64_t kap_shard_fire(struct kap_shard *s, int64_t now_ns);
+int64_t kap_shard_next_timer(const struct kap_shard *s);
+/* The wall clock was set back by so much: timers keep the time that is left. Nodes find their own notes of it in the future. */
+void kap_shard_clock_set_back(struct kap_shard *s, int64_t by_ns);
+
+/* Statistics, from any thread while the shard lives. Owned: kap_task_stats_done(). */
+void kap_shard_stats(const struct kap_shard *s, struct kap_task_stats *ret);
+
+/* A snapshot of all nodes' state, and its way back into a fresh shard of the same graph. It may be taken in parts,
+ * with messages worked off in between: what comes out is the state at the beginning, because a group's state that is
+ * about to change is saved before it does. Nothing comes out when no node has state to keep. */
+/* all at once; may wait for nodes; nothing once it failed */
+void kap_shard_save(struct kap_shard *s, struct kap_buf *out);
+bool kap_shard_save_ready(struct kap_shard *s); /* false: not yet, ask again */
+void kap_shard_save_begin(struct kap_shard *s); /* gives up one that is not finished */
+/* Appends groups until `budget_ns` have passed (at least one). True: all of them are saved. */
+bool kap_shard_save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf *out);
+void kap_shard_save_end(struct kap_shard *s); /* finished or not */
+/* Before a group's state changes while a snapshot is being taken. */
+void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs);
+/* `changed`: the snapshot is of another form of the task; only nodes that are the same, with all above them, take their
+ * state. */
+enum kap_status kap_shard_load(struct kap_shard *s, struct kap_str data, bool changed, struct kap_error *err);
+
+/* Calls the nodes that watch `n`. */
+void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points);
+void kap_watch_forget(struct kap_node *n, struct kap_group *g);
+void kap_watch_free(struct kap_node *n);
+
+#endif

@@ -1,0 +1,463 @@
+#include "stream/runtime/lanes.h"
+
+#include "base/mem.h"
+
+#include <time.h>
+
+/* Snapshots of a shard: "KS3", then records:
+ *     N  number, name, lineage and node-wide state of a node with save(), before its groups
+ *     G  number of the node, position in its order of groups, the group's dimensions and tags, its state
+ * Groups are in the order in which they were saved: one that is about to change is saved first. All numbers are
+ * little endian; the length of a text precedes it. Groups are identified by measurement, dimensions and tags, so a
+ * snapshot can be read by another process. The lineage identifies unchanged nodes in a changed graph. */
+enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
+
+static void put_u32(struct kap_buf *b, uint32_t v)
+{
+    const unsigned char le[4] = { (unsigned char)v, (unsigned char)(v >> 8), (unsigned char)(v >> 16),
+                                  (unsigned char)(v >> 24) };
+    kap_buf_addn(b, le, sizeof le);
+}
+
+static void put_u64(struct kap_buf *b, uint64_t v)
+{
+    put_u32(b, (uint32_t)v);
+    put_u32(b, (uint32_t)(v >> 32));
+}
+
+static void put_str(struct kap_buf *b, struct kap_str s)
+{
+    put_u32(b, (uint32_t)s.n);
+    kap_buf_add(b, s);
+}
+
+static bool get_u32(struct kap_str *d, uint32_t *ret)
+{
+    if (d->n < 4)
+        return false;
+    const unsigned char *p = (const unsigned char *)d->p;
+    *ret = (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
+    *d = kap_strn(d->p + 4, d->n - 4);
+    return true;
+}
+
+static bool get_u64(struct kap_str *d, uint64_t *ret)
+{
+    uint32_t low, high;
+    if (!get_u32(d, &low) || !get_u32(d, &high))
+        return false;
+    *ret = (uint64_t)high << 32 | low;
+    return true;
+}
+
+static bool get_str(struct kap_str *d, struct kap_str *ret)
+{
+    uint32_t n;
+    if (!get_u32(d, &n) || n > d->n)
+        return false;
+    *ret = kap_strn(d->p, n);
+    *d = kap_strn(d->p + n, d->n - n);
+    return true;
+}
+
+static void put_group(struct kap_buf *b, const struct kap_group *g)
+{
+    put_u32(b, g->dims->by_name);
+    put_str(b, g->dims->name ? kap_sym_str(g->dims->name) : kap_strn("", 0));
+    put_u32(b, g->dims->n);
+    for (uint32_t i = 0; i < g->dims->n; i++)
+        put_str(b, kap_sym_str(g->dims->names[i]));
+    put_u32(b, g->tags->n);
+    for (uint32_t i = 0; i < g->tags->n; i++) {
+        put_str(b, kap_sym_str(g->tags->v[i].key));
+        put_str(b, g->tags->v[i].val);
+    }
+}
+
+static bool get_names(struct kap_str *d, struct kap_arena *a, uint32_t *n, const struct kap_sym ***ret)
+{
+    if (!get_u32(d, n) || *n > d->n / 4)
+        return false;
+    *ret = KAP_ARENA_ARRAY(a, const struct kap_sym *, *n);
+    for (uint32_t i = 0; i < *n; i++) {
+        struct kap_str s;
+        if (!get_str(d, &s))
+            return false;
+        (*ret)[i] = kap_sym(s);
+    }
+    return true;
+}
+
+static bool get_tags(struct kap_str *d, struct kap_arena *a, const struct kap_tags **ret)
+{
+    uint32_t n;
+    if (!get_u32(d, &n) || n > d->n / 8)
+        return false;
+    struct kap_tag *v = KAP_ARENA_ARRAY(a, struct kap_tag, n);
+    for (uint32_t i = 0; i < n; i++) {
+        struct kap_str key;
+        if (!get_str(d, &key) || !get_str(d, &v[i].val))
+            return false;
+        v[i].key = kap_sym(key);
+    }
+    *ret = kap_tags_new(v, n);
+    return true;
+}
+
+static struct kap_group *get_group(struct kap_shard *s, struct kap_str *d)
+{
+    uint32_t by_name;
+    struct kap_str name;
+    struct kap_dims dims = { 0 };
+    const struct kap_tags *tags;
+    if (!get_u32(d, &by_name) || !get_str(d, &name) || !get_names(d, s->scratch, &dims.n, &dims.names) ||
+        !get_tags(d, s->scratch, &tags))
+        return NULL;
+    dims.by_name = by_name != 0;
+    struct kap_group *g = kap_groups_get(s->groups, &dims, kap_sym(name), tags);
+    kap_tags_unref(tags);
+    return g;
+}
+
+/* ---- saving ---- */
+
+/* What groups that are touched add up to can be large: it is kept in pieces, which are never copied. */
+enum { PIECE_BYTES = 256 << 10, PASSED_AT_ONCE = 32 };
+
+struct kap_saving {
+    struct kap_buf *full; /* pieces that were not handed out yet: first .. n - 1 */
+    size_t first, n, cap;
+    struct kap_buf out; /* the one that is being written */
+    /* What nodes have as a whole goes first, if anything comes at all; of the first lane. */
+    struct kap_buf nodes;
+    bool nodes_keep; /* there is state in it */
+    struct kap_buf blob;
+    size_t node; /* where to continue */
+    uint32_t at;
+};
+
+static int64_t clock_ns(void)
+{
+    struct timespec ts;
+    clock_gettime(CLOCK_MONOTONIC, &ts);
+    return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
+}
+
+static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_group_state *gs)
+{
+    gs->saved = n->shard->saves;
+    kap_buf_reset(&sv->blob);
+    n->run->save(n, n->state, n->run->group_size ? gs->data : NULL, gs->group, &sv->blob);
+    if (sv->blob.n == 0)
+        return;
+    kap_buf_addc(&sv->out, RECORD_GROUP);
+    put_u32(&sv->out, (uint32_t)(n - n->shard->nodes));
+    put_u32(&sv->out, gs->order);
+    put_group(&sv->out, gs->group);
+    put_str(&sv->out, kap_buf_str(&sv->blob));
+    if (sv->out.n < PIECE_BYTES)
+        return;
+    KAP_GROW(sv->full, sv->cap, sv->n + 1);
+    sv->full[sv->n++] = sv->out;
+    sv->out = (struct kap_buf){ 0 };
+}
+
+void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs)
+{
+    if (n->run->save && gs->saved != n->shard->saves)
+        save_group(n->shard->saving, n, gs);
+}
+
+static void save_nodes(struct kap_shard *s)
+{
+    struct kap_saving *sv = s->saving;
+    for (size_t i = 0; i < s->n; i++) {
+        struct kap_node *n = &s->nodes[i];
+        if (!n->run->save)
+            continue;
+        if (sv->nodes.n == 0)
+            kap_buf_adds(&sv->nodes, "KS3");
+        kap_buf_reset(&sv->blob);
+        n->run->save(n, n->state, NULL, NULL, &sv->blob);
+        sv->nodes_keep = sv->nodes_keep || sv->blob.n;
+        kap_buf_addc(&sv->nodes, RECORD_NODE);
+        put_u32(&sv->nodes, (uint32_t)i);
+        put_str(&sv->nodes, kap_str(n->gn->name));
+        put_u64(&sv->nodes, n->gn->lineage);
+        put_str(&sv->nodes, kap_buf_str(&sv->blob));
+    }
+}
+
+void kap_shard_save_begin(struct kap_shard *s)
+{
+    kap_shard_save_end(s);
+    struct kap_shard *lane;
+    for (unsigned i = 0; (lane = kap_lane(s, i)); i++) {
+        lane->saves++;
+        lane->saving = KAP_NEW(struct kap_saving);
+    }
+    save_nodes(s);
+}
+
+enum step { STEP_END, STEP_PASSED, STEP_SAVED };
+
+/* Saves the next group, unless it was saved before a change. */
+static enum step save_next(struct kap_shard *s)
+{
+    struct kap_saving *sv = s->saving;
+    while (sv->node < s->n && (!s->nodes[sv->node].run->save || sv->at >= s->nodes[sv->node].norder)) {
+        sv->node++;
+        sv->at = 0;
+    }
+    if (sv->node == s->n)
+        return STEP_END;
+    struct kap_node *n = &s->nodes[sv->node];
+    struct kap_group_state *gs = kap_node_at(n, sv->at++);
+    if (!gs || gs->saved == s->saves)
+        return STEP_PASSED;
+    save_group(sv, n, gs);
+    return STEP_SAVED;
+}
+
+static void hand_out(struct kap_saving *first, struct kap_buf *piece, struct kap_buf *out)
+{
+    if (piece->n || first->nodes_keep) {
+        kap_buf_add(out, kap_buf_str(&first->nodes));
+        kap_buf_reset(&first->nodes);
+    }
+    if (out->n == 0) { /* no copy */
+        const struct kap_buf taken = *piece;
+        *piece = *out;
+        *out = taken;
+    } else {
+        kap_buf_add(out, kap_buf_str(piece));
+    }
+}
+
+/* True: that was all of this lane. */
+static bool save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf *out)
+{
+    struct kap_saving *sv = s->saving;
+    const int64_t start_ns = clock_ns();
+    enum step step = STEP_PASSED;
+    for (unsigned i = 1; sv->n == 0 && step != STEP_END; i++) {
+        step = save_next(s);
+        if ((step == STEP_SAVED || i % PASSED_AT_ONCE == 0) && clock_ns() - start_ns >= budget_ns)
+            break;
+    }
+    if (sv->n == 0) {
+        hand_out(s->first->saving, &sv->out, out);
+        kap_buf_reset(&sv->out);
+        return step == STEP_END;
+    }
+    hand_out(s->first->saving, &sv->full[sv->first], out);
+    kap_buf_done(&sv->full[sv->first++]);
+    if (sv->first == sv->n)
+        sv->first = sv->n = 0;
+    return false;
+}
+
+bool kap_shard_save_part(struct kap_shard *s, int64_t budget_ns, struct kap_buf *out)
+{
+    const int64_t end_ns = budget_ns < INT64_MAX ? clock_ns() + budget_ns : INT64_MAX;
+    struct kap_shard *lane;
+    for (unsigned i = 0; (lane = kap_lane(s, i)); i++) {
+        if (!lane->saving) /* opened meanwhile */
+            continue;
+        if (!save_part(lane, KAP_MAX(end_ns - clock_ns(), 0), out))
+            return false;
+    }
+    return true;
+}
+
+static void end_saving(struct kap_shard *s)
+{
+    if (!s->saving)
+        return;
+    for (size_t i = s->saving->first; i < s->saving->n; i++)
+        kap_buf_done(&s->saving->full[i]);
+    kap_free(s->saving->full);
+    kap_buf_done(&s->saving->out);
+    kap_buf_done(&s->saving->nodes);
+    kap_buf_done(&s->saving->blob);
+    kap_free(s->saving);
+    s->saving = NULL;
+}
+
+void kap_shard_save_end(struct kap_shard *s)
+{
+    struct kap_shard *lane;
+    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
+        end_saving(lane);
+}
+
+bool kap_shard_save_ready(struct kap_shard *s)
+{
+    bool ready = true;
+    for (size_t i = 0; i < s->n; i++)
+        if (s->nodes[i].run->prepare)
+            ready = s->nodes[i].run->prepare(&s->nodes[i], s->nodes[i].state) && ready;
+    kap_arena_reset(s->scratch);
+    return ready;
+}
+
+void kap_shard_save(struct kap_shard *s, struct kap_buf *out)
+{
+    while (!kap_shard_save_ready(s))
+        continue;
+    if (atomic_load(&s->failed)) /* the state of a node that was asked for it is lost */
+        return;
+    kap_shard_save_begin(s);
+    while (!kap_shard_save_part(s, INT64_MAX, out))
+        continue;
+    kap_shard_save_end(s);
+}
+
+/* ---- loading ---- */
+
+static enum kap_status cut_short(struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL, "the snapshot is cut short");
+}
+
+static enum kap_status load_group(struct kap_shard *s, struct kap_node *n, struct kap_str *d, struct kap_error *err)
+{
+    struct kap_str blob;
+    struct kap_group *g = get_group(s, d);
+    if (!g)
+        return cut_short(err);
+    n = kap_lane_node(kap_lane_of(s, g), n->gn->index);
+    enum kap_status st = KAP_OK;
+    if (get_str(d, &blob))
+        st = n->run->load(n, n->state, kap_node_group_state(n, g), g, blob, err);
+    else
+        st = cut_short(err);
+    kap_group_unref(s->groups, g);
+    return st;
+}
+
+struct group_record {
+    struct kap_node *node;
+    uint32_t order;
+    struct kap_str rest; /* group and state */
+};
+
+struct loading {
+    bool changed;                /* the graph has changed: only the lineage counts */
+    struct kap_node **by_number; /* by the numbers in the snapshot; NULL: its state is of no use here */
+    size_t numbers, numbers_cap;
+    bool *taken; /* of the shard's nodes */
+    struct group_record *v;
+    size_t n, cap;
+};
+
+/* The node that a state belongs to. NULL: none. */
+static struct kap_node *node_of(struct kap_shard *s, const struct loading *l, struct kap_str name, uint64_t lineage)
+{
+    struct kap_node *found = NULL;
+    for (size_t i = 0; i < s->n; i++) {
+        struct kap_node *n = &s->nodes[i];
+        const bool same_name = kap_str_is(name, n->gn->name);
+        if (l->taken[i] || !n->run->load || !(l->changed ? lineage == n->gn->lineage : same_name))
+            continue;
+        if (same_name) /* of nodes that are the same in everything the one that is still called so */
+            return n;
+        if (!found)
+            found = n;
+    }
+    return found;
+}
+
+static enum kap_status read_node(struct kap_shard *s, struct loading *l, struct kap_str *d, struct kap_error *err)
+{
+    uint32_t number;
+    uint64_t lineage;
+    struct kap_str name, blob;
+    if (!get_u32(d, &number) || !get_str(d, &name) || !get_u64(d, &lineage) || !get_str(d, &blob))
+        return cut_short(err);
+    if (number >= NODES_MAX || (number < l->numbers && l->by_number[number]))
+        return kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
+    for (; l->numbers <= number; l->numbers++) {
+        KAP_GROW(l->by_number, l->numbers_cap, l->numbers + 1);
+        l->by_number[l->numbers] = NULL;
+    }
+    struct kap_node *n = node_of(s, l, name, lineage);
+    if (!n)
+        return l->changed ? KAP_OK : kap_fail(err, KAP_EINVAL, "the snapshot is of another graph");
+    l->by_number[number] = n;
+    l->taken[n - s->nodes] = true;
+    return blob.n ? n->run->load(n, n->state, NULL, NULL, blob, err) : KAP_OK;
+}
+
+static bool skip_strs(struct kap_str *d, uint64_t n)
+{
+    struct kap_str s;
+    while (n && get_str(d, &s))
+        n--;
+    return n == 0;
+}
+
+static bool skip_group(struct kap_str *d)
+{
+    uint32_t by_name, n;
+    return get_u32(d, &by_name) && skip_strs(d, 1) && get_u32(d, &n) && skip_strs(d, n) && get_u32(d, &n) &&
+           skip_strs(d, (uint64_t)n * 2);
+}
+
+static enum kap_status read_group(struct loading *l, struct kap_str *d, struct kap_error *err)
+{
+    uint32_t number;
+    struct group_record r;
+    if (!get_u32(d, &number) || !get_u32(d, &r.order))
+        return cut_short(err);
+    r.node = number < l->numbers ? l->by_number[number] : NULL;
+    r.rest = *d;
+    if (number >= l->numbers || !skip_group(d) || !skip_strs(d, 1))
+        return cut_short(err);
+    if (!r.node)
+        return KAP_OK;
+    KAP_GROW(l->v, l->cap, l->n + 1);
+    l->v[l->n++] = r;
+    return KAP_OK;
+}
+
+static int in_order(const void *a, const void *b)
+{
+    const struct group_record *x = a, *y = b;
+    if (x->node != y->node)
+        return x->node < y->node ? -1 : 1;
+    return x->order < y->order ? -1 : x->order > y->order;
+}
+
+static enum kap_status load_records(struct kap_shard *s, struct kap_str d, bool changed, struct kap_error *err)
+{
+    struct loading l = { .changed = changed, .taken = KAP_ARRAY(bool, s->n + 1) };
+    enum kap_status st = KAP_OK;
+    while (d.n && st == KAP_OK) {
+        const char record = d.p[0];
+        d = kap_strn(d.p + 1, d.n - 1);
+        if (record == RECORD_NODE)
+            st = read_node(s, &l, &d, err);
+        else if (record == RECORD_GROUP)
+            st = read_group(&l, &d, err);
+        else
+            st = kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
+    }
+    if (l.n)
+        qsort(l.v, l.n, sizeof *l.v, in_order);
+    for (size_t i = 0; i < l.n && st == KAP_OK; i++)
+        st = load_group(s, l.v[i].node, &l.v[i].rest, err);
+    kap_free((void *)l.by_number);
+    kap_free(l.taken);
+    kap_free(l.v);
+    return st;
+}
+
+enum kap_status kap_shard_load(struct kap_shard *s, struct kap_str data, bool changed, struct kap_error *err)
+{
+    if (!kap_str_has_prefix(data, KAP_STR("KS3")))
+        return kap_fail(err, KAP_EINVAL, "not a snapshot of a task");
+    const enum kap_status st = load_records(s, kap_strn(data.p + 3, data.n - 3), changed, err);
+    kap_arena_reset(s->scratch);
+    return st;
+}

@@ -1,0 +1,17 @@
+#include "stream/runtime/shadow_services.h"
+
+#include "stream/runtime/rig.h"
+
+static void accept_request(void *ctx, struct kap_str task, struct kap_str name, const struct kap_http_request *req,
+                           struct kap_http_reply *ret, struct kap_arena *arena)
+{
+    *ret = (struct kap_http_reply){ .status = 200 };
+}
+
+void kap_services_make_quiet(struct kap_services *s)
+{
+    s->http_once = accept_request;
+    s->influxdb_write = kap_services_none.influxdb_write;
+    s->influxdb_create = kap_services_none.influxdb_create;
+    s->scale_set = kap_services_none.scale_set;
+}

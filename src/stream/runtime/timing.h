@@ -1,0 +1,37 @@
+/* What the nodes of a task take of the processor, from a sample: of the messages that enter some are timed, node by node, and stand
+ * for all since the one before. These are the 1st, 2nd, 4th, 8th.., as the first ones cost what later ones do not, and then one of
+ * 256; of those that enter together (stream/runtime/rows.h) fewer, as the clocks would be asked for many points. A node's own time is what
+ * its calls take less what the children that it calls take. Threads: the shard's worker. */
+#ifndef KAP_STREAM_RUNTIME_TIMING_H
+#define KAP_STREAM_RUNTIME_TIMING_H
+
+#include "stream/runtime/run.h"
+
+void kap_timing_turn(struct kap_shard *s);
+void kap_timing_sum(struct kap_shard *s, uint32_t messages);
+
+/* So many messages enter the shard, and have been worked off. */
+static inline void kap_timing_begin(struct kap_shard *s, uint32_t messages)
+{
+    s->turns += messages;
+    s->timing = (int32_t)(s->turns - s->next_timed) > 0;
+    s->watched = s->timing || s->follows || s->recovery;
+    s->child_ns = 0;
+    if (__builtin_expect(s->timing, 0))
+        kap_timing_turn(s);
+}
+static inline void kap_timing_end(struct kap_shard *s, uint32_t messages)
+{
+    if (__builtin_expect(s->timing, 0))
+        kap_timing_sum(s, messages);
+    s->timing = s->watched = false;
+}
+
+/* Around the call of a node that works off so many messages, while the shard is timing. */
+struct kap_timed {
+    int64_t start_ns, outer_child_ns;
+};
+struct kap_timed kap_timed_begin(struct kap_shard *s);
+void kap_timed_end(struct kap_node *n, struct kap_timed t, uint32_t messages);
+
+#endif

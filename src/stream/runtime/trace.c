@@ -1,0 +1,298 @@
+#include "stream/runtime/trace.h"
+
+#include "base/mem.h"
+#include "stream/runtime/lanes.h"
+
+#include <time.h>
+
+enum { PER_SECOND = 20, SKIPPED_AT_ONCE = 64 };
+
+struct traced_node {
+    struct kap_trace *trace;
+    struct kap_node *node;            /* in the lane of the present message */
+    const struct kap_capture *before; /* put back when the message is worked off */
+    struct kap_capture capture;
+    bool given, emitted; /* by the present message */
+};
+
+struct kap_trace {
+    _Atomic unsigned refs; /* of the shard and of who asked */
+    pthread_mutex_t lock;  /* held while options are called */
+    struct kap_trace_options opt;
+    bool closed; /* under the lock: nothing is written any more */
+    /* the worker's own */
+    struct kap_shard *shard;
+    struct traced_node *nodes; /* one for each of the shard */
+    uint64_t entered, skip_until;
+    int64_t window_ns; /* the second that is being counted */
+    uint32_t in_window;
+    bool on; /* the present message is followed */
+    size_t steps, more;
+    struct kap_buf line, errors;
+    struct kap_json j, je;
+};
+
+void kap_trace_unref(struct kap_trace *t)
+{
+    if (atomic_fetch_sub(&t->refs, 1) != 1)
+        return;
+    pthread_mutex_destroy(&t->lock);
+    kap_buf_done(&t->line);
+    kap_buf_done(&t->errors);
+    kap_free(t->nodes);
+    kap_free(t);
+}
+
+/* --- lines --- */
+
+static void tags_json(struct kap_json *j, const struct kap_tags *tags)
+{
+    kap_json_key(j, "tags");
+    kap_json_object(j);
+    for (uint32_t i = 0; tags && i < tags->n; i++) {
+        kap_json_keyn(j, kap_sym_str(tags->v[i].key));
+        kap_json_str(j, tags->v[i].val);
+    }
+    kap_json_object_end(j);
+}
+
+static void value_json(struct kap_json *j, const struct kap_value *v)
+{
+    switch (v->type) {
+    case KAP_FLOAT: kap_json_f64(j, v->f); return;
+    case KAP_INT: kap_json_i64(j, v->i); return;
+    case KAP_STRING: kap_json_str(j, v->s); return;
+    case KAP_BOOL: kap_json_bool(j, v->b); return;
+    default: kap_json_null(j); return;
+    }
+}
+
+static void point_json(struct kap_json *j, const struct kap_point *p)
+{
+    kap_json_key(j, "point");
+    kap_json_object(j);
+    kap_json_key(j, "name");
+    kap_json_str(j, kap_sym_str(p->name));
+    tags_json(j, p->tags);
+    kap_json_key(j, "fields");
+    kap_json_object(j);
+    for (uint32_t i = 0; i < p->nfields; i++) {
+        kap_json_keyn(j, kap_sym_str(p->fields[i].key));
+        value_json(j, &p->fields[i].v);
+    }
+    kap_json_object_end(j);
+    kap_json_key(j, "time");
+    kap_json_time(j, p->time_ns);
+    kap_json_object_end(j);
+}
+
+static void batch_json(struct kap_json *j, const struct kap_batch_begin *b)
+{
+    kap_json_key(j, "batch");
+    kap_json_object(j);
+    kap_json_key(j, "name");
+    kap_json_str(j, kap_sym_str(b->name));
+    tags_json(j, b->group ? b->group->tags : NULL);
+    kap_json_key(j, "time");
+    kap_json_time(j, b->time_ns);
+    kap_json_object_end(j);
+}
+
+/* --- what nodes emit --- */
+
+static void note(struct traced_node *tn, const struct kap_point *p, const struct kap_batch_begin *b)
+{
+    struct kap_trace *t = tn->trace;
+    tn->emitted = true;
+    for (size_t i = 0; i < tn->node->nout; i++)
+        t->nodes[tn->node->gn->children[i]->index].given = true;
+    if (t->steps++ >= KAP_TRACE_STEPS) {
+        t->more++;
+        return;
+    }
+    kap_json_object(&t->j);
+    kap_json_key(&t->j, "node");
+    kap_json_cstr(&t->j, tn->node->gn->name);
+    if (p)
+        point_json(&t->j, p);
+    else
+        batch_json(&t->j, b);
+    kap_json_object_end(&t->j);
+}
+
+static void on_point(void *ctx, const struct kap_point *p)
+{
+    note(ctx, p, NULL);
+}
+
+static void on_begin(void *ctx, const struct kap_batch_begin *b)
+{
+    note(ctx, NULL, b);
+}
+
+/* --- one message --- */
+
+static int64_t clock_ns(void)
+{
+    struct timespec ts;
+    clock_gettime(CLOCK_MONOTONIC, &ts);
+    return ts.tv_sec * INT64_C(1000000000) + ts.tv_nsec;
+}
+
+static bool is_chosen(struct kap_trace *t)
+{
+    if (t->entered++ % t->opt.every != 0 || t->entered <= t->skip_until)
+        return false;
+    const int64_t now_ns = clock_ns();
+    if (now_ns - t->window_ns >= INT64_C(1000000000)) {
+        t->window_ns = now_ns;
+        t->in_window = 0;
+    }
+    if (t->in_window++ < t->opt.per_second)
+        return true;
+    t->skip_until = t->entered + SKIPPED_AT_ONCE; /* the clock is not asked for each one */
+    return false;
+}
+
+void kap_trace_enter(struct kap_trace *t, const struct kap_node *at, const struct kap_point *p,
+                     const struct kap_batch_begin *b)
+{
+    if (!is_chosen(t))
+        return;
+    struct kap_shard *s = t->shard;
+    t->on = true;
+    t->steps = t->more = 0;
+    kap_buf_reset(&t->line);
+    kap_buf_reset(&t->errors);
+    kap_json_init(&t->j, &t->line, false);
+    kap_json_init(&t->je, &t->errors, false);
+    kap_json_object(&t->j);
+    kap_json_key(&t->j, "at");
+    kap_json_cstr(&t->j, at->gn->name);
+    if (p)
+        point_json(&t->j, p);
+    else
+        batch_json(&t->j, b);
+    kap_json_key(&t->j, "steps");
+    kap_json_array(&t->j);
+    kap_json_array(&t->je);
+    for (size_t i = 0; i < s->n; i++) {
+        struct traced_node *tn = &t->nodes[i];
+        tn->node = kap_lane_node(at->shard, i);
+        tn->given = tn->node == at;
+        tn->emitted = false;
+        tn->before = tn->node->capture;
+        tn->node->capture = &tn->capture;
+    }
+}
+
+void kap_trace_error(struct kap_trace *t, const struct kap_node *n, const char *text)
+{
+    if (!t->on || t->errors.n > 4096)
+        return;
+    kap_json_object(&t->je);
+    kap_json_key(&t->je, "node");
+    kap_json_cstr(&t->je, n->gn->name);
+    kap_json_key(&t->je, "error");
+    kap_json_cstr(&t->je, text);
+    kap_json_object_end(&t->je);
+}
+
+static void ends_json(struct kap_trace *t)
+{
+    kap_json_key(&t->j, "ends");
+    kap_json_array(&t->j);
+    for (size_t i = 0; i < t->shard->n; i++) {
+        const struct traced_node *tn = &t->nodes[i];
+        const struct kap_node_run *run = tn->node->run;
+        if (!tn->given || tn->emitted || tn->node->nout == 0)
+            continue;
+        kap_json_object(&t->j);
+        kap_json_key(&t->j, "node");
+        kap_json_cstr(&t->j, tn->node->gn->name);
+        kap_json_key(&t->j, "why");
+        kap_json_cstr(&t->j, run->drops ? run->drops : run->holds ? run->holds : "nothing came out of it");
+        kap_json_object_end(&t->j);
+    }
+    kap_json_array_end(&t->j);
+}
+
+void kap_trace_leave(struct kap_trace *t)
+{
+    if (!t->on)
+        return;
+    t->on = false;
+    for (size_t i = 0; i < t->shard->n; i++)
+        t->nodes[i].node->capture = t->nodes[i].before;
+    kap_json_array_end(&t->j);
+    ends_json(t);
+    kap_json_array_end(&t->je);
+    kap_json_key(&t->j, "errors");
+    kap_json_raw(&t->j, kap_buf_str(&t->errors));
+    kap_json_key(&t->j, "more");
+    kap_json_u64(&t->j, t->more);
+    kap_json_object_end(&t->j);
+    kap_buf_addc(&t->line, '\n');
+    pthread_mutex_lock(&t->lock);
+    if (!t->closed)
+        t->opt.line(t->opt.ctx, kap_buf_str(&t->line));
+    pthread_mutex_unlock(&t->lock);
+}
+
+void kap_trace_ended(struct kap_trace *t)
+{
+    pthread_mutex_lock(&t->lock);
+    if (!t->closed && t->opt.end)
+        t->opt.end(t->opt.ctx);
+    t->closed = true;
+    pthread_mutex_unlock(&t->lock);
+    kap_trace_unref(t);
+}
+
+/* --- beginning and end --- */
+
+static void set_trace(struct kap_shard *s, struct kap_trace *t)
+{
+    struct kap_shard *lane;
+    for (unsigned i = 0; (lane = kap_lane(s, i)); i++)
+        lane->trace = t;
+}
+
+struct kap_trace *kap_trace_new(const struct kap_trace_options *opt)
+{
+    struct kap_trace *t = KAP_NEW(struct kap_trace);
+    atomic_init(&t->refs, 1);
+    pthread_mutex_init(&t->lock, NULL);
+    t->opt = *opt;
+    t->opt.every = KAP_MAX(opt->every, 1u);
+    t->opt.per_second = opt->per_second ? opt->per_second : PER_SECOND;
+    return t;
+}
+
+void kap_trace_close(struct kap_trace *t)
+{
+    pthread_mutex_lock(&t->lock);
+    t->closed = true;
+    pthread_mutex_unlock(&t->lock);
+}
+
+void kap_trace_begin(struct kap_shard *s, struct kap_trace *t)
+{
+    if (s->trace)
+        kap_trace_ended(s->trace);
+    t->shard = s;
+    t->nodes = KAP_ARRAY(struct traced_node, s->n);
+    for (size_t i = 0; i < s->n; i++)
+        t->nodes[i] = (struct traced_node){ .trace = t,
+                                            .capture = { .ctx = &t->nodes[i], .point = on_point, .begin = on_begin } };
+    atomic_fetch_add(&t->refs, 1);
+    set_trace(s, t);
+}
+
+void kap_trace_finish(struct kap_shard *s, struct kap_trace *t)
+{
+    if (s->trace != t)
+        return;
+    set_trace(s, NULL);
+    kap_trace_unref(t);
+}

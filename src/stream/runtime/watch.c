@@ -1,0 +1,60 @@
+/* Nodes that count what another node emits: see kap_node_watch(). */
+#include "stream/runtime/run.h"
+
+#include "base/mem.h"
+
+struct kap_watch {
+    struct kap_node **by;
+    size_t n, cap;
+    int64_t entered; /* counted so far, for a stream node that points do not pass */
+};
+
+void kap_node_watch(struct kap_node *n, const struct kap_graph_node *source)
+{
+    struct kap_node *watched = &n->shard->nodes[source->index];
+    if (!watched->watch)
+        watched->watch = KAP_NEW(struct kap_watch);
+    struct kap_watch *w = watched->watch;
+    KAP_GROW(w->by, w->cap, w->n + 1);
+    w->by[w->n++] = n;
+}
+
+void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points)
+{
+    if (!g)
+        return;
+    for (size_t i = 0; i < n->watch->n; i++) {
+        struct kap_node *by = n->watch->by[i];
+        by->run->emitted(by, by->state, kap_node_group_state(by, g), points);
+    }
+}
+
+void kap_watch_forget(struct kap_node *n, struct kap_group *g)
+{
+    for (size_t i = 0; i < n->watch->n; i++)
+        kap_node_forget_group(n->watch->by[i], g);
+}
+
+void kap_node_watched(struct kap_node *n, const struct kap_graph_node *source)
+{
+    struct kap_shard *s = n->shard;
+    struct kap_node *stream = &s->nodes[source->index];
+    if (!s->entered || source->nparents || source->edge != KAP_EDGE_STREAM)
+        return;
+    const int64_t entered = s->entered(s->entered_ctx);
+    if (entered <= stream->watch->entered)
+        return;
+    const struct kap_dims none = { 0 };
+    struct kap_group *g = kap_groups_get(s->groups, &none, NULL, kap_tags_empty);
+    kap_watch_emitted(stream, g, entered - stream->watch->entered);
+    kap_group_unref(s->groups, g);
+    stream->watch->entered = entered;
+}
+
+void kap_watch_free(struct kap_node *n)
+{
+    if (n->watch)
+        kap_free((void *)n->watch->by);
+    kap_free(n->watch);
+    n->watch = NULL;
+}

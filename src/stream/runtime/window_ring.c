@@ -1,0 +1,635 @@
+#include "stream/runtime/window_ring.h"
+#include "base/mem.h"
+
+#include <math.h>
+
+enum {
+    CHUNK = KAP_RING_CHUNK, /* the bits of `present` */
+    MOVE_LEAST = CHUNK / 4, /* so much room is worth moving the others for */
+};
+
+struct column {
+    struct column *next;
+    const struct kap_sym *key; /* NULL: not in use */
+    uint32_t present;
+    enum kap_type type;
+    union kap_ring_cell v[CHUNK];
+};
+
+/* What most chunks do without. */
+struct extra {
+    int64_t *time_ns;            /* where distances differ */
+    const struct kap_tags *tags; /* of all points; NULL: none kept, or `each` holds them */
+    const struct kap_tags **each;
+    char *text;
+    uint32_t text_n, text_cap;
+};
+
+struct kap_ring_chunk {
+    struct kap_ring_chunk *next;
+    struct extra *extra;
+    int64_t first_ns, step_ns; /* the i-th time is first + i * step, unless extra->time_ns is there */
+    struct column column;      /* the first; others are linked behind it */
+};
+
+_Static_assert(sizeof(struct kap_ring_chunk) % 16 == 8, "malloc rounds up to 16 bytes less the 8 it needs itself");
+
+static uint32_t chunk_n(const struct kap_ring *r, const struct kap_ring_chunk *c)
+{
+    return c == r->last ? r->last_n : CHUNK;
+}
+
+static int64_t chunk_time(const struct kap_ring_chunk *c, uint32_t i)
+{
+    if (c->extra && c->extra->time_ns)
+        return c->extra->time_ns[i];
+    return (int64_t)((uint64_t)c->first_ns + i * (uint64_t)c->step_ns);
+}
+
+static struct kap_ring_chunk *chunk_new(struct kap_ring *r)
+{
+    struct kap_ring_chunk *c = KAP_NEW(struct kap_ring_chunk);
+    r->bytes += sizeof *c;
+    if (r->last)
+        r->last->next = c;
+    else
+        r->first = c;
+    r->last = c;
+    r->last_n = 0;
+    r->chunks++;
+    return c;
+}
+
+/* A short window stays in its chunk: what is left of it moves to the front when the chunk is full. Places move along. */
+static bool move_up(struct kap_ring *r)
+{
+    struct kap_ring_chunk *c = r->last;
+    if (c != r->first || r->skip < MOVE_LEAST || r->odd || c->extra)
+        return false;
+    const uint32_t n = r->last_n - r->skip;
+    memmove(c->column.v, c->column.v + r->skip, n * sizeof *c->column.v);
+    c->column.present = UINT32_MAX >> (CHUNK - n);
+    c->first_ns = chunk_time(c, r->skip);
+    r->undefined_end -= KAP_MIN(r->undefined_end, (uint64_t)r->skip);
+    r->last_n = n;
+    r->skip = 0;
+    return true;
+}
+
+/* Where the next point goes. */
+static struct kap_ring_chunk *chunk_with_room(struct kap_ring *r)
+{
+    return r->last && (r->last_n < CHUNK || move_up(r)) ? r->last : chunk_new(r);
+}
+
+static void extra_free(struct kap_ring *r, struct extra *x, uint32_t n)
+{
+    if (!x)
+        return;
+    r->bytes -= sizeof *x + x->text_cap;
+    if (x->time_ns)
+        r->bytes -= CHUNK * sizeof *x->time_ns;
+    if (x->each) {
+        r->bytes -= CHUNK * sizeof(void *);
+        for (uint32_t i = 0; i < n; i++)
+            kap_tags_unref(x->each[i]);
+    }
+    kap_free((void *)x->each);
+    kap_tags_unref(x->tags);
+    kap_free(x->time_ns);
+    kap_free(x->text);
+    kap_free(x);
+}
+
+static void chunk_free(struct kap_ring *r, struct kap_ring_chunk *c, uint32_t n)
+{
+    extra_free(r, c->extra, n);
+    for (struct column *col = c->column.next, *next; col; col = next) {
+        next = col->next;
+        r->bytes -= sizeof *col;
+        kap_free(col);
+    }
+    r->bytes -= sizeof *c;
+    kap_free(c);
+}
+
+static struct extra *extra_of(struct kap_ring *r, struct kap_ring_chunk *c)
+{
+    if (!c->extra) {
+        c->extra = KAP_NEW(struct extra);
+        r->bytes += sizeof *c->extra;
+    }
+    return c->extra;
+}
+
+static struct column *column_of(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_sym *key,
+                                enum kap_type type)
+{
+    struct column *col = &c->column;
+    if (col->key) {
+        for (;; col = col->next) {
+            if (col->key == key && col->type == type)
+                return col;
+            if (!col->next)
+                break;
+        }
+        col->next = KAP_NEW(struct column);
+        r->bytes += sizeof *col;
+        col = col->next;
+    }
+    col->key = key;
+    col->type = type;
+    return col;
+}
+
+static void put_text(struct kap_ring *r, struct extra *x, union kap_ring_cell *cell, struct kap_str s)
+{
+    if (x->text_n + s.n > x->text_cap) {
+        r->bytes -= x->text_cap;
+        KAP_GROW(x->text, x->text_cap, x->text_n + s.n);
+        r->bytes += x->text_cap;
+    }
+    cell->s.at = x->text_n;
+    cell->s.n = (uint32_t)s.n;
+    if (s.n)
+        memcpy(x->text + x->text_n, s.p, s.n);
+    x->text_n += (uint32_t)s.n;
+}
+
+/* Where the next point stands in all that went through the ring. */
+static uint64_t next_place(const struct kap_ring *r)
+{
+    return (r->chunks - 1) * CHUNK + r->last_n;
+}
+
+static void put(struct kap_ring *r, struct kap_ring_chunk *c, const struct kap_field *f)
+{
+    struct column *col = column_of(r, c, f->key, f->v.type);
+    union kap_ring_cell *cell = &col->v[r->last_n];
+    col->present |= UINT32_C(1) << r->last_n;
+    switch (f->v.type) {
+    case KAP_FLOAT:
+        cell->f = f->v.f;
+        if (isnan(f->v.f))
+            r->undefined_end = next_place(r) + 1;
+        break;
+    case KAP_BOOL: cell->b = f->v.b; break;
+    case KAP_STRING: put_text(r, extra_of(r, c), cell, f->v.s); break;
+    case KAP_INT:
+    case KAP_TIME:
+    case KAP_DURATION: cell->i = f->v.i; break;
+    case KAP_MISSING:
+    case KAP_REGEX: break;
+    }
+}
+
+static void put_tags(struct kap_ring *r, struct extra *x, const struct kap_tags *tags)
+{
+    if (r->last_n == 0) {
+        x->tags = kap_tags_ref(tags);
+        return;
+    }
+    if (!x->each) {
+        if (x->tags == tags || kap_tags_eq(x->tags, tags))
+            return;
+        x->each = KAP_ARRAY(const struct kap_tags *, CHUNK);
+        r->bytes += CHUNK * sizeof *x->each;
+        for (uint32_t i = 0; i < r->last_n; i++)
+            x->each[i] = kap_tags_ref(x->tags);
+        kap_tags_unref(x->tags);
+        x->tags = NULL;
+    }
+    x->each[r->last_n] = kap_tags_ref(tags);
+}
+
+static void put_time(struct kap_ring *r, struct kap_ring_chunk *c, int64_t t_ns)
+{
+    const uint32_t n = r->last_n;
+    if (n == 0)
+        c->first_ns = t_ns;
+    else if (n == 1)
+        c->step_ns = (int64_t)((uint64_t)t_ns - (uint64_t)c->first_ns);
+    if (chunk_time(c, n) == t_ns && !(c->extra && c->extra->time_ns))
+        return;
+    struct extra *x = extra_of(r, c);
+    if (!x->time_ns) {
+        int64_t *time_ns = KAP_ARRAY(int64_t, CHUNK);
+        r->bytes += CHUNK * sizeof *time_ns;
+        for (uint32_t i = 0; i < n; i++)
+            time_ns[i] = chunk_time(c, i);
+        x->time_ns = time_ns;
+    }
+    x->time_ns[n] = t_ns;
+}
+
+/* The chunk's n points have one field each, the same as all others of the ring. */
+static bool is_plain(const struct kap_ring *r, const struct kap_ring_chunk *c, uint32_t n)
+{
+    const struct column *col = &c->column;
+    return col->key == r->only && col->type == r->only_type && !col->next && col->present == UINT32_MAX >> (CHUNK - n);
+}
+
+void kap_ring_push(struct kap_ring *r, const struct kap_point *p, const struct kap_columns *keep)
+{
+    struct kap_ring_chunk *c = chunk_with_room(r);
+    const bool was_odd = r->last_n && !is_plain(r, c, r->last_n), first = r->n == 0 && r->last_n == 0;
+    put_time(r, c, p->time_ns);
+    for (uint32_t i = 0; i < p->nfields; i++)
+        if (kap_columns_has(keep, p->fields[i].key))
+            put(r, c, &p->fields[i]);
+    if (keep->tags)
+        put_tags(r, extra_of(r, c), p->tags);
+    r->last_n++;
+    r->n++;
+    if (first) {
+        r->only = c->column.key;
+        r->only_type = c->column.type;
+    }
+    r->odd += !is_plain(r, c, r->last_n) - was_odd;
+}
+
+/* Nearly all are like the one before, in a chunk that is begun, and at an equal distance. */
+void kap_ring_push_number(struct kap_ring *r, int64_t time_ns, const struct kap_sym *key, enum kap_type type,
+                          union kap_cell v)
+{
+    struct kap_ring_chunk *c = r->last;
+    if (c && r->last_n == CHUNK)
+        (void)move_up(r);
+    const uint32_t n = r->last_n;
+    if (c && n > 1 && n < CHUNK && r->odd == 0 && key == r->only && type == r->only_type && !c->extra &&
+        (uint64_t)c->first_ns + n * (uint64_t)c->step_ns == (uint64_t)time_ns && (type == KAP_INT || !isnan(v.f))) {
+        c->column.v[n].i = v.i;
+        c->column.present |= UINT32_C(1) << n;
+        r->last_n++;
+        r->n++;
+        return;
+    }
+    const struct kap_field field = { key, kap_cell_value(type, v) };
+    const struct kap_columns keep = { .names = (const struct kap_sym **)(uintptr_t)&key, .n = 1 };
+    kap_ring_push(r, &(struct kap_point){ .time_ns = time_ns, .nfields = 1, .fields = &field }, &keep);
+}
+
+int64_t kap_ring_first_time(const struct kap_ring *r)
+{
+    return chunk_time(r->first, r->skip);
+}
+
+int64_t kap_ring_last_time(const struct kap_ring *r)
+{
+    return chunk_time(r->last, r->last_n - 1);
+}
+
+int64_t kap_ring_newest_time(const struct kap_ring *r)
+{
+    int64_t newest_ns = INT64_MIN;
+    for (const struct kap_ring_chunk *c = r->n ? r->first : NULL; c; c = c->next)
+        for (uint32_t i = c == r->first ? r->skip : 0; i < chunk_n(r, c); i++)
+            newest_ns = KAP_MAX(newest_ns, chunk_time(c, i));
+    return newest_ns;
+}
+
+void kap_ring_pop(struct kap_ring *r, size_t n)
+{
+    while (n && r->first) {
+        struct kap_ring_chunk *c = r->first;
+        const uint32_t all = chunk_n(r, c);
+        const size_t here = KAP_MIN(n, (size_t)(all - r->skip));
+        r->skip += (uint32_t)here;
+        r->n -= here;
+        n -= here;
+        if (r->skip < all)
+            return;
+        r->first = c->next;
+        if (!r->first)
+            r->last = NULL;
+        r->skip = 0;
+        r->odd -= !is_plain(r, c, all);
+        chunk_free(r, c, all);
+    }
+}
+
+void kap_ring_pop_before(struct kap_ring *r, int64_t oldest_ns)
+{
+    for (bool all = true; r->n && all;) {
+        const struct kap_ring_chunk *c = r->first;
+        const uint32_t n = chunk_n(r, c);
+        uint32_t i = r->skip;
+        while (i < n && chunk_time(c, i) < oldest_ns)
+            i++;
+        all = i == n;
+        kap_ring_pop(r, i - r->skip);
+    }
+}
+
+void kap_ring_done(struct kap_ring *r)
+{
+    kap_ring_pop(r, r->n);
+}
+
+/* --- reading --- */
+
+struct kap_ring_iter kap_ring_begin(const struct kap_ring *r)
+{
+    return (struct kap_ring_iter){ r->first, r->skip };
+}
+
+struct kap_ring_iter kap_ring_at(const struct kap_ring *r, size_t index)
+{
+    const struct kap_ring_chunk *c = r->first;
+    for (index += r->skip; index >= CHUNK; index -= CHUNK)
+        c = c->next;
+    return (struct kap_ring_iter){ c, (uint32_t)index };
+}
+
+static struct kap_value value_at(const struct kap_ring_chunk *c, const struct column *col, uint32_t i)
+{
+    struct kap_value v = { .type = col->type };
+    switch (col->type) {
+    case KAP_FLOAT: v.f = col->v[i].f; break;
+    case KAP_BOOL: v.b = col->v[i].b; break;
+    case KAP_STRING: v.s = kap_strn(c->extra->text ? c->extra->text + col->v[i].s.at : "", col->v[i].s.n); break;
+    case KAP_INT:
+    case KAP_TIME:
+    case KAP_DURATION: v.i = col->v[i].i; break;
+    case KAP_MISSING:
+    case KAP_REGEX: break;
+    }
+    return v;
+}
+
+static const struct kap_tags *tags_at(const struct kap_ring_chunk *c, uint32_t i, const struct kap_tags *none)
+{
+    if (!c->extra)
+        return none;
+    if (c->extra->each)
+        return c->extra->each[i];
+    return c->extra->tags ? c->extra->tags : none;
+}
+
+bool kap_ring_next(const struct kap_ring *r, struct kap_ring_iter *it, struct kap_field_buf *fields,
+                   struct kap_point *p)
+{
+    if (it->chunk && it->i >= chunk_n(r, it->chunk)) {
+        it->chunk = it->chunk->next;
+        it->i = 0;
+    }
+    const struct kap_ring_chunk *c = it->chunk;
+    if (!c)
+        return false;
+    fields->n = 0;
+    for (const struct column *col = &c->column; col && col->key; col = col->next)
+        if (col->present & (UINT32_C(1) << it->i))
+            kap_field_buf_add(fields, col->key, value_at(c, col, it->i));
+    p->time_ns = chunk_time(c, it->i);
+    p->tags = tags_at(c, it->i, p->group->tags);
+    p->fields = fields->v;
+    p->nfields = fields->n;
+    it->i++;
+    return true;
+}
+
+/* The bits of the points that are in the ring. */
+static uint32_t live(const struct kap_ring *r, const struct kap_ring_chunk *c)
+{
+    const uint32_t n = chunk_n(r, c), skip = c == r->first ? r->skip : 0;
+    return (n < CHUNK ? (UINT32_C(1) << n) - 1 : UINT32_MAX) & (UINT32_MAX << skip);
+}
+
+static const struct column *find_column(const struct kap_ring_chunk *c, const struct kap_sym *key, uint32_t bits)
+{
+    const struct column *col = &c->column;
+    while (col && !(col->key == key && (col->present & bits)))
+        col = col->next;
+    return col;
+}
+
+enum kap_type kap_ring_field_type(const struct kap_ring *r, const struct kap_sym *key)
+{
+    if (r->odd == 0)
+        return r->n && key == r->only ? r->only_type : KAP_MISSING;
+    enum kap_type type = KAP_MISSING;
+    for (const struct kap_ring_chunk *c = r->first; c; c = c->next) {
+        const uint32_t bits = live(r, c);
+        const struct column *col = find_column(c, key, bits);
+        if (!col || (col->present & bits) != bits || (c != r->first && col->type != type))
+            return KAP_MISSING;
+        type = col->type;
+    }
+    return type;
+}
+
+bool kap_ring_has_undefined(const struct kap_ring *r)
+{
+    return r->undefined_end && r->undefined_end > next_place(r) - r->n;
+}
+
+bool kap_ring_next_span(const struct kap_ring *r, const struct kap_sym *key, struct kap_ring_span *span)
+{
+    const struct kap_ring_chunk *c = span->chunk ? span->chunk->next : r->first;
+    if (!c)
+        return false;
+    const uint32_t skip = c == r->first ? r->skip : 0;
+    *span = (struct kap_ring_span){
+        .chunk = c, .v = find_column(c, key, live(r, c))->v + skip, .n = chunk_n(r, c) - skip, .at = skip
+    };
+    return true;
+}
+
+int64_t kap_ring_span_time(const struct kap_ring_span *span, uint32_t i)
+{
+    return chunk_time(span->chunk, span->at + i);
+}
+
+/* --- snapshots: chunk by chunk what is in the ring, column by column --- */
+
+enum { TAGS_NONE, TAGS_SHARED, TAGS_EACH };
+
+static void save_times(const struct kap_ring_chunk *c, uint32_t from, uint32_t to, struct kap_snap *w)
+{
+    const bool each = c->extra && c->extra->time_ns;
+    kap_snap_byte(w, each);
+    kap_snap_i64(w, chunk_time(c, from));
+    if (!each)
+        kap_snap_i64(w, c->step_ns);
+    else
+        kap_snap_words(w, c->extra->time_ns + from + 1, to - from - 1);
+}
+
+static void save_tags(const struct kap_ring_chunk *c, uint32_t from, uint32_t to, struct kap_snap *w)
+{
+    const struct extra *x = c->extra;
+    kap_snap_byte(w, x && x->each ? TAGS_EACH : x && x->tags ? TAGS_SHARED : TAGS_NONE);
+    if (x && x->each)
+        for (uint32_t i = from; i < to; i++)
+            kap_snap_tags(w, x->each[i]);
+    else if (x && x->tags)
+        kap_snap_tags(w, x->tags);
+}
+
+static void save_column(const struct kap_ring_chunk *c, const struct column *col, uint32_t from, uint32_t bits,
+                        struct kap_snap *w)
+{
+    kap_snap_sym(w, col->key);
+    kap_snap_byte(w, (uint8_t)col->type);
+    kap_snap_u64(w, (col->present & bits) >> from);
+    const bool number = col->type == KAP_FLOAT || col->type == KAP_INT;
+    uint32_t left = col->present & bits;
+    if (number && left == bits) {
+        kap_snap_words(w, col->v + from, (size_t)__builtin_popcount(bits));
+        return;
+    }
+    for (; left; left &= left - 1) {
+        const uint32_t i = (uint32_t)__builtin_ctz(left);
+        const struct kap_value v = value_at(c, col, i);
+        if (number)
+            kap_snap_i64(w, col->v[i].i);
+        else
+            kap_snap_value(w, &v);
+    }
+}
+
+void kap_ring_save(const struct kap_ring *r, struct kap_snap *w)
+{
+    kap_snap_u64(w, r->n);
+    for (const struct kap_ring_chunk *c = r->first; c; c = c->next) {
+        const uint32_t from = c == r->first ? r->skip : 0, to = chunk_n(r, c), bits = live(r, c);
+        kap_snap_byte(w, (uint8_t)(to - from));
+        save_times(c, from, to, w);
+        save_tags(c, from, to, w);
+        uint64_t ncolumns = 0;
+        for (const struct column *col = &c->column; col && col->key; col = col->next)
+            ncolumns++;
+        kap_snap_u64(w, ncolumns);
+        for (const struct column *col = &c->column; col && col->key; col = col->next)
+            save_column(c, col, from, bits, w);
+    }
+}
+
+struct loaded_column {
+    const struct kap_sym *key;
+    uint32_t present;
+    struct kap_value v[CHUNK];
+};
+
+struct loaded {
+    uint32_t n;
+    int64_t time_ns[CHUNK];
+    const struct kap_tags *tags[CHUNK]; /* references; NULL: none */
+    struct loaded_column *columns;
+    size_t ncolumns;
+};
+
+static void load_times(struct loaded *l, struct kap_snap *in)
+{
+    const bool each = kap_snap_get_byte(in) != 0;
+    l->time_ns[0] = kap_snap_get_i64(in);
+    const uint64_t step_ns = each ? 0 : kap_snap_get_u64(in);
+    for (uint32_t i = 1; i < l->n; i++)
+        l->time_ns[i] = each ? kap_snap_get_i64(in) : (int64_t)((uint64_t)l->time_ns[0] + i * step_ns);
+}
+
+static void load_tags(struct loaded *l, struct kap_snap *in)
+{
+    const uint8_t form = kap_snap_get_byte(in);
+    for (uint32_t i = 0; i < l->n && !in->bad; i++) {
+        if (form == TAGS_EACH || (form == TAGS_SHARED && i == 0))
+            l->tags[i] = kap_snap_get_tags(in);
+        else if (form == TAGS_SHARED)
+            l->tags[i] = kap_tags_ref(l->tags[0]);
+    }
+}
+
+static void load_column(struct loaded *l, struct loaded_column *col, struct kap_snap *in)
+{
+    col->key = kap_snap_get_sym(in);
+    const uint8_t type = kap_snap_get_byte(in);
+    const uint64_t present = kap_snap_get_u64(in);
+    if (!col->key || present >> l->n)
+        in->bad = true;
+    col->present = (uint32_t)present;
+    for (uint32_t left = col->present; left && !in->bad; left &= left - 1) {
+        struct kap_value *v = &col->v[__builtin_ctz(left)];
+        if (type == KAP_FLOAT)
+            *v = kap_value_f(kap_snap_get_f64(in));
+        else if (type == KAP_INT)
+            *v = kap_value_i(kap_snap_get_i64(in));
+        else
+            *v = kap_snap_get_value(in);
+    }
+}
+
+static void push_loaded(struct kap_ring *r, const struct loaded *l, const struct kap_columns *keep,
+                        struct kap_field_buf *fields)
+{
+    for (uint32_t i = 0; i < l->n; i++) {
+        fields->n = 0;
+        for (size_t k = 0; k < l->ncolumns; k++)
+            if (l->columns[k].present >> i & 1)
+                kap_field_buf_set(fields, l->columns[k].key, l->columns[k].v[i]);
+        const struct kap_point p = { .time_ns = l->time_ns[i],
+                                     .tags = l->tags[i] ? l->tags[i] : kap_tags_empty,
+                                     .fields = fields->v,
+                                     .nfields = fields->n };
+        kap_ring_push(r, &p, keep);
+    }
+}
+
+/* One chunk; its points. */
+static size_t load_chunk(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep,
+                         struct kap_field_buf *fields)
+{
+    struct loaded l = { .n = kap_snap_get_byte(in) };
+    if (l.n == 0 || l.n > CHUNK) {
+        in->bad = true;
+        return 0;
+    }
+    load_times(&l, in);
+    load_tags(&l, in);
+    l.ncolumns = kap_snap_get_count(in);
+    l.columns = KAP_ARRAY(struct loaded_column, l.ncolumns + 1);
+    for (size_t i = 0; i < l.ncolumns && !in->bad; i++)
+        load_column(&l, &l.columns[i], in);
+    if (!in->bad)
+        push_loaded(r, &l, keep, fields);
+    for (uint32_t i = 0; i < l.n; i++)
+        kap_tags_unref(l.tags[i]);
+    kap_free(l.columns);
+    return l.n;
+}
+
+/* What version 1 of those who keep a ring wrote: point by point, every field with its name. */
+static void load_points(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep,
+                        struct kap_field_buf *fields)
+{
+    for (size_t left = kap_snap_get_count(in); left && !in->bad; left--) {
+        struct kap_point p = { .time_ns = kap_snap_get_i64(in), .tags = kap_snap_get_tags(in) };
+        fields->n = 0;
+        for (size_t f = kap_snap_get_count(in); f && !in->bad; f--) {
+            const struct kap_sym *key = kap_snap_get_sym(in);
+            const struct kap_value v = kap_snap_get_value(in);
+            if (key)
+                kap_field_buf_set(fields, key, v);
+            else
+                in->bad = true;
+        }
+        p.fields = fields->v;
+        p.nfields = fields->n;
+        if (!in->bad)
+            kap_ring_push(r, &p, keep);
+        kap_tags_unref(p.tags);
+    }
+}
+
+void kap_ring_load(struct kap_ring *r, struct kap_snap *in, const struct kap_columns *keep)
+{
+    struct kap_field_buf fields = { 0 };
+    if (in->version == 1)
+        load_points(r, in, keep, &fields);
+    else
+        for (uint64_t left = kap_snap_get_u64(in); left && !in->bad;) {
+            const size_t n = load_chunk(r, in, keep, &fields);
+            in->bad |= n > left;
+            left -= n > left ? left : n;
+        }
+    kap_field_buf_done(&fields);
+}

@@ -1,0 +1,92 @@
+#include "stream/udf/info.h"
+
+#include "base/files.h"
+#include "base/mem.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#define INFO_BYTES ((size_t)1 << 20)
+
+struct kap_udf_session *kap_udf_ask(struct kap_udf_host *h, const struct kap_udf_program *program)
+{
+    KAP_AUTO_BUF struct kap_buf question = { 0 };
+    const struct kap_udf_session_options options = { .program = program, .task = KAP_STR(""), .node = KAP_STR("") };
+    struct kap_udf_session *s = kap_udf_session_new(h, &options);
+    kap_udf_write_info(&question);
+    kap_udf_session_send(s, kap_buf_str(&question), KAP_UDF_INFO);
+    return s;
+}
+
+/* Looks for the answer in front of `frames`, and takes off what it has seen. */
+static enum kap_status find_answer(struct kap_str *frames, struct kap_arena *arena, struct kap_udf_message *ret,
+                                   struct kap_str *frame, struct kap_error *err)
+{
+    size_t n;
+    while (ret->kind != KAP_UDF_INFO && frames->n) {
+        KAP_TRY(kap_udf_frame(*frames, &n, err));
+        *frame = kap_strn(frames->p, n);
+        KAP_TRY(kap_udf_read(*frame, arena, ret, err));
+        if (ret->kind == KAP_UDF_ERROR)
+            return kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(ret->text));
+        *frames = kap_strn(frames->p + n, frames->n - n);
+    }
+    return KAP_OK;
+}
+
+static enum kap_status wait_for_answer(struct kap_udf_session *s, struct kap_arena *arena, struct kap_udf_message *ret,
+                                       struct kap_str *frame, struct kap_error *err)
+{
+    while (ret->kind != KAP_UDF_INFO) {
+        KAP_AUTO_BUF struct kap_buf frames = { 0 };
+        struct kap_error end;
+        kap_udf_session_wait(s);
+        const enum kap_status state = kap_udf_session_take(s, &frames, &end);
+        struct kap_str left = kap_arena_str(arena, kap_buf_str(&frames));
+        KAP_TRY(find_answer(&left, arena, ret, frame, err));
+        if (ret->kind != KAP_UDF_INFO && state != KAP_OK)
+            return kap_fail(err, end.status, "%s", end.msg);
+    }
+    return KAP_OK;
+}
+
+/* It is of use only when the function cannot be asked: a write that fails does no harm. */
+static void keep(const char *file, struct kap_str frame)
+{
+    KAP_AUTO_FREE char *fresh = kap_asprintf("%s.new", file);
+    FILE *f = kap_create_private(fresh);
+    if (!f)
+        return;
+    const bool written = fwrite(frame.p, 1, frame.n, f) == frame.n;
+    if (fclose(f) != 0 || !written || rename(fresh, file) != 0)
+        (void)unlink(fresh);
+}
+
+static bool recall(const char *file, struct kap_arena *arena, struct kap_udf_message *ret)
+{
+    char *bytes = kap_arena_alloc(arena, INFO_BYTES);
+    size_t n = 0;
+    FILE *f = fopen(file, "re");
+    if (!f)
+        return false;
+    const struct kap_str frame = kap_strn(bytes, fread(bytes, 1, INFO_BYTES, f));
+    (void)fclose(f);
+    return kap_udf_frame(frame, &n, NULL) == KAP_OK && n && n == frame.n &&
+           kap_udf_read(frame, arena, ret, NULL) == KAP_OK && ret->kind == KAP_UDF_INFO;
+}
+
+enum kap_status kap_udf_answer(struct kap_udf_session *s, const char *file, struct kap_arena *arena,
+                               struct kap_udf_message *ret, bool *ret_recalled, struct kap_error *err)
+{
+    struct kap_udf_message m = { .kind = KAP_UDF_NONE };
+    struct kap_str frame = KAP_STR("");
+    const enum kap_status st = wait_for_answer(s, arena, &m, &frame, err);
+    kap_udf_session_free(s);
+    *ret_recalled = st != KAP_OK && file && recall(file, arena, &m);
+    if (st != KAP_OK && !*ret_recalled)
+        return st;
+    if (st == KAP_OK && file)
+        keep(file, frame);
+    *ret = m;
+    return KAP_OK;
+}

@@ -1,0 +1,775 @@
+#include "stream/udf/session.h"
+
+#include "base/duration.h"
+#include "base/loop.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+#include <semaphore.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+
+/* The largest amount that is sent at a time: keepalives may have to be sent in between. */
+#define CHUNK_BYTES ((size_t)16 << 10)
+/* What may wait to be taken before the UDF is not read from any more. */
+#define RECEIVED_BYTES ((size_t)4 << 20)
+#define READ_BYTES ((size_t)64 << 10)
+#define LINE_BYTES ((size_t)4096)
+enum { PAUSE_MS = 50, PAUSE_MAX_MS = 2000, LAST_MS = 1000 };
+/* After the end of the input it may work for this many timeouts. */
+enum { ENDING_TIMEOUTS = 10 };
+
+extern char **environ;
+
+struct kap_udf_host {
+    struct kap_loop *loop;
+    pthread_t thread;
+    sem_t ready;
+    void (*said)(void *ctx, const struct kap_udf_line *line);
+    void *ctx;
+    struct kap_udf_session *sessions; /* the loop's own */
+};
+
+struct chunk {
+    struct chunk *next;
+    enum kap_udf_kind asks;
+    struct kap_buf bytes;
+};
+
+struct kap_udf_session {
+    struct kap_udf_host *host;
+    char *name, *task, *node, *socket, **argv, **env;
+    uint64_t timeout_ms, connect_ms;
+
+    /* The loop's own. */
+    struct kap_udf_session *next, **at;
+    uv_process_t process;
+    uv_pipe_t to, from, errors; /* a socket is `from` in both directions */
+    uv_timer_t timer;
+    uv_connect_t connecting;
+    uv_write_t write;
+    uv_shutdown_t shutdown;
+    unsigned handles;
+    struct chunk *writing;
+    bool connected, keepalive_due, input_ended, ending, exited, released;
+    int64_t exit_status;
+    int exit_signal;
+    enum kap_udf_kind asked;
+    uint64_t asked_ms, heard_ms, began_ms, pause_ms, input_ended_ms;
+    struct kap_buf in, line, last_line;
+
+    /* Shared. */
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    void (*wake)(void *ctx);
+    void *ctx;
+    struct chunk *first, *newest; /* newest: valid while there is a first */
+    _Atomic size_t waiting;
+    bool awake; /* the loop will check the chunks again */
+    bool finishing, paused, keepalives, ended;
+    _Atomic bool unreachable;
+    struct kap_buf received;
+    struct kap_error *failure;
+};
+
+static bool is_process(const struct kap_udf_session *s)
+{
+    return s->argv != NULL;
+}
+
+static uint64_t now_ms(const struct kap_udf_session *s)
+{
+    return uv_now(kap_loop_uv(s->host->loop));
+}
+
+/* ---- the end ---- */
+
+static void free_list(char **list)
+{
+    for (size_t i = 0; list && list[i]; i++)
+        kap_free(list[i]);
+    kap_free((void *)list);
+}
+
+static void free_chunk(struct chunk *c)
+{
+    if (!c)
+        return;
+    kap_buf_done(&c->bytes);
+    kap_free(c);
+}
+
+static void destroy(struct kap_udf_session *s)
+{
+    free_chunk(s->writing);
+    for (struct chunk *c = s->first, *next; c; c = next) {
+        next = c->next;
+        free_chunk(c);
+    }
+    kap_buf_done(&s->in);
+    kap_buf_done(&s->line);
+    kap_buf_done(&s->last_line);
+    kap_buf_done(&s->received);
+    free_list(s->argv);
+    free_list(s->env);
+    kap_free(s->name);
+    kap_free(s->task);
+    kap_free(s->node);
+    kap_free(s->socket);
+    kap_free(s->failure);
+    pthread_cond_destroy(&s->changed);
+    pthread_mutex_destroy(&s->lock);
+    kap_free(s);
+}
+
+static void destroy_when_over(struct kap_udf_session *s)
+{
+    if (!s->released || s->handles)
+        return;
+    *s->at = s->next;
+    if (s->next)
+        s->next->at = s->at;
+    destroy(s);
+}
+
+static void on_closed(uv_handle_t *h)
+{
+    struct kap_udf_session *s = h->data;
+    s->handles--;
+    destroy_when_over(s);
+}
+
+static void close_handle(uv_handle_t *h)
+{
+    if (h->data && !uv_is_closing(h))
+        uv_close(h, on_closed);
+}
+
+static void kill_it(const struct kap_udf_session *s)
+{
+    if (is_process(s) && s->process.pid > 0) /* with all that it has started */
+        (void)kill(-s->process.pid, SIGKILL);
+}
+
+static void on_last_moment(uv_timer_t *timer)
+{
+    struct kap_udf_session *s = timer->data;
+    kill_it(s);
+    close_handle((uv_handle_t *)&s->from);
+    close_handle((uv_handle_t *)&s->errors);
+    close_handle((uv_handle_t *)&s->timer);
+}
+
+/* No more is wanted of it: it gets some time to end by itself. */
+static void let_go(struct kap_udf_session *s, uint64_t grace_ms)
+{
+    s->ending = true;
+    close_handle((uv_handle_t *)&s->to);
+    if (!is_process(s))
+        close_handle((uv_handle_t *)&s->from);
+    if (s->exited || !is_process(s) || s->process.pid <= 0)
+        on_last_moment(&s->timer);
+    else if (!uv_is_closing((uv_handle_t *)&s->timer))
+        uv_timer_start(&s->timer, on_last_moment, grace_ms, 0);
+}
+
+static void report(struct kap_udf_session *s) /* with the lock held */
+{
+    pthread_cond_broadcast(&s->changed);
+    if (s->wake)
+        s->wake(s->ctx);
+}
+
+static void has_ended(struct kap_udf_session *s, const struct kap_error *why)
+{
+    pthread_mutex_lock(&s->lock);
+    const bool first = !s->ended;
+    s->ended = true;
+    if (first && why) {
+        s->failure = KAP_NEW(struct kap_error);
+        *s->failure = *why;
+    }
+    if (first)
+        report(s);
+    pthread_mutex_unlock(&s->lock);
+}
+
+static void fail(struct kap_udf_session *s, uint64_t grace_ms, enum kap_status status, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+
+static void fail(struct kap_udf_session *s, uint64_t grace_ms, enum kap_status status, const char *fmt, ...)
+{
+    struct kap_error err;
+    va_list ap;
+    if (s->ending)
+        return;
+    va_start(ap, fmt);
+    (void)kap_vfail(&err, status, fmt, ap);
+    va_end(ap);
+    has_ended(s, &err);
+    let_go(s, grace_ms);
+}
+
+/* Its output has ended, and the process, if there is one, too. */
+static void end_when_over(struct kap_udf_session *s)
+{
+    if (s->ending || (is_process(s) && !s->exited) || !uv_is_closing((uv_handle_t *)&s->from) ||
+        (is_process(s) && !uv_is_closing((uv_handle_t *)&s->errors)))
+        return;
+    const char *said = s->last_line.n ? ": " : "";
+    const struct kap_str last = kap_buf_str(&s->last_line);
+    if (s->in.n)
+        fail(s, 0, KAP_EINVAL, KAP_UDF_NO_PROTOCOL);
+    else if (s->exit_signal)
+        fail(s, 0, KAP_EIO, "the process was ended by signal %d%s%.*s", s->exit_signal, said, KAP_STR_ARG(last));
+    else if (s->exit_status || (is_process(s) && !s->input_ended))
+        fail(s, 0, KAP_EIO, "the process has ended with exit status %lld%s%.*s", (long long)s->exit_status, said,
+             KAP_STR_ARG(last));
+    else if (!s->input_ended)
+        fail(s, 0, KAP_EIO, "the connection was closed");
+    if (s->ending)
+        return;
+    has_ended(s, NULL);
+    let_go(s, 0);
+}
+
+static void on_exit_of_process(uv_process_t *p, int64_t status, int signal_number)
+{
+    struct kap_udf_session *s = p->data;
+    s->exited = true;
+    s->exit_status = status;
+    s->exit_signal = signal_number;
+    close_handle((uv_handle_t *)p);
+    if (s->ending)
+        on_last_moment(&s->timer);
+    else
+        end_when_over(s);
+}
+
+/* ---- writing ---- */
+
+static void write_next(struct kap_udf_session *s);
+
+static uv_stream_t *output_of(struct kap_udf_session *s)
+{
+    return (uv_stream_t *)(is_process(s) ? &s->to : &s->from);
+}
+
+static void on_written(uv_write_t *req, int status)
+{
+    struct kap_udf_session *s = req->data;
+    atomic_fetch_sub(&s->waiting, s->writing->bytes.n);
+    if (s->writing->asks)
+        s->asked_ms = now_ms(s);
+    free_chunk(KAP_STEAL(s->writing));
+    if (status == 0) /* else it does not read any more: its end or a timeout shows why */
+        write_next(s);
+}
+
+static void on_shut(uv_shutdown_t *req, int status)
+{
+}
+
+static void end_input(struct kap_udf_session *s)
+{
+    s->input_ended = true;
+    s->heard_ms = s->input_ended_ms = now_ms(s);
+    if (is_process(s)) {
+        close_handle((uv_handle_t *)&s->to);
+    } else {
+        s->shutdown.data = s;
+        (void)uv_shutdown(&s->shutdown, (uv_stream_t *)&s->from, on_shut);
+    }
+}
+
+static struct chunk *keepalive(struct kap_udf_session *s)
+{
+    struct chunk *c = KAP_NEW(struct chunk);
+    struct timespec now;
+    s->keepalive_due = false;
+    clock_gettime(CLOCK_REALTIME, &now);
+    kap_udf_write_keepalive(&c->bytes, now.tv_sec * INT64_C(1000000000) + now.tv_nsec);
+    atomic_fetch_add(&s->waiting, c->bytes.n);
+    return c;
+}
+
+/* The next one in order; NULL: there is none, and the thread that adds one has to wake the loop. */
+static struct chunk *next_chunk(struct kap_udf_session *s, bool *finished)
+{
+    pthread_mutex_lock(&s->lock);
+    struct chunk *c = s->first;
+    if (c)
+        s->first = c->next;
+    s->awake = c != NULL;
+    *finished = !c && s->finishing;
+    pthread_mutex_unlock(&s->lock);
+    return c;
+}
+
+static void write_next(struct kap_udf_session *s)
+{
+    bool finished = false;
+    if (s->writing || !s->connected || s->ending || s->input_ended)
+        return;
+    s->writing = s->keepalive_due ? keepalive(s) : next_chunk(s, &finished);
+    if (finished)
+        end_input(s);
+    if (!s->writing)
+        return;
+    if (s->writing->asks) { /* the answer may be there before this has returned */
+        s->asked = s->writing->asks;
+        s->asked_ms = now_ms(s);
+    }
+    const uv_buf_t buf = uv_buf_init(s->writing->bytes.p, (unsigned)s->writing->bytes.n);
+    s->write.data = s;
+    if (uv_write(&s->write, output_of(s), &buf, 1, on_written) != 0) {
+        atomic_fetch_sub(&s->waiting, s->writing->bytes.n);
+        free_chunk(KAP_STEAL(s->writing));
+    }
+}
+
+static void write_on_loop(void *arg)
+{
+    write_next(arg);
+}
+
+/* ---- reading ---- */
+
+static void make_room(uv_handle_t *h, size_t suggested, uv_buf_t *ret)
+{
+    struct kap_udf_session *s = h->data;
+    struct kap_buf *b = h == (uv_handle_t *)&s->errors ? &s->line : &s->in;
+    char *p = kap_buf_reserve(b, READ_BYTES);
+    *ret = uv_buf_init(p, p ? READ_BYTES : 0);
+}
+
+/* Hands out the frames that are complete. False: that was no frame. */
+static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
+{
+    size_t at = 0, n = 0;
+    enum kap_status st;
+    pthread_mutex_lock(&s->lock);
+    const bool first = s->received.n == 0;
+    while ((st = kap_udf_frame(kap_strn(s->in.p + at, s->in.n - at), &n, err)) == KAP_OK && n) {
+        const struct kap_str frame = kap_strn(s->in.p + at, n);
+        const enum kap_udf_kind kind = kap_udf_kind_of(frame);
+        if (kind == s->asked)
+            s->asked = KAP_UDF_NONE;
+        if (kind != KAP_UDF_KEEPALIVE || s->keepalives)
+            kap_buf_add(&s->received, frame);
+        at += n;
+    }
+    s->paused = s->received.n >= RECEIVED_BYTES;
+    if (s->paused)
+        uv_read_stop((uv_stream_t *)&s->from);
+    if (first && s->received.n)
+        report(s);
+    pthread_mutex_unlock(&s->lock);
+    memmove(s->in.p, s->in.p + at, s->in.n - at);
+    s->in.n -= at;
+    return st == KAP_OK;
+}
+
+static void on_read(uv_stream_t *from, ssize_t n, const uv_buf_t *buf)
+{
+    struct kap_udf_session *s = from->data;
+    struct kap_error err;
+    if (n < 0) {
+        close_handle((uv_handle_t *)from);
+        end_when_over(s);
+        return;
+    }
+    if (s->ending)
+        return; /* so that it is not held up on its way out */
+    s->heard_ms = now_ms(s);
+    s->in.n += (size_t)n;
+    if (!take_frames(s, &err))
+        fail(s, 0, err.status, "%s", err.msg);
+}
+
+static void read_again(void *arg)
+{
+    struct kap_udf_session *s = arg;
+    pthread_mutex_lock(&s->lock);
+    const bool paused = s->paused;
+    pthread_mutex_unlock(&s->lock);
+    if (paused || uv_is_closing((uv_handle_t *)&s->from))
+        return;
+    s->heard_ms = now_ms(s);
+    (void)uv_read_start((uv_stream_t *)&s->from, make_room, on_read);
+}
+
+static void say(struct kap_udf_session *s, struct kap_str text)
+{
+    const struct kap_udf_line line = { kap_str(s->name), kap_str(s->task), kap_str(s->node), kap_str_trim(text) };
+    if (line.text.n == 0)
+        return;
+    kap_buf_reset(&s->last_line);
+    kap_buf_add(&s->last_line, kap_strn(line.text.p, KAP_MIN(line.text.n, (size_t)512)));
+    if (s->host->said)
+        s->host->said(s->host->ctx, &line);
+}
+
+static void on_error_lines(uv_stream_t *errors, ssize_t n, const uv_buf_t *buf)
+{
+    struct kap_udf_session *s = errors->data;
+    if (n > 0)
+        s->line.n += (size_t)n;
+    size_t at = 0;
+    while (at < s->line.n) {
+        const char *start = s->line.p + at, *end = memchr(start, '\n', s->line.n - at);
+        const size_t bytes = end ? (size_t)(end - start) : KAP_MIN(s->line.n - at, LINE_BYTES);
+        if (!end && bytes < LINE_BYTES && n >= 0)
+            break; /* the rest of the line is to come */
+        say(s, kap_strn(start, bytes));
+        at += bytes + (end != NULL);
+    }
+    if (at)
+        memmove(s->line.p, s->line.p + at, s->line.n - at);
+    s->line.n -= at;
+    if (n < 0) {
+        close_handle((uv_handle_t *)errors);
+        end_when_over(s);
+    }
+}
+
+/* ---- signs of life ---- */
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct kap_udf_session *s = timer->data;
+    const uint64_t now = now_ms(s);
+    pthread_mutex_lock(&s->lock);
+    const bool paused = s->paused;
+    pthread_mutex_unlock(&s->lock);
+    if (paused) /* it is us who do not listen */
+        s->heard_ms = s->asked_ms = now;
+    if (now - s->heard_ms >= s->timeout_ms)
+        fail(s, 0, KAP_ETIMEOUT, "no sign of life for %llu ms", (unsigned long long)s->timeout_ms);
+    else if (s->input_ended && now - s->input_ended_ms >= ENDING_TIMEOUTS * s->timeout_ms)
+        fail(s, 0, KAP_ETIMEOUT, "it does not end after its input");
+    else if (s->asked && now - s->asked_ms >= s->timeout_ms)
+        fail(s, 0, KAP_ETIMEOUT, "no answer to the request %s within %llu ms", kap_udf_kind_name(s->asked),
+             (unsigned long long)s->timeout_ms);
+    s->keepalive_due = true;
+    write_next(s);
+}
+
+static void begin(struct kap_udf_session *s)
+{
+    const uint64_t half_ms = KAP_MAX(s->timeout_ms / 2, 1);
+    s->connected = true;
+    atomic_store(&s->unreachable, false);
+    s->heard_ms = now_ms(s);
+    (void)uv_read_start((uv_stream_t *)&s->from, make_room, on_read);
+    uv_timer_start(&s->timer, on_tick, half_ms, half_ms);
+    write_next(s);
+}
+
+/* ---- the start ---- */
+
+static void open_pipe(struct kap_udf_session *s, uv_pipe_t *p)
+{
+    (void)uv_pipe_init(kap_loop_uv(s->host->loop), p, 0);
+    p->data = s;
+    s->handles++;
+}
+
+static void start_process(struct kap_udf_session *s)
+{
+    open_pipe(s, &s->to);
+    open_pipe(s, &s->from);
+    open_pipe(s, &s->errors);
+    uv_stdio_container_t stdio[3] = {
+        { .flags = UV_CREATE_PIPE | UV_READABLE_PIPE, .data.stream = (uv_stream_t *)&s->to },
+        { .flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&s->from },
+        { .flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&s->errors },
+    };
+    const uv_process_options_t options = { .exit_cb = on_exit_of_process,
+                                           .file = s->argv[0],
+                                           .args = s->argv,
+                                           .env = s->env,
+                                           .flags = UV_PROCESS_DETACHED, /* a group of its own */
+                                           .stdio_count = 3,
+                                           .stdio = stdio };
+    s->process.data = s;
+    s->handles++;
+    const int rc = uv_spawn(kap_loop_uv(s->host->loop), &s->process, &options);
+    if (rc != 0) {
+        s->process.pid = 0;
+        s->exited = true;
+        close_handle((uv_handle_t *)&s->process);
+        fail(s, 0, KAP_EIO, "cannot start %s: %s", s->argv[0], uv_strerror(rc));
+        return;
+    }
+    (void)uv_read_start((uv_stream_t *)&s->errors, make_room, on_error_lines);
+    begin(s);
+}
+
+static void connect_again(uv_timer_t *timer);
+
+static void on_connected(uv_connect_t *req, int status)
+{
+    struct kap_udf_session *s = req->data;
+    if (s->ending)
+        return;
+    if (status == 0) {
+        begin(s);
+        return;
+    }
+    atomic_store(&s->unreachable, true);
+    if (now_ms(s) - s->began_ms >= s->connect_ms) {
+        fail(s, 0, KAP_EIO, "cannot connect to %s: %s", s->socket, uv_strerror(status));
+        return;
+    }
+    s->pause_ms = KAP_MIN(KAP_MAX(s->pause_ms * 2, PAUSE_MS), PAUSE_MAX_MS);
+    uv_timer_start(&s->timer, connect_again, s->pause_ms, 0);
+}
+
+/* A pipe that could not connect is of no use any more. */
+static void on_replaced(uv_handle_t *h)
+{
+    struct kap_udf_session *s = h->data;
+    s->handles--;
+    if (s->ending) {
+        destroy_when_over(s);
+        return;
+    }
+    open_pipe(s, &s->from);
+    s->connecting.data = s;
+    uv_pipe_connect(&s->connecting, &s->from, s->socket, on_connected);
+}
+
+static void connect_again(uv_timer_t *timer)
+{
+    struct kap_udf_session *s = timer->data;
+    if (!uv_is_closing((uv_handle_t *)&s->from))
+        uv_close((uv_handle_t *)&s->from, on_replaced);
+}
+
+static void start_on_loop(void *arg)
+{
+    struct kap_udf_session *s = arg;
+    s->next = s->host->sessions;
+    s->at = &s->host->sessions;
+    if (s->next)
+        s->next->at = &s->next;
+    s->host->sessions = s;
+    (void)uv_timer_init(kap_loop_uv(s->host->loop), &s->timer);
+    s->timer.data = s;
+    s->handles++;
+    uv_update_time(kap_loop_uv(s->host->loop));
+    s->began_ms = now_ms(s);
+    if (is_process(s)) {
+        start_process(s);
+        return;
+    }
+    open_pipe(s, &s->from);
+    s->connecting.data = s;
+    uv_pipe_connect(&s->connecting, &s->from, s->socket, on_connected);
+}
+
+/* ---- the user's side ---- */
+
+static char *dup_str(struct kap_str s)
+{
+    return kap_strndup(s.p ? s.p : "", s.n);
+}
+
+static char **make_argv(const struct kap_udf_program *p)
+{
+    char **argv = KAP_ARRAY(char *, p->nargs + 2);
+    argv[0] = dup_str(p->prog);
+    for (size_t i = 0; i < p->nargs; i++)
+        argv[i + 1] = dup_str(p->args[i]);
+    return argv;
+}
+
+/* The server's own variables; what the configuration sets comes first, and so counts. */
+static char **make_env(const struct kap_udf_program *p)
+{
+    size_t n = 0;
+    while (environ[n])
+        n++;
+    char **env = KAP_ARRAY(char *, n + p->nenv + 1);
+    for (size_t i = 0; i < p->nenv; i++)
+        env[i] = kap_asprintf("%.*s=%.*s", KAP_STR_ARG(p->env[i].name), KAP_STR_ARG(p->env[i].value));
+    for (size_t i = 0; i < n; i++)
+        env[p->nenv + i] = kap_strdup(environ[i]);
+    return env;
+}
+
+struct kap_udf_session *kap_udf_session_new(struct kap_udf_host *h, const struct kap_udf_session_options *options)
+{
+    const struct kap_udf_program *p = options->program;
+    struct kap_udf_session *s = KAP_NEW(struct kap_udf_session);
+    s->host = h;
+    s->name = dup_str(p->name);
+    s->task = dup_str(options->task);
+    s->node = dup_str(options->node);
+    s->timeout_ms = (uint64_t)KAP_MAX(p->timeout_ns / KAP_MS, 1);
+    s->connect_ms = (uint64_t)(options->connect_ns / KAP_MS);
+    s->wake = options->wake;
+    s->ctx = options->ctx;
+    pthread_mutex_init(&s->lock, NULL);
+    pthread_cond_init(&s->changed, NULL);
+    if (p->prog.n) {
+        s->argv = make_argv(p);
+        s->env = make_env(p);
+    } else {
+        s->socket = dup_str(p->socket);
+    }
+    kap_loop_post(h->loop, start_on_loop, s);
+    return s;
+}
+
+static void release_on_loop(void *arg)
+{
+    struct kap_udf_session *s = arg;
+    s->released = true;
+    if (!s->ending)
+        let_go(s, s->timeout_ms);
+    destroy_when_over(s);
+}
+
+void kap_udf_session_free(struct kap_udf_session *s)
+{
+    if (!s)
+        return;
+    pthread_mutex_lock(&s->lock);
+    s->wake = NULL;
+    pthread_mutex_unlock(&s->lock);
+    kap_loop_post(s->host->loop, release_on_loop, s);
+}
+
+/* With the lock held: where the next frames go. */
+static struct chunk *open_chunk(struct kap_udf_session *s, enum kap_udf_kind asks)
+{
+    struct chunk **at = s->first ? &s->newest->next : &s->first;
+    if (s->first && !s->newest->asks && !asks && s->newest->bytes.n < CHUNK_BYTES)
+        return s->newest;
+    *at = s->newest = KAP_NEW(struct chunk);
+    s->newest->asks = asks;
+    return s->newest;
+}
+
+void kap_udf_session_send(struct kap_udf_session *s, struct kap_str frames, enum kap_udf_kind asks)
+{
+    atomic_fetch_add(&s->waiting, frames.n);
+    pthread_mutex_lock(&s->lock);
+    kap_buf_add(&open_chunk(s, asks)->bytes, frames);
+    const bool asleep = !s->awake;
+    s->awake = true;
+    pthread_mutex_unlock(&s->lock);
+    if (asleep)
+        kap_loop_post(s->host->loop, write_on_loop, s);
+}
+
+size_t kap_udf_session_waiting(struct kap_udf_session *s)
+{
+    return atomic_load(&s->waiting);
+}
+
+bool kap_udf_session_unreachable(struct kap_udf_session *s)
+{
+    return atomic_load(&s->unreachable);
+}
+
+void kap_udf_session_keepalives(struct kap_udf_session *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->keepalives = true;
+    pthread_mutex_unlock(&s->lock);
+}
+
+void kap_udf_session_finish(struct kap_udf_session *s)
+{
+    pthread_mutex_lock(&s->lock);
+    s->finishing = true;
+    pthread_mutex_unlock(&s->lock);
+    kap_loop_post(s->host->loop, write_on_loop, s);
+}
+
+enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *frames, struct kap_error *err)
+{
+    pthread_mutex_lock(&s->lock);
+    if (frames->n == 0) { /* no copy */
+        const struct kap_buf taken = s->received;
+        s->received = *frames;
+        *frames = taken;
+    } else {
+        kap_buf_add(frames, kap_buf_str(&s->received));
+        kap_buf_reset(&s->received);
+    }
+    const bool paused = s->paused, ended = s->ended;
+    s->paused = false;
+    pthread_mutex_unlock(&s->lock);
+    if (paused)
+        kap_loop_post(s->host->loop, read_again, s);
+    if (!ended)
+        return KAP_OK;
+    return s->failure ? kap_fail(err, s->failure->status, "%s", s->failure->msg)
+                      : kap_fail(err, KAP_ENOTFOUND, "it has ended");
+}
+
+void kap_udf_session_wait(struct kap_udf_session *s)
+{
+    pthread_mutex_lock(&s->lock);
+    while (s->received.n == 0 && !s->ended)
+        pthread_cond_wait(&s->changed, &s->lock);
+    pthread_mutex_unlock(&s->lock);
+}
+
+/* ---- the host ---- */
+
+static void *run(void *arg)
+{
+    struct kap_udf_host *h = arg;
+    h->loop = kap_loop_new();
+    sem_post(&h->ready);
+    kap_loop_run(h->loop);
+    kap_loop_drain(h->loop);
+    return NULL;
+}
+
+enum kap_status kap_udf_host_new(void (*said)(void *ctx, const struct kap_udf_line *line), void *ctx,
+                                 struct kap_udf_host **ret, struct kap_error *err)
+{
+    struct kap_udf_host *h = KAP_NEW(struct kap_udf_host);
+    h->said = said;
+    h->ctx = ctx;
+    sem_init(&h->ready, 0, 0);
+    const int rc = kap_thread_start(&h->thread, "udf", run, h);
+    if (rc != 0) {
+        sem_destroy(&h->ready);
+        kap_free(h);
+        return kap_fail(err, KAP_ELIMIT, "cannot start the thread of UDFs: %s", strerror(rc));
+    }
+    while (sem_wait(&h->ready) != 0)
+        continue;
+    *ret = h;
+    return KAP_OK;
+}
+
+static void hurry(void *arg)
+{
+    const struct kap_udf_host *h = arg;
+    for (struct kap_udf_session *s = h->sessions, *next; s; s = next) {
+        next = s->next;
+        if (!uv_is_closing((uv_handle_t *)&s->timer))
+            uv_timer_start(&s->timer, on_last_moment, LAST_MS, 0);
+    }
+}
+
+void kap_udf_host_free(struct kap_udf_host *h)
+{
+    if (!h)
+        return;
+    kap_loop_post(h->loop, hurry, h);
+    kap_loop_stop(h->loop);
+    pthread_join(h->thread, NULL);
+    kap_loop_free(h->loop);
+    sem_destroy(&h->ready);
+    kap_free(h);
+}

@@ -1,0 +1,90 @@
+#include "tasks/activity.h"
+
+#include "base/mem.h"
+#include "tasks/internal.h"
+
+static bool is_source(const struct kap_graph_node *n)
+{
+    return n->nparents == 1 && n->parents[0]->nparents == 0;
+}
+
+void kap_task_activity_of(const struct kap_task_stats *st, struct kap_task_activity *ret)
+{
+    struct kap_task_activity a = { .bytes = st->bytes,
+                                   .cpu_ns = st->cpu_ns,
+                                   .latest_ns = st->latest_ns,
+                                   .pause_ns = st->pause_ns,
+                                   .points_a_second = st->points_a_minute / 60 };
+    for (size_t i = 0; i < st->n; i++) {
+        const struct kap_node_stats *n = &st->nodes[i];
+        if (is_source(n->node))
+            a.points += n->nedges ? n->edges[0].processed : n->collected;
+        a.series = KAP_MAX(a.series, n->working_cardinality);
+        a.errors += n->errors;
+        a.alert_nodes += n->node->type->has_handlers;
+        if (!a.failing && n->collected > 0 && n->errors >= n->collected)
+            a.failing = n->node->name;
+    }
+    *ret = a;
+}
+
+static void number(struct kap_json *j, const char *name, int64_t value)
+{
+    kap_json_key(j, name);
+    kap_json_i64(j, value);
+}
+
+void kap_task_activity_json(const struct kap_task_activity *a, const struct kap_task_known *known, struct kap_json *j)
+{
+    kap_json_object(j);
+    number(j, "points", a->points);
+    kap_json_key(j, "points-per-second");
+    kap_json_f64(j, a->points_a_second);
+    number(j, "series", a->series);
+    number(j, "errors", a->errors);
+    number(j, "bytes", a->bytes);
+    number(j, "cpu-ns", a->cpu_ns);
+    number(j, "alert-nodes", (int64_t)a->alert_nodes);
+    if (known)
+        number(j, "alerts", (int64_t)known->alerts);
+    if (known && known->last_ns) {
+        kap_json_key(j, "last-alert");
+        kap_json_time(j, known->last_ns);
+    }
+    if (a->failing) {
+        kap_json_key(j, "failing");
+        kap_json_cstr(j, a->failing);
+    }
+    kap_json_object_end(j);
+}
+
+void kap_tasks_each_brief(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_brief *b), void *ctx)
+{
+    size_t n;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_definition *d = v[i];
+        struct kap_task_activity activity;
+        struct kap_task_stats st;
+        struct kap_graph *graph = NULL;
+        KAP_AUTO_FREE char *error = kap_tasks_error(t, d->id);
+        const bool runs = t->opt.engine && d->enabled &&
+                          kap_engine_task_stats(t->opt.engine, d->id, &st, &graph, NULL) == KAP_OK;
+        if (runs)
+            kap_task_activity_of(&st, &activity);
+        fn(ctx, &(struct kap_task_brief){ .id = d->id,
+                                          .type = d->type,
+                                          .enabled = d->enabled,
+                                          .error = error ? error : "",
+                                          .created_ns = d->created_ns,
+                                          .modified_ns = d->modified_ns,
+                                          .last_enabled_ns = d->last_enabled_ns,
+                                          .activity = runs ? &activity : NULL });
+        if (runs) {
+            kap_task_stats_done(&st);
+            kap_graph_unref(graph);
+        }
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+}

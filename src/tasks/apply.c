@@ -1,0 +1,158 @@
+/* Changes that other members make: definitions, and the list of members. */
+#include "tasks/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+/* It continues here until other members run it. */
+static bool gives(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
+{
+    return def->enabled && r->run_ns == def->run_ns && !r->seeking && t->opt.gives &&
+           (r->leaving || (kap_engine_executing(t->opt.engine, def->id) && t->opt.gives(t->opt.placed_ctx, def->id)));
+}
+
+/* Brings what runs here in line with the definition. */
+static void align(struct kap_tasks *t, struct kap_definition *def)
+{
+    const struct kap_running r = kap_tasks_running(t, def->id);
+    const int64_t running = r.run_ns;
+    const bool wanted = def->enabled && kap_tasks_is_placed(t, def->id);
+    if (running != 0 && !wanted && gives(t, def, &r)) {
+        kap_tasks_set_presence(t, def->id, false, true);
+        return;
+    }
+    if (r.leaving)
+        kap_tasks_set_presence(t, def->id, false, false);
+    if (running != 0 && def->reloading && (!def->enabled || (wanted && running != def->run_ns)))
+        kap_tasks_pause(t, def->id);
+    else if (running != 0 && (!wanted || running != def->run_ns))
+        kap_tasks_halt(t, def->id, !def->enabled || wanted);
+    if (wanted && running != def->run_ns)
+        kap_tasks_seek(t, def);
+}
+
+static void apply_task(struct kap_tasks *t, struct kap_str id, struct kap_definition *def)
+{
+    if (def == NULL) {
+        kap_tasks_halt(t, id, true);
+        kap_tasks_drop(t, KAP_DEFINITION_TASK, id);
+        return;
+    }
+    struct kap_definition *mine = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    const bool merged = mine && kap_versions_merge(def, mine);
+    kap_definition_unref(mine);
+    kap_tasks_put(t, KAP_DEFINITION_TASK, kap_definition_ref(def));
+    if (t->started)
+        align(t, def);
+    struct kap_error err;
+    if (merged && kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "task_store", "cannot store the versions of a task", kap_kv_n("task", id),
+                kap_kv_s("err", err.msg));
+}
+
+static void apply(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id)
+{
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    const struct kap_definitions *d = t->opt.definitions;
+    struct kap_definition *def = NULL;
+    struct kap_error err;
+    if (d->get(d->ctx, kind, id, &json, NULL) == KAP_OK &&
+        kap_definition_decode(id, kap_buf_str(&json), &def, &err) != KAP_OK) {
+        kap_log(KAP_LOG_ERROR, "task_store", "cannot use a definition", kap_kv_n("id", id), kap_kv_s("err", err.msg));
+        return;
+    }
+    if (kind == KAP_DEFINITION_TASK)
+        apply_task(t, id, def);
+    else if (def)
+        kap_tasks_put(t, kind, kap_definition_ref(def));
+    else
+        kap_tasks_drop(t, kind, id);
+    kap_definition_unref(def);
+}
+
+void kap_tasks_apply_placement(struct kap_tasks *t)
+{
+    size_t n;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        if (t->started)
+            align(t, v[i]);
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+}
+
+/* With the queue's lock held: until there is a change, or a task is to be started again, or the end. */
+static void wait_for_work(struct kap_tasks *t)
+{
+    int64_t left_ns;
+    while (t->queue == NULL && !t->ending && (left_ns = kap_tasks_next_restart(t)) > 0)
+        if (left_ns == INT64_MAX)
+            pthread_cond_wait(&t->queued, &t->queue_lock);
+        else
+            kap_cond_wait_for(&t->queued, &t->queue_lock, left_ns);
+}
+
+static void restart_one(struct kap_tasks *t)
+{
+    pthread_mutex_unlock(&t->queue_lock);
+    pthread_mutex_lock(&t->change);
+    kap_tasks_restart_due(t);
+    pthread_mutex_unlock(&t->change);
+    pthread_mutex_lock(&t->queue_lock);
+}
+
+void *kap_tasks_apply_changes(void *arg)
+{
+    struct kap_tasks *t = arg;
+    pthread_mutex_lock(&t->queue_lock);
+    for (;;) {
+        wait_for_work(t);
+        struct kap_change *c = t->queue;
+        if (c == NULL && t->ending)
+            break;
+        if (c == NULL) {
+            restart_one(t);
+            continue;
+        }
+        t->queue = c->next;
+        if (t->queue == NULL)
+            t->queue_end = &t->queue;
+        pthread_mutex_unlock(&t->queue_lock);
+        pthread_mutex_lock(&t->change);
+        if (c->id)
+            apply(t, c->kind, kap_str(c->id));
+        else
+            kap_tasks_apply_placement(t);
+        pthread_mutex_unlock(&t->change);
+        kap_free(c->id);
+        kap_free(c);
+        pthread_mutex_lock(&t->queue_lock);
+    }
+    pthread_mutex_unlock(&t->queue_lock);
+    return NULL;
+}
+
+static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id)
+{
+    struct kap_change *c = KAP_NEW(struct kap_change);
+    c->kind = kind;
+    c->id = id;
+    pthread_mutex_lock(&t->queue_lock);
+    *t->queue_end = c;
+    t->queue_end = &c->next;
+    pthread_cond_signal(&t->queued);
+    pthread_mutex_unlock(&t->queue_lock);
+}
+
+void kap_tasks_on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
+{
+    if (remote)
+        enqueue(ctx, kind, kap_strndup(id.p, id.n));
+}
+
+void kap_tasks_replace(struct kap_tasks *t)
+{
+    enqueue(t, KAP_DEFINITION_TASK, NULL);
+}

@@ -1,0 +1,339 @@
+/* Creating, changing and deleting tasks. The order of the checks, and their texts, are the reference's. */
+#include "tasks/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/uuid.h"
+
+enum kap_status kap_definition_check_id(const char *what, struct kap_str id, struct kap_error *err)
+{
+    if (kap_id_valid(id))
+        return KAP_OK;
+    KAP_AUTO_BUF struct kap_buf quoted = { 0 };
+    kap_buf_addq(&quoted, id);
+    return kap_fail(err, KAP_EINVAL, "%s ID must contain only letters, numbers, '-', '.' and '_'. %s", what, quoted.p);
+}
+
+static enum kap_status unknown_template(struct kap_str id, struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL, "unknown template %.*s: err: no template exists", KAP_STR_ARG(id));
+}
+
+enum kap_status kap_definition_begin(struct kap_tasks *t, enum kap_definition_kind kind,
+                                     const struct kap_task_request *rq, struct kap_definition **ret,
+                                     struct kap_error *err)
+{
+    const char *what = kind == KAP_DEFINITION_TASK ? "task" : "template";
+    kap_uuid uuid;
+    struct kap_str id = rq->id;
+    if (id.n == 0) {
+        kap_uuid_new(uuid);
+        id = kap_str(uuid);
+    }
+    KAP_TRY(kap_definition_check_id(what, id, err));
+    struct kap_definition *other = kap_tasks_get(t, kind, id);
+    if (other) {
+        kap_definition_unref(other);
+        return kap_fail(err, KAP_EEXIST, "%s %.*s already exists", what, KAP_STR_ARG(id));
+    }
+    struct kap_definition *def = kap_definition_new();
+    def->id = kap_arena_str(def->arena, id);
+    *ret = def;
+    return KAP_OK;
+}
+
+/* Script and type of a template, for a task that is made from it. */
+static enum kap_status adopt_template(struct kap_tasks *t, struct kap_definition *def, struct kap_str id,
+                                      struct kap_str named, struct kap_error *err)
+{
+    struct kap_definition *tmpl = kap_tasks_get(t, KAP_DEFINITION_TEMPLATE, id);
+    if (tmpl == NULL)
+        return unknown_template(named, err);
+    def->template_id = kap_arena_str(def->arena, id);
+    def->script = kap_arena_str(def->arena, tmpl->script);
+    def->type = tmpl->type;
+    kap_definition_unref(tmpl);
+    return KAP_OK;
+}
+
+enum kap_status kap_graph_check_harmless(const struct kap_graph *graph, struct kap_error *err)
+{
+    const char *what = kap_graph_uses_host(graph);
+    return what ? kap_fail(err, KAP_EDENIED,
+                           "the script uses %s, which runs programs or writes files of the server: this user lacks the "
+                           "permission exec_api",
+                           what)
+                : KAP_OK;
+}
+
+enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_definition *def,
+                                            const struct kap_tick_script *script, bool is_template, bool may_exec,
+                                            struct kap_error *err)
+{
+    def->type = kap_tick_task_type(script);
+    if (def->type == KAP_TASK_INVALID)
+        return kap_fail(err, KAP_EINVAL, "invalid task type: invalid");
+    struct kap_graph *graph;
+    if (kap_definition_graph(t, def, is_template, &graph, NULL, NULL, err) != KAP_OK) {
+        kap_wrap(err, "invalid TICKscript");
+        return KAP_EINVAL;
+    }
+    const enum kap_status st = may_exec ? KAP_OK : kap_graph_check_harmless(graph, err);
+    kap_graph_unref(graph);
+    return st;
+}
+
+static enum kap_status take_vars(struct kap_definition *def, struct kap_task_request *rq, struct kap_error *err)
+{
+    if (rq->misfit)
+        return kap_fail(err, KAP_EINVAL, "%s", rq->vars_error.msg);
+    kap_tick_vars_done(&def->vars);
+    def->vars = rq->vars;
+    rq->vars = (struct kap_tick_vars){ 0 };
+    return KAP_OK;
+}
+
+enum kap_status kap_tasks_request(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_str *id,
+                                  struct kap_str body, const struct kap_task_author *author, kap_change_fn *change,
+                                  struct kap_buf *out, struct kap_error *err)
+{
+    struct kap_task_request rq;
+    KAP_TRY(kap_task_request_parse(body, &rq, err));
+    rq.may_exec = author->may_exec;
+    rq.user = author->user;
+    rq.program = author->program;
+    pthread_mutex_lock(&t->change);
+    t->request = &rq;
+    struct kap_definition *old = id ? kap_tasks_get(t, kind, *id) : NULL;
+    const enum kap_status st = id && !old ? kap_fail(err, KAP_ENOTFOUND, "%s does not exist, cannot update",
+                                                     kind == KAP_DEFINITION_TASK ? "task" : "template")
+                                          : change(t, old, &rq, out, err);
+    t->request = NULL;
+    pthread_mutex_unlock(&t->change);
+    kap_definition_unref(old);
+    kap_task_request_done(&rq);
+    return st;
+}
+
+/* --- create --- */
+
+static enum kap_status fill_new(struct kap_tasks *t, struct kap_definition *def, struct kap_task_request *rq,
+                                struct kap_error *err)
+{
+    if (rq->template_id.n > 0) {
+        KAP_TRY(adopt_template(t, def, rq->template_id, rq->template_id, err));
+    } else {
+        if (rq->script.n == 0)
+            return kap_fail(err, KAP_EINVAL, "must provide TICKscript");
+        def->script = kap_arena_str(def->arena, rq->script);
+    }
+    def->enabled = rq->status == KAP_STATUS_ENABLED;
+    KAP_TRY(take_vars(def, rq, err));
+    struct kap_tick_script *script;
+    KAP_TRY(kap_script_parse(def->script, &script, err));
+    enum kap_status st = kap_definition_check_script(t, def, script, false, rq->may_exec, err);
+    const struct kap_dbrp *dbrps;
+    const size_t n = kap_tick_dbrps(script, &dbrps);
+    if (st == KAP_OK && n == 0 && rq->ndbrps == 0)
+        st = kap_fail(err, KAP_EINVAL, "must specify dbrp");
+    else if (st == KAP_OK && n > 0 && rq->ndbrps > 0)
+        st = kap_fail(err, KAP_EINVAL, "cannot specify dbrp in both implicitly and explicitly");
+    if (st == KAP_OK)
+        kap_definition_set_dbrps(def, n > 0 ? dbrps : rq->dbrps, n > 0 ? n : rq->ndbrps);
+    kap_tick_script_free(script);
+    def->created_ns = def->modified_ns = kap_clock_wall(t->opt.clock);
+    if (def->enabled)
+        def->last_enabled_ns = def->run_ns = def->created_ns;
+    return st;
+}
+
+static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
+                              struct kap_buf *out, struct kap_error *err)
+{
+    struct kap_definition *def;
+    KAP_TRY(kap_definition_begin(t, KAP_DEFINITION_TASK, rq, &def, err));
+    enum kap_status st = fill_new(t, def, rq, err);
+    if (st != KAP_OK) {
+        kap_definition_unref(def);
+        return st;
+    }
+    st = kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err);
+    if (st == KAP_OK && def->enabled)
+        st = kap_tasks_run(t, def, err);
+    if (st == KAP_OK)
+        st = kap_tasks_await_start(t, def->id, err);
+    if (st == KAP_OK)
+        st = kap_definition_show(t, KAP_DEFINITION_TASK, def, &(struct kap_task_view){ 0 }, out, err);
+    kap_definition_unref(def);
+    return st;
+}
+
+enum kap_status kap_task_create_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str body,
+                                   struct kap_buf *out, struct kap_error *err)
+{
+    return kap_tasks_request(t, KAP_DEFINITION_TASK, NULL, body, author, create, out, err);
+}
+
+/* --- update --- */
+
+enum kap_status kap_definition_keep_dbrps(const struct kap_definition *old, const struct kap_task_request *rq,
+                                          struct kap_error *err)
+{
+    struct kap_tick_script *before, *after;
+    KAP_TRY(kap_script_parse(old->script, &before, err));
+    const struct kap_dbrp *dbrps;
+    const bool had = kap_tick_dbrps(before, &dbrps) > 0;
+    kap_tick_script_free(before);
+    KAP_TRY(kap_script_parse(rq->script, &after, err));
+    const bool has = kap_tick_dbrps(after, &dbrps) > 0;
+    kap_tick_script_free(after);
+    if (had && !has && rq->ndbrps == 0)
+        return kap_fail(err, KAP_EINVAL, "must specify dbrp");
+    return KAP_OK;
+}
+
+static enum kap_status update_script(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
+                                     const struct kap_task_request *rq, struct kap_error *err)
+{
+    if (rq->template_id.n > 0 || old->template_id.n > 0)
+        return adopt_template(t, def, rq->template_id.n > 0 ? rq->template_id : old->template_id, rq->template_id, err);
+    if (rq->script.n == 0)
+        return KAP_OK;
+    KAP_TRY(kap_definition_keep_dbrps(old, rq, err));
+    def->script = kap_arena_str(def->arena, rq->script);
+    return KAP_OK;
+}
+
+/* A task of a template keeps the template's present script. */
+static enum kap_status restore(struct kap_tasks *t, struct kap_definition *def, const struct kap_task_request *rq,
+                               struct kap_error *err)
+{
+    KAP_TRY(kap_versions_restore(def, rq->restore, err));
+    return def->template_id.n ? adopt_template(t, def, def->template_id, def->template_id, err) : KAP_OK;
+}
+
+static enum kap_status update_rest(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
+                                   struct kap_task_request *rq, struct kap_error *err)
+{
+    const bool stays = kap_str_eq(old->script, def->script) && !rq->has_vars && !rq->restore;
+    struct kap_tick_script *script;
+    KAP_TRY(kap_script_parse(def->script, &script, err));
+    const struct kap_dbrp *dbrps;
+    const size_t n = kap_tick_dbrps(script, &dbrps);
+    enum kap_status st = KAP_OK;
+    if (n > 0 && rq->ndbrps > 0)
+        st = kap_fail(err, KAP_EINVAL, "cannot specify dbrp in implicitly and explicitly");
+    else if (n > 0)
+        kap_definition_set_dbrps(def, dbrps, n);
+    else if (rq->ndbrps > 0)
+        kap_definition_set_dbrps(def, rq->dbrps, rq->ndbrps);
+    if (rq->status != KAP_STATUS_UNSAID)
+        def->enabled = rq->status == KAP_STATUS_ENABLED;
+    if (st == KAP_OK && rq->has_vars)
+        st = take_vars(def, rq, err);
+    if (st == KAP_OK)
+        st = kap_definition_check_script(t, def, script, false, rq->may_exec || stays, err);
+    kap_tick_script_free(script);
+    return st;
+}
+
+/* Stores the new definition; under a new ID the old one goes. */
+static enum kap_status put_update(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
+                                  struct kap_error *err)
+{
+    const bool renamed = !kap_str_eq(old->id, def->id);
+    if (renamed && kap_task_exists(t, def->id))
+        return kap_fail(err, KAP_EINTERNAL, "failed to create new task during ID change: object already exists");
+    KAP_TRY(kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err));
+    if (!renamed)
+        return KAP_OK;
+    kap_tasks_halt(t, old->id, true);
+    struct kap_error ignored;
+    if (kap_tasks_remove(t, KAP_DEFINITION_TASK, old->id, &ignored) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "task_store", "failed to delete old task definition during ID change",
+                kap_kv_n("oldID", old->id), kap_kv_n("newID", def->id), kap_kv_s("err", ignored.msg));
+    return KAP_OK;
+}
+
+/* A file that a node reads may be mended by now, a service be back. */
+static bool has_failed(struct kap_tasks *t, struct kap_str id)
+{
+    KAP_AUTO_FREE char *error = kap_tasks_error(t, id);
+    return error && t->opt.engine && !kap_engine_executing(t->opt.engine, id);
+}
+
+/* A running task keeps its old script until it is disabled and enabled again, as in the reference. `reload` does
+ * that at once, and unchanged nodes keep their state. */
+static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
+                              struct kap_buf *out, struct kap_error *err)
+{
+    KAP_TRY(kap_versions_check(old, rq, out, err));
+    struct kap_definition *def = kap_definition_copy(old);
+    if (rq->id.n > 0)
+        def->id = kap_arena_str(def->arena, rq->id);
+    enum kap_status st = kap_definition_check_id("task", def->id, err);
+    if (st == KAP_OK)
+        st = rq->restore ? restore(t, def, rq, err) : update_script(t, old, def, rq, err);
+    if (st == KAP_OK)
+        st = update_rest(t, old, def, rq, err);
+    if (st == KAP_OK) {
+        const bool turned_on = def->enabled && !old->enabled, renamed = !kap_str_eq(old->id, def->id);
+        def->modified_ns = kap_clock_wall(t->opt.clock);
+        def->reloading = rq->reload && old->enabled && !renamed;
+        const bool starts = def->enabled && (turned_on || renamed || def->reloading);
+        const bool tries_again = !starts && rq->status == KAP_STATUS_ENABLED && has_failed(t, def->id);
+        if (turned_on)
+            def->last_enabled_ns = def->modified_ns;
+        if (starts)
+            def->run_ns = def->modified_ns;
+        st = put_update(t, old, def, err);
+        if (st == KAP_OK && (def->reloading || tries_again))
+            kap_tasks_pause(t, def->id);
+        else if (st == KAP_OK && old->enabled && !def->enabled)
+            kap_tasks_halt(t, def->id, true);
+        if (st == KAP_OK && (starts || tries_again))
+            st = kap_tasks_run(t, def, err);
+        if (st == KAP_OK && (starts || tries_again))
+            st = kap_tasks_await_start(t, def->id, err);
+    }
+    if (st == KAP_OK)
+        st = kap_definition_show(t, KAP_DEFINITION_TASK, def, &(struct kap_task_view){ 0 }, out, err);
+    kap_definition_unref(def);
+    return st;
+}
+
+enum kap_status kap_task_update_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
+                                   struct kap_str body, struct kap_buf *out, struct kap_error *err)
+{
+    return kap_tasks_request(t, KAP_DEFINITION_TASK, &id, body, author, update, out, err);
+}
+
+enum kap_status kap_task_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
+{
+    pthread_mutex_lock(&t->change);
+    kap_tasks_halt(t, id, true);
+    const enum kap_status st = kap_task_exists(t, id) ? kap_tasks_remove(t, KAP_DEFINITION_TASK, id, err) : KAP_OK;
+    pthread_mutex_unlock(&t->change);
+    return st;
+}
+
+void kap_tasks_disable_all(struct kap_tasks *t)
+{
+    pthread_mutex_lock(&t->change);
+    size_t n;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        struct kap_error err;
+        if (v[i]->enabled) {
+            kap_tasks_halt(t, v[i]->id, false);
+            struct kap_definition *def = kap_definition_copy(v[i]);
+            def->enabled = false;
+            if (kap_tasks_store(t, KAP_DEFINITION_TASK, def, &err) != KAP_OK)
+                kap_log(KAP_LOG_ERROR, "task_store", "failed to disable task", kap_kv_n("task", v[i]->id),
+                        kap_kv_s("err", err.msg));
+        }
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+    pthread_mutex_unlock(&t->change);
+}

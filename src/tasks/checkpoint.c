@@ -1,0 +1,377 @@
+#include "tasks/checkpoint.h"
+
+#include "base/files.h"
+#include "base/json.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/version.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SUFFIX ".checkpoint"
+#define TEMPORARY ".writing"
+
+enum { NAME_MAX_BYTES = 180, NAME_KEPT_BYTES = 120, HEADER_MAX_BYTES = 4096 };
+
+static enum kap_status fail_errno(struct kap_error *err, const char *what, const char *path)
+{
+    return kap_fail(err, KAP_EIO, "cannot %s %s: %s", what, path, strerror(errno));
+}
+
+/* The path without a suffix; owned. An ID may be "..", or longer than a file name. */
+static char *path_of(const char *dir, struct kap_str task, const char *suffix)
+{
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    for (size_t i = 0; i < task.n; i++) {
+        const unsigned char c = (unsigned char)task.p[i];
+        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+                           c == '_';
+        if (plain)
+            kap_buf_addc(&name, (char)c);
+        else
+            kap_buf_addf(&name, "%%%02X", c);
+    }
+    if (name.n > NAME_MAX_BYTES) {
+        name.n = NAME_KEPT_BYTES;
+        kap_buf_addf(&name, "~%016llx", (unsigned long long)kap_str_hash(task));
+    }
+    return kap_asprintf("%s/%.*s%s", dir, (int)name.n, name.p ? name.p : "", suffix);
+}
+
+enum kap_status kap_checkpoint_open(const char *dir, struct kap_error *err)
+{
+    KAP_TRY(kap_make_folder(dir, 0700, err));
+    kap_make_private(dir);
+    return KAP_OK;
+}
+
+/* --- writing --- */
+
+struct kap_checkpoint_writer {
+    int fd;
+    char *path;
+    char *task;
+    uint64_t graph;
+    struct kap_hash *hash;
+    size_t bytes;
+};
+
+static uint64_t sum_of_position(int64_t position_ns)
+{
+    return kap_str_hash(kap_strn((const char *)&position_ns, sizeof position_ns));
+}
+
+/* The numbers are known at the end only, and the line keeps the length that the largest would have. */
+static void put_header(struct kap_buf *out, const struct kap_checkpoint_writer *w, int64_t bytes, uint64_t sum,
+                       int64_t position_ns)
+{
+    char hex[17];
+    struct kap_json j;
+    kap_json_init(&j, out, false);
+    kap_json_object(&j);
+    kap_json_key(&j, "format");
+    kap_json_i64(&j, KAP_CHECKPOINT_FORMAT);
+    kap_json_key(&j, "task");
+    kap_json_cstr(&j, w->task);
+    kap_json_key(&j, "graph");
+    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)w->graph);
+    kap_json_cstr(&j, hex);
+    kap_json_key(&j, "version");
+    kap_json_cstr(&j, KAP_VERSION);
+    kap_json_key(&j, "bytes");
+    kap_json_i64(&j, bytes);
+    kap_json_key(&j, "sum");
+    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)sum);
+    kap_json_cstr(&j, hex);
+    kap_json_key(&j, "position");
+    kap_json_i64(&j, position_ns);
+    kap_json_key(&j, "position_sum");
+    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)sum_of_position(position_ns));
+    kap_json_cstr(&j, hex);
+    kap_json_object_end(&j);
+}
+
+static size_t header_bytes(const struct kap_checkpoint_writer *w)
+{
+    KAP_AUTO_BUF struct kap_buf longest = { 0 };
+    put_header(&longest, w, INT64_MAX, 0, INT64_MAX);
+    return longest.n + 1;
+}
+
+static bool write_all(int fd, struct kap_str s)
+{
+    while (s.n) {
+        const ssize_t k = write(fd, s.p, s.n);
+        if (k < 0 && errno == EINTR)
+            continue;
+        if (k < 0)
+            return false;
+        s = kap_strn(s.p + k, s.n - (size_t)k);
+    }
+    return true;
+}
+
+static void writer_free(struct kap_checkpoint_writer *w)
+{
+    close(w->fd);
+    (void)kap_hash_end(w->hash);
+    kap_free(w->path);
+    kap_free(w->task);
+    kap_free(w);
+}
+
+enum kap_status kap_checkpoint_begin(const char *dir, struct kap_str task, uint64_t graph,
+                                     struct kap_checkpoint_writer **ret, struct kap_error *err)
+{
+    static _Atomic unsigned writes; /* two writers of one task do not meet */
+    char suffix[32];
+    snprintf(suffix, sizeof suffix, ".%u" TEMPORARY, writes++);
+    KAP_AUTO_FREE char *path = path_of(dir, task, suffix);
+    const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return fail_errno(err, "create", path);
+    struct kap_checkpoint_writer *w = KAP_NEW(struct kap_checkpoint_writer);
+    *w = (struct kap_checkpoint_writer){ .fd = fd, .path = KAP_STEAL(path), .graph = graph };
+    w->task = kap_strndup(task.p, task.n);
+    w->hash = kap_hash_new();
+    if (lseek(fd, (off_t)header_bytes(w), SEEK_SET) < 0) {
+        (void)fail_errno(err, "write", w->path);
+        kap_checkpoint_drop(w);
+        return KAP_EIO;
+    }
+    *ret = w;
+    return KAP_OK;
+}
+
+enum kap_status kap_checkpoint_add(struct kap_checkpoint_writer *w, struct kap_str piece, struct kap_error *err)
+{
+    kap_hash_add(w->hash, piece);
+    w->bytes += piece.n;
+    return write_all(w->fd, piece) ? KAP_OK : fail_errno(err, "write", w->path);
+}
+
+void kap_checkpoint_drop(struct kap_checkpoint_writer *w)
+{
+    if (!w)
+        return;
+    unlink(w->path);
+    writer_free(w);
+}
+
+enum kap_status kap_checkpoint_end(struct kap_checkpoint_writer *w, int64_t position_ns, char **temporary,
+                                   struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf header = { 0 };
+    const uint64_t sum = kap_hash_end(w->hash);
+    w->hash = kap_hash_new();
+    put_header(&header, w, (int64_t)w->bytes, sum, position_ns);
+    for (size_t n = header_bytes(w) - 1; header.n < n;)
+        kap_buf_addc(&header, ' ');
+    kap_buf_addc(&header, '\n');
+    const bool written = pwrite(w->fd, header.p, header.n, 0) == (ssize_t)header.n && fsync(w->fd) == 0;
+    if (!written) {
+        (void)fail_errno(err, "write", w->path);
+        kap_checkpoint_drop(w);
+        return KAP_EIO;
+    }
+    *temporary = KAP_STEAL(w->path);
+    writer_free(w);
+    return KAP_OK;
+}
+
+enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint64_t graph, struct kap_str state,
+                                     int64_t position_ns, char **temporary, struct kap_error *err)
+{
+    struct kap_checkpoint_writer *w;
+    KAP_TRY(kap_checkpoint_begin(dir, task, graph, &w, err));
+    const enum kap_status st = kap_checkpoint_add(w, state, err);
+    if (st == KAP_OK)
+        return kap_checkpoint_end(w, position_ns, temporary, err);
+    kap_checkpoint_drop(w);
+    return st;
+}
+
+/* A name is durable when its directory is synced. */
+static enum kap_status sync_dir(const char *dir, struct kap_error *err)
+{
+    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const bool synced = fd >= 0 && fsync(fd) == 0;
+    const enum kap_status st = synced ? KAP_OK : fail_errno(err, "sync", dir);
+    if (fd >= 0)
+        close(fd);
+    return st;
+}
+
+enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, const char *temporary,
+                                      struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    if (rename(temporary, path) != 0)
+        return fail_errno(err, "replace", path);
+    return sync_dir(dir, err);
+}
+
+void kap_checkpoint_abandon(const char *temporary)
+{
+    unlink(temporary);
+}
+
+/* --- reading --- */
+
+static enum kap_status read_all(const char *path, struct kap_buf *out, struct kap_error *err)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT ? kap_fail(err, KAP_ENOTFOUND, "there is no %s", path) : fail_errno(err, "open", path);
+    struct stat info;
+    char *p = fstat(fd, &info) == 0 ? kap_buf_reserve(out, (size_t)info.st_size + 1) : NULL;
+    ssize_t k = p ? 1 : -1;
+    while (p && out->n < (size_t)info.st_size) {
+        k = read(fd, out->p + out->n, (size_t)info.st_size - out->n);
+        if (k < 0 && errno == EINTR)
+            continue;
+        if (k <= 0)
+            break;
+        out->n += (size_t)k;
+    }
+    const enum kap_status st = k < 0 ? fail_errno(err, "read", path) : KAP_OK;
+    close(fd);
+    return st;
+}
+
+static bool has_hex(const json_t *header, const char *key, uint64_t want)
+{
+    char hex[17];
+    snprintf(hex, sizeof hex, "%016llx", (unsigned long long)want);
+    const char *got = json_string_value(json_object_get(header, key));
+    return got && strcmp(got, hex) == 0;
+}
+
+static bool has_task(const json_t *header, struct kap_str task)
+{
+    const json_t *v = json_object_get(header, "task");
+    return json_is_string(v) && kap_str_eq(kap_strn(json_string_value(v), json_string_length(v)), task);
+}
+
+static enum kap_status check(const json_t *header, struct kap_str task, struct kap_str state, struct kap_error *err)
+{
+    if (!json_is_object(header))
+        return kap_fail(err, KAP_EINVAL, "it is damaged: no header");
+    const json_int_t format = json_integer_value(json_object_get(header, "format"));
+    if (format != KAP_CHECKPOINT_FORMAT)
+        return kap_fail(err, KAP_EINVAL, "it has format %lld, this version reads %d", (long long)format,
+                        KAP_CHECKPOINT_FORMAT);
+    if (!has_task(header, task))
+        return kap_fail(err, KAP_EINVAL, "it is of another task");
+    const json_int_t bytes = json_integer_value(json_object_get(header, "bytes"));
+    if (bytes < 0 || (uint64_t)bytes != state.n)
+        return kap_fail(err, KAP_EINVAL, "it is damaged: %zu bytes of %lld", state.n, (long long)bytes);
+    if (!has_hex(header, "sum", kap_str_hash(state)))
+        return kap_fail(err, KAP_EINVAL, "it is damaged: the checksum differs");
+    return KAP_OK;
+}
+
+/* The header line as JSON (owned, NULL: none), and what is behind it. */
+static json_t *split(struct kap_str file, struct kap_str *state)
+{
+    const char *end = file.n ? memchr(file.p, '\n', KAP_MIN(file.n, (size_t)HEADER_MAX_BYTES)) : NULL;
+    if (!end)
+        return NULL;
+    const size_t n = (size_t)(end - file.p);
+    *state = kap_strn(end + 1, file.n - n - 1);
+    return json_loadb(file.p, n, 0, NULL);
+}
+
+enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64_t graph, struct kap_buf *state,
+                                    bool *changed, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    KAP_TRY(read_all(path, &file, err));
+    struct kap_str rest = KAP_STR("");
+    json_t *header = split(kap_buf_str(&file), &rest);
+    const enum kap_status st = check(header, task, rest, err);
+    if (st == KAP_OK) {
+        kap_buf_add(state, rest);
+        *changed = !has_hex(header, "graph", graph);
+    }
+    json_decref(header);
+    return st;
+}
+
+/* Owned; NULL: there is no such file, or it has no header. */
+static json_t *read_header(const char *path)
+{
+    char line[HEADER_MAX_BYTES];
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return NULL;
+    const ssize_t n = read(fd, line, sizeof line);
+    close(fd);
+    struct kap_str rest;
+    return split(kap_strn(line, n > 0 ? (size_t)n : 0), &rest);
+}
+
+bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    json_t *header = read_header(path);
+    const bool exists = header != NULL;
+    *ret_ns = json_integer_value(json_object_get(header, "position"));
+    if (!has_hex(header, "position_sum", sum_of_position(*ret_ns)))
+        *ret_ns = 0;
+    json_decref(header);
+    return exists;
+}
+
+int64_t kap_checkpoint_time(const char *dir, struct kap_str task)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    struct stat s;
+    return stat(path, &s) == 0 ? s.st_mtim.tv_sec * INT64_C(1000000000) + s.st_mtim.tv_nsec : 0;
+}
+
+/* --- removing --- */
+
+void kap_checkpoint_remove(const char *dir, struct kap_str task)
+{
+    KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
+    unlink(path);
+}
+
+/* The task that a file says to be of; owned, NULL: it does not say. */
+static char *owner(const char *path)
+{
+    json_t *header = read_header(path);
+    const char *task = json_string_value(json_object_get(header, "task"));
+    char *ret = task ? kap_strdup(task) : NULL;
+    json_decref(header);
+    return ret;
+}
+
+void kap_checkpoint_sweep(const char *dir, bool (*wanted)(void *ctx, struct kap_str task), void *ctx)
+{
+    DIR *d = opendir(dir);
+    if (!d)
+        return;
+    for (const struct dirent *entry; (entry = readdir(d));) {
+        const struct kap_str name = kap_str(entry->d_name);
+        const bool temporary = kap_str_has_suffix(name, KAP_STR(TEMPORARY));
+        if (!temporary && !kap_str_has_suffix(name, KAP_STR(SUFFIX)))
+            continue;
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, entry->d_name);
+        KAP_AUTO_FREE char *task = temporary ? NULL : owner(path);
+        if (!task && !temporary)
+            kap_log(KAP_LOG_WARN, "task_store", "a checkpoint is damaged: its task starts without state",
+                    kap_kv_s("file", path));
+        if (!task || !wanted(ctx, kap_str(task)))
+            unlink(path);
+    }
+    closedir(d);
+}

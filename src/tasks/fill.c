@@ -1,0 +1,490 @@
+/* The state of stream tasks from the past. A task that begins without the state of another member continues from its latest
+ * checkpoint, or begins without state. Its windows then lack the points of the time in between. They are read from
+ * InfluxDB first, while the input is held:
+ *
+ *  1. kap_fill_begin() holds the input. The task seeks, as if another member had its state.
+ *  2. A thread reads what the nodes need (inputs/backfill/fill.h): the shortest past first, for all tasks together that read the same.
+ *  3. The task begins with the new state, and with the held points that were not read.
+ *
+ * A task waits for LIMIT_NS at most, then it begins as without this. Two threads: one begins the tasks when it is their time,
+ * the other one reads; it is there only meanwhile. */
+#include "tasks/internal.h"
+
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "stream/engine/holdings.h"
+#include "inputs/backfill/fill.h"
+#include "inputs/backfill/sources.h"
+#include "stream/runtime/reach.h"
+#include "tasks/checkpoint.h"
+
+#include <stdatomic.h>
+
+#define LIMIT_NS (30 * KAP_S)
+#define AGAIN_NS KAP_S   /* between two attempts at an InfluxDB that does not answer, while it may be starting, too */
+#define AWAITED_NS KAP_S /* by who has changed the task; half of it for each other one that waits */
+#define RECENT_NS (200 * KAP_MS)      /* a checkpoint of this age is that of a reload */
+#define MARGIN_NS KAP_MINUTE          /* by which the data may be behind the clock */
+#define SHORT_NS (10 * KAP_MINUTE)    /* these are read together, whatever their order */
+enum { AT_A_TIME = 256, LONGER = 4 }; /* LONGER: tasks with a past up to so many times as long are read together */
+
+struct kap_fill {
+    struct kap_fill *next;
+    struct kap_fills *all;
+    _Atomic unsigned refs; /* of the list, and of the start that uses the state */
+    struct kap_definition *def;
+    struct kap_task_begin from;  /* how it begins without a past */
+    struct kap_holding *holding; /* NULL: `from` has held input */
+    char *sources;               /* what it reads */
+    int64_t reach_ns;
+    int64_t due_ns, next_ns; /* monotonic: it begins in any case; it is read, or begins, not before */
+    enum { WAITS, IS_READ, IS_READY, HAS_BEGUN } step;
+    struct kap_buf checkpoint;
+    struct kap_past_task past;
+    struct kap_point_set *read; /* by the same request as others; NULL: it was not filled */
+};
+
+struct kap_fills {
+    struct kap_tasks *tasks;
+    struct kap_holdings holdings;
+    int64_t limit_ns, patient_until_ns;
+    int64_t began_ns; /* by the wall clock */
+    pthread_t thread, reader;
+    pthread_mutex_t lock; /* of all that follows */
+    pthread_cond_t changed;
+    struct kap_fill *first, **last;
+    bool ending;
+    /* the present read */
+    struct kap_fill *group[AT_A_TIME];
+    size_t n;
+    bool has_ended;
+    _Atomic bool cancel;
+    enum kap_status status;
+    struct kap_error err;
+    /* since all tasks had begun */
+    size_t filled, unfilled;
+    int64_t since_ns;
+    char *why; /* the first one was not filled */
+};
+
+static int64_t now_ns(void)
+{
+    return kap_clock_mono(&kap_clock_system);
+}
+
+void kap_fill_drop(struct kap_fill *f)
+{
+    if (!f || atomic_fetch_sub(&f->refs, 1) > 1)
+        return;
+    if (f->from.release)
+        f->from.release(f->from.release_ctx);
+    kap_holding_release(f->holding);
+    kap_point_set_unref(f->read);
+    kap_buf_done(&f->checkpoint);
+    kap_buf_done(&f->past.filled);
+    kap_graph_unref(f->past.graph);
+    kap_definition_unref(f->def);
+    kap_free(f->sources);
+    kap_free(f);
+}
+
+/* --- tasks that wait --- */
+
+static char *name_sources(const struct kap_graph *g)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_past_sources s = { .cluster = KAP_STR("") };
+    kap_past_sources_add(&s, g, g->dbrps, g->ndbrps);
+    for (size_t i = 0; i < s.n; i++)
+        kap_buf_addf(&b, "%.*s\n%.*s\n%.*s\n", KAP_STR_ARG(s.v[i].db), KAP_STR_ARG(s.v[i].rp),
+                     KAP_STR_ARG(s.v[i].measurement));
+    kap_past_sources_done(&s);
+    return b.n ? kap_strndup(b.p, b.n) : NULL;
+}
+
+/* This process has just written the checkpoint, so it lacks nothing. */
+static bool is_reloaded(const struct kap_tasks *t, struct kap_str id)
+{
+    const int64_t at_ns = t->opt.checkpoints ? kap_checkpoint_time(t->opt.checkpoints, id) : 0;
+    return at_ns > t->fills->began_ns && kap_clock_wall(t->opt.clock) - at_ns <= RECENT_NS;
+}
+
+static bool needs_past(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph,
+                       int64_t *reach_ns)
+{
+    const struct kap_graph_reach reach = kap_graph_reach(graph, 1);
+    *reach_ns = reach.ns;
+    if (reach.unlimited)
+        kap_log(KAP_LOG_INFO, "task_store", "task is not filled from InfluxDB: a node needs all points that ever came",
+                kap_kv_n("task", def->id), kap_kv_s("node", reach.unlimited->name));
+    return reach.ns > 0 && !reach.unlimited && !is_reloaded(t, def->id);
+}
+
+bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct kap_graph *graph,
+                    const struct kap_task_begin *from, struct kap_fill **ret)
+{
+    int64_t reach_ns;
+    if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->is_last ||
+        kap_influxdb_check(all->tasks->opt.fill.influxdb, KAP_STR(""), NULL) != KAP_OK ||
+        !needs_past(all->tasks, def, graph, &reach_ns))
+        return false;
+    char *sources = name_sources(graph);
+    if (!sources)
+        return false;
+    struct kap_fill *f = *ret = KAP_NEW(struct kap_fill);
+    *f = (struct kap_fill){ .all = all,
+                            .refs = 1,
+                            .def = kap_definition_ref(def),
+                            .from = *from,
+                            .sources = sources,
+                            .reach_ns = reach_ns,
+                            .due_ns = now_ns() + all->limit_ns,
+                            .past = { .id = def->id, .graph = kap_graph_ref(graph) } };
+    if (!from->held.hold) {
+        f->holding = kap_holding_use(&all->holdings, def->dbrps, def->ndbrps);
+        f->from.held = (struct kap_held){ .hold = kap_holding_points(f->holding), .since = 1 };
+    }
+    return true;
+}
+
+void kap_fill_queue(struct kap_fills *all, struct kap_fill *f)
+{
+    struct kap_tasks *t = all->tasks;
+    kap_tasks_set_running(t, f->def->id, f->def->run_ns, 0, false);
+    kap_tasks_set_presence(t, f->def->id, true, false);
+    pthread_mutex_lock(&all->lock);
+    if (!all->first)
+        all->since_ns = now_ns();
+    *all->last = f;
+    all->last = &f->next;
+    pthread_cond_broadcast(&all->changed);
+    pthread_mutex_unlock(&all->lock);
+}
+
+/* Under the lock. */
+static const struct kap_fill *find(const struct kap_fills *all, struct kap_str id)
+{
+    const struct kap_fill *f = all->first;
+    while (f && (f->step == HAS_BEGUN || !kap_str_eq(f->def->id, id)))
+        f = f->next;
+    return f;
+}
+
+bool kap_fills_has(struct kap_fills *all, struct kap_str id)
+{
+    if (!all)
+        return false;
+    pthread_mutex_lock(&all->lock);
+    const bool has = find(all, id) != NULL;
+    pthread_mutex_unlock(&all->lock);
+    return has;
+}
+
+bool kap_tasks_fill(const struct kap_tasks *t)
+{
+    return t->fills != NULL;
+}
+
+void kap_fills_await(struct kap_fills *all, struct kap_str id)
+{
+    if (!all)
+        return;
+    pthread_mutex_lock(&all->lock);
+    unsigned others = 0;
+    for (const struct kap_fill *f = all->first; f && others < 30; f = f->next)
+        others += f->step != HAS_BEGUN;
+    const int64_t until_ns = now_ns() + (AWAITED_NS >> others);
+    for (int64_t left_ns; find(all, id) && (left_ns = until_ns - now_ns()) > 0;)
+        (void)kap_cond_wait_for(&all->changed, &all->lock, left_ns);
+    pthread_mutex_unlock(&all->lock);
+}
+
+/* --- reading --- */
+
+/* As far back as the nodes need; where there is a checkpoint no more is read than it lacks. */
+static enum kap_status prepare(const struct kap_past_fill *by, struct kap_fill *f, struct kap_error *err)
+{
+    struct kap_tasks *t = f->all->tasks;
+    const struct kap_graph_node *unlimited;
+    int64_t reach_ns;
+    KAP_TRY(kap_past_reach(by, f->past.graph, &reach_ns, &unlimited, err));
+    f->past.from_ns = by->now_ns - KAP_MIN(reach_ns, by->now_ns - MARGIN_NS) - MARGIN_NS;
+    f->past.state_ns = t->opt.checkpoints ? kap_checkpoint_time(t->opt.checkpoints, f->def->id) : 0;
+    kap_buf_reset(&f->checkpoint);
+    kap_tasks_recall(t, f->def->id, kap_definition_fingerprint(f->def, f->past.graph), &f->checkpoint,
+                     &f->past.state_changed);
+    f->past.state = kap_buf_str(&f->checkpoint);
+    return KAP_OK;
+}
+
+static enum kap_status read_group(struct kap_fills *all, struct kap_point_set *read, struct kap_error *err)
+{
+    const struct kap_task_filling *opt = &all->tasks->opt.fill;
+    const struct kap_past_fill by = { .influxdb = opt->influxdb,
+                                      .services = opt->services,
+                                      .budget_bytes = opt->budget_bytes,
+                                      .now_ns = kap_clock_wall(all->tasks->opt.clock),
+                                      .cancel = &all->cancel };
+    struct kap_past_task *tasks[AT_A_TIME];
+    for (size_t i = 0; i < all->n; i++) {
+        KAP_TRY(prepare(&by, all->group[i], err));
+        tasks[i] = &all->group[i]->past;
+    }
+    return kap_past_fill(&by, tasks, all->n, read, err);
+}
+
+static void *reader_main(void *arg)
+{
+    struct kap_fills *all = arg;
+    struct kap_point_set *read = kap_point_set_new();
+    struct kap_error err = { 0 };
+    const enum kap_status st = read_group(all, read, &err);
+    pthread_mutex_lock(&all->lock);
+    for (size_t i = 0; i < all->n && st == KAP_OK; i++)
+        if (all->group[i]->past.status == KAP_OK)
+            all->group[i]->read = kap_point_set_ref(read);
+    all->status = st;
+    all->err = err;
+    all->has_ended = true;
+    pthread_cond_broadcast(&all->changed);
+    pthread_mutex_unlock(&all->lock);
+    kap_point_set_unref(read);
+    return NULL;
+}
+
+/* --- the thread that begins tasks; under the lock, which is released while it calls --- */
+
+/* It was neither stopped nor started anew meanwhile. */
+static bool is_wanted(const struct kap_fill *f)
+{
+    const struct kap_running r = kap_tasks_running(f->all->tasks, f->def->id);
+    return r.seeking && r.run_ns == f->def->run_ns;
+}
+
+static void note_result(struct kap_fills *all, const struct kap_fill *f)
+{
+    if (!is_wanted(f))
+        return;
+    if (f->read) {
+        all->filled++;
+        return;
+    }
+    const bool is_known = f->step != IS_READ && f->past.err.msg[0];
+    if (all->unfilled++ == 0)
+        all->why = kap_strdup(is_known ? f->past.err.msg : "InfluxDB has not answered in time");
+}
+
+static void release_fill(void *f)
+{
+    kap_fill_drop(f);
+}
+
+static void begin(struct kap_fills *all, struct kap_fill *f)
+{
+    struct kap_task_begin from = f->from;
+    from.is_last = true;
+    from.release = release_fill;
+    from.release_ctx = f;
+    if (f->read) {
+        from.has_state = true;
+        from.state = kap_buf_str(&f->past.filled);
+        from.held.read = f->read;
+        from.filled_from_ns = f->past.from_ns;
+    }
+    note_result(all, f);
+    atomic_fetch_add(&f->refs, 1);
+    pthread_mutex_unlock(&all->lock);
+    kap_tasks_begin(all->tasks, f->def->id, f->def->run_ns, &from);
+    pthread_mutex_lock(&all->lock);
+    if (f->step == IS_READ)
+        atomic_store(&all->cancel, true);
+    f->step = HAS_BEGUN;
+    pthread_cond_broadcast(&all->changed);
+}
+
+/* One whose time has come; NULL: there is none, and *ret_wait_ns is left until there is. */
+static struct kap_fill *next_to_begin(const struct kap_fills *all, int64_t *ret_wait_ns)
+{
+    const int64_t now = now_ns();
+    int64_t next_ns = INT64_MAX;
+    for (struct kap_fill *f = all->first; f; f = f->next) {
+        if (f->step == HAS_BEGUN)
+            continue;
+        if (f->due_ns <= now || (f->step == IS_READY && f->next_ns <= now))
+            return f;
+        next_ns = KAP_MIN(next_ns, f->next_ns > now ? KAP_MIN(f->next_ns, f->due_ns) : f->due_ns);
+    }
+    *ret_wait_ns = next_ns == INT64_MAX ? INT64_MAX : next_ns - now;
+    return NULL;
+}
+
+static void drop_begun(struct kap_fills *all)
+{
+    for (struct kap_fill **at = &all->first; *at;) {
+        struct kap_fill *f = *at;
+        if (f->step == HAS_BEGUN) {
+            *at = f->next;
+            kap_fill_drop(f);
+        } else {
+            at = &f->next;
+        }
+    }
+    all->last = &all->first;
+    while (*all->last)
+        all->last = &(*all->last)->next;
+}
+
+/* The one that needs the shortest past, and those that read the same and need not much more. */
+static void choose_group(struct kap_fills *all)
+{
+    const int64_t now = now_ns();
+    const struct kap_fill *shortest = NULL;
+    for (struct kap_fill *f = all->first; f; f = f->next) {
+        if (f->step != WAITS || f->next_ns > now)
+            continue;
+        if (!is_wanted(f))
+            f->step = IS_READY;
+        else if (!shortest || f->reach_ns < shortest->reach_ns)
+            shortest = f;
+    }
+    const int64_t most_ns = shortest ? KAP_MAX(shortest->reach_ns, SHORT_NS / LONGER) : 0;
+    for (struct kap_fill *f = all->first; f && shortest && all->n < AT_A_TIME; f = f->next) {
+        if (f->step != WAITS || f->next_ns > now || f->reach_ns / LONGER > most_ns ||
+            strcmp(f->sources, shortest->sources) != 0)
+            continue;
+        f->step = IS_READ;
+        all->group[all->n++] = f;
+    }
+}
+
+/* While this server starts, InfluxDB may be starting too. A task that has just been enabled does not wait for that. */
+static bool is_read_again(const struct kap_fills *all, const struct kap_fill *f)
+{
+    const bool may_start = now_ns() < all->patient_until_ns && f->def->run_ns < all->began_ns;
+    return all->status != KAP_OK && (atomic_load(&all->cancel) || (all->status == KAP_ETIMEOUT && may_start));
+}
+
+static void end_read(struct kap_fills *all)
+{
+    for (size_t i = 0; i < all->n; i++) {
+        struct kap_fill *f = all->group[i];
+        if (f->step != IS_READ)
+            continue;
+        const bool again = is_read_again(all, f);
+        if (all->status != KAP_OK)
+            f->past.err = all->err;
+        f->step = again ? WAITS : IS_READY;
+        f->next_ns = again ? now_ns() + AGAIN_NS : 0;
+    }
+    all->n = 0;
+}
+
+static void start_read(struct kap_fills *all)
+{
+    choose_group(all);
+    if (all->n == 0)
+        return;
+    all->has_ended = false;
+    atomic_store(&all->cancel, false);
+    if (kap_thread_start(&all->reader, "past", reader_main, all) == 0)
+        return;
+    all->status = kap_fail(&all->err, KAP_ELIMIT, "cannot start a thread");
+    end_read(all);
+}
+
+/* One line for all tasks that began together. */
+static void report(struct kap_fills *all)
+{
+    const int64_t took_ns = now_ns() - all->since_ns;
+    if (all->unfilled)
+        kap_log(KAP_LOG_WARN, "task_store", "tasks begin without the past: it could not be read from InfluxDB",
+                kap_kv_i("tasks", (int64_t)all->unfilled), kap_kv_s("err", all->why), kap_kv_d("after", took_ns));
+    if (all->filled)
+        kap_log(KAP_LOG_INFO, "task_store", "tasks were filled with the past from InfluxDB",
+                kap_kv_i("tasks", (int64_t)all->filled), kap_kv_d("after", took_ns));
+    all->filled = all->unfilled = 0;
+    kap_free(KAP_STEAL(all->why));
+}
+
+static void *fills_main(void *arg)
+{
+    struct kap_fills *all = arg;
+    pthread_mutex_lock(&all->lock);
+    while (!all->ending || all->n) {
+        int64_t wait_ns = INT64_MAX;
+        struct kap_fill *f = all->ending ? NULL : next_to_begin(all, &wait_ns);
+        if (f) {
+            begin(all, f);
+            continue;
+        }
+        if (all->n && all->has_ended) {
+            pthread_join(all->reader, NULL);
+            end_read(all);
+            continue;
+        }
+        if (!all->n) {
+            const bool any = all->first != NULL;
+            drop_begun(all);
+            if (any && !all->first)
+                report(all);
+            start_read(all);
+            if (next_to_begin(all, &wait_ns))
+                continue;
+        }
+        if (wait_ns == INT64_MAX || all->ending)
+            pthread_cond_wait(&all->changed, &all->lock);
+        else
+            (void)kap_cond_wait_for(&all->changed, &all->lock, wait_ns);
+    }
+    pthread_mutex_unlock(&all->lock);
+    return NULL;
+}
+
+/* --- life --- */
+
+struct kap_fills *kap_fills_new(struct kap_tasks *t)
+{
+    if (!t->opt.fill.influxdb || !t->opt.engine)
+        return NULL;
+    struct kap_fills *all = KAP_NEW(struct kap_fills);
+    all->tasks = t;
+    all->limit_ns = t->opt.fill.limit_ns ? t->opt.fill.limit_ns : LIMIT_NS;
+    all->patient_until_ns = now_ns() + all->limit_ns;
+    all->began_ns = kap_clock_wall(t->opt.clock);
+    all->last = &all->first;
+    kap_holdings_init(&all->holdings, t->opt.engine);
+    pthread_mutex_init(&all->lock, NULL);
+    pthread_cond_init(&all->changed, NULL);
+    if (kap_thread_start(&all->thread, "filling", fills_main, all) == 0)
+        return all;
+    kap_log(KAP_LOG_WARN, "task_store", "tasks are not filled from InfluxDB: cannot start a thread");
+    kap_holdings_done(&all->holdings);
+    pthread_mutex_destroy(&all->lock);
+    pthread_cond_destroy(&all->changed);
+    kap_free(all);
+    return NULL;
+}
+
+void kap_fills_free(struct kap_fills *all)
+{
+    if (!all)
+        return;
+    pthread_mutex_lock(&all->lock);
+    all->ending = true;
+    atomic_store(&all->cancel, true);
+    pthread_cond_broadcast(&all->changed);
+    pthread_mutex_unlock(&all->lock);
+    pthread_join(all->thread, NULL);
+    while (all->first) {
+        struct kap_fill *f = all->first;
+        all->first = f->next;
+        kap_fill_drop(f);
+    }
+    kap_free(all->why);
+    kap_holdings_done(&all->holdings);
+    pthread_mutex_destroy(&all->lock);
+    pthread_cond_destroy(&all->changed);
+    kap_free(all);
+}

@@ -1,0 +1,251 @@
+/* What the files of this module share. */
+#ifndef KAP_TASKS_INTERNAL_H
+#define KAP_TASKS_INTERNAL_H
+
+#include "base/map.h"
+#include "stream/engine/engine.h"
+#include "tasks/failing.h"
+#include "tasks/task.h"
+#include "lang/tick/tick.h"
+
+#include <jansson.h>
+#include <pthread.h>
+
+/* A task or a template, as it is stored. Immutable once it is in the table; shared, counted. */
+struct kap_definition {
+    _Atomic uint32_t refs;
+    struct kap_arena *arena; /* holds the strings */
+    struct kap_str id, template_id, script;
+    enum kap_task_type type;
+    struct kap_dbrp *dbrps;
+    size_t ndbrps;
+    struct kap_tick_vars vars;
+    bool enabled;
+    int64_t created_ns, modified_ns, last_enabled_ns; /* 0: never */
+    int64_t run_ns;          /* when it was started or reloaded last: the run of its events on every member */
+    bool reloading;          /* disabled only to be enabled again: its state is kept */
+    struct kap_str versions; /* packed: see versions.c. Of tasks only */
+};
+
+struct kap_running {      /* what was started here */
+    int64_t run_ns;       /* of the definition; 0: nothing runs */
+    uint64_t graph;       /* fingerprint of what runs, which may be older than the definition */
+    uint64_t generation;  /* counts the starts */
+    uint64_t saved_moves; /* kap_engine_task_moves() of the state that was written last */
+    bool seeking;         /* nothing runs yet: the state is asked for */
+    bool leaving;         /* not placed here any more */
+    bool empty;           /* it was started without any state */
+};
+
+struct kap_restart {    /* of a task that has failed */
+    unsigned failures;  /* in a row */
+    unsigned crashes;   /* those of them that ended the executing task; the others are failed starts */
+    bool without_state; /* the next start drops the checkpoint */
+    int64_t since_ns;   /* when the first of them was */
+    int64_t due_ns;     /* monotonic; 0: it is not to be started again */
+    int64_t began_ns;   /* monotonic, of the latest start; 0: it does not run */
+};
+
+struct kap_task_entry { /* in the table; under the table's lock */
+    struct kap_definition *def;
+    struct kap_restart restart;
+    char *error; /* why it does not execute; NULL: nothing is wrong. Of this member only */
+    struct kap_running running;
+};
+
+struct kap_change { /* to be looked at by the applier */
+    enum kap_definition_kind kind;
+    char *id; /* NULL: placement of all tasks */
+    struct kap_change *next;
+};
+
+struct kap_tasks {
+    struct kap_tasks_options opt;
+    pthread_mutex_t change;            /* held over a whole change, engine calls included */
+    pthread_mutex_t lock;              /* of the tables; held shortly */
+    struct kap_map *tasks, *templates; /* struct kap_task_entry */
+    bool started;                      /* tasks are to run */
+    uint64_t generation;               /* of the latest start; under the table's lock */
+    /* changes of other members */
+    pthread_mutex_t queue_lock;
+    pthread_cond_t queued;
+    struct kap_change *queue, **queue_end;
+    bool ending;
+    pthread_t applier;
+    struct kap_starts *starts;
+    const struct kap_task_request *request; /* that is being processed; under the change lock. NULL: none */
+    struct kap_fills *fills;                /* NULL: tasks are not filled */
+    /* checkpoints; the condition goes with queue_lock and `ending` */
+    bool saving;
+    int64_t save_new_at_ns; /* see kap_tasks_save_soon(); 0: not requested */
+    pthread_cond_t saver_woken;
+    pthread_t saver;
+};
+
+/* What a request asks for; strings are borrowed from `json`. */
+struct kap_task_request {
+    json_t *json;
+    struct kap_str id, template_id, script;
+    enum kap_task_type type; /* KAP_TASK_INVALID: not given */
+    struct kap_dbrp *dbrps;  /* owned */
+    size_t ndbrps;
+    enum { KAP_STATUS_UNSAID, KAP_STATUS_ENABLED, KAP_STATUS_DISABLED } status;
+    struct kap_tick_vars vars;
+    bool has_vars; /* not empty */
+    bool misfit;   /* a value does not fit its type, says vars_error: an error once the variables are used */
+    struct kap_error vars_error;
+    bool may_exec; /* who asks may run programs and write files of this machine */
+    bool reload;   /* with status disabled: it will be enabled again at once */
+    /* for the task's versions */
+    struct kap_str note, by, user, program; /* `by`: who, according to the request; `user`: who is logged in */
+    int64_t if_version, restore;            /* numbers of versions; 0: not given */
+};
+
+/* record.c */
+struct kap_definition *kap_definition_new(void);
+struct kap_definition *kap_definition_copy(const struct kap_definition *d);
+struct kap_definition *kap_definition_ref(struct kap_definition *d);
+void kap_definition_unref(struct kap_definition *d); /* NULL is fine */
+void kap_definition_set_dbrps(struct kap_definition *d, const struct kap_dbrp *v, size_t n);
+void kap_definition_encode(const struct kap_definition *d, struct kap_buf *out);
+/* The members that a version has, too: template-id, type, dbrps, script, vars. */
+void kap_definition_write_rule(const struct kap_definition *d, struct kap_json *j);
+enum kap_status kap_definition_decode(struct kap_str id, struct kap_str json, struct kap_definition **ret,
+                                      struct kap_error *err);
+/* "invalid JSON" for whatever is wrong, as in the reference. */
+enum kap_status kap_task_request_parse(struct kap_str body, struct kap_task_request *ret, struct kap_error *err);
+void kap_task_request_done(struct kap_task_request *rq);
+
+/* versions.c */
+/* Adds the version that `def` is, if its rule differs from that of the latest one. `old`: what it replaces, or NULL. */
+void kap_versions_record(struct kap_tasks *t, struct kap_definition *def, const struct kap_definition *old);
+/* A definition of another member replaces `mine`. Versions that only `mine` has are added to it. True: there were some. */
+bool kap_versions_merge(struct kap_definition *def, const struct kap_definition *mine);
+/* KAP_ESTATE: there is a newer version than the request names. It is written to `out`. */
+enum kap_status kap_versions_check(const struct kap_definition *old, const struct kap_task_request *rq,
+                                   struct kap_buf *out, struct kap_error *err);
+/* Gives `def` the rule of an earlier version. */
+enum kap_status kap_versions_restore(struct kap_definition *def, int64_t number, struct kap_error *err);
+
+/* tables.c; all take the lock themselves. */
+struct kap_definition *kap_tasks_get(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id);
+/* Stores, then shows. The reference given is taken. */
+enum kap_status kap_tasks_store(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def,
+                                struct kap_error *err);
+enum kap_status kap_tasks_remove(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id,
+                                 struct kap_error *err);
+/* All of a kind whose ID fits, in byte order of the IDs; owned array of references. */
+struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str pattern,
+                                        size_t *ret_n);
+char *kap_tasks_error(struct kap_tasks *t, struct kap_str id); /* owned; NULL: none */
+void kap_tasks_set_error(struct kap_tasks *t, struct kap_str id, const char *error);
+void kap_task_entry_set_error(struct kap_task_entry *e, const char *error); /* under the table's lock */
+/* takes the reference */
+void kap_tasks_put(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def);
+void kap_tasks_drop(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id);
+void kap_tasks_free_tables(struct kap_tasks *t);
+struct kap_running kap_tasks_running(struct kap_tasks *t, struct kap_str id); /* zeros: no such task */
+void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph, bool empty);
+void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving);
+
+/* run.c; under the change lock. Starting is a no-op where the task is not placed. */
+bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id);
+enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err);
+/* What it held is given up. */
+void kap_tasks_halt(struct kap_tasks *t, struct kap_str id, bool settle);
+void kap_tasks_halted(struct kap_tasks *t, struct kap_str id); /* it has been stopped otherwise */
+/* starts it, unless its state is to be asked for */
+void kap_tasks_seek(struct kap_tasks *t, struct kap_definition *def);
+void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason);
+
+/* start.c; under the change lock. Starts a task here. `ret_aside`: it continues in the background, as it takes long (the
+ * task's error says so) or as its past is read first. */
+enum kap_status kap_tasks_start_one(struct kap_tasks *t, struct kap_definition *def, const struct kap_task_begin *from,
+                                    bool *ret_aside, struct kap_error *err);
+bool kap_tasks_is_aside(struct kap_tasks *t, struct kap_str id);
+/* For who changed the task and wants to know what comes of it: waits for a start that was set aside, but not for ever. Others
+ * may have the change lock meanwhile. */
+enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, struct kap_error *err);
+struct kap_starts *kap_starts_new(void);
+/* False: a start is still busy, and nothing that it may use can be freed. */
+bool kap_starts_free(struct kap_starts *starts);
+
+/* fill.c: states from InfluxDB */
+struct kap_fills *kap_fills_new(struct kap_tasks *t); /* NULL: they are not wanted, or there is no thread for it */
+void kap_fills_free(struct kap_fills *all);           /* NULL is fine. Tasks have been stopped */
+/* Whether a task should wait for its past. Input is held for it from now on: *ret. Any thread. */
+struct kap_fill;
+bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct kap_graph *graph,
+                    const struct kap_task_begin *from, struct kap_fill **ret);
+/* Under the change lock: the task seeks from now on, and kap_tasks_begin() starts it. `f` is taken. */
+void kap_fill_queue(struct kap_fills *all, struct kap_fill *f);
+bool kap_fills_has(struct kap_fills *all, struct kap_str id); /* it waits for its past; NULL is fine */
+void kap_fill_drop(struct kap_fill *f);                       /* it is not wanted any more; NULL is fine */
+/* Waits for a moment until the task begins. Not under the change lock. */
+void kap_fills_await(struct kap_fills *all, struct kap_str id);
+
+/* restart.c */
+void kap_tasks_starting(struct kap_tasks *t, struct kap_str id); /* clears its error and the restart it waits for */
+void kap_tasks_began(struct kap_tasks *t, struct kap_str id);    /* clears its error, unless it has failed since */
+void kap_tasks_forgive(struct kap_tasks *t, struct kap_str id);  /* what failed before does not count any more */
+/* It is started again after a pause. `executed`: else it did not start. Any thread. */
+void kap_tasks_failed(struct kap_tasks *t, struct kap_str id, const char *error, bool executed);
+int64_t kap_tasks_next_restart(struct kap_tasks *t); /* in so many ns; INT64_MAX: none is waiting */
+void kap_tasks_restart_due(struct kap_tasks *t);     /* one of them; under the change lock */
+
+/* apply.c */
+void kap_tasks_apply_placement(struct kap_tasks *t); /* under the change lock */
+void kap_tasks_on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote);
+void *kap_tasks_apply_changes(void *tasks); /* a thread */
+
+/* task_checkpoints.c; all but _start and _end under the change lock. No-ops when no checkpoints are wanted. */
+enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err);
+void kap_tasks_keep_end(struct kap_tasks *t);
+/* Stops a task so that the next start continues from its state. */
+void kap_tasks_pause(struct kap_tasks *t, struct kap_str id);
+/* The state to start with; nothing is appended when there is none that fits, which is logged. *changed: it is of an
+ * earlier form of the task. */
+void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_buf *state, bool *changed);
+int64_t kap_tasks_position(const struct kap_tasks *t,
+                           const struct kap_definition *def); /* see stream/engine/recovery.h */
+void kap_tasks_save_soon(struct kap_tasks *t);                /* the tasks that were not saved since their start */
+void kap_tasks_forget(struct kap_tasks *t, struct kap_str id);
+uint64_t kap_definition_fingerprint(const struct kap_definition *def, const struct kap_graph *graph);
+
+/* change.c */
+enum kap_status kap_definition_check_id(const char *what, struct kap_str id, struct kap_error *err);
+/* A fresh definition with the ID of the request, or a UUID. */
+enum kap_status kap_definition_begin(struct kap_tasks *t, enum kap_definition_kind kind,
+                                     const struct kap_task_request *rq, struct kap_definition **ret,
+                                     struct kap_error *err);
+/* KAP_EDENIED: it runs programs or writes files of this machine. */
+enum kap_status kap_graph_check_harmless(const struct kap_graph *graph, struct kap_error *err);
+/* The type is the script's, whatever was asked for; then the whole script must make a pipeline, a harmless one unless `may_exec`. */
+enum kap_status kap_definition_check_script(struct kap_tasks *t, struct kap_definition *def,
+                                            const struct kap_tick_script *script, bool is_template, bool may_exec,
+                                            struct kap_error *err);
+/* A script that names its databases must not lose them silently. */
+enum kap_status kap_definition_keep_dbrps(const struct kap_definition *old, const struct kap_task_request *rq,
+                                          struct kap_error *err);
+/* Does what a request asks for, under the change lock. `id`: of the definition that changes, which is `old`; NULL: it makes
+ * a new one. */
+typedef enum kap_status kap_change_fn(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
+                                      struct kap_buf *out, struct kap_error *err);
+enum kap_status kap_tasks_request(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_str *id,
+                                  struct kap_str body, const struct kap_task_author *author, kap_change_fn *change,
+                                  struct kap_buf *out, struct kap_error *err);
+
+/* script.c */
+/* Evaluates a definition's script; texts without a prefix. `vars` may be NULL. `warnings` gets a string for
+ * each thing that cannot work although the reference accepts it; NULL: not wanted. */
+enum kap_status kap_definition_graph(const struct kap_tasks *t, const struct kap_definition *def, bool is_template,
+                                     struct kap_graph **ret, struct kap_tick_vars *vars, struct kap_json *warnings,
+                                     struct kap_error *err);
+/* Parses, with the prefix that the API shows. */
+enum kap_status kap_script_parse(struct kap_str script, struct kap_tick_script **ret, struct kap_error *err);
+
+/* view.c */
+enum kap_status kap_definition_show(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def,
+                                    const struct kap_task_view *view, struct kap_buf *out, struct kap_error *err);
+
+#endif

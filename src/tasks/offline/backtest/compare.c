@@ -1,0 +1,47 @@
+/* Which alerts of one rule have no like in the other one. */
+#include "tasks/offline/backtest/internal.h"
+
+#include "base/map.h"
+#include "base/mem.h"
+
+struct chain { /* alerts of one ID, by their beginning */
+    const struct kap_rule_alert **v;
+    size_t n, cap;
+    size_t at; /* those before it ended before the alerts that are asked about */
+};
+
+static struct kap_map *by_id(const struct kap_rule_result *r)
+{
+    struct kap_map *ids = kap_map_new();
+    for (size_t i = 0; i < r->nalerts; i++) {
+        struct chain *c = kap_map_get(ids, r->alerts[i].id);
+        if (!c) {
+            c = KAP_NEW(struct chain);
+            kap_map_put(ids, r->alerts[i].id, c);
+        }
+        KAP_GROW(c->v, c->cap, c->n + 1);
+        c->v[c->n++] = &r->alerts[i];
+    }
+    return ids;
+}
+
+static bool has_like(struct chain *c, const struct kap_rule_alert *a)
+{
+    while (c && c->at < c->n && c->v[c->at]->end_ns < a->begin_ns)
+        c->at++;
+    return c && c->at < c->n && c->v[c->at]->begin_ns <= a->end_ns;
+}
+
+void kap_compare_alerts(const struct kap_rule_result *a, const struct kap_rule_result *b, bool *missing)
+{
+    struct kap_map *ids = by_id(b);
+    for (size_t i = 0; i < a->nalerts; i++)
+        missing[i] = !has_like(kap_map_get(ids, a->alerts[i].id), &a->alerts[i]);
+    size_t i = 0;
+    void *c;
+    while (kap_map_next(ids, &i, NULL, &c)) {
+        kap_free((void *)((struct chain *)c)->v);
+        kap_free(c);
+    }
+    kap_map_free(ids);
+}

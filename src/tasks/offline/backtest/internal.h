@@ -1,0 +1,131 @@
+/* What the files of this module share. */
+#ifndef KAP_TASKS_OFFLINE_BACKTEST_INTERNAL_H
+#define KAP_TASKS_OFFLINE_BACKTEST_INTERNAL_H
+
+#include "alerts/state/event.h"
+#include "tasks/offline/backtest/backtest.h"
+#include "base/data/block.h"
+#include "lang/tick/tick.h"
+
+#define NO_TIME INT64_MIN
+
+/* --- handler types that cannot send (quiet.c) --- */
+
+struct kap_quiet_registry {
+    struct kap_registry registry;
+    struct kap_handler_type *types; /* copies */
+    const struct kap_handler_type **list;
+};
+void kap_quiet_registry_init(struct kap_quiet_registry *q, const struct kap_registry *from);
+void kap_quiet_registry_done(struct kap_quiet_registry *q);
+
+/* --- one rule on its rig (rule.c) --- */
+
+struct kap_rule_alert {         /* from the first event that is not OK to the next one that is */
+    struct kap_str id, message; /* of the highest level */
+    int64_t begin_ns, end_ns;   /* end_ns: so far */
+    enum kap_level level;       /* the highest */
+    bool open;                  /* it has not ended */
+    uint64_t notifications;
+};
+
+struct kap_rule_handler {
+    struct kap_str name;
+    uint64_t notifications;
+};
+
+struct kap_rule;
+struct kap_rule_result {
+    uint64_t notifications, errors;
+    struct kap_str error; /* the first one; "": none */
+    const struct kap_rule_alert *alerts;
+    size_t nalerts;
+    const struct kap_rule_handler *handlers;
+    size_t nhandlers;
+};
+
+/* Takes a reference of the graph. */
+enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quiet_registry *q, struct kap_graph *graph,
+                             int64_t start_ns, struct kap_rule **ret, struct kap_error *err);
+void kap_rule_free(struct kap_rule *r); /* NULL is fine */
+enum kap_status kap_rule_point(struct kap_rule *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err);
+/* The answer for a query node, at the time of its tick. */
+enum kap_status kap_rule_block(struct kap_rule *r, const char *node, const struct kap_block *b, struct kap_error *err);
+enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t time_ns, struct kap_error *err);
+/* The data have ended at that time. */
+enum kap_status kap_rule_finish(struct kap_rule *r, int64_t end_ns, struct kap_error *err);
+void kap_rule_result(const struct kap_rule *r, struct kap_rule_result *ret);
+
+/* --- data --- */
+
+struct kap_past_points; /* inputs/backfill/points.h */
+
+struct kap_feed {
+    const struct kap_backtest *b;
+    struct kap_rule **rules;
+    struct kap_graph **graphs; /* of the rules */
+    size_t n;
+    int64_t start_ns;              /* where the clocks of the rules start */
+    struct kap_past_points *lines; /* of line protocol, read by kap_feed_open() */
+    /* What came: */
+    uint64_t points, bad_lines;
+    int64_t first_ns, last_ns; /* NO_TIME: nothing did */
+    struct kap_buf source;     /* "telegraf.autogen.cpu from InfluxDB" */
+};
+/* feed.c: rules and graphs are put in between. */
+enum kap_status kap_feed_open(struct kap_feed *f, const struct kap_backtest *b, struct kap_error *err);
+enum kap_status kap_feed_run(struct kap_feed *f, struct kap_error *err);
+void kap_feed_close(struct kap_feed *f);
+/* For those who bring data: counts them, and hands a point to all rules. */
+enum kap_status kap_feed_point(struct kap_feed *f, const struct kap_point *p, int64_t clock_ns, struct kap_error *err);
+void kap_feed_count(struct kap_feed *f, int64_t time_ns, uint64_t points);
+/* lines.c: line protocol, plain or in gzip, of the database that the first rule reads. */
+enum kap_status kap_feed_read_lines(struct kap_feed *f, struct kap_error *err);
+/* queries.c: what query nodes ask, at each of their times. */
+enum kap_status kap_feed_queries(struct kap_feed *f, struct kap_error *err);
+/* measurements.c: what stream rules read, from InfluxDB. */
+enum kap_status kap_feed_measurements(struct kap_feed *f, struct kap_error *err);
+
+/* --- other values of a var (values.c) --- */
+
+struct kap_values {
+    struct kap_str var;
+    struct kap_tick_var *v; /* without names */
+    size_t n;
+    size_t own;   /* the one that the script has, SIZE_MAX: none is */
+    size_t *rule; /* that runs with each of them: its number */
+};
+/* `declared`: the vars of the script with their values. Nothing may be asked for, or be found: n is 0 then. */
+enum kap_status kap_values_find(const struct kap_backtest *b, const struct kap_tick_vars *declared,
+                                struct kap_arena *arena, struct kap_values *ret, struct kap_error *err);
+void kap_value_json(json_t *to, const char *key, const struct kap_tick_var *v);
+
+/* --- scripts (scripts.c) --- */
+
+struct kap_script_graph {
+    struct kap_graph *graph;
+    struct kap_tick_vars declared; /* with the values that they have in this rule */
+};
+/* `changed`: a var with another value; NULL: none. Refused: what cannot be run on the past. */
+enum kap_status kap_script_graph_make(const struct kap_backtest *b, const struct kap_quiet_registry *q,
+                                      const struct kap_backtest_script *s, const struct kap_tick_var *changed,
+                                      struct kap_script_graph *ret, struct kap_error *err);
+void kap_script_graph_done(struct kap_script_graph *s);
+
+/* --- the result as JSON (result.c) --- */
+
+struct kap_outcome {
+    const struct kap_backtest *b;
+    const struct kap_feed *feed;
+    const struct kap_values *values;
+    struct kap_rule **rules; /* of the scripts, then of other values */
+    const struct kap_graph *graph;
+};
+json_t *kap_outcome_json(const struct kap_outcome *o);
+
+/* --- comparing (compare.c) --- */
+
+/* missing[i]: the i-th alert of `a` has none in `b` with the same ID at any moment of it. */
+void kap_compare_alerts(const struct kap_rule_result *a, const struct kap_rule_result *b, bool *missing);
+
+#endif

@@ -1,0 +1,135 @@
+/* Line protocol from a file: what `influx_inspect export` or Telegraf's file output wrote, in any order. */
+#include "tasks/offline/backtest/internal.h"
+
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/data/line.h"
+#include "inputs/backfill/points.h"
+
+#include <errno.h>
+#include <zlib.h>
+
+#define PIECE_BYTES (1 << 20)
+#define BLOCK_POINTS 500000 /* that are held as they are, before they are packed */
+
+struct lines {
+    struct kap_feed *feed;
+    const struct kap_sym *db, *rp;
+    struct kap_line_parser *parser;
+    struct kap_series_cache *cache;
+    struct kap_source source;
+    struct kap_line_batch batch;
+    struct kap_map *blocks; /* by series */
+    size_t held;
+    struct kap_buf rest; /* that was read */
+    struct kap_error first_bad;
+};
+
+/* They are sorted and packed. */
+static void pack_blocks(struct lines *l)
+{
+    size_t i = 0;
+    void *b;
+    while (kap_map_next(l->blocks, &i, NULL, &b)) {
+        kap_past_points_add(l->feed->lines, l->db, l->rp, b);
+        kap_block_free(b);
+    }
+    kap_map_free(l->blocks);
+    l->blocks = kap_map_new();
+    l->held = 0;
+}
+
+static void hold_point(struct lines *l, const struct kap_point *p)
+{
+    const void *const key[] = { p->name, p->tags }; /* both are interned while the cache has the series */
+    const struct kap_str series = kap_strn((const char *)key, sizeof key);
+    struct kap_block *b = kap_map_get(l->blocks, series);
+    if (!b) {
+        b = kap_block_new(p->name, p->tags, false);
+        kap_map_put(l->blocks, series, b);
+    }
+    kap_block_add(b, p->time_ns, NULL, p->fields, p->nfields);
+    l->feed->start_ns = l->feed->start_ns == NO_TIME ? p->time_ns : KAP_MIN(l->feed->start_ns, p->time_ns);
+    l->held++;
+}
+
+static void count_bad(void *ctx, size_t number, struct kap_str line, const char *why)
+{
+    struct lines *l = ctx;
+    if (l->feed->bad_lines++ == 0)
+        (void)kap_fail(&l->first_bad, KAP_EINVAL, "\"%.*s\": %s", (int)KAP_MIN(line.n, 200), line.p, why);
+}
+
+static void read_text(struct lines *l, struct kap_str text)
+{
+    struct kap_line_options options = { .bad_line = count_bad, .bad_line_ctx = l, .now_ns = l->feed->b->now_ns };
+    struct kap_error ignored; /* bad lines are counted */
+    (void)kap_line_parse(l->parser, l->cache, &l->source, text, &options, &l->batch, &ignored);
+    for (size_t i = 0; i < l->batch.n; i++) {
+        struct kap_line_room room;
+        struct kap_point p;
+        kap_line_batch_point(&l->batch, i, &room, &p);
+        hold_point(l, &p);
+    }
+    if (l->held > BLOCK_POINTS)
+        pack_blocks(l);
+    kap_line_batch_clear(&l->batch);
+}
+
+/* Whole lines; what is behind the last newline waits. */
+static void read_piece(struct lines *l, const char *p, size_t n)
+{
+    const char *end = memrchr(p, '\n', n);
+    const size_t whole = end ? (size_t)(end - p) + 1 : 0;
+    kap_buf_addn(&l->rest, p, whole);
+    if (whole) {
+        read_text(l, kap_buf_str(&l->rest));
+        kap_buf_reset(&l->rest);
+    }
+    kap_buf_addn(&l->rest, p + whole, n - whole);
+}
+
+static enum kap_status read_file(struct lines *l, const char *path, struct kap_error *err)
+{
+    gzFile gz = gzopen(path, "rbe");
+    if (!gz)
+        return kap_fail(err, KAP_EIO, "%s", strerror(errno));
+    KAP_AUTO_FREE char *piece = kap_alloc(PIECE_BYTES);
+    int n;
+    while ((n = gzread(gz, piece, PIECE_BYTES)) > 0)
+        read_piece(l, piece, (size_t)n);
+    read_text(l, kap_buf_str(&l->rest));
+    gzclose(gz);
+    return n < 0 ? kap_fail(err, KAP_EIO, "the file cannot be read, or its gzip is damaged") : KAP_OK;
+}
+
+/* The database of lines is not in the file: it is the one that the rule reads. */
+static void find_database(struct lines *l)
+{
+    const struct kap_backtest *b = l->feed->b;
+    l->db = l->rp = kap_sym_empty;
+    if (b->ndbrps) {
+        l->db = kap_sym(b->dbrps[0].db);
+        l->rp = kap_sym(b->dbrps[0].rp);
+    }
+}
+
+enum kap_status kap_feed_read_lines(struct kap_feed *f, struct kap_error *err)
+{
+    struct lines l = { .feed = f, .parser = kap_line_parser_new(), .blocks = kap_map_new() };
+    l.cache = kap_series_cache_new(1 << 20, NULL);
+    f->lines = kap_past_points_new();
+    f->start_ns = NO_TIME;
+    find_database(&l);
+    l.source = (struct kap_source){ l.db, l.rp, 0 };
+    enum kap_status st = read_file(&l, f->b->data, err);
+    pack_blocks(&l);
+    if (st == KAP_OK && f->start_ns == NO_TIME && f->bad_lines)
+        st = kap_fail(err, KAP_EINVAL, "no line of it is line protocol: %s", l.first_bad.msg);
+    kap_map_free(l.blocks);
+    kap_line_batch_done(&l.batch);
+    kap_series_cache_free(l.cache);
+    kap_line_parser_free(l.parser);
+    kap_buf_done(&l.rest);
+    return st;
+}

@@ -1,0 +1,15 @@
+sources += files(
+    'backtest.c',
+    'compare.c',
+    'feed.c',
+    'lines.c',
+    'measurements.c',
+    'muted_handlers.c',
+    'queries.c',
+    'request.c',
+    'result.c',
+    'rule.c',
+    'scripts.c',
+    'topics.c',
+    'values.c',
+)

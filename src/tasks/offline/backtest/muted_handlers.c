@@ -1,0 +1,39 @@
+/* Handlers without their ways out: a rule names them and sets their options, nothing can be sent by them, and no
+ * configuration is needed. Those that hand events on within the server stay. */
+#include "tasks/offline/backtest/internal.h"
+
+#include "base/mem.h"
+#include "lang/pipeline/handler.h"
+
+static void make_quiet(struct kap_handler_type *t)
+{
+    if (t->internal)
+        return;
+    t->check = NULL; /* of the configuration */
+    t->build = NULL;
+    t->send = NULL;
+    t->send_many = NULL;
+    t->foresee = NULL;
+}
+
+void kap_quiet_registry_init(struct kap_quiet_registry *q, const struct kap_registry *from)
+{
+    size_t n = 0;
+    while (from->handlers && from->handlers[n])
+        n++;
+    q->types = KAP_ARRAY(struct kap_handler_type, n + 1);
+    q->list = KAP_ARRAY(const struct kap_handler_type *, n + 1);
+    for (size_t i = 0; i < n; i++) {
+        q->types[i] = *from->handlers[i];
+        make_quiet(&q->types[i]);
+        q->list[i] = &q->types[i];
+    }
+    q->registry = *from;
+    q->registry.handlers = q->list;
+}
+
+void kap_quiet_registry_done(struct kap_quiet_registry *q)
+{
+    kap_free(q->types);
+    kap_free((void *)q->list);
+}

@@ -1,0 +1,79 @@
+#include "tasks/offline/backtest/request.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+
+static struct kap_str text(const json_t *object, const char *key)
+{
+    const json_t *v = json_object_get(object, key);
+    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
+}
+
+static enum kap_status read_time(const json_t *tree, const char *key, int64_t *ret, struct kap_error *err)
+{
+    return kap_time_parse_rfc3339(text(tree, key), ret, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
+}
+
+static enum kap_status read_scripts(const json_t *list, struct kap_backtest_request *own, struct kap_backtest *ret,
+                                    struct kap_error *err)
+{
+    ret->nscripts = json_array_size(list);
+    if (ret->nscripts == 0 || ret->nscripts > KAP_COUNT(own->scripts))
+        return kap_fail(err, KAP_EINVAL, "there must be one script or two");
+    for (size_t i = 0; i < ret->nscripts; i++) {
+        const json_t *s = json_array_get(list, i);
+        own->scripts[i] = (struct kap_backtest_script){ text(s, "name"), text(s, "script"),
+                                                        json_object_get(s, "vars") };
+    }
+    ret->scripts = own->scripts;
+    return KAP_OK;
+}
+
+static void read_dbrps(const json_t *list, struct kap_backtest_request *own, struct kap_backtest *ret)
+{
+    ret->ndbrps = json_array_size(list);
+    own->dbrps = KAP_ARRAY(struct kap_dbrp, ret->ndbrps + 1);
+    for (size_t i = 0; i < ret->ndbrps; i++)
+        own->dbrps[i] = (struct kap_dbrp){ text(json_array_get(list, i), "db"), text(json_array_get(list, i), "rp") };
+    ret->dbrps = own->dbrps;
+}
+
+static enum kap_status read_raised(const json_t *raised, struct kap_backtest_request *own, struct kap_backtest *ret,
+                                   struct kap_error *err)
+{
+    const json_t *list = json_object_get(raised, "alerts");
+    ret->nraised = json_array_size(list);
+    ret->raised_by = (size_t)json_integer_value(json_object_get(raised, "script"));
+    own->raised = KAP_ARRAY(struct kap_backtest_raised, ret->nraised + 1);
+    if (ret->nraised && ret->raised_by >= ret->nscripts)
+        return kap_fail(err, KAP_EINVAL, "raised: there is no such script");
+    for (size_t i = 0; i < ret->nraised; i++) {
+        own->raised[i].id = text(json_array_get(list, i), "id");
+        KAP_TRY(read_time(json_array_get(list, i), "time", &own->raised[i].time_ns, err));
+    }
+    ret->raised = own->raised;
+    return KAP_OK;
+}
+
+enum kap_status kap_backtest_read(const json_t *tree, struct kap_backtest_request *own, struct kap_backtest *ret,
+                                  struct kap_error *err)
+{
+    *own = (struct kap_backtest_request){ 0 };
+    KAP_TRY(read_scripts(json_object_get(tree, "scripts"), own, ret, err));
+    read_dbrps(json_object_get(tree, "dbrps"), own, ret);
+    KAP_TRY(read_time(tree, "from", &ret->from_ns, err));
+    KAP_TRY(read_time(tree, "to", &ret->to_ns, err));
+    KAP_TRY(kap_duration_parse_influx(text(tree, "long"), &ret->long_ns, err));
+    KAP_TRY(read_raised(json_object_get(tree, "raised"), own, ret, err));
+    ret->cluster = text(tree, "influxdb");
+    ret->values = text(tree, "values");
+    ret->handlers = json_object_get(tree, "handlers");
+    return KAP_OK;
+}
+
+void kap_backtest_request_done(struct kap_backtest_request *own)
+{
+    kap_free(own->dbrps);
+    kap_free(own->raised);
+}

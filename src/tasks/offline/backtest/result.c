@@ -1,0 +1,239 @@
+#include "tasks/offline/backtest/internal.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+
+#define ALERTS_MAX 5000 /* listed one by one */
+
+static void put_text(json_t *to, const char *key, struct kap_str s)
+{
+    json_t *text = json_stringn(s.p, s.n);
+    json_object_set_new(to, key, text ? text : json_string("(not UTF-8)"));
+}
+
+static void put_time(json_t *to, const char *key, int64_t time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_time_rfc3339nano(&text, time_ns);
+    put_text(to, key, kap_buf_str(&text));
+}
+
+static void put_duration(json_t *to, const char *key, int64_t ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_duration_format_go(&text, ns);
+    put_text(to, key, kap_buf_str(&text));
+}
+
+static void put_count(json_t *to, const char *key, uint64_t n)
+{
+    json_object_set_new(to, key, json_integer((json_int_t)n));
+}
+
+static int64_t duration(const struct kap_rule_alert *a)
+{
+    return a->end_ns - a->begin_ns;
+}
+
+/* --- rules --- */
+
+static uint64_t count_long(const struct kap_backtest *b, const struct kap_rule_result *r, const bool *of_these)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < r->nalerts; i++)
+        n += duration(&r->alerts[i]) >= b->long_ns && (!of_these || of_these[i]);
+    return n;
+}
+
+static json_t *rule_json(const struct kap_backtest *b, struct kap_str name, const struct kap_rule_result *r)
+{
+    json_t *rule = json_object(), *handlers = json_object();
+    put_text(rule, "name", name);
+    put_count(rule, "notifications", r->notifications);
+    for (size_t i = 0; i < r->nhandlers; i++) {
+        KAP_AUTO_FREE char *handler = kap_strndup(r->handlers[i].name.p, r->handlers[i].name.n);
+        put_count(handlers, handler, r->handlers[i].notifications);
+    }
+    json_object_set_new(rule, "handlers", handlers);
+    put_count(rule, "alerts", r->nalerts);
+    put_count(rule, "long", count_long(b, r, NULL));
+    put_count(rule, "errors", r->errors);
+    if (r->error.n)
+        put_text(rule, "error", r->error);
+    return rule;
+}
+
+/* --- alerts --- */
+
+static json_t *alert_json(const struct kap_rule_alert *a, struct kap_str rule, const char *change)
+{
+    json_t *alert = json_object();
+    put_text(alert, "id", a->id);
+    put_text(alert, "rule", rule);
+    if (change)
+        json_object_set_new(alert, "change", json_string(change));
+    json_object_set_new(alert, "level", json_string(kap_level_name(a->level)));
+    put_text(alert, "message", a->message);
+    put_time(alert, "begin", a->begin_ns);
+    put_duration(alert, "duration", duration(a));
+    if (a->open)
+        json_object_set_new(alert, "open", json_true());
+    put_count(alert, "notifications", a->notifications);
+    return alert;
+}
+
+/* "lost": 66, "long-lost": 0, "longest-lost": "1m20s" */
+static void put_missing(json_t *to, const char *what, const struct kap_backtest *b, const struct kap_rule_result *r,
+                        const bool *missing)
+{
+    KAP_AUTO_FREE char *many = kap_asprintf("long-%s", what);
+    KAP_AUTO_FREE char *longest = kap_asprintf("longest-%s", what);
+    uint64_t n = 0;
+    int64_t most_ns = 0;
+    for (size_t i = 0; i < r->nalerts; i++) {
+        n += missing[i];
+        if (missing[i])
+            most_ns = KAP_MAX(most_ns, duration(&r->alerts[i]));
+    }
+    put_count(to, what, n);
+    put_count(to, many, count_long(b, r, missing));
+    put_duration(to, longest, most_ns);
+}
+
+static void list_alerts(json_t *list, struct kap_str rule, const struct kap_rule_result *r, const bool *missing,
+                        const char *change, bool only_missing)
+{
+    for (size_t i = 0; i < r->nalerts && json_array_size(list) < ALERTS_MAX; i++)
+        if (!only_missing || missing[i])
+            json_array_append_new(list, alert_json(&r->alerts[i], rule, missing && missing[i] ? change : NULL));
+}
+
+static void put_alerts(json_t *to, const struct kap_outcome *o, const struct kap_rule_result *r)
+{
+    const struct kap_backtest_script *scripts = o->b->scripts;
+    json_t *list = json_array();
+    KAP_AUTO_FREE bool *fresh = KAP_ARRAY(bool, r[0].nalerts + 1);
+    if (o->b->nscripts > 1) {
+        KAP_AUTO_FREE bool *lost = KAP_ARRAY(bool, r[1].nalerts + 1);
+        kap_compare_alerts(&r[1], &r[0], lost);
+        kap_compare_alerts(&r[0], &r[1], fresh);
+        put_missing(to, "lost", o->b, &r[1], lost);
+        put_missing(to, "new", o->b, &r[0], fresh);
+        list_alerts(list, scripts[1].name, &r[1], lost, "lost", true);
+    }
+    list_alerts(list, scripts[0].name, &r[0], fresh, "new", false);
+    json_object_set_new(to, "alerts", list);
+}
+
+/* --- what the server has raised --- */
+
+#define NEAR_NS (60 * KAP_S) /* windows without align() begin with the first point */
+
+static bool is_found(const struct kap_rule_result *r, const struct kap_backtest_raised *raised)
+{
+    for (size_t i = 0; i < r->nalerts; i++) {
+        const struct kap_rule_alert *a = &r->alerts[i];
+        if (raised->time_ns >= a->begin_ns - NEAR_NS && raised->time_ns <= a->end_ns + NEAR_NS &&
+            kap_str_eq(a->id, raised->id))
+            return true;
+    }
+    return false;
+}
+
+/* "found-again": [405, 407] */
+static void put_found(json_t *to, const struct kap_backtest *b, const struct kap_rule_result *r)
+{
+    json_int_t n = 0;
+    if (b->nraised == 0)
+        return;
+    for (size_t i = 0; i < b->nraised; i++)
+        n += is_found(&r[b->raised_by], &b->raised[i]);
+    json_object_set_new(to, "found-again", json_pack("[I,I]", n, (json_int_t)b->nraised));
+}
+
+/* --- values --- */
+
+static json_t *value_json(const struct kap_outcome *o, size_t i, const struct kap_rule_result *present)
+{
+    struct kap_rule_result r;
+    json_t *value = json_object();
+    kap_rule_result(o->rules[o->values->rule[i]], &r);
+    KAP_AUTO_FREE bool *lost = KAP_ARRAY(bool, present->nalerts + 1);
+    kap_compare_alerts(present, &r, lost);
+    kap_value_json(value, "value", &o->values->v[i]);
+    put_count(value, "notifications", r.notifications);
+    put_count(value, "alerts", r.nalerts);
+    put_count(value, "long", count_long(o->b, &r, NULL));
+    put_missing(value, "lost", o->b, present, lost);
+    if (i == o->values->own)
+        json_object_set_new(value, "present", json_true());
+    return value;
+}
+
+static void put_values(json_t *to, const struct kap_outcome *o, const struct kap_rule_result *present)
+{
+    json_t *list = json_array();
+    if (o->values->n == 0) {
+        json_decref(list);
+        return;
+    }
+    for (size_t i = 0; i < o->values->n; i++)
+        json_array_append_new(list, value_json(o, i, present));
+    put_text(to, "var", o->values->var);
+    json_object_set_new(to, "values", list);
+}
+
+/* --- what was not done --- */
+
+static const char *why_left_out(const struct kap_graph_node *n)
+{
+    static const char *const kinds[][2] = {
+        { "influxdb_out", "nothing was written" },
+        { "http_post", "nothing was posted; the task continued as after an empty answer" },
+        { "sideload", "files were read as they are now, and no server was asked" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++)
+        if (strcmp(n->type->kind, kinds[i][0]) == 0)
+            return kinds[i][1];
+    return NULL;
+}
+
+static void put_left_out(json_t *to, const struct kap_graph *g)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < g->n; i++) {
+        const char *why = why_left_out(g->nodes[i]);
+        if (why)
+            json_array_append_new(list, json_pack("{s:i,s:s,s:s}", "line", g->nodes[i]->line, "node",
+                                                  g->nodes[i]->type->name, "why", why));
+    }
+    json_object_set_new(to, "left-out", list);
+}
+
+json_t *kap_outcome_json(const struct kap_outcome *o)
+{
+    const struct kap_feed *f = o->feed;
+    const struct kap_backtest *b = o->b;
+    struct kap_rule_result r[2] = { 0 };
+    json_t *result = json_object(), *rules = json_array();
+    put_time(result, "from", b->from_ns == NO_TIME ? f->first_ns : b->from_ns);
+    put_time(result, "to", b->to_ns == NO_TIME ? f->last_ns : b->to_ns);
+    put_count(result, "points", f->points);
+    if (f->bad_lines)
+        put_count(result, "bad-lines", f->bad_lines);
+    put_text(result, "source", kap_buf_str(&f->source));
+    KAP_AUTO_BUF struct kap_buf longer = { 0 };
+    kap_duration_format_influx(&longer, b->long_ns);
+    put_text(result, "long", kap_buf_str(&longer));
+    for (size_t i = 0; i < b->nscripts; i++) {
+        kap_rule_result(o->rules[i], &r[i]);
+        json_array_append_new(rules, rule_json(b, b->scripts[i].name, &r[i]));
+    }
+    json_object_set_new(result, "rules", rules);
+    put_found(result, b, r);
+    put_alerts(result, o, r);
+    put_values(result, o, &r[b->nscripts - 1]);
+    put_left_out(result, o->graph);
+    return result;
+}

@@ -1,0 +1,134 @@
+/* From the script of a rule to a graph that can be run on the past. */
+#include "tasks/offline/backtest/internal.h"
+
+#include "base/mem.h"
+#include "stream/nodes/from.h"
+
+/* --- vars --- */
+
+/* What was given, with one more in its place by name. */
+static struct kap_tick_vars with_changed(const struct kap_tick_vars *given, const struct kap_tick_var *changed)
+{
+    struct kap_tick_vars all = { .arena = kap_arena_new() };
+    all.v = KAP_ARRAY(struct kap_tick_var, given->n + 1);
+    bool done = changed == NULL;
+    for (size_t i = 0; i < given->n; i++) {
+        const int order = done ? -1 : kap_str_cmp(given->v[i].name, changed->name);
+        if (order >= 0) {
+            all.v[all.n++] = *changed;
+            done = true;
+        }
+        if (order != 0)
+            all.v[all.n++] = given->v[i];
+    }
+    if (!done)
+        all.v[all.n++] = *changed;
+    return all;
+}
+
+/* Their values are those of the script until others are given. */
+static void set_values(struct kap_tick_vars *declared, const struct kap_tick_vars *given)
+{
+    for (size_t i = 0; i < declared->n; i++) {
+        const struct kap_tick_var *v = kap_tick_vars_find(given, declared->v[i].name);
+        if (!v || !v->has_value || v->type != declared->v[i].type)
+            continue;
+        if (v->type == KAP_VAR_INT || v->type == KAP_VAR_DURATION)
+            declared->v[i].i = v->i;
+        else if (v->type == KAP_VAR_FLOAT)
+            declared->v[i].f = v->f;
+        else
+            continue; /* of no interest here, and its memory is the other's */
+        declared->v[i].has_value = true;
+    }
+}
+
+/* --- what cannot be run --- */
+
+static enum kap_status check_node(const struct kap_graph_node *n, struct kap_error *err)
+{
+    const char *kind = n->type->kind;
+    if (strstr(kind, "_autoscale"))
+        return kap_fail(err, KAP_EINVAL, "line %d: a backtest cannot run %s, whose next value depends on what it did",
+                        n->line, n->type->name);
+    if (n->type->any_options || strcmp(kind, "udf") == 0 || n->type->uses_host)
+        return kap_fail(err, KAP_EINVAL, "line %d: a backtest does not run user defined functions", n->line);
+    return KAP_OK;
+}
+
+static enum kap_status check_graph(const struct kap_backtest *b, const struct kap_graph *g, struct kap_error *err)
+{
+    for (size_t i = 0; i < g->n; i++)
+        KAP_TRY(check_node(g->nodes[i], err));
+    return !b->data && g->ndbrps == 0 ? kap_fail(err, KAP_EINVAL,
+                                                 "it is not known which database the rule reads: begin the script with "
+                                                 "dbrp \"DATABASE\".\"POLICY\"")
+                                      : KAP_OK;
+}
+
+/* If neither the script nor its definition names databases, from() may. */
+static void set_dbrps(const struct kap_backtest *b, struct kap_tick_script *script, struct kap_graph *g)
+{
+    const struct kap_dbrp *own;
+    const size_t n = kap_tick_dbrps(script, &own);
+    if (n || b->ndbrps) {
+        kap_graph_set_dbrps(g, n ? own : b->dbrps, n ? n : b->ndbrps);
+        return;
+    }
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_from *from = g->nodes[i]->type == &kap_node_from ? g->nodes[i]->config : NULL;
+        if (from && from->database.n) {
+            kap_graph_set_dbrps(g, &(struct kap_dbrp){ from->database, from->retention_policy }, 1);
+            return;
+        }
+    }
+}
+
+/* --- the whole --- */
+
+static enum kap_status evaluate(const struct kap_quiet_registry *q, struct kap_tick_script *script,
+                                const struct kap_tick_vars *vars, struct kap_script_graph *ret, struct kap_error *err)
+{
+    struct kap_tick_hint hint = { 0 };
+    const struct kap_tick_options options = { .registry = &q->registry, .type = KAP_TASK_INVALID, .vars = vars };
+    if (kap_tick_eval(script, &options, &ret->graph, &ret->declared, &hint, err) == KAP_OK)
+        return KAP_OK;
+    if (hint.text[0]) {
+        const struct kap_error why = *err;
+        return kap_fail(err, KAP_EINVAL, "%s; %s", why.msg, hint.text);
+    }
+    return KAP_EINVAL;
+}
+
+enum kap_status kap_script_graph_make(const struct kap_backtest *b, const struct kap_quiet_registry *q,
+                                      const struct kap_backtest_script *s, const struct kap_tick_var *changed,
+                                      struct kap_script_graph *ret, struct kap_error *err)
+{
+    struct kap_tick_vars given = { 0 };
+    struct kap_tick_script *script;
+    *ret = (struct kap_script_graph){ 0 };
+    KAP_TRY(kap_tick_vars_from_json(s->vars, &given, err));
+    struct kap_tick_vars vars = with_changed(&given, changed);
+    enum kap_status st = kap_tick_parse(s->text, &script, err);
+    if (st == KAP_OK) {
+        st = evaluate(q, script, &vars, ret, err);
+        if (st == KAP_OK) {
+            set_values(&ret->declared, &vars);
+            set_dbrps(b, script, ret->graph);
+            st = check_graph(b, ret->graph, err);
+        }
+        kap_tick_script_free(script);
+    }
+    kap_tick_vars_done(&vars);
+    kap_tick_vars_done(&given);
+    if (st != KAP_OK)
+        kap_script_graph_done(ret);
+    return st == KAP_OK ? KAP_OK : kap_wrap(err, "%.*s", KAP_STR_ARG(s->name));
+}
+
+void kap_script_graph_done(struct kap_script_graph *s)
+{
+    kap_graph_unref(s->graph);
+    kap_tick_vars_done(&s->declared);
+    *s = (struct kap_script_graph){ 0 };
+}

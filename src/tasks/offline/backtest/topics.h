@@ -1,0 +1,29 @@
+/* Who would be notified of an alert: the topics of one rule, in memory, without a dispatcher behind them. Receivers
+ * are determined by the functions that a server uses (alerts/state/topics.h).
+ * Ownership: the caller's. Threads: one at a time. */
+#ifndef KAP_TASKS_OFFLINE_BACKTEST_TOPICS_H
+#define KAP_TASKS_OFFLINE_BACKTEST_TOPICS_H
+
+#include "tasks/offline/backtest/backtest.h"
+#include "stream/runtime/services.h"
+
+struct kap_rule_topics;
+
+/* Called for each event and each handler that would get it; `handler`: "slack #ops", or "TOPIC/ID" of a topic's. */
+typedef void (*kap_rule_topics_fn)(void *ctx, const struct kap_event *ev, struct kap_str handler);
+
+enum kap_status kap_rule_topics_new(const struct kap_backtest *b, const struct kap_handler_type *const *types,
+                                    kap_rule_topics_fn fn, void *ctx, struct kap_rule_topics **ret,
+                                    struct kap_error *err);
+void kap_rule_topics_free(struct kap_rule_topics *t); /* NULL is fine */
+
+/* What the services of a rule's alert nodes call. */
+void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, int64_t now_ns);
+size_t kap_rule_topics_globals(struct kap_rule_topics *t, const struct kap_graph_node *node, bool *changes_only);
+enum kap_status kap_rule_topics_open(struct kap_rule_topics *t, struct kap_str topic, const struct kap_graph_node *node,
+                                     struct kap_error *err);
+void kap_rule_topics_close(struct kap_rule_topics *t, struct kap_str topic);
+/* Time has passed: handlers that collect events send them. */
+void kap_rule_topics_tick(struct kap_rule_topics *t, int64_t now_ns);
+
+#endif

@@ -1,0 +1,185 @@
+/* Other values of a var: those that were asked for, else some around the first limit of the alerts. */
+#include "tasks/offline/backtest/internal.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/number.h"
+
+#include <ctype.h>
+#include <math.h>
+#include <stdlib.h>
+
+#define AROUND 2 /* values on each side */
+#define VALUES_MAX 20
+
+static bool is_number(const struct kap_tick_var *v)
+{
+    return v->has_value && (v->type == KAP_VAR_INT || v->type == KAP_VAR_FLOAT || v->type == KAP_VAR_DURATION);
+}
+
+static bool same(const struct kap_tick_var *a, const struct kap_tick_var *b)
+{
+    return a->type == KAP_VAR_FLOAT ? a->f == b->f : a->i == b->i;
+}
+
+/* --- given ones --- */
+
+static enum kap_status read_value(struct kap_str text, struct kap_tick_var *v, struct kap_error *err)
+{
+    bool ok;
+    if (v->type == KAP_VAR_DURATION)
+        return kap_duration_parse_influx(text, &v->i, err);
+    if (v->type == KAP_VAR_INT)
+        ok = kap_str_to_i64(text, &v->i);
+    else
+        ok = kap_number_parse(text.p, text.n, &v->f);
+    return ok ? KAP_OK
+              : kap_fail(err, KAP_EINVAL, "\"%.*s\" is no %s", KAP_STR_ARG(text),
+                         v->type == KAP_VAR_INT ? "integer" : "number");
+}
+
+static enum kap_status unknown_var(struct kap_str name, const struct kap_tick_vars *declared, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf names = { 0 };
+    for (size_t i = 0; i < declared->n; i++)
+        if (is_number(&declared->v[i]))
+            kap_buf_addf(&names, "%s%.*s", names.n ? ", " : "", KAP_STR_ARG(declared->v[i].name));
+    return names.n ? kap_fail(err, KAP_EINVAL, "the script has no var %.*s with a number or a duration, but %s",
+                              KAP_STR_ARG(name), names.p)
+                   : kap_fail(err, KAP_EINVAL, "the script has no var with a number or a duration");
+}
+
+static enum kap_status read_given(struct kap_str text, const struct kap_tick_vars *declared, struct kap_arena *arena,
+                                  struct kap_values *ret, struct kap_error *err)
+{
+    const char *equals = memchr(text.p, '=', text.n);
+    if (!equals)
+        return kap_fail(err, KAP_EINVAL, "values: \"%.*s\" is not of the form NAME=VALUE,VALUE", KAP_STR_ARG(text));
+    const struct kap_str name = kap_str_trim(kap_strn(text.p, (size_t)(equals - text.p)));
+    const struct kap_tick_var *var = kap_tick_vars_find(declared, name);
+    if (!var || !is_number(var))
+        return unknown_var(name, declared, err);
+    struct kap_str rest = kap_strn(equals + 1, text.n - (size_t)(equals - text.p) - 1);
+    ret->var = kap_arena_str(arena, name);
+    ret->v = KAP_ARENA_ARRAY(arena, struct kap_tick_var, VALUES_MAX);
+    while (rest.n) {
+        const char *comma = memchr(rest.p, ',', rest.n);
+        const size_t n = comma ? (size_t)(comma - rest.p) : rest.n;
+        if (ret->n == VALUES_MAX)
+            return kap_fail(err, KAP_ELIMIT, "more than %d values", VALUES_MAX);
+        ret->v[ret->n] = (struct kap_tick_var){ .type = var->type, .has_value = true };
+        if (read_value(kap_str_trim(kap_strn(rest.p, n)), &ret->v[ret->n], err) != KAP_OK)
+            return kap_wrap(err, "values of %.*s", KAP_STR_ARG(name));
+        ret->n++;
+        rest = kap_strn(rest.p + n + (comma != NULL), rest.n - n - (comma != NULL));
+    }
+    return KAP_OK;
+}
+
+/* --- those around a limit --- */
+
+static bool is_part_of_name(char c)
+{
+    return isalnum((unsigned char)c) || c == '_';
+}
+
+static const char *find_word(struct kap_str text, struct kap_str word)
+{
+    for (size_t i = 0; i + word.n <= text.n; i++)
+        if (memcmp(text.p + i, word.p, word.n) == 0 && (i == 0 || !is_part_of_name(text.p[i - 1])) &&
+            (i + word.n == text.n || !is_part_of_name(text.p[i + word.n])))
+            return text.p + i;
+    return NULL;
+}
+
+/* The text of the first condition of an alert that names the var; NULL: there is none. */
+static const char *condition_with(struct kap_str script, struct kap_str name)
+{
+    static const char *const levels[] = { ".info(", ".warn(", ".crit(" };
+    const char *found = NULL;
+    for (size_t l = 0; l < KAP_COUNT(levels); l++) {
+        struct kap_str rest = script;
+        const char *at;
+        while ((at = memmem(rest.p, rest.n, levels[l], strlen(levels[l]))) != NULL) {
+            rest = kap_strn(at + 1, rest.n - (size_t)(at + 1 - rest.p));
+            const char *end = memchr(at, '\n', rest.n);
+            const struct kap_str line = kap_strn(at, end ? (size_t)(end - at) : rest.n + 1);
+            if (find_word(line, name) && (!found || at < found))
+                found = at;
+        }
+    }
+    return found;
+}
+
+static const struct kap_tick_var *first_limit(const struct kap_backtest *b, const struct kap_tick_vars *declared)
+{
+    const struct kap_tick_var *first = NULL;
+    const char *place = NULL;
+    for (size_t i = 0; i < declared->n; i++) {
+        const struct kap_tick_var *v = &declared->v[i];
+        const char *at = is_number(v) && v->type != KAP_VAR_DURATION ? condition_with(b->scripts[0].text, v->name)
+                                                                     : NULL;
+        if (at && (!place || at < place)) {
+            first = v;
+            place = at;
+        }
+    }
+    return first;
+}
+
+/* A fortieth of the value, as 1, 2 or 5 and zeros: 2 for 80, 0.01 for 0.5. */
+static double step_for(double value)
+{
+    const double wanted = fabs(value) / 40 * 1.0001, tens = pow(10, floor(log10(wanted)));
+    return wanted >= 5 * tens ? 5 * tens : wanted >= 2 * tens ? 2 * tens : tens;
+}
+
+static void find_around(const struct kap_tick_var *limit, struct kap_arena *arena, struct kap_values *ret)
+{
+    const bool is_int = limit->type == KAP_VAR_INT;
+    const double value = is_int ? (double)limit->i : limit->f;
+    if (value == 0 || !isfinite(value))
+        return;
+    const double step = is_int ? KAP_MAX(step_for(value), 1) : step_for(value);
+    ret->var = kap_arena_str(arena, limit->name);
+    ret->v = KAP_ARENA_ARRAY(arena, struct kap_tick_var, 2 * AROUND + 1);
+    for (int i = -AROUND; i <= AROUND; i++) {
+        char text[40];
+        struct kap_tick_var *v = &ret->v[ret->n++];
+        *v = (struct kap_tick_var){ .type = limit->type, .has_value = true };
+        (void)snprintf(text, sizeof text, "%.12g", value + i * step); /* 0.3, not 0.30000000000000004 */
+        if (is_int)
+            v->i = limit->i + (int64_t)(i * step);
+        else if (i == 0 || !kap_number_parse(text, strlen(text), &v->f))
+            v->f = value;
+    }
+}
+
+enum kap_status kap_values_find(const struct kap_backtest *b, const struct kap_tick_vars *declared,
+                                struct kap_arena *arena, struct kap_values *ret, struct kap_error *err)
+{
+    *ret = (struct kap_values){ .own = SIZE_MAX };
+    const struct kap_tick_var *limit = b->values.n ? NULL : first_limit(b, declared);
+    if (b->values.n && !kap_str_is(b->values, "none"))
+        KAP_TRY(read_given(b->values, declared, arena, ret, err));
+    else if (limit)
+        find_around(limit, arena, ret);
+    const struct kap_tick_var *own = ret->n ? kap_tick_vars_find(declared, ret->var) : NULL;
+    for (size_t i = 0; own && i < ret->n; i++)
+        if (same(&ret->v[i], own))
+            ret->own = i;
+    return KAP_OK;
+}
+
+void kap_value_json(json_t *to, const char *key, const struct kap_tick_var *v)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (v->type == KAP_VAR_DURATION) {
+        kap_duration_format_influx(&text, v->i);
+        json_object_set_new(to, key, json_stringn(text.p, text.n));
+    } else if (v->type == KAP_VAR_INT) {
+        json_object_set_new(to, key, json_integer(v->i));
+    } else {
+        json_object_set_new(to, key, json_real(v->f));
+    }
+}

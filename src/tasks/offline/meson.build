@@ -1,0 +1,3 @@
+subdir('backtest')
+subdir('replay')
+subdir('test')

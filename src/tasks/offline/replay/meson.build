@@ -1,0 +1,10 @@
+sources += files(
+    'brpl.c',
+    'meta.c',
+    'record.c',
+    'replay.c',
+    'run.c',
+    'sources.c',
+    'srpl.c',
+    'zip.c',
+)

@@ -1,0 +1,177 @@
+#include "tasks/offline/replay/internal.h"
+
+#include "base/mem.h"
+#include "base/thread.h"
+#include "stream/engine/engine.h"
+#include "stream/nodes/from.h"
+#include "stream/runtime/util.h"
+
+#define LATE_NS (10 * INT64_C(1000000000)) /* how long data may come after its time, where agents write */
+#define SOON_NS INT64_C(1000000000)        /* the same where nothing comes */
+#define IDLE_NS (60 * INT64_C(1000000000)) /* of data with old times: so long may nothing come */
+#define LOOK_NS (100 * INT64_C(1000000))
+
+/* --- the live stream --- */
+
+struct tap {
+    struct kap_srpl_writer *writer;
+    int64_t stop_ns;
+    const struct kap_clock *clock;
+    const struct kap_sym **names; /* measurements; NULL: all */
+    size_t nnames;
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    int64_t came_ns; /* the last point that was written, or the beginning */
+    bool ended;
+    enum kap_status status;
+    struct kap_error err;
+};
+
+static bool wanted(const struct tap *t, const struct kap_point *p)
+{
+    for (size_t i = 0; i < t->nnames; i++)
+        if (t->names[i] == p->name)
+            return true;
+    return t->names == NULL;
+}
+
+/* Past the end; not what is dated ahead of the clock. */
+static bool is_later(const struct tap *t, const struct kap_point *p)
+{
+    return p->time_ns > t->stop_ns && p->time_ns - KAP_AHEAD_NS <= kap_clock_wall(t->clock);
+}
+
+static void take_point(void *ctx, const struct kap_point *p)
+{
+    struct tap *t = ctx;
+    const bool later = is_later(t, p);
+    if (!wanted(t, p))
+        return;
+    pthread_mutex_lock(&t->lock);
+    if (!t->ended && !later) {
+        t->status = kap_srpl_write(t->writer, p, &t->err);
+        t->came_ns = kap_clock_wall(t->clock);
+    }
+    if (later || t->status != KAP_OK) {
+        t->ended = true;
+        pthread_cond_signal(&t->changed);
+    }
+    pthread_mutex_unlock(&t->lock);
+}
+
+/* The measurements of the task's from() nodes, unless one takes any. */
+static void find_names(const struct kap_graph *g, struct tap *t)
+{
+    t->names = KAP_ARRAY(const struct kap_sym *, g->n + 1);
+    for (size_t i = 0; i < g->n; i++) {
+        if (g->nodes[i]->type != &kap_node_from)
+            continue;
+        const struct kap_from *from = g->nodes[i]->config;
+        if (from->measurement.n == 0) {
+            kap_free((void *)t->names);
+            t->names = NULL;
+            t->nnames = 0;
+            return;
+        }
+        t->names[t->nnames++] = kap_sym(from->measurement);
+    }
+}
+
+/* Whether no point from before the end is to be expected any more. With the lock held. */
+static bool is_over(const struct kap_job *job, const struct tap *t, bool is_past)
+{
+    const int64_t now_ns = kap_clock_wall(t->clock);
+    if (is_past) /* old data is being written */
+        return now_ns - t->came_ns > IDLE_NS;
+    if (now_ns - t->stop_ns <= SOON_NS)
+        return false;
+    return now_ns - t->stop_ns > LATE_NS ||
+           now_ns - kap_engine_came_ns(job->owner->opt.engine, job->task.dbrps, job->task.ndbrps, t->names, t->nnames) >
+               LATE_NS;
+}
+
+/* Until a point is later than the end, or none comes. */
+static void wait_for_end(struct kap_job *job, struct tap *t)
+{
+    t->came_ns = kap_clock_wall(t->clock);
+    const bool is_past = t->came_ns >= t->stop_ns;
+    pthread_mutex_lock(&t->lock);
+    while (!t->ended && !atomic_load(&job->cancel) && !is_over(job, t, is_past))
+        kap_cond_wait_for(&t->changed, &t->lock, LOOK_NS);
+    t->ended = true;
+    pthread_mutex_unlock(&t->lock);
+}
+
+static enum kap_status record_stream(struct kap_job *job, struct kap_error *err)
+{
+    struct tap t = { .stop_ns = job->record.stop_ns,
+                     .clock = job->owner->opt.clock,
+                     .lock = PTHREAD_MUTEX_INITIALIZER,
+                     .changed = PTHREAD_COND_INITIALIZER };
+    KAP_TRY(kap_srpl_create(job->path, &t.writer, err));
+    find_names(job->task.graph, &t);
+    struct kap_engine *engine = job->owner->opt.engine;
+    const uint64_t handle = kap_engine_tap(engine, job->task.dbrps, job->task.ndbrps, take_point, &t);
+    pthread_mutex_lock(&job->owner->lock);
+    job->listens = true;
+    pthread_cond_broadcast(&job->owner->changed);
+    pthread_mutex_unlock(&job->owner->lock);
+    wait_for_end(job, &t);
+    kap_engine_untap(engine, handle);
+    kap_free((void *)t.names);
+    const enum kap_status st = kap_srpl_finish(t.writer, err);
+    if (t.status != KAP_OK && err)
+        *err = t.err;
+    if (t.status == KAP_OK && atomic_load(&job->cancel))
+        return kap_fail(err, KAP_ESTATE, "stopped");
+    return t.status != KAP_OK ? t.status : st;
+}
+
+/* --- queries --- */
+
+static enum kap_status write_point(void *ctx, const struct kap_point *p, struct kap_error *err)
+{
+    return kap_srpl_write(ctx, p, err);
+}
+
+static enum kap_status begin_query(void *ctx, size_t query, struct kap_error *err)
+{
+    return kap_brpl_query(ctx, err);
+}
+
+static enum kap_status write_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
+{
+    const enum kap_status st = kap_brpl_write(ctx, b, err);
+    kap_block_free(b);
+    return st;
+}
+
+static enum kap_status record_points(struct kap_job *job, struct kap_error *err)
+{
+    struct kap_srpl_writer *w;
+    KAP_TRY(kap_srpl_create(job->path, &w, err));
+    const struct kap_stream_sink sink = { w, write_point };
+    const enum kap_status st = kap_query_points(job, job->record.query, job->record.cluster, &sink, err);
+    const enum kap_status closed = kap_srpl_finish(w, st == KAP_OK ? err : NULL);
+    return st != KAP_OK ? st : closed;
+}
+
+static enum kap_status record_blocks(struct kap_job *job, struct kap_error *err)
+{
+    const struct kap_record_request *rq = &job->record;
+    struct kap_brpl_writer *w;
+    KAP_TRY(kap_brpl_create(job->path, &w, err));
+    const struct kap_batch_sink sink = { w, begin_query, write_block };
+    const enum kap_status st = rq->kind == KAP_RECORD_BATCH
+                                   ? kap_task_blocks(job, rq->start_ns, rq->stop_ns, false, &sink, err)
+                                   : kap_query_blocks(job, rq->query, rq->cluster, &sink, err);
+    const enum kap_status closed = kap_brpl_finish(w, st == KAP_OK ? err : NULL);
+    return st != KAP_OK ? st : closed;
+}
+
+enum kap_status kap_job_record(struct kap_job *job, struct kap_error *err)
+{
+    if (job->record.kind == KAP_RECORD_STREAM)
+        return record_stream(job, err);
+    return job->meta->recording.type == KAP_TASK_BATCH ? record_blocks(job, err) : record_points(job, err);
+}

@@ -1,0 +1,428 @@
+/* A replay: a private run of a task, fed from a recording or from answers to queries. */
+#include "tasks/offline/replay/internal.h"
+
+#include "alerts/silences/inhibit.h"
+#include "base/json.h"
+#include "base/mem.h"
+#include "stream/runtime/rig.h"
+#include "inputs/batch/source.h"
+
+#include <time.h>
+
+#define SLEEP_NS (50 * INT64_C(1000000))
+#define SETTLE_NS \
+    (10 * INT64_C(1000000000)) /* for what the task has written to be in InfluxDB when the replay is over */
+
+struct text {
+    char *s;
+    struct text *next;
+};
+
+struct run {
+    struct kap_job *job;
+    struct kap_services services; /* the real ones but for a few; ctx is this */
+    const struct kap_services *real;
+    struct kap_inhibitors *inhibitors; /* its own: a replay keeps no live alert quiet */
+    struct kap_rig *rig;
+    bool recording_time, real_clock, started;
+    int64_t zero_ns;      /* when it began */
+    int64_t shift_ns;     /* from the data's time to that of the replay */
+    struct text *topics;  /* to be closed when their events are delivered */
+    const char **queries; /* names of the query nodes, in the order of recordings */
+    size_t nqueries;
+    int64_t batch_ns; /* of the batch before */
+};
+
+/* --- services: what must not meet the live task's --- */
+
+static bool alert_restore(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret)
+{
+    const struct run *r = ctx;
+    return r->real->alert_restore && r->real->alert_restore(r->real->ctx, who, ret);
+}
+
+static void alert_collect(void *ctx, struct kap_event *ev)
+{
+    const struct run *r = ctx;
+    ev->replayed = true;
+    r->real->alert_collect(r->real->ctx, ev);
+}
+
+static enum kap_status alert_open(void *ctx, struct kap_str topic, const struct kap_graph_node *node,
+                                  struct kap_error *err)
+{
+    const struct run *r = ctx;
+    return r->real->alert_open ? r->real->alert_open(r->real->ctx, topic, node, err) : KAP_OK;
+}
+
+static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_node *node)
+{
+    struct run *r = ctx;
+    struct text *t = KAP_NEW(struct text);
+    *t = (struct text){ kap_strndup(topic.p, topic.n), r->topics };
+    r->topics = t;
+}
+
+/* The output under tasks/ID/ENDPOINT is the live task's. */
+static void publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
+{
+}
+
+static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
+{
+}
+
+/* What the task sends into the server's input comes back to this run only. */
+static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
+{
+    kap_rig_loop(((const struct run *)ctx)->rig, p);
+    return KAP_OK;
+}
+
+static void http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+{
+    const struct run *r = ctx;
+    r->real->http(r->real->ctx, req, ret, arena);
+}
+
+static const struct kap_httppost_endpoint *httppost_endpoint(void *ctx, struct kap_str name)
+{
+    const struct run *r = ctx;
+    return r->real->httppost_endpoint ? r->real->httppost_endpoint(r->real->ctx, name) : NULL;
+}
+
+static enum kap_status influxdb_write(void *ctx, const struct kap_influxdb_lines *w, struct kap_error *err)
+{
+    const struct run *r = ctx;
+    struct kap_influxdb_lines own = *w;
+    own.single = true;
+    return r->real->influxdb_write(r->real->ctx, &own, err);
+}
+
+static enum kap_status influxdb_create(void *ctx, struct kap_str cluster, struct kap_str db, struct kap_str rp,
+                                       struct kap_error *err)
+{
+    const struct run *r = ctx;
+    return r->real->influxdb_create(r->real->ctx, cluster, db, rp, err);
+}
+
+static enum kap_status influxdb_check(void *ctx, struct kap_str cluster, struct kap_error *err)
+{
+    const struct run *r = ctx;
+    return r->real->influxdb_check ? r->real->influxdb_check(r->real->ctx, cluster, err) : KAP_OK;
+}
+
+static enum kap_status scale_check(void *ctx, const char *service, struct kap_str cluster, struct kap_error *err)
+{
+    const struct run *r = ctx;
+    return r->real->scale_check(r->real->ctx, service, cluster, err);
+}
+
+static enum kap_status scale_get(void *ctx, const struct kap_scaled *what, int64_t *ret, struct kap_error *err)
+{
+    const struct run *r = ctx;
+    return r->real->scale_get(r->real->ctx, what, ret, err);
+}
+
+static enum kap_status scale_set(void *ctx, const struct kap_scaled *what, int64_t copies, struct kap_error *err)
+{
+    const struct run *r = ctx;
+    return r->real->scale_set(r->real->ctx, what, copies, err);
+}
+
+static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *changes_only)
+{
+    const struct run *r = ctx;
+    return r->real->alert_globals ? r->real->alert_globals(r->real->ctx, node, changes_only) : 0;
+}
+
+/* One by one: a service that is not named here would get the wrong context. A new member of struct kap_services
+ * must be thought about here, and then counted. */
+_Static_assert(sizeof(struct kap_services) == 34 * sizeof(void *), "name the new service in set_services()");
+static void set_services(struct run *r)
+{
+    const struct kap_services *real = r->real;
+    r->services = (struct kap_services){
+        .ctx = r,
+        .clock = r->real_clock ? real->clock : NULL, /* NULL: the rig's own, moved by the data */
+        .hostname = real->hostname,
+        .console_url = real->console_url,
+        .server_id = real->server_id,
+        .cluster_id = real->cluster_id,
+        .scope = r->job->replay.id,
+        .inhibitors = r->inhibitors,
+        .hurries = !r->real_clock,
+        .publish_on_request = true,
+        .alert_restore = alert_restore,
+        .alert_collect = alert_collect,
+        .alert_globals = alert_globals,
+        .alert_open = alert_open,
+        .alert_close = alert_close,
+        .publish = publish,
+        .unpublish = unpublish,
+        .loopback = loopback,
+        .http = http, /* and no http_once: a replay runs on one member only */
+        .httppost_endpoint = httppost_endpoint,
+        .influxdb_write = influxdb_write,
+        .influxdb_create = influxdb_create,
+        .influxdb_check = influxdb_check,
+        .scale_check = scale_check,
+        .scale_get = scale_get,
+        .scale_set = scale_set,
+    };
+}
+
+/* --- time --- */
+
+static enum kap_status stopped(const struct run *r, struct kap_error *err)
+{
+    return atomic_load(&r->job->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
+}
+
+/* Brings the run's clock to the time of what comes next; a real clock is waited for. */
+static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns, struct kap_error *err)
+{
+    if (!r->real_clock) {
+        kap_rig_advance(r->rig, shown_ns);
+        return stopped(r, err);
+    }
+    const struct kap_clock *clock = r->job->owner->opt.clock;
+    for (;;) {
+        const int64_t now_ns = kap_clock_wall(clock), left_ns = data_ns + r->shift_ns - now_ns;
+        kap_rig_advance(r->rig, now_ns);
+        KAP_TRY(stopped(r, err));
+        if (left_ns <= 0)
+            return KAP_OK;
+        const struct timespec pause = { .tv_nsec = (long)KAP_MIN(left_ns, SLEEP_NS) };
+        nanosleep(&pause, NULL);
+    }
+}
+
+/* The first data fixes how the replay's time and the data's belong together. */
+/* To those who ask how the run gets on; NULL: it does not run any more. */
+static void show_rig(struct run *r, struct kap_rig *rig)
+{
+    pthread_mutex_lock(&r->job->owner->lock);
+    r->job->rig = rig;
+    pthread_mutex_unlock(&r->job->owner->lock);
+}
+
+static enum kap_status begin(struct run *r, int64_t data_ns, struct kap_error *err)
+{
+    if (r->started)
+        return KAP_OK;
+    r->started = true;
+    r->shift_ns = r->zero_ns - data_ns;
+    const struct kap_rig_options options = {
+        .task = r->job->replay.task,
+        .run = r->job->replay.id,
+        .services = &r->services,
+        .now_ns = r->real_clock || !r->recording_time ? r->zero_ns : data_ns,
+    };
+    if (kap_rig_new(r->job->task.graph, &options, &r->rig, err) != KAP_OK)
+        return kap_wrap(err, "task start");
+    show_rig(r, r->rig);
+    return KAP_OK;
+}
+
+static enum kap_status check(const struct run *r, struct kap_error *err)
+{
+    struct kap_error why;
+    return kap_rig_failed(r->rig, &why) ? kap_fail(err, why.status, "%s", why.msg) : KAP_OK;
+}
+
+/* --- streams --- */
+
+static enum kap_status feed_at(struct run *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
+{
+    KAP_TRY(begin(r, clock_ns, err));
+    const int64_t shift_ns = r->recording_time ? 0 : r->shift_ns;
+    struct kap_point shown = *p;
+    shown.time_ns += shift_ns;
+    KAP_TRY(come_to(r, clock_ns, clock_ns + shift_ns, err));
+    kap_rig_point(r->rig, NULL, &shown);
+    kap_rig_feed_looped(r->rig);
+    return check(r, err);
+}
+
+static enum kap_status feed_point(void *ctx, const struct kap_point *p, struct kap_error *err)
+{
+    return feed_at(ctx, p, p->time_ns, err);
+}
+
+static enum kap_status play_stream(struct run *r, struct kap_error *err)
+{
+    struct kap_srpl_reader *reader;
+    KAP_TRY(kap_srpl_open(r->job->path, &reader, err));
+    struct kap_point p;
+    bool more = true;
+    enum kap_status st = KAP_OK;
+    while (st == KAP_OK) {
+        st = kap_srpl_next(reader, &p, &more, err);
+        if (st != KAP_OK || !more)
+            break;
+        st = feed_at(r, &p, kap_srpl_clock(reader, &p), err);
+    }
+    kap_srpl_close(reader);
+    return st;
+}
+
+/* --- batches --- */
+
+static enum kap_status wrong_number(const struct run *r, size_t n, struct kap_error *err)
+{
+    return kap_fail(err, KAP_EINVAL, "unexpected number of batch collectors. exp %zu got %zu", n, r->nqueries);
+}
+
+static void shift_points(struct run *r, struct kap_block *b)
+{
+    for (size_t i = 0; i < b->n; i++)
+        b->points[i].time_ns += r->shift_ns;
+}
+
+static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
+{
+    struct run *r = ctx;
+    if (query >= r->nqueries)
+        return wrong_number(r, query + 1, err);
+    if (b->n == 0) {
+        b->time_ns = b->has_time ? b->time_ns : r->batch_ns;
+        KAP_TRY(begin(r, b->time_ns, err));
+    } else {
+        const int64_t last_data_ns = b->points[b->n - 1].time_ns;
+        KAP_TRY(begin(r, b->points[0].time_ns, err));
+        if (!r->recording_time)
+            shift_points(r, b);
+        const int64_t last_ns = b->points[b->n - 1].time_ns;
+        if (!b->has_time || b->time_ns < last_ns)
+            b->time_ns = last_ns;
+        KAP_TRY(come_to(r, last_data_ns, b->time_ns, err));
+    }
+    r->batch_ns = b->time_ns;
+    kap_rig_block(r->rig, r->queries[query], b);
+    return check(r, err);
+}
+
+static enum kap_status play_batches(struct run *r, struct kap_error *err)
+{
+    struct kap_brpl_reader *reader;
+    KAP_TRY(kap_brpl_open(r->job->path, &reader, err));
+    const size_t n = kap_brpl_queries(reader);
+    const enum kap_status st = n == r->nqueries ? kap_brpl_each(reader, feed_block, r, err) : wrong_number(r, n, err);
+    kap_brpl_close(reader);
+    return st;
+}
+
+/* --- the whole --- */
+
+static enum kap_status play_recording(struct run *r, bool batch, struct kap_error *err)
+{
+    const bool of_batches = r->job->recorded == KAP_TASK_BATCH;
+    if (of_batches != batch)
+        return kap_fail(err, KAP_EINVAL, "it is a recording of %s and %.*s a %s task",
+                        of_batches ? "batches" : "a stream", KAP_STR_ARG(r->job->replay.task),
+                        batch ? "batch" : "stream");
+    return batch ? play_batches(r, err) : play_stream(r, err);
+}
+
+static enum kap_status play(struct run *r, struct kap_error *err)
+{
+    struct kap_job *job = r->job;
+    const struct kap_replay_request *rq = &job->replay;
+    const bool batch = job->task.graph->type == KAP_TASK_BATCH;
+    const struct kap_batch_sink blocks = { r, NULL, feed_block };
+    const struct kap_stream_sink points = { r, feed_point };
+    switch (rq->kind) {
+    case KAP_REPLAY_BATCH: return kap_task_blocks(job, rq->start_ns, rq->stop_ns, true, &blocks, err);
+    case KAP_REPLAY_QUERY:
+        if (batch && r->nqueries != 1)
+            return wrong_number(r, 1, err);
+        return batch ? kap_query_blocks(job, rq->query, rq->cluster, &blocks, err)
+                     : kap_query_points(job, rq->query, rq->cluster, &points, err);
+    default: return play_recording(r, batch, err);
+    }
+}
+
+static void find_queries(struct run *r)
+{
+    KAP_AUTO_FREE const struct kap_graph_node **nodes = kap_batch_source_nodes(r->job->task.graph, &r->nqueries);
+    r->queries = KAP_ARRAY(const char *, r->nqueries + 1);
+    for (size_t i = 0; i < r->nqueries; i++)
+        r->queries[i] = nodes[i]->name;
+}
+
+static void take_stats(const struct run *r, struct kap_buf *out)
+{
+    struct kap_task_stats stats;
+    struct kap_json j;
+    kap_rig_stats(r->rig, &stats);
+    kap_json_init(&j, out, false);
+    kap_task_stats_json(&stats, &j);
+    kap_task_stats_done(&stats);
+}
+
+static void close_topics(struct run *r)
+{
+    while (r->topics) {
+        struct text *t = r->topics;
+        r->topics = t->next;
+        if (r->real->alert_close)
+            r->real->alert_close(r->real->ctx, kap_str(t->s), NULL);
+        if (r->real->alert_forget)
+            r->real->alert_forget(r->real->ctx, kap_str(t->s));
+        kap_free(t->s);
+        kap_free(t);
+    }
+}
+
+static enum kap_status play_to_end(struct run *r, struct kap_buf *stats, struct kap_error *err)
+{
+    if (play(r, err) != KAP_OK)
+        return strncmp(err->msg, "task start: ", 12) == 0 ? err->status : kap_wrap(err, "running replay");
+    KAP_TRY(begin(r, r->zero_ns, err)); /* nothing came */
+    take_stats(r, stats);
+    kap_rig_finish(r->rig);
+    kap_influxdb_settle(r->job->owner->opt.influxdb, SETTLE_NS);
+    kap_rig_feed_looped(r->rig);
+    if (check(r, err) != KAP_OK)
+        return kap_wrap(err, "task run");
+    return KAP_OK;
+}
+
+enum kap_status kap_job_replay(struct kap_job *job, struct kap_buf *stats, struct kap_error *err)
+{
+    if (job->unfinished)
+        return kap_fail(err, KAP_ESTATE, "recording '%.*s' is still running: replay it when it has finished",
+                        KAP_STR_ARG(job->meta->replay.recording));
+    struct run *r = KAP_NEW(struct run);
+    r->job = job;
+    r->real = job->owner->opt.services;
+    r->recording_time = job->replay.recording_time;
+    r->real_clock = job->replay.real_clock;
+    r->zero_ns = kap_clock_wall(job->owner->opt.clock);
+    r->inhibitors = kap_inhibitors_new();
+    set_services(r);
+    find_queries(r);
+    const enum kap_status st = play_to_end(r, stats, err);
+    show_rig(r, NULL);
+    kap_rig_free(r->rig);
+    kap_inhibitors_free(r->inhibitors);
+    kap_free((void *)r->queries);
+    job->rest = r;
+    return st;
+}
+
+void kap_job_close(struct kap_job *job)
+{
+    struct run *r = job->rest;
+    if (!r)
+        return;
+    close_topics(r);
+    kap_free(r);
+    job->rest = NULL;
+}
+
+bool kap_job_lingers(const struct kap_job *job)
+{
+    return job->rest && ((const struct run *)job->rest)->topics;
+}

@@ -1,0 +1,225 @@
+#include "tasks/offline/replay/internal.h"
+
+#include "base/mem.h"
+#include "inputs/batch/source.h"
+#include "lang/influxql/influxql.h"
+#include "inputs/backfill/points.h"
+
+/* --- one query --- */
+
+/* An error in the text itself; the caller recognises a text that is no SELECT. */
+static bool syntax_error(struct kap_error *why, struct kap_error *err)
+{
+    static const char prefix[] = "failed to parse InfluxQL query: ";
+    if (strncmp(why->msg, prefix, sizeof prefix - 1) != 0)
+        return false;
+    (void)kap_fail(err, KAP_EINVAL, "%s", why->msg + sizeof prefix - 1);
+    return true;
+}
+
+/* The source of a query without a task: the text must name it. */
+static enum kap_status check_query(struct kap_str text, const struct kap_sym **db, const struct kap_sym **rp,
+                                   struct kap_error *err)
+{
+    struct kap_influxql *q = NULL;
+    struct kap_error why;
+    size_t n = 0;
+    if (kap_influxql_parse(text, &q, &why) != KAP_OK && syntax_error(&why, err))
+        return KAP_EINVAL;
+    const struct kap_influxql_source *sources = q ? kap_influxql_sources(q, &n) : NULL;
+    const bool known = n == 1 && sources[0].db.n && sources[0].rp.n;
+    if (known) {
+        *db = kap_sym(sources[0].db);
+        *rp = kap_sym(sources[0].rp);
+    }
+    kap_influxql_free(q);
+    if (!known)
+        return kap_fail(err, KAP_EINVAL,
+                        "could not determine database and retention policy. Is the query fully qualified?");
+    return KAP_OK;
+}
+
+/* All statements of a text, before the first one is asked. */
+static enum kap_status check_queries(struct kap_str text, struct kap_error *err)
+{
+    const struct kap_sym *db, *rp;
+    struct kap_str rest = text, one, next;
+    if (!kap_influxql_next(&rest, &one) || !kap_influxql_next(&rest, &next))
+        return check_query(text, &db, &rp, err); /* with the places of the text in what it says */
+    for (rest = text; kap_influxql_next(&rest, &one);)
+        KAP_TRY(check_query(one, &db, &rp, err));
+    return KAP_OK;
+}
+
+/* Points of a stream have types; batches are those of a live batch task, whose numbers are floats. */
+static enum kap_status ask(struct kap_job *job, struct kap_str text, struct kap_str cluster, bool keep_types,
+                           kap_result_fn fn, void *ctx, struct kap_error *err)
+{
+    const struct kap_influxdb_query q = {
+        .cluster = cluster, .text = text, .keep_types = keep_types, .cancel = &job->cancel
+    };
+    return kap_influxdb_query(job->owner->opt.influxdb, &q, fn, ctx, err);
+}
+
+static enum kap_status explain(enum kap_status st, struct kap_error *err)
+{
+    if (st == KAP_ENOTFOUND)
+        kap_wrap(err, "failed to get InfluxDB client");
+    else if (st != KAP_OK)
+        kap_wrap(err, "InfluxDB query failed");
+    return st;
+}
+
+/* --- points, ordered by time over all series --- */
+
+struct gathering {
+    struct kap_past_points *points;
+    const struct kap_sym *db, *rp; /* of the present statement */
+};
+
+static enum kap_status gather(void *ctx, struct kap_block *b, struct kap_error *err)
+{
+    const struct gathering *g = ctx;
+    kap_past_points_add(g->points, g->db, g->rp, b);
+    kap_block_free(b);
+    return KAP_OK;
+}
+
+enum kap_status kap_query_points(struct kap_job *job, struct kap_str query, struct kap_str cluster,
+                                 const struct kap_stream_sink *sink, struct kap_error *err)
+{
+    struct gathering g = { .points = kap_past_points_new() };
+    struct kap_str one;
+    enum kap_status st = check_queries(query, err);
+    while (st == KAP_OK && kap_influxql_next(&query, &one)) {
+        st = check_query(one, &g.db, &g.rp, err);
+        if (st == KAP_OK)
+            st = explain(ask(job, one, cluster, true, gather, &g, err), err);
+    }
+    if (st == KAP_OK)
+        st = kap_past_points_each(g.points, sink->point, sink->ctx, err);
+    kap_past_points_free(g.points);
+    return st;
+}
+
+/* --- batches --- */
+
+struct handing {
+    const struct kap_batch_sink *sink;
+    size_t query;
+    const struct kap_batch_source *source; /* NULL: a query that stands alone */
+    int64_t tick_ns;
+    enum kap_status failed; /* of the sink */
+};
+
+static enum kap_status hand_on(void *ctx, struct kap_block *b, struct kap_error *err)
+{
+    struct handing *h = ctx;
+    if (h->source)
+        kap_batch_source_stamp(h->source, h->tick_ns, b);
+    h->failed = h->sink->block(h->sink->ctx, h->query, b, err);
+    return h->failed;
+}
+
+enum kap_status kap_query_blocks(struct kap_job *job, struct kap_str query, struct kap_str cluster,
+                                 const struct kap_batch_sink *sink, struct kap_error *err)
+{
+    struct kap_str one;
+    enum kap_status st = KAP_OK;
+    KAP_TRY(check_queries(query, err));
+    if (sink->query)
+        KAP_TRY(sink->query(sink->ctx, 0, err));
+    struct handing h = { .sink = sink };
+    while (st == KAP_OK && kap_influxql_next(&query, &one))
+        st = ask(job, one, cluster, false, hand_on, &h, err);
+    return h.failed != KAP_OK ? st : explain(st, err);
+}
+
+struct ticking {
+    struct kap_batch_source *source;
+    int64_t next_ns;
+    bool ended;
+};
+
+struct ticks {
+    struct ticking *v;
+    size_t n;
+    int64_t stop_ns, now_ns;
+};
+
+static void advance(const struct ticks *t, struct ticking *k, int64_t after_ns)
+{
+    k->ended = !kap_batch_source_next(k->source, after_ns, &k->next_ns) || k->next_ns > t->stop_ns ||
+               k->next_ns - kap_batch_source_offset(k->source) > t->now_ns;
+}
+
+/* The next tick: of the first query that has one left, or the earliest. */
+static struct ticking *pick(const struct ticks *t, bool by_time)
+{
+    struct ticking *best = NULL;
+    for (size_t i = 0; i < t->n; i++) {
+        struct ticking *k = &t->v[i];
+        if (k->ended || (best && k->next_ns >= best->next_ns))
+            continue;
+        best = k;
+        if (!by_time)
+            break;
+    }
+    return best;
+}
+
+static enum kap_status ask_tick(struct kap_job *job, const struct ticks *t, struct ticking *k,
+                                const struct kap_batch_sink *sink, struct kap_error *err)
+{
+    struct handing h = { .sink = sink, .query = (size_t)(k - t->v), .source = k->source, .tick_ns = k->next_ns };
+    advance(t, k, k->next_ns);
+    return kap_batch_source_ask(k->source, job->owner->opt.influxdb, h.tick_ns, &job->cancel, NULL, hand_on, &h, err);
+}
+
+static enum kap_status run_ticks(struct kap_job *job, struct ticks *t, bool by_time, const struct kap_batch_sink *sink,
+                                 struct kap_error *err)
+{
+    struct ticking *k;
+    size_t begun = 0;
+    while ((k = pick(t, by_time))) {
+        for (; sink->query && !by_time && begun <= (size_t)(k - t->v); begun++)
+            KAP_TRY(sink->query(sink->ctx, begun, err));
+        KAP_TRY(ask_tick(job, t, k, sink, err));
+        if (atomic_load(&job->cancel))
+            return kap_fail(err, KAP_ESTATE, "stopped");
+    }
+    for (; sink->query && begun < t->n; begun++)
+        KAP_TRY(sink->query(sink->ctx, begun, err));
+    return KAP_OK;
+}
+
+static enum kap_status open_ticks(const struct kap_job *job, const struct kap_graph_node *const *nodes, size_t n,
+                                  struct ticks *t, struct kap_error *err)
+{
+    for (; t->n < n; t->n++)
+        KAP_TRY(kap_batch_source_new(nodes[t->n], job->owner->opt.zone, &t->v[t->n].source, err));
+    for (size_t i = 0; i < n; i++)
+        KAP_TRY(kap_batch_source_check_dbrps(t->v[i].source, job->task.dbrps, job->task.ndbrps, err));
+    return KAP_OK;
+}
+
+enum kap_status kap_task_blocks(struct kap_job *job, int64_t start_ns, int64_t stop_ns, bool by_time,
+                                const struct kap_batch_sink *sink, struct kap_error *err)
+{
+    const struct kap_graph *g = job->task.graph;
+    if (g->type != KAP_TASK_BATCH)
+        return kap_fail(err, KAP_EINVAL, "wrong task type");
+    size_t n;
+    KAP_AUTO_FREE const struct kap_graph_node **nodes = kap_batch_source_nodes(g, &n);
+    struct ticks t = { .v = KAP_ARRAY(struct ticking, n + 1), .now_ns = kap_clock_wall(job->owner->opt.clock) };
+    t.stop_ns = stop_ns != KAP_NO_TIME ? stop_ns : t.now_ns;
+    enum kap_status st = open_ticks(job, nodes, n, &t, err);
+    for (size_t i = 0; st == KAP_OK && i < n; i++)
+        advance(&t, &t.v[i], start_ns);
+    if (st == KAP_OK)
+        st = run_ticks(job, &t, by_time, sink, err);
+    for (size_t i = 0; i < t.n; i++)
+        kap_batch_source_free(t.v[i].source);
+    kap_free(t.v);
+    return st;
+}

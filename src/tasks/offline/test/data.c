@@ -1,0 +1,405 @@
+/* Data of a case: line protocol with readable times, and a few words between the lines.
+ *
+ *     cpu,host=a usage=3 2020-01-01T00:00:10Z      RFC 3339, a number in the case's precision,
+ *     cpu,host=a usage=4 +20s                      from the start of the case,
+ *     cpu,host=a usage=5                           or when the clock is
+ *     advance 1m                                   nothing comes, time passes
+ *     batch 2020-01-01T00:01:00Z query1            what follows is a batch for a query (of a batch task)
+ */
+#include "tasks/offline/test/internal.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "inputs/batch/source.h"
+#include "base/data/line.h"
+#include "stream/runtime/rig.h"
+#include "tasks/offline/replay/recording.h"
+
+struct feeding {
+    const struct kap_trial_case *c;
+    struct kap_rig *rig;
+    int64_t start_ns;
+    const char *const *queries;                   /* names of the query nodes */
+    const struct kap_graph_node *const *recorded; /* they, in the order of recordings */
+    size_t nqueries;
+    void (*after)(void *ctx);
+    void *ctx;
+    /* The batch that is being collected. */
+    bool in_batch;
+    const char *node;
+    int64_t batch_ns;
+    struct kap_buf lines;  /* of one series */
+    struct kap_str series; /* in the case's text */
+    struct kap_str rest;   /* of the text, behind the present line */
+};
+
+/* --- lines --- */
+
+static struct kap_str trim(struct kap_str s)
+{
+    return kap_str_trim(s);
+}
+
+static bool next_line(struct kap_str *rest, struct kap_str *ret)
+{
+    while (rest->n) {
+        const char *end = memchr(rest->p, '\n', rest->n);
+        const size_t n = end ? (size_t)(end - rest->p) : rest->n;
+        *ret = trim(kap_strn(rest->p, n));
+        *rest = kap_strn(rest->p + n + (end != NULL), rest->n - n - (end != NULL));
+        if (ret->n && ret->p[0] != '#')
+            return true;
+    }
+    return false;
+}
+
+/* The first word of a line, and the text after it. */
+static struct kap_str word(struct kap_str *line)
+{
+    const char *space = line->n ? memchr(line->p, ' ', line->n) : NULL;
+    const struct kap_str first = space ? kap_strn(line->p, (size_t)(space - line->p)) : *line;
+    *line = trim(kap_strn(line->p + first.n, line->n - first.n));
+    return first;
+}
+
+/* "advance 1m" is no line of the measurement "advance": that would have an '='. */
+static bool is_word(struct kap_str line, const char *name)
+{
+    const struct kap_str first = word(&line);
+    return kap_str_is(first, name) && (line.n == 0 || !memchr(line.p, '=', line.n));
+}
+
+static enum kap_status read_time(const struct feeding *f, struct kap_str s, int64_t *ret, struct kap_error *err)
+{
+    int64_t i, ns;
+    if (s.n && s.p[0] == '+') {
+        KAP_TRY(kap_duration_parse_influx(kap_strn(s.p + 1, s.n - 1), &ns, err));
+        *ret = f->start_ns + ns;
+        return KAP_OK;
+    }
+    if (!kap_str_to_i64(s, &i))
+        return kap_time_parse_rfc3339(s, ret, err);
+    if (__builtin_mul_overflow(i, f->c->unit_ns, ret))
+        return kap_fail(err, KAP_EINVAL, "time %.*s is out of range", KAP_STR_ARG(s));
+    return KAP_OK;
+}
+
+/* Its time, if it has one; `rest` is the line without. */
+static bool split_time(const struct feeding *f, struct kap_str line, struct kap_str *rest, int64_t *ret)
+{
+    struct kap_error ignored;
+    const char *space = line.n ? memrchr(line.p, ' ', line.n) : NULL;
+    if (!space)
+        return false;
+    const struct kap_str last = kap_strn(space + 1, (size_t)(line.p + line.n - space) - 1);
+    if (last.n == 0 || memchr(last.p, '=', last.n) || read_time(f, last, ret, &ignored) != KAP_OK)
+        return false;
+    *rest = trim(kap_strn(line.p, (size_t)(space - line.p)));
+    return true;
+}
+
+/* The part of a line that names its series. */
+static struct kap_str series_of(struct kap_str line)
+{
+    for (size_t i = 0; i < line.n; i++) {
+        if (line.p[i] == '\\')
+            i++;
+        else if (line.p[i] == ' ')
+            return kap_strn(line.p, i);
+    }
+    return line;
+}
+
+/* "host,dc" of "cpu,host=a,dc=b". */
+static void dims_of(struct kap_str series, struct kap_buf *name, struct kap_buf *dims)
+{
+    bool in_name = true, in_key = false;
+    for (size_t i = 0; i < series.n; i++) {
+        const char c = series.p[i];
+        if (c == ',') {
+            if (dims->n)
+                kap_buf_addc(dims, ',');
+            in_name = false;
+            in_key = true;
+        } else if (c == '=' && in_key) {
+            in_key = false;
+        } else if (in_name || in_key) {
+            const bool escaped = c == '\\' && i + 1 < series.n;
+            kap_buf_addc(in_name ? name : dims, escaped ? series.p[++i] : c);
+        } else if (c == '\\') {
+            i++;
+        }
+    }
+}
+
+/* The clock for a point of that time; the next point may show that the time is a mistake. */
+static int64_t clock_at(const struct feeding *f, int64_t time_ns)
+{
+    struct kap_str rest = f->rest, line, before;
+    int64_t next_ns;
+    while (next_line(&rest, &line))
+        if (!is_word(line, "advance") && split_time(f, line, &before, &next_ns))
+            return kap_rig_clock_at(time_ns, next_ns);
+    return time_ns;
+}
+
+/* --- feeding --- */
+
+static enum kap_status come_to(struct feeding *f, int64_t ns)
+{
+    if (ns > kap_rig_now(f->rig))
+        kap_rig_advance(f->rig, ns);
+    return KAP_OK;
+}
+
+static enum kap_status check(struct feeding *f, struct kap_error *err)
+{
+    struct kap_error why;
+    f->after(f->ctx);
+    return kap_rig_failed(f->rig, &why) ? kap_fail(err, why.status, "the task failed: %s", why.msg) : KAP_OK;
+}
+
+static enum kap_status end_series(struct feeding *f, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    KAP_AUTO_BUF struct kap_buf dims = { 0 };
+    if (f->lines.n == 0)
+        return KAP_OK;
+    dims_of(f->series, &name, &dims);
+    const enum kap_status st = kap_rig_write_batch(f->rig, f->node, kap_buf_str(&name).p, f->batch_ns,
+                                                   kap_buf_str(&dims).p, f->lines.p, err);
+    kap_buf_reset(&f->lines);
+    KAP_TRY(st);
+    return check(f, err);
+}
+
+/* The query was answered, be it without a row. */
+static enum kap_status end_batch(struct feeding *f, struct kap_error *err)
+{
+    KAP_TRY(end_series(f, err));
+    if (!f->in_batch)
+        return KAP_OK;
+    kap_rig_progress(f->rig, f->node, f->batch_ns + 1);
+    return check(f, err);
+}
+
+static enum kap_status begin_batch(struct feeding *f, struct kap_str rest, struct kap_error *err)
+{
+    (void)word(&rest);
+    const struct kap_str time = word(&rest);
+    if (f->nqueries == 0)
+        return kap_fail(err, KAP_EINVAL, "batches are for tasks that query");
+    KAP_TRY(read_time(f, time, &f->batch_ns, err));
+    f->node = rest.n ? NULL : f->queries[0];
+    for (size_t i = 0; rest.n && i < f->nqueries; i++)
+        if (kap_str_is(rest, f->queries[i]))
+            f->node = f->queries[i];
+    if (!f->node)
+        return kap_fail(err, KAP_EINVAL, "there is no query %.*s", KAP_STR_ARG(rest));
+    f->in_batch = true;
+    return come_to(f, f->batch_ns);
+}
+
+static enum kap_status feed_line(struct feeding *f, struct kap_str line, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    int64_t ns = kap_rig_now(f->rig);
+    const bool has_time = split_time(f, line, &line, &ns);
+    kap_buf_addf(&text, "%.*s %lld\n", KAP_STR_ARG(line), (long long)ns);
+    if (!f->in_batch) {
+        if (f->nqueries)
+            return kap_fail(err, KAP_EINVAL, "data of a batch task needs a line 'batch TIME' above it");
+        if (has_time && ns > kap_rig_now(f->rig))
+            KAP_TRY(come_to(f, clock_at(f, ns)));
+        KAP_TRY(kap_rig_write(f->rig, f->c->db, f->c->rp, text.p, err));
+        return check(f, err);
+    }
+    if (!kap_str_eq(f->series, series_of(line)))
+        KAP_TRY(end_series(f, err));
+    f->series = series_of(line);
+    kap_buf_add(&f->lines, kap_buf_str(&text));
+    return KAP_OK;
+}
+
+static enum kap_status feed_text_line(struct feeding *f, struct kap_str line, struct kap_error *err)
+{
+    int64_t ns;
+    if (is_word(line, "batch")) {
+        KAP_TRY(end_batch(f, err));
+        return begin_batch(f, line, err);
+    }
+    if (!is_word(line, "advance"))
+        return feed_line(f, line, err);
+    KAP_TRY(end_series(f, err));
+    (void)word(&line);
+    KAP_TRY(kap_duration_parse_influx(line, &ns, err));
+    kap_rig_advance(f->rig, kap_rig_now(f->rig) + ns);
+    return check(f, err);
+}
+
+static enum kap_status feed_text(struct feeding *f, struct kap_error *err)
+{
+    struct kap_str line;
+    f->rest = f->c->data;
+    while (next_line(&f->rest, &line))
+        if (feed_text_line(f, line, err) != KAP_OK)
+            return kap_wrap(err, "data: \"%.*s\"", (int)KAP_MIN(line.n, 200), line.p);
+    return end_batch(f, err);
+}
+
+/* --- recordings --- */
+
+static enum kap_status feed_stream(struct feeding *f, struct kap_error *err)
+{
+    struct kap_srpl_reader *r;
+    struct kap_point p;
+    bool more = true;
+    enum kap_status st = KAP_OK;
+    KAP_TRY(kap_srpl_open(f->c->recording, &r, err));
+    while (st == KAP_OK && (st = kap_srpl_next(r, &p, &more, err)) == KAP_OK && more) {
+        (void)come_to(f, kap_srpl_clock(r, &p));
+        kap_rig_point(f->rig, NULL, &p);
+        st = check(f, err);
+    }
+    kap_srpl_close(r);
+    return st;
+}
+
+static enum kap_status feed_block(struct feeding *f, size_t query, struct kap_block *b, struct kap_error *err)
+{
+    (void)come_to(f, b->time_ns);
+    kap_rig_block(f->rig, f->recorded[query]->name, b);
+    kap_block_free(b);
+    return check(f, err);
+}
+
+/* The batch with the earliest time comes next, the first query's when they are equal: as a replay has it. */
+static enum kap_status merge(struct feeding *f, struct kap_brpl_reader *r, struct kap_block **heads,
+                             struct kap_error *err)
+{
+    for (size_t i = 0; i < f->nqueries; i++)
+        KAP_TRY(kap_brpl_next(r, i, &heads[i], err));
+    for (;;) {
+        size_t best = f->nqueries;
+        for (size_t i = 0; i < f->nqueries; i++)
+            if (heads[i] && (best == f->nqueries || heads[i]->time_ns < heads[best]->time_ns))
+                best = i;
+        if (best == f->nqueries)
+            return KAP_OK;
+        KAP_TRY(feed_block(f, best, KAP_STEAL(heads[best]), err));
+        KAP_TRY(kap_brpl_next(r, best, &heads[best], err));
+    }
+}
+
+static enum kap_status feed_batches(struct feeding *f, struct kap_error *err)
+{
+    struct kap_brpl_reader *r;
+    KAP_TRY(kap_brpl_open(f->c->recording, &r, err));
+    struct kap_block **heads = KAP_ARRAY(struct kap_block *, f->nqueries + 1);
+    const enum kap_status st = kap_brpl_queries(r) == f->nqueries
+                                   ? merge(f, r, heads, err)
+                                   : kap_fail(err, KAP_EINVAL, "the recording is of %zu queries, the task has %zu",
+                                              kap_brpl_queries(r), f->nqueries);
+    for (size_t i = 0; i < f->nqueries; i++)
+        kap_block_free(heads[i]);
+    kap_free((void *)heads);
+    kap_brpl_close(r);
+    return st;
+}
+
+static bool is_of_stream(const char *recording)
+{
+    return kap_str_has_suffix(kap_str(recording), KAP_STR(".srpl"));
+}
+
+static enum kap_status feed_recording(struct feeding *f, struct kap_error *err)
+{
+    const bool batch = f->nqueries > 0;
+    if (batch == is_of_stream(f->c->recording))
+        return kap_fail(err, KAP_EINVAL, "a %s task takes recordings *%s", batch ? "batch" : "stream",
+                        batch ? ".brpl" : ".srpl");
+    return batch ? feed_batches(f, err) : feed_stream(f, err);
+}
+
+static enum kap_status first_of_recording(const struct kap_trial_case *c, int64_t *ret, struct kap_error *err)
+{
+    struct kap_srpl_reader *s;
+    struct kap_brpl_reader *b;
+    struct kap_point p;
+    bool more = false;
+    enum kap_status st;
+    if (is_of_stream(c->recording)) {
+        KAP_TRY(kap_srpl_open(c->recording, &s, err));
+        st = kap_srpl_next(s, &p, &more, err);
+        if (st == KAP_OK && more)
+            *ret = kap_srpl_clock(s, &p);
+        kap_srpl_close(s);
+        return st;
+    }
+    KAP_TRY(kap_brpl_open(c->recording, &b, err));
+    struct kap_block *first = NULL;
+    st = kap_brpl_queries(b) ? kap_brpl_next(b, 0, &first, err) : KAP_OK;
+    if (st == KAP_OK && first)
+        *ret = first->n ? first->points[0].time_ns : first->time_ns;
+    kap_block_free(first);
+    kap_brpl_close(b);
+    return st;
+}
+
+/* --- the whole --- */
+
+enum kap_status kap_trial_start(const struct kap_trial_case *c, int64_t *ret_ns, struct kap_error *err)
+{
+    const struct feeding f = { .c = c };
+    struct kap_str rest = c->data, line;
+    *ret_ns = c->start_ns;
+    if (c->has_start)
+        return KAP_OK;
+    if (c->recording)
+        return first_of_recording(c, ret_ns, err);
+    while (next_line(&rest, &line)) {
+        int64_t ns;
+        struct kap_str before, words = line;
+        if (is_word(line, "advance"))
+            return KAP_OK;
+        (void)word(&words);
+        const struct kap_str time = is_word(line, "batch") ? word(&words) : KAP_STR("");
+        const char *space = memrchr(line.p, ' ', line.n);
+        if ((space && space[1] == '+') || (time.n && time.p[0] == '+'))
+            return KAP_OK;
+        if (time.n && read_time(&f, time, &ns, NULL) == KAP_OK)
+            *ret_ns = ns;
+        else if (!time.n && split_time(&f, line, &before, &ns))
+            *ret_ns = clock_at(&(struct feeding){ .c = c, .start_ns = ns, .rest = rest }, ns);
+        return KAP_OK;
+    }
+    return KAP_OK;
+}
+
+enum kap_status kap_trial_feed(const struct kap_trial_case *c, const struct kap_graph *graph, struct kap_rig *rig,
+                               int64_t start_ns, void (*after)(void *ctx), void *ctx, struct kap_error *err)
+{
+    const char **queries = KAP_ARRAY(const char *, graph->n + 1);
+    size_t n;
+    KAP_AUTO_FREE const struct kap_graph_node **recorded = kap_batch_source_nodes(graph, &n);
+    struct feeding f = {
+        .c = c, .rig = rig, .start_ns = start_ns, .after = after, .ctx = ctx, .queries = queries, .recorded = recorded
+    };
+    for (size_t i = 0; i < graph->n; i++)
+        if (kap_batch_source_is(graph->nodes[i]))
+            queries[f.nqueries++] = graph->nodes[i]->name;
+    enum kap_status st = feed_text(&f, err);
+    if (st == KAP_OK && c->recording) {
+        st = feed_recording(&f, err);
+        if (st != KAP_OK)
+            kap_wrap(err, "%s", c->recording);
+    }
+    if (st == KAP_OK && c->advance_ns) {
+        kap_rig_advance(rig, kap_rig_now(rig) + c->advance_ns);
+        st = check(&f, err);
+    }
+    kap_buf_done(&f.lines);
+    kap_free((void *)queries);
+    return st;
+}

@@ -1,0 +1,52 @@
+#include "tasks/offline/test/internal.h"
+
+#include "base/diff.h"
+#include "base/mem.h"
+
+static struct kap_str trim_end(struct kap_str s)
+{
+    while (s.n && (s.p[s.n - 1] == ' ' || s.p[s.n - 1] == '\t' || s.p[s.n - 1] == '\r'))
+        s.n--;
+    return s;
+}
+
+/* Empty lines at the end do not count. */
+static struct kap_lines split(struct kap_str text)
+{
+    struct kap_lines l = kap_lines_of(text);
+    for (size_t i = 0; i < l.n; i++)
+        l.v[i] = trim_end(l.v[i]);
+    while (l.n && l.v[l.n - 1].n == 0)
+        l.n--;
+    return l;
+}
+
+bool kap_trial_same(struct kap_str want, struct kap_str got)
+{
+    struct kap_lines a = split(want), b = split(got);
+    bool same = a.n == b.n;
+    for (size_t i = 0; same && i < a.n; i++)
+        same = kap_str_eq(a.v[i], b.v[i]);
+    kap_free(a.v);
+    kap_free(b.v);
+    return same;
+}
+
+void kap_trial_diff(struct kap_str want, struct kap_str got, bool color, struct kap_buf *out)
+{
+    struct kap_lines a = split(want), b = split(got);
+    struct kap_diff d = kap_diff(&a, &b, 3);
+    for (size_t i = 0; i < d.n; i++) {
+        const char sign = d.v[i].sign;
+        const char *paint = sign == '-' ? "\x1b[31m" : sign == '+' ? "\x1b[32m" : "";
+        const bool painted = color && *paint;
+        if (sign == '@')
+            kap_buf_adds(out, "        ..\n");
+        else
+            kap_buf_addf(out, "      %s%c %.*s%s\n", painted ? paint : "", sign, KAP_STR_ARG(d.v[i].text),
+                         painted ? "\x1b[0m" : "");
+    }
+    kap_free(d.v);
+    kap_free(a.v);
+    kap_free(b.v);
+}

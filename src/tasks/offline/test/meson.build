@@ -1,0 +1,8 @@
+sources += files(
+    'data.c',
+    'diff.c',
+    'run.c',
+    'spec.c',
+    'trial.c',
+    'update.c',
+)

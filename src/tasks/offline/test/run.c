@@ -1,0 +1,382 @@
+/* One run of a case: a rig whose services note down what would leave the process. */
+#include "tasks/offline/test/internal.h"
+
+#include "alerts/state/event.h"
+#include "alerts/silences/inhibit.h"
+#include "base/gotime.h"
+#include "base/duration.h"
+#include "base/json.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/number.h"
+#include "base/data/line.h"
+#include "stream/runtime/rig.h"
+
+struct run {
+    const struct kap_trial_case *c;
+    struct kap_graph *graph;
+    struct kap_trial_outputs *out;
+    struct kap_services services;
+    struct kap_rig *rig;
+    struct kap_field *fields; /* sorted */
+    size_t cap;
+};
+
+/* --- outputs --- */
+
+static struct kap_trial_output *output_of(struct kap_trial_outputs *o, enum kap_trial_kind kind, struct kap_str key)
+{
+    for (size_t i = 0; i < o->n; i++)
+        if (o->v[i].kind == kind && kap_str_eq(o->v[i].key, key))
+            return &o->v[i];
+    o->v = kap_realloc(o->v, (o->n + 1) * sizeof *o->v);
+    o->v[o->n] = (struct kap_trial_output){ .kind = kind, .key = kap_arena_str(o->arena, key) };
+    return &o->v[o->n++];
+}
+
+static struct kap_buf *text_of(struct run *r, enum kap_trial_kind kind, struct kap_str key)
+{
+    return &output_of(r->out, kind, key)->text;
+}
+
+void kap_trial_outputs_done(struct kap_trial_outputs *o)
+{
+    for (size_t i = 0; i < o->n; i++)
+        kap_buf_done(&o->v[i].text);
+    kap_free(o->v);
+    kap_arena_free(o->arena);
+    *o = (struct kap_trial_outputs){ 0 };
+}
+
+/* On one line, and such that YAML can hold it. */
+static void add_plain(struct kap_buf *b, struct kap_str s)
+{
+    for (size_t i = 0; i < s.n; i++) {
+        const unsigned char c = (unsigned char)s.p[i];
+        if (c == '\n')
+            kap_buf_adds(b, "\\n");
+        else if (c < 0x20 || c == 0x7f)
+            kap_buf_addf(b, "\\x%02x", c);
+        else
+            kap_buf_addc(b, (char)c);
+    }
+}
+
+static void add_lines(struct kap_buf *b, const char *indent, struct kap_str s)
+{
+    while (s.n) {
+        const char *end = memchr(s.p, '\n', s.n);
+        const size_t n = end ? (size_t)(end - s.p) : s.n;
+        kap_buf_adds(b, indent);
+        add_plain(b, kap_strn(s.p, n));
+        kap_buf_addc(b, '\n');
+        s = kap_strn(s.p + n + (end != NULL), s.n - n - (end != NULL));
+    }
+}
+
+/* --- points --- */
+
+static int by_key(const void *a, const void *b)
+{
+    return kap_sym_cmp(((const struct kap_field *)a)->key, ((const struct kap_field *)b)->key);
+}
+
+/* Line protocol, fields by name, the time readable. */
+static void add_point(struct run *r, const char *indent, const struct kap_point *p, struct kap_buf *b)
+{
+    KAP_AUTO_BUF struct kap_buf line = { 0 };
+    struct kap_point sorted = *p;
+    KAP_GROW(r->fields, r->cap, p->nfields);
+    for (uint32_t i = 0; i < p->nfields; i++)
+        r->fields[i] = p->fields[i];
+    if (p->nfields > 1)
+        qsort(r->fields, p->nfields, sizeof *r->fields, by_key);
+    sorted.fields = r->fields;
+    kap_line_write(&line, &sorted, 1);
+    const char *space = line.n ? memrchr(line.p, ' ', line.n) : NULL;
+    kap_buf_adds(b, indent);
+    if (space)
+        add_plain(b, kap_strn(line.p, (size_t)(space - line.p)));
+    else
+        kap_buf_addf(b, "%s (no fields)", p->name->s);
+    kap_buf_addc(b, ' ');
+    kap_time_rfc3339nano(b, p->time_ns);
+    kap_buf_addc(b, '\n');
+}
+
+struct watched { /* a node whose points are wanted */
+    struct run *r;
+    struct kap_str node;
+};
+
+static void on_point(void *ctx, const struct kap_point *p)
+{
+    const struct watched *w = ctx;
+    add_point(w->r, "", p, text_of(w->r, KAP_TRIAL_POINTS, w->node));
+}
+
+static void on_begin(void *ctx, const struct kap_batch_begin *begin)
+{
+    const struct watched *w = ctx;
+    struct kap_buf *b = text_of(w->r, KAP_TRIAL_POINTS, w->node);
+    kap_buf_adds(b, "batch ");
+    kap_time_rfc3339nano(b, begin->time_ns);
+    kap_buf_addf(b, " %s", begin->name->s);
+    const struct kap_tags *tags = begin->group->tags;
+    for (uint32_t i = 0; i < tags->n; i++) {
+        kap_buf_addf(b, ",%s=", tags->v[i].key->s);
+        add_plain(b, tags->v[i].val);
+    }
+    kap_buf_addc(b, '\n');
+}
+
+static void on_batch_point(void *ctx, const struct kap_point *p)
+{
+    const struct watched *w = ctx;
+    add_point(w->r, "  ", p, text_of(w->r, KAP_TRIAL_POINTS, w->node));
+}
+
+static enum kap_status watch(struct run *r, struct kap_str node, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *name = kap_strndup(node.p, node.n);
+    if (!kap_rig_node(r->rig, name))
+        return kap_fail(err, KAP_EINVAL, "expect: points: there is no node %s", name);
+    struct watched *w = KAP_ARENA_NEW(r->out->arena, struct watched);
+    *w = (struct watched){ r, node };
+    const struct kap_capture capture = {
+        .ctx = w, .point = on_point, .begin = on_begin, .batch_point = on_batch_point
+    };
+    kap_rig_capture(r->rig, name, &capture);
+    return KAP_OK;
+}
+
+/* What is asked for, and of the rest what leaves the graph's ends. */
+static enum kap_status watch_all(struct run *r, struct kap_error *err)
+{
+    for (size_t i = 0; i < r->c->nexpect; i++)
+        if (r->c->expect[i].kind == KAP_TRIAL_POINTS)
+            KAP_TRY(watch(r, r->c->expect[i].key, err));
+    return KAP_OK;
+}
+
+/* --- alerts --- */
+
+static void add_more(struct kap_buf *b, const char *name, struct kap_str text)
+{
+    kap_buf_addf(b, "  %s: ", name);
+    add_plain(b, text);
+    kap_buf_addc(b, '\n');
+}
+
+static void add_data(struct kap_buf *b, const struct kap_event *ev)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &text, false);
+    kap_event_data_json(ev, &j);
+    add_more(b, "data", kap_buf_str(&text));
+}
+
+/* Every alert node has a topic of its own, as if all had handlers: also one that a script forgot them for. */
+static size_t all_have_handlers(void *ctx, const struct kap_graph_node *node, bool *changes_only)
+{
+    return 1;
+}
+
+/* An event of that topic, and then, for a node with .topic(), the same one on it. */
+static void on_alert(void *ctx, struct kap_event *ev)
+{
+    struct run *r = ctx;
+    if (ev->quiet)
+        return;
+    struct kap_buf *b = text_of(r, KAP_TRIAL_ALERTS, KAP_STR(""));
+    if (ev->origin) {
+        if (r->c->with & KAP_TRIAL_TOPIC)
+            add_more(b, "topic", ev->topic);
+        return;
+    }
+    kap_time_rfc3339nano(b, ev->time_ns);
+    kap_buf_addf(b, " %s ", kap_level_name(ev->level));
+    add_plain(b, ev->id);
+    kap_buf_adds(b, ": ");
+    add_plain(b, ev->message);
+    kap_buf_addc(b, '\n');
+    if (r->c->with & KAP_TRIAL_NODE)
+        add_more(b, "node", ev->node);
+    if (r->c->with & KAP_TRIAL_PREVIOUS)
+        add_more(b, "previous", kap_str(kap_level_name(ev->previous)));
+    if (r->c->with & KAP_TRIAL_DURATION) {
+        KAP_AUTO_BUF struct kap_buf d = { 0 };
+        kap_duration_format_go(&d, ev->duration_ns);
+        add_more(b, "duration", kap_buf_str(&d));
+    }
+    if (r->c->with & KAP_TRIAL_DETAILS) {
+        KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+        add_more(b, "details", kap_event_details(ev, arena));
+    }
+    if (r->c->with & KAP_TRIAL_DATA)
+        add_data(b, ev);
+}
+
+/* --- the other ways out --- */
+
+static void add_json(struct kap_buf *b, const json_t *v)
+{
+    if (json_is_real(v)) { /* as few digits as identify the number */
+        kap_number_json(b, json_real_value(v));
+        return;
+    }
+    KAP_AUTO_FREE char *text = json_dumps(v, JSON_ENCODE_ANY | JSON_COMPACT);
+    kap_buf_adds(b, text ? text : "null");
+}
+
+/* A row as a point: "cpu,host=a mean=3.5 2020-01-01T00:00:10Z". */
+static void add_series(struct kap_buf *b, json_t *series)
+{
+    const json_t *columns = json_object_get(series, "columns");
+    size_t i, k;
+    json_t *row, *v;
+    json_array_foreach(json_object_get(series, "values"), i, row)
+    {
+        const json_t *time = NULL;
+        const char *key, *between = " ";
+        json_t *tag;
+        const char *name = json_string_value(json_object_get(series, "name"));
+        add_plain(b, kap_str(name ? name : ""));
+        json_object_foreach(json_object_get(series, "tags"), key, tag)
+        {
+            kap_buf_addf(b, ",%s=", key);
+            add_plain(b, kap_str(json_string_value(tag)));
+        }
+        json_array_foreach(row, k, v)
+        {
+            const char *column = json_string_value(json_array_get(columns, k));
+            if (column && strcmp(column, "time") == 0) {
+                time = v;
+                continue;
+            }
+            kap_buf_addf(b, "%s%s=", between, column ? column : "");
+            add_json(b, v);
+            between = ",";
+        }
+        if (time)
+            kap_buf_addf(b, " %s", json_string_value(time));
+        kap_buf_addc(b, '\n');
+    }
+}
+
+static void on_publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
+{
+    struct run *r = ctx;
+    struct kap_buf *b = text_of(r, KAP_TRIAL_HTTP_OUT, endpoint);
+    json_t *tree = ok ? json_loadb(json.p, json.n, 0, NULL) : NULL;
+    size_t i;
+    json_t *series;
+    kap_buf_reset(b); /* the latest one counts */
+    if (!tree)
+        kap_buf_adds(b, "(cannot be shown as JSON)\n");
+    json_array_foreach(json_object_get(tree, "series"), i, series) add_series(b, series);
+    json_decref(tree);
+}
+
+static enum kap_status on_write(void *ctx, const struct kap_influxdb_lines *w, struct kap_error *err)
+{
+    struct kap_buf *b = text_of(ctx, KAP_TRIAL_WRITES, KAP_STR(""));
+    kap_buf_addf(b, "%.*s%s%.*s.%.*s:\n", KAP_STR_ARG(w->cluster), w->cluster.n ? "/" : "", KAP_STR_ARG(w->db),
+                 KAP_STR_ARG(w->rp));
+    add_lines(b, "  ", w->lines);
+    return KAP_OK;
+}
+
+static void on_http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
+{
+    struct run *r = ctx;
+    struct kap_buf *b = text_of(r, KAP_TRIAL_HTTP, KAP_STR(""));
+    kap_buf_addf(b, "%s ", req->method);
+    add_plain(b, req->url);
+    kap_buf_addc(b, '\n');
+    add_lines(b, "  ", req->body);
+    KAP_AUTO_FREE char *url = kap_strndup(req->url.p, req->url.n);
+    const char *answer = json_string_value(json_object_get(r->c->answers, url));
+    *ret = (struct kap_http_reply){ .status = 200, .body = kap_str(answer ? answer : "") };
+}
+
+static enum kap_status on_loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
+{
+    kap_rig_loop(((const struct run *)ctx)->rig, p);
+    return KAP_OK;
+}
+
+static void feed_looped(void *ctx)
+{
+    kap_rig_feed_looped(((const struct run *)ctx)->rig);
+}
+
+/* Errors of nodes: "mean2: ..". */
+static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
+                   const struct kap_kv *kvs, struct kap_str line)
+{
+    struct kap_str node = KAP_STR(""), why = kap_str(msg);
+    if (level != KAP_LOG_ERROR)
+        return;
+    for (; kvs->key; kvs++) {
+        if (strcmp(kvs->key, "node") == 0)
+            node = kvs->s;
+        else if (strcmp(kvs->key, "err") == 0)
+            why = kvs->s;
+    }
+    struct kap_buf *b = text_of(ctx, KAP_TRIAL_ERRORS, KAP_STR(""));
+    kap_buf_addf(b, "%.*s%s", KAP_STR_ARG(node), node.n ? ": " : "");
+    add_plain(b, why);
+    kap_buf_addc(b, '\n');
+}
+
+/* --- the whole --- */
+
+static void set_services(struct run *r, struct kap_inhibitors *inhibitors)
+{
+    r->services = kap_services_none;
+    r->services.ctx = r;
+    r->services.hostname = KAP_STR("localhost");
+    r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
+    r->services.inhibitors = inhibitors;
+    r->services.alert_collect = on_alert;
+    r->services.alert_globals = all_have_handlers;
+    r->services.publish = on_publish;
+    r->services.influxdb_write = on_write;
+    r->services.http = on_http;
+    r->services.loopback = on_loopback;
+}
+
+static enum kap_status play(struct run *r, struct kap_error *err)
+{
+    struct kap_error why;
+    int64_t start_ns;
+    KAP_TRY(kap_trial_start(r->c, &start_ns, err));
+    const struct kap_rig_options o = { .services = &r->services, .now_ns = start_ns };
+    if (kap_rig_new(r->graph, &o, &r->rig, err) != KAP_OK)
+        return kap_wrap(err, "the task cannot start");
+    KAP_TRY(watch_all(r, err));
+    KAP_TRY(kap_trial_feed(r->c, r->graph, r->rig, start_ns, feed_looped, r, err));
+    kap_rig_finish(r->rig);
+    feed_looped(r);
+    return kap_rig_failed(r->rig, &why) ? kap_fail(err, why.status, "the task failed: %s", why.msg) : KAP_OK;
+}
+
+enum kap_status kap_trial_run(const struct kap_trial_case *c, struct kap_graph *graph, struct kap_trial_outputs *ret,
+                              struct kap_error *err)
+{
+    struct kap_inhibitors *inhibitors = kap_inhibitors_new();
+    struct run r = { .c = c, .graph = graph, .out = ret };
+    *ret = (struct kap_trial_outputs){ .arena = kap_arena_new() };
+    for (size_t i = 0; i < c->nexpect; i++)
+        (void)output_of(ret, c->expect[i].kind, c->expect[i].key);
+    set_services(&r, inhibitors);
+    const int handle = kap_log_subscribe(on_log, &r);
+    const enum kap_status st = play(&r, err);
+    kap_rig_free(r.rig);
+    kap_log_unsubscribe(handle);
+    kap_inhibitors_free(inhibitors);
+    kap_free(r.fields);
+    return st;
+}

@@ -1,0 +1,410 @@
+/* Reading a test file. */
+#include "tasks/offline/test/internal.h"
+
+#include "base/yaml.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "base/data/line.h"
+#include "lang/tick/tick.h"
+
+#define DEFAULT_START_NS (INT64_C(1577836800) * 1000000000) /* 2020-01-01T00:00:00Z */
+
+static const char *const kind_names[KAP_TRIAL_KINDS] = {
+    [KAP_TRIAL_ALERTS] = "alerts", [KAP_TRIAL_POINTS] = "points", [KAP_TRIAL_HTTP_OUT] = "http-out",
+    [KAP_TRIAL_WRITES] = "writes", [KAP_TRIAL_HTTP] = "http",     [KAP_TRIAL_ERRORS] = "errors",
+};
+
+const char *kap_trial_kind_name(enum kap_trial_kind kind)
+{
+    return kind_names[kind];
+}
+
+bool kap_trial_kind_has_keys(enum kap_trial_kind kind)
+{
+    return kind == KAP_TRIAL_POINTS || kind == KAP_TRIAL_HTTP_OUT;
+}
+
+/* --- files --- */
+
+struct reading {
+    struct kap_trial_spec *s;
+    const struct kap_registry *registry;
+    const char *path;
+    struct kap_buf *out;
+};
+
+/* A path in the file is seen from the folder of the file that names it. */
+static const char *beside(const struct reading *r, const char *file, struct kap_str name)
+{
+    const char *slash = strrchr(file, '/');
+    if (slash && name.n && name.p[0] != '/')
+        return kap_arena_printf(r->s->arena, "%.*s/%.*s", (int)(slash - file), file, KAP_STR_ARG(name));
+    return kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(name));
+}
+
+typedef enum kap_status (*read_fn)(const char *path, size_t max, struct kap_buf *out, struct kap_error *err);
+
+static enum kap_status read_text(const struct reading *r, read_fn read, const char *path, struct kap_str *ret,
+                                 struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    KAP_TRY(read(path, KAP_TRIAL_FILE_BYTES, &text, err));
+    *ret = kap_arena_str(r->s->arena, kap_buf_str(&text));
+    return KAP_OK;
+}
+
+static enum kap_status read_tree(const char *path, struct kap_buf *text, json_t **ret, struct kap_error *err)
+{
+    KAP_TRY(kap_text_read_file(path, KAP_TRIAL_FILE_BYTES, text, err));
+    if (kap_yaml_read(kap_buf_str(text), NULL, ret, err) != KAP_OK)
+        return kap_wrap(err, "%s", path);
+    return KAP_OK;
+}
+
+/* --- values --- */
+
+static enum kap_status check_keys(const json_t *object, const char *where, const char *const *names, size_t n,
+                                  struct kap_error *err)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)(uintptr_t)object, key, value)
+    {
+        bool known = false;
+        for (size_t i = 0; i < n && !known; i++)
+            known = strcmp(key, names[i]) == 0;
+        if (known)
+            continue;
+        const int closest = kap_closest(key, names, n);
+        return kap_fail(err, KAP_EINVAL, "%s: unknown key \"%s\"%s%s%s", where, key,
+                        closest >= 0 ? ", did you mean \"" : "", closest >= 0 ? names[closest] : "",
+                        closest >= 0 ? "\"?" : "");
+    }
+    return KAP_OK;
+}
+
+/* *ret stays when there is no such key. */
+static enum kap_status get_text(const json_t *object, const char *where, const char *key, struct kap_str *ret,
+                                struct kap_error *err)
+{
+    const json_t *v = json_object_get(object, key);
+    if (v == NULL || json_is_null(v))
+        return KAP_OK;
+    if (!json_is_string(v))
+        return kap_fail(err, KAP_EINVAL, "%s: %s must be a text", where, key);
+    *ret = kap_strn(json_string_value(v), json_string_length(v));
+    return KAP_OK;
+}
+
+static enum kap_status get_duration(const json_t *object, const char *where, const char *key, int64_t *ret,
+                                    struct kap_error *err)
+{
+    struct kap_str text = { 0 };
+    KAP_TRY(get_text(object, where, key, &text, err));
+    if (text.n && kap_duration_parse_influx(text, ret, err) != KAP_OK)
+        return kap_wrap(err, "%s: %s", where, key);
+    return KAP_OK;
+}
+
+/* --- cases --- */
+
+static enum kap_status add_expectation(struct kap_trial_case *c, const char *where, enum kap_trial_kind kind,
+                                       struct kap_str key, const json_t *v, struct kap_error *err)
+{
+    if (!json_is_string(v) && !json_is_null(v))
+        return kap_fail(err, KAP_EINVAL, "%s: expect: %s%s%.*s must be a text", where, kind_names[kind],
+                        key.n ? ": " : "", KAP_STR_ARG(key));
+    c->expect = kap_realloc(c->expect, (c->nexpect + 1) * sizeof *c->expect);
+    c->expect[c->nexpect++] = (struct kap_trial_expectation){
+        kind, key, json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("")
+    };
+    return KAP_OK;
+}
+
+static enum kap_status read_expect(struct kap_trial_case *c, const char *where, const json_t *expect,
+                                   struct kap_error *err)
+{
+    if (expect == NULL || json_is_null(expect))
+        return KAP_OK;
+    if (!json_is_object(expect))
+        return kap_fail(err, KAP_EINVAL, "%s: expect must have keys", where);
+    KAP_TRY(check_keys(expect, where, kind_names, KAP_TRIAL_KINDS, err));
+    for (int kind = 0; kind < KAP_TRIAL_KINDS; kind++) {
+        json_t *v = json_object_get(expect, kind_names[kind]);
+        const char *key;
+        json_t *text;
+        if (v == NULL)
+            continue;
+        if (!kap_trial_kind_has_keys(kind)) {
+            KAP_TRY(add_expectation(c, where, kind, KAP_STR(""), v, err));
+            continue;
+        }
+        if (!json_is_object(v) || json_object_size(v) == 0)
+            return kap_fail(err, KAP_EINVAL, "%s: expect: %s must have keys: the names of %s", where, kind_names[kind],
+                            kind == KAP_TRIAL_POINTS ? "nodes" : "endpoints");
+        json_object_foreach(v, key, text) KAP_TRY(add_expectation(c, where, kind, kap_str(key), text, err));
+    }
+    return KAP_OK;
+}
+
+static enum kap_status read_with(struct kap_trial_case *c, const char *where, const json_t *list, struct kap_error *err)
+{
+    static const char *const names[] = { "details", "duration", "node", "topic", "previous", "data" };
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const char *name = json_string_value(json_array_get(list, i));
+        size_t k = 0;
+        while (name && k < KAP_COUNT(names) && strcmp(name, names[k]) != 0)
+            k++;
+        if (!name || k == KAP_COUNT(names))
+            return kap_fail(err, KAP_EINVAL, "%s: alerts-with knows details, duration, node, topic, previous and data",
+                            where);
+        c->with |= 1U << k;
+    }
+    if (list && !json_is_array(list) && !json_is_null(list))
+        return kap_fail(err, KAP_EINVAL, "%s: alerts-with must be a list", where);
+    return KAP_OK;
+}
+
+static enum kap_status read_source(const struct reading *r, struct kap_trial_case *c, const char *where,
+                                   const json_t *json, struct kap_error *err)
+{
+    struct kap_str file = { 0 }, recording = { 0 }, database = { 0 }, policy = { 0 };
+    KAP_TRY(get_text(json, where, "data", &c->data, err));
+    KAP_TRY(get_text(json, where, "file", &file, err));
+    KAP_TRY(get_text(json, where, "recording", &recording, err));
+    KAP_TRY(get_text(json, where, "database", &database, err));
+    KAP_TRY(get_text(json, where, "retention-policy", &policy, err));
+    if ((c->data.n > 0) + (file.n > 0) + (recording.n > 0) > 1)
+        return kap_fail(err, KAP_EINVAL, "%s: give one of data, file and recording", where);
+    if (file.n)
+        KAP_TRY(read_text(r, kap_data_read_file, beside(r, r->path, file), &c->data, err));
+    if (recording.n)
+        c->recording = beside(r, r->path, recording);
+    if (database.n)
+        c->db = kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(database));
+    if (policy.n)
+        c->rp = kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(policy));
+    return KAP_OK;
+}
+
+static enum kap_status read_case(const struct reading *r, struct kap_trial_case *c, size_t number, const json_t *json,
+                                 struct kap_error *err)
+{
+    static const char *const keys[] = {
+        "name",      "start",   "data",    "file",        "recording", "database", "retention-policy",
+        "precision", "advance", "answers", "alerts-with", "expect"
+    };
+    const char *where = kap_arena_printf(r->s->arena, "%s: case %zu", r->path, number + 1);
+    struct kap_str start = { 0 }, precision = KAP_STR("n");
+    c->name = kap_str(kap_arena_printf(r->s->arena, "case %zu", number + 1));
+    if (!json_is_object(json))
+        return kap_fail(err, KAP_EINVAL, "%s must have keys", where);
+    KAP_TRY(check_keys(json, where, keys, KAP_COUNT(keys), err));
+    KAP_TRY(get_text(json, where, "name", &c->name, err));
+    KAP_TRY(get_text(json, where, "start", &start, err));
+    KAP_TRY(get_text(json, where, "precision", &precision, err));
+    KAP_TRY(get_duration(json, where, "advance", &c->advance_ns, err));
+    KAP_TRY(read_source(r, c, where, json, err));
+    KAP_TRY(read_with(c, where, json_object_get(json, "alerts-with"), err));
+    c->unit_ns = kap_line_precision(precision);
+    if (c->unit_ns == 0)
+        return kap_fail(err, KAP_EINVAL, "%s: precision must be n, u, ms, s, m or h", where);
+    c->start_ns = DEFAULT_START_NS;
+    c->has_start = start.n > 0;
+    if (c->has_start && kap_time_parse_rfc3339(start, &c->start_ns, err) != KAP_OK)
+        return kap_wrap(err, "%s: start", where);
+    c->answers = json_object_get(json, "answers");
+    return read_expect(c, where, json_object_get(json, "expect"), err);
+}
+
+/* --- the task --- */
+
+struct task {
+    struct kap_str script, type, dbrp;
+    const char *script_path;
+    struct kap_tick_vars vars;
+};
+
+static enum kap_status read_vars(const struct reading *r, const char *file, const json_t *v, struct task *t,
+                                 struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    json_t *tree = NULL;
+    if (v == NULL || json_is_null(v))
+        return KAP_OK;
+    const char *path = json_is_string(v) ? beside(r, file, kap_str(json_string_value(v))) : file;
+    if (json_is_string(v))
+        KAP_TRY(read_tree(path, &text, &tree, err));
+    const enum kap_status st = kap_tick_vars_from_json(tree ? tree : v, &t->vars, err);
+    json_decref(tree);
+    if (st != KAP_OK)
+        (void)kap_wrap(err, "%s: vars", path);
+    return st;
+}
+
+static enum kap_status set_script(const struct reading *r, const char *path, struct task *t, struct kap_error *err)
+{
+    t->script_path = path;
+    return read_text(r, kap_text_read_file, path, &t->script, err);
+}
+
+/* "telegraf.autogen" of the first of a list, which has texts or {db: .., rp: ..}. */
+static void first_dbrp(const struct reading *r, const json_t *list, struct task *t)
+{
+    const json_t *first = json_array_get(list, 0);
+    const char *db = json_string_value(json_object_get(first, "db")),
+               *rp = json_string_value(json_object_get(first, "rp"));
+    if (json_is_string(first))
+        t->dbrp = kap_str(json_string_value(first));
+    else if (db && rp)
+        t->dbrp = kap_str(kap_arena_printf(r->s->arena, "%s.%s", db, rp));
+}
+
+/* A definition as the load directory has it: its template is in the folder beside. */
+static enum kap_status read_task_file(const struct reading *r, const char *path, struct task *t, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    json_t *tree;
+    KAP_TRY(read_tree(path, &text, &tree, err));
+    struct kap_str template = { 0 }, script = { 0 };
+    enum kap_status st = get_text(tree, path, "template-id", &template, err);
+    if (st == KAP_OK)
+        st = get_text(tree, path, "script", &script, err);
+    if (st == KAP_OK && template.n) {
+        const struct kap_str name = kap_str(
+            kap_arena_printf(r->s->arena, "../templates/%.*s.tick", KAP_STR_ARG(template)));
+        st = set_script(r, beside(r, path, name), t, err);
+    } else if (st == KAP_OK) {
+        t->script_path = path;
+        t->script = kap_arena_str(r->s->arena, script);
+    }
+    first_dbrp(r, json_object_get(tree, "dbrps"), t);
+    t->dbrp = kap_arena_str(r->s->arena, t->dbrp);
+    if (st == KAP_OK)
+        st = read_vars(r, path, json_object_get(tree, "vars"), t, err);
+    json_decref(tree);
+    return st;
+}
+
+static enum kap_status read_task(const struct reading *r, struct task *t, struct kap_error *err)
+{
+    const json_t *tree = r->s->tree;
+    struct kap_str script = { 0 }, task = { 0 };
+    KAP_TRY(get_text(tree, r->path, "script", &script, err));
+    KAP_TRY(get_text(tree, r->path, "task", &task, err));
+    KAP_TRY(get_text(tree, r->path, "type", &t->type, err));
+    if ((script.n > 0) + (task.n > 0) != 1)
+        return kap_fail(err, KAP_EINVAL, "%s: give one of script and task", r->path);
+    if (task.n)
+        KAP_TRY(read_task_file(r, beside(r, r->path, task), t, err));
+    else
+        KAP_TRY(set_script(r, beside(r, r->path, script), t, err));
+    first_dbrp(r, json_object_get(tree, "dbrps"), t);
+    if (t->vars.n && json_object_get(tree, "vars"))
+        kap_tick_vars_done(&t->vars);
+    return read_vars(r, r->path, json_object_get(tree, "vars"), t, err);
+}
+
+static enum kap_status evaluate(const struct reading *r, const struct task *t, struct kap_tick_script *script,
+                                struct kap_error *err)
+{
+    const struct kap_tick_options o = {
+        .registry = r->registry,
+        .type = kap_str_is(t->type, "stream")  ? KAP_TASK_STREAM
+                : kap_str_is(t->type, "batch") ? KAP_TASK_BATCH
+                                               : KAP_TASK_INVALID,
+        .vars = &t->vars,
+    };
+    struct kap_tick_hint hint = { 0 };
+    const enum kap_status st = kap_tick_eval(script, &o, &r->s->graph, NULL, &hint, err);
+    if (st != KAP_OK) {
+        (void)kap_tick_error_excerpt(r->out, t->script, err->msg, &hint);
+        kap_wrap(err, "%s", t->script_path);
+    }
+    return st;
+}
+
+/* The destination of data that name none: what the script, or the task, reads first. */
+static void set_places(const struct reading *r, const struct task *t, const struct kap_tick_script *script)
+{
+    const struct kap_dbrp *dbrps;
+    const char *db = "telegraf", *rp = "autogen";
+    const char *dot = t->dbrp.n ? memchr(t->dbrp.p, '.', t->dbrp.n) : NULL;
+    if (dot) {
+        db = kap_arena_printf(r->s->arena, "%.*s", (int)(dot - t->dbrp.p), t->dbrp.p);
+        rp = kap_arena_printf(r->s->arena, "%.*s", (int)(t->dbrp.p + t->dbrp.n - dot - 1), dot + 1);
+    } else if (kap_tick_dbrps(script, &dbrps) > 0) {
+        db = kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(dbrps[0].db));
+        rp = kap_arena_printf(r->s->arena, "%.*s", KAP_STR_ARG(dbrps[0].rp));
+    }
+    for (size_t i = 0; i < r->s->ncases; i++) {
+        if (!r->s->cases[i].db)
+            r->s->cases[i].db = db;
+        if (!r->s->cases[i].rp)
+            r->s->cases[i].rp = rp;
+    }
+}
+
+static enum kap_status compile(const struct reading *r, struct kap_error *err)
+{
+    struct task t = { 0 };
+    struct kap_tick_script *script;
+    enum kap_status st = read_task(r, &t, err);
+    if (st == KAP_OK) {
+        st = kap_tick_parse(t.script, &script, err);
+        if (st == KAP_OK) {
+            set_places(r, &t, script);
+            st = evaluate(r, &t, script, err);
+            kap_tick_script_free(script);
+        } else {
+            (void)kap_tick_error_excerpt(r->out, t.script, err->msg, NULL);
+            kap_wrap(err, "%s", t.script_path);
+        }
+    }
+    kap_tick_vars_done(&t.vars);
+    return st;
+}
+
+static enum kap_status read_all(const struct reading *r, struct kap_error *err)
+{
+    static const char *const keys[] = { "script", "task", "type", "dbrps", "vars", "cases" };
+    struct kap_trial_spec *s = r->s;
+    KAP_TRY(read_tree(r->path, &s->text, &s->tree, err));
+    if (!json_is_object(s->tree))
+        return kap_fail(err, KAP_EINVAL, "%s: the file must have keys: script and cases", r->path);
+    KAP_TRY(check_keys(s->tree, r->path, keys, KAP_COUNT(keys), err));
+    const json_t *cases = json_object_get(s->tree, "cases");
+    if (!json_is_array(cases) || json_array_size(cases) == 0)
+        return kap_fail(err, KAP_EINVAL, "%s: cases must be a list of at least one", r->path);
+    s->cases = KAP_ARRAY(struct kap_trial_case, json_array_size(cases));
+    for (size_t i = 0; i < json_array_size(cases); i++) {
+        s->ncases++;
+        KAP_TRY(read_case(r, &s->cases[i], i, json_array_get(cases, i), err));
+    }
+    return compile(r, err);
+}
+
+enum kap_status kap_trial_spec_read(const char *path, const struct kap_registry *registry, struct kap_trial_spec *ret,
+                                    struct kap_buf *out, struct kap_error *err)
+{
+    *ret = (struct kap_trial_spec){ .arena = kap_arena_new() };
+    const struct reading r = { ret, registry, path, out };
+    const enum kap_status st = read_all(&r, err);
+    if (st != KAP_OK)
+        kap_trial_spec_done(ret);
+    return st;
+}
+
+void kap_trial_spec_done(struct kap_trial_spec *s)
+{
+    for (size_t i = 0; i < s->ncases; i++)
+        kap_free(s->cases[i].expect);
+    kap_free(s->cases);
+    kap_graph_unref(s->graph);
+    json_decref(s->tree);
+    kap_buf_done(&s->text);
+    kap_arena_free(s->arena);
+    *s = (struct kap_trial_spec){ 0 };
+}

@@ -1,0 +1,215 @@
+/* Writing what came into the file, in the place of what was expected: only those texts change. */
+#include "tasks/offline/test/internal.h"
+
+#include "base/json.h"
+#include "base/mem.h"
+
+#include <yaml.h>
+
+#define DEPTH_MAX 16
+
+struct level {
+    bool is_map, have_key, flow; /* flow: written as {..} or [..] */
+    struct kap_str key;          /* of the map's value that comes next */
+    size_t column;               /* of that key */
+    size_t item;                 /* of the sequence's value that comes next */
+};
+
+struct place { /* of the text of an expectation: bytes */
+    const struct kap_trial_edit *edit;
+    size_t from, to, column;
+    bool flow;
+};
+
+struct finding {
+    struct kap_str file;
+    struct kap_arena *arena;
+    struct level levels[DEPTH_MAX];
+    size_t depth;
+    const struct kap_trial_edit *edits;
+    size_t nedits;
+    struct place *places;
+    size_t n;
+};
+
+/* libyaml counts characters. */
+static size_t byte_at(struct kap_str s, size_t character)
+{
+    size_t i = kap_utf8_mark(s);
+    for (; i < s.n && character > 0; character--)
+        for (i++; i < s.n && ((unsigned char)s.p[i] & 0xc0) == 0x80; i++)
+            continue;
+    return i;
+}
+
+static bool at_key(const struct level *l, const char *name)
+{
+    return l->is_map && kap_str_is(l->key, name);
+}
+
+/* cases / number / expect / kind (/ key) */
+static const struct kap_trial_edit *edit_here(const struct finding *f)
+{
+    const struct level *l = f->levels;
+    if (f->depth < 4 || f->depth > 5 || !at_key(&l[0], "cases") || l[1].is_map || !at_key(&l[2], "expect") ||
+        !l[3].is_map)
+        return NULL;
+    for (size_t i = 0; i < f->nedits; i++) {
+        const struct kap_trial_edit *e = &f->edits[i];
+        if (e->number != l[1].item || !at_key(&l[3], kap_trial_kind_name(e->kind)))
+            continue;
+        if (kap_trial_kind_has_keys(e->kind) ? f->depth == 5 && kap_str_eq(l[4].key, e->key) : f->depth == 4)
+            return e;
+    }
+    return NULL;
+}
+
+static void value_done(struct finding *f)
+{
+    if (f->depth == 0)
+        return;
+    struct level *l = &f->levels[f->depth - 1];
+    if (l->is_map)
+        l->have_key = false;
+    else
+        l->item++;
+}
+
+static void take_scalar(struct finding *f, const yaml_event_t *e)
+{
+    struct level *l = f->depth ? &f->levels[f->depth - 1] : NULL;
+    if (l && l->is_map && !l->have_key) {
+        l->key = kap_arena_str(f->arena, kap_strn((const char *)e->data.scalar.value, e->data.scalar.length));
+        l->column = e->start_mark.column;
+        l->have_key = true;
+        return;
+    }
+    const struct kap_trial_edit *edit = edit_here(f);
+    if (edit)
+        f->places[f->n++] = (struct place){ edit, byte_at(f->file, e->start_mark.index),
+                                            byte_at(f->file, e->end_mark.index), l->column, l->flow };
+    value_done(f);
+}
+
+static enum kap_status take_event(struct finding *f, const yaml_event_t *e, struct kap_error *err)
+{
+    switch (e->type) {
+    case YAML_SCALAR_EVENT: take_scalar(f, e); break;
+    case YAML_MAPPING_START_EVENT:
+    case YAML_SEQUENCE_START_EVENT:
+        if (f->depth == DEPTH_MAX)
+            return kap_fail(err, KAP_ELIMIT, "nested too deeply");
+        f->levels[f->depth] = (struct level){ .is_map = e->type == YAML_MAPPING_START_EVENT };
+        f->levels[f->depth].flow = (f->depth && f->levels[f->depth - 1].flow) ||
+                                   (e->type == YAML_MAPPING_START_EVENT
+                                        ? e->data.mapping_start.style == YAML_FLOW_MAPPING_STYLE
+                                        : e->data.sequence_start.style == YAML_FLOW_SEQUENCE_STYLE);
+        f->depth++;
+        break;
+    case YAML_MAPPING_END_EVENT:
+    case YAML_SEQUENCE_END_EVENT:
+        f->depth--;
+        value_done(f);
+        break;
+    default: break;
+    }
+    return KAP_OK;
+}
+
+static enum kap_status find_places(struct finding *f, struct kap_error *err)
+{
+    yaml_parser_t parser;
+    bool more = true;
+    enum kap_status st = KAP_OK;
+    if (!yaml_parser_initialize(&parser))
+        return kap_fail(err, KAP_EINTERNAL, "the YAML parser cannot be set up");
+    yaml_parser_set_input_string(&parser, (const unsigned char *)f->file.p, f->file.n);
+    while (st == KAP_OK && more) {
+        yaml_event_t event;
+        if (!yaml_parser_parse(&parser, &event)) {
+            st = kap_fail(err, KAP_EINVAL, "line %zu: %s", parser.problem_mark.line + 1, parser.problem);
+            break;
+        }
+        more = event.type != YAML_STREAM_END_EVENT;
+        st = take_event(f, &event, err);
+        yaml_event_delete(&event);
+    }
+    yaml_parser_delete(&parser);
+    return st;
+}
+
+void kap_trial_block(struct kap_str text, size_t column, struct kap_buf *out)
+{
+    if (text.n == 0) {
+        kap_buf_adds(out, "''");
+        return;
+    }
+    kap_buf_addc(out, '|');
+    while (text.n) {
+        const char *end = memchr(text.p, '\n', text.n);
+        const size_t n = end ? (size_t)(end - text.p) : text.n;
+        kap_buf_addc(out, '\n');
+        if (n)
+            kap_buf_addf(out, "%*s%.*s", (int)column + 2, "", (int)n, text.p);
+        text = kap_strn(text.p + n + (end != NULL), text.n - n - (end != NULL));
+    }
+}
+
+/* "  # why" behind a value; a block has it behind its sign. */
+static struct kap_str remark_at(struct kap_str file, size_t value, size_t end)
+{
+    const bool is_block = value < end && (file.p[value] == '|' || file.p[value] == '>');
+    size_t from = is_block ? value + 1 : end;
+    while (is_block && from < end && strchr("+-0123456789", file.p[from]))
+        from++;
+    size_t sign = from;
+    while (sign < file.n && (file.p[sign] == ' ' || file.p[sign] == '\t'))
+        sign++;
+    if (sign == from || sign == file.n || file.p[sign] != '#')
+        return KAP_STR("");
+    const char *line_end = memchr(file.p + sign, '\n', file.n - sign);
+    return kap_strn(file.p + from, (line_end ? (size_t)(line_end - file.p) : file.n) - from);
+}
+
+static void replace(const struct finding *f, struct kap_buf *out)
+{
+    size_t at = 0;
+    for (size_t i = 0; i < f->n; i++) {
+        const struct place *p = &f->places[i];
+        size_t to = p->to;
+        /* A block's end is where the next thing begins: its last line feed stays. */
+        while (to > p->from && (f->file.p[to - 1] == '\n' || f->file.p[to - 1] == ' ' || f->file.p[to - 1] == '\r'))
+            to--;
+        kap_buf_addn(out, f->file.p + at, p->from - at);
+        if (p->from && f->file.p[p->from - 1] == ':')
+            kap_buf_addc(out, ' ');
+        at = to;
+        if (p->flow) {
+            kap_json_escape(out, p->edit->text, false);
+            continue;
+        }
+        const struct kap_str remark = remark_at(f->file, p->from, to);
+        KAP_AUTO_BUF struct kap_buf block = { 0 };
+        kap_trial_block(p->edit->text, p->column, &block);
+        const size_t sign = p->edit->text.n ? 1 : block.n; /* '|', or all of '' */
+        kap_buf_addn(out, block.p, sign);
+        kap_buf_add(out, remark);
+        kap_buf_addn(out, block.p + sign, block.n - sign);
+        if (remark.p == f->file.p + to)
+            at += remark.n;
+    }
+    kap_buf_addn(out, f->file.p + at, f->file.n - at);
+}
+
+enum kap_status kap_trial_update(struct kap_str file, const struct kap_trial_edit *edits, size_t n, struct kap_buf *out,
+                                 struct kap_error *err)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct finding f = { .file = file, .arena = arena, .edits = edits, .nedits = n };
+    f.places = KAP_ARRAY(struct place, n + 1);
+    const enum kap_status st = find_places(&f, err);
+    if (st == KAP_OK)
+        replace(&f, out);
+    kap_free(f.places);
+    return st;
+}

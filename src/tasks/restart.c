@@ -1,0 +1,161 @@
+/* Tasks that have failed are started again, after pauses that grow. */
+#include "tasks/internal.h"
+
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#define FIRST_PAUSE_NS KAP_S
+#define LONGEST_PAUSE_NS (5 * KAP_MINUTE)
+#define SETTLED_NS (30 * KAP_S) /* a task that ran for so long has recovered */
+
+enum { CRASHES_WITH_STATE = 3 }; /* then it is started without its state, which may be what makes it fail */
+
+static int64_t pause_after(unsigned failures)
+{
+    int64_t pause_ns = FIRST_PAUSE_NS;
+    while (--failures > 0 && pause_ns < LONGEST_PAUSE_NS)
+        pause_ns *= 2;
+    return KAP_MIN(pause_ns, LONGEST_PAUSE_NS);
+}
+
+static bool has_settled(const struct kap_restart *r, int64_t now_ns)
+{
+    return r->began_ns && now_ns - r->began_ns > SETTLED_NS;
+}
+
+void kap_tasks_starting(struct kap_tasks *t, struct kap_str id)
+{
+    pthread_mutex_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    if (e) {
+        e->restart.due_ns = e->restart.began_ns = 0;
+        kap_task_entry_set_error(e, NULL);
+    }
+    pthread_mutex_unlock(&t->lock);
+}
+
+void kap_tasks_began(struct kap_tasks *t, struct kap_str id)
+{
+    const int64_t now_ns = kap_clock_mono(t->opt.clock);
+    pthread_mutex_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    if (e && e->restart.due_ns == 0) { /* else the first points have ended it already */
+        e->restart.began_ns = now_ns;
+        kap_task_entry_set_error(e, NULL);
+    }
+    pthread_mutex_unlock(&t->lock);
+}
+
+void kap_tasks_forgive(struct kap_tasks *t, struct kap_str id)
+{
+    pthread_mutex_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    if (e)
+        e->restart = (struct kap_restart){ 0 };
+    pthread_mutex_unlock(&t->lock);
+}
+
+void kap_tasks_failed(struct kap_tasks *t, struct kap_str id, const char *error, bool executed)
+{
+    int64_t pause_ns = 0;
+    const int64_t now_ns = kap_clock_mono(t->opt.clock);
+    pthread_mutex_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    if (e) {
+        struct kap_restart *r = &e->restart;
+        if (has_settled(r, now_ns))
+            *r = (struct kap_restart){ 0 };
+        if (r->failures++ == 0)
+            r->since_ns = kap_clock_wall(t->opt.clock);
+        r->crashes += executed;
+        r->without_state = executed && r->crashes == CRASHES_WITH_STATE;
+        pause_ns = pause_after(r->failures);
+        r->began_ns = 0;
+        r->due_ns = now_ns + pause_ns;
+        kap_task_entry_set_error(e, error);
+    }
+    pthread_mutex_unlock(&t->lock);
+    if (!e)
+        return;
+    kap_log(KAP_LOG_WARN, "task_store", "a task that failed is started again after a pause", kap_kv_n("task", id),
+            kap_kv_d("pause", pause_ns));
+    pthread_mutex_lock(&t->queue_lock);
+    pthread_cond_signal(&t->queued);
+    pthread_mutex_unlock(&t->queue_lock);
+}
+
+/* The one that is due first; NULL: none is waiting. With the table's lock held. */
+static struct kap_task_entry *first_due(struct kap_tasks *t)
+{
+    struct kap_task_entry *first = NULL;
+    size_t i = 0;
+    void *value;
+    while (kap_map_next(t->tasks, &i, NULL, &value)) {
+        struct kap_task_entry *e = value;
+        if (e->restart.due_ns && (!first || e->restart.due_ns < first->restart.due_ns))
+            first = e;
+    }
+    return first;
+}
+
+int64_t kap_tasks_next_restart(struct kap_tasks *t)
+{
+    pthread_mutex_lock(&t->lock);
+    const struct kap_task_entry *e = first_due(t);
+    const int64_t left_ns = e ? e->restart.due_ns - kap_clock_mono(t->opt.clock) : INT64_MAX;
+    pthread_mutex_unlock(&t->lock);
+    return KAP_MAX(left_ns, 0);
+}
+
+static void restart(struct kap_tasks *t, struct kap_definition *def, bool without_state)
+{
+    const struct kap_running r = kap_tasks_running(t, def->id);
+    if (!t->started || !def->enabled || r.run_ns != def->run_ns || r.seeking || r.leaving ||
+        !kap_tasks_is_placed(t, def->id) || kap_tasks_is_aside(t, def->id) ||
+        kap_engine_executing(t->opt.engine, def->id))
+        return;
+    if (t->opt.source_stop)
+        t->opt.source_stop(t->opt.source_ctx, def->id);
+    if (without_state) {
+        kap_log(KAP_LOG_WARN, "task_store", "the task has failed with its state each time and starts without it",
+                kap_kv_n("task", def->id));
+        kap_tasks_forget(t, def->id);
+    }
+    kap_tasks_seek(t, def);
+}
+
+void kap_tasks_restart_due(struct kap_tasks *t)
+{
+    struct kap_definition *def = NULL;
+    bool without_state = false;
+    pthread_mutex_lock(&t->lock);
+    struct kap_task_entry *e = first_due(t);
+    if (e && e->restart.due_ns <= kap_clock_mono(t->opt.clock)) {
+        def = kap_definition_ref(e->def);
+        without_state = e->restart.without_state;
+        e->restart.due_ns = 0;
+    }
+    pthread_mutex_unlock(&t->lock);
+    if (def)
+        restart(t, def, without_state);
+    kap_definition_unref(def);
+}
+
+void kap_tasks_each_failing(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_failing *f), void *ctx)
+{
+    const int64_t now_ns = kap_clock_mono(t->opt.clock);
+    size_t n;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        KAP_AUTO_FREE char *error = kap_tasks_error(t, v[i]->id);
+        pthread_mutex_lock(&t->lock);
+        const struct kap_task_entry *e = kap_map_get(t->tasks, v[i]->id);
+        const struct kap_restart r = e ? e->restart : (struct kap_restart){ 0 };
+        pthread_mutex_unlock(&t->lock);
+        if (v[i]->enabled && r.failures && !has_settled(&r, now_ns))
+            fn(ctx, &(struct kap_task_failing){ v[i]->id, error ? error : "", r.failures, r.since_ns });
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+}

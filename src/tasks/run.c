@@ -1,0 +1,183 @@
+/* Starting and stopping a task at this member. */
+#include "tasks/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+
+bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id)
+{
+    return t->opt.placed == NULL || t->opt.placed(t->opt.placed_ctx, id);
+}
+
+static enum kap_status begin(struct kap_tasks *t, struct kap_definition *def, const struct kap_task_begin *from,
+                             struct kap_error *err)
+{
+    struct kap_error local = { 0 };
+    struct kap_error *e = err ? err : &local;
+    kap_tasks_set_error(t, def->id, NULL);
+    /* remembered also when it fails: restart.c starts it again */
+    kap_tasks_set_running(t, def->id, def->run_ns, 0, false);
+    bool aside;
+    if (kap_tasks_start_one(t, def, from, &aside, e) == KAP_OK) {
+        if (!aside) {
+            kap_log(KAP_LOG_DEBUG, "task_store", "started task", kap_kv_n("task", def->id));
+            kap_tasks_began(t, def->id);
+        }
+        return KAP_OK;
+    }
+    kap_log(KAP_LOG_ERROR, "task_store", "failed to start task", kap_kv_n("task", def->id), kap_kv_s("err", e->msg));
+    kap_tasks_failed(t, def->id, e->msg, false);
+    return KAP_EINTERNAL;
+}
+
+enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err)
+{
+    if (t->opt.engine == NULL || !t->started || !kap_tasks_is_placed(t, def->id))
+        return KAP_OK;
+    return begin(t, def, &(struct kap_task_begin){ 0 }, err);
+}
+
+void kap_tasks_seek(struct kap_tasks *t, struct kap_definition *def)
+{
+    if (t->opt.seeks && t->opt.engine && t->started && kap_tasks_is_placed(t, def->id)) {
+        kap_tasks_set_error(t, def->id, NULL);
+        kap_tasks_set_running(t, def->id, def->run_ns, 0, false);
+        kap_tasks_set_presence(t, def->id, true, false); /* before another thread checks whether it looks for a state */
+        if (t->opt.seeks(t->opt.placed_ctx, def->id, def->run_ns))
+            return;
+    }
+    (void)kap_tasks_run(t, def, NULL);
+}
+
+void kap_tasks_halt(struct kap_tasks *t, struct kap_str id, bool settle)
+{
+    if (t->opt.source_stop)
+        t->opt.source_stop(t->opt.source_ctx, id);
+    const bool stopped = t->opt.engine && kap_engine_stop(t->opt.engine, id, settle, NULL) == KAP_OK;
+    kap_tasks_forget(t, id);
+    if (stopped || kap_tasks_running(t, id).run_ns != 0)
+        kap_tasks_halted(t, id);
+}
+
+void kap_tasks_halted(struct kap_tasks *t, struct kap_str id)
+{
+    kap_tasks_forgive(t, id);
+    kap_tasks_set_running(t, id, 0, 0, false);
+    kap_log(KAP_LOG_DEBUG, "task_store", "stopped task", kap_kv_n("task", id));
+}
+
+/* A node has ended its task. Called on a worker of the engine, which must not be called back. */
+void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason)
+{
+    kap_log(KAP_LOG_ERROR, "task_store", "task finished with error", kap_kv_n("task", id), kap_kv_s("err", reason));
+    kap_tasks_failed(ctx, id, reason, true);
+}
+
+/* --- tasks that move --- */
+
+static bool has_seen_nothing(struct kap_tasks *t, struct kap_str id)
+{
+    struct kap_task_stats stats;
+    struct kap_graph *graph;
+    if (kap_engine_task_stats(t->opt.engine, id, &stats, &graph, NULL) != KAP_OK)
+        return false;
+    int64_t collected = 0;
+    for (size_t i = 0; i < stats.n; i++)
+        collected += stats.nodes[i].collected;
+    kap_task_stats_done(&stats);
+    kap_graph_unref(graph);
+    return collected == 0;
+}
+
+static enum kap_task_presence presence_of(struct kap_tasks *t, struct kap_str id, const struct kap_running *r)
+{
+    if (r->run_ns != 0 && r->seeking)
+        return KAP_TASK_SEEKING;
+    if (r->run_ns == 0 || !t->opt.engine || !kap_engine_executing(t->opt.engine, id))
+        return KAP_TASK_ABSENT;
+    return r->leaving ? KAP_TASK_LEAVING : KAP_TASK_PRESENT;
+}
+
+static bool has_failed(struct kap_tasks *t, struct kap_str id)
+{
+    KAP_AUTO_FREE char *error = kap_tasks_error(t, id);
+    return error != NULL;
+}
+
+struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id)
+{
+    const struct kap_running r = kap_tasks_running(t, id);
+    struct kap_task_here here = { .presence = presence_of(t, id, &r), .run_ns = r.run_ns, .graph = r.graph };
+    here.fills = here.presence == KAP_TASK_SEEKING && kap_fills_has(t->fills, id);
+    here.starts = here.presence == KAP_TASK_ABSENT && r.run_ns != 0 && !has_failed(t, id);
+    here.blank = here.presence >= KAP_TASK_PRESENT && r.empty && has_seen_nothing(t, id);
+    return here;
+}
+
+void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, const struct kap_task_begin *from)
+{
+    pthread_mutex_lock(&t->change);
+    struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    const struct kap_running r = kap_tasks_running(t, id);
+    if (t->started && def && def->enabled && r.seeking && r.run_ns == run_ns && def->run_ns == run_ns)
+        (void)begin(t, def, from, NULL);
+    else if (from->release)
+        from->release(from->release_ctx);
+    kap_definition_unref(def);
+    pthread_mutex_unlock(&t->change);
+}
+
+void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id)
+{
+    pthread_mutex_lock(&t->change);
+    if (kap_tasks_running(t, id).leaving)
+        kap_tasks_halt(t, id, false);
+    pthread_mutex_unlock(&t->change);
+}
+
+void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id)
+{
+    pthread_mutex_lock(&t->change);
+    struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    if (t->started && def && def->enabled && kap_tasks_here(t, id).presence == KAP_TASK_PRESENT) {
+        kap_tasks_pause(t, id);
+        kap_tasks_seek(t, def);
+    }
+    kap_definition_unref(def);
+    pthread_mutex_unlock(&t->change);
+}
+
+int64_t kap_tasks_enabled_run(struct kap_tasks *t, struct kap_str id)
+{
+    struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    const int64_t run_ns = def && def->enabled ? def->run_ns : 0;
+    kap_definition_unref(def);
+    return run_ns;
+}
+
+void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx)
+{
+    size_t n;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_running r = kap_tasks_running(t, v[i]->id);
+        const struct kap_task_input in = { .id = v[i]->id,
+                                           .presence = presence_of(t, v[i]->id, &r),
+                                           .run_ns = v[i]->run_ns,
+                                           .dbrps = v[i]->dbrps,
+                                           .ndbrps = v[i]->ndbrps };
+        if (v[i]->enabled)
+            fn(ctx, &in);
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+}
+
+void kap_tasks_each_running(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id), void *ctx)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    size_t n = 0;
+    const struct kap_str *ids = t->opt.engine ? kap_engine_ids(t->opt.engine, arena, &n) : NULL;
+    for (size_t i = 0; i < n; i++)
+        fn(ctx, ids[i]);
+}

@@ -1,0 +1,134 @@
+/* Loading, starting and stopping all tasks. */
+#include "tasks/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+struct loading {
+    struct kap_tasks *tasks;
+    enum kap_definition_kind kind;
+};
+
+/* A damaged record is said and left alone: it must not keep the others from loading. */
+static bool load_one(void *ctx, struct kap_str id, struct kap_str json)
+{
+    const struct loading *l = ctx;
+    struct kap_definition *def;
+    struct kap_error err;
+    if (kap_definition_decode(id, json, &def, &err) == KAP_OK)
+        kap_tasks_put(l->tasks, l->kind, def);
+    else
+        kap_log(KAP_LOG_ERROR, "task_store", "cannot load a definition", kap_kv_n("id", id), kap_kv_s("err", err.msg));
+    return true;
+}
+
+static void watch(struct kap_tasks *t, kap_definition_watch_fn fn)
+{
+    const struct kap_definitions *d = t->opt.definitions;
+    d->watch(d->ctx, KAP_DEFINITION_TASK, fn, t);
+    d->watch(d->ctx, KAP_DEFINITION_TEMPLATE, fn, t);
+}
+
+static enum kap_status load(struct kap_tasks *t, struct kap_error *err)
+{
+    const struct kap_definitions *d = t->opt.definitions;
+    struct loading tasks = { t, KAP_DEFINITION_TASK }, templates = { t, KAP_DEFINITION_TEMPLATE };
+    KAP_TRY(d->each(d->ctx, KAP_DEFINITION_TASK, load_one, &tasks, err));
+    KAP_TRY(d->each(d->ctx, KAP_DEFINITION_TEMPLATE, load_one, &templates, err));
+    watch(t, kap_tasks_on_change);
+    return KAP_OK;
+}
+
+static void free_all(struct kap_tasks *t)
+{
+    kap_tasks_free_tables(t);
+    pthread_mutex_destroy(&t->change);
+    pthread_mutex_destroy(&t->lock);
+    pthread_mutex_destroy(&t->queue_lock);
+    pthread_cond_destroy(&t->queued);
+    kap_free(t);
+}
+
+enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct kap_tasks **ret, struct kap_error *err)
+{
+    struct kap_tasks *t = KAP_NEW(struct kap_tasks);
+    t->opt = *options;
+    if (t->opt.clock == NULL)
+        t->opt.clock = &kap_clock_system;
+    t->tasks = kap_map_new();
+    t->templates = kap_map_new();
+    t->queue_end = &t->queue;
+    t->starts = kap_starts_new();
+    t->fills = kap_fills_new(t);
+    pthread_mutex_init(&t->change, NULL);
+    pthread_mutex_init(&t->lock, NULL);
+    pthread_mutex_init(&t->queue_lock, NULL);
+    pthread_cond_init(&t->queued, NULL);
+    enum kap_status st = load(t, err);
+    if (st == KAP_OK)
+        st = kap_tasks_keep_start(t, err);
+    if (st != KAP_OK || kap_thread_start(&t->applier, "definitions", kap_tasks_apply_changes, t) != 0) {
+        watch(t, NULL);
+        kap_tasks_keep_end(t);
+        kap_fills_free(t->fills);
+        (void)kap_starts_free(t->starts);
+        free_all(t);
+        return st != KAP_OK ? st : kap_fail(err, KAP_EIO, "cannot start a thread for tasks");
+    }
+    if (t->opt.engine)
+        kap_engine_on_failure(t->opt.engine, kap_tasks_on_failure, t);
+    *ret = t;
+    return KAP_OK;
+}
+
+const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t)
+{
+    return t->opt.registry;
+}
+
+bool kap_tasks_free(struct kap_tasks *t)
+{
+    if (t == NULL)
+        return true;
+    watch(t, NULL);
+    kap_tasks_keep_end(t);
+    kap_tasks_stop(t);
+    if (t->opt.engine)
+        kap_engine_on_failure(t->opt.engine, NULL, NULL);
+    pthread_mutex_lock(&t->queue_lock);
+    t->ending = true;
+    pthread_cond_signal(&t->queued);
+    pthread_mutex_unlock(&t->queue_lock);
+    pthread_join(t->applier, NULL);
+    kap_fills_free(t->fills);
+    if (!kap_starts_free(t->starts))
+        return false;
+    free_all(t);
+    return true;
+}
+
+void kap_tasks_start(struct kap_tasks *t)
+{
+    pthread_mutex_lock(&t->change);
+    t->started = true;
+    kap_tasks_apply_placement(t);
+    pthread_mutex_unlock(&t->change);
+}
+
+void kap_tasks_stop(struct kap_tasks *t)
+{
+    pthread_mutex_lock(&t->change);
+    t->started = false;
+    if (t->opt.engine)
+        kap_engine_drain(t->opt.engine); /* tasks that write into other tasks, too */
+    size_t n;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        if (kap_tasks_running(t, v[i]->id).run_ns != 0)
+            kap_tasks_pause(t, v[i]->id);
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+    pthread_mutex_unlock(&t->change);
+}

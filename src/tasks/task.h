@@ -1,0 +1,224 @@
+/* Tasks and templates: what users define, kept in a store of definitions, running on the engine of this member.
+ *
+ * Every member has all definitions. A task runs here when it is enabled and `placed` returns true. A change through
+ * this API or by another member (reported by the store) starts, stops or restarts only the tasks that it affects. A
+ * task that cannot be started stays enabled, not executing, with its error, as in the reference.
+ *
+ * struct kap_error gets the texts that the API returns. The status determines the HTTP code: KAP_EINVAL and
+ * KAP_EEXIST 400, KAP_ENOTFOUND 404, all others 500. Ownership: JSON is written into the caller's buffer. Threads:
+ * all; one change at a time. Reading never waits for a task that starts. */
+#ifndef KAP_TASKS_TASK_H
+#define KAP_TASKS_TASK_H
+
+#include "base/clock.h"
+#include "base/json.h"
+#include "stream/engine/engine.h"
+#include "config/definitions/definitions.h"
+
+struct kap_registry; /* lang/pipeline/graph.h */
+struct kap_deadman;  /* lang/tick/tick.h */
+struct kap_influxdb; /* net/influxdb/influxdb.h */
+struct kap_tasks;
+struct kap_task_copy;
+
+/* Stream tasks that begin without the state of another member get it from InfluxDB: see tasks/fill.c. */
+struct kap_task_filling {
+    struct kap_influxdb *influxdb;       /* NULL: they are not filled */
+    const struct kap_services *services; /* of nodes */
+    int64_t budget_bytes;                /* that the state of a task may take; 0: any */
+    int64_t limit_ns;                    /* after which a task begins in any case; 0: 30 s */
+};
+
+struct kap_tasks_options {
+    struct kap_definitions *definitions;
+    struct kap_engine *engine;           /* NULL: tasks are kept but never run */
+    const struct kap_registry *registry; /* what scripts may use */
+    const struct kap_deadman *deadman;   /* NULL: the defaults of the reference */
+    const struct kap_clock *clock;
+    /* What drives tasks from outside the engine, such as the queries of batch tasks; NULL: nothing does. Started after
+     * the task with `run_ns`, the same on every member; stopped before it, also when it has not been started. */
+    enum kap_status (*source_start)(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
+                                    struct kap_error *err);
+    void (*source_stop)(void *ctx, struct kap_str id);
+    void *source_ctx;
+    /* Does this member run a copy? NULL: always. */
+    bool (*placed)(void *ctx, struct kap_str id);
+    /* A task is to start here that was not enabled here just now. True: its state may be elsewhere and is asked for;
+     * kap_tasks_begin() starts it. Must not call back. NULL: never. */
+    bool (*seeks)(void *ctx, struct kap_str id, int64_t run_ns);
+    /* A running task is not placed here any more. True: others take its state from here first, and kap_tasks_let_go()
+     * ends it. Must not call back. NULL: never. */
+    bool (*gives)(void *ctx, struct kap_str id);
+    /* A checkpoint was written. On the thread of the checkpoints. May be NULL. */
+    void (*saved)(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state);
+    /* A task was deleted, here or by another member, and has stopped here; `run_ns`: when it was last started. Must
+     * not call back. May be NULL. */
+    void (*deleted)(void *ctx, struct kap_str id, int64_t run_ns);
+    void *placed_ctx; /* of these five */
+    /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
+     * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */
+    const char *checkpoints;
+    int64_t checkpoint_interval_ns;
+    struct kap_task_filling fill;
+};
+
+const struct kap_registry *kap_tasks_registry(const struct kap_tasks *t);
+/* Owned; loads all definitions, starts nothing. */
+enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct kap_tasks **ret, struct kap_error *err);
+/* False: the start of a task is still busy. What tasks use must stay, and the process is to end with _exit(). */
+bool kap_tasks_free(struct kap_tasks *t);
+/* Starts every enabled task that is placed here. A task that fails is logged and keeps its error; one that takes long to start
+ * has an error until it runs, and its input is held. */
+void kap_tasks_start(struct kap_tasks *t);
+/* Stops all running tasks, which leave checkpoints; definitions keep their status. */
+void kap_tasks_stop(struct kap_tasks *t);
+/* The set of members changed: placement is looked at again. */
+void kap_tasks_replace(struct kap_tasks *t);
+
+/* What this member has of a task. */
+enum kap_task_presence {
+    KAP_TASK_ABSENT,  /* nothing: not placed here, disabled, failed */
+    KAP_TASK_SEEKING, /* waits for its state: see kap_tasks_options.seeks */
+    KAP_TASK_PRESENT, /* runs */
+    KAP_TASK_LEAVING, /* runs until others have it */
+};
+struct kap_task_here {
+    enum kap_task_presence presence;
+    int64_t run_ns;
+    uint64_t graph; /* fingerprint of what its state means something to */
+    bool blank;     /* present, started without any state, and without input since */
+    bool fills;     /* seeking: its state is being read from InfluxDB */
+    bool starts;    /* absent: it has its state, and is present in a moment */
+};
+struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id);
+
+struct kap_task_begin {
+    struct kap_str state;   /* of another member; "" with has_state: it was empty */
+    bool has_state;         /* false: this member's latest checkpoint, if there is one */
+    struct kap_held held;   /* and what came since, but for what the state has seen */
+    bool is_last;           /* the past of this task was read, or cannot be: it begins now */
+    int64_t filled_from_ns; /* the state has points from InfluxDB, from then on; 0: none */
+    /* Called once, on any thread, when neither of them is needed any more. May be NULL. */
+    void (*release)(void *ctx);
+    void *release_ctx;
+};
+/* Whether tasks without a state get it from InfluxDB. One member does so, and the others take the state from there. */
+bool kap_tasks_fill(const struct kap_tasks *t);
+/* Starts a task that seeks, unless it has been stopped or started anew meanwhile. */
+void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, const struct kap_task_begin *from);
+/* Ends a task that leaves. */
+void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id);
+/* Input was missed: a running task is stopped, its state kept, and starts again; see kap_tasks_options.seeks. */
+void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id);
+/* The checkpoint of a member that runs the task. This member keeps it, in case it has to take over. Refused
+ * (KAP_ESTATE) while this member runs the task. */
+enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph,
+                                    struct kap_str state, struct kap_error *err);
+/* Enabled tasks: where they read from, and since when they run. In byte order of their IDs. */
+struct kap_task_input {
+    struct kap_str id;
+    enum kap_task_presence presence;
+    int64_t run_ns;
+    const struct kap_dbrp *dbrps;
+    size_t ndbrps;
+};
+int64_t kap_tasks_enabled_run(struct kap_tasks *t, struct kap_str id); /* 0: not enabled */
+void kap_tasks_each_enabled(struct kap_tasks *t, void (*fn)(void *ctx, const struct kap_task_input *in), void *ctx);
+/* Enabled tasks that do not run, and why. */
+void kap_tasks_each_failed(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id, const char *error), void *ctx);
+
+/* This member left its cluster: what it keeps must not run twice. Definitions stay, disabled. */
+void kap_tasks_disable_all(struct kap_tasks *t);
+
+/* How an answer is to look. */
+struct kap_task_stats; /* stream/runtime/stats.h */
+struct kap_task_known; /* tasks/activity.h */
+struct kap_task_view {
+    bool raw_script; /* script-format=raw */
+    bool dot_labels; /* dot-view=labels */
+    bool warnings;   /* single objects: a member "warnings" when something is sure to fail at run time */
+    bool cost;       /* single objects: a member "cost"; lists show it when it is one of the fields */
+    /* Single objects: the run that is shown instead of the live one; borrowed. */
+    const struct kap_task_stats *run_stats;
+    struct kap_graph *run_graph;
+    const struct kap_str *fields;
+    size_t nfields;                  /* lists: 0 is the usual set */
+    struct kap_str pattern;          /* lists: glob; empty: all */
+    int64_t offset, limit;           /* lists */
+    const struct kap_str *elsewhere; /* lists: IDs of tasks that execute at other members, in byte order */
+    size_t nelsewhere;
+    /* What the cluster knows of a task, for its activity; NULL: nothing is asked. */
+    const struct kap_task_known *(*known)(void *ctx, struct kap_str id);
+    void *known_ctx;
+};
+
+/* Who makes a change. The task's versions tell it. */
+struct kap_task_author {
+    bool may_exec;       /* run programs and write files of this machine */
+    struct kap_str user; /* who is logged in; empty: nobody */
+    struct kap_str program;
+};
+/* `body` is the JSON of a request. On success `out` has the whole object as the API shows it. KAP_ESTATE with something in
+ * `out`: "if-version" does not name the latest version, which `out` has. */
+enum kap_status kap_task_create_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str body,
+                                   struct kap_buf *out, struct kap_error *err);
+enum kap_status kap_task_update_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
+                                   struct kap_str body, struct kap_buf *out, struct kap_error *err);
+static inline enum kap_status kap_task_create(struct kap_tasks *t, struct kap_str body, bool may_exec,
+                                              struct kap_buf *out, struct kap_error *err)
+{
+    return kap_task_create_by(t, &(struct kap_task_author){ .may_exec = may_exec }, body, out, err);
+}
+static inline enum kap_status kap_task_update(struct kap_tasks *t, struct kap_str id, struct kap_str body,
+                                              bool may_exec, struct kap_buf *out, struct kap_error *err)
+{
+    return kap_task_update_by(t, &(struct kap_task_author){ .may_exec = may_exec }, id, body, out, err);
+}
+enum { KAP_VERSIONS_MAX = 50 }; /* stored of a task; fewer when they are large */
+/* All versions, the latest first; number > 0: one, with its script. */
+enum kap_status kap_task_versions(struct kap_tasks *t, struct kap_str id, int64_t number, struct kap_buf *out,
+                                  struct kap_error *err);
+enum kap_status kap_task_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err);
+enum kap_status kap_task_show(struct kap_tasks *t, struct kap_str id, const struct kap_task_view *view,
+                              struct kap_buf *out, struct kap_error *err);
+enum kap_status kap_task_list(struct kap_tasks *t, const struct kap_task_view *view, struct kap_buf *out,
+                              struct kap_error *err);
+bool kap_task_exists(struct kap_tasks *t, struct kap_str id);
+
+enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, bool may_exec, struct kap_buf *out,
+                                    struct kap_error *err);
+enum kap_status kap_template_update_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
+                                       struct kap_str body, struct kap_buf *out, struct kap_error *err);
+static inline enum kap_status kap_template_update(struct kap_tasks *t, struct kap_str id, struct kap_str body,
+                                                  bool may_exec, struct kap_buf *out, struct kap_error *err)
+{
+    return kap_template_update_by(t, &(struct kap_task_author){ .may_exec = may_exec }, id, body, out, err);
+}
+enum kap_status kap_template_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err);
+enum kap_status kap_template_show(struct kap_tasks *t, struct kap_str id, const struct kap_task_view *view,
+                                  struct kap_buf *out, struct kap_error *err);
+enum kap_status kap_template_list(struct kap_tasks *t, const struct kap_task_view *view, struct kap_buf *out,
+                                  struct kap_error *err);
+
+/* A task as it is defined now, for a private run of it. */
+struct kap_definition;
+struct kap_task_copy {
+    struct kap_graph *graph;
+    const struct kap_dbrp *dbrps;
+    size_t ndbrps;
+    struct kap_definition *def;
+    int64_t run_ns;
+    uint64_t fingerprint; /* of script, variables and graph: what a state means something to */
+};
+/* KAP_ENOTFOUND: "no task exists". Owned: kap_task_copy_done(). */
+enum kap_status kap_task_copy(struct kap_tasks *t, struct kap_str id, struct kap_task_copy *ret, struct kap_error *err);
+void kap_task_copy_done(struct kap_task_copy *c);
+
+struct kap_task_counts {
+    size_t tasks, enabled, streams, executing; /* streams: that are enabled */
+};
+struct kap_task_counts kap_tasks_count(struct kap_tasks *t);
+/* The tasks that execute here, in byte order of their IDs. */
+void kap_tasks_each_running(struct kap_tasks *t, void (*fn)(void *ctx, struct kap_str id), void *ctx);
+
+#endif

@@ -1,0 +1,292 @@
+/* Keeping the state of running tasks over restarts and reloads. */
+#include "tasks/internal.h"
+
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "tasks/checkpoint.h"
+
+#define GATHER_NS (100 * KAP_MS) /* for other tasks that start */
+
+static bool keeps(const struct kap_tasks *t)
+{
+    return t->opt.checkpoints != NULL && t->opt.engine != NULL;
+}
+
+static void log_failure(const char *what, struct kap_str id, const struct kap_error *err)
+{
+    kap_log(KAP_LOG_WARN, "task_store", what, kap_kv_n("task", id), kap_kv_s("err", err->msg));
+}
+
+/* Everything that nodes' states mean something in: the script, its variables, the graph. */
+uint64_t kap_definition_fingerprint(const struct kap_definition *def, const struct kap_graph *graph)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &b, false);
+    kap_json_array(&j);
+    kap_json_str(&j, def->script);
+    kap_tick_vars_json(&j, &def->vars, false);
+    for (size_t i = 0; i < graph->n; i++) {
+        kap_json_cstr(&j, graph->nodes[i]->name);
+        for (size_t k = 0; k < graph->nodes[i]->nparents; k++)
+            kap_json_i64(&j, graph->nodes[i]->parents[k]->id);
+    }
+    kap_json_array_end(&j);
+    return kap_str_hash(kap_buf_str(&b));
+}
+
+void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_buf *state, bool *changed)
+{
+    struct kap_error err;
+    if (!keeps(t))
+        return;
+    const enum kap_status st = kap_checkpoint_read(t->opt.checkpoints, id, graph, state, changed, &err);
+    if (st == KAP_OK && *changed)
+        kap_log(KAP_LOG_INFO, "task_store", "task changed: unchanged nodes keep their state", kap_kv_n("task", id));
+    if (st != KAP_OK && st != KAP_ENOTFOUND)
+        log_failure("task starts without state: its checkpoint cannot be used", id, &err);
+}
+
+/* A task without a checkpoint has had no state since it was enabled, or was not saved yet. */
+int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def)
+{
+    int64_t position_ns;
+    return keeps(t) && kap_checkpoint_position(t->opt.checkpoints, def->id, &position_ns) ? position_ns : def->run_ns;
+}
+
+void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)
+{
+    if (keeps(t))
+        kap_checkpoint_remove(t->opt.checkpoints, id);
+}
+
+/* --- what runs, and what of it is on disk --- */
+
+static void set_saved(struct kap_tasks *t, struct kap_str id, uint64_t moves)
+{
+    pthread_mutex_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    if (e)
+        e->running.saved_moves = moves;
+    pthread_mutex_unlock(&t->lock);
+}
+
+/* A task that has failed keeps its latest checkpoint: the next start uses it. */
+void kap_tasks_pause(struct kap_tasks *t, struct kap_str id)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    KAP_AUTO_FREE char *temporary = NULL;
+    const struct kap_running r = kap_tasks_running(t, id);
+    struct kap_error err;
+    if (r.seeking || kap_tasks_is_aside(t, id)) { /* what is on disk is still all there is */
+        kap_tasks_halted(t, id);
+        return;
+    }
+    if (!keeps(t)) {
+        kap_tasks_halt(t, id, false);
+        return;
+    }
+    if (t->opt.source_stop)
+        t->opt.source_stop(t->opt.source_ctx, id);
+    int64_t position_ns = 0;
+    const bool executed = kap_engine_stop_saving(t->opt.engine, id, &state, &position_ns, &err) == KAP_OK;
+    if (executed && state.n == 0)
+        kap_checkpoint_remove(t->opt.checkpoints, id);
+    else if (executed && (kap_checkpoint_write(t->opt.checkpoints, id, r.graph, kap_buf_str(&state), position_ns,
+                                               &temporary, &err) != KAP_OK ||
+                          kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) != KAP_OK))
+        log_failure("task's state is not kept", id, &err);
+    kap_tasks_halted(t, id);
+}
+
+/* --- every interval --- */
+
+struct writing {
+    struct kap_checkpoint_writer *w;
+    struct kap_buf *copy; /* NULL: no copy is needed */
+    size_t bytes;
+    struct kap_error *err;
+    bool failed;
+};
+
+static bool write_part(void *ctx, struct kap_str bytes)
+{
+    struct writing *wr = ctx;
+    wr->bytes += bytes.n;
+    if (wr->copy)
+        kap_buf_add(wr->copy, bytes);
+    wr->failed = kap_checkpoint_add(wr->w, bytes, wr->err) != KAP_OK;
+    return !wr->failed;
+}
+
+/* KAP_ENOTFOUND: the task has no state. KAP_ESTATE: it does not execute any more. */
+static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint64_t graph, char **temporary,
+                                   struct kap_buf *copy, struct kap_error *err)
+{
+    struct writing wr = { .copy = copy, .err = err };
+    struct kap_error gone;
+    int64_t position_ns = 0;
+    KAP_TRY(kap_checkpoint_begin(t->opt.checkpoints, id, graph, &wr.w, err));
+    const struct kap_save_sink sink = { .part = write_part, .ctx = &wr, .ret_position_ns = &position_ns };
+    const enum kap_status st = kap_engine_task_save_to(t->opt.engine, id, &sink, &gone);
+    if (st == KAP_OK && wr.bytes)
+        return kap_checkpoint_end(wr.w, position_ns, temporary, err);
+    kap_checkpoint_drop(wr.w);
+    if (wr.failed)
+        return KAP_EIO;
+    return st == KAP_OK ? KAP_ENOTFOUND : KAP_ESTATE;
+}
+
+/* The state is copied on the task's worker, part by part, and written here. A task that was stopped meanwhile, or
+ * started anew, must not find it. */
+static void save(struct kap_tasks *t, struct kap_str id)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    KAP_AUTO_FREE char *temporary = NULL;
+    struct kap_error err;
+    const struct kap_running r = kap_tasks_running(t, id);
+    const uint64_t moves = r.run_ns == 0 || r.seeking ? 0 : kap_engine_task_moves(t->opt.engine, id);
+    if (moves == 0 || moves == r.saved_moves)
+        return;
+    enum kap_status st = write_state(t, id, r.graph, &temporary, t->opt.saved ? &state : NULL, &err);
+    if (st == KAP_ESTATE) /* the latest checkpoint stays */
+        return;
+    pthread_mutex_lock(&t->change);
+    const bool same = kap_tasks_running(t, id).generation == r.generation;
+    if (st == KAP_ENOTFOUND) {
+        if (same) {
+            kap_checkpoint_remove(t->opt.checkpoints, id);
+            set_saved(t, id, moves);
+        }
+        pthread_mutex_unlock(&t->change);
+        return;
+    }
+    if (st == KAP_OK && same) {
+        st = kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err);
+        if (st == KAP_OK)
+            set_saved(t, id, moves);
+    } else if (st == KAP_OK) {
+        kap_checkpoint_abandon(temporary);
+    }
+    pthread_mutex_unlock(&t->change);
+    if (st != KAP_OK)
+        log_failure("task's state is not kept", id, &err);
+    else if (t->opt.saved)
+        t->opt.saved(t->opt.placed_ctx, id, r.run_ns, r.graph, kap_buf_str(&state));
+}
+
+enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph,
+                                    struct kap_str state, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *temporary = NULL;
+    if (!keeps(t))
+        return kap_fail(err, KAP_ESTATE, "checkpoints are not kept here");
+    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, 0, &temporary, err));
+    pthread_mutex_lock(&t->change);
+    struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    const bool wanted = def && def->enabled && def->run_ns == run_ns && kap_tasks_running(t, id).run_ns == 0;
+    enum kap_status st = wanted ? kap_checkpoint_commit(t->opt.checkpoints, id, temporary, err)
+                                : kap_fail(err, KAP_ESTATE, "the task runs here, or is not enabled in that form");
+    if (!wanted)
+        kap_checkpoint_abandon(temporary);
+    pthread_mutex_unlock(&t->change);
+    kap_definition_unref(def);
+    return st;
+}
+
+static bool ending(struct kap_tasks *t)
+{
+    pthread_mutex_lock(&t->queue_lock);
+    const bool ret = t->ending;
+    pthread_mutex_unlock(&t->queue_lock);
+    return ret;
+}
+
+void kap_tasks_save_soon(struct kap_tasks *t)
+{
+    pthread_mutex_lock(&t->queue_lock);
+    if (t->saving && !t->save_new_at_ns) {
+        t->save_new_at_ns = kap_clock_mono(&kap_clock_system) + GATHER_NS;
+        pthread_cond_signal(&t->saver_woken);
+    }
+    pthread_mutex_unlock(&t->queue_lock);
+}
+
+/* Until that time, or that of kap_tasks_save_soon(). False: the end has come. */
+static bool sleep_until(struct kap_tasks *t, int64_t at_ns)
+{
+    pthread_mutex_lock(&t->queue_lock);
+    while (!t->ending) {
+        const int64_t left_ns = (t->save_new_at_ns ? KAP_MIN(t->save_new_at_ns, at_ns) : at_ns) -
+                                kap_clock_mono(&kap_clock_system);
+        if (left_ns <= 0)
+            break;
+        (void)kap_cond_wait_for(&t->saver_woken, &t->queue_lock, left_ns);
+    }
+    t->save_new_at_ns = 0;
+    const bool go_on = !t->ending;
+    pthread_mutex_unlock(&t->queue_lock);
+    return go_on;
+}
+
+/* `only_new`: tasks that were not saved since their start. */
+static void save_all(struct kap_tasks *t, bool only_new)
+{
+    size_t n;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        if (v[i]->enabled && !ending(t) && !(only_new && kap_tasks_running(t, v[i]->id).saved_moves))
+            save(t, v[i]->id);
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+}
+
+static void *saver(void *arg)
+{
+    struct kap_tasks *t = arg;
+    int64_t at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
+    while (sleep_until(t, at_ns)) {
+        const bool is_early = kap_clock_mono(&kap_clock_system) < at_ns;
+        save_all(t, is_early);
+        if (!is_early)
+            at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
+    }
+    return NULL;
+}
+
+static bool is_enabled(void *ctx, struct kap_str id)
+{
+    struct kap_definition *def = kap_tasks_get(ctx, KAP_DEFINITION_TASK, id);
+    const bool enabled = def && def->enabled;
+    kap_definition_unref(def);
+    return enabled;
+}
+
+enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err)
+{
+    if (!keeps(t))
+        return KAP_OK;
+    KAP_TRY(kap_checkpoint_open(t->opt.checkpoints, err));
+    kap_checkpoint_sweep(t->opt.checkpoints, is_enabled, t);
+    if (t->opt.checkpoint_interval_ns <= 0)
+        return KAP_OK;
+    pthread_cond_init(&t->saver_woken, NULL);
+    t->saving = kap_thread_start(&t->saver, "checkpoints", saver, t) == 0;
+    return t->saving ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start a thread for checkpoints");
+}
+
+void kap_tasks_keep_end(struct kap_tasks *t)
+{
+    if (!t->saving)
+        return;
+    pthread_mutex_lock(&t->queue_lock);
+    t->ending = true;
+    pthread_cond_signal(&t->saver_woken);
+    pthread_mutex_unlock(&t->queue_lock);
+    pthread_join(t->saver, NULL);
+    pthread_cond_destroy(&t->saver_woken);
+    t->saving = false;
+}

@@ -1,0 +1,171 @@
+/* Creating, changing and deleting templates; the tasks made from them follow. */
+#include "tasks/internal.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+
+static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, struct kap_task_request *rq,
+                              struct kap_buf *out, struct kap_error *err)
+{
+    struct kap_definition *def;
+    KAP_TRY(kap_definition_begin(t, KAP_DEFINITION_TEMPLATE, rq, &def, err));
+    def->script = kap_arena_str(def->arena, rq->script);
+    struct kap_tick_script *script;
+    enum kap_status st = kap_script_parse(def->script, &script, err);
+    if (st == KAP_OK) {
+        st = kap_definition_check_script(t, def, script, true, rq->may_exec, err);
+        kap_tick_script_free(script);
+    }
+    if (st == KAP_OK) {
+        def->created_ns = def->modified_ns = kap_clock_wall(t->opt.clock);
+        st = kap_tasks_store(t, KAP_DEFINITION_TEMPLATE, kap_definition_ref(def), err);
+    }
+    if (st == KAP_OK)
+        st = kap_definition_show(t, KAP_DEFINITION_TEMPLATE, def, &(struct kap_task_view){ 0 }, out, err);
+    kap_definition_unref(def);
+    return st;
+}
+
+enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, bool may_exec, struct kap_buf *out,
+                                    struct kap_error *err)
+{
+    const struct kap_task_author author = { .may_exec = may_exec };
+    return kap_tasks_request(t, KAP_DEFINITION_TEMPLATE, NULL, body, &author, create, out, err);
+}
+
+/* Gives a task the script of its template, and reloads it when it is enabled. */
+static enum kap_status reload_from(struct kap_tasks *t, const struct kap_definition *task,
+                                   const struct kap_definition *tmpl, struct kap_error *err)
+{
+    struct kap_tick_script *script;
+    KAP_TRY(kap_script_parse(tmpl->script, &script, err));
+    struct kap_definition *def = kap_definition_copy(task);
+    def->template_id = kap_arena_str(def->arena, tmpl->id);
+    def->script = kap_arena_str(def->arena, tmpl->script);
+    def->type = tmpl->type;
+    const struct kap_dbrp *dbrps;
+    const size_t n = kap_tick_dbrps(script, &dbrps);
+    if (n > 0)
+        kap_definition_set_dbrps(def, dbrps, n);
+    kap_tick_script_free(script);
+    def->reloading = def->enabled;
+    if (def->enabled)
+        def->run_ns = kap_clock_wall(t->opt.clock);
+    enum kap_status st = kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err);
+    if (st == KAP_OK && def->enabled) {
+        kap_tasks_pause(t, def->id);
+        st = kap_tasks_run(t, def, err);
+    }
+    kap_definition_unref(def);
+    return st;
+}
+
+/* All tasks of a template, or none: when one fails, those changed so far go back to the old script. */
+static enum kap_status reload_all(struct kap_tasks *t, const struct kap_definition *old,
+                                  const struct kap_definition *tmpl, struct kap_error *err)
+{
+    size_t n, done = 0;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    enum kap_status st = KAP_OK;
+    for (; done < n && st == KAP_OK; done++) {
+        if (!kap_str_eq(v[done]->template_id, old->id))
+            continue;
+        st = reload_from(t, v[done], tmpl, err);
+        if (st != KAP_OK) {
+            kap_wrap(err, "error reloading associated task %.*s", KAP_STR_ARG(v[done]->id));
+            st = KAP_EINTERNAL;
+        }
+    }
+    for (size_t i = 0; st != KAP_OK && i < done; i++) {
+        struct kap_error again;
+        if (kap_str_eq(v[i]->template_id, old->id) && reload_from(t, v[i], old, &again) != KAP_OK)
+            kap_log(KAP_LOG_ERROR, "task_store", "error rolling back associated task", kap_kv_n("task", v[i]->id),
+                    kap_kv_s("err", again.msg));
+    }
+    for (size_t i = 0; i < n; i++)
+        kap_definition_unref(v[i]);
+    kap_free(v);
+    return st;
+}
+
+/* Tasks read the databases that the script of their template names: a new script must also name some. */
+static enum kap_status check_dbrps(struct kap_tasks *t, const struct kap_definition *old,
+                                   const struct kap_task_request *rq, struct kap_error *err)
+{
+    size_t n;
+    struct kap_error lost;
+    if (rq->script.n == 0 || kap_definition_keep_dbrps(old, rq, &lost) == KAP_OK)
+        return KAP_OK;
+    enum kap_status st = KAP_OK;
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        if (st == KAP_OK && kap_str_eq(v[i]->template_id, old->id))
+            st = kap_fail(err, KAP_EINTERNAL, "error reloading associated task %.*s: task does contain any dbrps",
+                          KAP_STR_ARG(v[i]->id));
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+    return st;
+}
+
+static enum kap_status put_template(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
+                                    struct kap_error *err)
+{
+    const bool renamed = !kap_str_eq(old->id, def->id);
+    struct kap_definition *other = renamed ? kap_tasks_get(t, KAP_DEFINITION_TEMPLATE, def->id) : NULL;
+    if (other) {
+        kap_definition_unref(other);
+        return kap_fail(err, KAP_EINTERNAL, "failed to create new template for ID change: object already exists");
+    }
+    KAP_TRY(kap_tasks_store(t, KAP_DEFINITION_TEMPLATE, kap_definition_ref(def), err));
+    return renamed ? kap_tasks_remove(t, KAP_DEFINITION_TEMPLATE, old->id, err) : KAP_OK;
+}
+
+static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, struct kap_task_request *rq,
+                              struct kap_buf *out, struct kap_error *err)
+{
+    struct kap_definition *def = kap_definition_copy(old);
+    struct kap_graph *graph = NULL;
+    if (rq->id.n > 0)
+        def->id = kap_arena_str(def->arena, rq->id);
+    if (rq->script.n > 0)
+        def->script = kap_arena_str(def->arena, rq->script);
+    if (rq->type != KAP_TASK_INVALID)
+        def->type = rq->type;
+    enum kap_status st = kap_definition_check_id("template", def->id, err);
+    if (st == KAP_OK && kap_definition_graph(t, def, true, &graph, NULL, NULL, err) != KAP_OK) {
+        kap_wrap(err, "invalid TICKscript");
+        st = KAP_EINVAL;
+    }
+    if (st == KAP_OK && !rq->may_exec && !kap_str_eq(old->script, def->script))
+        st = kap_graph_check_harmless(graph, err);
+    kap_graph_unref(graph);
+    if (st == KAP_OK)
+        st = check_dbrps(t, old, rq, err);
+    if (st == KAP_OK) {
+        def->modified_ns = kap_clock_wall(t->opt.clock);
+        st = put_template(t, old, def, err);
+    }
+    if (st == KAP_OK)
+        st = reload_all(t, old, def, err);
+    if (st == KAP_OK)
+        st = kap_definition_show(t, KAP_DEFINITION_TEMPLATE, def, &(struct kap_task_view){ 0 }, out, err);
+    kap_definition_unref(def);
+    return st;
+}
+
+enum kap_status kap_template_update_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
+                                       struct kap_str body, struct kap_buf *out, struct kap_error *err)
+{
+    return kap_tasks_request(t, KAP_DEFINITION_TEMPLATE, &id, body, author, update, out, err);
+}
+
+enum kap_status kap_template_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
+{
+    pthread_mutex_lock(&t->change);
+    struct kap_definition *old = kap_tasks_get(t, KAP_DEFINITION_TEMPLATE, id);
+    const enum kap_status st = old ? kap_tasks_remove(t, KAP_DEFINITION_TEMPLATE, id, err) : KAP_OK;
+    kap_definition_unref(old);
+    pthread_mutex_unlock(&t->change);
+    return st;
+}

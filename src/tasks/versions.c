@@ -1,0 +1,329 @@
+/* The versions of a task: who changed its rule, when and why, and what the rule was. A version is a JSON object:
+ *
+ *     {"version": 7, "time": NS, "user": "ann", "program": "", "note": "..", "rule": {"script": .., "vars": .., ..}}
+ *
+ * They are a part of the task's definition, so every member has them: "versions": "FORMAT SIZE TEXT", where TEXT is the
+ * array of SIZE bytes, packed by zlib, in base64. The last one is the present rule. Texts of a later format stay as they
+ * are. Members of releases without versions drop them; members that have them add them again. */
+#include "tasks/internal.h"
+
+#include "base/escape.h"
+#include "base/gotime.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <openssl/evp.h>
+#include <zlib.h>
+
+#define FORMAT "1 "
+enum { NOTE_BYTES = 1000, NAME_BYTES = 200, ARRAY_BYTES = 4 << 20, PACKED_BYTES = 128 << 10 };
+
+/* --- the packed text --- */
+
+static struct kap_str base64_of(struct kap_str text, struct kap_buf *to)
+{
+    const int n = text.n <= INT32_MAX ? EVP_DecodeBlock((unsigned char *)kap_buf_reserve(to, text.n + 1),
+                                                        (const unsigned char *)text.p, (int)text.n)
+                                      : -1;
+    to->n = n > 0 ? (size_t)n : 0; /* zeros of the padding may follow, which zlib does not read */
+    return kap_buf_str(to);
+}
+
+/* False: it is of a later format, or damaged. */
+static bool unpack(struct kap_str stored, json_t **ret)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    const size_t head = strlen(FORMAT);
+    *ret = NULL;
+    if (stored.n == 0)
+        *ret = json_array();
+    if (stored.n <= head || memcmp(stored.p, FORMAT, head) != 0)
+        return *ret != NULL;
+    char *end;
+    uLongf size = strtoul(stored.p + head, &end, 10);
+    if (*end != ' ' || size == 0 || size > ARRAY_BYTES)
+        return false;
+    const struct kap_str from = base64_of(kap_strn(end + 1, stored.n - (size_t)(end + 1 - stored.p)), &packed);
+    KAP_AUTO_FREE char *text = kap_alloc(size);
+    if (uncompress((Bytef *)text, &size, (const Bytef *)from.p, from.n) == Z_OK)
+        *ret = json_loadb(text, size, JSON_ALLOW_NUL, NULL);
+    if (json_is_array(*ret))
+        return true;
+    json_decref(*ret);
+    return false;
+}
+
+/* False: it is too large. */
+static bool pack(const json_t *versions, struct kap_buf *to)
+{
+    KAP_AUTO_FREE char *text = json_dumps(versions, JSON_COMPACT);
+    const size_t n = text ? strlen(text) : 0;
+    if (n == 0 || n > ARRAY_BYTES)
+        return false;
+    uLongf size = compressBound(n);
+    KAP_AUTO_FREE char *packed = kap_alloc(size);
+    if (compress2((Bytef *)packed, &size, (const Bytef *)text, n, Z_BEST_COMPRESSION) != Z_OK || size > PACKED_BYTES)
+        return false;
+    kap_buf_reset(to);
+    kap_buf_addf(to, FORMAT "%zu ", n);
+    kap_base64(to, kap_strn(packed, size));
+    return true;
+}
+
+/* As many of the latest ones as there is room for. */
+static void keep(struct kap_definition *def, json_t *versions)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    while (json_array_size(versions) > KAP_VERSIONS_MAX)
+        json_array_remove(versions, 0);
+    while (json_array_size(versions) && !pack(versions, &text))
+        for (size_t i = (json_array_size(versions) + 3) / 4; i > 0; i--)
+            json_array_remove(versions, 0);
+    def->versions = kap_arena_str(def->arena, kap_buf_str(&text));
+}
+
+/* --- single versions --- */
+
+static json_t *rule_of(const struct kap_definition *def)
+{
+    struct kap_json_tree tree;
+    struct kap_json j;
+    kap_json_tree_init(&j, &tree);
+    kap_json_object(&j);
+    kap_definition_write_rule(def, &j);
+    kap_json_object_end(&j);
+    return kap_json_tree_done(&j);
+}
+
+static int64_t member(const json_t *version, const char *name)
+{
+    return json_integer_value(json_object_get(version, name));
+}
+
+static json_t *latest(const json_t *versions)
+{
+    const size_t n = json_array_size(versions);
+    return n ? json_array_get(versions, n - 1) : NULL;
+}
+
+static void set_text(json_t *version, const char *name, struct kap_str text, size_t most)
+{
+    const struct kap_str part = kap_utf8_cut(text, most);
+    if (part.n)
+        json_object_set_new(version, name, json_stringn(part.p, part.n));
+}
+
+/* Adds the rule unless it is the latest one. `rq`: whose change it is; NULL: nobody knows. */
+static bool add(json_t *versions, const struct kap_definition *def, int64_t time_ns, const struct kap_task_request *rq)
+{
+    const json_t *last = latest(versions);
+    json_t *rule = rule_of(def);
+    if (json_equal(json_object_get(last, "rule"), rule)) {
+        json_decref(rule);
+        return false;
+    }
+    json_t *version = json_object();
+    json_object_set_new(version, "version", json_integer(member(last, "version") + 1));
+    json_object_set_new(version, "time", json_integer(KAP_MAX(time_ns, member(last, "time") + 1)));
+    if (rq) {
+        set_text(version, "user", rq->user.n ? rq->user : rq->by, NAME_BYTES);
+        set_text(version, "program", rq->program, NAME_BYTES);
+        set_text(version, "note", kap_str_trim(rq->note), NOTE_BYTES);
+    }
+    json_object_set_new(version, "rule", rule);
+    json_array_append_new(versions, version);
+    return true;
+}
+
+void kap_versions_record(struct kap_tasks *t, struct kap_definition *def, const struct kap_definition *old)
+{
+    json_t *versions = NULL, *now = rule_of(def), *before = old ? rule_of(old) : NULL;
+    if (!json_equal(now, before) && unpack(def->versions, &versions)) {
+        if (old) /* it may be older than the versions, or the change of a member that has none */
+            add(versions, old, old->modified_ns, NULL);
+        if (add(versions, def, kap_clock_wall(t->opt.clock), t->request))
+            keep(def, versions);
+    }
+    json_decref(now);
+    json_decref(before);
+    json_decref(versions);
+}
+
+/* All of them, with the present rule as the last one. Owned. */
+static json_t *versions_of(const struct kap_definition *def)
+{
+    json_t *versions;
+    if (!unpack(def->versions, &versions))
+        versions = json_array();
+    add(versions, def, def->modified_ns, NULL);
+    return versions;
+}
+
+/* --- two members changed the task at the same time --- */
+
+static bool contains(const json_t *versions, const json_t *version)
+{
+    for (size_t i = 0; i < json_array_size(versions); i++) {
+        const json_t *v = json_array_get(versions, i);
+        if (member(v, "time") == member(version, "time") &&
+            json_equal(json_object_get(v, "rule"), json_object_get(version, "rule")))
+            return true;
+    }
+    return false;
+}
+
+/* Before the present rule, in the order of their times. */
+static void insert(json_t *versions, json_t *version)
+{
+    size_t at = json_array_size(versions) - 1;
+    while (at > 0 && member(json_array_get(versions, at - 1), "time") > member(version, "time"))
+        at--;
+    json_array_insert_new(versions, at, json_deep_copy(version));
+}
+
+static void number(json_t *versions)
+{
+    int64_t last = 0;
+    for (size_t i = 0; i < json_array_size(versions); i++) {
+        json_t *v = json_array_get(versions, i);
+        last = KAP_MAX(member(v, "version"), last + 1);
+        json_object_set_new(v, "version", json_integer(last));
+    }
+}
+
+bool kap_versions_merge(struct kap_definition *def, const struct kap_definition *mine)
+{
+    json_t *theirs, *ours = NULL;
+    bool merged = false;
+    if (def->created_ns != mine->created_ns || kap_str_eq(def->versions, mine->versions) ||
+        !unpack(def->versions, &theirs))
+        return false;
+    if (unpack(mine->versions, &ours) && json_array_size(theirs) == 0) {
+        merged = json_array_size(ours) > 0;
+        json_array_extend(theirs, ours);
+        add(theirs, def, def->modified_ns, NULL);
+    } else {
+        const json_t *first = json_array_get(theirs, 0);
+        const int64_t dropped_ns = member(first, "version") > 1 ? member(first, "time") : INT64_MIN;
+        for (size_t i = 0; i < json_array_size(ours); i++) {
+            json_t *version = json_array_get(ours, i);
+            if (member(version, "time") <= dropped_ns || contains(theirs, version))
+                continue;
+            insert(theirs, version);
+            merged = true;
+        }
+    }
+    if (merged) {
+        number(theirs);
+        keep(def, theirs);
+    }
+    json_decref(theirs);
+    json_decref(ours);
+    return merged;
+}
+
+/* --- what requests ask for --- */
+
+/* As the API shows it: {"version": 7, "time": "..", "user": .., "note": .., "type": ..}; `whole`: with the rule. */
+static json_t *shown(const json_t *version, bool whole)
+{
+    static const char *const texts[] = { "user", "program", "note" };
+    json_t *to = json_object();
+    const json_t *rule = json_object_get(version, "rule");
+    KAP_AUTO_BUF struct kap_buf time = { 0 };
+    kap_time_rfc3339nano(&time, member(version, "time"));
+    json_object_set(to, "version", json_object_get(version, "version"));
+    json_object_set_new(to, "time", json_string(time.p));
+    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
+        json_t *text = json_object_get(version, texts[i]);
+        json_object_set_new(to, texts[i], text ? json_incref(text) : json_string(""));
+    }
+    if (whole)
+        json_object_update(to, (json_t *)(uintptr_t)rule);
+    return to;
+}
+
+static void put_json(const json_t *answer, struct kap_buf *out)
+{
+    KAP_AUTO_FREE char *text = json_dumps(answer, JSON_INDENT(4));
+    kap_buf_adds(out, text ? text : "{}");
+}
+
+static json_t *find(const json_t *versions, int64_t number)
+{
+    for (size_t i = json_array_size(versions); i-- > 0;)
+        if (member(json_array_get(versions, i), "version") == number)
+            return json_array_get(versions, i);
+    return NULL;
+}
+
+enum kap_status kap_versions_check(const struct kap_definition *old, const struct kap_task_request *rq,
+                                   struct kap_buf *out, struct kap_error *err)
+{
+    if (rq->if_version == 0)
+        return KAP_OK;
+    json_t *versions = versions_of(old);
+    const json_t *last = latest(versions);
+    const int64_t number = member(last, "version");
+    enum kap_status st = KAP_OK;
+    if (number != rq->if_version) {
+        st = kap_fail(err, KAP_ESTATE, "the task was changed meanwhile: it has version %lld, not %lld",
+                      (long long)number, (long long)rq->if_version);
+        json_t *answer = json_pack("{s:s, s:o}", "error", err->msg, "newer", shown(last, true));
+        put_json(answer, out);
+        json_decref(answer);
+    }
+    json_decref(versions);
+    return st;
+}
+
+static enum kap_status no_version(int64_t number, struct kap_error *err)
+{
+    return kap_fail(err, KAP_ENOTFOUND, "the task has no version %lld, or it is not stored any more",
+                    (long long)number);
+}
+
+enum kap_status kap_versions_restore(struct kap_definition *def, int64_t number, struct kap_error *err)
+{
+    json_t *versions = versions_of(def);
+    const json_t *rule = json_object_get(find(versions, number), "rule");
+    KAP_AUTO_FREE char *text = rule ? json_dumps(rule, JSON_COMPACT) : NULL;
+    struct kap_definition *earlier = NULL;
+    json_decref(versions);
+    if (!text)
+        return no_version(number, err);
+    KAP_TRY(kap_definition_decode(def->id, kap_str(text), &earlier, err));
+    def->script = kap_arena_str(def->arena, earlier->script);
+    def->template_id = kap_arena_str(def->arena, earlier->template_id);
+    def->type = earlier->type;
+    kap_definition_set_dbrps(def, earlier->dbrps, earlier->ndbrps);
+    kap_tick_vars_done(&def->vars);
+    def->vars = earlier->vars;
+    earlier->vars = (struct kap_tick_vars){ 0 };
+    kap_definition_unref(earlier);
+    return KAP_OK;
+}
+
+enum kap_status kap_task_versions(struct kap_tasks *t, struct kap_str id, int64_t number, struct kap_buf *out,
+                                  struct kap_error *err)
+{
+    struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
+    if (!def)
+        return kap_fail(err, KAP_ENOTFOUND, "no task exists");
+    json_t *versions = versions_of(def), *answer = NULL;
+    if (number) {
+        const json_t *one = find(versions, number);
+        answer = one ? shown(one, true) : NULL;
+    } else {
+        json_t *list = json_array();
+        for (size_t i = json_array_size(versions); i-- > 0;)
+            json_array_append_new(list, shown(json_array_get(versions, i), false));
+        answer = json_pack("{s:o}", "versions", list);
+    }
+    if (answer)
+        put_json(answer, out);
+    json_decref(answer);
+    json_decref(versions);
+    kap_definition_unref(def);
+    return answer ? KAP_OK : no_version(number, err);
+}

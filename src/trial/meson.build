@@ -1,1 +1,0 @@
-module_sources = files('data.c', 'diff.c', 'run.c', 'spec.c', 'trial.c', 'update.c')

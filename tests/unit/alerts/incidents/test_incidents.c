@@ -1,0 +1,479 @@
+/* Which alerts are one incident, and its name. A simple model that compares each alert with all others must agree. */
+#include "test.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/random.h"
+#include "alerts/incidents/incidents.h"
+
+#include <stdio.h>
+
+enum { AMS = 24, FRA = 176, HOSTS = AMS + FRA, RACK = 8 };
+#define NOON_S INT64_C(1700000000)
+
+static const char *const rules[] = { "cpu", "disk", "memory", "ping", "silent" };
+
+static void name_host(int h, char ret[8])
+{
+    snprintf(ret, 8, h < AMS ? "a%03d" : "f%03d", h < AMS ? h : h - AMS);
+}
+
+static int rack_of(int h)
+{
+    return h < AMS ? h / RACK : 100 + (h - AMS) / RACK;
+}
+
+/* --- alerts of a deadman node: their places are known from elsewhere --- */
+
+static struct kap_board_alert alert_of(const char *rule, const char *host, int64_t begun_s, const struct kap_tags *tags)
+{
+    return (struct kap_board_alert){ .task = kap_str(rule),
+                                     .node = KAP_STR("alert2"),
+                                     .id = kap_str(host),
+                                     .level = KAP_LEVEL_CRITICAL,
+                                     .worst = KAP_LEVEL_CRITICAL,
+                                     .open_ns = (NOON_S + begun_s) * KAP_S,
+                                     .time_ns = (NOON_S + begun_s) * KAP_S,
+                                     .tags = tags,
+                                     .topics = { kap_sym_c("t") },
+                                     .ntopics = 1 };
+}
+
+static bool note(struct kap_incidents *x, const char *rule, const char *host, int64_t begun_s, int64_t ended_s)
+{
+    const struct kap_tag tag = { kap_sym_c("host"), kap_str(host) };
+    const struct kap_tags *tags = kap_tags_new(&tag, 1);
+    struct kap_board_alert a = alert_of(rule, host, begun_s, tags);
+    if (ended_s) {
+        a.level = KAP_LEVEL_OK;
+        a.time_ns = (NOON_S + ended_s) * KAP_S;
+        a.by = KAP_STR("ben");
+        a.note = KAP_STR("");
+        a.by_ns = a.time_ns - 1;
+    }
+    const bool is_new = kap_incidents_note(x, &a);
+    kap_tags_unref(tags);
+    return is_new;
+}
+
+/* As another member or the locator reports it. */
+static void place(struct kap_incidents *x, int rule, int h, int64_t begun_s)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    char host[8], rack[8];
+    name_host(h, host);
+    snprintf(rack, sizeof rack, "r%d", rack_of(h));
+    struct kap_place places[] = { { KAP_STR("rack"), kap_str(rack), RACK },
+                                  { KAP_STR("site"), h < AMS ? KAP_STR("ams") : KAP_STR("fra"), h < AMS ? AMS : FRA } };
+    kap_problem_pack(&(struct kap_problem){ .topic = kap_sym_c("t"),
+                                            .task = kap_sym_c(rules[rule]),
+                                            .node = kap_sym_c("alert2"),
+                                            .id = kap_str(host),
+                                            .host_tag = kap_sym_c("host"),
+                                            .host = kap_str(host),
+                                            .level = KAP_LEVEL_CRITICAL,
+                                            .begun_ns = (NOON_S + begun_s) * KAP_S,
+                                            .by = KAP_STR(""),
+                                            .note = KAP_STR(""),
+                                            .hosts = HOSTS,
+                                            .places = places,
+                                            .nplaces = KAP_COUNT(places) },
+                     &packed);
+    assert_int_equal(kap_incidents_unpack(x, &(struct kap_str){ packed.p, packed.n }, 1), 1);
+}
+
+static void begin(struct kap_incidents *x, int64_t s, const char *rule, int h)
+{
+    char host[8];
+    int r = 0;
+    while (strcmp(rules[r], rule) != 0)
+        r++;
+    name_host(h, host);
+    assert_true(note(x, rule, host, s, 0));
+    place(x, r, h, s);
+}
+
+/* The names of all incidents, with "; " between them. */
+static const char *names(struct kap_incidents *x)
+{
+    static char text[8192];
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    size_t n;
+    kap_incidents_lock(x);
+    const struct kap_incident *const *all = kap_incidents_all(x, &n);
+    for (size_t i = 0; i < n; i++) {
+        kap_buf_adds(&b, i ? "; " : "");
+        kap_incident_name(x, all[i], &b);
+    }
+    kap_incidents_unlock(x);
+    snprintf(text, sizeof text, "%s", b.n ? b.p : "");
+    return text;
+}
+
+static void expect(struct kap_incidents *x, const char *wanted)
+{
+    assert_string_equal(names(x), wanted);
+    kap_incidents_free(x);
+}
+
+TEST(they_are_named_by_what_is_wrong)
+{
+    struct kap_incidents *x = kap_incidents_new();
+    for (int h = 0; h < 22; h++)
+        begin(x, 0, "silent", h);
+    expect(x, "silent: 22 of 24 hosts in ams");
+
+    x = kap_incidents_new();
+    for (int h = 0; h < 22; h++) {
+        begin(x, h * 2, "silent", h);
+        begin(x, 50 - h * 2, "ping", h);
+    }
+    expect(x, "ping, silent: 22 of 24 hosts in ams");
+
+    x = kap_incidents_new();
+    for (int h = 0; h < RACK; h++)
+        begin(x, h, "silent", h);
+    expect(x, "silent: 8 of 8 hosts in r0");
+
+    x = kap_incidents_new();
+    for (int h = 0; h < 170; h++)
+        begin(x, h / 9, "memory", h);
+    expect(x, "memory: 170 of 200 hosts");
+
+    /* Most hosts are in one site: it is the site nevertheless, and a host elsewhere has a problem of its own. */
+    x = kap_incidents_new();
+    for (int h = AMS; h < HOSTS; h++)
+        begin(x, 0, "silent", h);
+    begin(x, 1, "silent", 3);
+    expect(x, "silent: 176 of 176 hosts in fra; a003: silent");
+
+    x = kap_incidents_new();
+    begin(x, 0, "silent", AMS + 7);
+    begin(x, 20, "ping", AMS + 7);
+    begin(x, 60, "disk", AMS + 7);
+    expect(x, "f007: disk, ping, silent");
+
+    x = kap_incidents_new();
+    begin(x, 0, "disk", 1);
+    begin(x, 2, "disk", 100 + AMS);
+    expect(x, "a001: disk; f100: disk");
+}
+
+TEST(without_a_place_they_are_about_a_host)
+{
+    struct kap_incidents *x = kap_incidents_new();
+    for (int h = 0; h < 22; h++) {
+        char host[8];
+        name_host(h, host);
+        assert_true(note(x, "silent", host, 0, 0));
+        assert_false(note(x, "silent", host, 0, 0));
+    }
+    size_t n;
+    kap_incidents_lock(x);
+    (void)kap_incidents_all(x, &n);
+    kap_incidents_unlock(x);
+    assert_int_equal(n, 22);
+    kap_incidents_free(x);
+}
+
+TEST(an_alert_that_comes_back_continues_its_incident)
+{
+    struct kap_incidents *x = kap_incidents_new();
+    size_t n;
+    for (int i = 0; i < 14; i++) {
+        note(x, "cpu", "web-3", i * 3000, 0);
+        note(x, "cpu", "web-3", i * 3000, i * 3000 + 60);
+    }
+    note(x, "cpu", "web-3", 14 * 3000 + 700, 0); /* more than an hour later */
+    kap_incidents_lock(x);
+    const struct kap_incident *const *all = kap_incidents_all(x, &n);
+    assert_int_equal(n, 2);
+    assert_int_equal(all[0]->times, 14);
+    assert_int_equal(all[0]->nalerts, 1);
+    assert_int_equal(all[0]->nopen, 0);
+    assert_int_equal(all[0]->ended_ns, (NOON_S + 13 * 3000 + 60) * KAP_S);
+    assert_true(kap_str_is(all[0]->first->by, "ben"));
+    assert_int_equal(all[1]->nopen, 1);
+    assert_ptr_equal(kap_incidents_at(x, KAP_STR("web-3"), (NOON_S + 3030) * KAP_S), all[0]);
+    assert_null(kap_incidents_at(x, KAP_STR("web-3"), (NOON_S + 2000) * KAP_S));
+    kap_incidents_unlock(x);
+    kap_incidents_free(x);
+}
+
+static bool exists(void *ctx, const struct kap_problem *p)
+{
+    return !kap_str_is(p->id, ctx);
+}
+
+TEST(the_end_of_an_alert_that_was_removed)
+{
+    struct kap_incidents *x = kap_incidents_new();
+    size_t n;
+    note(x, "cpu", "a", 0, 0);
+    note(x, "cpu", "b", 0, 0);
+    kap_incidents_check(x, exists, (void *)(uintptr_t) "a", (NOON_S + 9) * KAP_S);
+    kap_incidents_lock(x);
+    const struct kap_incident *const *all = kap_incidents_all(x, &n);
+    assert_int_equal(n, 2);
+    for (size_t i = 0; i < n; i++)
+        assert_int_equal(all[i]->ended_ns, kap_str_is(all[i]->first->id, "a") ? (NOON_S + 9) * KAP_S : 0);
+    kap_incidents_unlock(x);
+    note(x, "cpu", "a", 0, 0); /* it was reported by another member before it arrived here */
+    kap_incidents_lock(x);
+    for (size_t i = 0; i < n; i++)
+        assert_int_equal(kap_incidents_all(x, &n)[i]->nopen, 1);
+    kap_incidents_unlock(x);
+    kap_incidents_free(x);
+}
+
+TEST(damaged_problems_are_refused)
+{
+    struct kap_incidents *x = kap_incidents_new();
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    size_t n;
+    begin(x, 0, "cpu", 3);
+    kap_incidents_lock(x);
+    kap_problem_pack(kap_incidents_all(x, &n)[0]->first, &packed);
+    kap_incidents_unlock(x);
+    struct kap_incidents *y = kap_incidents_new();
+    for (size_t i = 0; i < packed.n; i++)
+        assert_int_equal(kap_incidents_unpack(y, &(struct kap_str){ packed.p, i }, 1), 0);
+    assert_string_equal(names(y), "");
+    assert_int_equal(kap_incidents_unpack(y, &(struct kap_str){ packed.p, packed.n }, 1), 1);
+    expect(y, "a003: cpu");
+    kap_incidents_free(x);
+}
+
+/* --- the model --- */
+
+enum { ALERTS = 400 };
+enum where { NOWHERE, EVERYWHERE, AT_SITE, AT_RACK };
+
+struct spot {
+    enum where kind;
+    int value; /* rule, site or rack */
+};
+
+struct model_alert {
+    int64_t s;
+    int rule, host, incident;
+};
+
+struct model_incident {
+    bool is_gone;
+    int64_t last_s, back_s;
+    struct spot place;
+};
+
+static struct model_alert alerts[ALERTS];
+static struct model_incident incidents[ALERTS];
+static int nincidents;
+
+static bool is_there(int h, struct spot p)
+{
+    return p.kind == EVERYWHERE || (p.kind == AT_SITE && (h < AMS) == p.value) ||
+           (p.kind == AT_RACK && rack_of(h) == p.value);
+}
+
+static int recent_hosts(int i, struct spot p)
+{
+    bool seen[HOSTS] = { false };
+    int n = 0;
+    for (int k = 0; k <= i; k++) {
+        const struct model_alert *a = &alerts[k];
+        if (a->rule != alerts[i].rule || alerts[i].s - a->s > 300 || !is_there(a->host, p) || seen[a->host])
+            continue;
+        seen[a->host] = true;
+        n++;
+    }
+    return n;
+}
+
+static struct spot place_of(int i)
+{
+    const int h = alerts[i].host;
+    const struct spot rack = { AT_RACK, rack_of(h) }, site = { AT_SITE, h < AMS }, all = { EVERYWHERE, alerts[i].rule };
+    const int hosts = h < AMS ? AMS : FRA;
+    const int in_rack = recent_hosts(i, rack), in_site = recent_hosts(i, site), in_all = recent_hosts(i, all);
+    struct spot best = { NOWHERE, 0 };
+    int size = 0, recent = 0;
+    if (in_rack < 2)
+        return best;
+    if (in_rack >= RACK / 2) {
+        best = rack;
+        size = RACK;
+        recent = in_rack;
+    } else if (4 * in_site < hosts) {
+        return best;
+    }
+    if (2 * (in_site - recent) >= hosts - size && in_site >= 3 && in_site > recent) {
+        best = site;
+        size = hosts;
+        recent = in_site;
+    } else if (size == 0 && 4 * in_all < HOSTS) {
+        return best;
+    }
+    return 2 * (in_all - recent) >= HOSTS - size && in_all > recent ? all : best;
+}
+
+static bool belongs(int i, int in, struct spot place)
+{
+    if (place.kind > EVERYWHERE && incidents[in].place.kind == place.kind && incidents[in].place.value == place.value)
+        return true;
+    for (int k = 0; k < i; k++) {
+        const struct model_alert *a = &alerts[k];
+        if (a->incident == in && a->s >= incidents[in].back_s &&
+            (a->host == alerts[i].host ||
+             (place.kind != NOWHERE && a->rule == alerts[i].rule && is_there(a->host, place))))
+            return true;
+    }
+    /* One that has taken over the place from another incident, without an alert of the task. */
+    return place.kind == EVERYWHERE && incidents[in].place.kind == EVERYWHERE &&
+           incidents[in].place.value == place.value;
+}
+
+static void model_begin(int i)
+{
+    const struct spot place = place_of(i);
+    const int64_t s = alerts[i].s;
+    bool mine[ALERTS] = { false };
+    int first = -1, before = -1;
+    for (int k = i - 1; k >= 0 && before < 0; k--)
+        if (alerts[k].rule == alerts[i].rule && alerts[k].host == alerts[i].host)
+            before = k;
+    if (before >= 0 && (s - alerts[before].s > 3600 || incidents[alerts[before].incident].place.kind != NOWHERE))
+        before = -1;
+    for (int in = 0; in < nincidents; in++)
+        mine[in] = !incidents[in].is_gone && s - incidents[in].last_s <= 300 && belongs(i, in, place);
+    if (before >= 0) {
+        const int in = alerts[before].incident;
+        mine[in] = true;
+        if (s - incidents[in].last_s > 300)
+            incidents[in].back_s = s;
+    }
+    for (int in = 0; in < nincidents; in++) {
+        if (!mine[in])
+            continue;
+        if (first < 0) {
+            first = in;
+            continue;
+        }
+        for (int k = 0; k < i; k++)
+            alerts[k].incident = alerts[k].incident == in ? first : alerts[k].incident;
+        incidents[in].is_gone = true;
+        incidents[first].back_s = KAP_MAX(incidents[first].back_s, incidents[in].back_s);
+        if (incidents[first].place.kind == NOWHERE)
+            incidents[first].place = incidents[in].place;
+    }
+    if (first < 0) {
+        first = nincidents++;
+        incidents[first] = (struct model_incident){ .back_s = INT64_MIN };
+    }
+    alerts[i].incident = first;
+    incidents[first].last_s = s;
+    if (place.kind != NOWHERE)
+        incidents[first].place = place;
+}
+
+/* Mostly noise, now and then a site or a rack. */
+static int make_alerts(struct kap_random *r)
+{
+    int64_t s = 0;
+    int n = 0, rack = -1;
+    while (n < ALERTS) {
+        s += 1 + (int64_t)kap_random_below(r, kap_random_below(r, 20) ? 90 : 4000);
+        if (kap_random_below(r, 40) == 0)
+            rack = rack < 0 ? (int)kap_random_below(r, HOSTS / RACK) : -1;
+        const int host = rack >= 0 && kap_random_below(r, 4) ? rack * RACK + (int)kap_random_below(r, RACK)
+                                                             : (int)kap_random_below(r, 40);
+        alerts[n++] = (struct model_alert){ s, (int)kap_random_below(r, 3), host, 0 };
+    }
+    return n;
+}
+
+static const struct kap_incident *incident_of(struct kap_incidents *x, int i)
+{
+    char host[8];
+    name_host(alerts[i].host, host);
+    const struct kap_board_alert a = alert_of(rules[alerts[i].rule], host, alerts[i].s, kap_tags_empty);
+    return kap_incidents_of(x, &a);
+}
+
+static void add_alert(struct kap_incidents *x, int i)
+{
+    begin(x, alerts[i].s, rules[alerts[i].rule], alerts[i].host);
+}
+
+TEST(the_result_is_that_of_the_model_in_any_order)
+{
+    const char *seed = getenv("KAP_SEED");
+    for (uint64_t n = 1; n <= 20; n++) {
+        struct kap_random r;
+        struct kap_incidents *in_order = kap_incidents_new(), *mixed = kap_incidents_new();
+        int order[ALERTS];
+        kap_random_seed(&r, seed ? strtoull(seed, NULL, 10) : n);
+        const int count = make_alerts(&r);
+        nincidents = 0;
+        for (int i = 0; i < count; i++) {
+            model_begin(i);
+            add_alert(in_order, i);
+            if (i % 50 == 0)
+                (void)names(in_order); /* which groups those so far */
+            const int at = (int)kap_random_below(&r, (uint64_t)i + 1);
+            order[i] = order[at];
+            order[at] = i;
+        }
+        for (int i = 0; i < count; i++) {
+            add_alert(mixed, order[i]);
+            if (i % 70 == 0)
+                (void)names(mixed);
+        }
+        kap_incidents_lock(in_order);
+        kap_incidents_lock(mixed);
+        for (int i = 0; i < count; i++) {
+            const struct kap_incident *a = incident_of(in_order, i), *b = incident_of(mixed, i);
+            if (strcmp(a->id, b->id) != 0)
+                fail_msg("KAP_SEED=%d: the order matters to alert %d", (int)n, i);
+            for (int k = 0; k < i; k++)
+                if ((alerts[k].incident == alerts[i].incident) != (incident_of(in_order, k) == a))
+                    fail_msg("KAP_SEED=%d: alerts %d and %d", (int)n, k, i);
+        }
+        kap_incidents_unlock(mixed);
+        kap_incidents_unlock(in_order);
+        kap_incidents_free(mixed);
+        kap_incidents_free(in_order);
+    }
+}
+
+/* Not how long it takes: that the work grows faster than the number of alerts would show as a test that never ends. */
+TEST(many_alerts_are_no_trouble)
+{
+    struct kap_incidents *x = kap_incidents_new();
+    char host[16];
+    size_t n;
+    for (int i = 0; i < 30000; i++) {
+        snprintf(host, sizeof host, "h%d", i);
+        note(x, "cpu", host, i / 100, 0);
+        note(x, "cpu", host, i / 100, i % 2 ? i / 100 + 5 : 0);
+        if (i % 1000 == 0) {
+            kap_incidents_lock(x);
+            (void)kap_incidents_all(x, &n);
+            kap_incidents_unlock(x);
+        }
+    }
+    kap_incidents_free(x);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(they_are_named_by_what_is_wrong),
+        cmocka_unit_test(without_a_place_they_are_about_a_host),
+        cmocka_unit_test(an_alert_that_comes_back_continues_its_incident),
+        cmocka_unit_test(the_end_of_an_alert_that_was_removed),
+        cmocka_unit_test(damaged_problems_are_refused),
+        cmocka_unit_test(the_result_is_that_of_the_model_in_any_order),
+        cmocka_unit_test(many_alerts_are_no_trouble),
+    };
+    return RUN_TESTS(tests);
+}

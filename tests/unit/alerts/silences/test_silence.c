@@ -1,0 +1,292 @@
+#include "test.h"
+#include "alerts/state/sample.h"
+
+#include "alerts/silences/silences.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+
+static enum kap_status read_text(const char *text, struct kap_silence *ret, struct kap_error *err)
+{
+    json_t *json = json_loads(text, 0, NULL);
+    assert_non_null(json);
+    const enum kap_status status = kap_silence_read(json, 1000 * KAP_S, ret, err);
+    json_decref(json);
+    return status;
+}
+
+static struct kap_silence silence(const char *text)
+{
+    struct kap_silence s;
+    struct kap_error err;
+    assert_int_equal(read_text(text, &s, &err), KAP_OK);
+    return s;
+}
+
+static void round_trip(void **state)
+{
+    struct kap_silence s = silence(
+        "{\"id\": \"a\", \"topic\": \"cpu*\", \"event\": \"x\", \"tags\": {\"host\": \"web*\"},"
+        " \"levels\": [\"warning\", \"CRITICAL\"], \"comment\": \"c\", \"duration\": \"2h\"}");
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &b, false);
+    kap_silence_json(&s, &j);
+    assert_string_equal(b.p, "{\"id\":\"a\",\"topic\":\"cpu*\",\"event\":\"x\",\"tags\":{\"host\":\"web*\"},"
+                             "\"levels\":[\"WARNING\",\"CRITICAL\"],\"comment\":\"c\","
+                             "\"created\":\"1970-01-01T00:16:40Z\",\"expires\":\"1970-01-01T02:16:40Z\"}");
+    struct kap_silence again = silence(b.p);
+    assert_int_equal(again.expires_ns, s.expires_ns);
+    kap_silence_done(&again);
+    kap_silence_done(&s);
+    s = silence("{\"topic\": \"t\", \"duration\": \"1m\"}");
+    assert_int_equal(s.id.n, 36);
+    kap_silence_done(&s);
+}
+
+static void matchers_and_start_time(void **state)
+{
+    struct kap_silence s = silence(
+        "{\"id\": \"a\", \"author\": \"ann\", \"duration\": \"1h\", \"starts\": \"1970-01-01T01:00:00Z\","
+        " \"matchers\": [{\"name\": \"host\", \"value\": \"w.*\", \"isRegex\": true},"
+        " {\"name\": \"severity\", \"value\": \"info\", \"isEqual\": false}]}");
+    assert_int_equal(s.expires_ns, 7200 * KAP_S);
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &b, false);
+    kap_silence_json(&s, &j);
+    struct kap_silence again = silence(b.p);
+    assert_int_equal(again.nmatchers, 2);
+    assert_int_equal(again.starts_ns, 3600 * KAP_S);
+    kap_silence_done(&again);
+
+    const struct kap_tag web = { kap_sym_c("host"), KAP_STR("web1") }, db = { kap_sym_c("host"), KAP_STR("aw") };
+    struct kap_event ev = {
+        .topic = KAP_STR("t"), .id = KAP_STR("i"), .task = KAP_STR("x"), .level = KAP_LEVEL_CRITICAL
+    };
+    ev.tags = kap_tags_new(&web, 1);
+    assert_true(kap_silence_matches(&s, &ev));
+    ev.level = KAP_LEVEL_INFO;
+    assert_false(kap_silence_matches(&s, &ev));
+    ev.level = KAP_LEVEL_CRITICAL;
+    struct kap_silences *all = kap_silences_new();
+    kap_silences_put(all, &s);
+    assert_false(kap_silences_match(all, &ev, 3599 * KAP_S));
+    assert_true(kap_silences_match(all, &ev, 3600 * KAP_S));
+    assert_false(kap_silences_match(all, &ev, 7200 * KAP_S));
+    kap_tags_unref(ev.tags);
+    ev.tags = kap_tags_new(&db, 1);
+    assert_false(kap_silences_match(all, &ev, 3600 * KAP_S)); /* the expression must match the whole value */
+    kap_tags_unref(ev.tags);
+    kap_silences_free(all);
+}
+
+/* A silence that matches all events without a tag would silence nearly all alerts. As in Alertmanager, at least one
+ * matcher must not match "". */
+static void boundless_silences_are_rejected(void **state)
+{
+    static const struct {
+        const char *members;
+        bool is_taken;
+    } rows[] = {
+        { "\"matchers\": [{\"name\": \"team\", \"value\": \".*\", \"isRegex\": true}]", false },
+        { "\"matchers\": [{\"name\": \"team\", \"value\": \"(web)?\", \"isRegex\": true}]", false },
+        { "\"matchers\": [{\"name\": \"team\", \"value\": \"\"}, {\"name\": \"x\", \"value\": \"\"}]", false },
+        { "\"tags\": {\"team\": \"\"}", false },
+        { "\"tags\": {\"team\": \"\"}, \"matchers\": [{\"name\": \"x\", \"value\": \"\"}]", false },
+        { "\"matchers\": [{\"name\": \"team\", \"value\": \".+\", \"isRegex\": true}]", true },
+        { "\"matchers\": [{\"name\": \"team\", \"value\": \"\"}, {\"name\": \"x\", \"value\": \"y\"}]", true },
+        { "\"matchers\": [{\"name\": \"team\", \"value\": \"shop\", \"isEqual\": false}]", true },
+        { "\"tags\": {\"team\": \"\"}, \"topic\": \"cpu\"", true },
+        { "\"tags\": {\"team\": \"\"}, \"levels\": [\"WARNING\"]", true },
+        { "\"topic\": \"*\"", true }, /* explicitly all alerts */
+        { "\"tags\": {\"team\": \"*\"}", true },
+        { "\"tags\": {\"id\": \"*\"}", true },
+    };
+    struct kap_event *without = sample_event("t", "x", KAP_LEVEL_WARNING);
+    for (size_t i = 0; i < KAP_COUNT(rows); i++) {
+        KAP_AUTO_FREE char *text = kap_asprintf("{%s, \"duration\": \"1h\"}", rows[i].members);
+        struct kap_silence s;
+        struct kap_error err = { 0 };
+        json_t *json = json_loads(text, 0, NULL);
+        assert_non_null(json);
+        const enum kap_status st = kap_silence_make(json, 1000 * KAP_S, &s, &err);
+        if ((st == KAP_OK) != rows[i].is_taken)
+            fail_msg("%s: %s", text, err.msg);
+        if (st == KAP_OK) {
+            if (strstr(text, "\"*\"") && strstr(text, "tags")) /* the tags must exist */
+                assert_false(kap_silence_matches(&s, without));
+            kap_silence_done(&s);
+        }
+        assert_int_equal(kap_silence_read(json, 0, &s, &err), KAP_OK); /* a stored silence stays valid */
+        assert_int_equal(kap_silence_is_boundless(&s), !rows[i].is_taken || strstr(text, "tags\": {\"team\": \"*") ||
+                                                           strstr(text, "tags\": {\"id\": \"*"));
+        kap_silence_done(&s);
+        json_decref(json);
+    }
+    kap_event_unref(without);
+}
+
+static void errors_name_the_member(void **state)
+{
+    static const char *const bad[][2] = {
+        { "[]", "silence: must be an object" },
+        { "{\"topic\": \"t\"}", "silence: \"expires\" or \"duration\" is missing" },
+        { "{\"duration\": \"1h\"}", "silence: it must name a topic, an event, tags, levels or matchers" },
+        { "{\"topic\": \"t\", \"duration\": \"0s\"}", "silence: \"duration\" must be greater than 0" },
+        { "{\"topic\": 1}", "silence: \"topic\" must be a string" },
+        { "{\"topic\": \"[a\"}", "silence: \"topic\": bad pattern \"[a\"" },
+        { "{\"tags\": {\"h\": \"[a\"}}", "silence: \"h\": bad pattern \"[a\"" },
+        { "{\"levels\": [\"BAD\"]}", "silence: \"levels\": unknown level \"BAD\"" },
+        { "{\"topik\": \"t\"}", "silence: unknown member \"topik\", did you mean \"topic\"?" },
+        { "{\"topic\": \"t\", \"zone\": \"Mars/Base\"}", "silence: \"zone\": unknown time zone \"Mars/Base\"" },
+        { "{\"topic\": \"t\", \"windows\": [{\"from\": \"25:00\"}]}",
+          "silence: \"windows\": \"from\" must be a time of the day like \"22:00\"" },
+        { "{\"topic\": \"t\", \"windows\": [{\"days\": \"mon-x\"}]}",
+          "silence: \"windows\": \"days\" are like \"mon-fri\" or \"sat,sun\", not \"mon-x\"" },
+        { "{\"topic\": \"t\", \"until\": \"later\"}", "silence: \"until\" must be \"ok\"" },
+        { "{\"topic\": \"t\", \"id\": \"a/b\", \"duration\": \"1h\"}", "silence: \"id\" must not contain '/'" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(bad); i++) {
+        struct kap_silence s;
+        struct kap_error err = { 0 };
+        assert_int_not_equal(read_text(bad[i][0], &s, &err), KAP_OK);
+        assert_string_equal(err.msg, bad[i][1]);
+    }
+}
+
+static void matches_until_it_expires(void **state)
+{
+    struct kap_silences *ss = kap_silences_new();
+    struct kap_event *warn = sample_event("cpu_load", "x", KAP_LEVEL_WARNING);
+    struct kap_event *ok = sample_event("cpu_load", "x", KAP_LEVEL_OK);
+    const int64_t start = 1000 * KAP_S, end = start + KAP_HOUR;
+    assert_false(kap_silences_match(ss, warn, start));
+    struct kap_silence s = silence(
+        "{\"id\": \"a\", \"topic\": \"cpu*\", \"levels\": [\"WARNING\"], \"duration\": \"1h\"}");
+    kap_silences_put(ss, &s);
+    assert_true(kap_silences_match(ss, warn, end - 1));
+    assert_false(kap_silences_match(ss, warn, end));
+    assert_false(kap_silences_match(ss, ok, start));
+    s = silence("{\"id\": \"a\", \"event\": \"y\", \"duration\": \"1h\"}"); /* replaces */
+    kap_silences_put(ss, &s);
+    assert_false(kap_silences_match(ss, warn, start));
+    s = silence("{\"id\": \"0\", \"tags\": {\"nosuch\": \"\"}, \"duration\": \"1h\"}");
+    kap_silences_put(ss, &s);
+    assert_true(kap_silences_match(ss, warn, start));
+    assert_int_equal(kap_silences_len(ss), 2);
+    kap_silences_drop(ss, KAP_STR("0"));
+    kap_silences_drop(ss, KAP_STR("0"));
+    assert_int_equal(kap_silences_len(ss), 1);
+    assert_false(kap_silences_match(ss, warn, start));
+    kap_event_unref(warn);
+    kap_event_unref(ok);
+    kap_silences_free(ss);
+}
+
+struct moment {
+    const char *time;
+    bool holds;
+};
+
+static void holds_at(const struct kap_silence *s, const struct moment *at, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        int64_t time_ns;
+        assert_int_equal(kap_time_parse_rfc3339(kap_str(at[i].time), &time_ns, NULL), KAP_OK);
+        if (kap_silence_holds_at(s, time_ns) != at[i].holds)
+            fail_msg("%s: %d", at[i].time, !at[i].holds);
+    }
+}
+
+/* Windows follow the wall clock of the zone, also on days with a change of daylight saving time. */
+static void windows_recur_in_their_zone(void **state)
+{
+    static const struct moment weekdays[] = {
+        { "2026-01-09T20:59:59Z", false }, /* a Friday; 22:00 there */
+        { "2026-01-09T21:00:00Z", true },  { "2026-01-10T04:59:00Z", true },
+        { "2026-01-10T05:00:00Z", false }, { "2026-01-10T21:30:00Z", false }, /* the night after is Saturday's */
+        { "2026-07-10T20:00:00Z", true },  { "2026-07-10T19:59:00Z", false },
+        { "2026-07-11T03:59:00Z", true },  { "2026-07-11T04:00:00Z", false },
+    };
+    static const struct moment nights[] = {
+        { "2026-03-28T20:59:00Z", false }, { "2026-03-28T21:00:00Z", true }, /* the night that has 23 hours */
+        { "2026-03-29T03:59:00Z", true },  { "2026-03-29T04:00:00Z", false },
+        { "2026-10-24T19:59:00Z", false }, { "2026-10-24T20:00:00Z", true }, /* and 25 */
+        { "2026-10-25T04:59:00Z", true },  { "2026-10-25T05:00:00Z", false },
+    };
+    struct kap_silence each = silence("{\"id\": \"n\", \"topic\": \"t\", \"zone\": \"Europe/Berlin\","
+                                      " \"windows\": [{\"from\": \"22:00\", \"to\": \"6:00\"}]}");
+    holds_at(&each, nights, KAP_COUNT(nights));
+    kap_silence_done(&each);
+    struct kap_silence s = silence("{\"id\": \"w\", \"topic\": \"t\", \"zone\": \"Europe/Berlin\","
+                                   " \"windows\": [{\"days\": \"mon-fri\", \"from\": \"22:00\", \"to\": \"6:00\"}]}");
+    holds_at(&s, weekdays, KAP_COUNT(weekdays));
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &b, false);
+    kap_silence_json(&s, &j);
+    assert_string_equal(b.p, "{\"id\":\"w\",\"topic\":\"t\",\"created\":\"1970-01-01T00:16:40Z\","
+                             "\"windows\":[{\"days\":\"mon,tue,wed,thu,fri\",\"from\":\"22:00\",\"to\":\"06:00\"}],"
+                             "\"zone\":\"Europe/Berlin\"}");
+    kap_silence_done(&s);
+}
+
+/* An acknowledgement silences repetitions, but not a higher level or the end. Then it is over. */
+static void acknowledgements_last_until_ok(void **state)
+{
+    static const char taken[] = "{\"id\": \"a\", \"kind\": \"on-it\", \"until\": \"ok\", \"author\": \"ann\","
+                                " \"alerts\": [{\"topic\": \"t\", \"event\": \"x/*\", \"level\": \"WARNING\"},"
+                                " {\"topic\": \"t\", \"event\": \"y\"}]}";
+    struct kap_silences *ss = kap_silences_new();
+    struct kap_event *warn = sample_event("t", "x/*", KAP_LEVEL_WARNING),
+                     *other = sample_event("t", "x/1", KAP_LEVEL_WARNING);
+    struct kap_event *crit = sample_event("t", "x/*", KAP_LEVEL_CRITICAL), *ok = sample_event("t", "x/*", KAP_LEVEL_OK);
+    struct kap_event *last = sample_event("t", "y", KAP_LEVEL_OK);
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    struct kap_str *over;
+    int64_t wait_ms;
+    struct kap_silence s = silence(taken);
+    kap_silences_put(ss, &s);
+    const int64_t now = 2000 * KAP_S;
+    assert_true(kap_silences_match(ss, warn, now));
+    assert_false(kap_silences_match(ss, other, now)); /* an ID is not a pattern */
+    assert_false(kap_silences_match(ss, crit, now));
+    assert_true(kap_silences_match(ss, warn, now));
+    ok->is_late = true;
+    assert_false(kap_silences_match(ss, ok, now));
+    assert_true(kap_silences_match(ss, warn, now));
+    ok->is_late = false;
+    assert_false(kap_silences_match(ss, ok, now));
+    assert_false(kap_silences_match(ss, warn, now));
+    assert_int_equal(kap_silences_over(ss, now, arena, &over, &wait_ms), 0); /* the other one is open */
+    assert_int_equal(wait_ms, 0);
+    s = silence(taken); /* as received from another member */
+    kap_silences_put(ss, &s);
+    assert_false(kap_silences_match(ss, warn, now));
+    assert_false(kap_silences_match(ss, last, now));
+    assert_int_equal(kap_silences_over(ss, now, arena, &over, &wait_ms), 0); /* others may not have it yet */
+    assert_int_equal(wait_ms, 2000);
+    assert_int_equal(kap_silences_over(ss, now + 2 * KAP_S, arena, &over, &wait_ms), 1);
+    STR_EQ(over[0], "a");
+    kap_silences_drop(ss, KAP_STR("a"));
+    assert_int_equal(kap_silences_len(ss), 0);
+    struct kap_event *const all[] = { warn, other, crit, ok, last };
+    for (size_t i = 0; i < KAP_COUNT(all); i++)
+        kap_event_unref(all[i]);
+    kap_silences_free(ss);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(round_trip),
+        cmocka_unit_test(matchers_and_start_time),
+        cmocka_unit_test(boundless_silences_are_rejected),
+        cmocka_unit_test(errors_name_the_member),
+        cmocka_unit_test(matches_until_it_expires),
+        cmocka_unit_test(windows_recur_in_their_zone),
+        cmocka_unit_test(acknowledgements_last_until_ok),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

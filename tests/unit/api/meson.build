@@ -1,1 +1,0 @@
-module_tests = ['test_alert_list.c', 'test_api.c', 'test_auth.c', 'test_bodies.c', 'test_connections.c', 'test_exposition.c', 'test_guesses.c', 'test_history.c', 'test_httpd.c', 'test_jwt.c', 'test_openapi.c', 'test_origin.c', 'test_past.c', 'test_patch.c', 'test_problems.c']

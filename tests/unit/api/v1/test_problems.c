@@ -1,0 +1,156 @@
+/* What `kapacitor-ctl status` says of tasks and their data, on a clock that the test moves. */
+#include "test.h"
+
+#include "api/v1/problems.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "stream/engine/engine.h"
+#include "alerts/handlers/handlers.h"
+#include "stream/nodes/nodes.h"
+#include "tasks/task.h"
+
+static int64_t now_ns;
+static int64_t now(void *ctx)
+{
+    return now_ns;
+}
+static const struct kap_clock test_clock = { .wall_ns = now, .mono_ns = now };
+
+static void no_problems(void *ctx, bool own, void (*fn)(void *fn_ctx, const char *text, bool may_pass), void *fn_ctx)
+{
+}
+static const struct kap_api_cluster cluster = { .problems = no_problems };
+static const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
+static const struct kap_services services = { .clock = &test_clock };
+static struct kap_definitions *definitions;
+static struct kap_api api;
+
+static int start(void **cmocka_state)
+{
+    struct kap_error err;
+    kap_log_set_level(KAP_LOG_OFF);
+    now_ns = 1500000000 * KAP_S;
+    definitions = kap_definitions_memory();
+    api = (struct kap_api){ .clock = &test_clock, .cluster = &cluster, .started_ns = now_ns };
+    const struct kap_engine_options engine = { .workers = 1, .services = &services, .clock = &test_clock };
+    OK(kap_engine_new(&engine, &api.engine, &err), &err);
+    const struct kap_tasks_options tasks = {
+        .definitions = definitions, .engine = api.engine, .registry = &registry, .clock = &test_clock
+    };
+    OK(kap_tasks_new(&tasks, &api.tasks, &err), &err);
+    kap_tasks_start(api.tasks);
+    return 0;
+}
+
+static int stop(void **cmocka_state)
+{
+    kap_tasks_free(api.tasks);
+    kap_engine_free(api.engine);
+    kap_definitions_memory_free(definitions);
+    return 0;
+}
+
+static void define(const char *id, const char *script)
+{
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    struct kap_error err;
+    json_t *body = json_pack("{s:s, s:s, s:s, s:s, s:[{s:s, s:s}]}", "id", id, "type", "stream", "status", "enabled",
+                             "script", script, "dbrps", "db", "d", "rp", "r");
+    KAP_AUTO_FREE char *text = json_dumps(body, 0);
+    json_decref(body);
+    OK(kap_task_create(api.tasks, kap_str(text), true, &ignored, &err), &err);
+}
+
+static void write_point(const char *measurement)
+{
+    KAP_AUTO_FREE char *line = kap_asprintf("%s v=1", measurement);
+    const struct kap_write w = { KAP_STR("d"), KAP_STR("r"), KAP_STR("n"), kap_str(line) };
+    struct kap_error err;
+    OK(kap_engine_write(api.engine, &w, NULL, &err), &err);
+    kap_engine_drain(api.engine);
+}
+
+/* One point of each measurement every so many seconds; all is well in each of them. */
+static void feed(const char *const *measurements, int every, int seconds)
+{
+    for (int s = 0; s < seconds; s++, now_ns += KAP_S) {
+        for (size_t i = 0; measurements[i] && s % every == 0; i++)
+            write_point(measurements[i]);
+        json_t *problems = kap_problems_here(&api);
+        if (json_array_size(problems))
+            fail_msg("second %d of %d: %s", s, seconds, json_string_value(json_array_get(problems, 0)));
+        json_decref(problems);
+    }
+}
+
+/* The only problem; "": there is none. */
+static void says(const char *want)
+{
+    json_t *problems = kap_problems_here(&api);
+    const char *first = json_string_value(json_array_get(problems, 0));
+    assert_string_equal(first ? first : "", want);
+    assert_int_equal(json_array_size(problems), *want != '\0');
+    json_decref(problems);
+}
+
+TEST(a_measurement_that_is_not_written_any_more)
+{
+    define("c", "stream|from().measurement('cpu')");
+    define("m", "stream|from().measurement('mem')");
+    feed((const char *const[]){ "cpu", "mem", NULL }, 1, 30);
+    feed((const char *const[]){ "cpu", NULL }, 1, 8);
+    write_point("cpu");
+    says("data stopped coming here 9s ago for 1 task (m): is this member still sent what they read?");
+    write_point("mem");
+    says("");
+}
+
+TEST(a_writer_that_stopped)
+{
+    define("c", "stream|from().measurement('cpu')");
+    feed((const char *const[]){ "cpu", NULL }, 1, 30);
+    feed((const char *const[]){ NULL }, 1, 20);
+    says("data stopped coming here 21s ago for 1 task (c): is this member still sent what they read?");
+}
+
+TEST(the_rhythm_is_the_senders)
+{
+    define("c", "stream|from().measurement('cpu')");
+    feed((const char *const[]){ "cpu", NULL }, 60, 1200);
+    feed((const char *const[]){ NULL }, 1, 60);
+    now_ns += 2 * KAP_S;
+    says("data stopped coming here 2m2s ago for 1 task (c): is this member still sent what they read?");
+    /* an outage does not change the expected interval */
+    now_ns += 3600 * KAP_S;
+    feed((const char *const[]){ "cpu", NULL }, 60, 60);
+    now_ns += 70 * KAP_S;
+    says("data stopped coming here 2m10s ago for 1 task (c): is this member still sent what they read?");
+}
+
+TEST(data_that_never_came)
+{
+    define("c", "stream|from().measurement('cpu')");
+    feed((const char *const[]){ "other", NULL }, 1, 76);
+    says("1 task got no data here yet (c): is this member sent what they read?");
+}
+
+TEST(a_node_that_always_fails)
+{
+    define("c", "stream|from().measurement('cpu')|eval(lambda: \"nope\" + 1.0).as('x')");
+    write_point("cpu");
+    says("task c runs here, but all that comes to its node eval2 fails: "
+         "error evaluating expression: invalid math operator + for type missing");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_measurement_that_is_not_written_any_more, start, stop),
+        cmocka_unit_test_setup_teardown(a_writer_that_stopped, start, stop),
+        cmocka_unit_test_setup_teardown(the_rhythm_is_the_senders, start, stop),
+        cmocka_unit_test_setup_teardown(data_that_never_came, start, stop),
+        cmocka_unit_test_setup_teardown(a_node_that_always_fails, start, stop),
+    };
+    return RUN_TESTS(tests);
+}

@@ -1,1 +1,0 @@
-module_tests = ['test_backtest.c']

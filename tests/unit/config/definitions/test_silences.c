@@ -1,0 +1,97 @@
+/* Silences in the store: what an older version has left there, and how many there may be. */
+#include "config/definitions/silences.h"
+
+#include "alerts/state/sample.h"
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "test.h"
+
+static void take_line(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
+                      const struct kap_kv *kvs, struct kap_str line)
+{
+    if (level == KAP_LOG_WARN)
+        kap_buf_add(ctx, line);
+}
+
+TEST(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning)
+{
+    struct kap_definitions *store = kap_definitions_memory();
+    struct kap_silences *all = kap_silences_new();
+    struct kap_stored_silences *silences;
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf warned = { 0 };
+    OK(store->put(
+           store->ctx, KAP_DEFINITION_SILENCE, KAP_STR("wide"),
+           KAP_STR(
+               "{\"id\":\"wide\",\"matchers\":[{\"name\":\"team\",\"value\":\".*\",\"isRegex\":true,\"isEqual\":true}],"
+               "\"author\":\"ann\",\"created\":\"2020-01-01T00:00:00Z\",\"expires\":\"2200-01-01T00:00:00Z\"}"),
+           &err),
+       &err);
+    OK(store->put(store->ctx, KAP_DEFINITION_SILENCE, KAP_STR("works"),
+                  KAP_STR("{\"id\":\"works\",\"tags\":{\"host\":\"db1\"},\"expires\":\"2200-01-01T00:00:00Z\"}"), &err),
+       &err);
+    const int log = kap_log_subscribe(take_line, &warned);
+    OK(kap_stored_silences_new(store, all, &silences, &err), &err);
+    kap_log_unsubscribe(log);
+    assert_non_null(strstr(warned.p, "silence=wide"));
+    assert_null(strstr(warned.p, "silence=works"));
+    struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_WARNING);
+    assert_true(kap_silences_match(all, ev, kap_clock_wall(&kap_clock_system)));
+    kap_event_unref(ev);
+    kap_stored_silences_free(silences);
+    kap_silences_free(all);
+    kap_definitions_memory_free(store);
+}
+
+static enum kap_status put(struct kap_stored_silences *to, const char *id, int64_t now_ns, int64_t expires_ns)
+{
+    struct kap_silence s;
+    struct kap_error err;
+    json_t *json = json_pack("{ssssss}", "id", id, "topic", "t", "duration", "1h");
+    OK(kap_silence_make(json, now_ns, &s, &err), &err);
+    json_decref(json);
+    s.expires_ns = expires_ns;
+    return kap_stored_silences_put(to, &s, now_ns, &err);
+}
+
+TEST(ended_ones_make_room)
+{
+    struct kap_definitions *store = kap_definitions_memory();
+    struct kap_silences *all = kap_silences_new();
+    struct kap_stored_silences *silences;
+    struct kap_error err;
+    const int64_t now_ns = 1000 * KAP_S;
+    char id[16];
+    OK(kap_stored_silences_new(store, all, &silences, &err), &err);
+    for (int i = 0; i < KAP_SILENCES_MAX; i++) { /* put where the registry sees them at once */
+        struct kap_silence s;
+        snprintf(id, sizeof id, "%d", i);
+        json_t *json = json_pack("{ssssss}", "id", id, "topic", "t", "duration", "1h");
+        OK(kap_silence_make(json, now_ns, &s, &err), &err);
+        json_decref(json);
+        s.expires_ns = i < 10 ? now_ns - 1 : now_ns + KAP_HOUR;
+        kap_silences_put(all, &s);
+    }
+    assert_int_equal(put(silences, "new", now_ns, now_ns + KAP_HOUR), KAP_OK);
+    assert_int_equal(kap_silences_len(all), KAP_SILENCES_MAX - 9);
+    for (int i = 0; i < 9; i++) {
+        snprintf(id, sizeof id, "more%d", i);
+        assert_int_equal(put(silences, id, now_ns, now_ns + KAP_HOUR), KAP_OK);
+    }
+    assert_int_equal(put(silences, "too many", now_ns, now_ns + KAP_HOUR), KAP_ELIMIT);
+    assert_int_equal(put(silences, "new", now_ns, now_ns), KAP_OK); /* one that is there may end */
+    kap_stored_silences_free(silences);
+    kap_silences_free(all);
+    kap_definitions_memory_free(store);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning),
+        cmocka_unit_test(ended_ones_make_room),
+    };
+    return RUN_TESTS(tests);
+}

@@ -1,0 +1,187 @@
+#include "test.h"
+
+#include "base/mem.h"
+#include "base/log.h"
+#include "config/definitions/users.h"
+
+#define COST 4
+
+static struct kap_definitions *definitions;
+static struct kap_users *users;
+static struct kap_arena *arena;
+static struct kap_error err;
+
+static int start(void **cmocka_state)
+{
+    kap_log_set_level(KAP_LOG_OFF);
+    definitions = kap_definitions_memory();
+    arena = kap_arena_new();
+    OK(kap_users_new(definitions, COST, &users, &err), &err);
+    return 0;
+}
+
+static int stop(void **cmocka_state)
+{
+    kap_users_free(users);
+    kap_arena_free(arena);
+    kap_definitions_memory_free(definitions);
+    return 0;
+}
+
+static void create(const char *name, const char *password, bool admin, unsigned permissions)
+{
+    const struct kap_user u = { .name = kap_str(name), .admin = admin, .permissions = permissions };
+    OK(kap_users_create(users, &u, kap_str(password), &err), &err);
+}
+
+static void reopen(void)
+{
+    kap_users_free(users);
+    OK(kap_users_new(definitions, COST, &users, &err), &err);
+}
+
+TEST(a_password_is_checked_once_and_then_remembered)
+{
+    create("bob", "secret", false, KAP_PERMIT_API);
+    assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_true(kap_users_remember(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("Secret")));
+    assert_false(kap_users_check(users, KAP_STR("bob"), KAP_STR("Secret")));
+    assert_false(kap_users_check(users, KAP_STR("bob"), KAP_STR("")));
+    assert_false(kap_users_check(users, KAP_STR("bob"), kap_strn("secret\0x", 8)));
+    assert_false(kap_users_check(users, KAP_STR("nobody"), KAP_STR("secret")));
+    reopen();
+    assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("secret")));
+    assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("secret")));
+}
+
+TEST(what_is_stored_is_no_password)
+{
+    KAP_AUTO_BUF struct kap_buf json = { 0 };
+    create("bob", "open sesame", false, KAP_PERMIT_ALL);
+    OK(definitions->get(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("bob"), &json, &err), &err);
+    assert_null(strstr(json.p, "sesame"));
+    assert_non_null(strstr(json.p, "$2b$04$"));
+}
+
+TEST(users_of_before_may_run_programs_with_api_and_new_ones_may_not)
+{
+    struct kap_user u;
+    OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("old"),
+                        KAP_STR("{\"admin\":false,\"permissions\":3,\"hash\":\"$2b$04$x\"}"), &err),
+       &err);
+    OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("writer"),
+                        KAP_STR("{\"admin\":false,\"permissions\":4,\"hash\":\"$2b$04$x\"}"), &err),
+       &err);
+    create("new", "pw", false, KAP_PERMIT_API);
+    for (int again = 0; again < 2; again++) {
+        reopen();
+        OK(kap_users_get(users, KAP_STR("old"), arena, &u, &err), &err);
+        assert_int_equal(u.permissions, KAP_PERMIT_API | KAP_PERMIT_CONFIG | KAP_PERMIT_EXEC);
+        OK(kap_users_get(users, KAP_STR("writer"), arena, &u, &err), &err);
+        assert_int_equal(u.permissions, KAP_PERMIT_WRITE);
+        OK(kap_users_get(users, KAP_STR("new"), arena, &u, &err), &err);
+        assert_int_equal(u.permissions, KAP_PERMIT_API);
+        OK(kap_users_update(users, KAP_STR("old"), &(struct kap_user_change){ .password = KAP_STR("x") }, &err), &err);
+    }
+}
+
+TEST(changes_take_effect_at_once)
+{
+    struct kap_user u;
+    create("bob", "old", false, KAP_PERMIT_WRITE);
+    assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("old")));
+    OK(kap_users_update(users, KAP_STR("bob"), &(struct kap_user_change){ .password = KAP_STR("new") }, &err), &err);
+    assert_false(kap_users_remember(users, KAP_STR("bob"), KAP_STR("old")));
+    assert_false(kap_users_check(users, KAP_STR("bob"), KAP_STR("old")));
+    assert_true(kap_users_check(users, KAP_STR("bob"), KAP_STR("new")));
+    OK(kap_users_get(users, KAP_STR("bob"), arena, &u, &err), &err);
+    assert_int_equal(u.permissions, KAP_PERMIT_WRITE);
+
+    assert_false(kap_users_has_admin(users));
+    const struct kap_user_change promote = { .password = KAP_STR(""), .admin = &(bool){ true } };
+    OK(kap_users_update(users, KAP_STR("bob"), &promote, &err), &err);
+    assert_true(kap_users_has_admin(users));
+    OK(kap_users_get(users, KAP_STR("bob"), arena, &u, &err), &err);
+    assert_true(u.admin);
+    assert_int_equal(u.permissions, KAP_PERMIT_NONE);
+    OK(kap_users_drop(users, KAP_STR("bob"), &err), &err);
+    OK(kap_users_drop(users, KAP_STR("bob"), &err), &err);
+    FAILS(kap_users_get(users, KAP_STR("bob"), arena, &u, &err), &err, "no user exists");
+    FAILS(kap_users_update(users, KAP_STR("bob"), &promote, &err), &err, "updating user: no user exists");
+}
+
+TEST(a_name_is_given_once_and_has_no_colon)
+{
+    const struct kap_user bob = { .name = KAP_STR("bob") };
+    create("bob", "x", false, KAP_PERMIT_NONE);
+    FAILS(kap_users_create(users, &bob, KAP_STR("y"), &err), &err, "creating user: user already exists");
+    assert_true(kap_user_name_valid(KAP_STR("jörg.m-x_1@example.org")));
+    assert_false(kap_user_name_valid(KAP_STR("_sub:abc")));
+    assert_false(kap_user_name_valid(KAP_STR("")));
+    assert_false(kap_user_name_valid(KAP_STR("a b")));
+}
+
+TEST(lists_are_sorted_and_cut)
+{
+    struct kap_user *list;
+    size_t n;
+    create("carl", "x", false, KAP_PERMIT_NONE);
+    create("anna", "x", true, KAP_PERMIT_NONE);
+    create("bob", "x", false, KAP_PERMIT_NONE);
+    OK(kap_users_grant(users, KAP_STR("token"), KAP_STR("db"), &err), &err);
+    OK(kap_users_list(users, KAP_STR(""), 1, 1, arena, &list, &n, &err), &err);
+    assert_int_equal(n, 1);
+    STR_EQ(list[0].name, "bob");
+    OK(kap_users_list(users, KAP_STR("[ac]*"), 0, -1, arena, &list, &n, &err), &err);
+    assert_int_equal(n, 2);
+    STR_EQ(list[0].name, "anna");
+    FAILS(kap_users_list(users, KAP_STR("["), 0, -1, arena, &list, &n, &err), &err, "syntax error in pattern");
+}
+
+TEST(tokens_belong_to_a_database_and_are_no_users)
+{
+    struct kap_str db, *tokens;
+    struct kap_user u;
+    size_t n;
+    OK(kap_users_grant(users, KAP_STR("t2"), KAP_STR("telegraf"), &err), &err);
+    OK(kap_users_grant(users, KAP_STR("t1"), KAP_STR("other"), &err), &err);
+    assert_true(kap_users_token(users, KAP_STR("t2"), arena, &db));
+    STR_EQ(db, "telegraf");
+    FAILS(kap_users_get(users, KAP_STR("_sub:t2"), arena, &u, &err), &err, "no user exists");
+    assert_false(kap_users_check(users, KAP_STR("_sub:t2"), KAP_STR("")));
+    reopen();
+    kap_users_tokens(users, arena, &tokens, &n);
+    assert_int_equal(n, 2);
+    STR_EQ(tokens[0], "t1");
+    OK(kap_users_revoke(users, KAP_STR("t2"), &err), &err);
+    assert_false(kap_users_token(users, KAP_STR("t2"), arena, &db));
+    assert_int_not_equal(kap_users_grant(users, KAP_STR("a b"), KAP_STR("x"), &err), KAP_OK);
+}
+
+TEST(damaged_entries_are_left_out)
+{
+    struct kap_user u;
+    OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("bad"), KAP_STR("{\"admin\":true}"), &err),
+       &err);
+    OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("worse"), KAP_STR("{"), &err), &err);
+    reopen();
+    FAILS(kap_users_get(users, KAP_STR("bad"), arena, &u, &err), &err, "no user exists");
+    assert_false(kap_users_has_admin(users));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_password_is_checked_once_and_then_remembered, start, stop),
+        cmocka_unit_test_setup_teardown(what_is_stored_is_no_password, start, stop),
+        cmocka_unit_test_setup_teardown(users_of_before_may_run_programs_with_api_and_new_ones_may_not, start, stop),
+        cmocka_unit_test_setup_teardown(changes_take_effect_at_once, start, stop),
+        cmocka_unit_test_setup_teardown(a_name_is_given_once_and_has_no_colon, start, stop),
+        cmocka_unit_test_setup_teardown(lists_are_sorted_and_cut, start, stop),
+        cmocka_unit_test_setup_teardown(tokens_belong_to_a_database_and_are_no_users, start, stop),
+        cmocka_unit_test_setup_teardown(damaged_entries_are_left_out, start, stop),
+    };
+    return RUN_TESTS(tests);
+}

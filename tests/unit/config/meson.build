@@ -1,1 +1,0 @@
-module_tests = ['test_config.c', 'test_toml.c']

@@ -1,1 +1,0 @@
-module_tests = ['test_addr.c', 'test_net.c', 'test_swim.c', 'test_wire.c']

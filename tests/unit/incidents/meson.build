@@ -1,1 +1,0 @@
-module_tests = ['test_incidents.c', 'test_inventory.c']

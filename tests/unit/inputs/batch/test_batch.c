@@ -1,0 +1,286 @@
+/* Live batch tasks on a clock that the test moves, against an InfluxDB that says what the test wants. */
+#include "inputs/batch/batch.h"
+#include "base/gotime.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "stream/runtime/rig.h"
+#include "stream/nodes/nodes.h"
+#include "stream/nodes/query.h"
+#include "lang/tick/tick.h"
+#include "test.h"
+#include "influxdb/server.h"
+
+#include <stdatomic.h>
+
+static _Atomic int64_t now_ns;
+
+static int64_t test_time(void *ctx)
+{
+    return atomic_load(&now_ns);
+}
+static const struct kap_clock test_clock = { test_time, test_time, NULL };
+
+static struct {
+    struct server server;
+    struct kap_influxdb *db;
+    struct kap_engine *engine;
+    struct kap_batches *batches;
+    struct kap_graph *graph;
+} t;
+
+static int64_t at(const char *time)
+{
+    int64_t ns;
+    struct kap_error err;
+    OK(kap_time_parse_rfc3339(kap_str(time), &ns, &err), &err);
+    return ns;
+}
+
+static void open_all(const char *script, const struct server_answer *answers, size_t n)
+{
+    static const struct kap_handler_type *const none[] = { NULL };
+    static const struct kap_registry registry = { kap_node_types, none };
+    static const struct kap_dbrp dbrp = { KAP_STR("d"), KAP_STR("r") };
+    const struct kap_tick_options to = { .registry = &registry, .type = KAP_TASK_BATCH };
+    struct kap_tick_script *s;
+    struct kap_error err;
+    server_start(&t.server, answers, n);
+    const struct kap_str url = kap_str(t.server.url);
+    const struct kap_influxdb_cluster c = { .name = KAP_STR("one"), .is_default = true, .urls = &url, .nurls = 1 };
+    t.db = kap_influxdb_new(&c, 1);
+    const struct kap_engine_options eo = { .workers = 1, .clock = &test_clock, .services = &kap_services_none };
+    OK(kap_engine_new(&eo, &t.engine, &err), &err);
+    OK(kap_tick_parse(kap_str(script), &s, &err), &err);
+    OK(kap_tick_eval(s, &to, &t.graph, NULL, NULL, &err), &err);
+    kap_tick_script_free(s);
+    const struct kap_task_options o = { .id = KAP_STR("t"), .graph = t.graph, .dbrps = &dbrp, .ndbrps = 1 };
+    OK(kap_engine_start(t.engine, &o, &err), &err);
+    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, &kap_zone_utc };
+    t.batches = kap_batches_new(&bo);
+    OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, atomic_load(&now_ns), &err), &err);
+}
+
+static void close_all(void)
+{
+    kap_batches_stop(t.batches, KAP_STR("t"));
+    kap_batches_free(t.batches);
+    kap_engine_free(t.engine);
+    kap_influxdb_free(t.db);
+    kap_graph_unref(t.graph);
+    server_stop(&t.server);
+}
+
+static struct kap_batches_stats wait_for(uint64_t queries)
+{
+    struct kap_batches_stats s;
+    for (int i = 0; i < 3000; i++) {
+        s = kap_batches_stats(t.batches);
+        if (s.queries == queries)
+            return s;
+        nanosleep(&(struct timespec){ .tv_nsec = 10000000 }, NULL);
+    }
+    fail_msg("%llu queries", (unsigned long long)s.queries);
+    return s;
+}
+
+static int64_t points(void)
+{
+    struct kap_task_stats s;
+    struct kap_graph *g;
+    struct kap_error err;
+    OK(kap_engine_task_stats(t.engine, KAP_STR("t"), &s, &g, &err), &err);
+    const int64_t n = s.nodes[1].counters[KAP_QUERY_POINTS];
+    kap_task_stats_done(&s);
+    kap_graph_unref(g);
+    return n;
+}
+
+static int64_t errors(void)
+{
+    struct kap_task_stats s;
+    struct kap_graph *g;
+    struct kap_error err;
+    OK(kap_engine_task_stats(t.engine, KAP_STR("t"), &s, &g, &err), &err);
+    const int64_t n = s.nodes[1].errors;
+    kap_task_stats_done(&s);
+    kap_graph_unref(g);
+    return n;
+}
+
+static void has(const char *text, const char *part)
+{
+    if (!strstr(text, part))
+        fail_msg("no '%s' in:\n%s", part, text);
+}
+
+#define ROW \
+    "{\"results\":[{\"series\":[{\"name\":\"m\",\"columns\":[\"time\",\"v\"],\"values\":[[\"2020-01-01T00:00:00Z\",1]" \
+    "]}]}]}\n"
+
+/* Which ten seconds the n-th query asked for; it ends at `time`. */
+static void asked(size_t n, const char *time)
+{
+    char part[64];
+    snprintf(part, sizeof part, "time%%20%%3C%%20%%272020-01-01T%.2s%%3A%.2s%%3A%.2sZ%%27", time, time + 3, time + 6);
+    has(server_request(&t.server, n), part);
+}
+
+TEST(late_ticks_are_asked_for_one_after_the_other)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    assert_int_equal(kap_batches_stats(t.batches).scheduled, 1);
+    atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+    (void)wait_for(1);
+    asked(0, "00:00:10");
+    atomic_store(&now_ns, at("2020-01-01T00:00:41Z")); /* an answer took half a minute */
+    (void)wait_for(4);
+    asked(1, "00:00:20");
+    asked(2, "00:00:30");
+    asked(3, "00:00:40");
+    close_all();
+}
+
+TEST(ticks_that_are_too_late_are_left_out_and_it_is_said)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    atomic_store(&now_ns, at("2020-01-01T08:00:07Z")); /* the machine slept */
+    (void)wait_for(10);
+    asked(0, "07:58:30");
+    asked(9, "08:00:00");
+    assert_int_equal(errors(), 1);
+    close_all();
+}
+
+static int64_t collected(const char *node)
+{
+    struct kap_task_stats s;
+    struct kap_graph *g;
+    struct kap_error err;
+    int64_t n = -1;
+    OK(kap_engine_task_stats(t.engine, KAP_STR("t"), &s, &g, &err), &err);
+    for (size_t i = 0; i < s.n; i++)
+        if (strcmp(s.nodes[i].node->name, node) == 0)
+            n = s.nodes[i].collected;
+    kap_task_stats_done(&s);
+    kap_graph_unref(g);
+    return n;
+}
+
+TEST(an_answer_says_how_far_time_has_come)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()|groupBy('h')|log()", &ok, 1);
+    atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+    (void)wait_for(1);
+    assert_int_equal(collected("log3"), 1); /* groupBy() has all of this time */
+    close_all();
+}
+
+TEST(a_duration_among_the_dimensions_is_the_length_of_the_buckets)
+{
+    static const char *const scripts[] = {
+        "batch|query('SELECT mean(v) FROM d.r.m').period(10s).every(10s).align().groupBy(5s, 'host', 'dc')",
+        "var t = 5s\nvar tags = ['host', 'dc']\n"
+        "batch|query('SELECT mean(v) FROM d.r.m').period(10s).every(10s).align().groupBy(time(t), tags)",
+    };
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+        const struct server_answer ok = { .status = 200, .body = ROW };
+        atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+        open_all(scripts[i], &ok, 1);
+        atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+        (void)wait_for(1);
+        has(server_request(&t.server, 0), "GROUP%20BY%20time%285s%2C%200s%29%2C%20host%2C%20dc");
+        close_all();
+    }
+}
+
+TEST(a_failed_query_is_counted_and_the_next_tick_asks_again)
+{
+    const struct server_answer answers[] = {
+        { .status = 200, .body = ROW ROW, .cut = 30 },
+        { .status = 200, .body = "no JSON" },
+        { .status = 401, .body = "{\"error\":\"authorization failed\"}" },
+        { .status = 0 },
+        { .status = 200, .body = ROW },
+    };
+    atomic_store(&now_ns, at("2020-01-01T00:00:00Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s)", answers, KAP_COUNT(answers));
+    for (uint64_t i = 1; i <= 5; i++) {
+        atomic_fetch_add(&now_ns, INT64_C(10000000000));
+        (void)wait_for(i);
+    }
+    assert_int_equal(wait_for(5).failures, 4);
+    assert_int_equal(points(), 1); /* a series that is cut is no batch */
+    close_all();
+}
+
+TEST(a_query_that_finds_nobody_is_asked_again)
+{
+    const struct server_answer answers[] = { { .status = 503, .body = "" },
+                                             { .status = 502, .body = "" },
+                                             { .status = 200, .body = ROW } };
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", answers, KAP_COUNT(answers));
+    atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+    (void)wait_for(1);
+    atomic_store(&now_ns, at("2020-01-01T00:00:11Z"));
+    (void)wait_for(2);
+    atomic_store(&now_ns, at("2020-01-01T00:00:21Z"));
+    assert_int_equal(wait_for(4).failures, 2);
+    asked(0, "00:00:10");
+    asked(1, "00:00:10");
+    asked(2, "00:00:10");
+    asked(3, "00:00:20");
+    close_all();
+}
+
+TEST(flux_is_asked_on_the_same_schedule)
+{
+    const struct server_answer ok = { .status = 200,
+                                      .body = "#datatype,string,long,dateTime:RFC3339,double,string\n"
+                                              "#group,false,false,false,false,true\n#default,_result,,,,\n"
+                                              ",result,table,_time,_value,host\n,,0,2020-01-01T00:00:00Z,1,a\n"
+                                              ",,1,2020-01-01T00:00:00Z,2,b\n" };
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|queryFlux('from(bucket: \"b\")').every(10s).align().offset(1s).orgID('0a')", &ok, 1);
+    atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+    (void)wait_for(1);
+    has(server_request(&t.server, 0), "POST /api/v2/query?orgID=0a ");
+    has(server_request(&t.server, 0), "\"now\":\"2020-01-01T00:00:09Z\"");
+    assert_int_equal(points(), 2);
+    close_all();
+}
+
+TEST(a_task_that_stops_cuts_off_its_query)
+{
+    const struct server_answer slow = { .status = 200, .body = ROW, .delay_ms = 3000 };
+    atomic_store(&now_ns, at("2020-01-01T00:00:00Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s)", &slow, 1);
+    atomic_fetch_add(&now_ns, INT64_C(10000000000));
+    (void)server_request(&t.server, 0);
+    kap_batches_stop(t.batches, KAP_STR("t"));
+    assert_int_equal(kap_batches_stats(t.batches).scheduled, 0);
+    assert_int_equal(points(), 0);
+    close_all();
+}
+
+int main(void)
+{
+    kap_log_set_level(KAP_LOG_OFF);
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(late_ticks_are_asked_for_one_after_the_other),
+        cmocka_unit_test(ticks_that_are_too_late_are_left_out_and_it_is_said),
+        cmocka_unit_test(an_answer_says_how_far_time_has_come),
+        cmocka_unit_test(a_duration_among_the_dimensions_is_the_length_of_the_buckets),
+        cmocka_unit_test(a_failed_query_is_counted_and_the_next_tick_asks_again),
+        cmocka_unit_test(a_query_that_finds_nobody_is_asked_again),
+        cmocka_unit_test(flux_is_asked_on_the_same_schedule),
+        cmocka_unit_test(a_task_that_stops_cuts_off_its_query),
+    };
+    return RUN_TESTS(tests);
+}

@@ -1,0 +1,151 @@
+/* OpenTSDB's lines and requests as points. */
+#include "inputs/listeners/opentsdb.h"
+
+#include "base/mem.h"
+#include "test.h"
+
+#include <zlib.h>
+
+static void check(struct kap_str in, size_t used, const char *lines, const char *reply, size_t wrong)
+{
+    struct kap_taken taken = { 0 };
+    assert_int_equal(kap_opentsdb_take(NULL, in, 1, &taken), used);
+    STR_EQ(kap_buf_str(&taken.lines), lines);
+    STR_EQ(kap_buf_str(&taken.reply), reply);
+    assert_int_equal(taken.wrong, wrong);
+    kap_buf_done(&taken.lines);
+    kap_buf_done(&taken.reply);
+}
+
+#define NO_CONTENT "HTTP/1.1 204 No Content\r\nContent-Length: 0\r\n\r\n"
+
+TEST(lines_are_taken_one_by_one)
+{
+    const struct kap_str in = KAP_STR("put sys.cpu 1500000000 1.5 host=a cpu=0\r\n"
+                                      "put sys.cpu 1500000000123 2 host=a host=b\n"
+                                      "put sys.cpu 1500000000 2 host\1=a host\2=b\n"
+                                      "put sys.cpu 15 2 host=a\n"
+                                      "put sys.cpu 9500000000 2 host=a\n"
+                                      "put sys.cpu 1500000000 x host=a\n"
+                                      "put sys.cpu 1500000000 1 host dc= a=b\n"
+                                      "get\n\nversion\nput sys");
+    check(in, in.n - 7,
+          "sys.cpu,host=a,cpu=0 value=1.5 1500000000000000000\nsys.cpu,host=b value=2 1500000000123000000\n"
+          "sys.cpu,host\1=a,host\2=b value=2 1500000000000000000\n"
+          "sys.cpu,a=b value=1 1500000000000000000\n",
+          "Kapacitor TSDB proxy\n", 4);
+}
+
+static void check_request(const char *head, struct kap_str body, const char *lines, const char *reply, size_t wrong)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    kap_buf_addf(&b, "%sContent-Length: %zu\r\n\r\n", head, body.n);
+    check(kap_buf_str(&b), body.n ? 0 : b.n, body.n ? "" : lines, body.n ? "" : reply, body.n ? 0 : wrong);
+    kap_buf_add(&b, body);
+    check(kap_buf_str(&b), b.n, lines, reply, wrong);
+}
+
+#define JSON(n) "HTTP/1.1 200 OK\r\nContent-Type: application/json; charset=UTF-8\r\nContent-Length: " #n "\r\n\r\n"
+
+/* With the reason. */
+static void refused(struct kap_str body)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_taken taken = { 0 };
+    kap_buf_addf(&b, "POST /api/put HTTP/1.1\r\nContent-Length: %zu\r\n\r\n%.*s", body.n, KAP_STR_ARG(body));
+    assert_int_equal(kap_opentsdb_take(NULL, kap_buf_str(&b), 1, &taken), b.n);
+    assert_int_equal(taken.lines.n, 0);
+    assert_int_equal(taken.wrong, 1);
+    assert_non_null(strstr(taken.reply.p, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json"));
+    assert_non_null(strstr(taken.reply.p, "{\"error\":{\"code\":400,\"message\":\""));
+    assert_non_null(strstr(taken.reply.p, taken.why.msg));
+    kap_buf_done(&taken.lines);
+    kap_buf_done(&taken.reply);
+}
+
+TEST(requests_hold_a_point_or_a_list)
+{
+    static const char put[] = "POST /api/put HTTP/1.1\r\nHost: x\r\n";
+    check_request(put, KAP_STR("{\"metric\":\"m\",\"timestamp\":1500000000,\"value\":3,\"tags\":{\"host\":\"a b\"}}"),
+                  "m,host=a\\ b value=3 1500000000000000000\n", NO_CONTENT, 0);
+    check_request(
+        put,
+        KAP_STR("[{\"metric\":\"m\",\"timestamp\":1500000000123,\"value\":\"4.5\"},{\"timestamp\":1,\"value\":1}]"),
+        "m value=4.5 1500000000123000000\n", NO_CONTENT, 1);
+    /* a counter of 64 bits without a sign */
+    check_request(put, KAP_STR("{\"metric\":\"m\",\"timestamp\":1500000000,\"value\":18446744073709551615}"),
+                  "m value=1.8446744073709552e+19 1500000000000000000\n", NO_CONTENT, 0);
+    /* Times as clients write them; without one there is no point of 1970. */
+    static const char *const times[][2] = {
+        { "\"1500000000\"", "1500000000000000000" },
+        { "1500000000.5", "1500000000500000000" },
+        { "\"1500000000.123\"", "1500000000123000000" },
+        { "1500000000123", "1500000000123000000" },
+    };
+    for (size_t i = 0; i < sizeof times / sizeof *times; i++) {
+        KAP_AUTO_BUF struct kap_buf body = { 0 };
+        KAP_AUTO_BUF struct kap_buf line = { 0 };
+        kap_buf_addf(&body, "{\"metric\":\"m\",\"timestamp\":%s,\"value\":3}", times[i][0]);
+        kap_buf_addf(&line, "m value=3 %s\n", times[i][1]);
+        check_request(put, kap_buf_str(&body), line.p, NO_CONTENT, 0);
+    }
+    static const char *const wrong[] = { "\"now\"", "null", "true", "\"15.x\"", "-1", "\"\"", "\".5\"" };
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        KAP_AUTO_BUF struct kap_buf body = { 0 };
+        kap_buf_addf(&body, "{\"metric\":\"m\",\"timestamp\":%s,\"value\":3}", wrong[i]);
+        kap_buf_addc(&body, '\n');
+        refused(kap_buf_str(&body));
+    }
+    refused(KAP_STR("oh"));
+    /* how each point went, for clients that ask */
+    check_request(
+        "POST /api/put?details HTTP/1.1\r\n",
+        KAP_STR("[{\"metric\":\"m\",\"timestamp\":1500000000,\"value\":3,\"tags\":{\"port\":80}},{\"value\":1}]"),
+        "m,port=80 value=3 1500000000000000000\n",
+        JSON(99) "{\"success\":1,\"failed\":1,\"errors\":[{\"datapoint\":{\"value\":1},\"error\":\"a point without a "
+                 "timestamp\"}]}",
+        1);
+    check_request("POST /api/put?summary HTTP/1.1\r\n", KAP_STR("[]"), "", JSON(24) "{\"success\":0,\"failed\":0}", 0);
+    check_request("GET /api/version HTTP/1.1\r\n", KAP_STR(""), "",
+                  "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n", 0);
+}
+
+TEST(bodies_may_come_in_pieces)
+{
+#define HEAD "POST /api/put HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+#define BODY "9\r\n{\"metric\"\r\n19;x=y\r\n:\"m\",\"timestamp\":15000000\r\n0d\r\n00,\"value\":3}\r\n0\r\n\r\n"
+    const struct kap_str whole = KAP_STR(HEAD BODY "put x");
+    for (size_t n = 0; n < whole.n - 5; n++)
+        check(kap_strn(whole.p, n), 0, "", "", 0);
+    check(whole, whole.n - 5, "m value=3 1500000000000000000\n", NO_CONTENT, 0);
+    check(KAP_STR(HEAD "oh\r\n"), strlen(HEAD) + 4, "", "HTTP/1.1 413 Payload Too Large\r\nContent-Length: 0\r\n\r\n",
+          0);
+    check(KAP_STR("POST /api/put HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n"), 0, "",
+          "HTTP/1.1 100 Continue\r\n\r\n", 0);
+}
+
+TEST(bodies_may_be_packed)
+{
+    static const char body[] = "{\"metric\":\"m\",\"timestamp\":1500000000,\"value\":3}";
+    char packed[256];
+    z_stream z = { .next_in = (Bytef *)(uintptr_t)body,
+                   .avail_in = sizeof body - 1,
+                   .next_out = (Bytef *)packed,
+                   .avail_out = sizeof packed };
+    assert_int_equal(deflateInit2(&z, 6, Z_DEFLATED, 15 + 16, 8, Z_DEFAULT_STRATEGY), Z_OK);
+    assert_int_equal(deflate(&z, Z_FINISH), Z_STREAM_END);
+    deflateEnd(&z);
+    check_request("POST /api/put?sync HTTP/1.1\r\ncontent-encoding: gzip\r\n", kap_strn(packed, z.total_out),
+                  "m value=3 1500000000000000000\n", NO_CONTENT, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(lines_are_taken_one_by_one),
+        cmocka_unit_test(requests_hold_a_point_or_a_list),
+        cmocka_unit_test(bodies_may_be_packed),
+        cmocka_unit_test(bodies_may_come_in_pieces),
+    };
+    return RUN_TESTS(tests);
+}

@@ -1,0 +1,253 @@
+#include "test.h"
+
+#include "base/mem.h"
+#include "lang/lambda/regex.h"
+#include <time.h>
+
+static struct kap_regex *compile(const char *pattern)
+{
+    struct kap_error err;
+    struct kap_regex *re;
+    if (kap_regex_new(kap_str(pattern), &re, &err) != KAP_OK)
+        fail_msg("%s: %s", pattern, err.msg);
+    return re;
+}
+
+TEST(test_match)
+{
+    static const struct {
+        const char *pattern, *text;
+        bool match;
+    } cases[] = {
+        { "^web", "web-01", true },
+        { "org$", "x.org\n", false },
+        { "(?m)org$", "x.org\ny", true },
+        { "(?m)^y", "x\ny", true },
+        { "^y", "x\ny", false },
+        { "(?m)^$", "a\n", true },
+        { "a.b", "a\nb", false },
+        { "(?s)a.b", "a\nb", true },
+        { "(?i)WEB", "web", true },
+        { "(?i:A)B", "aB", true },
+        { "(?i:A)B", "ab", false },
+        { "\\d", "\xd9\xa3", false },
+        { "\\s", "\v", false },
+        { "[[:space:]]", "\v", true },
+        { "[^\\S]", "x", false },
+        { "[\\S]", " ", false },
+        { "\\p{L}{6}", "zażółć", true },
+        { "\\p{Greek}", "a", false },
+        { "\\p{Greek}", "\xce\xb1", true },
+        { "\\PL", "1", true },
+        { "\\pL", "1", false },
+        { "[\\p{^L}]", "1", true },
+        { "\\bexample\\b", "an example.", true },
+        { "\\Qa.b\\E+", "a.bbb", true },
+        { "\\Qa.b\\E", "axb", false },
+        { "\\x41\\x{42}\\103", "ABC", true },
+        { "a{,2}", "a{,2}", true },
+        { "a{2,3}$", "aaa", true },
+        { "x{2}{", "xx{", true },
+        { "[]a]", "]", true },
+        { "[^]a]", "]", false },
+        { "[a-]", "-", true },
+        { "[[:^alpha:]]", "1", true },
+        { "(?P<n>a)(b)?", "a", true },
+        { "^*x", "x", true },
+        { "(|a)*b", "aab", true },
+        { "(?U)a+", "aa", true },
+        { "\\z", "", true },
+        { "a|", "", true },
+        { "()", "", true },
+        { "\\/", "/", true },
+        { "\xff?", "x", false },
+        { "\\.\\-\\_", ".-_", true },
+        { "^M.nchen$", "M\xfcnchen", true }, /* Latin-1: each such byte is a character */
+        { "(?P<a>x)|(?P<a>y)", "y", true },
+        { "(?i)stra\xc3\x9f"
+          "e",
+          "STRA\xe1\xba\x9e"
+          "E",
+          true },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_error err;
+        struct kap_regex *re;
+        bool match = false;
+        if (strcmp(cases[i].pattern, "\xff?") == 0) {
+            FAILS(kap_regex_new(kap_str("\xff?"), &re, &err), &err, "error parsing regexp: invalid UTF-8: `\xff?`");
+            continue;
+        }
+        re = compile(cases[i].pattern);
+        OK(kap_regex_match(re, kap_str(cases[i].text), &match, &err), &err);
+        if (match != cases[i].match)
+            fail_msg("/%s/ on \"%s\": %d", cases[i].pattern, cases[i].text, match);
+        kap_regex_unref(re);
+    }
+}
+
+TEST(test_errors)
+{
+    static const char *const cases[][2] = {
+        { "ab(", "missing closing ): `ab(`" },
+        { "a(b))", "unexpected ): `a(b))`" },
+        { "[a", "missing closing ]: `[a`" },
+        { "[b-a]", "invalid character class range: `b-a`" },
+        { "[[:foo:]]", "invalid character class range: `[:foo:]`" },
+        { "*a", "missing argument to repetition operator: `*`" },
+        { "a|+?", "missing argument to repetition operator: `+?`" },
+        { "|{2,1}", "invalid repeat count: `{2,1}`" },
+        { "a**", "invalid nested repetition operator: `**`" },
+        { "a{2}{3}", "invalid nested repetition operator: `{2}{3}`" },
+        { "a++", "invalid nested repetition operator: `++`" },
+        { "a{1001}", "invalid repeat count: `{1001}`" },
+        { "a{3,2}", "invalid repeat count: `{3,2}`" },
+        { "(a{500}){3}", "invalid repeat count: `{3}`" },
+        { "(?=a)", "invalid or unsupported Perl syntax: `(?=`" },
+        { "(?<=a)", "invalid or unsupported Perl syntax: `(?<`" },
+        { "(?i\xc3\xa9)", "invalid or unsupported Perl syntax: `(?i\xc3\xa9`" },
+        { "(?x)", "invalid or unsupported Perl syntax: `(?x`" },
+        { "(a)\\1", "invalid escape sequence: `\\1`" },
+        { "\\Z", "invalid escape sequence: `\\Z`" },
+        { "\\p{Nope}", "invalid character class range: `\\p{Nope}`" },
+        { "\\x{110000}", "invalid escape sequence: `\\x{110000`" },
+        { "(?P<n", "invalid named capture: `(?P<n`" },
+        { "(?P<a b>x)", "invalid named capture: `(?P<a b>`" },
+        { "a\\", "trailing backslash at end of expression: ``" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_error err;
+        struct kap_regex *re;
+        KAP_AUTO_FREE char *want = kap_asprintf("error parsing regexp: %s", cases[i][1]);
+        if (kap_regex_new(kap_str(cases[i][0]), &re, &err) == KAP_OK)
+            fail_msg("%s was accepted", cases[i][0]);
+        assert_string_equal(err.msg, want);
+    }
+}
+
+TEST(test_replace)
+{
+    static const char *const cases[][4] = {
+        { "[aeiou]", "Hello, World", "*", "H*ll*, W*rld" },
+        { "(\\w+), (\\w+)", "Hello, World", "$2 $1", "World Hello" },
+        { "(?P<w>b)", "abc", "<${w}>", "a<b>c" },
+        { "x*", "xxabcxx", "-", "-a-b-c-" },
+        { "a", "banana", "$$", "b$n$n$" },
+        { "(a)", "banana", "$1x", "bnn" },
+        { "(a)", "banana", "${1}x", "baxnaxnax" },
+        { "(a)|n", "ban", "[$1$9]", "b[a][]" },
+        { "a", "a", "$", "$" },
+        { "a", "a", "${", "${" },
+        { "", "\xc5\xbc", ".", ".\xc5\xbc." },
+        { "^", "ab", "x", "xab" },
+        { "[^a-z](.)",
+          "a\xfc\xfd"
+          "b",
+          "<$0|$1>", "a<\xfc\xfd|\xfd>b" },
+        { "(?P<n>x)|(?P<n>y)", "xy", "<$n>", "<x><y>" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_error err;
+        KAP_AUTO_BUF struct kap_buf out = { 0 };
+        struct kap_regex *re = compile(cases[i][0]);
+        OK(kap_regex_replace(re, kap_str(cases[i][1]), kap_str(cases[i][2]), &out, &err), &err);
+        STR_EQ(kap_buf_str(&out), cases[i][3]);
+        kap_regex_unref(re);
+    }
+}
+
+static double seconds(void)
+{
+    struct timespec ts;
+    clock_gettime(CLOCK_MONOTONIC, &ts);
+    return (double)ts.tv_sec + (double)ts.tv_nsec / 1e9;
+}
+
+/* Patterns that take a backtracking matcher ages: each answers soon, and as Go does. */
+TEST(test_catastrophic)
+{
+    static const char *const patterns[] = {
+        "(a+)+$",         "(a|aa)+$", "(a|a?)+b",     "(.*)*(.*)*(.*)*x$",
+        "([a-z]+)*=",     "(x+x+)+y", "(((a*)*)*)*b", "^(([a-z])+.)+[A-Z]([a-z])+$",
+        "(a?){60}a{60}$",
+    };
+    char text[60001];
+    memset(text, 'a', sizeof text - 1);
+    text[sizeof text - 1] = 0;
+    text[50] = '!';
+    for (size_t i = 0; i < KAP_COUNT(patterns); i++) {
+        struct kap_error err;
+        bool match = true;
+        struct kap_regex *re = compile(patterns[i]);
+        const double start = seconds();
+        OK(kap_regex_match(re, kap_strn(text, 51), &match, &err), &err);
+        assert_false(match);
+        OK(kap_regex_match(re, kap_strn(text, 60000), &match, &err), &err);
+        assert_int_equal(match, strchr(patterns[i], '$') && patterns[i][0] == '(' && patterns[i][1] == 'a');
+        if (seconds() - start > 10)
+            fail_msg("%s took %.1f s", patterns[i], seconds() - start);
+        kap_regex_unref(re);
+    }
+}
+
+/* 1,000 bytes, a thousand times: with RE2 from the first time on that backtracking took too long. */
+TEST(test_linear_again_and_again)
+{
+    char text[1001];
+    memset(text, 'a', sizeof text - 1);
+    text[sizeof text - 1] = '!';
+    struct kap_regex *re = compile("(a+)+$");
+    const double start = seconds();
+    for (int i = 0; i < 1000; i++) {
+        struct kap_error err;
+        bool match = true;
+        OK(kap_regex_match(re, kap_strn(text, sizeof text), &match, &err), &err);
+        assert_false(match);
+    }
+    if (seconds() - start > 10)
+        fail_msg("1,000 matches took %.1f s", seconds() - start);
+    kap_regex_unref(re);
+}
+
+/* What RE2 finds is put in as what PCRE2 finds, groups, places and bytes that are no UTF-8 included. */
+TEST(test_replace_without_backtracking)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 }, once = { 0 }, out = { 0 };
+    struct kap_error err;
+    bool match;
+    struct kap_regex *re = compile("(?P<n>(a+)+)(x)?b");
+    for (int i = 0; i < 5000; i++)
+        kap_buf_addc(&text, 'a');
+    kap_buf_adds(&text, "c-\xff-aab \xc3\xbc aaxb");
+    OK(kap_regex_replace(re, KAP_STR("c-\xff-aab \xc3\xbc aaxb"), KAP_STR("<$n|$3>"), &once, &err), &err);
+    STR_EQ(kap_buf_str(&once), "c-\xff-<aa|> \xc3\xbc <aa|x>");
+    OK(kap_regex_match(re, kap_strn(text.p, 5001), &match, &err), &err); /* hopeless: RE2 from now on */
+    assert_false(match);
+    OK(kap_regex_replace(re, kap_buf_str(&text), KAP_STR("<$n|$3>"), &out, &err), &err);
+    STR_EQ(kap_strn(out.p + 5000, out.n - 5000), once.p);
+    kap_regex_unref(re);
+}
+
+TEST(test_shared)
+{
+    struct kap_regex *re = compile("a/b");
+    struct kap_regex *again = kap_regex_ref(re);
+    kap_regex_unref(re);
+    STR_EQ(kap_regex_pattern(again), "a/b");
+    kap_regex_unref(again);
+    kap_regex_unref(NULL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_match),
+        cmocka_unit_test(test_errors),
+        cmocka_unit_test(test_replace),
+        cmocka_unit_test(test_catastrophic),
+        cmocka_unit_test(test_shared),
+        cmocka_unit_test(test_linear_again_and_again),
+        cmocka_unit_test(test_replace_without_backtracking),
+    };
+    return RUN_TESTS(tests);
+}

@@ -1,0 +1,163 @@
+#include "net/influxdb/standby.h"
+
+#include "base/mem.h"
+#include "base/receipt.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <cmocka.h>
+
+#define S INT64_C(1000000000)
+
+static struct kap_buf written;
+static int64_t points, arrived;
+
+static void write_lines(void *ctx, const struct kap_influxdb_write *w)
+{
+    kap_buf_addf(&written, "%.*s/%.*s: ", KAP_STR_ARG(w->cluster), KAP_STR_ARG(w->db));
+    kap_buf_add(&written, w->lines);
+    points += w->points;
+}
+
+static void told(struct kap_receipt *r, int64_t done, int64_t errors)
+{
+    arrived += done;
+}
+
+static void keep(struct kap_receipt *r)
+{
+}
+
+static struct kap_receipt receipt = { .refs = 1, .told = told, .free = keep };
+
+static struct kap_influxdb_write some(const char *cluster, const char *lines, int64_t n)
+{
+    return (struct kap_influxdb_write){ .cluster = kap_str(cluster),
+                                        .db = KAP_STR("d"),
+                                        .rp = KAP_STR(""),
+                                        .consistency = KAP_STR(""),
+                                        .precision = KAP_STR("ns"),
+                                        .lines = kap_str(lines),
+                                        .points = n,
+                                        .receipt = &receipt };
+}
+
+static void say_late(struct kap_standby *s, const char *cluster, const char *lines, int64_t late_ns, int64_t now_ns)
+{
+    KAP_AUTO_BUF struct kap_buf hashes = { 0 };
+    const struct kap_influxdb_write w = some(cluster, lines, 0);
+    kap_standby_hashes(&w, &hashes);
+    kap_standby_written(s, kap_buf_str(&hashes), late_ns, now_ns);
+}
+
+static void say(struct kap_standby *s, const char *cluster, const char *lines, int64_t now_ns)
+{
+    say_late(s, cluster, lines, 0, now_ns);
+}
+
+static void hold(struct kap_standby *s, const char *task, const char *cluster, const char *lines, int64_t n,
+                 int64_t until_ns)
+{
+    const struct kap_influxdb_write w = some(cluster, lines, n);
+    kap_standby_hold(s, kap_str(task), &w, until_ns);
+}
+
+static struct kap_standby *begin(size_t max_bytes)
+{
+    kap_buf_reset(&written);
+    kap_buf_adds(&written, "");
+    points = arrived = 0;
+    return kap_standby_new(&(struct kap_standby_options){ .write = write_lines, .max_bytes = max_bytes });
+}
+
+static void end(struct kap_standby *s)
+{
+    kap_standby_free(s);
+    kap_buf_done(&written);
+    assert_int_equal(receipt.refs, 1);
+}
+
+/* The word may come first, in other pieces, and more often than the points; equal points are counted. */
+static void only_what_did_not_arrive_is_written(void **state)
+{
+    struct kap_standby *s = begin(1 << 20);
+    say(s, "one", "m v=1 1\nm v=3 3\n", 0);
+    hold(s, "t", "one", "m v=1 1\nm v=2 2\nm v=3 3\nm v=3 3\n", 4, 5 * S);
+    hold(s, "t", "two", "m v=1 1\n", 1, 6 * S);
+    assert_int_equal(kap_standby_tick(s, 4 * S, NULL, NULL), 5 * S);
+    assert_int_equal(written.n, 0);
+    assert_int_equal(kap_standby_tick(s, 5 * S, NULL, NULL), 6 * S);
+    assert_string_equal(written.p, "one/d: m v=2 2\nm v=3 3\n");
+    assert_int_equal(points, 2);
+    assert_int_equal(arrived, 2);
+    say(s, "two", "m v=1 1", 5 * S);
+    assert_int_equal(kap_standby_tick(s, 6 * S, NULL, NULL), INT64_MAX);
+    assert_int_equal(points, 2);
+    assert_int_equal(arrived, 3);
+    end(s);
+}
+
+static bool is_mine(void *ctx, struct kap_str task)
+{
+    return kap_str_is(task, "mine");
+}
+
+/* Who sent them has died; too much is held; the end. */
+static void nothing_is_held_longer_than_it_must(void **state)
+{
+    struct kap_standby *s = begin(200);
+    hold(s, "mine", "a", "m v=1 1\n", 1, 5 * S);
+    hold(s, "other", "b", "m v=1 1\n", 1, 5 * S);
+    (void)kap_standby_tick(s, 0, is_mine, NULL);
+    assert_string_equal(written.p, "a/d: m v=1 1\n");
+    for (int i = 0; i < 20; i++)
+        hold(s, "other", "b", "m v=2 2\n", 1, 5 * S);
+    (void)kap_standby_tick(s, 0, is_mine, NULL);
+    assert_true(points > 5 && points < 21);
+    kap_standby_free(s);
+    assert_int_equal(points, 22);
+    end(NULL);
+}
+
+/* After some minutes it is forgotten. */
+static void old_word_is_forgotten(void **state)
+{
+    struct kap_standby *s = begin(1 << 20);
+    say(s, "a", "m v=1 1\n", 100 * S);
+    say(s, "a", "m v=2 2\n", 200 * S);
+    say(s, "a", "m v=3 3\n", 300 * S);
+    hold(s, "t", "a", "m v=1 1\nm v=2 2\nm v=3 3\n", 3, 301 * S);
+    (void)kap_standby_tick(s, 301 * S, NULL, NULL);
+    assert_string_equal(written.p, "a/d: m v=1 1\n");
+    end(s);
+}
+
+/* As long as points arrive, though late, the others wait as well; not when they stop. */
+static void a_slow_influxdb_is_waited_for(void **state)
+{
+    struct kap_standby *s = begin(1 << 20);
+    hold(s, "t", "a", "m v=1 1\n", 1, 10 * S);
+    say_late(s, "a", "m v=0 0\n", 20 * S, 9 * S);
+    assert_int_equal(kap_standby_tick(s, 10 * S, NULL, NULL), 30 * S);
+    say_late(s, "a", "m v=0 0\n", 20 * S, 26 * S);
+    assert_int_equal(kap_standby_tick(s, 29 * S, NULL, NULL), 30 * S);
+    assert_int_equal(points, 0);
+    hold(s, "t", "a", "m v=2 2\n", 1, 15 * S);
+    assert_int_equal(kap_standby_tick(s, 30 * S, NULL, NULL), 35 * S);
+    assert_int_equal(points, 1);
+    assert_int_equal(kap_standby_tick(s, 31 * S, NULL, NULL), INT64_MAX);
+    assert_int_equal(points, 2);
+    end(s);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_what_did_not_arrive_is_written),
+        cmocka_unit_test(nothing_is_held_longer_than_it_must),
+        cmocka_unit_test(old_word_is_forgotten),
+        cmocka_unit_test(a_slow_influxdb_is_waited_for),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

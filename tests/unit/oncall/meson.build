@@ -1,1 +1,0 @@
-module_tests = ['test_calendar.c', 'test_schedule.c']

@@ -1,1 +1,0 @@
-module_tests = ['test_bind.c', 'test_graph.c']

@@ -1,0 +1,160 @@
+#include "protocol/members/placement.h"
+#include "base/random.h"
+#include "test.h"
+
+#include <stdio.h>
+
+enum { MEMBERS = 12, TASKS = 2000 };
+
+static kap_uuid ids[MEMBERS];
+static struct kap_placement_member all[MEMBERS];
+
+static struct kap_str task_of(int i, char buf[static 16])
+{
+    snprintf(buf, 16, "task%d", i);
+    return kap_str(buf);
+}
+
+static struct kap_placement place(size_t n, size_t redundancy)
+{
+    struct kap_placement p;
+    kap_placement_set(&p, all, n, redundancy);
+    return p;
+}
+
+/* How many of the tasks' copies are at members that did not have them before; checks that nothing else moved. */
+static int moves(const struct kap_placement *before, const struct kap_placement *after)
+{
+    int moved = 0;
+    char buf[16];
+    for (int i = 0; i < TASKS; i++)
+        for (int m = 0; m < MEMBERS; m++)
+            moved += kap_placement_runs(after, task_of(i, buf), kap_str(ids[m])) &&
+                     !kap_placement_runs(before, task_of(i, buf), kap_str(ids[m]));
+    return moved;
+}
+
+TEST(a_task_runs_on_as_many_members_as_asked_for)
+{
+    char buf[16];
+    for (size_t n = 1; n <= MEMBERS; n++) {
+        for (size_t redundancy = 0; redundancy <= n + 1; redundancy++) {
+            const struct kap_placement p = place(n, redundancy);
+            const size_t copies = redundancy == 0 || redundancy > n ? n : redundancy;
+            assert_int_equal(kap_placement_copies(&p), copies);
+            for (int i = 0; i < 20; i++) {
+                size_t runs = 0;
+                for (size_t m = 0; m < MEMBERS; m++)
+                    runs += kap_placement_runs(&p, task_of(i, buf), kap_str(ids[m]));
+                assert_int_equal(runs, copies);
+            }
+        }
+    }
+}
+
+TEST(a_member_that_comes_takes_its_share_and_nothing_else_moves)
+{
+    char buf[16];
+    for (size_t redundancy = 1; redundancy <= 3; redundancy++) {
+        const struct kap_placement before = place(5, redundancy), after = place(6, redundancy);
+        for (int i = 0; i < TASKS; i++)
+            for (int m = 0; m < 5; m++)
+                assert_false(kap_placement_runs(&after, task_of(i, buf), kap_str(ids[m])) &&
+                             !kap_placement_runs(&before, task_of(i, buf), kap_str(ids[m])));
+        assert_in_range(moves(&before, &after), (int)(TASKS * redundancy * 85 / 600),
+                        (int)(TASKS * redundancy * 115 / 600));
+    }
+}
+
+TEST(a_member_that_dies_moves_only_what_it_had)
+{
+    char buf[16];
+    const struct kap_placement before = place(6, 2);
+    all[3].lives = false;
+    const struct kap_placement after = place(6, 2);
+    all[3].lives = true;
+    int had = 0;
+    for (int i = 0; i < TASKS; i++)
+        had += kap_placement_runs(&before, task_of(i, buf), kap_str(ids[3]));
+    assert_int_equal(moves(&before, &after), had);
+}
+
+TEST(the_standby_is_the_one_who_runs_it_when_a_holder_dies)
+{
+    char buf[16];
+    for (int i = 0; i < TASKS; i++) {
+        const struct kap_placement before = place(6, 2);
+        const char *standby = kap_placement_standby(&before, task_of(i, buf));
+        assert_non_null(standby);
+        assert_false(kap_placement_runs(&before, task_of(i, buf), kap_str(standby)));
+        for (size_t m = 0; m < 6; m++) {
+            if (!kap_placement_runs(&before, task_of(i, buf), kap_str(ids[m])))
+                continue;
+            all[m].lives = false;
+            const struct kap_placement after = place(6, 2);
+            all[m].lives = true;
+            assert_true(kap_placement_runs(&after, task_of(i, buf), kap_str(standby)));
+        }
+    }
+}
+
+TEST(with_a_copy_everywhere_there_is_no_standby)
+{
+    const struct kap_placement everywhere = place(4, 0), enough = place(3, 3), nobody = place(0, 2);
+    assert_null(kap_placement_standby(&everywhere, KAP_STR("t")));
+    assert_null(kap_placement_standby(&enough, KAP_STR("t")));
+    assert_null(kap_placement_standby(&nobody, KAP_STR("t")));
+    assert_null(kap_placement_first(&nobody, KAP_STR("t")));
+    assert_non_null(kap_placement_first(&everywhere, KAP_STR("t")));
+}
+
+TEST(tasks_are_spread_evenly)
+{
+    char buf[16];
+    const struct kap_placement p = place(10, 2);
+    int runs[MEMBERS] = { 0 }, first[MEMBERS] = { 0 };
+    for (int i = 0; i < TASKS; i++) {
+        const char *best = kap_placement_first(&p, task_of(i, buf));
+        for (int m = 0; m < 10; m++) {
+            runs[m] += kap_placement_runs(&p, task_of(i, buf), kap_str(ids[m]));
+            first[m] += strcmp(best, ids[m]) == 0;
+        }
+    }
+    for (int m = 0; m < 10; m++) {
+        assert_in_range(runs[m], TASKS * 2 / 10 * 8 / 10, TASKS * 2 / 10 * 12 / 10);
+        assert_in_range(first[m], TASKS / 10 * 7 / 10, TASKS / 10 * 13 / 10);
+    }
+}
+
+TEST(who_leaves_runs_nothing_unless_nobody_stays)
+{
+    char buf[16];
+    all[1].leaves = true;
+    const struct kap_placement p = place(3, 1);
+    for (int i = 0; i < TASKS; i++)
+        assert_false(kap_placement_runs(&p, task_of(i, buf), kap_str(ids[1])));
+    all[0].leaves = all[2].leaves = true;
+    const struct kap_placement last = place(3, 1);
+    assert_int_equal(last.n, 3);
+    all[0].leaves = all[1].leaves = all[2].leaves = false;
+}
+
+int main(void)
+{
+    struct kap_random random;
+    kap_random_seed(&random, 11);
+    for (int i = 0; i < MEMBERS; i++) {
+        kap_uuid_random(&random, ids[i]);
+        all[i] = (struct kap_placement_member){ .id = kap_str(ids[i]), .lives = true };
+    }
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_task_runs_on_as_many_members_as_asked_for),
+        cmocka_unit_test(a_member_that_comes_takes_its_share_and_nothing_else_moves),
+        cmocka_unit_test(a_member_that_dies_moves_only_what_it_had),
+        cmocka_unit_test(the_standby_is_the_one_who_runs_it_when_a_holder_dies),
+        cmocka_unit_test(with_a_copy_everywhere_there_is_no_standby),
+        cmocka_unit_test(tasks_are_spread_evenly),
+        cmocka_unit_test(who_leaves_runs_nothing_unless_nobody_stays),
+    };
+    return RUN_TESTS(tests);
+}

@@ -1,1 +1,0 @@
-module_tests = ['test_ring.c', 'test_run.c', 'test_snapshot.c']

@@ -1,0 +1,275 @@
+#include "storage/alert_db.h"
+
+#include "dir.h"
+#include <sqlite3.h>
+
+static char seen[4096];
+
+static void add(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+static void add(const char *fmt, ...)
+{
+    const size_t n = strlen(seen);
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(seen + n, sizeof seen - n, fmt, ap);
+    va_end(ap);
+}
+
+static void event(void *ctx, struct kap_alert_key key, struct kap_str meta, struct kap_str blob,
+                  const struct kap_str *handlers, size_t nhandlers)
+{
+    add("event %llu %.*s %.*s:", (unsigned long long)key.lo, KAP_STR_ARG(meta), KAP_STR_ARG(blob));
+    for (size_t i = 0; i < nhandlers; i++)
+        add(" %.*s", KAP_STR_ARG(handlers[i]));
+    add("\n");
+}
+
+static void topic_state(void *ctx, struct kap_str name, struct kap_str id, uint64_t stamp, struct kap_str blob)
+{
+    add("state %.*s %.*s %llu %.*s\n", KAP_STR_ARG(name), KAP_STR_ARG(id), (unsigned long long)stamp,
+        KAP_STR_ARG(blob));
+}
+
+static void dead(void *ctx, const struct kap_alert_dead *letter)
+{
+    add("dead %llu %lld %.*s %.*s %.*s\n", (unsigned long long)letter->id, (long long)letter->time_ns,
+        KAP_STR_ARG(letter->handler), KAP_STR_ARG(letter->error), KAP_STR_ARG(letter->blob));
+}
+
+static const struct kap_alert_db_loader loader = { .event = event, .state = topic_state, .dead = dead };
+
+static struct kap_alert_db *open_db(void)
+{
+    struct kap_error err;
+    struct kap_alert_db *db;
+    assert_int_equal(kap_alert_db_open(test_dir, &db, &err), KAP_OK);
+    return db;
+}
+
+static void load(struct kap_alert_db *db)
+{
+    struct kap_error err;
+    seen[0] = '\0';
+    assert_int_equal(kap_alert_db_load(db, &loader, &err), KAP_OK);
+}
+
+static const struct kap_str two[] = { { "h1", 2 }, { "h2", 2 } };
+
+static struct kap_alert_key key(uint64_t lo)
+{
+    return (struct kap_alert_key){ UINT64_MAX, lo };
+}
+
+static int64_t now(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_REALTIME, &t);
+    return t.tv_sec * 1000000000L + t.tv_nsec;
+}
+
+static void test_an_event_lives_until_it_is_complete(void **state)
+{
+    struct kap_alert_db *db = open_db();
+    kap_alert_db_put_event(db, key(1), KAP_STR("m1"), KAP_STR("b1"), two, 2, NULL, NULL, 0);
+    kap_alert_db_put_event(db, key(2), KAP_STR("m2"), KAP_STR("b2"), two, 0, NULL, NULL, 0);
+    kap_alert_db_done(db, key(1), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_close(db);
+    db = open_db();
+    load(db);
+    assert_string_equal(seen, "event 1 m1 b1: h2\nevent 2 m2 b2:\n");
+    kap_alert_db_done(db, key(1), two[1], now(), NULL, NULL, 0);
+    kap_alert_db_drop(db, key(1), true);
+    load(db);
+    assert_string_equal(seen, "event 2 m2 b2:\n");
+    kap_alert_db_close(db);
+}
+
+static void test_a_mark_may_come_before_its_event(void **state)
+{
+    struct kap_alert_db *db = open_db();
+    kap_alert_db_done(db, key(1), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_put_event(db, key(1), KAP_STR("m1"), KAP_STR("b1"), two, 2, NULL, NULL, 0);
+    load(db);
+    assert_string_equal(seen, "event 1 m1 b1: h2\n");
+    kap_alert_db_put_event(db, key(1), KAP_STR("m9"), KAP_STR("b9"), two + 1, 1, NULL, NULL, 0);
+    load(db);
+    assert_string_equal(seen, "event 1 m9 b9: h2\n");
+    kap_alert_db_close(db);
+}
+
+/* What is undone before its turn to be written leaves nothing, and what came later is undone as well. */
+static void events_that_end(bool written)
+{
+    struct kap_alert_db *db = open_db();
+    struct kap_error err;
+    for (uint64_t i = 1; i <= 4; i++) {
+        kap_alert_db_put_event(db, key(i), KAP_STR("m"), KAP_STR("b"), two, 2, NULL, NULL, 0);
+        if (written)
+            assert_int_equal(kap_alert_db_flush(db, &err), KAP_OK);
+    }
+    kap_alert_db_put_event(db, key(2), KAP_STR("m2"), KAP_STR("b2"), two, 1, NULL, NULL, 0);
+    kap_alert_db_put_event(db, key(4), KAP_STR("m4"), KAP_STR("b4"), two, 1, NULL, NULL, 0);
+    kap_alert_db_done(db, key(3), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_drop(db, key(1), false);
+    kap_alert_db_drop(db, key(2), false);
+    kap_alert_db_drop(db, key(3), true);
+    load(db);
+    assert_string_equal(seen, "event 4 m4 b4: h1\n");
+    kap_alert_db_drop(db, key(4), true);
+    kap_alert_db_put_event(db, key(5), KAP_STR("m"), KAP_STR("b"), two, 2, NULL, NULL, 0);
+    if (written)
+        load(db);
+    kap_alert_db_done(db, key(5), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_done(db, key(5), two[1], now(), NULL, NULL, 0);
+    if (written)
+        load(db);
+    kap_alert_db_drop(db, key(5), true);
+    load(db);
+    assert_string_equal(seen, "");
+    kap_alert_db_put_event(db, key(6), KAP_STR("m"), KAP_STR("b"), two, 2, NULL, NULL, 0);
+    kap_alert_db_done(db, key(6), two[0], now(), NULL, NULL, 0);
+    kap_alert_db_drop(db, key(6), true);
+    kap_alert_db_close(db);
+    db = open_db(); /* a place that is free again brings no deliveries of who had it before */
+    kap_alert_db_put_event(db, key(7), KAP_STR("m"), KAP_STR("b"), two, 2, NULL, NULL, 0);
+    load(db);
+    assert_string_equal(seen, "event 7 m b: h1 h2\n");
+    kap_alert_db_close(db);
+}
+
+static void test_events_that_end_early(void **state)
+{
+    events_that_end(false);
+}
+
+static void test_events_that_end_late(void **state)
+{
+    events_that_end(true);
+}
+
+/* Its row changes after it came to the file, before, or both. */
+static void test_events_that_change_go(void **state)
+{
+    struct kap_alert_db *db = open_db();
+    for (unsigned i = 0; i < 8; i++) {
+        for (unsigned change = 0; change < 3; change++) {
+            kap_alert_db_put_event(db, key(i), KAP_STR("m"), KAP_STR("b"), two, 2, NULL, NULL, 0);
+            if (i >> change & 1)
+                load(db);
+        }
+        kap_alert_db_drop(db, key(i), i % 2);
+    }
+    load(db);
+    assert_string_equal(seen, "");
+    kap_alert_db_close(db);
+}
+
+static void test_dead_letters_stay_until_they_are_dropped(void **state)
+{
+    struct kap_alert_db *db = open_db();
+    struct kap_error err;
+    for (uint64_t i = 1; i <= 2; i++) {
+        const struct kap_alert_dead letter = {
+            .id = i, .time_ns = 5, .handler = KAP_STR("h"), .error = KAP_STR("e"), .blob = KAP_STR("b")
+        };
+        kap_alert_db_put_dead(db, &letter);
+    }
+    kap_alert_db_close(db);
+    db = open_db();
+    KAP_AUTO_BUF struct kap_buf blob = { 0 };
+    assert_int_equal(kap_alert_db_dead_blob(db, 2, &blob, &err), KAP_OK);
+    assert_string_equal(blob.p, "b");
+    kap_alert_db_drop_dead(db, 1);
+    assert_int_equal(kap_alert_db_dead_blob(db, 1, &blob, &err), KAP_ENOTFOUND);
+    load(db);
+    assert_non_null(strstr(seen, "dead 2 5 h e b\n"));
+    assert_null(strstr(seen, "dead 1"));
+    kap_alert_db_drop_dead(db, 2);
+    kap_alert_db_close(db);
+}
+
+/* As version 2 of its schema had it. */
+static void test_older_files(void **state)
+{
+    char path[256];
+    sqlite3 *old;
+    snprintf(path, sizeof path, "%s/alert.db", test_dir);
+    assert_int_equal(sqlite3_open(path, &old), SQLITE_OK);
+    const char *const sql =
+        "CREATE TABLE event (place INTEGER PRIMARY KEY, hi INTEGER NOT NULL, lo INTEGER NOT NULL,"
+        " meta BLOB NOT NULL, blob BLOB NOT NULL, handlers BLOB NOT NULL);"
+        "CREATE TABLE delivered (place INTEGER NOT NULL, handler TEXT NOT NULL,"
+        " PRIMARY KEY (place, handler)) WITHOUT ROWID;"
+        "CREATE TABLE mark (seq INTEGER PRIMARY KEY, hi INTEGER NOT NULL, lo INTEGER NOT NULL,"
+        " handler TEXT NOT NULL, time INTEGER NOT NULL);"
+        "CREATE UNIQUE INDEX mark_key ON mark (hi, lo, handler);"
+        "CREATE TABLE topic (name TEXT PRIMARY KEY, dropped INTEGER NOT NULL) WITHOUT ROWID;"
+        "CREATE TABLE state (topic TEXT NOT NULL, id TEXT NOT NULL, stamp INTEGER NOT NULL, blob BLOB NOT NULL,"
+        " PRIMARY KEY (topic, id)) WITHOUT ROWID;"
+        "CREATE TABLE dead (id INTEGER PRIMARY KEY, time INTEGER NOT NULL, handler TEXT NOT NULL,"
+        " error TEXT NOT NULL, blob BLOB NOT NULL);"
+        "INSERT INTO event VALUES (3, -1, 1, 'm', 'b', x'683100683200683300');"
+        "INSERT INTO delivered VALUES (3, 'h1'), (3, 'h2');"
+        "INSERT INTO mark VALUES (1, -1, 8, 'all', 1e18 * 9), (2, -1, 1, 'h1', 1e18 * 9), (5, -1, 9, 'all', 1e18 * 9);"
+        "PRAGMA user_version = 2";
+    assert_int_equal(sqlite3_exec(old, sql, NULL, NULL, NULL), SQLITE_OK);
+    sqlite3_close(old);
+    struct kap_alert_db *db = open_db();
+    load(db);
+    assert_string_equal(seen, "event 1 m b: h3\n");
+    kap_alert_db_drop(db, key(1), true);
+    load(db);
+    assert_string_equal(seen, "");
+    kap_alert_db_close(db);
+}
+
+/* The program that wrote a file finds it beside the one that was migrated. */
+static void test_a_copy_of_an_older_file_is_kept(void **state)
+{
+    char path[256];
+    sqlite3 *copy;
+    sqlite3_stmt *st;
+    snprintf(path, sizeof path, "%s/alert.db.version-2", test_dir);
+    test_older_files(state);
+    assert_int_equal(sqlite3_open_v2(path, &copy, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_prepare_v2(copy,
+                                        "SELECT count(*) FROM delivered, pragma_user_version WHERE user_version = 2",
+                                        -1, &st, NULL),
+                     SQLITE_OK);
+    assert_int_equal(sqlite3_step(st), SQLITE_ROW);
+    assert_int_equal(sqlite3_column_int(st, 0), 2);
+    sqlite3_finalize(st);
+    sqlite3_close(copy);
+}
+
+static void test_topic_states(void **state)
+{
+    struct kap_alert_db *db = open_db();
+    kap_alert_db_put_state(db, KAP_STR("t1"), KAP_STR("b"), 1, KAP_STR("x"));
+    kap_alert_db_put_state(db, KAP_STR("t1"), KAP_STR("a"), 2, KAP_STR("y"));
+    kap_alert_db_put_state(db, KAP_STR("t2"), KAP_STR("a"), 3, KAP_STR("z"));
+    kap_alert_db_put_state(db, KAP_STR("t1"), KAP_STR("b"), 4, KAP_STR("w"));
+    load(db);
+    assert_string_equal(seen, "state t1 a 2 y\nstate t1 b 4 w\nstate t2 a 3 z\n");
+    kap_alert_db_drop_topic(db, KAP_STR("t1"));
+    load(db);
+    assert_string_equal(seen, "state t2 a 3 z\n");
+    kap_alert_db_close(db);
+}
+
+int main(void)
+{
+#define TEST(fn) cmocka_unit_test_setup_teardown(fn, make_test_dir, drop_test_dir)
+    const struct CMUnitTest tests[] = {
+        TEST(test_an_event_lives_until_it_is_complete),
+        TEST(test_a_mark_may_come_before_its_event),
+        TEST(test_events_that_end_early),
+        TEST(test_events_that_end_late),
+        TEST(test_events_that_change_go),
+        TEST(test_dead_letters_stay_until_they_are_dropped),
+        TEST(test_older_files),
+        TEST(test_a_copy_of_an_older_file_is_kept),
+        TEST(test_topic_states),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

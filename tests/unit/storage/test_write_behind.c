@@ -1,0 +1,389 @@
+#include "storage/write_behind.h"
+
+#include "dir.h"
+#include "storage/redo.h"
+#include <fcntl.h>
+#include <signal.h>
+#include <sqlite3.h>
+#include <stdatomic.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+
+enum { PUT, DROP };
+static const char *const migrations[] = { "CREATE TABLE t (k INTEGER PRIMARY KEY, v BLOB)" };
+static const char *const statements[] = {
+    [PUT] = "INSERT OR REPLACE INTO t (k, v) VALUES (?,?)",
+    [DROP] = "DELETE FROM t WHERE k = ?",
+};
+static const struct kap_db_schema schema = { "test", migrations, 1, statements, 2 };
+#define LINGER_NS INT64_C(1000000)
+#define APPLY_NS (300 * LINGER_NS)
+
+static _Atomic int done_ok, done_failed;
+
+static void done(void *ctx, uint64_t token, enum kap_status status, const struct kap_error *err)
+{
+    if (status == KAP_OK)
+        done_ok++;
+    else
+        done_failed++;
+}
+
+static void put(struct kap_behind *b, int64_t k, const char *v, const char *name)
+{
+    const struct kap_db_value values[] = { kap_db_int(k), kap_db_blob(kap_str(v)) };
+    const struct kap_db_step step = { PUT, 2, values };
+    kap_behind_run(b, &(struct kap_db_operation){ .steps = &step, .n = 1, .name = kap_str(name), .done = done });
+}
+
+static void drop(struct kap_behind *b, int64_t k)
+{
+    const struct kap_db_value key = kap_db_int(k);
+    const struct kap_db_step step = { DROP, 1, &key };
+    kap_behind_run(b, &(struct kap_db_operation){ .steps = &step, .n = 1 });
+}
+
+static struct kap_behind *open_it(const char *path)
+{
+    struct kap_error err;
+    struct kap_behind *b;
+    assert_int_equal(kap_behind_open(path, &schema, (struct kap_behind_times){ LINGER_NS, APPLY_NS }, &b, &err),
+                     KAP_OK);
+    return b;
+}
+
+static void flush(struct kap_behind *b)
+{
+    struct kap_error err;
+    assert_int_equal(kap_behind_flush(b, &err), KAP_OK);
+}
+
+static bool add_row(void *ctx, struct sqlite3_stmt *row)
+{
+    char *seen = ctx;
+    const size_t n = strlen(seen);
+    snprintf(seen + n, 256 - n, "%lld=%.*s;", (long long)sqlite3_column_int64(row, 0),
+             KAP_STR_ARG(kap_db_column(row, 1)));
+    return true;
+}
+
+/* What the database has at present. */
+static void assert_rows(struct kap_behind *b, const char *want)
+{
+    struct kap_error err;
+    char seen[256] = "";
+    assert_int_equal(kap_db_read(kap_behind_db(b), "SELECT k, v FROM t ORDER BY k", NULL, 0, add_row, seen, &err),
+                     KAP_OK);
+    assert_string_equal(seen, want);
+}
+
+static void settle(struct kap_behind *b)
+{
+    struct kap_error err;
+    assert_int_equal(kap_behind_settle(b, &err), KAP_OK);
+}
+
+static void test_what_is_undone_in_time_never_gets_there(void **state)
+{
+    KAP_AUTO_FREE char *path = test_path("a.db");
+    for (int logged = 0; logged < 2; logged++) { /* undone before it is in the log, or behind */
+        struct kap_behind *b = open_it(path);
+        done_ok = 0;
+        put(b, 1, "old", "one");
+        put(b, 2, "two", "two");
+        if (logged)
+            flush(b);
+        put(b, 1, "new", "one");
+        assert_true(kap_behind_take_back(b, KAP_STR("two")));
+        assert_false(kap_behind_take_back(b, KAP_STR("two")));
+        assert_false(kap_behind_take_back(b, KAP_STR("three")));
+        flush(b);
+        assert_int_equal(done_ok, 3); /* all are answered */
+        assert_rows(b, "");
+        settle(b);
+        assert_rows(b, "1=new;");
+        assert_false(kap_behind_take_back(b, KAP_STR("one")));
+        drop(b, 1);
+        put(b, 3, "three", "");
+        kap_behind_close(b);
+        b = open_it(path);
+        assert_rows(b, "3=three;");
+        drop(b, 3);
+        kap_behind_close(b);
+    }
+}
+
+static int count(struct kap_behind *b, const char *sql)
+{
+    struct kap_error err;
+    char seen[256] = "";
+    assert_int_equal(kap_db_read(kap_behind_db(b), sql, NULL, 0, add_row, seen, &err), KAP_OK);
+    return atoi(seen);
+}
+
+static void test_the_database_follows_by_itself(void **state)
+{
+    KAP_AUTO_FREE char *path = test_path("a.db");
+    struct kap_behind *b = open_it(path);
+    put(b, 7, "v", "");
+    for (int i = 0; i < 5000 && count(b, "SELECT count(*), '' FROM t") == 0; i++)
+        usleep(1000);
+    assert_rows(b, "7=v;");
+    kap_behind_close(b);
+}
+
+/* Reads numbers from a pipe until `want`, or its end; the last one, or -1. */
+static int64_t read_until(int fd, int64_t want)
+{
+    int64_t last = -1, k;
+    while (last < want && read(fd, &k, sizeof k) == sizeof k)
+        last = k;
+    return last;
+}
+
+/* A child puts rows, and takes each back two rows later, unless it is the tenth. Killed at any instant: what was answered
+ * and not taken back is there, and of those taken back at most what had no time to be logged. */
+static void test_a_kill_costs_nothing_that_was_answered(void **state)
+{
+    enum { KEPT = 10, BEHIND = 2 };
+    static const unsigned after_us[] = { 0, 7000, 100000, 330000,
+                                         700000 }; /* also while files change, and the database */
+    for (size_t round = 0; round < KAP_COUNT(after_us); round++) {
+        char name[16];
+        snprintf(name, sizeof name, "%zu.db", round);
+        KAP_AUTO_FREE char *path = test_path(name);
+        int fds[2];
+        assert_int_equal(pipe(fds), 0);
+        const pid_t child = fork();
+        if (child == 0) {
+            struct kap_behind *b = open_it(path);
+            for (int64_t k = 0;; k++) {
+                char own[24], old[24];
+                snprintf(own, sizeof own, "%lld", (long long)k);
+                snprintf(old, sizeof old, "%lld", (long long)k - BEHIND);
+                done_ok = 0;
+                put(b, k, "value", own);
+                while (!done_ok)
+                    usleep(50);
+                if (write(fds[1], &k, sizeof k) != sizeof k)
+                    _exit(1);
+                if ((k - BEHIND) % KEPT != 0 && k >= BEHIND && !kap_behind_take_back(b, kap_str(old)))
+                    drop(b, k - BEHIND);
+            }
+        }
+        close(fds[1]);
+        assert_int_equal(read_until(fds[0], 3 * KEPT), 3 * KEPT);
+        usleep(after_us[round]);
+        kill(child, SIGKILL);
+        waitpid(child, NULL, 0);
+        const int64_t rest = read_until(fds[0], INT64_MAX);
+        const int last = rest < 0 ? 3 * KEPT : (int)rest;
+        close(fds[0]);
+        struct kap_behind *b = open_it(path);
+        assert_in_range(count(b, "SELECT count(*), '' FROM t WHERE k % 10 = 0"), last / KEPT + 1, last / KEPT + 2);
+        assert_in_range(count(b, "SELECT count(*), '' FROM t WHERE k % 10 <> 0"), 0, 2 * BEHIND + 2);
+        kap_behind_close(b);
+        b = open_it(path); /* nothing is done twice */
+        assert_in_range(count(b, "SELECT count(*), '' FROM t"), last / KEPT + 1, last / KEPT + 4 + 2 * BEHIND);
+        kap_behind_close(b);
+    }
+}
+
+static bool turns(struct kap_behind *b, bool failing)
+{
+    for (int i = 0; i < 5000 && kap_behind_failing(b) != failing; i++)
+        usleep(1000);
+    return kap_behind_failing(b) == failing;
+}
+
+/* Callers that wait get an error, and all other operations are done later. */
+static void test_a_full_disk_is_reported_and_got_over(void **state)
+{
+    KAP_AUTO_FREE char *path = test_path("a.db");
+    struct kap_error err;
+    signal(SIGXFSZ, SIG_IGN);
+    struct kap_behind *b = open_it(path);
+    done_ok = done_failed = 0;
+    put(b, 1, "before", "");
+    flush(b);
+    limit_files(64);
+    put(b, 2, "refused", "");
+    drop(b, 1);
+    assert_true(turns(b, true));
+    assert_int_equal(kap_behind_flush(b, &err), KAP_EIO);
+    assert_int_equal(done_ok, 1);
+    assert_int_equal(done_failed, 1);
+    usleep(600000); /* it is tried again meanwhile, and still fails */
+    assert_true(kap_behind_failing(b));
+    limit_files(RLIM_INFINITY);
+    assert_true(turns(b, false));
+    put(b, 3, "after", "");
+    settle(b);
+    assert_rows(b, "3=after;");
+
+    limit_files(64);
+    put(b, 4, "refused", "");
+    assert_true(turns(b, true));
+    kap_behind_close(b); /* comes to an end also then */
+    limit_files(RLIM_INFINITY);
+    b = open_it(path);
+    assert_int_equal(count(b, "SELECT k, '' FROM t"), 3);
+    kap_behind_close(b);
+    signal(SIGXFSZ, SIG_DFL);
+}
+
+/* Closes it, and puts the files back as a crash would leave them now. */
+static void crash(struct kap_behind *b, const char *path)
+{
+    KAP_AUTO_FREE char *saved = test_path("saved");
+    KAP_AUTO_FREE char *save = kap_asprintf("mkdir -p %s; cp %s* %s", saved, path, saved);
+    KAP_AUTO_FREE char *put_back = kap_asprintf("cp %s/* %s; rm -r %s", saved, test_dir, saved);
+    assert_int_equal(system(save), 0);
+    kap_behind_close(b);
+    assert_int_equal(system(put_back), 0);
+}
+
+/* The last life left changes in the log alone, and the disk has no room for them at the start. */
+static void test_a_start_on_a_full_disk(void **state)
+{
+    KAP_AUTO_FREE char *path = test_path("full.db");
+    struct kap_behind *b = open_it(path);
+    put(b, 1, "settled", "");
+    settle(b);
+    put(b, 2, "logged", "");
+    flush(b);
+    crash(b, path);
+
+    limit_files(4096);
+    b = open_it(path);
+    assert_true(kap_behind_failing(b));
+    assert_rows(b, "1=settled;2=logged;");
+    drop(b, 1);
+    limit_files(RLIM_INFINITY);
+    assert_true(turns(b, false));
+    put(b, 3, "after", "");
+    settle(b);
+    assert_rows(b, "2=logged;3=after;");
+    kap_behind_close(b);
+    b = open_it(path);
+    assert_rows(b, "2=logged;3=after;");
+    kap_behind_close(b);
+}
+
+/* The disk has some room, but less than the changes in the log need. */
+static void test_a_start_on_a_nearly_full_disk(void **state)
+{
+    enum { LARGE = 300000 };
+    KAP_AUTO_FREE char *path = test_path("nearly.db"), *large = kap_alloc(LARGE + 1);
+    memset(large, 'v', LARGE);
+    large[LARGE] = '\0';
+    struct kap_behind *b = open_it(path);
+    put(b, 1, "settled", "");
+    settle(b);
+    put(b, 2, large, "");
+    flush(b);
+    crash(b, path);
+
+    limit_files(150000);
+    b = open_it(path);
+    assert_true(kap_behind_failing(b));
+    assert_int_equal(count(b, "SELECT count(*), '' FROM t"), 2);
+    limit_files(RLIM_INFINITY);
+    assert_true(turns(b, false));
+    settle(b);
+    kap_behind_close(b);
+    b = open_it(path);
+    assert_int_equal(count(b, "SELECT length(v), '' FROM t WHERE k = 2"), LARGE);
+    kap_behind_close(b);
+}
+
+static enum kap_status note(void *ctx, struct kap_str sql, const struct kap_db_value *values, size_t n,
+                            struct kap_error *err)
+{
+    char *seen = ctx;
+    const size_t at = strlen(seen);
+    snprintf(seen + at, 256 - at, "%.*s %lld;", KAP_STR_ARG(sql), (long long)values[0].i);
+    return KAP_OK;
+}
+
+static void log_number(struct kap_redo *r, int64_t k)
+{
+    struct kap_error err;
+    const struct kap_db_value value = kap_db_int(k);
+    kap_redo_add(r, (uint64_t)k, &(struct kap_db_step){ 0, 1, &value }, 1);
+    assert_int_equal(kap_redo_write(r, &err), KAP_OK);
+}
+
+/* Every cut and every changed byte: what is before it is read, and nothing else. */
+static void test_a_damaged_log_ends_there(void **state)
+{
+    static const char *const sql[] = { "x" };
+    KAP_AUTO_FREE char *path = test_path("log"), *first = test_path("log1");
+    struct kap_error err;
+    struct kap_redo *r;
+    assert_int_equal(kap_redo_open(path, sql, 1, &r, &err), KAP_OK);
+    log_number(r, 1);
+    log_number(r, 2);
+    const size_t whole = kap_redo_bytes(r);
+    kap_redo_turn(r);
+    log_number(r, 3);
+    kap_redo_take_back(r, 1);
+    assert_int_equal(kap_redo_write(r, &err), KAP_OK);
+    kap_redo_close(r, false);
+    char seen[256] = "";
+    assert_int_equal(kap_redo_replay(path, note, seen, &err), KAP_OK);
+    assert_string_equal(seen, "x 2;x 3;");
+
+    char bytes[1024];
+    const int fd = open(first, O_RDWR);
+    assert_int_equal(read(fd, bytes, sizeof bytes), whole);
+    for (size_t i = 0; i < whole; i++) {
+        const char other = (char)(bytes[i] ^ 4);
+        assert_int_equal(pwrite(fd, &other, 1, (off_t)i), 1);
+        seen[0] = '\0';
+        assert_int_equal(kap_redo_replay(path, note, seen, &err), KAP_OK);
+        assert_string_equal(seen, "x 3;");
+        assert_int_equal(pwrite(fd, &bytes[i], 1, (off_t)i), 1);
+    }
+    for (size_t n = whole; n-- > 0;) {
+        assert_int_equal(ftruncate(fd, (off_t)n), 0);
+        seen[0] = '\0';
+        assert_int_equal(kap_redo_replay(path, note, seen, &err), KAP_OK);
+        assert_string_equal(seen, "x 3;");
+    }
+    close(fd);
+}
+
+/* More than may wait at a time, faster than the database takes it. */
+static void test_who_waits_for_room_gets_it(void **state)
+{
+    enum { TIMES = 66, BYTES = 4 << 20 };
+    KAP_AUTO_FREE char *path = test_path("a.db");
+    struct kap_behind *b = open_it(path);
+    char *big = kap_alloc(BYTES + 1);
+    memset(big, 'x', BYTES);
+    big[BYTES] = '\0';
+    for (int i = 0; i < TIMES; i++)
+        put(b, 1, big, "");
+    put(b, 1, "x", "");
+    settle(b);
+    assert_rows(b, "1=x;");
+    kap_free(big);
+    kap_behind_close(b);
+}
+
+int main(void)
+{
+#define TEST(fn) cmocka_unit_test_setup_teardown(fn, make_test_dir, drop_test_dir)
+    const struct CMUnitTest tests[] = {
+        TEST(test_what_is_undone_in_time_never_gets_there),
+        TEST(test_the_database_follows_by_itself),
+        TEST(test_a_kill_costs_nothing_that_was_answered),
+        TEST(test_a_full_disk_is_reported_and_got_over),
+        TEST(test_a_start_on_a_full_disk),
+        TEST(test_a_start_on_a_nearly_full_disk),
+        TEST(test_a_damaged_log_ends_there),
+        TEST(test_who_waits_for_room_gets_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,413 @@
+/* A task on several workers (stream/runtime/lanes.h), and points that go through it several at a time (stream/runtime/rows.h): what comes out
+ * is the same, in the same order, as one by one on a single worker. */
+#include "stream/nodes/script.h"
+
+#include "stream/engine/engine.h"
+#include "stream/engine/explain.h"
+#include "stream/engine/trace.h"
+
+enum { HOSTS = 60, LINES = 4000, TASKS_MAX = 16 };
+
+/* Below "s", which groups by host. The nodes that run in lanes, windows that must not leave them, ends of lanes of all
+ * kinds, and grouping anew behind them. */
+static const char *const scripts[] = {
+    "s|eval(lambda: \"v\" * 2.0 + 1.0).as('x').keep()|gather()",
+    "s|where(lambda: \"v\" > 5.0)|gather()",
+    "s|window().period(20u).every(7u)|mean('v')|gather()",
+    "s|window().periodCount(5).everyCount(3)|top(2, 'v')|gather()",
+    "s|window().period(9u).every(9u)|gather()",
+    "s|eval(lambda: sigma(\"v\")).as('x')|window().periodCount(4).everyCount(2)|eval(lambda: \"x\" + "
+    "1.0).as('y')|sum('y')|gather()",
+    "s|stateCount(lambda: \"v\" > 5.0)|derivative('v').unit(1u)|shift(3u)|gather()",
+    "s|changeDetect('i')|sample(2)|difference('v')|gather()",
+    "s|eval(lambda: \"v\").as('w').keep()|groupBy('dc')|window().period(10u).every(5u)|count('w')|gather()",
+    "s|eval(lambda: string(\"i\")).as('n').tags('n').keep('v')|gather()",
+    "var a = s|eval(lambda: \"v\").as('x')\nvar b = s|where(lambda: \"v\" > 3.0)|last('v')\na|gather()\nb|gather()",
+    "s|max('v')|join(s|min('v')).as('a', 'b')|gather()",
+    "s|eval(lambda: \"v\" * 1.8, lambda: if(\"i\" % 2 == 0, \"w\", -\"w\"), lambda: sqrt(\"x\"), lambda: \"dc\" + 'a')"
+    ".as('w', 'x', 'y', 'd').keep('x', 'v', 'd', 'y')|where(lambda: \"x\" > 2.0 AND \"dc\" != "
+    "'d1')|derivative('x').unit(1u)"
+    "|eval(lambda: count(), lambda: sigma(\"x\")).as('n', 's').keep()|gather()",
+    "s|eval(lambda: 10 / \"i\", lambda: \"q\" > 3 AND \"host\" =~ /1$/).as('q', 'b')|where(lambda: \"b\" OR \"q\" < 8)"
+    "|httpOut('x')|gather()",
+};
+
+/* --- what comes out --- */
+
+static struct kap_buf gathered[TASKS_MAX]; /* by task; each is written by one worker at a time */
+
+static struct kap_buf *out_of(struct kap_node *n)
+{
+    return &gathered[strtoul(kap_node_task(n).p, NULL, 10)];
+}
+
+static void put_point(struct kap_node *n, const char *what, const struct kap_point *p)
+{
+    struct kap_buf *b = out_of(n);
+    struct kap_row *row = kap_row_from_point(p); /* fields by name */
+    struct kap_json j;
+    kap_buf_addf(b, "%s %s %.*s ", kap_node_name(n), what, KAP_STR_ARG(kap_group_id(p->group)));
+    kap_json_init(&j, b, false);
+    (void)kap_row_json(row, &j);
+    kap_buf_addc(b, '\n');
+    kap_row_free(row);
+}
+
+static void point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    put_point(n, "point", p);
+    if (p->time_ns == *(const int64_t *)kap_node_config(n))
+        kap_node_fail(n, "time %d has come", (int)p->time_ns);
+}
+
+static void batch_point(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    put_point(n, "in batch", p);
+}
+
+static void end(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+    kap_buf_addf(out_of(n), "%s end %.*s %lld\n", kap_node_name(n), KAP_STR_ARG(kap_group_id(b->group)),
+                 (long long)b->time_ns);
+}
+
+static void begin(struct kap_node *n, void *state, void *gs, const struct kap_batch_begin *b, int in)
+{
+}
+
+static enum kap_status args(void *config, struct kap_graph_node *node, struct kap_arena *arena,
+                            const struct kap_arg *args, size_t nargs, struct kap_error *err)
+{
+    *(int64_t *)config = nargs ? args[0].value.i : -1; /* a point with this time ends the task */
+    return KAP_OK;
+}
+
+static const struct kap_node_run gather_run = {
+    .point = point, .begin = begin, .batch_point = batch_point, .end = end
+};
+static const struct kap_node_type gather_type = { .name = "gather",
+                                                  .kind = "gather",
+                                                  .wants = KAP_EDGE_ANY,
+                                                  .provides = KAP_EDGE_SAME,
+                                                  .config_size = sizeof(int64_t),
+                                                  .args = args,
+                                                  .run = &gather_run };
+static const struct kap_node_type *all_nodes[100]; /* and gather() */
+
+/* --- engines --- */
+
+struct setting {
+    unsigned workers;
+    bool always; /* spread over workers, needed or not */
+    size_t task_bytes;
+    bool one_by_one;
+};
+static const struct setting plain = { .workers = 1, .one_by_one = true };
+
+static struct kap_engine *make(struct setting how)
+{
+    static struct kap_services services;
+    services = kap_services_none;
+    services.clock = &kap_clock_system;
+    struct kap_engine *e;
+    struct kap_error err;
+    const struct kap_engine_options options = { .workers = how.workers,
+                                                .services = &services,
+                                                .spread_always = how.always,
+                                                .limits.task_bytes = how.task_bytes,
+                                                .one_by_one = how.one_by_one };
+    if (kap_engine_new(&options, &e, &err) != KAP_OK)
+        fail_msg("%s", err.msg);
+    return e;
+}
+
+static struct kap_str id_of(size_t task, char *buf)
+{
+    snprintf(buf, 8, "%zu", task);
+    return kap_str(buf);
+}
+
+static void start(struct kap_engine *e, size_t task, const char *script, struct kap_str snapshot)
+{
+    static const struct kap_dbrp dbrp = { { "db", 2 }, { "rp", 2 } };
+    const struct kap_registry registry = { .nodes = all_nodes };
+    KAP_AUTO_FREE char *text = kap_asprintf("var s = stream|from().measurement('m').groupBy('host')\n%s\n", script);
+    struct kap_tick_script *s;
+    struct kap_graph *g;
+    struct kap_error err;
+    char id[8];
+    if (kap_tick_parse(kap_str(text), &s, &err) != KAP_OK ||
+        kap_tick_eval(s, &(struct kap_tick_options){ .registry = &registry }, &g, NULL, NULL, &err) != KAP_OK)
+        fail_msg("%s\n%s", text, err.msg);
+    const struct kap_task_options t = {
+        .id = id_of(task, id), .graph = g, .dbrps = &dbrp, .ndbrps = 1, .snapshot = snapshot
+    };
+    if (kap_engine_start(e, &t, &err) != KAP_OK)
+        fail_msg("%s\n%s", text, err.msg);
+    kap_graph_unref(g);
+    kap_tick_script_free(s);
+}
+
+/* Lines first .. last - 1 of an endless random text, in writes of all sizes. */
+static void feed(struct kap_engine *e, int first, int last)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_random r;
+    struct kap_error err;
+    kap_random_seed(&r, 1);
+    for (int i = 0; i < last; i++) {
+        const int host = (int)kap_random_below(&r, HOSTS), v = (int)kap_random_below(&r, 100);
+        const bool ends = kap_random_below(&r, i % 1000 < 900 ? 300 : 3) == 0, odd = kap_random_below(&r, 50) == 0;
+        if (i < first)
+            continue;
+        kap_buf_addf(&b, "m,host=h%d,dc=d%d %s=%g,i=%di %d\n", host, host % 3, odd ? "odd" : "v", v / 7.0, v % 3,
+                     1000 + i * 100);
+        if (!ends && i + 1 < last)
+            continue;
+        const struct kap_write w = {
+            .db = KAP_STR("db"), .rp = KAP_STR("rp"), .precision = KAP_STR("n"), .body = kap_buf_str(&b)
+        };
+        if (kap_engine_write(e, &w, NULL, &err) != KAP_OK)
+            fail_msg("%s", err.msg);
+        kap_buf_reset(&b);
+    }
+    kap_engine_drain(e);
+}
+
+static void stop(struct kap_engine *e, size_t task, bool settle)
+{
+    char id[8];
+    assert_int_equal(kap_engine_stop(e, id_of(task, id), settle, NULL), KAP_OK);
+}
+
+/* What the tasks gave, taken away; by task. */
+static void take_gathered(char **ret)
+{
+    for (size_t i = 0; i < TASKS_MAX; i++)
+        ret[i] = gathered[i].n ? kap_buf_take(&gathered[i]) : kap_strdup("");
+}
+
+static void compare(char **want, char **got, const char *how)
+{
+    for (size_t i = 0; i < TASKS_MAX; i++) {
+        size_t at = 0, line = 0;
+        for (; want[i][at] && want[i][at] == got[i][at]; at++)
+            line = want[i][at] == '\n' ? at + 1 : line;
+        if (want[i][at] != got[i][at])
+            fail_msg("%s, task %zu: %s\ngot  %.200s\nwant %.200s", how, i, scripts[i], got[i] + line, want[i] + line);
+        kap_free(got[i]);
+    }
+}
+
+static void drop(char **v)
+{
+    for (size_t i = 0; i < TASKS_MAX; i++)
+        kap_free(v[i]);
+}
+
+/* --- tests --- */
+
+static const struct setting settings[] = { { 1 }, { 2, true }, { 4, true }, { 4 }, { 8, true } };
+
+static void run_all(struct setting how, char **ret)
+{
+    struct kap_engine *e = make(how);
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++)
+        start(e, i, scripts[i], KAP_STR(""));
+    feed(e, 0, LINES);
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++)
+        stop(e, i, true);
+    kap_engine_free(e);
+    take_gathered(ret);
+}
+
+static void the_output_is_that_of_one_worker(void **state)
+{
+    char *want[TASKS_MAX], *got[TASKS_MAX];
+    run_all(plain, want);
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++)
+        assert_true(strlen(want[i]) > 1000);
+    for (size_t k = 0; k < KAP_COUNT(settings); k++) {
+        KAP_AUTO_FREE char *how = kap_asprintf("%u workers%s", settings[k].workers,
+                                               settings[k].always ? ", always" : "");
+        run_all(settings[k], got);
+        compare(want, got, how);
+    }
+    drop(want);
+}
+
+/* Half a window, one side of a join, or points of an incomplete time: stopping a task emits nothing. */
+static void what_waits_is_dropped_when_a_task_stops(void **state)
+{
+    static const char *const waiting[] = {
+        "s|window().period(20s).every(20s)|groupBy('dc')|count('v')|gather()",
+        "s|join(s|where(lambda: \"v\" > 5.0)).as('a', 'b').fill(0.0)|gather()",
+        "s|union(stream|from().measurement('none'))|gather()",
+        "s|groupBy('dc')|flatten().on('host')|gather()",
+        "s|groupBy('dc')|combine(lambda: TRUE, lambda: TRUE).as('a', 'b')|gather()",
+        "stream|from().measurement('m')|sum('v')|gather()",
+        "stream|from().measurement('m').lateness(1h)|gather()",
+    };
+    for (size_t k = 0; k < KAP_COUNT(settings); k++) {
+        struct kap_engine *e = make(settings[k]);
+        size_t before[KAP_COUNT(waiting)];
+        for (size_t i = 0; i < KAP_COUNT(waiting); i++)
+            start(e, i, waiting[i], KAP_STR(""));
+        feed(e, 0, LINES / 10);
+        for (size_t i = 0; i < KAP_COUNT(waiting); i++)
+            before[i] = gathered[i].n;
+        for (size_t i = 0; i < KAP_COUNT(waiting); i++)
+            stop(e, i, true);
+        kap_engine_free(e);
+        for (size_t i = 0; i < KAP_COUNT(waiting); i++) {
+            assert_int_equal(gathered[i].n, before[i]);
+            kap_buf_reset(&gathered[i]);
+        }
+    }
+}
+
+/* Stopped and started again on another number of workers, twice; the second time from a snapshot of a running task. */
+static void state_moves_between_numbers_of_workers(void **state)
+{
+    char *want[TASKS_MAX], *got[TASKS_MAX], id[8];
+    struct kap_buf snapshots[TASKS_MAX] = { 0 };
+    struct kap_error err;
+    struct kap_engine *e = make(plain);
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++)
+        start(e, i, scripts[i], KAP_STR(""));
+    feed(e, 0, LINES);
+    kap_engine_free(e);
+    take_gathered(want);
+    static const unsigned workers[] = { 4, 1, 3 };
+    for (size_t part = 0; part < KAP_COUNT(workers); part++) {
+        e = make((struct setting){ workers[part], true });
+        for (size_t i = 0; i < KAP_COUNT(scripts); i++)
+            start(e, i, scripts[i], kap_buf_str(&snapshots[i]));
+        feed(e, LINES * (int)part / 3, LINES * (int)(part + 1) / 3);
+        for (size_t i = 0; i < KAP_COUNT(scripts); i++) {
+            kap_buf_reset(&snapshots[i]);
+            if (part)
+                assert_int_equal(kap_engine_task_save(e, id_of(i, id), &snapshots[i], &err), KAP_OK);
+            else
+                assert_int_equal(kap_engine_stop_saving(e, id_of(i, id), &snapshots[i], NULL, &err), KAP_OK);
+        }
+        kap_engine_free(e);
+    }
+    take_gathered(got);
+    compare(want, got, "moved");
+    drop(want);
+    for (size_t i = 0; i < KAP_COUNT(scripts); i++)
+        kap_buf_done(&snapshots[i]);
+}
+
+static void collect_line(void *ctx, struct kap_str line)
+{
+    kap_buf_add(ctx, line);
+}
+
+/* Without figures that are not of the data: "NAME":123 */
+static void blank(char *json, const char *name)
+{
+    for (char *at = json; (at = strstr(at, name));)
+        for (at += strlen(name); *at >= '0' && *at <= '9';)
+            memmove(at, at + 1, strlen(at));
+}
+
+static char *look_at(struct setting how, const char *script, struct kap_buf *traced)
+{
+    struct kap_engine *e = make(how);
+    struct kap_trace *trace;
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    struct kap_json j;
+    const struct kap_trace_options options = { .per_second = UINT32_MAX, .line = collect_line, .ctx = traced };
+    start(e, 0, script, KAP_STR(""));
+    feed(e, 0, LINES / 4);
+    assert_int_equal(kap_engine_trace(e, KAP_STR("0"), &options, &trace, &err), KAP_OK);
+    feed(e, LINES / 4, LINES / 2);
+    kap_engine_untrace(e, KAP_STR("0"), trace);
+    feed(e, LINES / 2, LINES);
+    kap_json_init(&j, &b, false);
+    assert_int_equal(kap_engine_explain(e, KAP_STR("0"), NULL, &j, &err), KAP_OK);
+    kap_engine_free(e);
+    kap_buf_reset(&gathered[0]);
+    char *ret = kap_buf_take(&b);
+    blank(ret, "\"bytes\":");
+    blank(ret, "\"cpu_ns\":");
+    return ret;
+}
+
+static void traces_and_explanations_are_those_of_one_worker(void **state)
+{
+    static const char script[] = "s|eval(lambda: \"v\" / 2.0).as('x').keep()|where(lambda: \"x\" > 1.0)|gather()";
+    struct kap_buf want = { 0 };
+    KAP_AUTO_FREE char *explained = look_at(plain, script, &want);
+    assert_non_null(strstr(explained, "\"groups\":60"));
+    assert_non_null(strstr(explained, "\"error\":"));
+    assert_true(want.n > 100000);
+    for (size_t k = 0; k < KAP_COUNT(settings); k++) {
+        struct kap_buf got = { 0 };
+        KAP_AUTO_FREE char *seen = look_at(settings[k], script, &got);
+        assert_string_equal(seen, explained);
+        assert_true(kap_str_eq(kap_buf_str(&got), kap_buf_str(&want)));
+        kap_buf_done(&got);
+    }
+    kap_buf_done(&want);
+}
+
+static void a_failing_task_stops_at_the_same_point(void **state)
+{
+    char *want[TASKS_MAX], *got[TASKS_MAX];
+    for (size_t k = 0; k <= KAP_COUNT(settings); k++) {
+        struct kap_engine *e = make(k ? settings[k - 1] : plain);
+        start(e, 0, "s|eval(lambda: \"v\").as('x')|gather(200000)", KAP_STR(""));
+        start(e, 1, "s|eval(lambda: \"v\").as('x')|gather()", KAP_STR(""));
+        feed(e, 0, LINES);
+        KAP_AUTO_FREE char *error = kap_engine_task_error(e, KAP_STR("0"));
+        assert_string_equal(error, "gather3: time 200000 has come");
+        assert_true(kap_engine_executing(e, KAP_STR("1")));
+        kap_engine_free(e);
+        take_gathered(k ? got : want);
+        if (k)
+            compare(want, got, "failing");
+    }
+    drop(want);
+}
+
+/* Of all lanes together. */
+static void a_memory_budget_ends_the_task_alone(void **state)
+{
+    for (size_t k = 0; k < KAP_COUNT(settings); k++) {
+        struct setting how = settings[k];
+        how.task_bytes = 300000;
+        struct kap_engine *e = make(how);
+        start(e, 0, "s|window().periodCount(1000000).everyCount(1000000)|mean('v')|gather()", KAP_STR(""));
+        start(e, 1, "s|eval(lambda: \"v\").as('x')|gather()", KAP_STR(""));
+        for (int i = 0; i < 20 && kap_engine_executing(e, KAP_STR("0")); i++)
+            feed(e, i * LINES, (i + 1) * LINES);
+        KAP_AUTO_FREE char *error = kap_engine_task_error(e, KAP_STR("0"));
+        assert_non_null(strstr(error, "window2: the task holds 30"));
+        assert_non_null(strstr(error, "more than its memory budget of 300000"));
+        assert_true(kap_engine_executing(e, KAP_STR("1")));
+        kap_engine_free(e);
+        for (size_t i = 0; i < TASKS_MAX; i++)
+            kap_buf_done(&gathered[i]);
+    }
+}
+
+int main(void)
+{
+    size_t n = 0;
+    for (; kap_node_types[n] && n + 2 < KAP_COUNT(all_nodes); n++)
+        all_nodes[n] = kap_node_types[n];
+    all_nodes[n] = &gather_type;
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_output_is_that_of_one_worker),
+        cmocka_unit_test(what_waits_is_dropped_when_a_task_stops),
+        cmocka_unit_test(state_moves_between_numbers_of_workers),
+        cmocka_unit_test(traces_and_explanations_are_those_of_one_worker),
+        cmocka_unit_test(a_failing_task_stops_at_the_same_point),
+        cmocka_unit_test(a_memory_budget_ends_the_task_alone),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,287 @@
+#include "tasks/offline/backtest/backtest.h"
+#include "base/mem.h"
+#include "alerts/handlers/handlers.h"
+#include "stream/nodes/nodes.h"
+#include "tasks/offline/replay/recording.h"
+#include "test.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+static const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
+static char folder[] = "/tmp/kap-backtest-XXXXXX";
+
+static char *path_of(const char *name)
+{
+    return kap_asprintf("%s/%s", folder, name);
+}
+
+static void put(const char *name, const char *text)
+{
+    KAP_AUTO_FREE char *path = path_of(name);
+    FILE *f = fopen(path, "w");
+    assert_non_null(f);
+    assert_int_equal(fwrite(text, 1, strlen(text), f), strlen(text));
+    assert_int_equal(fclose(f), 0);
+}
+
+static const struct kap_backtest usual = {
+    .registry = &registry, .from_ns = INT64_MIN, .to_ns = INT64_MIN, .long_ns = 300 * INT64_C(1000000000)
+};
+
+/* `options` with one or two scripts, called new and old, on a file of the folder. */
+static enum kap_status run(struct kap_backtest options, const char *script, const char *old, const char *data,
+                           json_t **ret, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = path_of(data);
+    const struct kap_backtest_script scripts[] = { { KAP_STR("new"), kap_str(script), NULL },
+                                                   { KAP_STR("old"), kap_str(old ? old : ""), NULL } };
+    options.scripts = scripts;
+    options.nscripts = old ? 2 : 1;
+    options.data = path;
+    *ret = NULL;
+    return kap_backtest_run(&options, ret, err);
+}
+
+static void shows(const json_t *result, const char *member, const char *want)
+{
+    json_t *v = json_object_get(result, member);
+    KAP_AUTO_FREE char *text = v ? json_dumps(v, JSON_COMPACT | JSON_SORT_KEYS | JSON_ENCODE_ANY) : kap_strdup("none");
+    STR_EQ(kap_str(text), want);
+}
+
+static const json_t *rule(const json_t *result, size_t i)
+{
+    return json_array_get(json_object_get(result, "rules"), i);
+}
+
+#define RULE(limit) \
+    "var limit = " limit "\n" \
+    "stream\n" \
+    "    |from()\n" \
+    "        .measurement('cpu')\n" \
+    "        .groupBy('host')\n" \
+    "    |alert()\n" \
+    "        .id('{{ .Group }}')\n" \
+    "        .warn(lambda: \"usage\" > limit)\n" \
+    "        .stateChangesOnly()\n" \
+    "        .slack()\n" \
+    "        .channel('#ops')\n" \
+    "        .log('%s/not-written')\n"
+
+/* Minutes of two hosts, one after the other as an export has them: a is above 80 for 6 minutes and above 90 for one, b is above 80 for
+ * one. */
+static void put_minutes(void)
+{
+    static const int a[] = { 50, 85, 85, 95, 85, 85, 85, 50, 50 }, b[] = { 50, 50, 50, 50, 50, 50, 85, 50, 50 };
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_buf_adds(&text, "# DML\n");
+    for (int i = 8; i >= 0; i--)
+        kap_buf_addf(&text, "cpu,host=a usage=%d %d\n", a[i], 1577836800 + 60 * i);
+    for (int i = 0; i < 9; i++)
+        kap_buf_addf(&text, "cpu,host=b usage=%d %d\n", b[i], 1577836800 + 60 * i);
+    kap_buf_adds(&text, "this is no line\n");
+    put("minutes.txt", text.p);
+}
+
+TEST(two_rules_are_compared)
+{
+    KAP_AUTO_FREE char *new = kap_asprintf(RULE("90"), folder);
+    KAP_AUTO_FREE char *old = kap_asprintf(RULE("80"), folder);
+    KAP_AUTO_FREE char *log = path_of("not-written");
+    struct kap_backtest options = usual;
+    struct kap_error err;
+    json_t *r;
+    put_minutes();
+    options.values = KAP_STR("limit=80,90, 96");
+    OK(run(options, new, old, "minutes.txt", &r, &err), &err);
+    shows(r, "points", "18");
+    shows(r, "bad-lines", "1");
+    shows(r, "from", "\"2020-01-01T00:00:00Z\"");
+    KAP_AUTO_FREE char *handlers = kap_asprintf("{\"log\":2,\"slack #ops\":2}");
+    shows(rule(r, 0), "handlers", handlers);
+    shows(rule(r, 0), "notifications", "4");
+    shows(rule(r, 0), "alerts", "1");
+    shows(rule(r, 0), "long", "0");
+    shows(rule(r, 1), "notifications", "8");
+    shows(rule(r, 1), "alerts", "2");
+    shows(rule(r, 1), "long", "1");
+    shows(r, "lost", "1"); /* of b: that of a became shorter */
+    shows(r, "long-lost", "0");
+    shows(r, "longest-lost", "\"1m0s\"");
+    shows(r, "new", "0");
+    shows(r, "alerts",
+          "[{\"begin\":\"2020-01-01T00:06:00Z\",\"change\":\"lost\",\"duration\":\"1m0s\",\"id\":\"host=b\",\"level\":"
+          "\"WARNING\",\"message\":\"host=b is WARNING\",\"notifications\":4,\"rule\":\"old\"},"
+          "{\"begin\":\"2020-01-01T00:03:00Z\",\"duration\":\"1m0s\",\"id\":\"host=a\",\"level\":\"WARNING\","
+          "\"message\":\"host=a is WARNING\",\"notifications\":4,\"rule\":\"new\"}]");
+    shows(r, "var", "\"limit\"");
+    const json_t *values = json_object_get(r, "values");
+    shows(json_array_get(values, 0), "notifications", "8");
+    shows(json_array_get(values, 0), "lost", "0");
+    shows(json_array_get(values, 1), "present", "true");
+    shows(json_array_get(values, 2), "long-lost", "1");
+    assert_int_not_equal(access(log, F_OK), 0);
+    json_decref(r);
+}
+
+TEST(values_around_the_first_limit)
+{
+    KAP_AUTO_FREE char *script = kap_asprintf(RULE("80"), folder);
+    KAP_AUTO_FREE char *small = kap_asprintf(RULE("0.5"), folder);
+    struct kap_error err;
+    json_t *r, *values = json_array();
+    OK(run(usual, script, NULL, "minutes.txt", &r, &err), &err);
+    for (size_t i = 0; i < json_array_size(json_object_get(r, "values")); i++)
+        json_array_append(values, json_object_get(json_array_get(json_object_get(r, "values"), i), "value"));
+    KAP_AUTO_FREE char *ints = json_dumps(values, 0);
+    STR_EQ(kap_str(ints), "[76, 78, 80, 82, 84]");
+    json_decref(r);
+    json_array_clear(values);
+    OK(run(usual, small, NULL, "minutes.txt", &r, &err), &err);
+    const json_t *second = json_array_get(json_object_get(r, "values"), 1);
+    assert_true(json_real_value(json_object_get(second, "value")) == 0.49);
+    json_decref(r);
+    json_decref(values);
+}
+
+TEST(topics_have_handlers_with_conditions)
+{
+    static const char script[] = "stream\n    |from()\n        .measurement('cpu')\n        .groupBy('host')\n"
+                                 "    |alert()\n        .warn(lambda: \"usage\" > 80)\n        .topic('cpu')\n";
+    struct kap_backtest options = usual;
+    struct kap_error err;
+    json_t *r,
+        *handlers = json_pack("[{s:s,s:s,s:s,s:s},{s:s,s:s,s:s,s:{s:[s]}},{s:s,s:s,s:s}]", "id", "changes", "topic",
+                              "cpu", "kind", "slack", "match", "changed() == TRUE", "id", "on", "topic", "cpu", "kind",
+                              "publish", "options", "topics", "all", "id", "mail", "topic", "all", "kind", "smtp");
+    options.handlers = handlers;
+    OK(run(options, script, NULL, "minutes.txt", &r, &err), &err);
+    shows(rule(r, 0), "handlers", "{\"all/mail\":9,\"cpu/changes\":4}"); /* 7 warnings, 2 recoveries */
+    shows(rule(r, 0), "alerts", "2");
+    json_decref(r);
+    json_decref(handlers);
+}
+
+/* a from 00:01 to 00:07, b from 00:06 to 00:07: two changes of each, and a again at 00:03, 00:05 and right before its end. */
+TEST(handlers_repeat_open_alerts_on_the_clock_of_the_data)
+{
+    static const char script[] = "stream\n    |from()\n        .measurement('cpu')\n        .groupBy('host')\n"
+                                 "    |alert()\n        .id('{{ .Group }}')\n        .warn(lambda: \"usage\" > 80)\n"
+                                 "        .stateChangesOnly()\n        .topic('cpu')\n";
+    struct kap_backtest options = usual;
+    struct kap_error err;
+    json_t *r,
+        *handlers = json_pack("[{s:s,s:s,s:s,s:s}]", "id", "again", "topic", "cpu", "kind", "slack", "repeat", "2m");
+    options.handlers = handlers;
+    options.values = KAP_STR("none");
+    OK(run(options, script, NULL, "minutes.txt", &r, &err), &err);
+    shows(rule(r, 0), "handlers", "{\"cpu/again\":7}");
+    json_decref(r);
+    json_decref(handlers);
+}
+
+TEST(errors_of_the_rule_are_shown)
+{
+    static const char script[] = "stream\n    |from()\n        .measurement('cpu')\n    |eval(lambda: \"usage\" / 2)\n"
+                                 "        .as('half')\n    |alert()\n        .crit(lambda: \"half\" > 1)\n";
+    struct kap_error err;
+    json_t *r;
+    OK(run(usual, script, NULL, "minutes.txt", &r, &err), &err);
+    shows(rule(r, 0), "errors", "18");
+    shows(rule(r, 0), "notifications", "0");
+    assert_non_null(strstr(json_string_value(json_object_get(rule(r, 0), "error")), "eval2: "));
+    json_decref(r);
+}
+
+static void put_batches(const char *name)
+{
+    KAP_AUTO_FREE char *path = path_of(name);
+    struct kap_brpl_writer *w;
+    struct kap_error err;
+    OK(kap_brpl_create(path, &w, &err), &err);
+    OK(kap_brpl_query(w, &err), &err);
+    for (int64_t i = 0; i < 9; i++) {
+        const struct kap_field usage = { kap_sym_c("usage"), kap_value_f(i == 4 ? 90 : 50) };
+        struct kap_block *b = kap_block_new(kap_sym_c("cpu"), kap_tags_empty, false);
+        b->time_ns = (1577836800 + 60 * i) * INT64_C(1000000000);
+        kap_block_add(b, b->time_ns - 1, NULL, &usage, 1);
+        OK(kap_brpl_write(w, b, &err), &err);
+        kap_block_free(b);
+    }
+    OK(kap_brpl_finish(w, &err), &err);
+}
+
+TEST(batch_rules_take_recordings_of_batches)
+{
+    static const char script[] =
+        "batch\n    |query('SELECT usage FROM d.autogen.cpu')\n        .period(1m)\n        .every(1m)\n"
+        "    |alert()\n        .crit(lambda: \"usage\" > 80)\n        .log('/dev/null')\n";
+    struct kap_error err;
+    json_t *r;
+    put_batches("nine.brpl");
+    OK(run(usual, script, NULL, "nine.brpl", &r, &err), &err);
+    shows(r, "points", "9");
+    shows(rule(r, 0), "notifications", "2");
+    shows(rule(r, 0), "alerts", "1");
+    json_decref(r);
+    KAP_AUTO_FREE char *message = kap_asprintf("%s/minutes.txt: a batch rule takes recordings *.brpl", folder);
+    FAILS(run(usual, script, NULL, "minutes.txt", &r, &err), &err, message);
+}
+
+static void refused(struct kap_backtest options, const char *script, const char *data, const char *message)
+{
+    struct kap_error err;
+    json_t *r;
+    FAILS(run(options, script, NULL, data, &r, &err), &err, message);
+    assert_null(r);
+}
+
+TEST(what_cannot_be_run_is_refused)
+{
+    KAP_AUTO_FREE char *script = kap_asprintf(RULE("80"), folder);
+    KAP_AUTO_FREE char *missing = kap_asprintf("%s/missing: No such file or directory", folder);
+    KAP_AUTO_FREE char *nothing = kap_asprintf("%s/empty has no points", folder);
+    KAP_AUTO_FREE char *no_lines = kap_asprintf(
+        "%s/text: no line of it is line protocol: \"Dear Sir,\": invalid field format", folder);
+    struct kap_backtest options = usual;
+    put("empty", "");
+    put("text", "Dear Sir,\n");
+    refused(usual, script, "missing", missing);
+    refused(usual, script, "empty", nothing);
+    refused(usual, script, "text", no_lines);
+    refused(usual, "stream\n    |form()", "minutes.txt",
+            "new: line 2 char 6: no method or property \"form\" on *pipeline.StreamNode; did you mean |from(..)?");
+    refused(
+        usual, "stream\n    |from()\n    |swarmAutoscale()\n        .serviceName('a')\n        .replicas(lambda: 1)",
+        "minutes.txt", "new: line 3: a backtest cannot run swarmAutoscale, whose next value depends on what it did");
+    options.values = KAP_STR("lmit=1");
+    refused(options, script, "minutes.txt", "the script has no var lmit with a number or a duration, but limit");
+    options.values = KAP_STR("limit=1,x");
+    refused(options, script, "minutes.txt", "values of limit: \"x\" is no integer");
+}
+
+static int set_up(void **state)
+{
+    return mkdtemp(folder) ? 0 : -1;
+}
+
+static int tear_down(void **state)
+{
+    KAP_AUTO_FREE char *command = kap_asprintf("rm -r %s", folder);
+    return system(command);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(two_rules_are_compared),
+        cmocka_unit_test(values_around_the_first_limit),
+        cmocka_unit_test(topics_have_handlers_with_conditions),
+        cmocka_unit_test(handlers_repeat_open_alerts_on_the_clock_of_the_data),
+        cmocka_unit_test(batch_rules_take_recordings_of_batches),
+        cmocka_unit_test(errors_of_the_rule_are_shown),
+        cmocka_unit_test(what_cannot_be_run_is_refused),
+    };
+    return cmocka_run_group_tests(tests, set_up, tear_down);
+}

@@ -1,0 +1,266 @@
+#include "test.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "stream/nodes/nodes.h"
+#include "tasks/internal.h"
+
+#include <stdio.h>
+
+static const struct kap_handler_type *const no_handlers[] = { NULL };
+static struct kap_registry registry;
+
+struct server {
+    struct kap_definitions *definitions;
+    struct kap_tasks *tasks;
+};
+
+#define SCRIPT(limit) \
+    "dbrp \"d\".\"r\"\n\n// Warn above (percent)\nvar warn = " limit \
+    "\n\nstream\n    |from()\n        .measurement('cpu')\n" \
+    "        .groupBy('host')\n    |alert()\n        .id('{{ .TaskName }}:{{ index .Tags \"host\" }}')\n        " \
+    ".message('{{ index " \
+    ".Tags \"host\" }}: {{ index .Fields \"usage_user\" | printf \"%.1f\" }} % busy')\n        .warn(lambda: " \
+    "\"usage_user\" > " \
+    "warn)\n        .stateChangesOnly()\n        .topic('ops')\n"
+
+static int setup(void **state)
+{
+    struct kap_error err;
+    kap_log_set_level(KAP_LOG_OFF);
+    registry = (struct kap_registry){ .nodes = kap_node_types, .handlers = no_handlers };
+    struct server *s = KAP_NEW(struct server);
+    s->definitions = kap_definitions_memory();
+    const struct kap_tasks_options opt = { .definitions = s->definitions, .registry = &registry };
+    OK(kap_tasks_new(&opt, &s->tasks, &err), &err);
+    *state = s;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct server *s = *state;
+    kap_tasks_free(s->tasks);
+    kap_definitions_memory_free(s->definitions);
+    kap_free(s);
+    return 0;
+}
+
+static enum kap_status change(struct server *s, const char *user, json_t *body, struct kap_buf *out,
+                              struct kap_error *err)
+{
+    const struct kap_task_author author = { .may_exec = true, .user = kap_str(user), .program = KAP_STR("test") };
+    KAP_AUTO_FREE char *text = json_dumps(body, 0);
+    const bool is_new = json_object_get(body, "id") != NULL;
+    json_decref(body);
+    return is_new ? kap_task_create_by(s->tasks, &author, kap_str(text), out, err)
+                  : kap_task_update_by(s->tasks, &author, KAP_STR("cpu"), kap_str(text), out, err);
+}
+
+static void changes(struct server *s, const char *user, json_t *body)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    OK(change(s, user, body, &out, &err), &err);
+}
+
+/* "3 ann: lower; 1 ben: ": number, user and note of each. */
+static void check(struct server *s, const char *want)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    KAP_AUTO_BUF struct kap_buf got = { 0 };
+    struct kap_error err;
+    OK(kap_task_versions(s->tasks, KAP_STR("cpu"), 0, &out, &err), &err);
+    json_t *answer = json_loadb(out.p, out.n, 0, NULL), *v;
+    size_t i;
+    json_array_foreach(json_object_get(answer, "versions"), i, v)
+    {
+        kap_buf_addf(&got, "%s%lld %s: %s", i ? "; " : "", (long long)json_integer_value(json_object_get(v, "version")),
+                     json_string_value(json_object_get(v, "user")), json_string_value(json_object_get(v, "note")));
+    }
+    json_decref(answer);
+    assert_string_equal(kap_buf_str(&got).p, want);
+}
+
+static void check_script(struct server *s, int64_t number, const char *want)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    OK(kap_task_versions(s->tasks, KAP_STR("cpu"), number, &out, &err), &err);
+    json_t *answer = json_loadb(out.p, out.n, 0, NULL);
+    assert_string_equal(json_string_value(json_object_get(answer, "script")), want);
+    json_decref(answer);
+}
+
+static void changes_make_versions(void **state)
+{
+    struct server *s = *state;
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    changes(s, "ann", json_pack("{s:s, s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0"), "note", "first"));
+    check(s, "1 ann: first");
+    changes(s, "ben", json_pack("{s:s, s:s}", "script", SCRIPT("90.0"), "note", "too many alerts"));
+    changes(s, "ben", json_pack("{s:s}", "status", "enabled"));
+    changes(s, "ben", json_pack("{s:s, s:s}", "script", SCRIPT("90.0"), "note", "nothing new"));
+    check(s, "2 ben: too many alerts; 1 ann: first");
+    changes(s, "", json_pack("{s:{s:{s:s,s:f}}, s:s}", "vars", "warn", "type", "float", "value", 85.0, "by", "eve"));
+    check(s, "3 eve: ; 2 ben: too many alerts; 1 ann: first");
+    check_script(s, 1, SCRIPT("80.0"));
+    /* two people: the second one gets what the first one has saved */
+    assert_int_equal(change(s, "ann", json_pack("{s:s, s:i}", "script", SCRIPT("70.0"), "if-version", 2), &out, &err),
+                     KAP_ESTATE);
+    json_t *answer = json_loadb(out.p, out.n, 0, NULL);
+    assert_string_equal(json_string_value(json_object_get(json_object_get(answer, "newer"), "user")), "eve");
+    json_decref(answer);
+    check(s, "3 eve: ; 2 ben: too many alerts; 1 ann: first");
+    changes(s, "ann", json_pack("{s:s, s:i}", "script", SCRIPT("70.0"), "if-version", 3));
+    /* back, with the vars of then: none */
+    changes(s, "ann", json_pack("{s:i, s:s}", "restore-version", 1, "note", "back"));
+    check(s, "5 ann: back; 4 ann: ; 3 eve: ; 2 ben: too many alerts; 1 ann: first");
+    check_script(s, 5, SCRIPT("80.0"));
+    assert_int_equal(change(s, "ann", json_pack("{s:i}", "restore-version", 9), &out, &err), KAP_ENOTFOUND);
+}
+
+static void a_template_makes_versions_of_its_tasks(void **state)
+{
+    struct server *s = *state;
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    const struct kap_task_author author = { .user = KAP_STR("ben") };
+    json_t *body = json_pack("{s:s, s:s, s:s}", "id", "t", "type", "stream", "script", SCRIPT("80.0"));
+    KAP_AUTO_FREE char *template = json_dumps(body, 0);
+    json_decref(body);
+    OK(kap_template_create(s->tasks, kap_str(template), true, &out, &err), &err);
+    changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "template-id", "t"));
+    body = json_pack("{s:s, s:s}", "script", SCRIPT("60.0"), "note", "for all");
+    KAP_AUTO_FREE char *changed = json_dumps(body, 0);
+    json_decref(body);
+    OK(kap_template_update_by(s->tasks, &author, KAP_STR("t"), kap_str(changed), &out, &err), &err);
+    check(s, "2 ben: for all; 1 ann: ");
+}
+
+static size_t stored_bytes(struct server *s)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    OK(s->definitions->get(s->definitions->ctx, KAP_DEFINITION_TASK, KAP_STR("cpu"), &out, &err), &err);
+    return out.n;
+}
+
+static void they_are_bounded(void **state)
+{
+    struct server *s = *state;
+    changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
+    for (int i = 0; i < 60; i++) {
+        KAP_AUTO_FREE char *script = kap_asprintf("%s// %d\n", SCRIPT("80.0"), i * 7919);
+        KAP_AUTO_FREE char *note = kap_asprintf("the reason number %d", i);
+        changes(s, "ann", json_pack("{s:s, s:s}", "script", script, "note", note));
+    }
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    assert_int_equal(kap_task_versions(s->tasks, KAP_STR("cpu"), 11, &out, &err), KAP_ENOTFOUND);
+    check_script(s, 12, SCRIPT("80.0") "// 79190\n");
+    /* less than 100 MB for 5,000 tasks, in the memory and on the disk */
+    print_message("50 versions: %zu bytes\n", stored_bytes(s));
+    assert_true(stored_bytes(s) < 10000);
+    /* large scripts that have nothing in common: the latest version stays */
+    KAP_AUTO_BUF struct kap_buf large = { 0 };
+    kap_buf_adds(&large, SCRIPT("80.0") "// ");
+    for (uint64_t i = 0, r = 1; i < 30000; i++, r = r * 6364136223846793005 + 1442695040888963407)
+        kap_buf_addf(&large, "%08x", (unsigned)(r >> 32));
+    changes(s, "ann", json_pack("{s:s}", "script", large.p));
+    assert_true(stored_bytes(s) < 600000);
+    assert_int_equal(kap_task_versions(s->tasks, KAP_STR("cpu"), 0, &out, &err), KAP_OK);
+}
+
+static struct kap_definition *definition(struct server *s)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_definition *def;
+    struct kap_error err;
+    OK(s->definitions->get(s->definitions->ctx, KAP_DEFINITION_TASK, KAP_STR("cpu"), &text, &err), &err);
+    OK(kap_definition_decode(KAP_STR("cpu"), kap_buf_str(&text), &def, &err), &err);
+    return def;
+}
+
+static void put(struct server *s, const struct kap_definition *def)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_error err;
+    kap_definition_encode(def, &text);
+    OK(s->definitions->put(s->definitions->ctx, KAP_DEFINITION_TASK, KAP_STR("cpu"), kap_buf_str(&text), &err), &err);
+    kap_tasks_put(s->tasks, KAP_DEFINITION_TASK, kap_definition_copy(def));
+}
+
+static void two_members_save_at_the_same_time(void **state)
+{
+    struct server *s = *state;
+    changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
+    struct kap_definition *before = definition(s);
+    changes(s, "ann", json_pack("{s:s}", "script", SCRIPT("81.0")));
+    struct kap_definition *mine = definition(s);
+    put(s, before);
+    changes(s, "ben", json_pack("{s:s}", "script", SCRIPT("82.0")));
+    struct kap_definition *theirs = definition(s);
+    assert_true(kap_versions_merge(theirs, mine));
+    put(s, theirs);
+    check(s, "3 ben: ; 2 ann: ; 1 ann: ");
+    check_script(s, 3, SCRIPT("82.0"));
+    assert_false(kap_versions_merge(mine, mine));
+    struct kap_definition *merged = definition(s);
+    assert_false(kap_versions_merge(merged, theirs));
+    kap_definition_unref(merged);
+    kap_definition_unref(before);
+    kap_definition_unref(mine);
+    kap_definition_unref(theirs);
+}
+
+/* It drops what it does not know. */
+static void a_member_of_an_earlier_release_changes_the_task(void **state)
+{
+    struct server *s = *state;
+    changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
+    struct kap_definition *mine = definition(s), *theirs = definition(s);
+    theirs->versions = KAP_STR("");
+    theirs->script = KAP_STR(SCRIPT("82.0"));
+    assert_true(kap_versions_merge(theirs, mine));
+    put(s, theirs);
+    check(s, "2 : ; 1 ann: ");
+    kap_definition_unref(mine);
+    kap_definition_unref(theirs);
+}
+
+static void definitions_of_earlier_releases(void **state)
+{
+    struct server *s = *state;
+    changes(s, "ann", json_pack("{s:s, s:s}", "id", "cpu", "script", SCRIPT("80.0")));
+    struct kap_definition *def = definition(s);
+    def->versions = KAP_STR("");
+    put(s, def);
+    check(s, "1 : ");
+    changes(s, "ann", json_pack("{s:s}", "script", SCRIPT("81.0")));
+    check(s, "2 ann: ; 1 : ");
+    check_script(s, 1, SCRIPT("80.0"));
+    def->versions = KAP_STR("9 what a later release writes");
+    put(s, def);
+    check(s, "1 : ");
+    changes(s, "ann", json_pack("{s:s}", "script", SCRIPT("82.0")));
+    struct kap_definition *after = definition(s);
+    assert_true(kap_str_is(after->versions, "9 what a later release writes"));
+    kap_definition_unref(after);
+    kap_definition_unref(def);
+}
+
+int main(void)
+{
+#define SET_UP(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        SET_UP(changes_make_versions),
+        SET_UP(a_template_makes_versions_of_its_tasks),
+        SET_UP(they_are_bounded),
+        SET_UP(two_members_save_at_the_same_time),
+        SET_UP(a_member_of_an_earlier_release_changes_the_task),
+        SET_UP(definitions_of_earlier_releases),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,1 +1,0 @@
-module_tests = ['test_wire.c', 'test_node.c']
