@@ -12,6 +12,7 @@
 #include "server/import/shadow.h"
 #include "stream/nodes/sideload.h"
 #include "inputs/scaling/scaling.h"
+#include "storage/damage.h"
 #include "storage/restore.h"
 #include <malloc.h>
 #include <sys/resource.h>
@@ -24,6 +25,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
 {
     d->root = kap_config_section(d->config, "");
     d->data_dir = kap_strdup(d->root->data_dir.n ? d->root->data_dir.p : DATA_DIR_DEFAULT);
+    kap_damage_begin(d->data_dir);
     KAP_TRY(kap_identity_open(d->data_dir, &d->identity, err));
     d->identity_open = true;
     KAP_TRY(kap_shadow_check_folder(d->data_dir, &d->identity, err));
@@ -319,6 +321,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .outbox = kap_alerts_outbox(d->alerts),
         .disk_problem = kap_disk_problem,
         .disk_ctx = d->disk,
+        .damage = kap_damage_each,
         .posted = kap_posted_alerts_api(d->posted),
         .cluster = &d->api_cluster,
         .subscriptions = &d->api_subscriptions,

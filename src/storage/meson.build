@@ -2,6 +2,7 @@ sources += files(
     'alert_db.c',
     'backup_alerts.c',
     'catalog_db.c',
+    'damage.c',
     'db.c',
     'identity.c',
     'journal.c',

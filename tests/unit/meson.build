@@ -192,6 +192,7 @@ unit_tests = {
         'alert_db',
         'backup',
         'catalog_db',
+        'damage',
         'db',
         'identity',
         'journal',

@@ -273,6 +273,8 @@ struct kap_api {
     /* Appends why nothing can be written to data_dir at present; false: it can. May be NULL. */
     bool (*disk_problem)(void *ctx, struct kap_buf *ret);
     void *disk_ctx;
+    /* One sentence for each damaged file that was found. May be NULL. */
+    void (*damage)(void (*fn)(void *ctx, const char *text), void *ctx);
     struct kap_api_posted posted;
     const struct kap_api_cluster *cluster;
     const struct kap_api_subscriptions *subscriptions; /* NULL: none are made */

@@ -288,9 +288,16 @@ static void look_once(struct look *l, bool others)
     check_tasks(l);
 }
 
+static void add_damage(void *ctx, const char *text)
+{
+    add_problem(ctx, text, false);
+}
+
 /* What does not pass by itself. */
 static void look_longer(struct look *l)
 {
+    if (l->api->damage)
+        l->api->damage(add_damage, l);
     kap_tasks_each_failed(l->api->tasks, add_failed, l);
     if (l->api->influxdb)
         kap_influxdb_queues(l->api->influxdb, check_queue, l);

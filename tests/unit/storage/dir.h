@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include <dirent.h>
+#include <ftw.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -26,21 +27,20 @@ static inline int make_test_dir(void **state)
     return mkdtemp(test_dir) ? 0 : -1;
 }
 
+static inline int remove_entry(const char *path, const struct stat *st, int kind, struct FTW *at)
+{
+    return remove(path);
+}
+
+static inline int remove_tree(const char *path)
+{
+    return nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
 static inline int drop_test_dir(void **state)
 {
     (void)state;
-    DIR *d = opendir(test_dir);
-    struct dirent *e;
-    while (d && (e = readdir(d))) {
-        if (e->d_name[0] == '.')
-            continue;
-        char *path = kap_asprintf("%s/%s", test_dir, e->d_name);
-        unlink(path);
-        kap_free(path);
-    }
-    if (d)
-        closedir(d);
-    return rmdir(test_dir);
+    return remove_tree(test_dir);
 }
 
 static inline char *test_path(const char *name)

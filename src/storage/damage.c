@@ -1,0 +1,230 @@
+#include "storage/damage.h"
+
+#include "base/buf.h"
+#include "base/files.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdatomic.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define NOTE_SUFFIX ".txt"
+enum { NAME_BYTES = 200, NOTE_BYTES = 1024, BLOCK_BYTES = 16384, UNSTORED_MAX = 8 };
+
+static char data_dir[PATH_MAX];
+/* Notes for which the disk had no room. They are shown until the server ends. */
+static struct {
+    char text[NOTE_BYTES];
+    _Atomic bool is_set;
+} unstored[UNSTORED_MAX];
+static _Atomic size_t nunstored;
+
+void kap_damage_begin(const char *folder)
+{
+    snprintf(data_dir, sizeof data_dir, "%s", folder ? folder : "");
+}
+
+static char *damaged_folder(void)
+{
+    return kap_asprintf("%s/damaged", data_dir);
+}
+
+/* ---- notes ---- */
+
+struct notes {
+    struct note {
+        char *path;
+        struct timespec at;
+    } * v;
+    size_t n, cap;
+};
+
+static int by_time(const void *a, const void *b)
+{
+    const struct note *x = a, *y = b;
+    if (x->at.tv_sec != y->at.tv_sec)
+        return x->at.tv_sec < y->at.tv_sec ? -1 : 1;
+    if (x->at.tv_nsec != y->at.tv_nsec)
+        return x->at.tv_nsec < y->at.tv_nsec ? -1 : 1;
+    return strcmp(x->path, y->path);
+}
+
+static struct notes list_notes(const char *folder)
+{
+    struct notes all = { 0 };
+    DIR *dir = opendir(folder);
+    if (!dir)
+        return all;
+    for (const struct dirent *e; (e = readdir(dir));) {
+        struct stat st;
+        if (!kap_str_has_extension(kap_str(e->d_name), NOTE_SUFFIX) || fstatat(dirfd(dir), e->d_name, &st, 0) != 0 ||
+            !S_ISREG(st.st_mode))
+            continue;
+        KAP_GROW(all.v, all.cap, all.n + 1);
+        all.v[all.n++] = (struct note){ kap_asprintf("%s/%s", folder, e->d_name), st.st_mtim };
+    }
+    closedir(dir);
+    if (all.n)
+        qsort(all.v, all.n, sizeof *all.v, by_time);
+    return all;
+}
+
+static void notes_done(struct notes *all)
+{
+    for (size_t i = 0; i < all->n; i++)
+        kap_free(all->v[i].path);
+    kap_free(all->v);
+}
+
+/* Makes room for one more report. */
+static void delete_oldest(const char *folder)
+{
+    struct notes all = list_notes(folder);
+    for (size_t i = 0; i + KAP_DAMAGE_KEPT <= all.n; i++) {
+        char *path = all.v[i].path;
+        (void)unlink(path);
+        path[strlen(path) - strlen(NOTE_SUFFIX)] = '\0';
+        (void)unlink(path);
+    }
+    notes_done(&all);
+}
+
+static void write_note(const char *copy, const char *text)
+{
+    KAP_AUTO_FREE char *path = kap_asprintf("%s" NOTE_SUFFIX, copy);
+    FILE *f = kap_create_private(path);
+    const bool is_written = f && fprintf(f, "%s\n", text) > 0 && fflush(f) == 0 && fsync(fileno(f)) == 0;
+    if (f)
+        fclose(f);
+    if (is_written)
+        return;
+    (void)unlink(path);
+    const size_t i = atomic_fetch_add(&nunstored, 1);
+    if (i >= UNSTORED_MAX)
+        return;
+    snprintf(unstored[i].text, sizeof unstored[i].text, "%s", text);
+    unstored[i].is_set = true;
+}
+
+void kap_damage_each(void (*fn)(void *ctx, const char *text), void *ctx)
+{
+    if (!data_dir[0])
+        return;
+    KAP_AUTO_FREE char *folder = damaged_folder();
+    struct notes all = list_notes(folder);
+    for (size_t i = 0; i < all.n; i++) {
+        char line[NOTE_BYTES];
+        FILE *f = fopen(all.v[i].path, "re");
+        if (f && fgets(line, sizeof line, f)) {
+            KAP_AUTO_FREE char *text = kap_asprintf("%.*s. Check the disk, then delete %s to end this report",
+                                                    (int)strcspn(line, "\n"), line, folder);
+            fn(ctx, text);
+        }
+        if (f)
+            fclose(f);
+    }
+    notes_done(&all);
+    for (size_t i = 0; i < UNSTORED_MAX; i++)
+        if (unstored[i].is_set)
+            fn(ctx, unstored[i].text);
+}
+
+/* ---- copies ---- */
+
+static uint64_t hash_file(const char *path)
+{
+    char block[BLOCK_BYTES];
+    uint64_t hash = 0;
+    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0)
+        return hash;
+    for (ssize_t n; (n = read(fd, block, sizeof block)) > 0;)
+        hash = XXH3_64bits_withSeed(block, (size_t)n, hash);
+    close(fd);
+    return hash;
+}
+
+static bool copy_file(const char *from, const char *to)
+{
+    char block[BLOCK_BYTES];
+    FILE *in = fopen(from, "re");
+    if (!in)
+        return false;
+    FILE *out = kap_create_private(to);
+    bool ok = out != NULL;
+    for (size_t n; ok && (n = fread(block, 1, sizeof block, in)) > 0;)
+        ok = fwrite(block, 1, n, out) == n;
+    ok = ok && fflush(out) == 0 && fsync(fileno(out)) == 0;
+    fclose(in);
+    if (out)
+        fclose(out);
+    if (!ok)
+        (void)unlink(to);
+    return ok;
+}
+
+static const char *within_data_dir(const char *path)
+{
+    const size_t n = strlen(data_dir);
+    return n && strncmp(path, data_dir, n) == 0 && path[n] == '/' ? path + n + 1 : path;
+}
+
+/* "FOLDER/audit-00000001.journal.5f0c21aa" */
+static char *copy_path(const char *folder, const char *path)
+{
+    char name[NAME_BYTES];
+    snprintf(name, sizeof name, "%s", within_data_dir(path));
+    for (char *slash = name; (slash = strchr(slash, '/'));)
+        *slash = '-';
+    return kap_asprintf("%s/%s.%08x", folder, name + (name[0] == '-'), (unsigned)hash_file(path));
+}
+
+/* Returns whether the file is gone. */
+static bool report(const char *path, bool moves, const char *loss)
+{
+    char now[32];
+    struct tm tm;
+    KAP_AUTO_FREE char *folder = damaged_folder(), *copy = copy_path(folder, path);
+    bool is_kept = false;
+    if (data_dir[0] && kap_make_folder(folder, 0700, NULL) == KAP_OK) {
+        delete_oldest(folder);
+        is_kept = (moves && rename(path, copy) == 0) || copy_file(path, copy);
+    }
+    kap_log(KAP_LOG_ERROR, "store", "a file is damaged", kap_kv_s("file", path), kap_kv_s("loss", loss),
+            kap_kv_s("copy", is_kept ? copy : "none"));
+    strftime(now, sizeof now, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&(time_t){ time(NULL) }, &tm));
+    KAP_AUTO_FREE char *text = kap_asprintf("%s was found damaged at %s: %s", within_data_dir(path), now, loss);
+    if (data_dir[0])
+        write_note(copy, text);
+    if (moves && is_kept)
+        (void)unlink(path); /* it is on another file system, and was copied */
+    return access(path, F_OK) != 0 && errno == ENOENT;
+}
+
+void kap_damage_copy(const char *path, const char *fmt, ...)
+{
+    KAP_AUTO_BUF struct kap_buf loss = { 0 };
+    va_list ap;
+    va_start(ap, fmt);
+    kap_buf_vaddf(&loss, fmt, ap);
+    va_end(ap);
+    report(path, false, loss.p ? loss.p : "");
+}
+
+bool kap_damage_move(const char *path, const char *fmt, ...)
+{
+    KAP_AUTO_BUF struct kap_buf loss = { 0 };
+    va_list ap;
+    va_start(ap, fmt);
+    kap_buf_vaddf(&loss, fmt, ap);
+    va_end(ap);
+    return report(path, true, loss.p ? loss.p : "");
+}
