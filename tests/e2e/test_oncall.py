@@ -121,6 +121,21 @@ class OnCall(unittest.TestCase):
         self.a.post('/oncall/schedules', {'id': 'db', 'calendar': str(calendar), 'rotations': [{'people': ['ann'], 'hours': 'mon-fri 09:00-17:00'}]})
         wait_for('the mistake is named', lambda: 'db: there is no person "Benn"' in self.a.client('kapacitor', 'oncall', 'check', check=False)[1])
 
+    def test_acknowledged_alerts_end_while_others_begin(self):
+        """The removal of an ended acknowledgement is stored through the control loop, which also takes the steps."""
+        self.begin(('serverA',), BUILD, [{'notify': 'on-call'}])
+        hosts = [f'h{i}' for i in range(40)]
+        self.a.write(''.join(f'm,host={host} v=99\n' for host in hosts))
+        wait_for('the person on call', lambda: len(self.pagers['ann'].all()) == len(hosts))
+        for host in hosts:
+            self.a.post('/alerts/take', {'alerts': [{'topic': 't', 'id': host}], 'by': 'ann'})
+        for host in hosts:
+            self.a.write(f'm,host={host} v=0\nm,host=new-{host} v=99\n')
+            time.sleep(0.1)  # the pace of the recoveries
+        wait_for('the acknowledgements are removed', lambda: not self.a.get('/alerts/silences')['silences'])
+        wait_for('all are sent', lambda: all(self.levels('ann', h) == ['CRITICAL', 'OK'] and self.levels('ann', 'new-' + h) for h in hosts))
+        self.assertEqual(self.a.stop(), 0)
+
     def test_files_and_handlers_in_scripts(self):
         self.begin(('serverA',), BUILD, [{'notify': 'on-call'}])
         folder = self.cluster.folder / 'definitions'

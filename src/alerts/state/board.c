@@ -133,7 +133,8 @@ static void apply_notes(struct kap_board *b)
         }
         kap_event_unref(n->ev);
     }
-    b->is_settled &= b->taken.n == 0;
+    if (b->taken.n)
+        b->is_settled = false;
     b->taken.n = 0;
     if (b->taken.cap > KEPT) { /* it has grown in a burst */
         kap_free(b->taken.v);
@@ -153,19 +154,16 @@ void kap_board_lock(struct kap_board *b)
 
 void kap_board_unlock(struct kap_board *b)
 {
-    const bool is_changed = !b->is_settled;
-    b->is_settled = true;
     const bool packed = b->packs;
     b->packs = b->first_form != NULL;
+    const bool leaves_work = !b->is_settled || (b->packs && !packed);
     kap_arena_reset(b->read);
     pthread_mutex_unlock(&b->lock);
-    if (b->packs && !packed) { /* the thread may be waiting without a timeout */
+    if (leaves_work) { /* the thread may be waiting without a timeout */
         pthread_mutex_lock(&b->inbox_lock);
         pthread_cond_signal(&b->some);
         pthread_mutex_unlock(&b->inbox_lock);
     }
-    if (is_changed && b->opts.settled)
-        b->again_ms = b->opts.settled(b->opts.ctx);
 }
 
 void kap_board_each(struct kap_board *b, void (*fn)(void *ctx, const struct kap_board_alert *a), void *ctx)
@@ -200,6 +198,12 @@ size_t kap_board_recall(struct kap_board *b, const struct kap_board_alert *chang
 
 /* --- life --- */
 
+/* Notes that a reader has applied count as one, as settled() has to follow them. With the lock of the inbox held. */
+static size_t backlog(const struct kap_board *b)
+{
+    return b->inbox.n + !b->is_settled;
+}
+
 /* Waits until there are `enough` notes. Returns true after a timeout. */
 static bool wait_ms(struct kap_board *b, int64_t ms, size_t enough)
 {
@@ -210,21 +214,32 @@ static bool wait_ms(struct kap_board *b, int64_t ms, size_t enough)
     until.tv_nsec %= 1000000000;
     int rc = 0;
     b->wanted = enough;
-    while (!b->ending && b->inbox.n < enough && rc == 0)
+    while (!b->ending && backlog(b) < enough && rc == 0)
         rc = pthread_cond_timedwait(&b->some, &b->inbox_lock, &until);
     b->wanted = 0;
     return rc == ETIMEDOUT;
 }
 
+/* Only the board's thread calls settled(), which may wait for the control loop: a reader may be that loop. */
+static void settle(struct kap_board *b, int64_t *again_ms)
+{
+    kap_board_lock(b);
+    b->is_settled = true;
+    kap_board_unlock(b);
+    if (b->opts.settled)
+        *again_ms = b->opts.settled(b->opts.ctx);
+}
+
 static void *work(void *arg)
 {
     struct kap_board *b = arg;
+    int64_t asked_ms = 0; /* the delay of the next call of settled() without a note; 0: none */
     pthread_mutex_lock(&b->inbox_lock);
     while (!b->ending) {
         const int64_t pack_ms = b->packs ? PACK_AFTER_MS : INT64_MAX;
-        const int64_t again_ms = KAP_MIN(b->again_ms ? b->again_ms : INT64_MAX, pack_ms);
-        const bool is_due = b->inbox.n == 0 && again_ms != INT64_MAX && wait_ms(b, again_ms, 1);
-        if (b->inbox.n == 0 && !is_due) {
+        const int64_t again_ms = KAP_MIN(asked_ms ? asked_ms : INT64_MAX, pack_ms);
+        const bool is_due = backlog(b) == 0 && again_ms != INT64_MAX && wait_ms(b, again_ms, 1);
+        if (backlog(b) == 0 && !is_due) {
             b->wanted = 1;
             if (!b->ending && again_ms == INT64_MAX)
                 pthread_cond_wait(&b->some, &b->inbox_lock);
@@ -234,9 +249,7 @@ static void *work(void *arg)
         if (!is_due)
             (void)wait_ms(b, TOGETHER_MS, GATHERED); /* the topics of an alert add their notes one after the other */
         pthread_mutex_unlock(&b->inbox_lock);
-        kap_board_lock(b);
-        b->is_settled &= !is_due;
-        kap_board_unlock(b);
+        settle(b, &asked_ms);
         pthread_mutex_lock(&b->inbox_lock);
         (void)wait_ms(b, GATHER_MS, GATHERED);
     }

@@ -67,8 +67,8 @@ struct kap_board_options {
     void (*told)(void *ctx, const struct kap_board_alert *a, const struct kap_board_told *t);
     /* An alert that ended too long before the start to be listed. */
     void (*past)(void *ctx, const struct kap_event *ev);
-    /* All notes were applied. Called without locks. Returns the milliseconds until the next call; 0: after the next
-     * note. */
+    /* All notes were applied. Called only on the board's thread and without locks, so it may wait. Returns the
+     * milliseconds until the next call; 0: after the next note. */
     int64_t (*settled)(void *ctx);
 };
 
@@ -86,7 +86,7 @@ void kap_board_topic_gone(struct kap_board *b, struct kap_str topic);
 void kap_board_bundle(struct kap_board *b, bool open);
 
 /* Calls fn for each alert, in no order, with the board locked. Alerts are valid until kap_board_unlock(). Earlier notes
- * are applied first. */
+ * are applied first. The control loop takes this lock, so its holder must not wait for the loop. */
 void kap_board_lock(struct kap_board *b);
 void kap_board_each(struct kap_board *b, void (*fn)(void *ctx, const struct kap_board_alert *a), void *ctx);
 /* Finds an alert by any of its topics; NULL: there is none. */

@@ -54,7 +54,7 @@ struct kap_board {
     struct notes inbox;
     size_t wanted; /* number of notes that wakes the thread; 0: it is awake */
     bool ending;
-    _Atomic int64_t again_ms;          /* delay of the next call of settled() without a note; 0: none */
+    _Atomic bool is_settled;           /* no note was applied since settled() was called; changed with `lock` held */
     _Atomic bool packs;                /* some alerts are waiting to be packed */
     pthread_mutex_t lock;              /* all below */
     struct notes taken;                /* notes being applied; the memory is reused for the next inbox */
@@ -64,7 +64,6 @@ struct kap_board {
     size_t nended, nvague;
     const struct kap_sym *latest_topic; /* of the latest event, as the next one is often of the same topic */
     struct kap_arena *read;             /* unpacked copies for readers, until the lock is released */
-    bool is_settled;                    /* settled() was called, and no note was added since */
     pthread_t thread;
     bool has_thread;
 };

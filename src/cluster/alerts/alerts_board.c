@@ -48,7 +48,7 @@ static int64_t earlier(int64_t a, int64_t b)
     return a && b ? KAP_MIN(a, b) : a + b;
 }
 
-/* Called on the thread of the board or of a reader, never on the loop's. */
+/* Called on the board's thread. It waits for the loop, so the loop must not take stored_lock while it runs. */
 static int64_t settled(void *ctx)
 {
     struct kap_alerts *a = ctx;

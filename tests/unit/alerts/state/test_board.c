@@ -6,6 +6,9 @@
 #include "alerts/state/board.h"
 #include "alerts/state/filter.h"
 
+#include <pthread.h>
+#include <semaphore.h>
+
 static int64_t now_ns = 1000 * KAP_HOUR;
 
 static int64_t wall(void *ctx)
@@ -205,6 +208,44 @@ TEST(the_start_loads_times_of_levels)
     kap_buf_done(&h.text);
 }
 
+struct settling {
+    pthread_t reader;
+    _Atomic int by_reader, changes, settled_changes;
+    sem_t called;
+};
+
+static void count_change(void *ctx, const struct kap_board_alert *a, bool silenced, bool stored)
+{
+    ((struct settling *)ctx)->changes++;
+}
+
+static int64_t note_settled(void *ctx)
+{
+    struct settling *s = ctx;
+    s->by_reader += pthread_equal(pthread_self(), s->reader) != 0;
+    s->settled_changes = s->changes;
+    sem_post(&s->called);
+    return 0;
+}
+
+/* The reader may be the control loop, for which settled() waits. */
+TEST(notes_that_a_reader_applies_are_settled_by_the_thread)
+{
+    struct settling s = { .reader = pthread_self() };
+    sem_init(&s.called, 0, 0);
+    struct kap_board *b = kap_board_new(&(struct kap_board_options){
+        .clock = &test_clock, .ctx = &s, .changed = count_change, .settled = note_settled });
+    for (int i = 1; i <= 6; i++) {
+        raise_event(b, (struct sample){ "t", "x", KAP_LEVEL_OK, i % 2 ? KAP_LEVEL_WARNING : KAP_LEVEL_CRITICAL, i });
+        assert_int_equal(size_of(b), 1);
+        while (s.settled_changes < i)
+            sem_wait(&s.called);
+    }
+    kap_board_free(b);
+    assert_int_equal(s.by_reader, 0);
+    sem_destroy(&s.called);
+}
+
 /* --- alerts are packed after their end --- */
 
 static void describe(void *ctx, const struct kap_board_alert *a)
@@ -389,6 +430,7 @@ int main(void)
         cmocka_unit_test(ended_alerts_are_kept_for_an_hour_with_acknowledgement),
         cmocka_unit_test(lists_notifications_of_the_level),
         cmocka_unit_test(the_start_loads_times_of_levels),
+        cmocka_unit_test(notes_that_a_reader_applies_are_settled_by_the_thread),
         cmocka_unit_test(packed_alerts_are_unchanged),
         cmocka_unit_test(ended_alerts_use_little_memory),
         cmocka_unit_test(filters),
