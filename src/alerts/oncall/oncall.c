@@ -114,19 +114,6 @@ static enum kap_status read_person(const struct kap_oncall *o, const json_t *jso
     return KAP_OK;
 }
 
-bool kap_oncall_uses_host(const json_t *definition)
-{
-    const json_t *list = json_object_get(definition, "contacts");
-    const struct kap_str calendar = kap_on_call_text(json_object_get(definition, "calendar"));
-    bool uses = calendar.n && !oncall_is_url(calendar);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *kind = json_string_value(json_object_get(json_array_get(list, i), "kind"));
-        const struct kap_handler_type *type = kind ? type_of(kind) : NULL;
-        uses |= type && type->uses_host;
-    }
-    return uses;
-}
-
 struct person *oncall_person(const struct kap_oncall *o, struct kap_str id)
 {
     struct person *p = kap_map_get(o->people, id);
@@ -404,7 +391,19 @@ static enum kap_status check_names(struct kap_oncall *o, const struct override *
                       : kap_fail(err, KAP_ENOTFOUND, "there is no person \"%.*s\"", KAP_STR_ARG(v->duty.person));
 }
 
-enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *given,
+/* It looks at what was parsed, because the JSON has several spellings for the same handler. */
+static enum kap_status check_harmless(const struct parsed *p, struct kap_error *err)
+{
+    bool uses = p->schedule && p->schedule->calendar.n && !oncall_is_url(p->schedule->calendar);
+    for (size_t i = 0; p->person && i < p->person->n; i++)
+        uses |= p->person->contacts[i].handler->type->uses_host;
+    return uses
+               ? kap_fail(err, KAP_EDENIED,
+                          "this uses programs or files of the server, for which the user lacks the permission exec_api")
+               : KAP_OK;
+}
+
+enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *given, bool may_exec,
                                struct kap_buf *ret_id, struct kap_error *err)
 {
     struct parsed p;
@@ -420,6 +419,8 @@ enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, 
     if (st == KAP_OK) {
         if (p.override)
             st = check_names(o, p.override, err);
+        else if (!may_exec)
+            st = check_harmless(&p, err);
         if (st == KAP_OK)
             st = store(o, kind, id_of(&p), json, err);
         if (st == KAP_OK && ret_id)
@@ -480,7 +481,7 @@ enum kap_status kap_oncall_load(void *ctx, const char *folder, struct kap_str na
     KAP_TRY(kap_on_call_read_file(text, name, &json, err));
     json_t *had = kap_oncall_get(o, kind, name);
     *ret_same = had && json_equal(had, json);
-    const enum kap_status st = *ret_same ? KAP_OK : kap_oncall_put(o, kind, json, NULL, err);
+    const enum kap_status st = *ret_same ? KAP_OK : kap_oncall_put(o, kind, json, true, NULL, err);
     json_decref(had);
     json_decref(json);
     return st;

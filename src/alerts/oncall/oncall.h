@@ -28,8 +28,9 @@ void kap_oncall_stop(struct kap_oncall *o); /* before the definitions end; NULL 
 void kap_oncall_free(struct kap_oncall *o); /* when no alert is sent any more */
 
 enum kap_oncall_kind { KAP_ONCALL_PERSON, KAP_ONCALL_SCHEDULE, KAP_ONCALL_OVERRIDE, KAP_ONCALL_KINDS };
-/* Defines one, or replaces that of the same ID. An override gets an ID if it has none; `ret_id` may be NULL. */
-enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
+/* Defines one, or replaces that of the same ID. An override gets an ID if it has none; `ret_id` may be NULL.
+ * KAP_EDENIED without `may_exec`: it uses programs or files of the server. */
+enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json, bool may_exec,
                                struct kap_buf *ret_id, struct kap_error *err);
 /* KAP_ENOTFOUND: there is none. */
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
@@ -40,8 +41,6 @@ json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct k
 enum kap_status kap_oncall_load(void *oncall, const char *folder, struct kap_str name, struct kap_str text,
                                 bool *ret_same, struct kap_error *err);
 enum kap_status kap_oncall_unload(void *oncall, const char *folder, struct kap_str id, struct kap_error *err);
-/* Whether a person has a contact that runs programs or writes files of the server, or a calendar is one of its files. */
-bool kap_oncall_uses_host(const json_t *definition);
 
 /* show.c: {"people": [..], "schedules": [..]}, with who is on call now and next, and what is wrong. */
 void kap_oncall_json(struct kap_oncall *o, struct kap_json *j);

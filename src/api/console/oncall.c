@@ -121,12 +121,7 @@ static void put(const struct kap_api *api, struct kap_request *rq, enum kap_onca
     struct kap_json j;
     if (kind == KAP_ONCALL_OVERRIDE)
         add_maker(rq, json);
-    if (kap_request_is_bounded(rq) && kap_oncall_uses_host(json)) {
-        kap_reply_error(rq, 403,
-                        "this uses programs or files of the server, for which the user lacks the permission exec_api");
-        return;
-    }
-    if (kap_oncall_put(api->oncall, kind, json, &id, &err) != KAP_OK) {
+    if (kap_oncall_put(api->oncall, kind, json, !kap_request_is_bounded(rq), &id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }
