@@ -2686,7 +2686,7 @@ paths:
     post:
       operationId: addMember
       tags: [cluster]
-      summary: Add a member to this cluster.
+      summary: Add a member to this cluster. For admins.
       requestBody:
         required: true
         content:
@@ -2733,7 +2733,7 @@ paths:
     delete:
       operationId: removeMember
       tags: [cluster]
-      summary: Remove a member. It becomes a cluster of its own, with its tasks disabled.
+      summary: Remove a member. It becomes a cluster of its own, with its tasks disabled. For admins.
       parameters:
       - {name: report, in: query, schema: {type: boolean, default: false}, description: Return a report.}
       responses:
@@ -3139,7 +3139,7 @@ paths:
     post:
       operationId: rotateGossipKey
       tags: [cluster]
-      summary: Replace the gossip key.
+      summary: Replace the gossip key. For admins.
       responses:
         '204': {description: The rotation has started. It is complete when gossip-key-stage of the status is steady.}
         '409': {$ref: '#/components/responses/Conflict'}

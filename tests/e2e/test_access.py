@@ -229,6 +229,25 @@ class Rights(WithServer):
             self.assertEqual(self.ask('PATCH', '/tasks/runs', {'status': status}, bob)[0], 200)
         self.assertEqual(self.ask('PATCH', '/tasks/runs', {'script': RUNS.replace('true', 'false')}, bob)[0], 403)
 
+    def test_contacts_that_use_the_server_need_that_right_in_any_spelling(self):
+        bob, eve = self.create('bob', 'api'), self.create('eve', 'api', 'exec_api')
+        for kind, options in (('exec', {'prog': '/bin/true'}), ('log', {'path': str(self.cluster.folder / 'log')})):
+            for contact in ({'kind': kind}, {'Kind': kind}, {'kind': 'post', 'KIND': kind}):
+                person = {'id': 'p', 'contacts': [contact | {'options': options}]}
+                status, text = self.ask('POST', '/oncall/people', person, bob)
+                self.assertEqual((status, 'exec_api' in text), (403, True), text)
+                self.assertEqual(self.ask('GET', '/oncall/people/p', headers=bob)[0], 404)
+                self.assertEqual(self.ask('POST', '/oncall/people', person | {'id': 'q'}, eve)[0], 200)
+        schedule = {'id': 's', 'calendar': str(self.cluster.folder / 'duty.ics')}
+        self.assertEqual([self.ask('POST', '/oncall/schedules', schedule, who)[0] for who in (bob, eve)], [403, 200])
+
+    def test_only_admins_change_members_and_keys(self):
+        eve = self.create('eve', 'all', 'exec_api')
+        for method, path, body, admin_gets in (('POST', '/cluster/members', {}, 400), ('DELETE', '/cluster/members/nobody', None, 404),
+                                               ('POST', '/cluster/join-token', None, 200), ('GET', '/cluster/gossip-key', None, 200),
+                                               ('POST', '/cluster/gossip-key/rotate', None, 409)):  # a single server has no key
+            self.assertEqual([self.ask(method, path, body, who)[0] for who in (eve, self.root)], [403, admin_gets], path)
+
     def test_signing_out_ends_the_session_everywhere(self):
         other = Cluster(self.build, ('serverB',))
         self.addCleanup(other.__exit__, None, None, None)

@@ -155,7 +155,7 @@ class Users(Guarded):
             self.assertNotIn('xoxb-secret', json.dumps(seen))
             self.assertIn('post', json.dumps(seen))
         for method, path in (('POST', '/tasks'), ('PATCH', '/tasks/x'), ('DELETE', '/tasks/x'), ('POST', '/alerts/take'),
-                             ('POST', '/alerts/silences'), ('DELETE', '/alerts/topics/t'), ('POST', '/cluster/members')):
+                             ('POST', '/alerts/silences'), ('DELETE', '/alerts/topics/t'), ('POST', '/cluster/databases')):
             self.refused(403, 'user eve may read only', method, path, eve, {})
         me = self.ask('GET', '/me', eve)[1]
         self.assertEqual((me['may-read'], me['may-change'], me['rights']), (True, False, ['read_api']))

@@ -356,6 +356,7 @@ export interface Me {
   authentication: boolean
   'signed-in': boolean
   name?: string
+  admin?: boolean
   'may-change': boolean
   'may-read': boolean
   server?: { id: string; name: string; version: string }

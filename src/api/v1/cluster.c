@@ -138,16 +138,11 @@ static void add_member(void *ctx, struct kap_request *rq)
     json_decref(json);
 }
 
-/* For admins: the holder of the token decides who is admin here. */
 static void make_join_token(void *ctx, struct kap_request *rq)
 {
     const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     char token[KAP_API_JOIN_TOKEN];
     struct kap_json j;
-    if (!kap_request_is_admin(rq)) {
-        kap_reply_error(rq, 403, "only an admin can let this server join another cluster");
-        return;
-    }
     cluster->join_token(cluster->ctx, token);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
@@ -208,11 +203,12 @@ static void remove_member(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
 }
 
+/* Only admins change the members: a member receives all users and definitions, and can change them. */
 const struct kap_route kap_routes_cluster[] = {
     { "GET", "/cluster", show_cluster, KAP_FOR_API, 0 },
-    { "POST", "/cluster/members", add_member, KAP_FOR_API | KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
+    { "POST", "/cluster/members", add_member, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, NULL,
       "rpc-address fingerprint join-token" },
-    { "POST", "/cluster/join-token", make_join_token, KAP_FOR_API | KAP_ROUTE_STRICT, 4096 },
-    { "DELETE", "/cluster/members/", remove_member, KAP_FOR_API | KAP_ROUTE_WAITS, 0, "report" },
+    { "POST", "/cluster/join-token", make_join_token, KAP_ROUTE_STRICT, 4096 },
+    { "DELETE", "/cluster/members/", remove_member, KAP_ROUTE_WAITS, 0, "report" },
     { 0 },
 };

@@ -219,7 +219,7 @@ static void show_key(void *ctx, struct kap_request *rq)
 {
     const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
     struct kap_json j;
-    if (!kap_request_is_local(rq) || !kap_request_is_admin(rq)) {
+    if (!kap_request_is_local(rq)) {
         kap_reply_error(rq, 403, "the gossip key is shown to admins on the member's own machine only");
         return;
     }
@@ -245,7 +245,7 @@ const struct kap_route kap_routes_cluster_status[] = {
     { "GET", "/cluster/status", show_status, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
     { "GET", "/cluster/topics", show_topics, KAP_FOR_API, 0, "topic" },
     { "GET", "/cluster/tasks", show_tasks, KAP_FOR_API, 0, "task" },
-    { "GET", "/cluster/gossip-key", show_key, KAP_FOR_API, 0 },
-    { "POST", "/cluster/gossip-key/rotate", rotate_key, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "GET", "/cluster/gossip-key", show_key, 0, 0 },
+    { "POST", "/cluster/gossip-key/rotate", rotate_key, KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

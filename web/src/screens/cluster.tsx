@@ -7,7 +7,7 @@ import { bytes, clock, count, now, number, percent, since } from '../format'
 import { list, nameOf, some } from '../members'
 import { Button, Refusal, State, say, useAction, useTitle } from '../parts'
 import { place } from '../route'
-import { call, drop, mayChange, useAnswer } from '../server'
+import { call, drop, isAdmin, useAnswer } from '../server'
 import type { Figures, LogEntry, Member, Missing } from '../types'
 import { useViews } from '../views'
 
@@ -268,7 +268,7 @@ export function Cluster() {
             ))}
           </div>
         )}
-        {mayChange() && (
+        {isAdmin() && (
           <div class="part">
             <h2>Members</h2>
             <p class="muted">To replace one: add the new one first, then remove the old one.</p>
