@@ -17,7 +17,7 @@ deps = [
     dependency('jansson'), dependency('yaml-0.1'), dependency('openssl'), dependency('libpcre2-8'), dependency('re2'),
     dependency('msgpack', 'msgpack-c'), dependency('libprotobuf-c'), dependency('libxxhash'), dependency('zlib'), dependency('libisal'), dependency('expat'), dependency('libical'),
 ]
-foreach optional : [['kafka', 'rdkafka'], ['mqtt', 'libmosquitto'], ['snmp', 'netsnmp']]
+foreach optional : [['kafka', 'rdkafka'], ['mqtt', 'libcurl'], ['snmp', 'netsnmp']]
     found = dependency(optional[1], required: get_option(optional[0]))
     if found.found()
         deps += found

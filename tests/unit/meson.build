@@ -257,10 +257,11 @@ unit_tests = {
     ],
 }
 cmocka = dependency('cmocka')
+mosquitto = dependency('libmosquitto', required: get_option('mqtt')) # subscribes to what the handler publishes
 foreach folder, names : unit_tests
     foreach name : names
         program = executable('_'.join(['test', folder.split('/')[-1], name]), folder / 'test_' + name + '.c',
-                             include_directories: include_directories('.'), dependencies: [kap, cmocka])
+                             include_directories: include_directories('.'), dependencies: [kap, cmocka, mosquitto])
         test(folder / 'test_' + name, program, suite: 'unit', timeout: 120, workdir: meson.project_source_root(),
              env: ['ASAN_OPTIONS=detect_leaks=1:abort_on_error=1', 'UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1'])
     endforeach

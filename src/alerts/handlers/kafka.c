@@ -1,4 +1,5 @@
 #include "alerts/notify/sendable.h"
+#include "base/clock.h"
 #include "base/duration.h"
 #include "base/map.h"
 #include "alerts/handlers/handlers.h"
@@ -8,6 +9,8 @@
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
 #include <stdatomic.h>
+
+#define STOP_WAIT_NS (5 * KAP_S) /* how long a stop waits for the answer to a message that has left */
 
 struct options {
     struct kap_str cluster, topic, template, algorithm;
@@ -424,8 +427,15 @@ static enum kap_verdict produce(rd_kafka_t *rk, struct message *m, const struct 
         RD_KAFKA_V_OPAQUE(&report), RD_KAFKA_V_END);
     if (rc != RD_KAFKA_RESP_ERR_NO_ERROR)
         return judge(m, rc, false, err);
+    int64_t stop_ns = 0;
     while (!report.done) { /* librdkafka reports every message, at the latest after message.timeout.ms */
-        if (rd_kafka_poll(rk, 100) == 0 && !report.done && !kap_may_leave(env))
+        if (rd_kafka_poll(rk, 100) > 0 || report.done)
+            continue;
+        if (stop_ns == 0 && kap_server_ends(env))
+            stop_ns = kap_clock_mono(&kap_clock_system);
+        if (stop_ns && kap_clock_mono(&kap_clock_system) - stop_ns > STOP_WAIT_NS)
+            rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
+        else if (stop_ns || !kap_may_leave(env))
             rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE);
     }
     return judge(m, report.error, report.unsure, err);

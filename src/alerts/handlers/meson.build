@@ -46,7 +46,7 @@ sources += files(
 )
 foreach optional : [
     ['kafka', 'rdkafka', ['kafka.c', 'kafka_oauth.c']],
-    ['mqtt', 'libmosquitto', ['mqtt.c', 'mqtt_websocket.c', 'websocket.c']],
+    ['mqtt', 'libcurl', ['channel.c', 'mqtt.c', 'mqtt_session.c', 'websocket.c']],
     ['snmp', 'netsnmp', ['snmptrap.c', 'snmpv3.c']],
 ]
     if dependency(optional[1], required: get_option(optional[0])).found()

@@ -4,14 +4,10 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "alerts/handlers/handlers.h"
-#include "alerts/handlers/mqtt_websocket.h"
-#include "alerts/handlers/net.h"
+#include "alerts/handlers/mqtt_session.h"
 #include "alerts/handlers/util.h"
 
-#include <mosquitto.h>
 #include <pthread.h>
-#include <time.h>
-#include <unistd.h>
 
 #define TIMEOUT_NS (10 * KAP_S)
 
@@ -96,45 +92,6 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
 
 /* --- one message, one connection --- */
 
-struct session {
-    bool connected, published;
-    int refused; /* the broker's reason */
-    int mid;
-};
-
-static void on_connect(struct mosquitto *m, void *ctx, int rc)
-{
-    struct session *s = ctx;
-    s->connected = rc == 0;
-    s->refused = rc;
-}
-
-static void on_publish(struct mosquitto *m, void *ctx, int mid)
-{
-    struct session *s = ctx;
-    s->published |= mid == s->mid;
-}
-
-static int64_t mono_ns(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (int64_t)t.tv_sec * KAP_S + t.tv_nsec;
-}
-
-static int loop_until(struct mosquitto *m, const struct session *s, const bool *flag)
-{
-    const int64_t until_ns = mono_ns() + TIMEOUT_NS;
-    while (!*flag && !s->refused) {
-        if (mono_ns() > until_ns)
-            return MOSQ_ERR_CONN_LOST;
-        const int rc = mosquitto_loop(m, 100, 1);
-        if (rc != MOSQ_ERR_SUCCESS)
-            return rc;
-    }
-    return MOSQ_ERR_SUCCESS;
-}
-
 struct address {
     const char *host, *username, *password; /* NULL: the URL names none */
     int port;
@@ -201,73 +158,33 @@ static const char *foresee(const void *options, const void *config)
     return !config || split_url(((const struct config *)config)->url, arena, &address) ? NULL : BAD_URL;
 }
 
-/* "+" and "#" are no part of a name, though a tag may have them. */
+/* Wildcards, control characters and noncharacters are no part of a topic name (MQTT 3.1.1, 1.5.3 and 4.7.1). */
+static bool fits_topic(uint32_t c)
+{
+    const bool is_control = c < 0x20 || (c >= 0x7f && c <= 0x9f);
+    const bool is_noncharacter = (c >= 0xfdd0 && c <= 0xfdef) || (c & 0xfffe) == 0xfffe;
+    return c != '+' && c != '#' && !is_control && !is_noncharacter;
+}
+
+/* A tag in the topic may have any characters. */
 static struct kap_str topic_of(struct kap_str rendered, struct kap_arena *arena)
 {
-    KAP_AUTO_BUF struct kap_buf valid = { 0 };
+    KAP_AUTO_BUF struct kap_buf valid = { 0 }, topic = { 0 };
     kap_text_add_valid(&valid, rendered);
-    char *topic = kap_arena_strdup(arena, kap_cstr(arena, kap_buf_str(&valid)));
-    for (char *p = topic; *p; p++)
-        *p = (char)(*p == '+' || *p == '#' ? '_' : *p);
-    return kap_str(topic);
-}
-
-static int set_up(struct mosquitto *m, const struct config *c, const struct address *a)
-{
-    const char *username = c->username.n ? c->username.p : a->username;
-    const char *password = c->username.n ? c->password.p : a->password;
-    mosquitto_connect_callback_set(m, on_connect);
-    mosquitto_publish_callback_set(m, on_publish);
-    if (username && mosquitto_username_pw_set(m, username, password) != MOSQ_ERR_SUCCESS)
-        return MOSQ_ERR_INVAL;
-    if (!a->tls)
-        return MOSQ_ERR_SUCCESS;
-    const char *file = getenv("SSL_CERT_FILE"), *folder = getenv("SSL_CERT_DIR"); /* as kap_http_trust() */
-    if (c->ssl_ca.n)
-        file = c->ssl_ca.p;
-    else if (!file || access(file, R_OK) != 0)
-        file = NULL;
-    const int rc = mosquitto_tls_set(m, file,
-                                     c->ssl_ca.n         ? NULL
-                                     : folder && *folder ? folder
-                                                         : "/etc/ssl/certs",
-                                     c->ssl_cert.n ? c->ssl_cert.p : NULL, c->ssl_key.n ? c->ssl_key.p : NULL, NULL);
-    if (rc != MOSQ_ERR_SUCCESS)
-        return rc;
-    if (c->insecure_skip_verify)
-        mosquitto_tls_opts_set(m, 0, NULL, NULL);
-    return mosquitto_tls_insecure_set(m, c->insecure_skip_verify);
-}
-
-static enum kap_verdict publish(struct mosquitto *m, struct session *s, const struct options *o,
-                                const struct kap_handler_env *env, struct kap_str topic, struct kap_str text,
-                                struct kap_error *err)
-{
-    int rc = loop_until(m, s, &s->connected);
-    if (rc == MOSQ_ERR_SUCCESS && s->refused) {
-        kap_fail(err, KAP_EIO, "mqtt: the broker refused: %s", mosquitto_connack_string(s->refused));
-        return KAP_RETRY;
+    for (size_t i = 0, n; i < valid.n; i += n) {
+        uint32_t c = 0;
+        n = kap_utf8_decode(valid.p + i, valid.n - i, &c);
+        n = KAP_MAX(n, (size_t)1);
+        kap_buf_add(&topic, fits_topic(c) ? kap_strn(valid.p + i, n) : KAP_STR("_"));
     }
-    if (rc == MOSQ_ERR_SUCCESS && !kap_may_leave(env))
-        return KAP_RETRY;
-    if (rc == MOSQ_ERR_SUCCESS)
-        rc = mosquitto_publish(m, &s->mid, topic.p, (int)text.n, text.p, (int)o->qos, o->retained);
-    if (rc == MOSQ_ERR_SUCCESS && !kap_tcp_taken(mosquitto_socket(m), env, TIMEOUT_NS))
-        rc = MOSQ_ERR_CONN_LOST;
-    if (rc == MOSQ_ERR_SUCCESS)
-        rc = loop_until(m, s, &s->published);
-    if (rc == MOSQ_ERR_SUCCESS)
-        return KAP_SENT;
-    kap_fail(err, KAP_EIO, "mqtt: %s", mosquitto_strerror(rc));
-    return rc == MOSQ_ERR_INVAL || rc == MOSQ_ERR_PAYLOAD_SIZE || rc == MOSQ_ERR_MALFORMED_UTF8 ? KAP_GIVE_UP
-                                                                                                : KAP_RETRY;
+    return kap_arena_str(arena, kap_buf_str(&topic));
 }
 
 /* Brokers close the connection of a client when another one uses its ID: clients with the same ID take turns. */
 static struct kap_map *turns; /* client ID: pthread_mutex_t, kept */
 static pthread_mutex_t turns_lock = PTHREAD_MUTEX_INITIALIZER;
 
-/* NULL: without an ID the library makes up one for each connection. */
+/* NULL: without an ID each connection has a random one. */
 static pthread_mutex_t *turn_of(const struct config *c)
 {
     if (c->client_id.n == 0)
@@ -296,57 +213,26 @@ static const char *client_id(const struct config *c, const struct kap_handler_en
                             env->server_id.p);
 }
 
-/* Brokers that are not reached by WebSocket. */
-static enum kap_verdict send_by_library(const struct config *c, const struct address *a, const struct options *o,
-                                        const struct kap_handler_env *env, const struct kap_mqtt_message *msg,
-                                        struct kap_error *err)
+static struct kap_mqtt_broker broker_of(const struct config *c, const struct address *a,
+                                        const struct kap_handler_env *env, struct kap_arena *arena)
 {
-    struct session s = { 0 };
-    struct mosquitto *m = mosquitto_new(msg->client_id, true, &s);
-    enum kap_verdict verdict = KAP_RETRY;
-    int rc = m ? set_up(m, c, a) : MOSQ_ERR_NOMEM;
-    if (rc == MOSQ_ERR_SUCCESS)
-        rc = mosquitto_connect(m, a->host, a->port, 30);
-    if (rc == MOSQ_ERR_SUCCESS)
-        verdict = publish(m, &s, o, env, msg->topic, msg->text, err);
-    else
-        kap_fail(err, KAP_EIO, "mqtt: %s: %s", a->host, mosquitto_strerror(rc));
-    if (m) {
-        mosquitto_disconnect(m);
-        mosquitto_destroy(m);
-    }
-    return verdict;
-}
-
-static enum kap_verdict send_by_websocket(const struct config *c, const struct address *a,
-                                          const struct kap_handler_env *env, struct kap_mqtt_message *msg,
-                                          struct kap_arena *arena, struct kap_error *err)
-{
-    const bool is_ipv6 = strchr(a->host, ':') != NULL;
-    const struct kap_websocket_options broker = {
-        .url = kap_str(kap_arena_printf(arena, is_ipv6 ? "%s://[%s]:%d%.*s" : "%s://%s:%d%.*s", a->tls ? "wss" : "ws",
-                                        a->host, a->port, KAP_STR_ARG(a->path))),
-        .protocol = "mqtt",
+    const struct kap_channel_options channel = {
+        .address = kap_arena_printf(arena, strchr(a->host, ':') ? "[%s]:%d" : "%s:%d", a->host, a->port),
+        .tls = a->tls,
+        .is_http = a->websocket,
         .ca_file = c->ssl_ca.n ? c->ssl_ca.p : NULL,
         .cert_file = c->ssl_cert.n ? c->ssl_cert.p : NULL,
         .key_file = c->ssl_key.n ? c->ssl_key.p : NULL,
         .skip_verify = c->insecure_skip_verify,
         .timeout_ns = TIMEOUT_NS,
+        .cancel = env->ends,
     };
-    msg->username = c->username.n ? c->username.p : a->username;
-    msg->password = c->username.n ? c->password.p : a->password;
-    return kap_mqtt_send_by_websocket(&broker, msg, env, err);
-}
-
-static void start_library(void)
-{
-    mosquitto_lib_init();
+    return (struct kap_mqtt_broker){ channel, a->path };
 }
 
 static enum kap_verdict send(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_error *err)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
     const struct options *o = options;
     const struct config *c = env->config;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
@@ -359,17 +245,18 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
     if (kap_event_render("topic", o->topic, ev, env, arena, &topic, err) != KAP_OK)
         return KAP_GIVE_UP;
     kap_say(env, ev->message);
-    pthread_once(&once, start_library);
+    const struct kap_mqtt_broker broker = broker_of(c, &address, env, arena);
+    const struct kap_mqtt_message msg = { .client_id = client_id(c, env, arena),
+                                          .username = c->username.n ? c->username.p : address.username,
+                                          .password = c->username.n ? c->password.p : address.password,
+                                          .topic = topic_of(topic, arena),
+                                          .text = ev->message,
+                                          .qos = (int)o->qos,
+                                          .retained = o->retained };
     pthread_mutex_t *turn = turn_of(c);
     if (turn)
         pthread_mutex_lock(turn);
-    struct kap_mqtt_message msg = { .client_id = client_id(c, env, arena),
-                                    .topic = topic_of(topic, arena),
-                                    .text = ev->message,
-                                    .qos = (int)o->qos,
-                                    .retained = o->retained };
-    const enum kap_verdict verdict = address.websocket ? send_by_websocket(c, &address, env, &msg, arena, err)
-                                                       : send_by_library(c, &address, o, env, &msg, err);
+    const enum kap_verdict verdict = kap_mqtt_send(&broker, &msg, env, err);
     if (turn)
         pthread_mutex_unlock(turn);
     return verdict;

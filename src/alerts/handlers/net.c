@@ -19,23 +19,24 @@ static int64_t mono_ns(void)
     return (int64_t)t.tv_sec * KAP_S + t.tv_nsec;
 }
 
-/* False: the time is over. */
-static bool wait_for(int fd, short events, int64_t until_ns)
+/* 0 when the socket is ready, else ETIMEDOUT or ECANCELED. With `env`, a stop of the server ends the wait. */
+static int wait_for(int fd, short events, int64_t until_ns, const struct kap_handler_env *env)
 {
+    enum { STOP_CHECK_MS = 100 };
     for (;;) {
         const int64_t left_ns = until_ns - mono_ns();
         if (left_ns <= 0)
-            return false;
+            return ETIMEDOUT;
         struct pollfd p = { .fd = fd, .events = events };
-        const int rc = poll(&p, 1, (int)KAP_MIN(left_ns / KAP_MS + 1, 60000));
-        if (rc > 0)
-            return true;
-        if (rc < 0 && errno != EINTR)
-            return true; /* the next call on the socket says what is wrong */
+        const int rc = poll(&p, 1, (int)KAP_MIN(left_ns / KAP_MS + 1, STOP_CHECK_MS));
+        if (rc > 0 || (rc < 0 && errno != EINTR))
+            return 0; /* the next call on the socket says what is wrong */
+        if (env && kap_server_ends(env))
+            return ECANCELED;
     }
 }
 
-static int connect_one(const struct addrinfo *a, int64_t until_ns, int *error)
+static int connect_one(const struct addrinfo *a, int64_t until_ns, const struct kap_handler_env *env, int *error)
 {
     const int fd = socket(a->ai_family, a->ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC, a->ai_protocol);
     if (fd < 0) {
@@ -45,9 +46,8 @@ static int connect_one(const struct addrinfo *a, int64_t until_ns, int *error)
     socklen_t size = sizeof *error;
     *error = connect(fd, a->ai_addr, a->ai_addrlen) == 0 ? 0 : errno;
     if (*error == EINPROGRESS) {
-        if (!wait_for(fd, POLLOUT, until_ns))
-            *error = ETIMEDOUT;
-        else if (getsockopt(fd, SOL_SOCKET, SO_ERROR, error, &size) < 0)
+        *error = wait_for(fd, POLLOUT, until_ns, env);
+        if (*error == 0 && getsockopt(fd, SOL_SOCKET, SO_ERROR, error, &size) < 0)
             *error = errno;
     }
     if (*error == 0)
@@ -64,7 +64,7 @@ static int send_all(int fd, struct kap_str data, int64_t until_ns)
             data.p += n;
             data.n -= (size_t)n;
         } else if (errno == EAGAIN) {
-            if (!wait_for(fd, POLLOUT, until_ns))
+            if (wait_for(fd, POLLOUT, until_ns, NULL) != 0)
                 return ETIMEDOUT;
         } else if (errno != EINTR) {
             return errno;
@@ -103,7 +103,7 @@ static int end_sending(int fd)
 static void read_answer(int fd, int64_t until_ns, struct kap_buf *answer)
 {
     char chunk[512];
-    if (!wait_for(fd, POLLIN, until_ns))
+    if (wait_for(fd, POLLIN, until_ns, NULL) != 0)
         return;
     const ssize_t n = recv(fd, chunk, sizeof chunk, 0);
     kap_buf_addn(answer, chunk, n > 0 ? (size_t)n : 0);
@@ -135,7 +135,7 @@ enum kap_status kap_tcp_ask(const struct kap_tcp_call *call, struct kap_buf *ans
         return kap_fail(err, KAP_EIO, "dial tcp: lookup %s: %s", host, gai_strerror(rc));
     int error = 0, fd = -1;
     for (const struct addrinfo *a = all; a && fd < 0; a = a->ai_next)
-        fd = connect_one(a, until_ns, &error);
+        fd = connect_one(a, until_ns, call->env, &error);
     freeaddrinfo(all);
     if (fd < 0)
         return kap_fail(err, KAP_EIO, "dial tcp %.*s: %s", KAP_STR_ARG(call->address), strerror(error));

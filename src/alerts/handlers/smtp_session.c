@@ -38,6 +38,13 @@ static size_t give(char *to, size_t size, size_t n, void *ctx)
     return take;
 }
 
+/* A stop of the server ends a session whose text has not begun to leave. Later the mail would be sent twice. */
+static int watch_stop(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
+{
+    const struct session *s = ctx;
+    return s->given == 0 && kap_server_ends(s->env);
+}
+
 /* STARTTLS follows an EHLO that offers it. If the server offers it and then refuses it, the connection may be
  * intercepted. */
 static void follow_tls(struct session *s, const char *line, size_t n, int64_t reply, bool goes_on)
@@ -129,6 +136,10 @@ static enum kap_verdict judge(const struct session *s, CURLcode code, long reply
         kap_fail(err, KAP_EIO, "smtp: the server offers TLS and refuses it: no password is sent without");
         return KAP_RETRY;
     }
+    if (code == CURLE_ABORTED_BY_CALLBACK && kap_server_ends(s->env)) {
+        kap_fail(err, KAP_EIO, "smtp: the server is stopping");
+        return KAP_RETRY;
+    }
     if (reply >= 400 && s->said.n)
         kap_fail(err, KAP_EIO, "smtp: the server answered %.*s", KAP_STR_ARG(kap_buf_str(&s->said)));
     else
@@ -145,6 +156,9 @@ static void set_up(CURL *e, const struct kap_smtp_server *server, struct session
     kap_http_trust(e, NULL);
     curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(e, CURLOPT_TIMEOUT, 30L);
+    curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_stop);
+    curl_easy_setopt(e, CURLOPT_XFERINFODATA, s);
     curl_easy_setopt(e, CURLOPT_USE_SSL, (long)CURLUSESSL_TRY);
     curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, server->no_verify ? 0L : 1L);
     curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, server->no_verify ? 0L : 2L);

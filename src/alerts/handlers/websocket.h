@@ -1,29 +1,21 @@
-/* A client's WebSocket (RFC 6455) that carries a stream of bytes in binary messages. TLS, authorities and proxies are those of HTTP.
- * Ownership: options are borrowed for the call. Threads: a connection belongs to one at a time; calls block, all together no longer than
- * the time limit. */
+/* A client's WebSocket (RFC 6455) that carries a stream of bytes in binary messages.
+ * Ownership: the connection is borrowed. Threads: those of the connection. */
 #ifndef KAP_ALERTS_HANDLERS_WEBSOCKET_H
 #define KAP_ALERTS_HANDLERS_WEBSOCKET_H
 
-#include "base/error.h"
-#include "base/str.h"
+#include "alerts/handlers/channel.h"
 
-struct kap_websocket;
-
-struct kap_websocket_options {
-    struct kap_str url;                         /* ws://host:port/path, wss:// with TLS */
-    const char *protocol;                       /* what is spoken: "mqtt" */
-    const char *ca_file, *cert_file, *key_file; /* NULL: the system's, none */
-    bool skip_verify;
-    int64_t timeout_ns; /* of the whole connection */
+struct kap_websocket {
+    struct kap_channel *channel;
+    uint64_t left; /* unread bytes of the present frame */
 };
 
-enum kap_status kap_websocket_open(const struct kap_websocket_options *o, struct kap_websocket **ret,
-                                   struct kap_error *err);
-void kap_websocket_close(struct kap_websocket *ws); /* NULL is fine */
+/* The opening handshake. `host` is "host:port", `protocol` the subprotocol: "mqtt". */
+enum kap_status kap_websocket_begin(struct kap_websocket *ws, const char *host, struct kap_str path,
+                                    const char *protocol, struct kap_error *err);
 /* One message. */
 enum kap_status kap_websocket_send(struct kap_websocket *ws, struct kap_str data, struct kap_error *err);
 /* The next n bytes, of however many messages. */
 enum kap_status kap_websocket_read(struct kap_websocket *ws, void *to, size_t n, struct kap_error *err);
-int kap_websocket_socket(const struct kap_websocket *ws);
 
 #endif

@@ -22,10 +22,12 @@
 #include <fcntl.h>
 #include <jansson.h>
 #include <math.h>
+#include <poll.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdarg.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <cmocka.h>
@@ -700,6 +702,18 @@ static void on_mqtt(struct mosquitto *mq, void *ctx, const struct mosquitto_mess
     kap_buf_addf(got, "%s %d %.*s\n", msg->topic, msg->qos, msg->payloadlen, (char *)msg->payload);
 }
 
+/* In place of mosquitto_loop(), whose select() refuses the descriptors of this program. */
+static void serve_subscriber(struct mosquitto *mq)
+{
+    struct pollfd p = { .fd = mosquitto_socket(mq),
+                        .events = (short)(POLLIN | (mosquitto_want_write(mq) ? POLLOUT : 0)) };
+    poll(&p, 1, 10);
+    if (p.revents & POLLIN)
+        mosquitto_loop_read(mq, 1);
+    if (p.revents & POLLOUT)
+        mosquitto_loop_write(mq, 1);
+}
+
 static size_t qos_offset(void)
 {
     const struct kap_prop *p = kap_handler_mqtt.props;
@@ -732,7 +746,7 @@ static void mqtt(void **state)
     assert_int_equal(mosquitto_connect(mq, "127.0.0.1", port, 30), MOSQ_ERR_SUCCESS);
     assert_int_equal(mosquitto_subscribe(mq, NULL, "#", 2), MOSQ_ERR_SUCCESS);
     for (int i = 0; i < 20; i++)
-        mosquitto_loop(mq, 10, 1);
+        serve_subscriber(mq);
     struct made m;
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
     make(&m, &kap_handler_mqtt, "{topic: 'alerts/{{ .ID }}', qos: 1}");
@@ -740,15 +754,15 @@ static void mqtt(void **state)
     *(struct kap_str *)member(&m, "url") = kap_str(kap_arena_printf(m.a, "tcp://any:one@127.0.0.1:%d/", port));
     must_send(&m, ev);
     for (int i = 0; i < 300 && got.n == 0; i++)
-        mosquitto_loop(mq, 10, 1);
+        serve_subscriber(mq);
     assert_string_equal(got.p, "alerts/x 1 x is CRITICAL\n");
-    struct kap_event *odd = sample_event("t", "x#1+", KAP_LEVEL_CRITICAL); /* which a topic cannot have */
+    struct kap_event *odd = sample_event("t", "x#1+\n\xc2\x85", KAP_LEVEL_CRITICAL); /* which a topic cannot have */
     kap_buf_reset(&got);
     must_send(&m, odd);
     kap_event_unref(odd);
     for (int i = 0; i < 300 && got.n == 0; i++)
-        mosquitto_loop(mq, 10, 1);
-    assert_true(kap_str_has_prefix(kap_buf_str(&got), KAP_STR("alerts/x_1_ 1 ")));
+        serve_subscriber(mq);
+    assert_true(kap_str_has_prefix(kap_buf_str(&got), KAP_STR("alerts/x_1___ 1 ")));
     *(struct kap_str *)member(&m, "client-id") = KAP_STR("kap");
     m.env.server_id = KAP_STR("1f0e92ab-aaaa");
     must_send(&m, ev);
@@ -756,15 +770,18 @@ static void mqtt(void **state)
     m.env.has_peers = true;
     must_send(&m, ev);
     assert_true(file_holds(in_dir(a, "mosquitto.log"), " as kap-1f0e92ab ("));
-    *(struct kap_str *)member(&m, "url") = kap_str(kap_arena_printf(m.a, "ws://any:one@127.0.0.1:%d/mqtt", web));
     *(struct kap_str *)member(&m, "client-id") = KAP_STR("");
     ev->message = kap_str(kap_arena_printf(ev->arena, "%070000d", 7)); /* in the longest form of a frame */
-    for (int64_t qos = 0; qos <= 2; qos++) {
+    for (int64_t run = 0; run < 6; run++) {
+        const int64_t qos = run % 3;
+        const char *url = run < 3 ? kap_arena_printf(m.a, "tcp://localhost:%d", port)
+                                  : kap_arena_printf(m.a, "ws://any:one@127.0.0.1:%d/mqtt", web);
+        *(struct kap_str *)member(&m, "url") = kap_str(url);
         memcpy((char *)m.options + qos_offset(), &qos, sizeof qos);
         kap_buf_reset(&got);
         must_send(&m, ev);
         for (int i = 0; i < 300 && got.n < 70000; i++)
-            mosquitto_loop(mq, 10, 1);
+            serve_subscriber(mq);
         const char *last = kap_arena_printf(m.a, "alerts/x %d 000", (int)qos);
         assert_non_null(strstr(got.p, last)); /* behind those of before */
     }
@@ -772,6 +789,9 @@ static void mqtt(void **state)
     stop(pid);
     struct kap_error err;
     assert_int_equal(attempt(&m, ev, &err), KAP_RETRY);
+    ev->id = ev->message;
+    assert_int_equal(attempt(&m, ev, &err), KAP_GIVE_UP);
+    assert_string_equal(err.msg, "mqtt: the topic is longer than 65535 bytes");
     kap_buf_done(&got);
     kap_arena_free(m.a);
     kap_event_unref(ev);
@@ -834,7 +854,7 @@ static void mqtt_with_tls_and_login(void **state)
     assert_int_equal(mosquitto_connect(mq, "127.0.0.1", plain, 30), MOSQ_ERR_SUCCESS);
     assert_int_equal(mosquitto_subscribe(mq, NULL, "#", 2), MOSQ_ERR_SUCCESS);
     for (int i = 0; i < 300 && got.n == 0; i++)
-        mosquitto_loop(mq, 10, 1);
+        serve_subscriber(mq);
     assert_string_equal(got.p, "kept 2 x is CRITICAL\n");
 
     *(struct kap_str *)member(&m, "url") = kap_str(kap_arena_printf(m.a, "wss://localhost:%d/mqtt", web));
@@ -844,7 +864,7 @@ static void mqtt_with_tls_and_login(void **state)
     kap_buf_reset(&got);
     must_send(&m, ev);
     for (int i = 0; i < 300 && got.n == 0; i++)
-        mosquitto_loop(mq, 10, 1);
+        serve_subscriber(mq);
     assert_string_equal(got.p, "kept 2 x is CRITICAL\n");
     *(struct kap_str *)member(&m, "ssl-ca") = KAP_STR("");
     assert_int_equal(attempt(&m, ev, &err), KAP_RETRY); /* the certificate is not trusted */
@@ -1162,8 +1182,82 @@ static void kafka(void **state)
 }
 #endif
 
+/* --- a stop of the server --- */
+
+static void ends_at_a_stop(struct made *m, const char *why)
+{
+    static const atomic_bool stopping = true;
+    struct kap_error err;
+    struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
+    m->env.ends = &stopping;
+    if (m->config)
+        *(bool *)member(m, "enabled") = true;
+    assert_int_equal(attempt(m, ev, &err), KAP_RETRY);
+    if (!strstr(err.msg, why))
+        fail_msg("%s: %s", m->t->kind, err.msg);
+    kap_event_unref(ev);
+    kap_arena_free(m->a);
+}
+
+/* The host drops packets: the queue of its socket is full. The error tells a stop from the time limit. */
+static void stop_ends_an_attempt_to_connect(void **state)
+{
+    int port = 0, waiting[3];
+    const int fd = sink_listen(&port);
+    assert_int_equal(listen(fd, 0), 0);
+    const struct sockaddr_in to = { .sin_family = AF_INET,
+                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
+                                    .sin_port = htons((uint16_t)port) };
+    for (size_t i = 0; i < KAP_COUNT(waiting); i++) {
+        waiting[i] = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+        assert_true(connect(waiting[i], (const struct sockaddr *)&to, sizeof to) == 0 || errno == EINPROGRESS);
+    }
+    struct made m;
+    KAP_AUTO_FREE char *address = kap_asprintf("127.0.0.1:%d", port),
+                       *options = kap_asprintf("{address: '%s'}", address);
+    make(&m, &kap_handler_tcp, options);
+    ends_at_a_stop(&m, "Operation canceled");
+    make(&m, &kap_handler_smtp, "{to: [a@example.com]}");
+    *(struct kap_str *)member(&m, "host") = KAP_STR("127.0.0.1");
+    *(struct kap_str *)member(&m, "from") = KAP_STR("k@example.com");
+    *(int64_t *)member(&m, "port") = port;
+    ends_at_a_stop(&m, "the server is stopping");
+#ifdef KAP_WITH_MQTT
+    make(&m, &kap_handler_mqtt, "{topic: t}");
+    *(struct kap_str *)member(&m, "url") = kap_str(kap_arena_printf(m.a, "tcp://%s", address));
+    ends_at_a_stop(&m, "the server is stopping");
+#endif
+#ifdef KAP_WITH_KAFKA
+    struct kap_str broker = kap_str(address);
+    make_unchecked(&m, &kap_handler_kafka, "{topic: t}");
+    *(struct kap_strings *)member(&m, "brokers") = (struct kap_strings){ &broker, 1 };
+    *(int64_t *)member(&m, "timeout") = KAP_HOUR;
+    ends_at_a_stop(&m, "Purged in queue");
+#endif
+    for (size_t i = 0; i < KAP_COUNT(waiting); i++)
+        close(waiting[i]);
+    close(fd);
+}
+
+/* A server with many writers has no descriptors left that select() accepts. All handlers are tested in that state. */
+static bool use_up_low_descriptors(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+        return false;
+    limit.rlim_cur = KAP_MAX(limit.rlim_cur, (rlim_t)2 * FD_SETSIZE);
+    int fd = setrlimit(RLIMIT_NOFILE, &limit);
+    while (fd >= 0 && fd < FD_SETSIZE)
+        fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    return fd >= 0;
+}
+
 int main(void)
 {
+    if (!use_up_low_descriptors()) {
+        perror("cannot open 1,024 files");
+        return 1;
+    }
     snprintf(dir, sizeof dir, "/tmp/kap-sinks-XXXXXX");
     if (!mkdtemp(dir))
         return 1;
@@ -1175,6 +1269,7 @@ int main(void)
         cmocka_unit_test(tcp),
         cmocka_unit_test(post),
         cmocka_unit_test(sensu),
+        cmocka_unit_test(stop_ends_an_attempt_to_connect),
         cmocka_unit_test(email),
         cmocka_unit_test(email_with_tls_and_login),
         cmocka_unit_test(email_without_the_tls_that_was_offered),

@@ -1,0 +1,164 @@
+#include "alerts/handlers/channel.h"
+
+#include "base/buf.h"
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/http.h"
+#include "base/mem.h"
+
+#include <poll.h>
+
+enum { CHUNK = 4096, CANCEL_CHECK_MS = 100 };
+
+#define CANCELLED "the server is stopping"
+
+struct kap_channel {
+    CURL *easy;
+    curl_socket_t fd;
+    int64_t until_ns;
+    const atomic_bool *cancel;
+    struct kap_buf in; /* received; unread from `at` on */
+    size_t at;
+};
+
+static bool is_cancelled(const struct kap_channel *c)
+{
+    return c->cancel && atomic_load(c->cancel);
+}
+
+static enum kap_status wait_for(const struct kap_channel *c, short events, struct kap_error *err)
+{
+    const int64_t left_ms = (c->until_ns - kap_clock_mono(&kap_clock_system)) / KAP_MS;
+    struct pollfd p = { .fd = c->fd, .events = events };
+    if (left_ms <= 0)
+        return kap_fail(err, KAP_ETIMEOUT, "no answer in time");
+    if (is_cancelled(c))
+        return kap_fail(err, KAP_EIO, CANCELLED);
+    (void)poll(&p, 1, (int)KAP_MIN(left_ms, CANCEL_CHECK_MS)); /* the next call says what is wrong */
+    return KAP_OK;
+}
+
+enum kap_status kap_channel_write(struct kap_channel *c, struct kap_str data, struct kap_error *err)
+{
+    while (data.n) {
+        size_t n = 0;
+        const CURLcode code = curl_easy_send(c->easy, data.p, data.n, &n);
+        if (code == CURLE_AGAIN)
+            KAP_TRY(wait_for(c, POLLOUT, err));
+        else if (code != CURLE_OK)
+            return kap_fail(err, KAP_EIO, "%s", curl_easy_strerror(code));
+        data = kap_strn(data.p + n, data.n - n);
+    }
+    return KAP_OK;
+}
+
+/* The time limit also holds for a server that sends without a pause. */
+static enum kap_status receive(struct kap_channel *c, struct kap_error *err)
+{
+    size_t got = 0;
+    kap_buf_reset(&c->in);
+    c->at = 0;
+    if (kap_clock_mono(&kap_clock_system) > c->until_ns)
+        return kap_fail(err, KAP_ETIMEOUT, "no answer in time");
+    const CURLcode code = curl_easy_recv(c->easy, kap_buf_reserve(&c->in, CHUNK), CHUNK, &got);
+    if (code == CURLE_AGAIN)
+        return wait_for(c, POLLIN, err);
+    if (code != CURLE_OK || got == 0)
+        return kap_fail(err, KAP_EIO, "%s", code ? curl_easy_strerror(code) : "the server closed the connection");
+    c->in.n = got;
+    return KAP_OK;
+}
+
+enum kap_status kap_channel_read(struct kap_channel *c, void *to, size_t n, struct kap_error *err)
+{
+    for (char *next = to; n;) {
+        const size_t part = KAP_MIN(c->in.n - c->at, n);
+        if (part == 0) {
+            KAP_TRY(receive(c, err));
+            continue;
+        }
+        memcpy(next, c->in.p + c->at, part);
+        c->at += part;
+        next += part;
+        n -= part;
+    }
+    return KAP_OK;
+}
+
+static int watch_cancel(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
+{
+    return is_cancelled(ctx);
+}
+
+static void set_up(struct kap_channel *c, const struct kap_channel_options *o)
+{
+    KAP_AUTO_FREE char *url = kap_asprintf("%s://%s", o->tls ? "https" : "http", o->address);
+    CURL *e = c->easy;
+    if (o->is_http) {
+        kap_http_url(e, kap_str(url));
+        curl_easy_setopt(e, CURLOPT_HTTPPROXYTUNNEL, 1L);
+    } else {
+        curl_easy_setopt(e, CURLOPT_URL, url);
+        kap_http_proxy(e, "");
+        curl_easy_setopt(e, CURLOPT_SSL_ENABLE_ALPN, 0L); /* it would announce HTTP */
+        if (o->ca_file) /* it replaces the system's authorities */
+            curl_easy_setopt(e, CURLOPT_CAPATH, NULL);
+    }
+    kap_http_trust(e, o->ca_file);
+    curl_easy_setopt(e, CURLOPT_CONNECT_ONLY, 1L);
+    curl_easy_setopt(e, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)(o->timeout_ns / KAP_MS));
+    curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_cancel);
+    curl_easy_setopt(e, CURLOPT_XFERINFODATA, c);
+    curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, o->skip_verify ? 0L : 1L);
+    curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, o->skip_verify ? 0L : 2L);
+    curl_easy_setopt(e, CURLOPT_SSLCERT, o->cert_file);
+    curl_easy_setopt(e, CURLOPT_SSLKEY, o->key_file);
+}
+
+enum kap_status kap_channel_open(const struct kap_channel_options *o, struct kap_channel **ret, struct kap_error *err)
+{
+    char why[CURL_ERROR_SIZE] = "";
+    struct kap_channel *c = KAP_NEW(struct kap_channel);
+    *c = (struct kap_channel){ .easy = curl_easy_init(),
+                               .fd = CURL_SOCKET_BAD,
+                               .until_ns = kap_clock_mono(&kap_clock_system) + o->timeout_ns,
+                               .cancel = o->cancel };
+    CURLcode code = CURLE_FAILED_INIT;
+    if (c->easy) {
+        set_up(c, o);
+        curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, why);
+        code = curl_easy_perform(c->easy);
+        curl_easy_getinfo(c->easy, CURLINFO_ACTIVESOCKET, &c->fd);
+        curl_easy_setopt(c->easy, CURLOPT_ERRORBUFFER, NULL);
+    }
+    if (code == CURLE_OK) {
+        *ret = c;
+        return KAP_OK;
+    }
+    kap_channel_close(c);
+    if (code == CURLE_ABORTED_BY_CALLBACK)
+        return kap_fail(err, KAP_EIO, CANCELLED);
+    return kap_fail(err, KAP_EIO, "%s", *why ? why : curl_easy_strerror(code));
+}
+
+void kap_channel_commit(struct kap_channel *c)
+{
+    c->cancel = NULL;
+}
+
+int kap_channel_socket(const struct kap_channel *c)
+{
+    return c->fd;
+}
+
+void kap_channel_close(struct kap_channel *c)
+{
+    if (!c)
+        return;
+    curl_easy_cleanup(c->easy);
+    kap_buf_done(&c->in);
+    kap_free(c);
+}
