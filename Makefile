@@ -1,7 +1,8 @@
 # The front door. `make run` and `make check` do all set-up on a fresh Debian 12 machine.
 #   run      install what is missing, build, walk through the clustering guide on live data
-#   check    install what is missing, build with sanitizers, run all that proves the project (under 15 minutes)
-#   test     the everyday subset (under 2 minutes)      soak    the long forms (up to an hour)
+#   check    install what is missing, build with sanitizers, run all that proves the project (about 10 minutes on 2 cores)
+#   test     the everyday subset (under 2 minutes)      soak    the long forms, fresh seeds, fuzzing, ThreadSanitizer (hours)
+#            tests/steps.py lists the steps of these three; `scripts/run-tests --help` says how to run some of them
 #   build    the release build in build/release         bench   the benchmarks
 #   bench-check   instruction counts of fixed work against the committed ones
 #   fuzz     the fuzz targets, FUZZ_SECONDS each (15)   lint, docs (generated tables), format
@@ -40,10 +41,9 @@ test: debug
 	@scripts/run-tests quick $(DEBUG)
 # Objects in the cache serve each clone of the sources, whatever its folder.
 check: export CCACHE_NOHASHDIR = 1
-check: setup-check debug build
+check: debug $(RELEASE)/build.ninja
 	@scripts/run-tests check $(DEBUG) $(RELEASE)
-soak: setup-check debug build
-	@ninja -C $(RELEASE) --quiet for-check
+soak: debug $(RELEASE)/build.ninja
 	@scripts/run-tests soak $(DEBUG) $(RELEASE)
 
 bench: build

@@ -19,6 +19,12 @@ import threading
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+SOAK = bool(os.environ.get('KAP_SOAK'))
+
+
+def soak_only(test):
+    """Marks a test or a class that exists only with KAP_SOAK=1. It is not skipped, because a skipped test fails the check."""
+    return test if SOAK else None
 
 
 class Failed(Exception):

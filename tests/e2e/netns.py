@@ -2,6 +2,7 @@
 
 Needs root. The harness sits on the bridge as well; what is cut or lost is only what members say to each other.
 """
+import fcntl
 import os
 import pathlib
 import shutil
@@ -11,7 +12,23 @@ import tempfile
 
 from cluster import Failed, Member, wait_for
 
-NET = '10.98.7'
+
+def claim_subnet():
+    """A /24 that no other test uses while this process lives."""
+    for number in range(256):
+        claim = os.open(pathlib.Path(tempfile.gettempdir()) / f'kapacitor-test-subnet-{number}', os.O_CREAT | os.O_RDONLY)
+        try:
+            fcntl.flock(claim, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            # A test that was killed leaves its interface behind.
+            if not subprocess.run(['ip', 'address', 'show', 'to', f'10.98.{number}.0/24'], capture_output=True).stdout:
+                return f'10.98.{number}'
+        except BlockingIOError:
+            pass
+        os.close(claim)
+    raise Failed('no subnet of 10.98.0.0/16 is free')
+
+
+NET = claim_subnet()
 
 
 def sh(*args, check=True, **more):

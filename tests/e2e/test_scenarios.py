@@ -4,7 +4,7 @@ and C in the order in which they deliver, D and E the others). The numbers are t
 simulator goes through in full; here the network, the processes, the disks and the endpoint are real.
 
 usage: test_scenarios.py DEBUG_BUILD [RELEASE_BUILD]     (needs root)
-environment: SCENARIOS=all runs the slow ones as well (scripts/run-tests soak)
+environment: KAP_SOAK=1 runs the slow ones as well
 """
 import os
 import pathlib
@@ -14,11 +14,10 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Failed, Sink, wait_for  # noqa: E402
+from cluster import Failed, Sink, soak_only, wait_for  # noqa: E402
 from netns import NET, Net  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 and sys.argv[2] else sys.argv[1]).resolve()
-ALL = os.environ.get('SCENARIOS') == 'all'
 DELAY = 1.5  # delay-per-member
 CONFIG = '''
 [alert]
@@ -29,7 +28,6 @@ SCRIPT = '''stream
     |from().measurement('{measurement}').groupBy('id')
     |alert().id('{{{{ index .Tags "id" }}}}').crit(lambda: "v" > 10).topic('{topic}')
 '''
-slow = unittest.skipUnless(ALL, 'slow: SCENARIOS=all')
 
 
 class Endpoint(Sink):
@@ -164,6 +162,7 @@ class Hosts(unittest.TestCase):
 
 class Scenarios(Hosts):
     """By their number in the table."""
+    tests_per_part = 10
 
     def test_01_nothing_happens(self):
         self.event('s1')
@@ -201,7 +200,7 @@ class Scenarios(Hosts):
         self.arrives('s5', 15, times=2)
         self.stays('s5', 2)
 
-    @slow
+    @soak_only
     def test_07_its_word_is_lost_for_a_while(self):
         self.when_delivered('s7', lambda: Net.cut([self.a], [self.b, self.c]))
         self.event('s7')
@@ -218,14 +217,14 @@ class Scenarios(Hosts):
         self.sinks['h1'].delay = 0
         self.stays('s9', 1)
 
-    @slow
+    @soak_only
     def test_10_the_answer_is_lost(self):
         self.sinks['h1'].lose_answers = 1
         self.event('s10')
         self.arrives('s10', 20, times=2)
         self.stays('s10', 2, seconds=DELAY)
 
-    @slow
+    @soak_only
     def test_11_the_endpoint_refuses_for_a_while(self):
         self.sinks['h1'].status = 503
         self.event('s11')
@@ -234,7 +233,7 @@ class Scenarios(Hosts):
         self.arrives('s11', 30)
         self.stays('s11', 1)
 
-    @slow
+    @soak_only
     def test_12_the_endpoint_refuses_one_of_them(self):
         self.sinks['h1'].refused = {self.a.address}
         self.event('s12')
@@ -272,7 +271,7 @@ class Scenarios(Hosts):
             host.hears_all()
         self.stays('s16', 2)
 
-    @slow
+    @soak_only
     def test_17_a_partition_with_data_on_one_side(self):
         Net.cut([self.a, self.b], [self.c, self.d, self.e])
         self.event('s17', to=[self.a, self.b])
@@ -283,7 +282,7 @@ class Scenarios(Hosts):
         self.net.wait_alive()
         self.stays('s17', 1)
 
-    @slow
+    @soak_only
     def test_18_a_partition_with_changes_on_both_sides(self):
         Net.cut([self.a, self.b], [self.c, self.d, self.e])
         self.event('s18', to=[self.a, self.b])
@@ -297,7 +296,7 @@ class Scenarios(Hosts):
         self.net.wait_alive()
         self.stays('s18', before, before)
 
-    @slow
+    @soak_only
     def test_19_a_partition_with_the_leader_on_one_side(self):
         Net.cut([self.a, self.b, self.c], [self.d, self.e])
         self.event('s19')
@@ -306,7 +305,7 @@ class Scenarios(Hosts):
             host.hears_all()
         self.stays('s19', 2)
 
-    @slow
+    @soak_only
     def test_20_nothing_from_the_deliverer_arrives(self):
         for host in self.hosts:
             if host is not self.a:
@@ -351,7 +350,7 @@ class Scenarios(Hosts):
         time.sleep(2 * DELAY)
         self.assertEqual([self.count(n) for n in ('s28a', 's28b', 's28c')], [1, 1, 1])
 
-    @slow
+    @soak_only
     def test_30_a_rolling_restart(self):
         names = []
         for host in self.hosts:
@@ -389,7 +388,7 @@ class Scenarios(Hosts):
         self.arrives('s37', times=2)
         self.stays('s37', 2, seconds=DELAY + 0.5)
 
-    @slow
+    @soak_only
     def test_38_one_of_three_handlers_fails_while_the_deliverer_dies(self):
         self.rank('three')
         self.sinks['h2'].status = 503
@@ -428,7 +427,7 @@ class Scenarios(Hosts):
         self.arrives('s41-later', 30)
         self.stays('s41-later', 1, seconds=DELAY)
 
-    @slow
+    @soak_only
     def test_44_many_events_and_a_kill(self):
         names = [f's44-{i}' for i in range(6000)]
         for i in range(0, len(names), 50):
@@ -454,7 +453,7 @@ class Scenarios(Hosts):
         self.assertEqual(wrong, {}, 'only what the killed member delivered in its last moment comes again, once')
 
 
-@slow
+@soak_only
 class StartOnTheSmallerSide(Hosts):
     """A member that starts there must refuse forwarded writes, or the tasks on both sides get a part of the data."""
 
@@ -490,7 +489,7 @@ class StartOnTheSmallerSide(Hosts):
         self.start_there(False)
 
 
-@slow
+@soak_only
 class EverythingGetsLost(Hosts):
     """With the usual delay: a lost segment of a connection is sent again after up to seconds, which a short delay would take for
     silence."""

@@ -171,8 +171,6 @@ static void nobody_is_declared_dead_falsely_at_five_percent_loss(void **state)
 static void a_day_at_five_percent_loss_kills_nobody(void **state)
 {
     (void)state;
-    if (chaos_runs < 1000)
-        skip();
     struct cluster *c = gathered(base_seed, 100);
     c->sim->link.loss = 0.05;
     sim_run(c->sim, 24 * KAP_HOUR);
@@ -594,6 +592,8 @@ int main(int argc, char **argv)
     base_seed = sim_seed();
     if (getenv("KAP_SEEDS") && kap_str_to_i64(kap_str(getenv("KAP_SEEDS")), &runs) && runs > 0)
         chaos_runs = (uint64_t)runs;
+    if (chaos_runs < 1000)
+        cmocka_set_skip_filter("a_day_*");
     printf("KAP_SEED=%llu\n", (unsigned long long)base_seed);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(members_find_each_other),

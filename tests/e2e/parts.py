@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+"""Divides the end-to-end tests into parts that run beside each other, and runs one part.
+
+    parts.py list DEBUG_BUILD                           the parts, as JSON
+    parts.py run DEBUG_BUILD RELEASE_BUILD NAME         NAME: alerts, alerts.Silences, alerts.Silences.2 or alerts.Silences.test_x
+
+A part is a class of test_FILE.py, or the whole file if it does not use unittest. A class is divided further into parts of at most
+`tests_per_part` tests: by default 4, or all of them if they share a setUpClass(). A skipped test fails its part.
+"""
+import importlib
+import json
+import math
+import pathlib
+import re
+import runpy
+import sys
+import unittest
+from collections.abc import Iterator
+from types import ModuleType
+from typing import NoReturn
+from unittest import mock
+
+HERE = pathlib.Path(__file__).resolve().parent
+TESTS_PER_PART = 4
+TESTS_OF_A_SCRIPT = 8  # counts towards the estimated duration of a file that does not use unittest
+
+
+def divide(case: type[unittest.TestCase]) -> list[list[str]]:
+    names = list(unittest.defaultTestLoader.getTestCaseNames(case))
+    shared = any('setUpClass' in vars(base) for base in case.__mro__ if base is not unittest.TestCase)
+    count = math.ceil(len(names) / getattr(case, 'tests_per_part', len(names) + 1 if shared else TESTS_PER_PART))
+    return [names[i::count] for i in range(count)]
+
+
+def parts_of(module: ModuleType) -> Iterator[tuple[str, list[str]]]:
+    """The name of each part, and the names of its tests."""
+    for name, case in vars(module).items():
+        if isinstance(case, type) and issubclass(case, unittest.TestCase):
+            parts = divide(case)
+            for number, tests in enumerate(parts, 1):
+                yield f'{name}.{number}' if len(parts) > 1 else name, [f'{name}.{test}' for test in tests]
+
+
+def uses_release(file: pathlib.Path) -> bool:
+    """Whether the file reads its second argument. The others need not wait for the release build."""
+    text = file.read_text()
+    return bool(re.search(r'sys\.argv\[(2|-1|1:3)', text)) or any(
+        uses_release(HERE / f'{name}.py') for name in re.findall(r'^(?:from|import) (test_\w+)', text, re.M))
+
+
+def list_parts(debug: str) -> None:
+    found = []
+    for file in sorted(HERE.glob('test_*.py')):
+        name = file.stem.removeprefix('test_')
+        sizes = {}
+        if 'unittest.main(' in file.read_text():
+            sys.argv = [str(file), debug, debug]
+            sizes = {f'{name}.{part}': len(tests) for part, tests in parts_of(importlib.import_module(file.stem))}
+        found += [{'name': part, 'tests': tests, 'release': uses_release(file)}
+                  for part, tests in (sizes or {name: TESTS_OF_A_SCRIPT}).items()]
+    print(json.dumps(found))
+
+
+def run_part(debug: str, release: str, name: str) -> None:
+    """The file runs as a program, so that what it does before unittest.main() takes effect."""
+    stem, _, part = name.partition('.')
+
+    def main(*_: object, **__: object) -> NoReturn:
+        module, loader = sys.modules['__main__'], unittest.defaultTestLoader
+        suite = loader.loadTestsFromNames(dict(parts_of(module)).get(part, [part]), module) if part else loader.loadTestsFromModule(module)
+        result = unittest.TextTestRunner(verbosity=2).run(suite)
+        for test, reason in result.skipped:
+            print(f'NOT TESTED: {test}: {reason}')
+        sys.exit(not result.wasSuccessful() or bool(result.skipped) or not result.testsRun)
+
+    file = str(HERE / f'test_{stem}.py')
+    sys.argv = [file, debug, release]
+    with mock.patch('unittest.main', main):
+        runpy.run_path(file, run_name='__main__')
+
+
+if __name__ == '__main__':
+    match sys.argv[1:]:
+        case ['list', debug_build]:
+            list_parts(debug_build)
+        case ['run', debug_build, release_build, part_name]:
+            run_part(debug_build, release_build, part_name)
+        case _:
+            sys.exit(__doc__)

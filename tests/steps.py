@@ -1,0 +1,123 @@
+"""The steps of `make test`, `make check` and `make soak`. scripts/run-tests runs them.
+
+`make test` and `make check` use fixed seeds, so that a rare fault does not stop an unrelated change. `make soak` uses fresh ones.
+"""
+import enum
+import json
+import pathlib
+import subprocess
+import sys
+from collections.abc import Callable
+from typing import NamedTuple
+
+HERE = pathlib.Path(__file__).resolve().parent
+DURATIONS = HERE / 'e2e/durations.json'
+SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
+PYTHON = sys.executable
+RELEASE, PROGRAMS = 'build/release', 'build/release-tests'
+SIMULATORS = {'delivery': 50, 'membership': 4, 'catalog': 125, 'feeds': 125}  # random runs in `make check`
+# These files assert short times, and use fixed addresses in a network namespace of their own.
+TIMED_FILES = ('scenarios', 'namespaces')
+
+
+class Load(enum.Enum):
+    """How a step loads the machine, which decides when it may start."""
+    COMPUTES = 'computes'  # one for each core, with the lowest priority
+    WAITS = 'waits'  # several at a time
+    TIMED = 'timed'  # asserts short times, and starts when the WAITS steps have ended
+    ALONE = 'alone'  # runs when all other steps have ended
+
+
+class Step(NamedTuple):
+    name: str
+    load: Load
+    command: str
+    needs: tuple[str, ...] = ()  # steps that stand before it in the list
+    slots: int = 1  # how many steps of its kind it counts for
+
+
+class Builds(NamedTuple):
+    debug: str
+    release: str
+
+
+def release_builds(b: Builds) -> list[Step]:
+    return [Step(RELEASE, Load.WAITS, f'nice ninja -C {b.release} --quiet programs'),
+            Step(PROGRAMS, Load.COMPUTES, f'ninja -C {b.release} --quiet for-check', (RELEASE,))]
+
+
+def isolated(command: str) -> str:
+    return f"unshare --net bash -c 'ip link set lo up && exec {command}'"
+
+
+def end_to_end(b: Builds) -> list[Step]:
+    """One step for each part that tests/e2e/parts.py finds, the longest first."""
+    known = json.loads(DURATIONS.read_text())
+    parts = json.loads(subprocess.run([PYTHON, HERE / 'e2e/parts.py', 'list', b.debug], stdout=subprocess.PIPE, check=True).stdout)
+    parts.sort(key=lambda part: -known.get(f'e2e/{part["name"]}', SECONDS_PER_TEST * part['tests']))
+    steps = []
+    for part in parts:
+        second, needs = (b.release, (RELEASE,)) if part['release'] else (b.debug, ())
+        command = f'{PYTHON} tests/e2e/parts.py run {b.debug} {second} {part["name"]}'
+        load, command = (Load.TIMED, isolated(command)) if part['name'].split('.')[0] in TIMED_FILES else (Load.WAITS, command)
+        steps.append(Step(f'e2e/{part["name"]}', load, f'KAP_SEED=1 {command}', needs))
+    return steps
+
+
+def quick(b: Builds, seed: int) -> list[Step]:
+    # Meson shows the output only of tests that failed, but a skipped test has to be seen as well.
+    unit = (f'meson test -C {b.debug} --no-rebuild --print-errorlogs --no-suite sim --num-processes 2 --timeout-multiplier 3 '
+            f'--logbase unit && ! grep -a "^.  SKIPPED " {b.debug}/meson-logs/unit.txt')
+    return [Step('unit', Load.WAITS, unit, slots=3),  # with the seeds of the fuzz targets
+            Step('golden', Load.WAITS, f'scripts/run-golden {b.debug}', slots=3),
+            Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs')]
+
+
+def check(b: Builds, seed: int) -> list[Step]:
+    optimised = {f'sim/{name}': f'KAP_SEED=1000 KAP_SEEDS={runs} {b.release}/tests/sim/sim_{name}' for name, runs in SIMULATORS.items()}
+    optimised |= {'growth': f'tests/growth/check {b.release}',
+                  'instructions': f'bench/check {b.release}',
+                  'determinism': f'{b.release}/bench/determinism',
+                  'lanes': f'{b.release}/bench/lanes',
+                  'churn': f'{b.release}/tests/soak/soak_churn 100000'}
+    return [*release_builds(b),
+            Step('lint', Load.COMPUTES, f'scripts/lint {b.debug} quick'),
+            *quick(b, seed),
+            Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving'),
+            *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in optimised.items()),
+            *end_to_end(b),
+            # The walk-through alerts on the number of processes of the machine.
+            Step('walk-through', Load.ALONE, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
+
+
+def soak(b: Builds, seed: int) -> list[Step]:
+    def e2e(name: str, variables: str) -> str:
+        return f'env {variables} {PYTHON} tests/e2e/parts.py run {b.debug} {b.release} {name}'
+
+    computing = {'churn': f'{b.release}/tests/soak/soak_churn 1000000',
+                 'moving-states': f'KAP_SEED={seed} KAP_SEEDS=2000 {b.debug}/tests/unit/test_engine_moving',
+                 **{f'sim/{name}': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.release}/tests/sim/sim_{name}' for name in SIMULATORS},
+                 'sim/sanitizers': f'meson test -C {b.debug} --no-rebuild --print-errorlogs --suite sim --num-processes 1 '
+                                   '--timeout-multiplier 8',
+                 'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"'}
+    waiting = {'golden': f'scripts/run-golden {b.release}',
+               'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
+               'e2e/failures': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
+               'e2e/oncall': e2e('oncall', 'ESCALATIONS=1000'),
+               'e2e/apply': e2e('apply', f'KAP_SEED={seed}'),
+               'e2e/time': e2e('time', f'KAP_SEED={seed}'),
+               'e2e/elastic': e2e('elastic', 'ELASTIC_ROUNDS=10')}
+    alone = {'million': f'{PYTHON} tests/soak/million.py {b.release}',
+             'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}',
+             'e2e/alerts': e2e('alerts', 'KAP_SOAK=1')}
+    return [*release_builds(b),
+            Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
+            *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in computing.items()),
+            *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
+            Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
+            Step('e2e/scenarios', Load.TIMED, isolated(e2e('scenarios', 'KAP_SOAK=1')), (RELEASE,)),
+            Step('threads/walk-through', Load.ALONE, 'scripts/check-threads build/tsan cluster', ('build/threads',)),
+            *(Step(name, Load.ALONE, command, (RELEASE,)) for name, command in alone.items())]
+
+
+MODES: dict[str, Callable[[Builds, int], list[Step]]] = {'quick': quick, 'check': check, 'soak': soak}
