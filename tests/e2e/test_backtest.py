@@ -194,6 +194,24 @@ stream
     expect('what was left out', [left['node'] for left in found['left-out']], ['httpPost', 'sideload', 'influxDBOut'])
 
 
+def only_reads(t):
+    """Queries that write are not sent: in either language, as the rule or as the one that it is compared with."""
+    mock = InfluxDBMock('2.7.12', buckets=['telegraf'])
+    t.member.post('/config/influxdb', {'add': {'name': 'watched', 'enabled': True, 'urls': [mock.url], 'disable-subscriptions': True}})
+
+    def rule(name, node):
+        return t.file(name, f'dbrp "telegraf"."autogen"\nbatch|{node}.cluster(\'watched\').period(1h).every(1h)|log()')
+    reads = rule('reads.tick', 'query(\'SELECT busy FROM "telegraf"."autogen"."cpu"\')')
+    for node, why in (('query(\'SELECT busy INTO "telegraf"."autogen"."copy" FROM "telegraf"."autogen"."cpu"\')', 'writes its result (INTO)'),
+                      ('queryFlux(\'from(bucket: "telegraf") |> range(start: -1h) |> to(bucket: "copy")\')', 'writes data with to()')):
+        writes = rule('writes.tick', node)
+        for args in [writes], [reads, '-compare', writes]:
+            expect(f'refused: {why}', f'not executed in a backtest: the query {why}' in t.backtest(*args, code=1), True)
+    expect('no query that writes was sent', [path for path, _, body in mock.requests if 'copy' in path + body.decode()], [])
+    t.member.post('/config/influxdb', {'remove': ['watched']})
+    mock.stop()
+
+
 def what_was_raised(t):
     """The server raises alerts; the backtest of the same rule finds them again."""
     now = int(time.time())
@@ -263,7 +281,7 @@ def main():
                                                                    f'  urls = ["{influx.url}"]\n  disable-subscriptions = true\n  default = true\n'))
         member.start()
         t = Test(influx, member)
-        for part in sources, batches, mistakes, nothing_leaves, what_was_raised, ends:
+        for part in sources, batches, mistakes, nothing_leaves, only_reads, what_was_raised, ends:
             part(t)
     except Failed as failure:
         print(f'FAILED: {failure}')

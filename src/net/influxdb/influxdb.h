@@ -45,6 +45,8 @@ struct kap_influxdb_cluster {
 
 struct kap_influxdb *kap_influxdb_new(const struct kap_influxdb_cluster *clusters, size_t n);
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n);
+/* For the process of a backtest: queries that write or send data are refused. Called before the first query. */
+void kap_influxdb_only_read(struct kap_influxdb *db);
 /* Commands and pings under way, and later ones, fail at once: before an end that must not wait for a network. */
 void kap_influxdb_cancel(struct kap_influxdb *db);
 /* From now on what waits is kept in a folder, and what is there is sent. Called once, before the first write. KAP_ESTATE:

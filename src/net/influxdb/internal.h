@@ -96,6 +96,7 @@ struct kap_influxdb_sender { /* of one cluster */
 struct kap_influxdb {
     pthread_mutex_t lock;
     bool stopping;
+    bool only_reads; /* see kap_influxdb_only_read() */
     _Atomic bool cancelled;
     uint64_t requests;                    /* to write, ever: each has a number */
     struct kap_influxdb_sender **senders; /* those that are gone last */

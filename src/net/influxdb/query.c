@@ -139,6 +139,24 @@ static enum kap_status run(struct kap_influxdb *db, struct kap_str cluster, cons
     return st;
 }
 
+/* --- queries that write --- */
+
+void kap_influxdb_only_read(struct kap_influxdb *db)
+{
+    db->only_reads = true;
+}
+
+/* Each query passes here with the text that is sent, whoever has composed it. */
+static enum kap_status guard(const struct kap_influxdb *db, struct kap_str text,
+                             enum kap_status (*check)(struct kap_str text, struct kap_error *err),
+                             struct kap_error *err)
+{
+    struct kap_error why;
+    if ((!db->only_reads && !kap_is_shadow()) || check(text, &why) == KAP_OK)
+        return KAP_OK;
+    return kap_fail(err, KAP_ESTATE, "not executed in %s: %s", db->only_reads ? "a backtest" : "shadow mode", why.msg);
+}
+
 /* --- InfluxQL --- */
 
 static enum kap_status feed_result(void *ctx, struct kap_str piece, struct kap_error *err)
@@ -204,8 +222,7 @@ enum kap_status kap_influxdb_query(struct kap_influxdb *db, const struct kap_inf
                                    void *ctx, struct kap_error *err)
 {
     long status;
-    if (kap_is_shadow())
-        KAP_TRY(kap_influxql_check_read_only(q->text, err));
+    KAP_TRY(guard(db, q->text, kap_influxql_check_read_only, err));
     return q->keep_types ? ask_typed(db, q, fn, ctx, err) : ask_influxql(db, q, TYPES_NONE, fn, ctx, &status, err);
 }
 
@@ -254,8 +271,7 @@ enum kap_status kap_influxdb_query_flux(struct kap_influxdb *db, const struct ka
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     KAP_AUTO_BUF struct kap_buf body = { 0 };
-    if (kap_is_shadow())
-        KAP_TRY(kap_flux_check_read_only(q->text, err));
+    KAP_TRY(guard(db, q->text, kap_flux_check_read_only, err));
     kap_buf_adds(&path, "api/v2/query?");
     if (q->org.n)
         kap_influxdb_parameter(&path, "org", q->org);

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/influxdb/influxdb.h"
 
 struct test {
     struct kap_backtest b; /* with the databases of the first script */
@@ -92,6 +93,8 @@ enum kap_status kap_backtest_run(const struct kap_backtest *b, json_t **ret, str
     struct kap_feed feed = { 0 };
     const enum kap_log_level level = kap_log_get_level();
     kap_log_set_level(KAP_LOG_OFF); /* what nodes log is listened to instead */
+    if (b->influxdb)
+        kap_influxdb_only_read(b->influxdb);
     kap_quiet_registry_init(&t.quiet, b->registry);
     enum kap_status st = make_scripts(&t, err);
     if (st == KAP_OK)

@@ -47,7 +47,7 @@ struct kap_backtest {
     size_t nraised, raised_by;
 
     const char *data;              /* a recording, or line protocol; NULL: ask InfluxDB */
-    struct kap_influxdb *influxdb; /* NULL with `data` */
+    struct kap_influxdb *influxdb; /* NULL with `data`. It only reads from then on */
     struct kap_str cluster;        /* which one; "": the default. Queries of batch rules name their own */
     const char *folder;            /* see inputs/backfill/reader.h; NULL: nothing is kept */
     const struct kap_zone *zone;   /* of cron schedules */
