@@ -4,12 +4,12 @@
 #include "base/files.h"
 #include "base/gotime.h"
 #include "base/json.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <math.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +22,7 @@
 
 static _Atomic int log_level = KAP_LOG_INFO;
 static _Atomic int log_fd = STDERR_FILENO;
-static pthread_mutex_t subscribers_lock = PTHREAD_MUTEX_INITIALIZER;
+static kap_mutex subscribers_lock = KAP_MUTEX("base/log:subscribers");
 static struct {
     kap_log_subscriber_fn fn;
     void *ctx;
@@ -205,10 +205,10 @@ static struct {
 
 void kap_log_keep(kap_log_keep_fn fn, void *ctx)
 {
-    pthread_mutex_lock(&subscribers_lock);
+    kap_lock(&subscribers_lock);
     keeper.fn = fn;
     keeper.ctx = ctx;
-    pthread_mutex_unlock(&subscribers_lock);
+    kap_unlock(&subscribers_lock);
 }
 
 static void report_keeper(enum kap_log_level level, int64_t now, const char *service, const char *msg,
@@ -216,10 +216,10 @@ static void report_keeper(enum kap_log_level level, int64_t now, const char *ser
 {
     if (level < KAP_LOG_INFO)
         return;
-    pthread_mutex_lock(&subscribers_lock);
+    kap_lock(&subscribers_lock);
     if (keeper.fn)
         keeper.fn(keeper.ctx, level, now, service, msg, kvs);
-    pthread_mutex_unlock(&subscribers_lock);
+    kap_unlock(&subscribers_lock);
 }
 
 static void report_subscribers(enum kap_log_level level, int64_t now, const char *service, const char *msg,
@@ -227,11 +227,11 @@ static void report_subscribers(enum kap_log_level level, int64_t now, const char
 {
     if (atomic_load_explicit(&nsubscribers, memory_order_relaxed) == 0)
         return;
-    pthread_mutex_lock(&subscribers_lock);
+    kap_lock(&subscribers_lock);
     for (int i = 0; i < SUBSCRIBERS_MAX; i++)
         if (subscribers[i].fn)
             subscribers[i].fn(subscribers[i].ctx, level, now, service, msg, kvs, line);
-    pthread_mutex_unlock(&subscribers_lock);
+    kap_unlock(&subscribers_lock);
 }
 
 void kap_log_write(enum kap_log_level level, const char *service, const char *msg, const struct kap_kv *kvs)
@@ -293,7 +293,7 @@ void kap_log_write_limited(struct kap_log_limit *limit, enum kap_log_level level
 int kap_log_subscribe(kap_log_subscriber_fn fn, void *ctx)
 {
     int handle = -1;
-    pthread_mutex_lock(&subscribers_lock);
+    kap_lock(&subscribers_lock);
     for (int i = 0; i < SUBSCRIBERS_MAX && handle < 0; i++) {
         if (!subscribers[i].fn) {
             subscribers[i].fn = fn;
@@ -302,7 +302,7 @@ int kap_log_subscribe(kap_log_subscriber_fn fn, void *ctx)
             atomic_fetch_add(&nsubscribers, 1);
         }
     }
-    pthread_mutex_unlock(&subscribers_lock);
+    kap_unlock(&subscribers_lock);
     return handle;
 }
 
@@ -310,10 +310,10 @@ void kap_log_unsubscribe(int handle)
 {
     if (handle < 0)
         return;
-    pthread_mutex_lock(&subscribers_lock);
+    kap_lock(&subscribers_lock);
     if (subscribers[handle].fn) {
         subscribers[handle].fn = NULL;
         atomic_fetch_sub(&nsubscribers, 1);
     }
-    pthread_mutex_unlock(&subscribers_lock);
+    kap_unlock(&subscribers_lock);
 }

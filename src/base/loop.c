@@ -1,6 +1,6 @@
 #include "base/loop.h"
 #include "base/mem.h"
-#include <pthread.h>
+#include "base/thread.h"
 
 struct call {
     struct call *next;
@@ -14,7 +14,7 @@ struct kap_loop {
     uv_loop_t uv;
     uv_async_t wake;
     pthread_t thread;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t finished;
     struct call *first, **last;
     bool stopped; /* guarded by the lock, as the next one */
@@ -26,23 +26,23 @@ enum { ROUNDS = 4 }; /* of calls before sockets get their turn */
 /* The calls waiting now, in order. NULL: there are none, and the next one has to wake the loop. */
 static struct call *take_all(struct kap_loop *l)
 {
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     struct call *first = l->first;
     l->first = NULL;
     l->last = &l->first;
     l->awake = first != NULL;
-    pthread_mutex_unlock(&l->lock);
+    kap_unlock(&l->lock);
     return first;
 }
 
 static void finish(struct kap_loop *l, struct call *c, bool ran)
 {
     if (c->done) {
-        pthread_mutex_lock(&l->lock);
+        kap_lock(&l->lock);
         *c->ran = ran;
         *c->done = true;
         pthread_cond_broadcast(&l->finished);
-        pthread_mutex_unlock(&l->lock);
+        kap_unlock(&l->lock);
     }
     kap_free(c);
 }
@@ -71,7 +71,7 @@ struct kap_loop *kap_loop_new(void)
     l->wake.data = l;
     l->last = &l->first;
     l->thread = pthread_self();
-    pthread_mutex_init(&l->lock, NULL);
+    kap_mutex_init(&l->lock, "base/loop");
     pthread_cond_init(&l->finished, NULL);
     return l;
 }
@@ -81,7 +81,7 @@ void kap_loop_free(struct kap_loop *l)
     if (!l)
         return;
     kap_loop_drain(l);
-    pthread_mutex_destroy(&l->lock);
+    kap_mutex_destroy(&l->lock);
     pthread_cond_destroy(&l->finished);
     kap_free(l);
 }
@@ -93,7 +93,9 @@ uv_loop_t *kap_loop_uv(struct kap_loop *l)
 
 void kap_loop_run(struct kap_loop *l)
 {
+    kap_set_on_loop(true);
     uv_run(&l->uv, UV_RUN_DEFAULT);
+    kap_set_on_loop(false);
 }
 
 static void stop_on_loop(void *arg)
@@ -108,10 +110,10 @@ void kap_loop_stop(struct kap_loop *l)
 
 void kap_loop_drain(struct kap_loop *l)
 {
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     const bool first_time = !l->stopped;
     l->stopped = true;
-    pthread_mutex_unlock(&l->lock);
+    kap_unlock(&l->lock);
     if (!first_time)
         return;
     while (l->first) /* nothing is added any more */
@@ -125,7 +127,7 @@ static bool enqueue(struct kap_loop *l, kap_loop_fn fn, void *arg, bool *done, b
 {
     struct call *c = KAP_NEW(struct call);
     *c = (struct call){ .fn = fn, .arg = arg, .done = done, .ran = ran };
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     const bool open = !l->stopped;
     if (open) {
         *l->last = c;
@@ -134,7 +136,7 @@ static bool enqueue(struct kap_loop *l, kap_loop_fn fn, void *arg, bool *done, b
             uv_async_send(&l->wake);
         l->awake = true;
     }
-    pthread_mutex_unlock(&l->lock);
+    kap_unlock(&l->lock);
     if (!open)
         kap_free(c);
     return open;
@@ -154,9 +156,9 @@ bool kap_loop_call(struct kap_loop *l, kap_loop_fn fn, void *arg)
     bool done = false, ran = false;
     if (!enqueue(l, fn, arg, &done, &ran))
         return false;
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     while (!done)
-        pthread_cond_wait(&l->finished, &l->lock);
-    pthread_mutex_unlock(&l->lock);
+        kap_cond_wait(&l->finished, &l->lock);
+    kap_unlock(&l->lock);
     return ran;
 }

@@ -20,6 +20,8 @@ sources += files(
     'json_read.c',
     'json_tree.c',
     'liveness.c',
+    'lock.c',
+    'lock_order.c',
     'log.c',
     'loop.c',
     'map.c',

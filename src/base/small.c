@@ -1,8 +1,8 @@
 #include "base/small.h"
 
 #include "base/mem.h"
+#include "base/lock.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -28,14 +28,14 @@ struct page {                 /* its head; things of one size stand behind it */
 #define ROOM (PAGE_BYTES - sizeof(struct page))
 
 struct kind {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct page *first; /* with room */
 };
 
 static struct kind kinds[KINDS];
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static char *region; /* NULL: there is none */
-static pthread_mutex_t supply_lock = PTHREAD_MUTEX_INITIALIZER;
+static kap_mutex supply_lock = KAP_MUTEX("base/small:supply");
 static size_t usable, handed_out; /* bytes of the region */
 static struct page **spare;       /* pages that hold nothing */
 static size_t nspare, cap_spare;
@@ -52,7 +52,7 @@ enum { HEAD = 16 };
 static void open_region(void)
 {
     for (size_t i = 0; i < KINDS; i++)
-        pthread_mutex_init(&kinds[i].lock, NULL);
+        kap_mutex_init(&kinds[i].lock, "base/small");
     char *p = mmap(NULL, REGION_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (p == MAP_FAILED)
         return;
@@ -69,7 +69,7 @@ static bool is_of_region(const void *p)
 static struct page *new_page(size_t size)
 {
     struct page *p = NULL;
-    pthread_mutex_lock(&supply_lock);
+    kap_lock(&supply_lock);
     if (nspare > 0) {
         p = spare[--nspare];
     } else if (region) {
@@ -81,7 +81,7 @@ static struct page *new_page(size_t size)
             handed_out += PAGE_BYTES;
         }
     }
-    pthread_mutex_unlock(&supply_lock);
+    kap_unlock(&supply_lock);
     if (!p)
         return NULL;
     *p = (struct page){ .size = (uint32_t)size };
@@ -93,10 +93,10 @@ static void give_page(struct page *p)
 {
     madvise(p, PAGE_BYTES, MADV_DONTNEED);
     pages--;
-    pthread_mutex_lock(&supply_lock);
+    kap_lock(&supply_lock);
     KAP_GROW(spare, cap_spare, nspare + 1);
     spare[nspare++] = p;
-    pthread_mutex_unlock(&supply_lock);
+    kap_unlock(&supply_lock);
 }
 
 static void link_page(struct kind *k, struct page *p)
@@ -139,7 +139,7 @@ void *kap_small_take(size_t size)
     const size_t steps = size ? (size + STEP_BYTES - 1) / STEP_BYTES : 1;
     struct kind *k = &kinds[steps - 1];
     void *thing = NULL;
-    pthread_mutex_lock(&k->lock);
+    kap_lock(&k->lock);
     if (!k->first) {
         struct page *p = new_page(steps * STEP_BYTES);
         if (p)
@@ -151,7 +151,7 @@ void *kap_small_take(size_t size)
         if (is_full(p))
             unlink_page(k, p);
     }
-    pthread_mutex_unlock(&k->lock);
+    kap_unlock(&k->lock);
     return thing ? thing : kap_alloc(size);
 }
 
@@ -164,7 +164,7 @@ void kap_small_give(void *thing)
     struct page *p = (struct page *)((uintptr_t)thing & ~(PAGE_BYTES - 1));
     struct kind *k = &kinds[p->size / STEP_BYTES - 1];
     struct spot *s = thing;
-    pthread_mutex_lock(&k->lock);
+    kap_lock(&k->lock);
     if (is_full(p))
         link_page(k, p);
     s->next = p->free;
@@ -172,7 +172,7 @@ void kap_small_give(void *thing)
     const bool is_empty = --p->used == 0 && (p->next || p->prev); /* the last one with room stays */
     if (is_empty)
         unlink_page(k, p);
-    pthread_mutex_unlock(&k->lock);
+    kap_unlock(&k->lock);
     if (is_empty)
         give_page(p);
 }

@@ -1,6 +1,6 @@
 #include "base/sym.h"
 #include "base/mem.h"
-#include <pthread.h>
+#include "base/lock.h"
 #include <stdatomic.h>
 
 /* Readers probe a table that never changes in place except by adding: a grown table is published whole and the old
@@ -11,7 +11,7 @@ struct table {
 };
 
 static _Atomic(struct table *) current;
-static pthread_mutex_t adding = PTHREAD_MUTEX_INITIALIZER;
+static kap_mutex adding = KAP_MUTEX("base/sym:adding");
 static uint32_t count;
 static struct table **retired; /* kept reachable on purpose */
 static size_t nretired, retired_cap;
@@ -96,7 +96,7 @@ const struct kap_sym *kap_sym(struct kap_str s)
     if (found)
         return found;
     const uint64_t hash = kap_str_hash(s);
-    pthread_mutex_lock(&adding);
+    kap_lock(&adding);
     struct table *t = atomic_load_explicit(&current, memory_order_relaxed);
     struct kap_sym *y = probe(t, s, hash);
     if (!y) {
@@ -111,7 +111,7 @@ const struct kap_sym *kap_sym(struct kap_str s)
         *spot_of(y->id, true) = y;
         add(t, y);
     }
-    pthread_mutex_unlock(&adding);
+    kap_unlock(&adding);
     return y;
 }
 

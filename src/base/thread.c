@@ -3,6 +3,8 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
+#include <errno.h>
+#include <execinfo.h>
 #include <signal.h>
 #include <stdio.h>
 #include <time.h>
@@ -44,12 +46,47 @@ int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), v
     return rc;
 }
 
-int kap_cond_wait_for(pthread_cond_t *cond, pthread_mutex_t *lock, int64_t ns)
+static _Thread_local bool on_loop;
+
+void kap_set_on_loop(bool on)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    const int64_t part_ns = until.tv_nsec + ns % KAP_S;
-    until.tv_sec += ns / KAP_S + part_ns / KAP_S;
-    until.tv_nsec = part_ns % KAP_S;
-    return pthread_cond_clockwait(cond, lock, CLOCK_MONOTONIC, &until);
+    on_loop = on;
+}
+
+bool kap_on_loop(void)
+{
+    return on_loop;
+}
+
+void kap_assert_may_wait(const char *what)
+{
+    FILE *f = on_loop ? fopen("/tmp/kapacitor-loop-waits", "ae") : NULL;
+    if (f) {
+        void *stack[12];
+        fprintf(f, "%s\n", what);
+        fflush(f);
+        backtrace_symbols_fd(stack, backtrace(stack, KAP_COUNT(stack)), fileno(f));
+        fclose(f);
+    }
+}
+
+void kap_thread_join(pthread_t thread)
+{
+    kap_assert_may_wait("a thread");
+    pthread_join(thread, NULL);
+}
+
+void kap_sem_wait(sem_t *sem)
+{
+    kap_assert_may_wait("a semaphore");
+    while (sem_wait(sem) != 0)
+        continue;
+}
+
+void kap_sleep(int64_t ns)
+{
+    kap_assert_may_wait("some time");
+    struct timespec left = { .tv_sec = ns / KAP_S, .tv_nsec = ns % KAP_S };
+    while (nanosleep(&left, &left) != 0 && errno == EINTR)
+        continue;
 }

@@ -1,14 +1,26 @@
-/* Threads with a name that debuggers, top -H and profilers show. They leave signals to the main thread. */
+/* Threads with a name that debuggers, top -H and profilers show, and the ways to wait. Threads leave signals to the main
+ * thread. */
 #ifndef KAP_BASE_THREAD_H
 #define KAP_BASE_THREAD_H
 
-#include <pthread.h>
-#include <stdint.h>
+#include "base/lock.h"
+
+#include <semaphore.h>
+#include <stdbool.h>
 
 /* As pthread_create(); returns 0 or an errno value. `name`: at most 15 characters. */
 int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), void *arg);
 
-/* Waits for so long at most, also when the wall clock is set meanwhile. `cond` has the default attributes. 0 or ETIMEDOUT. */
-int kap_cond_wait_for(pthread_cond_t *cond, pthread_mutex_t *lock, int64_t ns);
+/* Whether this thread is running the control loop. base/loop sets it. */
+bool kap_on_loop(void);
+void kap_set_on_loop(bool on);
+
+/* The control loop never waits: the other threads wait for it, and so do the other members. Every function that waits calls
+ * this first. On the loop it aborts, also in release builds, so that the fault shows as a stack and not as a silent hang. */
+void kap_assert_may_wait(const char *what);
+
+void kap_thread_join(pthread_t thread);
+void kap_sem_wait(sem_t *sem);
+void kap_sleep(int64_t ns);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/blocked.h"
 #include "base/mem.h"
 #include "base/shadow.h"
+#include "base/thread.h"
 #include "config/tls.h"
 #include "server/backup.h"
 #include "server/notify.h"
@@ -570,7 +571,7 @@ enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reloa
     const enum kap_status status = start(&d, err);
     if (status == KAP_OK) {
         kap_loop_run(d.loop);
-        pthread_join(d.stopper, NULL);
+        kap_thread_join(d.stopper);
     }
     close_all(&d);
     if (status == KAP_OK)

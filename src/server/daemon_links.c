@@ -97,8 +97,7 @@ static void drain_alerts(void *ctx, bool leaves)
     }
     sem_init(&w.done, 0, 0);
     if (kap_loop_call(w.d->loop, drain_on_loop, &w))
-        while (sem_wait(&w.done) != 0)
-            continue;
+        kap_sem_wait(&w.done);
     sem_destroy(&w.done);
 }
 

@@ -5,14 +5,12 @@
 #include "base/thread.h"
 #include "stream/engine/engine.h"
 
-#include <pthread.h>
-
 struct kap_stats_service {
     const struct kap_config_stats *config;
     const struct kap_api *api;
     struct kap_httpd *httpd;
     pthread_t thread;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t ended;
     bool ending;
 };
@@ -35,12 +33,12 @@ static void write_all(const struct kap_stats_service *s, int64_t now_ns)
 /* False: it is time to end. */
 static bool wait_until(struct kap_stats_service *s, int64_t time_ns)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     /* When the clock was set back, that time is far away, and the next one is due earlier. */
     for (int64_t ns; !s->ending && (ns = time_ns - kap_clock_wall(s->api->clock)) > 0 && ns <= s->config->interval_ns;)
         kap_cond_wait_for(&s->ended, &s->lock, ns);
     const bool goes_on = !s->ending;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return goes_on;
 }
 
@@ -67,7 +65,7 @@ enum kap_status kap_stats_service_new(const struct kap_config_stats *config, con
     s->config = config;
     s->api = api;
     s->httpd = h;
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->lock, "server/stats");
     pthread_cond_init(&s->ended, NULL);
     if (kap_thread_start(&s->thread, "stats", stats_main, s) != 0) {
         kap_free(s);
@@ -81,12 +79,12 @@ void kap_stats_service_free(struct kap_stats_service *s)
 {
     if (s == NULL)
         return;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->ending = true;
     pthread_cond_signal(&s->ended);
-    pthread_mutex_unlock(&s->lock);
-    pthread_join(s->thread, NULL);
-    pthread_mutex_destroy(&s->lock);
+    kap_unlock(&s->lock);
+    kap_thread_join(s->thread);
+    kap_mutex_destroy(&s->lock);
     pthread_cond_destroy(&s->ended);
     kap_free(s);
 }

@@ -8,7 +8,6 @@
 #include "base/thread.h"
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <sqlite3.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -47,8 +46,8 @@ struct kap_db {
     pthread_t thread;
     bool started;
 
-    pthread_mutex_t connection; /* who uses `sqlite` */
-    pthread_mutex_t lock;       /* all below */
+    kap_mutex connection; /* who uses `sqlite` */
+    kap_mutex lock;       /* all below */
     pthread_cond_t work, room, idle;
     struct operation *first, **last;
     size_t queued, queued_bytes, in_work;
@@ -282,7 +281,7 @@ static void run_operation(struct kap_db *db, struct operation *op, struct kap_er
 
 static enum kap_status write_group(struct kap_db *db, struct operation *group, struct kap_error *err)
 {
-    pthread_mutex_lock(&db->connection);
+    kap_lock(&db->connection);
     db->no_room = false;
     enum kap_status whole = exec(db, "BEGIN IMMEDIATE", "begin", err);
     for (struct operation *op = group; op && whole == KAP_OK; op = op->next) {
@@ -295,7 +294,7 @@ static enum kap_status write_group(struct kap_db *db, struct operation *group, s
         whole = exec(db, "COMMIT", "commit", err);
     if (whole != KAP_OK && sqlite3_get_autocommit(db->sqlite) == 0)
         exec(db, "ROLLBACK", "roll back", NULL);
-    pthread_mutex_unlock(&db->connection);
+    kap_unlock(&db->connection);
     return whole;
 }
 
@@ -326,7 +325,7 @@ static struct operation *answer(struct kap_db *db, struct operation **group, enu
  * then. */
 static enum kap_status probe(struct kap_db *db, struct kap_error *err)
 {
-    pthread_mutex_lock(&db->connection);
+    kap_lock(&db->connection);
     enum kap_status status = exec(db,
                                   "BEGIN IMMEDIATE;CREATE TABLE IF NOT EXISTS probe (x BLOB);"
                                   "INSERT INTO probe VALUES (zeroblob(65536));COMMIT",
@@ -335,7 +334,7 @@ static enum kap_status probe(struct kap_db *db, struct kap_error *err)
         status = exec(db, "DROP TABLE probe", "write", err);
     if (status != KAP_OK && sqlite3_get_autocommit(db->sqlite) == 0)
         exec(db, "ROLLBACK", "roll back", NULL);
-    pthread_mutex_unlock(&db->connection);
+    kap_unlock(&db->connection);
     return status;
 }
 
@@ -356,13 +355,13 @@ static bool run_group(struct kap_db *db, struct operation **group, struct operat
         operations++;
         failures += op->status != KAP_OK;
     }
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     db->stats.operations += operations;
     db->stats.failures += failures;
     db->failures_seen += failures;
     db->stats.commits += any && whole == KAP_OK;
     db->failing = whole != KAP_OK;
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     return any && whole == KAP_OK;
 }
 
@@ -374,9 +373,9 @@ static void sync_log(struct kap_db *db)
         db->wal_fd = open(db->wal_path, O_RDONLY | O_CLOEXEC);
     if (db->wal_fd >= 0)
         fdatasync(db->wal_fd);
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     db->stats.syncs++;
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
 }
 
 /* Takes a group off the queue; NULL when there is none. */
@@ -440,11 +439,11 @@ static int64_t now_ns(void)
 static void give_back_pages(struct kap_db *db)
 {
     db->holds_pages = false;
-    pthread_mutex_unlock(&db->lock);
-    pthread_mutex_lock(&db->connection);
+    kap_unlock(&db->lock);
+    kap_lock(&db->connection);
     sqlite3_db_release_memory(db->sqlite);
-    pthread_mutex_unlock(&db->connection);
-    pthread_mutex_lock(&db->lock);
+    kap_unlock(&db->connection);
+    kap_lock(&db->lock);
 }
 
 /* Waits until a group or a sync is due; INT64_MAX: no sync. Not before retry_at_ns while nothing can be written. With the
@@ -459,7 +458,7 @@ static void wait_for_work(struct kap_db *db, int64_t sync_at_ns, int64_t retry_a
             return;
         const bool rests = until_ns == INT64_MAX;
         if (rests && !db->holds_pages) {
-            pthread_cond_wait(&db->work, &db->lock);
+            kap_cond_wait(&db->work, &db->lock);
             continue;
         }
         if (rests)
@@ -467,7 +466,7 @@ static void wait_for_work(struct kap_db *db, int64_t sync_at_ns, int64_t retry_a
         else if (until_ns <= now_ns())
             return;
         const struct timespec t = { until_ns / KAP_S, until_ns % KAP_S };
-        if (pthread_cond_timedwait(&db->work, &db->lock, &t) == ETIMEDOUT && rests)
+        if (kap_cond_wait_until(&db->work, &db->lock, &t) == ETIMEDOUT && rests)
             give_back_pages(db);
     }
 }
@@ -476,7 +475,7 @@ static void *writer(void *arg)
 {
     struct kap_db *db = arg;
     int64_t sync_at_ns = INT64_MAX, retry_at_ns = 0;
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     for (;;) {
         wait_for_work(db, db->lazy ? INT64_MAX : sync_at_ns, retry_at_ns);
         if (!db->first && db->closing)
@@ -484,7 +483,7 @@ static void *writer(void *arg)
         struct operation *group = take_group(db, &db->in_work), *answered = NULL;
         const bool sync_wanted = db->sync_wanted;
         db->sync_wanted = false;
-        pthread_mutex_unlock(&db->lock);
+        kap_unlock(&db->lock);
         if ((group || db->failing) && run_group(db, &group, &answered) && sync_at_ns == INT64_MAX)
             sync_at_ns = now_ns() + SYNC_BEHIND_MS * KAP_MS;
         retry_at_ns = now_ns() + RETRY_MS * KAP_MS;
@@ -492,7 +491,7 @@ static void *writer(void *arg)
             sync_log(db);
             sync_at_ns = INT64_MAX;
         }
-        pthread_mutex_lock(&db->lock);
+        kap_lock(&db->lock);
         size_t n, bytes;
         count(answered, &n, &bytes);
         put_back(db, group);
@@ -506,7 +505,7 @@ static void *writer(void *arg)
         if (!db->first || db->failing)
             pthread_cond_broadcast(&db->idle);
     }
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     return NULL;
 }
 
@@ -522,8 +521,8 @@ static void free_db(struct kap_db *db)
     pthread_cond_destroy(&db->work);
     pthread_cond_destroy(&db->room);
     pthread_cond_destroy(&db->idle);
-    pthread_mutex_destroy(&db->lock);
-    pthread_mutex_destroy(&db->connection);
+    kap_mutex_destroy(&db->lock);
+    kap_mutex_destroy(&db->connection);
     kap_free(db->statements);
     kap_free(db->wal_path);
     kap_free(db->path);
@@ -540,8 +539,8 @@ static enum kap_status open_db(const char *path, const struct kap_db_schema *sch
     db->wal_fd = -1;
     db->schema = schema;
     db->last = &db->first;
-    pthread_mutex_init(&db->connection, NULL);
-    pthread_mutex_init(&db->lock, NULL);
+    kap_mutex_init(&db->connection, "storage/db:connection");
+    kap_mutex_init(&db->lock, "storage/db");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
@@ -577,12 +576,12 @@ void kap_db_close(struct kap_db *db)
 {
     if (!db)
         return;
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     db->closing = true;
     pthread_cond_signal(&db->work);
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     if (db->started)
-        pthread_join(db->thread, NULL);
+        kap_thread_join(db->thread);
     free_db(db);
 }
 
@@ -628,34 +627,34 @@ static struct operation *copy_operation(const struct kap_db_operation *from)
 void kap_db_run(struct kap_db *db, const struct kap_db_operation *from)
 {
     struct operation *op = copy_operation(from);
-    pthread_mutex_lock(&db->lock);
-    while (db->queued_bytes > QUEUE_BYTES && !db->failing)
-        pthread_cond_wait(&db->room, &db->lock);
+    kap_lock(&db->lock);
+    while (db->queued_bytes > QUEUE_BYTES && !db->failing && !kap_on_loop())
+        kap_cond_wait(&db->room, &db->lock);
     if (!db->first) /* else the writer knows */
         pthread_cond_signal(&db->work);
     *db->last = op;
     db->last = &op->next;
     db->queued++;
     db->queued_bytes += op->bytes;
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
 }
 
 void kap_db_sync_when_asked(struct kap_db *db)
 {
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     db->lazy = true;
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
 }
 
 bool kap_db_settled(struct kap_db *db)
 {
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     const bool idle = !db->first && !db->in_work && !db->failing, settled = idle && !db->unsynced;
     if (idle && db->unsynced && db->lazy) {
         db->sync_wanted = true;
         pthread_cond_signal(&db->work);
     }
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     return settled;
 }
 
@@ -666,14 +665,14 @@ bool kap_db_failing(const struct kap_db *db)
 
 enum kap_status kap_db_flush(struct kap_db *db, struct kap_error *err)
 {
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     pthread_cond_signal(&db->work);
     while ((db->first || db->in_work) && !db->failing)
-        pthread_cond_wait(&db->idle, &db->lock);
+        kap_cond_wait(&db->idle, &db->lock);
     const bool failing = db->failing;
     const uint64_t failures = db->failures_seen;
     db->failures_seen = 0;
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     if (failing)
         return kap_fail(err, KAP_EIO, "%s cannot be written", db->path);
     if (failures)
@@ -684,7 +683,7 @@ enum kap_status kap_db_flush(struct kap_db *db, struct kap_error *err)
 enum kap_status kap_db_read(struct kap_db *db, const char *sql, const struct kap_db_value *values, size_t n,
                             kap_db_row_fn row, void *ctx, struct kap_error *err)
 {
-    pthread_mutex_lock(&db->connection);
+    kap_lock(&db->connection);
     sqlite3_stmt *st = NULL;
     int code = sqlite3_prepare_v2(db->sqlite, sql, -1, &st, NULL);
     if (code == SQLITE_OK)
@@ -698,11 +697,11 @@ enum kap_status kap_db_read(struct kap_db *db, const char *sql, const struct kap
     }
     const enum kap_status status = code == SQLITE_DONE ? KAP_OK : fail_sqlite(err, db->sqlite, code, db->path, "read");
     sqlite3_finalize(st);
-    pthread_mutex_unlock(&db->connection);
-    pthread_mutex_lock(&db->lock);
+    kap_unlock(&db->connection);
+    kap_lock(&db->lock);
     db->holds_pages = true;
     pthread_cond_signal(&db->work);
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     return status;
 }
 
@@ -714,12 +713,12 @@ struct kap_str kap_db_column(struct sqlite3_stmt *row, int column)
 
 struct kap_db_stats kap_db_stats(struct kap_db *db)
 {
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     struct kap_db_stats stats = db->stats;
     stats.queued = db->queued;
     stats.queued_bytes = db->queued_bytes;
     stats.failing = db->failing;
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     return stats;
 }
 

@@ -1,12 +1,12 @@
 #include "storage/journal.h"
 
 #include "base/files.h"
+#include "base/lock.h"
 #include "base/mem.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -37,14 +37,14 @@ struct kap_journal {
     char *folder;
     uint64_t most_bytes, file_bytes;
     int64_t age_ns;
-    pthread_mutex_t files_lock; /* of the files and what is being written; taken before the other */
-    struct file *files;         /* the oldest first; the last one is written to */
+    kap_mutex files_lock; /* of the files and what is being written; taken before the other */
+    struct file *files;   /* the oldest first; the last one is written to */
     size_t n, cap;
     unsigned last_number; /* of all files in the folder, also of those that are not read */
     int fd;
     bool is_torn;         /* the last file may end in half a record: nothing may follow it */
     struct batch writing; /* stays until the disk has taken it */
-    pthread_mutex_t lock; /* protects what waits to be written: adding to it does not wait for a disk */
+    kap_mutex lock;       /* protects what waits to be written: adding to it does not wait for a disk */
     struct batch waiting;
     int64_t latest_ns; /* times never go back here, whatever clocks do */
 };
@@ -199,7 +199,7 @@ int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str r
 {
     if (j->most_bytes == 0 || record.n > RECORD_MAX)
         return time_ns;
-    pthread_mutex_lock(&j->lock);
+    kap_lock(&j->lock);
     time_ns = j->latest_ns = KAP_MAX(time_ns, j->latest_ns);
     const struct head h = { (uint32_t)record.n, hash_of(time_ns, record), time_ns };
     struct batch *b = &j->waiting;
@@ -210,7 +210,7 @@ int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str r
         kap_buf_addn(&b->records, &h, sizeof h);
         kap_buf_add(&b->records, record);
     }
-    pthread_mutex_unlock(&j->lock);
+    kap_unlock(&j->lock);
     return time_ns;
 }
 
@@ -241,17 +241,17 @@ static enum kap_status write_batch(struct kap_journal *j, const struct batch *b,
 /* With the files' lock held. */
 static void take_waiting(struct kap_journal *j)
 {
-    pthread_mutex_lock(&j->lock);
+    kap_lock(&j->lock);
     const struct batch b = j->waiting;
     j->waiting = j->writing;
     j->writing = b;
-    pthread_mutex_unlock(&j->lock);
+    kap_unlock(&j->lock);
 }
 
 enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
 {
     enum kap_status st = KAP_OK;
-    pthread_mutex_lock(&j->files_lock);
+    kap_lock(&j->files_lock);
     for (int i = 0; i < 2 && st == KAP_OK; i++) { /* first what the disk did not take the last time */
         if (j->writing.records.n == 0)
             take_waiting(j);
@@ -260,7 +260,7 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
         if (st == KAP_OK)
             kap_buf_reset(&j->writing.records);
     }
-    pthread_mutex_unlock(&j->files_lock);
+    kap_unlock(&j->files_lock);
     return st;
 }
 
@@ -282,12 +282,12 @@ void kap_journal_read(struct kap_journal *j, int64_t from_ns,
                       bool (*fn)(void *ctx, int64_t time_ns, struct kap_str record), void *ctx)
 {
     (void)kap_journal_flush(j, NULL);
-    pthread_mutex_lock(&j->files_lock);
+    kap_lock(&j->files_lock);
     size_t n = j->n;
     KAP_AUTO_FREE struct file *files = KAP_ARRAY(struct file, n + 1);
     if (n)
         memcpy(files, j->files, n * sizeof *files);
-    pthread_mutex_unlock(&j->files_lock);
+    kap_unlock(&j->files_lock);
     struct places places = { 0 };
     bool more = true;
     while (more && n-- > 0 && (files[n].last_ns >= from_ns || files[n].last_ns == 0)) {
@@ -308,18 +308,18 @@ void kap_journal_read(struct kap_journal *j, int64_t from_ns,
 int64_t kap_journal_oldest(struct kap_journal *j)
 {
     int64_t oldest = 0;
-    pthread_mutex_lock(&j->files_lock);
+    kap_lock(&j->files_lock);
     for (size_t i = 0; i < j->n && !oldest; i++)
         oldest = j->files[i].first_ns;
-    pthread_mutex_unlock(&j->files_lock);
+    kap_unlock(&j->files_lock);
     return oldest;
 }
 
 int64_t kap_journal_latest(struct kap_journal *j)
 {
-    pthread_mutex_lock(&j->lock);
+    kap_lock(&j->lock);
     const int64_t latest_ns = j->latest_ns;
-    pthread_mutex_unlock(&j->lock);
+    kap_unlock(&j->lock);
     return latest_ns;
 }
 
@@ -339,8 +339,8 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
     j->file_bytes = KAP_MAX(opts->most_bytes / FILES, (uint64_t)LEAST_FILE);
     j->age_ns = opts->age_ns;
     j->fd = -1;
-    pthread_mutex_init(&j->files_lock, NULL);
-    pthread_mutex_init(&j->lock, NULL);
+    kap_mutex_init(&j->files_lock, "storage/journal:files");
+    kap_mutex_init(&j->lock, "storage/journal");
     for (const struct dirent *e; (e = readdir(dir));)
         add_file(j, e->d_name);
     closedir(dir);
@@ -359,8 +359,8 @@ void kap_journal_close(struct kap_journal *j)
     (void)kap_journal_flush(j, NULL);
     if (j->fd >= 0)
         close(j->fd);
-    pthread_mutex_destroy(&j->lock);
-    pthread_mutex_destroy(&j->files_lock);
+    kap_mutex_destroy(&j->lock);
+    kap_mutex_destroy(&j->files_lock);
     kap_buf_done(&j->waiting.records);
     kap_buf_done(&j->writing.records);
     kap_free(j->files);

@@ -7,7 +7,6 @@
 #include "base/thread.h"
 #include "storage/redo.h"
 #include <fcntl.h>
-#include <pthread.h>
 #include <sqlite3.h>
 #include <time.h>
 #include <unistd.h>
@@ -57,7 +56,7 @@ struct kap_behind {
     pthread_t thread;
     bool started;
 
-    pthread_mutex_t lock; /* all below */
+    kap_mutex lock; /* all below */
     pthread_cond_t work, room, idle;
     struct list queue, in_work;
     struct list recent, older;     /* logged, in this file and in the other one, and not yet handed to the database */
@@ -362,14 +361,14 @@ static bool log_group(struct kap_behind *b)
     const size_t nundone = b->nundone;
     b->undone = NULL;
     b->nundone = b->undone_cap = 0;
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
 
     struct kap_error err = { 0 };
     const enum kap_status status = write_group(b, undone, nundone, &err);
     for (const struct operation *op = b->in_work.first; op; op = op->next)
         report(op, op->n ? status : KAP_OK, &err);
 
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     b->failing = status != KAP_OK;
     for (size_t i = 0; i < nundone && b->failing && !b->closing; i++) {
         KAP_GROW(b->undone, b->undone_cap, b->nundone + 1);
@@ -393,11 +392,11 @@ static bool log_group(struct kap_behind *b)
 /* Begins the other file, whose operations the database has by now. False: it has not. */
 static bool turn(struct kap_behind *b)
 {
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     const bool may = kap_db_settled(b->db);
     if (may)
         kap_redo_turn(b->redo);
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     pthread_cond_broadcast(&b->idle);
     if (!may)
         return false;
@@ -418,10 +417,10 @@ static void hand_on(struct kap_behind *b, struct list *from, int most)
         append(&some, op);
     }
     b->handing_on = true;
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     for (const struct operation *op = some.first; op; op = op->next)
         kap_db_run(b->db, &(struct kap_db_operation){ .steps = op->steps, .n = op->n });
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     b->handing_on = false;
     for (struct operation *op = some.first, *next; op; op = next) {
         next = op->next;
@@ -482,18 +481,18 @@ static void wait_until(struct kap_behind *b, int64_t at_ns)
 {
     if (at_ns == INT64_MAX) {
         free_unused(b);
-        pthread_cond_wait(&b->work, &b->lock);
+        kap_cond_wait(&b->work, &b->lock);
         return;
     }
     const struct timespec t = { at_ns / KAP_S, at_ns % KAP_S };
-    pthread_cond_timedwait(&b->work, &b->lock, &t);
+    kap_cond_wait_until(&b->work, &b->lock, &t);
 }
 
 static void *writer(void *arg)
 {
     struct kap_behind *b = arg;
     struct times t = { .sync = INT64_MAX };
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     while (!b->closing || has_work(b)) {
         const int64_t now = now_ns();
         if (group_at(b, &t) <= now) {
@@ -501,9 +500,9 @@ static void *writer(void *arg)
                 t.sync = now_ns() + SYNC_BEHIND_MS * KAP_MS;
             t.retry = now_ns() + RETRY_MS * KAP_MS;
         } else if (t.sync <= now) {
-            pthread_mutex_unlock(&b->lock);
+            kap_unlock(&b->lock);
             kap_redo_sync(b->redo);
-            pthread_mutex_lock(&b->lock);
+            kap_lock(&b->lock);
             t.sync = INT64_MAX;
         } else if (database_at(b, &t) <= now) {
             const bool feeds = b->older.first, went = feeds ? feed(b) : turn(b);
@@ -518,7 +517,7 @@ static void *writer(void *arg)
         hand_on(b, &b->older, FEED);
     while (b->recent.first)
         hand_on(b, &b->recent, FEED);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return NULL;
 }
 
@@ -553,7 +552,7 @@ enum kap_status kap_behind_open(const char *path, const struct kap_db_schema *sc
     b->path = kap_strdup(path);
     b->schema = schema;
     b->names = kap_map_new();
-    pthread_mutex_init(&b->lock, NULL);
+    kap_mutex_init(&b->lock, "storage/write_behind");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
@@ -574,12 +573,12 @@ void kap_behind_close(struct kap_behind *b)
 {
     if (!b)
         return;
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     b->closing = true;
     pthread_cond_signal(&b->work);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     if (b->started)
-        pthread_join(b->thread, NULL);
+        kap_thread_join(b->thread);
     struct kap_error err;
     const bool is_done = b->started && kap_db_flush(b->db, &err) == KAP_OK;
     if (b->copy != b->db)
@@ -593,7 +592,7 @@ void kap_behind_close(struct kap_behind *b)
     pthread_cond_destroy(&b->work);
     pthread_cond_destroy(&b->room);
     pthread_cond_destroy(&b->idle);
-    pthread_mutex_destroy(&b->lock);
+    kap_mutex_destroy(&b->lock);
     kap_free(b);
 }
 
@@ -601,9 +600,9 @@ void kap_behind_close(struct kap_behind *b)
 
 bool kap_behind_run(struct kap_behind *b, const struct kap_db_operation *from)
 {
-    pthread_mutex_lock(&b->lock);
-    while (b->bytes > QUEUE_BYTES && !b->failing)
-        pthread_cond_wait(&b->room, &b->lock);
+    kap_lock(&b->lock);
+    while (b->bytes > QUEUE_BYTES && !b->failing && !kap_on_loop())
+        kap_cond_wait(&b->room, &b->lock);
     struct operation *op = copy_operation(b, from);
     b->bytes += op->bytes;
     b->arrived_bytes += op->bytes;
@@ -619,17 +618,17 @@ bool kap_behind_run(struct kap_behind *b, const struct kap_db_operation *from)
     b->waiting += op->n > 0;
     if (b->waiting == FULL_OPERATIONS)
         pthread_cond_signal(&b->work);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return before != NULL;
 }
 
 bool kap_behind_take_back(struct kap_behind *b, struct kap_str name)
 {
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     struct operation *op = kap_map_del(b->names, name);
     if (op)
         undo(b, op);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return op != NULL;
 }
 
@@ -656,15 +655,15 @@ static bool is_idle(const struct kap_behind *b, bool settle)
 
 static enum kap_status wait_idle(struct kap_behind *b, bool settle, struct kap_error *err)
 {
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     size_t *callers = settle ? &b->settling : &b->flushing;
     ++*callers;
     pthread_cond_signal(&b->work);
     while (!is_idle(b, settle) && !kap_behind_failing(b))
-        pthread_cond_wait(&b->idle, &b->lock);
+        kap_cond_wait(&b->idle, &b->lock);
     --*callers;
     const bool idle = is_idle(b, settle);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return idle ? KAP_OK : kap_fail(err, KAP_EIO, "the outbox cannot be written");
 }
 

@@ -89,24 +89,24 @@ static void wait_for_work(struct kap_tasks *t)
     int64_t left_ns;
     while (t->queue == NULL && !t->ending && (left_ns = kap_tasks_next_restart(t)) > 0)
         if (left_ns == INT64_MAX)
-            pthread_cond_wait(&t->queued, &t->queue_lock);
+            kap_cond_wait(&t->queued, &t->queue_lock);
         else
             kap_cond_wait_for(&t->queued, &t->queue_lock, left_ns);
 }
 
 static void restart_one(struct kap_tasks *t)
 {
-    pthread_mutex_unlock(&t->queue_lock);
-    pthread_mutex_lock(&t->change);
+    kap_unlock(&t->queue_lock);
+    kap_lock(&t->change);
     kap_tasks_restart_due(t);
-    pthread_mutex_unlock(&t->change);
-    pthread_mutex_lock(&t->queue_lock);
+    kap_unlock(&t->change);
+    kap_lock(&t->queue_lock);
 }
 
 void *kap_tasks_apply_changes(void *arg)
 {
     struct kap_tasks *t = arg;
-    pthread_mutex_lock(&t->queue_lock);
+    kap_lock(&t->queue_lock);
     for (;;) {
         wait_for_work(t);
         struct kap_change *c = t->queue;
@@ -119,18 +119,18 @@ void *kap_tasks_apply_changes(void *arg)
         t->queue = c->next;
         if (t->queue == NULL)
             t->queue_end = &t->queue;
-        pthread_mutex_unlock(&t->queue_lock);
-        pthread_mutex_lock(&t->change);
+        kap_unlock(&t->queue_lock);
+        kap_lock(&t->change);
         if (c->id)
             apply(t, c->kind, kap_str(c->id));
         else
             kap_tasks_apply_placement(t);
-        pthread_mutex_unlock(&t->change);
+        kap_unlock(&t->change);
         kap_free(c->id);
         kap_free(c);
-        pthread_mutex_lock(&t->queue_lock);
+        kap_lock(&t->queue_lock);
     }
-    pthread_mutex_unlock(&t->queue_lock);
+    kap_unlock(&t->queue_lock);
     return NULL;
 }
 
@@ -139,11 +139,11 @@ static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id
     struct kap_change *c = KAP_NEW(struct kap_change);
     c->kind = kind;
     c->id = id;
-    pthread_mutex_lock(&t->queue_lock);
+    kap_lock(&t->queue_lock);
     *t->queue_end = c;
     t->queue_end = &c->next;
     pthread_cond_signal(&t->queued);
-    pthread_mutex_unlock(&t->queue_lock);
+    kap_unlock(&t->queue_lock);
 }
 
 void kap_tasks_on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)

@@ -102,14 +102,14 @@ enum kap_status kap_tasks_request(struct kap_tasks *t, enum kap_definition_kind 
     rq.may_exec = author->may_exec;
     rq.user = author->user;
     rq.program = author->program;
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     t->request = &rq;
     struct kap_definition *old = id ? kap_tasks_get(t, kind, *id) : NULL;
     const enum kap_status st = id && !old ? kap_fail(err, KAP_ENOTFOUND, "%s does not exist, cannot update",
                                                      kind == KAP_DEFINITION_TASK ? "task" : "template")
                                           : change(t, old, &rq, out, err);
     t->request = NULL;
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
     kap_definition_unref(old);
     kap_task_request_done(&rq);
     return st;
@@ -310,16 +310,16 @@ enum kap_status kap_task_update_by(struct kap_tasks *t, const struct kap_task_au
 
 enum kap_status kap_task_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err)
 {
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     kap_tasks_halt(t, id, true);
     const enum kap_status st = kap_task_exists(t, id) ? kap_tasks_remove(t, KAP_DEFINITION_TASK, id, err) : KAP_OK;
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
     return st;
 }
 
 void kap_tasks_disable_all(struct kap_tasks *t)
 {
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     size_t n;
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
@@ -335,5 +335,5 @@ void kap_tasks_disable_all(struct kap_tasks *t)
         kap_definition_unref(v[i]);
     }
     kap_free(v);
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
 }

@@ -52,7 +52,7 @@ struct kap_fills {
     int64_t limit_ns, patient_until_ns;
     int64_t began_ns; /* by the wall clock */
     pthread_t thread, reader;
-    pthread_mutex_t lock; /* of all that follows */
+    kap_mutex lock; /* of all that follows */
     pthread_cond_t changed;
     struct kap_fill *first, **last;
     bool ending;
@@ -154,13 +154,13 @@ void kap_fill_queue(struct kap_fills *all, struct kap_fill *f)
     struct kap_tasks *t = all->tasks;
     kap_tasks_set_running(t, f->def->id, f->def->run_ns, 0, false);
     kap_tasks_set_presence(t, f->def->id, true, false);
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     if (!all->first)
         all->since_ns = now_ns();
     *all->last = f;
     all->last = &f->next;
     pthread_cond_broadcast(&all->changed);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
 }
 
 /* Under the lock. */
@@ -176,9 +176,9 @@ bool kap_fills_has(struct kap_fills *all, struct kap_str id)
 {
     if (!all)
         return false;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     const bool has = find(all, id) != NULL;
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     return has;
 }
 
@@ -191,14 +191,14 @@ void kap_fills_await(struct kap_fills *all, struct kap_str id)
 {
     if (!all)
         return;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     unsigned others = 0;
     for (const struct kap_fill *f = all->first; f && others < 30; f = f->next)
         others += f->step != HAS_BEGUN;
     const int64_t until_ns = now_ns() + (AWAITED_NS >> others);
     for (int64_t left_ns; find(all, id) && (left_ns = until_ns - now_ns()) > 0;)
         (void)kap_cond_wait_for(&all->changed, &all->lock, left_ns);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
 }
 
 /* --- reading --- */
@@ -241,7 +241,7 @@ static void *reader_main(void *arg)
     struct kap_point_set *read = kap_point_set_new();
     struct kap_error err = { 0 };
     const enum kap_status st = read_group(all, read, &err);
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     for (size_t i = 0; i < all->n && st == KAP_OK; i++)
         if (all->group[i]->past.status == KAP_OK)
             all->group[i]->read = kap_point_set_ref(read);
@@ -249,7 +249,7 @@ static void *reader_main(void *arg)
     all->err = err;
     all->has_ended = true;
     pthread_cond_broadcast(&all->changed);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     kap_point_set_unref(read);
     return NULL;
 }
@@ -295,9 +295,9 @@ static void begin(struct kap_fills *all, struct kap_fill *f)
     }
     note_result(all, f);
     atomic_fetch_add(&f->refs, 1);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     kap_tasks_begin(all->tasks, f->def->id, f->def->run_ns, &from);
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     if (f->step == IS_READ)
         atomic_store(&all->cancel, true);
     f->step = HAS_BEGUN;
@@ -411,7 +411,7 @@ static void report(struct kap_fills *all)
 static void *fills_main(void *arg)
 {
     struct kap_fills *all = arg;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     while (!all->ending || all->n) {
         int64_t wait_ns = INT64_MAX;
         struct kap_fill *f = all->ending ? NULL : next_to_begin(all, &wait_ns);
@@ -420,7 +420,7 @@ static void *fills_main(void *arg)
             continue;
         }
         if (all->n && all->has_ended) {
-            pthread_join(all->reader, NULL);
+            kap_thread_join(all->reader);
             end_read(all);
             continue;
         }
@@ -434,11 +434,11 @@ static void *fills_main(void *arg)
                 continue;
         }
         if (wait_ns == INT64_MAX || all->ending)
-            pthread_cond_wait(&all->changed, &all->lock);
+            kap_cond_wait(&all->changed, &all->lock);
         else
             (void)kap_cond_wait_for(&all->changed, &all->lock, wait_ns);
     }
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     return NULL;
 }
 
@@ -455,13 +455,13 @@ struct kap_fills *kap_fills_new(struct kap_tasks *t)
     all->began_ns = kap_clock_wall(t->opt.clock);
     all->last = &all->first;
     kap_holdings_init(&all->holdings, t->opt.engine);
-    pthread_mutex_init(&all->lock, NULL);
+    kap_mutex_init(&all->lock, "tasks/fill");
     pthread_cond_init(&all->changed, NULL);
     if (kap_thread_start(&all->thread, "filling", fills_main, all) == 0)
         return all;
     kap_log(KAP_LOG_WARN, "task_store", "tasks are not filled from InfluxDB: cannot start a thread");
     kap_holdings_done(&all->holdings);
-    pthread_mutex_destroy(&all->lock);
+    kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);
     kap_free(all);
     return NULL;
@@ -471,12 +471,12 @@ void kap_fills_free(struct kap_fills *all)
 {
     if (!all)
         return;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     all->ending = true;
     atomic_store(&all->cancel, true);
     pthread_cond_broadcast(&all->changed);
-    pthread_mutex_unlock(&all->lock);
-    pthread_join(all->thread, NULL);
+    kap_unlock(&all->lock);
+    kap_thread_join(all->thread);
     while (all->first) {
         struct kap_fill *f = all->first;
         all->first = f->next;
@@ -484,7 +484,7 @@ void kap_fills_free(struct kap_fills *all)
     }
     kap_free(all->why);
     kap_holdings_done(&all->holdings);
-    pthread_mutex_destroy(&all->lock);
+    kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);
     kap_free(all);
 }

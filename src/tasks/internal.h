@@ -7,9 +7,9 @@
 #include "tasks/failing.h"
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
+#include "base/lock.h"
 
 #include <jansson.h>
-#include <pthread.h>
 
 /* A task or a template, as it is stored. Immutable once it is in the table; shared, counted. */
 struct kap_definition {
@@ -61,13 +61,13 @@ struct kap_change { /* to be looked at by the applier */
 
 struct kap_tasks {
     struct kap_tasks_options opt;
-    pthread_mutex_t change;            /* held over a whole change, engine calls included */
-    pthread_mutex_t lock;              /* of the tables; held shortly */
+    kap_mutex change;                  /* held over a whole change, engine calls included */
+    kap_mutex lock;                    /* of the tables; held shortly */
     struct kap_map *tasks, *templates; /* struct kap_task_entry */
     bool started;                      /* tasks are to run */
     uint64_t generation;               /* of the latest start; under the table's lock */
     /* changes of other members */
-    pthread_mutex_t queue_lock;
+    kap_mutex queue_lock;
     pthread_cond_t queued;
     struct kap_change *queue, **queue_end;
     bool ending;

@@ -5,12 +5,10 @@
 #include "base/mem.h"
 #include "base/thread.h"
 
-#include <pthread.h>
-
 struct kap_loader {
     struct kap_load_options options;
     pthread_t thread;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t wanted;
     bool wants_run, ending;
     _Atomic size_t *errors;
@@ -35,18 +33,18 @@ static void *loader_main(void *arg)
     const struct kap_actor actor = { KAP_STR("(load directory)"), KAP_STR("") };
     struct kap_loader *l = arg;
     kap_actor_set(&actor);
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     while (!l->ending) {
         if (!l->wants_run) {
-            pthread_cond_wait(&l->wanted, &l->lock);
+            kap_cond_wait(&l->wanted, &l->lock);
             continue;
         }
         l->wants_run = false;
-        pthread_mutex_unlock(&l->lock);
+        kap_unlock(&l->lock);
         run(l);
-        pthread_mutex_lock(&l->lock);
+        kap_lock(&l->lock);
     }
-    pthread_mutex_unlock(&l->lock);
+    kap_unlock(&l->lock);
     return NULL;
 }
 
@@ -57,7 +55,7 @@ enum kap_status kap_loader_new(const struct kap_load_options *options, _Atomic s
     l->options = *options;
     l->errors = errors;
     l->wants_run = true;
-    pthread_mutex_init(&l->lock, NULL);
+    kap_mutex_init(&l->lock, "tasks/loader");
     pthread_cond_init(&l->wanted, NULL);
     if (kap_thread_start(&l->thread, "loader", loader_main, l) != 0) {
         kap_free(l);
@@ -69,22 +67,22 @@ enum kap_status kap_loader_new(const struct kap_load_options *options, _Atomic s
 
 void kap_loader_again(struct kap_loader *l)
 {
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     l->wants_run = true;
     pthread_cond_signal(&l->wanted);
-    pthread_mutex_unlock(&l->lock);
+    kap_unlock(&l->lock);
 }
 
 void kap_loader_free(struct kap_loader *l)
 {
     if (l == NULL)
         return;
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     l->ending = true;
     pthread_cond_signal(&l->wanted);
-    pthread_mutex_unlock(&l->lock);
-    pthread_join(l->thread, NULL);
-    pthread_mutex_destroy(&l->lock);
+    kap_unlock(&l->lock);
+    kap_thread_join(l->thread);
+    kap_mutex_destroy(&l->lock);
     pthread_cond_destroy(&l->wanted);
     kap_free(l);
 }

@@ -26,41 +26,41 @@ static bool has_settled(const struct kap_restart *r, int64_t now_ns)
 
 void kap_tasks_starting(struct kap_tasks *t, struct kap_str id)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
         e->restart.due_ns = e->restart.began_ns = 0;
         kap_task_entry_set_error(e, NULL);
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 void kap_tasks_began(struct kap_tasks *t, struct kap_str id)
 {
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e && e->restart.due_ns == 0) { /* else the first points have ended it already */
         e->restart.began_ns = now_ns;
         kap_task_entry_set_error(e, NULL);
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 void kap_tasks_forgive(struct kap_tasks *t, struct kap_str id)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
         e->restart = (struct kap_restart){ 0 };
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 void kap_tasks_failed(struct kap_tasks *t, struct kap_str id, const char *error, bool executed)
 {
     int64_t pause_ns = 0;
     const int64_t now_ns = kap_clock_mono(t->opt.clock);
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
         struct kap_restart *r = &e->restart;
@@ -75,14 +75,14 @@ void kap_tasks_failed(struct kap_tasks *t, struct kap_str id, const char *error,
         r->due_ns = now_ns + pause_ns;
         kap_task_entry_set_error(e, error);
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     if (!e)
         return;
     kap_log(KAP_LOG_WARN, "task_store", "a task that failed is started again after a pause", kap_kv_n("task", id),
             kap_kv_d("pause", pause_ns));
-    pthread_mutex_lock(&t->queue_lock);
+    kap_lock(&t->queue_lock);
     pthread_cond_signal(&t->queued);
-    pthread_mutex_unlock(&t->queue_lock);
+    kap_unlock(&t->queue_lock);
 }
 
 /* The one that is due first; NULL: none is waiting. With the table's lock held. */
@@ -101,10 +101,10 @@ static struct kap_task_entry *first_due(struct kap_tasks *t)
 
 int64_t kap_tasks_next_restart(struct kap_tasks *t)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     const struct kap_task_entry *e = first_due(t);
     const int64_t left_ns = e ? e->restart.due_ns - kap_clock_mono(t->opt.clock) : INT64_MAX;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return KAP_MAX(left_ns, 0);
 }
 
@@ -129,14 +129,14 @@ void kap_tasks_restart_due(struct kap_tasks *t)
 {
     struct kap_definition *def = NULL;
     bool without_state = false;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = first_due(t);
     if (e && e->restart.due_ns <= kap_clock_mono(t->opt.clock)) {
         def = kap_definition_ref(e->def);
         without_state = e->restart.without_state;
         e->restart.due_ns = 0;
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     if (def)
         restart(t, def, without_state);
     kap_definition_unref(def);
@@ -149,10 +149,10 @@ void kap_tasks_each_failing(struct kap_tasks *t, void (*fn)(void *ctx, const str
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_FREE char *error = kap_tasks_error(t, v[i]->id);
-        pthread_mutex_lock(&t->lock);
+        kap_lock(&t->lock);
         const struct kap_task_entry *e = kap_map_get(t->tasks, v[i]->id);
         const struct kap_restart r = e ? e->restart : (struct kap_restart){ 0 };
-        pthread_mutex_unlock(&t->lock);
+        kap_unlock(&t->lock);
         if (v[i]->enabled && r.failures && !has_settled(&r, now_ns))
             fn(ctx, &(struct kap_task_failing){ v[i]->id, error ? error : "", r.failures, r.since_ns });
         kap_definition_unref(v[i]);

@@ -116,7 +116,7 @@ struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id)
 
 void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, const struct kap_task_begin *from)
 {
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const struct kap_running r = kap_tasks_running(t, id);
     if (t->started && def && def->enabled && r.seeking && r.run_ns == run_ns && def->run_ns == run_ns)
@@ -124,27 +124,27 @@ void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, con
     else if (from->release)
         from->release(from->release_ctx);
     kap_definition_unref(def);
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
 }
 
 void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id)
 {
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     if (kap_tasks_running(t, id).leaving)
         kap_tasks_halt(t, id, false);
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
 }
 
 void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id)
 {
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     if (t->started && def && def->enabled && kap_tasks_here(t, id).presence == KAP_TASK_PRESENT) {
         kap_tasks_pause(t, id);
         kap_tasks_seek(t, def);
     }
     kap_definition_unref(def);
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
 }
 
 int64_t kap_tasks_enabled_run(struct kap_tasks *t, struct kap_str id)

@@ -46,7 +46,7 @@ struct starter {
 };
 
 struct kap_starts {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t wanted, moved;
     struct start *queue, **queue_end;
     size_t nqueued, nidle;
@@ -61,16 +61,16 @@ struct kap_starts {
 static void take_change_lock(struct start *s)
 {
     struct kap_starts *all = s->tasks->starts;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     s->opened = true;
     const bool aside = s->aside, abandoned = all->abandoned;
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     if (abandoned) /* the process ends, and has freed what this thread would use */
         for (;;)
             pause();
     if (!aside || s->locks)
         return;
-    pthread_mutex_lock(&s->tasks->change);
+    kap_lock(&s->tasks->change);
     s->locks = true;
 }
 
@@ -198,14 +198,14 @@ static void run_one(struct kap_starts *all, struct start *s)
     const bool is_own = s->locks; /* else it is the caller's, who may free it as soon as it is done */
     if (is_own) {
         report_late(s);
-        pthread_mutex_unlock(&s->tasks->change);
+        kap_unlock(&s->tasks->change);
     }
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     s->done = true;
     if (is_own)
         remove_aside(all, s);
     pthread_cond_broadcast(&all->moved);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     if (is_own)
         start_free(s);
 }
@@ -214,10 +214,10 @@ static void *starter_main(void *arg)
 {
     struct starter *me = arg;
     struct kap_starts *all = me->starts;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     for (;;) {
         while (!all->queue && !all->ending)
-            pthread_cond_wait(&all->wanted, &all->lock);
+            kap_cond_wait(&all->wanted, &all->lock);
         struct start *s = all->queue;
         if (!s)
             break;
@@ -227,14 +227,14 @@ static void *starter_main(void *arg)
         all->nqueued--;
         all->nidle--;
         me->busy = true;
-        pthread_mutex_unlock(&all->lock);
+        kap_unlock(&all->lock);
         run_one(all, s);
-        pthread_mutex_lock(&all->lock);
+        kap_lock(&all->lock);
         me->busy = false;
         all->nidle++;
         pthread_cond_broadcast(&all->moved);
     }
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     return NULL;
 }
 
@@ -262,7 +262,7 @@ static bool wait_for(struct kap_starts *all, struct start *s)
     while (!s->done) {
         const int64_t left_ns = until_ns - kap_clock_mono(&kap_clock_system);
         if (s->opened)
-            pthread_cond_wait(&all->moved, &all->lock);
+            kap_cond_wait(&all->moved, &all->lock);
         else if (left_ns > 0)
             (void)kap_cond_wait_for(&all->moved, &all->lock, left_ns);
         else
@@ -297,9 +297,9 @@ enum kap_status kap_tasks_start_one(struct kap_tasks *t, struct kap_definition *
         .tasks = t, .def = kap_definition_ref(def), .from = *from, .began_ns = kap_clock_mono(&kap_clock_system)
     };
     *ret_aside = false;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     if (all->nidle <= all->nqueued && !add_starter(all)) {
-        pthread_mutex_unlock(&all->lock);
+        kap_unlock(&all->lock);
         start_free(s);
         return kap_fail(err, KAP_EIO, "cannot start a thread for it");
     }
@@ -313,7 +313,7 @@ enum kap_status kap_tasks_start_one(struct kap_tasks *t, struct kap_definition *
         all->aside = s;
         all->naside++;
     }
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     if (*ret_aside) {
         set_aside(s);
         return KAP_OK;
@@ -337,9 +337,9 @@ static bool is_aside(const struct kap_starts *all, struct kap_str id)
 
 bool kap_tasks_is_aside(struct kap_tasks *t, struct kap_str id)
 {
-    pthread_mutex_lock(&t->starts->lock);
+    kap_lock(&t->starts->lock);
     const bool aside = is_aside(t->starts, id);
-    pthread_mutex_unlock(&t->starts->lock);
+    kap_unlock(&t->starts->lock);
     return aside;
 }
 
@@ -348,12 +348,12 @@ static bool await_aside(struct kap_starts *all, struct kap_str id)
 {
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + AWAITED_NS;
     int64_t left_ns = AWAITED_NS;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     while (is_aside(all, id) && left_ns > 0) {
         (void)kap_cond_wait_for(&all->moved, &all->lock, left_ns);
         left_ns = until_ns - kap_clock_mono(&kap_clock_system);
     }
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     return left_ns > 0;
 }
 
@@ -362,10 +362,10 @@ enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, st
     if (!kap_fills_has(t->fills, id) && !kap_tasks_is_aside(t, id))
         return KAP_OK;
     const struct kap_task_request *request = KAP_STEAL(t->request); /* what others do now is not part of it */
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
     kap_fills_await(t->fills, id);
     const bool in_time = await_aside(t->starts, id);
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     t->request = request;
     KAP_AUTO_FREE char *error = in_time ? kap_tasks_error(t, id) : NULL;
     return error ? kap_fail(err, KAP_EINTERNAL, "%s", error) : KAP_OK;
@@ -377,7 +377,7 @@ struct kap_starts *kap_starts_new(void)
 {
     struct kap_starts *all = KAP_NEW(struct kap_starts);
     all->queue_end = &all->queue;
-    pthread_mutex_init(&all->lock, NULL);
+    kap_mutex_init(&all->lock, "tasks/start");
     pthread_cond_init(&all->wanted, NULL);
     pthread_cond_init(&all->moved, NULL);
     return all;
@@ -394,7 +394,7 @@ static bool is_busy(const struct kap_starts *all)
 bool kap_starts_free(struct kap_starts *all)
 {
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + ENDING_NS;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     all->ending = true;
     pthread_cond_broadcast(&all->wanted);
     for (int64_t left_ns = ENDING_NS; is_busy(all) && left_ns > 0;) {
@@ -402,15 +402,15 @@ bool kap_starts_free(struct kap_starts *all)
         left_ns = until_ns - kap_clock_mono(&kap_clock_system);
     }
     all->abandoned = is_busy(all);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     if (all->abandoned)
         return false;
     for (struct starter *one = all->starters, *next; one; one = next) {
         next = one->next;
-        pthread_join(one->thread, NULL);
+        kap_thread_join(one->thread);
         kap_free(one);
     }
-    pthread_mutex_destroy(&all->lock);
+    kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->wanted);
     pthread_cond_destroy(&all->moved);
     kap_free(all);

@@ -19,7 +19,7 @@ static void entry_free(struct kap_task_entry *e)
 
 void kap_tasks_put(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_definition *def)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(table(t, kind), def->id);
     if (e == NULL) {
         e = KAP_NEW(struct kap_task_entry);
@@ -27,16 +27,16 @@ void kap_tasks_put(struct kap_tasks *t, enum kap_definition_kind kind, struct ka
     }
     kap_definition_unref(e->def);
     e->def = kap_definition_copy(def); /* smaller */
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     kap_definition_unref(def);
 }
 
 struct kap_definition *kap_tasks_get(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     const struct kap_task_entry *e = kap_map_get(table(t, kind), id);
     struct kap_definition *def = e ? kap_definition_ref(e->def) : NULL;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return def;
 }
 
@@ -63,9 +63,9 @@ enum kap_status kap_tasks_store(struct kap_tasks *t, enum kap_definition_kind ki
 void kap_tasks_drop(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id)
 {
     struct kap_definition *def = kind == KAP_DEFINITION_TASK ? kap_tasks_get(t, kind, id) : NULL;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     entry_free(kap_map_del(table(t, kind), id));
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     if (def && t->opt.deleted)
         t->opt.deleted(t->opt.placed_ctx, id, def->run_ns);
     kap_definition_unref(def);
@@ -89,7 +89,7 @@ static int by_id(const void *a, const void *b)
 struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str pattern,
                                         size_t *ret_n)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_definition **v = KAP_ARRAY(struct kap_definition *, kap_map_len(table(t, kind)) + 1);
     size_t n = 0, i = 0;
     struct kap_str id;
@@ -99,7 +99,7 @@ struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition
         if (pattern.n == 0 || kap_glob(pattern, id) == 1)
             v[n++] = kap_definition_ref(e->def);
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     qsort(v, n, sizeof *v, by_id);
     *ret_n = n;
     return v;
@@ -107,10 +107,10 @@ struct kap_definition **kap_tasks_match(struct kap_tasks *t, enum kap_definition
 
 char *kap_tasks_error(struct kap_tasks *t, struct kap_str id)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
     char *error = e && e->error ? kap_strdup(e->error) : NULL;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return error;
 }
 
@@ -122,49 +122,49 @@ void kap_task_entry_set_error(struct kap_task_entry *e, const char *error)
 
 void kap_tasks_set_error(struct kap_tasks *t, struct kap_str id, const char *error)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
         kap_task_entry_set_error(e, error);
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph, bool empty)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
         e->running = (struct kap_running){
             .run_ns = run_ns, .graph = graph, .empty = empty, .generation = ++t->generation
         };
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 struct kap_running kap_tasks_running(struct kap_tasks *t, struct kap_str id)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     const struct kap_task_entry *e = kap_map_get(t->tasks, id);
     const struct kap_running r = e ? e->running : (struct kap_running){ 0 };
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return r;
 }
 
 void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
         e->running.seeking = seeking;
         e->running.leaving = leaving;
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 bool kap_task_exists(struct kap_tasks *t, struct kap_str id)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     const bool exists = kap_map_get(t->tasks, id) != NULL;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return exists;
 }
 
@@ -173,14 +173,14 @@ struct kap_task_counts kap_tasks_count(struct kap_tasks *t)
     struct kap_task_counts c = { .executing = t->opt.engine ? kap_engine_count(t->opt.engine) : 0 };
     size_t i = 0;
     void *value;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     c.tasks = kap_map_len(t->tasks);
     while (kap_map_next(t->tasks, &i, NULL, &value)) {
         const struct kap_definition *def = ((const struct kap_task_entry *)value)->def;
         c.enabled += def->enabled;
         c.streams += def->enabled && def->type == KAP_TASK_STREAM;
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return c;
 }
 

@@ -43,9 +43,9 @@ static enum kap_status load(struct kap_tasks *t, struct kap_error *err)
 static void free_all(struct kap_tasks *t)
 {
     kap_tasks_free_tables(t);
-    pthread_mutex_destroy(&t->change);
-    pthread_mutex_destroy(&t->lock);
-    pthread_mutex_destroy(&t->queue_lock);
+    kap_mutex_destroy(&t->change);
+    kap_mutex_destroy(&t->lock);
+    kap_mutex_destroy(&t->queue_lock);
     pthread_cond_destroy(&t->queued);
     kap_free(t);
 }
@@ -61,9 +61,9 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
     t->queue_end = &t->queue;
     t->starts = kap_starts_new();
     t->fills = kap_fills_new(t);
-    pthread_mutex_init(&t->change, NULL);
-    pthread_mutex_init(&t->lock, NULL);
-    pthread_mutex_init(&t->queue_lock, NULL);
+    kap_mutex_init(&t->change, "tasks/task:change");
+    kap_mutex_init(&t->lock, "tasks/task");
+    kap_mutex_init(&t->queue_lock, "tasks/task:queue");
     pthread_cond_init(&t->queued, NULL);
     enum kap_status st = load(t, err);
     if (st == KAP_OK)
@@ -96,11 +96,11 @@ bool kap_tasks_free(struct kap_tasks *t)
     kap_tasks_stop(t);
     if (t->opt.engine)
         kap_engine_on_failure(t->opt.engine, NULL, NULL);
-    pthread_mutex_lock(&t->queue_lock);
+    kap_lock(&t->queue_lock);
     t->ending = true;
     pthread_cond_signal(&t->queued);
-    pthread_mutex_unlock(&t->queue_lock);
-    pthread_join(t->applier, NULL);
+    kap_unlock(&t->queue_lock);
+    kap_thread_join(t->applier);
     kap_fills_free(t->fills);
     if (!kap_starts_free(t->starts))
         return false;
@@ -110,15 +110,15 @@ bool kap_tasks_free(struct kap_tasks *t)
 
 void kap_tasks_start(struct kap_tasks *t)
 {
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     t->started = true;
     kap_tasks_apply_placement(t);
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
 }
 
 void kap_tasks_stop(struct kap_tasks *t)
 {
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     t->started = false;
     if (t->opt.engine)
         kap_engine_drain(t->opt.engine); /* tasks that write into other tasks, too */
@@ -130,5 +130,5 @@ void kap_tasks_stop(struct kap_tasks *t)
         kap_definition_unref(v[i]);
     }
     kap_free(v);
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
 }

@@ -66,11 +66,11 @@ void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)
 
 static void set_saved(struct kap_tasks *t, struct kap_str id, uint64_t moves)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
         e->running.saved_moves = moves;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 /* A task that has failed keeps its latest checkpoint: the next start uses it. */
@@ -153,14 +153,14 @@ static void save(struct kap_tasks *t, struct kap_str id)
     enum kap_status st = write_state(t, id, r.graph, &temporary, t->opt.saved ? &state : NULL, &err);
     if (st == KAP_ESTATE) /* the latest checkpoint stays */
         return;
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     const bool same = kap_tasks_running(t, id).generation == r.generation;
     if (st == KAP_ENOTFOUND) {
         if (same) {
             kap_checkpoint_remove(t->opt.checkpoints, id);
             set_saved(t, id, moves);
         }
-        pthread_mutex_unlock(&t->change);
+        kap_unlock(&t->change);
         return;
     }
     if (st == KAP_OK && same) {
@@ -170,7 +170,7 @@ static void save(struct kap_tasks *t, struct kap_str id)
     } else if (st == KAP_OK) {
         kap_checkpoint_abandon(temporary);
     }
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
     if (st != KAP_OK)
         log_failure("task's state is not kept", id, &err);
     else if (t->opt.saved)
@@ -184,40 +184,40 @@ enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int6
     if (!keeps(t))
         return kap_fail(err, KAP_ESTATE, "checkpoints are not kept here");
     KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, 0, &temporary, err));
-    pthread_mutex_lock(&t->change);
+    kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const bool wanted = def && def->enabled && def->run_ns == run_ns && kap_tasks_running(t, id).run_ns == 0;
     enum kap_status st = wanted ? kap_checkpoint_commit(t->opt.checkpoints, id, temporary, err)
                                 : kap_fail(err, KAP_ESTATE, "the task runs here, or is not enabled in that form");
     if (!wanted)
         kap_checkpoint_abandon(temporary);
-    pthread_mutex_unlock(&t->change);
+    kap_unlock(&t->change);
     kap_definition_unref(def);
     return st;
 }
 
 static bool ending(struct kap_tasks *t)
 {
-    pthread_mutex_lock(&t->queue_lock);
+    kap_lock(&t->queue_lock);
     const bool ret = t->ending;
-    pthread_mutex_unlock(&t->queue_lock);
+    kap_unlock(&t->queue_lock);
     return ret;
 }
 
 void kap_tasks_save_soon(struct kap_tasks *t)
 {
-    pthread_mutex_lock(&t->queue_lock);
+    kap_lock(&t->queue_lock);
     if (t->saving && !t->save_new_at_ns) {
         t->save_new_at_ns = kap_clock_mono(&kap_clock_system) + GATHER_NS;
         pthread_cond_signal(&t->saver_woken);
     }
-    pthread_mutex_unlock(&t->queue_lock);
+    kap_unlock(&t->queue_lock);
 }
 
 /* Until that time, or that of kap_tasks_save_soon(). False: the end has come. */
 static bool sleep_until(struct kap_tasks *t, int64_t at_ns)
 {
-    pthread_mutex_lock(&t->queue_lock);
+    kap_lock(&t->queue_lock);
     while (!t->ending) {
         const int64_t left_ns = (t->save_new_at_ns ? KAP_MIN(t->save_new_at_ns, at_ns) : at_ns) -
                                 kap_clock_mono(&kap_clock_system);
@@ -227,7 +227,7 @@ static bool sleep_until(struct kap_tasks *t, int64_t at_ns)
     }
     t->save_new_at_ns = 0;
     const bool go_on = !t->ending;
-    pthread_mutex_unlock(&t->queue_lock);
+    kap_unlock(&t->queue_lock);
     return go_on;
 }
 
@@ -282,11 +282,11 @@ void kap_tasks_keep_end(struct kap_tasks *t)
 {
     if (!t->saving)
         return;
-    pthread_mutex_lock(&t->queue_lock);
+    kap_lock(&t->queue_lock);
     t->ending = true;
     pthread_cond_signal(&t->saver_woken);
-    pthread_mutex_unlock(&t->queue_lock);
-    pthread_join(t->saver, NULL);
+    kap_unlock(&t->queue_lock);
+    kap_thread_join(t->saver);
     pthread_cond_destroy(&t->saver_woken);
     t->saving = false;
 }

@@ -1,6 +1,7 @@
 #include "feed.h"
 
 #include "base/heap.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "base/random.h"
 #include "protocol/forwarding/forwarder.h"
@@ -54,7 +55,7 @@ struct member {
     bool paused, serves;
     struct kap_forwarder *forwarder;
     struct kap_received *received;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct task *task;
     bool runs, seeks;
     int64_t asked_ns;
@@ -923,7 +924,7 @@ struct feed *feed_new(uint64_t seed, int members, enum feed_kind kind)
         m->number = i;
         snprintf(m->id, sizeof m->id, "00000000-0000-0000-0000-%012d", i);
         m->task = KAP_NEW(struct task);
-        pthread_mutex_init(&m->lock, NULL);
+        kap_mutex_init(&m->lock, "sim/feed");
         for (int k = 0; k < members; k++)
             f->pipe[i][k].end = &f->pipe[i][k].first;
     }
@@ -989,7 +990,7 @@ void feed_free(struct feed *f)
         kap_free(m->task);
         kap_free(m->held);
         kap_buf_done(&m->kept);
-        pthread_mutex_destroy(&m->lock);
+        kap_mutex_destroy(&m->lock);
     }
     for (struct event *e; (e = kap_heap_pop(&f->events));) {
         if (e->answer)

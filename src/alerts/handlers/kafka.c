@@ -1,13 +1,13 @@
 #include "alerts/notify/sendable.h"
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/kafka_oauth.h"
 #include "alerts/handlers/util.h"
 
 #include <librdkafka/rdkafka.h>
-#include <pthread.h>
 #include <stdatomic.h>
 
 #define STOP_WAIT_NS (5 * KAP_S) /* how long a stop waits for the answer to a message that has left */
@@ -181,7 +181,7 @@ struct producer {
     bool replaced; /* the last user ends it */
 };
 
-static pthread_mutex_t producers_lock = PTHREAD_MUTEX_INITIALIZER;
+static kap_mutex producers_lock = KAP_MUTEX("handlers/kafka:producers");
 static struct kap_map *producers;
 
 struct report {
@@ -330,10 +330,10 @@ static void end_producer(struct producer *p)
 
 static void give_back(struct producer *p)
 {
-    pthread_mutex_lock(&producers_lock);
+    kap_lock(&producers_lock);
     p->users--;
     const bool last = p->replaced && p->users == 0;
-    pthread_mutex_unlock(&producers_lock);
+    kap_unlock(&producers_lock);
     if (last)
         end_producer(p);
 }
@@ -351,7 +351,7 @@ static enum kap_status take_producer(const struct config *c, const char *partiti
     add_settings(&settings, c);
     struct producer *old = NULL;
     enum kap_status status = KAP_OK;
-    pthread_mutex_lock(&producers_lock);
+    kap_lock(&producers_lock);
     if (!producers)
         producers = kap_map_new();
     struct producer *p = kap_map_get(producers, kap_buf_str(&key));
@@ -370,7 +370,7 @@ static enum kap_status take_producer(const struct config *c, const char *partiti
     if (old)
         old->replaced = true;
     const bool unused = old && old->users == 0;
-    pthread_mutex_unlock(&producers_lock);
+    kap_unlock(&producers_lock);
     if (unused)
         end_producer(old);
     *ret = p;

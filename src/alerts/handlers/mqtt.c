@@ -1,13 +1,12 @@
 #include "alerts/notify/spec.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/mqtt_session.h"
 #include "alerts/handlers/util.h"
-
-#include <pthread.h>
 
 #define TIMEOUT_NS (10 * KAP_S)
 
@@ -181,24 +180,24 @@ static struct kap_str topic_of(struct kap_str rendered, struct kap_arena *arena)
 }
 
 /* Brokers close the connection of a client when another one uses its ID: clients with the same ID take turns. */
-static struct kap_map *turns; /* client ID: pthread_mutex_t, kept */
-static pthread_mutex_t turns_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct kap_map *turns; /* client ID: kap_mutex, kept */
+static kap_mutex turns_lock = KAP_MUTEX("handlers/mqtt:turns");
 
 /* NULL: without an ID each connection has a random one. */
-static pthread_mutex_t *turn_of(const struct config *c)
+static kap_mutex *turn_of(const struct config *c)
 {
     if (c->client_id.n == 0)
         return NULL;
-    pthread_mutex_lock(&turns_lock);
+    kap_lock(&turns_lock);
     if (!turns)
         turns = kap_map_new();
-    pthread_mutex_t *turn = kap_map_get(turns, c->client_id);
+    kap_mutex *turn = kap_map_get(turns, c->client_id);
     if (!turn) {
-        turn = KAP_NEW(pthread_mutex_t);
-        pthread_mutex_init(turn, NULL);
+        turn = KAP_NEW(kap_mutex);
+        kap_mutex_init(turn, "handlers/mqtt:turn");
         kap_map_put(turns, c->client_id, turn);
     }
-    pthread_mutex_unlock(&turns_lock);
+    kap_unlock(&turns_lock);
     return turn;
 }
 
@@ -253,12 +252,12 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
                                           .text = ev->message,
                                           .qos = (int)o->qos,
                                           .retained = o->retained };
-    pthread_mutex_t *turn = turn_of(c);
+    kap_mutex *turn = turn_of(c);
     if (turn)
-        pthread_mutex_lock(turn);
+        kap_lock(turn);
     const enum kap_verdict verdict = kap_mqtt_send(&broker, &msg, env, err);
     if (turn)
-        pthread_mutex_unlock(turn);
+        kap_unlock(turn);
     return verdict;
 }
 

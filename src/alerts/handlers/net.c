@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 #include <errno.h>
 #include <linux/sockios.h>
@@ -85,7 +86,7 @@ bool kap_tcp_taken(int fd, const struct kap_handler_env *env, int64_t timeout_ns
             setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof none);
             return false;
         }
-        usleep(pause_us);
+        kap_sleep(pause_us * INT64_C(1000));
         pause_us = KAP_MIN(2 * pause_us, 50000U);
     }
     return true;

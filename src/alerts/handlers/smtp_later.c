@@ -26,7 +26,7 @@ enum { KEPT_MAX = 1000 };
 
 static const int64_t pauses[] = { KAP_S, KAP_MINUTE, 5 * KAP_MINUTE, 20 * KAP_MINUTE, KAP_HOUR };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static kap_mutex lock = KAP_MUTEX("handlers/smtp_later");
 static pthread_cond_t more = PTHREAD_COND_INITIALIZER;
 static struct later *first; /* by the time when they are due */
 static size_t kept;
@@ -63,30 +63,19 @@ static void put_for_later(struct later *l)
     put(l);
 }
 
-/* With the lock, which is given back meanwhile. */
-static void wait_for(int64_t ns)
-{
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    ns += until.tv_nsec;
-    until.tv_sec += ns / KAP_S;
-    until.tv_nsec = ns % KAP_S;
-    pthread_cond_clockwait(&more, &lock, CLOCK_MONOTONIC, &until);
-}
-
 /* The next one that is due; waits for it. */
 static struct later *take(void)
 {
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     while (!first || first->spooled.due_ns > now()) {
         if (first)
-            wait_for(first->spooled.due_ns - now());
+            kap_cond_wait_for(&more, &lock, first->spooled.due_ns - now());
         else
-            pthread_cond_wait(&more, &lock);
+            kap_cond_wait(&more, &lock);
     }
     struct later *l = first;
     first = l->next;
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     return l;
 }
 
@@ -108,12 +97,12 @@ static void *run(void *arg)
     for (;;) {
         struct later *l = take();
         const bool done = is_done(l);
-        pthread_mutex_lock(&lock);
+        kap_lock(&lock);
         if (done)
             kept--;
         else
             put_for_later(l);
-        pthread_mutex_unlock(&lock);
+        kap_unlock(&lock);
         if (done) {
             kap_smtp_spool_drop(&l->spooled);
             kap_arena_free(l->arena);
@@ -154,11 +143,11 @@ void kap_smtp_send_later(const struct kap_smtp_server *server, const struct kap_
                                               kap_arena_str(arena, mail->text) };
     for (size_t i = 0; i < mail->to.n; i++)
         l->spooled.mail.to.v[i] = kap_arena_str(arena, mail->to.v[i]);
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     const bool fits = has_room();
     if (fits)
         put_for_later(l);
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     if (!fits)
         kap_arena_free(arena);
 }
@@ -167,7 +156,7 @@ void kap_smtp_send_later(const struct kap_smtp_server *server, const struct kap_
 
 static void take_up(void *server, const struct kap_spooled_mail *m, struct kap_arena *arena)
 {
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     const bool is_old = m->due_ns < now() - TOO_OLD_NS;
     if (!is_old && has_room()) {
         struct later *l = KAP_ARENA_NEW(arena, struct later);
@@ -176,7 +165,7 @@ static void take_up(void *server, const struct kap_spooled_mail *m, struct kap_a
         put(l);
         arena = NULL;
     }
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     if (is_old) {
         kap_log(KAP_LOG_WARN, "alert", "a mail that waited for its server is too old", kap_kv_n("to", m->mail.to.v[0]));
         kap_smtp_spool_drop(m);
@@ -192,12 +181,12 @@ void kap_smtp_keep_in(const char *path, const struct kap_smtp_server *server)
         return;
     }
     kap_make_private(path);
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     kap_free(folder);
     folder = kap_strdup(path);
     dates = kap_steady_open(folder, &kap_clock_system);
     (void)kap_steady_keep(&dates, folder);
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     if (server)
         kap_smtp_spool_each(path, take_up, (void *)(uintptr_t)server);
 }

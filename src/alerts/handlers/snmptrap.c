@@ -3,11 +3,11 @@
 
 #include "alerts/notify/spec.h"
 #include "base/clock.h"
+#include "base/lock.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
 
 #include <math.h>
-#include <pthread.h>
 
 struct datum {
     struct kap_str oid, type, value; /* type: c i n s t; value: a template */
@@ -331,18 +331,18 @@ static enum kap_verdict send_trap(const void *options, const struct kap_handler_
                                   struct kap_error *err)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static kap_mutex lock = KAP_MUTEX("handlers/snmptrap");
     const struct config *c = env->config;
     pthread_once(&once, start_library);
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    pthread_mutex_lock(&lock); /* request IDs and the like are the library's globals */
+    kap_lock(&lock); /* request IDs and the like are the library's globals */
     netsnmp_pdu *pdu = snmp_pdu_create(SNMP_MSG_TRAP2);
     enum kap_verdict verdict = KAP_GIVE_UP;
     if (fill(pdu, options, env, ev, arena, err) == KAP_OK)
         verdict = transmit(options, c, env, pdu, arena, err);
     else
         snmp_free_pdu(pdu);
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     return verdict;
 }
 

@@ -237,7 +237,7 @@ bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a
 {
     const struct alert alert = alert_of(a);
     struct kap_str host;
-    pthread_mutex_lock(&x->lock);
+    kap_lock(&x->lock);
     struct problem *p = find(x, &alert, a->open_ns);
     const bool is_new = !p;
     if (is_new) {
@@ -253,18 +253,18 @@ bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a
         reopen(x, p);
     }
     make_room(x);
-    pthread_mutex_unlock(&x->lock);
+    kap_unlock(&x->lock);
     return is_new;
 }
 
 void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, const struct kap_problem *p), void *ctx,
                          int64_t now_ns)
 {
-    pthread_mutex_lock(&x->lock);
+    kap_lock(&x->lock);
     for (size_t i = 0; i < x->n && x->nended < x->n; i++)
         if (!x->v[i]->shown.ended_ns && !exists(ctx, &x->v[i]->shown))
             end(x, x->v[i], KAP_MAX(now_ns, x->v[i]->shown.begun_ns), true);
-    pthread_mutex_unlock(&x->lock);
+    kap_unlock(&x->lock);
 }
 
 /* --- places --- */
@@ -277,7 +277,7 @@ static void set_placed(struct kap_incidents *x, struct problem *p)
 
 void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const struct kap_problem *p), void *ctx)
 {
-    pthread_mutex_lock(&x->lock);
+    kap_lock(&x->lock);
     for (size_t i = x->n; i-- > 0 && x->nunplaced;) {
         struct problem *p = x->v[i];
         if (p->is_placed)
@@ -286,7 +286,7 @@ void kap_incidents_unplaced(struct kap_incidents *x, void (*fn)(void *ctx, const
         if (!p->shown.ended_ns && p->shown.task->n && p->shown.host_tag->n)
             fn(ctx, &p->shown);
     }
-    pthread_mutex_unlock(&x->lock);
+    kap_unlock(&x->lock);
 }
 
 /* Members may count differently for a moment. All of them take the same result: the highest numbers. */
@@ -413,11 +413,11 @@ static bool unpack(struct kap_incidents *x, struct kap_str packed)
 size_t kap_incidents_unpack(struct kap_incidents *x, const struct kap_str *packed, size_t n)
 {
     size_t good = 0;
-    pthread_mutex_lock(&x->lock);
+    kap_lock(&x->lock);
     for (size_t i = 0; i < n; i++)
         good += unpack(x, packed[i]);
     make_room(x);
-    pthread_mutex_unlock(&x->lock);
+    kap_unlock(&x->lock);
     return good;
 }
 
@@ -453,7 +453,7 @@ static void index_by_id(struct kap_incidents *x)
 
 void kap_incidents_lock(struct kap_incidents *x)
 {
-    pthread_mutex_lock(&x->lock);
+    kap_lock(&x->lock);
     incidents_group(x);
     if (x->is_counted)
         return;
@@ -472,7 +472,7 @@ const struct kap_incident *const *kap_incidents_all(const struct kap_incidents *
 
 void kap_incidents_unlock(struct kap_incidents *x)
 {
-    pthread_mutex_unlock(&x->lock);
+    kap_unlock(&x->lock);
 }
 
 const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_board_alert *a)
@@ -516,7 +516,7 @@ const struct kap_incident *kap_incidents_find(const struct kap_incidents *x, str
 struct kap_incidents *kap_incidents_new(void)
 {
     struct kap_incidents *x = KAP_NEW(struct kap_incidents);
-    pthread_mutex_init(&x->lock, NULL);
+    kap_mutex_init(&x->lock, "incidents");
     return x;
 }
 
@@ -533,6 +533,6 @@ void kap_incidents_free(struct kap_incidents *x)
     kap_table_done(&x->by_id);
     kap_table_done(&x->traits);
     kap_buf_done(&x->key);
-    pthread_mutex_destroy(&x->lock);
+    kap_mutex_destroy(&x->lock);
     kap_free(x);
 }

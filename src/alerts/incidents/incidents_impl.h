@@ -6,9 +6,8 @@
 #include "alerts/incidents/incidents.h"
 
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/table.h"
-
-#include <pthread.h>
 
 #define INCIDENT_WINDOW_NS (5 * KAP_MINUTE)
 #define INCIDENT_RETURN_NS KAP_HOUR
@@ -60,7 +59,7 @@ struct incident {
 };
 
 struct kap_incidents {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct problem **v; /* in the order in which they began */
     size_t n, cap, nended, nunplaced;
     struct kap_table alerts; /* the latest problem of each alert */

@@ -431,7 +431,7 @@ bool dispatch_may_leave(void *job)
 {
     struct job *j = job;
     struct kap_dispatch *d = j->dispatch;
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     const int64_t now = dispatch_now(d);
     const int64_t wait = j->left_ns ? 0 : kap_reach_wait(&j->lane->reach, &d->caution, now);
     j->held = wait > 0 || dispatch_is_void(d, j);
@@ -442,7 +442,7 @@ bool dispatch_may_leave(void *job)
         for (size_t i = 0; i < j->n; i++)
             j->attempts[i].queue->left = true;
     }
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     return !j->held;
 }
 
@@ -517,7 +517,7 @@ struct kap_dispatch *kap_dispatch_new(const struct kap_dispatch_options *opts)
     set_defaults(&d->opts);
     atomic_init(&d->lease_ns, INT64_MAX);
     kap_random_seed(&d->random, d->opts.seed);
-    pthread_mutex_init(&d->lock, NULL);
+    kap_mutex_init(&d->lock, "notify/dispatch");
     pthread_cond_init(&d->work, NULL);
     pthread_cond_init(&d->gone, NULL);
     d->lanes = kap_map_new();
@@ -542,17 +542,17 @@ void dispatch_drop(struct job *j)
 
 void kap_dispatch_stop(struct kap_dispatch *d)
 {
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     const bool was_stopped = d->stopping;
     d->stopping = true;
     atomic_store(&d->ends, true);
     pthread_cond_broadcast(&d->work);
     curl_multi_wakeup(d->multi);
     while (d->threads)
-        pthread_cond_wait(&d->gone, &d->lock);
-    pthread_mutex_unlock(&d->lock);
+        kap_cond_wait(&d->gone, &d->lock);
+    kap_unlock(&d->lock);
     if (!was_stopped)
-        pthread_join(d->http_thread, NULL);
+        kap_thread_join(d->http_thread);
 }
 
 void kap_dispatch_free(struct kap_dispatch *d)
@@ -574,7 +574,7 @@ void kap_dispatch_free(struct kap_dispatch *d)
     curl_multi_cleanup(d->multi);
     pthread_cond_destroy(&d->gone);
     pthread_cond_destroy(&d->work);
-    pthread_mutex_destroy(&d->lock);
+    kap_mutex_destroy(&d->lock);
     kap_free(d);
 }
 
@@ -584,7 +584,7 @@ void kap_dispatch_forget(struct kap_dispatch *d, struct kap_str topic, struct ka
     kap_buf_add(&key, topic);
     kap_buf_addc(&key, '\0');
     kap_buf_add(&key, handler);
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     struct lane *l = kap_map_get(d->lanes, kap_buf_str(&key));
     if (l && l->pending == 0 && l->running == 0 && l->unconfirmed == 0) {
         if (d->latest == l)
@@ -592,7 +592,7 @@ void kap_dispatch_forget(struct kap_dispatch *d, struct kap_str topic, struct ka
         kap_map_del(d->lanes, kap_buf_str(&key));
         drop_lane(d, l);
     }
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
 }
 
 struct lanes { /* the lanes that a call has changed, each once */
@@ -621,7 +621,7 @@ void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_del
                            const struct kap_dispatch_outcome *confirmed, size_t nconfirmed)
 {
     struct lanes touched = { 0 };
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     const int64_t came_ns = dispatch_now(d);
     for (size_t i = 0; i < n; i++) {
         struct lane *l = touch_lane(d, &touched, v[i].ev->topic, v[i].handler);
@@ -645,13 +645,13 @@ void kap_dispatch_send_all(struct kap_dispatch *d, const struct kap_dispatch_del
         touched.v[i]->touched = false;
         dispatch_pump(d, touched.v[i]);
     }
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     kap_free((void *)touched.v);
 }
 
 void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_place *v, size_t n)
 {
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     const int64_t now_ns = dispatch_now(d);
     for (size_t i = 0; i < n; i++) {
         struct lane *l = lane_of(d, v[i].topic, v[i].handler);
@@ -659,7 +659,7 @@ void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_pla
             kap_awaited_skip(&l->awaited, v[i].order, now_ns);
         kap_awaited_add(&l->awaited, v[i].order, now_ns);
     }
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
 }
 
 void kap_dispatch_send(struct kap_dispatch *d, struct kap_event *ev, struct kap_str handler, uint64_t order)
@@ -670,7 +670,7 @@ void kap_dispatch_send(struct kap_dispatch *d, struct kap_event *ev, struct kap_
 
 bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, struct kap_str handler)
 {
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     struct lane *l = lane_of(d, ev->topic, handler);
     struct queue *q = kap_map_get(l->queues, ev->id);
     struct delivery **at = q ? &q->first : NULL;
@@ -695,7 +695,7 @@ bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, str
         kap_event_unref(taken);
         dispatch_pump(d, l);
     }
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     return found;
 }
 
@@ -704,7 +704,7 @@ void kap_dispatch_lease(struct kap_dispatch *d, int64_t until_ns, const struct k
     atomic_store(&d->lease_ns, until_ns);
     if (memcmp(&d->caution, caution, sizeof *caution) == 0) /* only this thread changes it */
         return;
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     d->caution = *caution;
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
 }

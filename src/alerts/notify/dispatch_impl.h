@@ -8,10 +8,9 @@
 #include "alerts/notify/dispatch.h"
 #include "alerts/notify/http_send.h"
 #include "base/heap.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "base/random.h"
-
-#include <pthread.h>
 
 #define PAUSE_AFTER 5 /* failures in a row: attempts of that kind are made one at a time, with pauses */
 
@@ -127,7 +126,7 @@ struct jobs {
 
 struct kap_dispatch {
     struct kap_dispatch_options opts;
-    pthread_mutex_t lock;      /* all below */
+    kap_mutex lock;            /* all below */
     pthread_cond_t work, gone; /* for the pool: a job is waiting; for free(): a thread has ended */
     bool stopping;
     atomic_bool ends;         /* the same as `stopping`, for handlers */

@@ -210,11 +210,11 @@ void dispatch_finish(struct kap_dispatch *d, struct job *j, const enum kap_verdi
     }
     kap_clock_let_go();
     dispatch_pump(d, l);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     if (d->opts.tried)
         report_attempt(d, j, outcomes);
     d->opts.done(d->opts.ctx, outcomes, j->n);
     kap_free(outcomes);
     dispatch_drop(j);
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
 }

@@ -45,17 +45,17 @@ static void finish_all(struct kap_dispatch *d, struct job *j, enum kap_verdict v
                        bool answered)
 {
     KAP_AUTO_FREE enum kap_verdict *verdicts = verdicts_of(j, verdict);
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     dispatch_finish(d, j, verdicts, error, answered);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
 }
 
 static void finish_missing(struct kap_dispatch *d, struct job *j)
 {
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     const struct lane *l = j->lane;
     KAP_AUTO_FREE char *text = kap_asprintf("handler \"%s\" of topic \"%s\" does not exist", l->handler, l->topic);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     finish_all(d, j, KAP_RETRY, text, false);
 }
 
@@ -90,7 +90,7 @@ static void leave_out(const struct job *j, const struct kap_handler_env *env, en
 /* Called with the lock held, which is released during the attempt. */
 static void run_blocking(struct kap_dispatch *d, struct job *j)
 {
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     struct kap_handler_env env;
     struct kap_error err = { 0 };
     const struct kap_handler *h = j->handler;
@@ -111,7 +111,7 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
             verdicts[i] = verdicts[0];
         kap_event_unref(ev);
     }
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     d->seeking++;
     if (j->held && !j->left_ns)
         dispatch_put_back(d, j);
@@ -123,7 +123,7 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
 void *dispatch_pool(void *arg)
 {
     struct kap_dispatch *d = arg;
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     while (!d->stopping) {
         struct job *j = dispatch_take(&d->blocking);
         if (j) {
@@ -138,7 +138,7 @@ void *dispatch_pool(void *arg)
     }
     d->threads--;
     pthread_cond_broadcast(&d->gone);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     return NULL;
 }
 
@@ -194,9 +194,9 @@ static void end_transfer(struct kap_dispatch *d, struct job *j)
 /* Without the lock. */
 static void put_back(struct kap_dispatch *d, struct job *j)
 {
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     dispatch_put_back(d, j);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
 }
 
 /* Ends requests that must not arrive any more. Otherwise TCP would deliver them when the network works again, however
@@ -205,9 +205,9 @@ static void cancel_void(struct kap_dispatch *d)
 {
     for (struct job *j = d->transfers, *next; j; j = next) {
         next = j->next_transfer;
-        pthread_mutex_lock(&d->lock);
+        kap_lock(&d->lock);
         const bool is_void = dispatch_is_void(d, j);
-        pthread_mutex_unlock(&d->lock);
+        kap_unlock(&d->lock);
         const bool left = j->left_ns;
         if (!is_void || (left && (dispatch_now(d) - j->left_ns < UNTAKEN_NS || !kap_http_send_recall(j->http))))
             continue;
@@ -258,16 +258,16 @@ void *dispatch_http(void *arg)
 {
     struct kap_dispatch *d = arg;
     for (bool waited = false;;) {
-        pthread_mutex_lock(&d->lock);
+        kap_lock(&d->lock);
         if (d->stopping) {
-            pthread_mutex_unlock(&d->lock);
+            kap_unlock(&d->lock);
             return NULL;
         }
         const int pause_ms = dispatch_run_wakes(d);
         struct job *j = dispatch_take(&d->http);
         const bool cuts = d->cuts || dispatch_now(d) > atomic_load(&d->lease_ns);
         d->cuts = false;
-        pthread_mutex_unlock(&d->lock);
+        kap_unlock(&d->lock);
         if (cuts)
             cancel_void(d);
         if (j)

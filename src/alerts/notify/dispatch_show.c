@@ -52,7 +52,7 @@ size_t kap_dispatch_each(struct kap_dispatch *d, size_t most, void (*fn)(void *c
                          void *ctx)
 {
     struct listing ls = { .most = most, .fn = fn, .ctx = ctx };
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     size_t i = 0;
     void *lane, *queue;
     struct kap_str event;
@@ -61,7 +61,7 @@ size_t kap_dispatch_each(struct kap_dispatch *d, size_t most, void (*fn)(void *c
         for (size_t k = 0; kap_map_next(l->queues, &k, &event, &queue);)
             list_queue(d, l, queue, event, &ls);
     }
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     return ls.n;
 }
 
@@ -75,7 +75,7 @@ static int lane_cmp(const void *a, const void *b)
 void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const struct kap_dispatch_stats *s),
                              void *ctx)
 {
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     struct lane **lanes = KAP_ARRAY(struct lane *, kap_map_len(d->lanes) + 1);
     const int64_t now_ns = dispatch_now(d);
     size_t i = 0, n = 0;
@@ -100,6 +100,6 @@ void kap_dispatch_each_stats(struct kap_dispatch *d, void (*fn)(void *ctx, const
         };
         fn(ctx, &s);
     }
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     kap_free((void *)lanes);
 }

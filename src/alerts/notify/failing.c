@@ -1,10 +1,9 @@
 #include "alerts/notify/failing.h"
 
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
-
-#include <pthread.h>
 
 enum { KEPT_MAX = 10000 };           /* older ones are not needed if there are so many */
 #define GIVEN_UP_NS (3 * KAP_MINUTE) /* much longer than any pause: no result is expected after this time */
@@ -16,7 +15,7 @@ struct entry {
 };
 
 struct kap_failing {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_map *events; /* key -> struct entry */
     size_t n;
 };
@@ -24,7 +23,7 @@ struct kap_failing {
 struct kap_failing *kap_failing_new(void)
 {
     struct kap_failing *f = KAP_NEW(struct kap_failing);
-    pthread_mutex_init(&f->lock, NULL);
+    kap_mutex_init(&f->lock, "notify/failing");
     f->events = kap_map_new();
     return f;
 }
@@ -48,7 +47,7 @@ void kap_failing_free(struct kap_failing *f)
             free_entry(f, e);
         }
     kap_map_free(f->events);
-    pthread_mutex_destroy(&f->lock);
+    kap_mutex_destroy(&f->lock);
     kap_free(f);
 }
 
@@ -59,7 +58,7 @@ static struct kap_str name_of(const uint64_t key[2])
 
 void kap_failing_add(struct kap_failing *f, const struct kap_event *ev, struct kap_str handler, int64_t now_ns)
 {
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     struct entry *first = kap_map_get(f->events, name_of(ev->key)), *e = first;
     while (e && !kap_str_is(handler, e->handler))
         e = e->next;
@@ -74,12 +73,12 @@ void kap_failing_add(struct kap_failing *f, const struct kap_event *ev, struct k
     }
     if (e)
         e->latest_ns = now_ns;
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
 }
 
 void kap_failing_end(struct kap_failing *f, const uint64_t key[2], struct kap_str handler)
 {
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     struct entry *left = f->n ? kap_map_get(f->events, name_of(key)) : NULL;
     if (left) {
         for (struct entry **at = &left; *at;) {
@@ -96,7 +95,7 @@ void kap_failing_end(struct kap_failing *f, const uint64_t key[2], struct kap_st
         else
             kap_map_del(f->events, name_of(key));
     }
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
 }
 
 size_t kap_failing_find(struct kap_failing *f, struct kap_str topic, struct kap_str handler, int64_t now_ns,
@@ -104,11 +103,11 @@ size_t kap_failing_find(struct kap_failing *f, struct kap_str topic, struct kap_
 {
     size_t n = 0;
     void *v;
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     for (size_t i = 0; kap_map_next(f->events, &i, NULL, &v);)
         for (const struct entry *e = v; e; e = e->next)
             if (now_ns - e->latest_ns < GIVEN_UP_NS && kap_str_is(topic, e->topic) && kap_str_is(handler, e->handler))
                 *ret_since_ns = n++ ? KAP_MIN(*ret_since_ns, e->since_ns) : e->since_ns;
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     return n;
 }

@@ -7,6 +7,7 @@
 #include "base/blocked.h"
 #include "base/http.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "base/shadow.h"
 #include "base/version.h"
@@ -15,7 +16,6 @@
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <pthread.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -35,10 +35,10 @@ static size_t take_body(char *p, size_t size, size_t n, void *ctx)
 enum { SOCKETS = 256 }; /* beyond this number some sockets use delayed acknowledgements */
 
 static struct {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     int fds[SOCKETS];
     size_t n;
-} sockets = { .lock = PTHREAD_MUTEX_INITIALIZER };
+} sockets = { .lock = KAP_MUTEX("notify/http_send") };
 
 static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *a)
 {
@@ -49,20 +49,20 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
     }
     const int fd = socket(a->family, a->socktype | SOCK_CLOEXEC, a->protocol);
     s->has_tried = true;
-    pthread_mutex_lock(&sockets.lock);
+    kap_lock(&sockets.lock);
     if (fd >= 0 && sockets.n < SOCKETS)
         sockets.fds[sockets.n++] = fd;
-    pthread_mutex_unlock(&sockets.lock);
+    kap_unlock(&sockets.lock);
     return fd;
 }
 
 static int close_socket(void *ctx, curl_socket_t fd)
 {
-    pthread_mutex_lock(&sockets.lock);
+    kap_lock(&sockets.lock);
     for (size_t i = 0; i < sockets.n; i++)
         if (sockets.fds[i] == fd)
             sockets.fds[i] = sockets.fds[--sockets.n];
-    pthread_mutex_unlock(&sockets.lock);
+    kap_unlock(&sockets.lock);
     return close(fd);
 }
 
@@ -84,11 +84,11 @@ static int note_socket(void *ctx, char *remote, char *local, int remote_port, in
 {
     struct kap_http_send *s = ctx;
     s->fd = -1;
-    pthread_mutex_lock(&sockets.lock);
+    kap_lock(&sockets.lock);
     for (size_t i = 0; i < sockets.n && s->fd < 0; i++)
         if (port_of(sockets.fds[i]) == local_port)
             s->fd = sockets.fds[i];
-    pthread_mutex_unlock(&sockets.lock);
+    kap_unlock(&sockets.lock);
     return kap_may_leave(&s->env) ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 

@@ -78,7 +78,7 @@ static enum kap_status parse(const struct source *s, struct kap_str text, int64_
 /* `calendar` NULL: the present one stays, as it could not be read. */
 static void take(struct kap_oncall *o, const struct source *s, struct kap_calendar *calendar, const char *problem)
 {
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     struct plan *p = kap_map_get(o->schedules, s->schedule);
     const bool is_meant = p && kap_str_eq(p->schedule->calendar, s->calendar);
     const bool is_new = is_meant && problem && !p->problem;
@@ -90,7 +90,7 @@ static void take(struct kap_oncall *o, const struct source *s, struct kap_calend
         kap_calendar_free(p->calendar);
         p->calendar = KAP_STEAL(calendar);
     }
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     kap_calendar_free(calendar);
     if (is_new)
         kap_log(KAP_LOG_ERROR, "oncall", "cannot read a calendar: its last copy is used",
@@ -142,20 +142,20 @@ static size_t list_sources(const struct kap_oncall *o, struct kap_arena *arena, 
 static void *read_calendars(void *arg)
 {
     struct kap_oncall *o = arg;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     while (!o->ending) {
         KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
         struct source *sources;
         const size_t n = list_sources(o, arena, &sources);
         o->reads_now = false;
-        pthread_mutex_unlock(&o->lock);
+        kap_unlock(&o->lock);
         for (size_t i = 0; i < n; i++)
             read_one(o, &sources[i]);
-        pthread_mutex_lock(&o->lock);
+        kap_lock(&o->lock);
         if (!o->ending && !o->reads_now)
             kap_cond_wait_for(&o->wanted, &o->lock, READ_EVERY_NS);
     }
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     return NULL;
 }
 
@@ -169,19 +169,19 @@ enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *e
 
 void oncall_calendars_wake(struct kap_oncall *o)
 {
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     o->reads_now = true;
     pthread_cond_signal(&o->wanted);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
 }
 
 void oncall_calendars_stop(struct kap_oncall *o)
 {
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const bool runs = !o->ending;
     o->ending = true;
     pthread_cond_signal(&o->wanted);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     if (runs)
-        pthread_join(o->reader, NULL);
+        kap_thread_join(o->reader);
 }

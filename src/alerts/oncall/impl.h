@@ -6,8 +6,7 @@
 #include "alerts/oncall/calendar.h"
 #include "alerts/oncall/oncall.h"
 #include "alerts/oncall/schedule.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 struct contact {
     struct kap_str id; /* "ann/ntfy" */
@@ -38,7 +37,7 @@ struct plan { /* a schedule with all that decides who is on call */
 struct kap_oncall {
     struct kap_oncall_options opts;
     struct kap_escalation escalation;
-    pthread_mutex_t lock; /* all below. Not held while the topics, the board, the incidents or silences are asked */
+    kap_mutex lock; /* all below. Not held while the topics, the board, the incidents or silences are asked */
     struct kap_map *people, *schedules, *overrides;
     struct kap_map *released; /* turns.c: alerts that somebody was on, and when that ended */
     pthread_t reader;         /* calendars.c */

@@ -250,7 +250,7 @@ static void drop_parsed(const struct parsed *p)
 
 static void take(struct kap_oncall *o, const struct parsed *p)
 {
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     if (p->person) {
         remove_one(o, KAP_ONCALL_PERSON, p->person->id);
         kap_map_put(o->people, p->person->id, p->person);
@@ -260,7 +260,7 @@ static void take(struct kap_oncall *o, const struct parsed *p)
         remove_one(o, KAP_ONCALL_OVERRIDE, p->override->id);
         kap_map_put(o->overrides, p->override->id, p->override);
     }
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     if (p->schedule)
         oncall_calendars_wake(o);
 }
@@ -313,9 +313,9 @@ static void on_change(void *ctx, enum kap_definition_kind definition, struct kap
         load_one(o, key, kap_buf_str(&json));
         return;
     }
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     remove_one(o, kind, id);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
 }
 
 static enum kap_status store(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id, const json_t *json,
@@ -335,12 +335,12 @@ static void drop_old_overrides(struct kap_oncall *o)
     const int64_t before_ns = kap_clock_wall(o->opts.clock) - 30 * 24 * KAP_HOUR;
     size_t n = 0;
     void *p;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     struct kap_str *old = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(o->overrides) + 1);
     for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);)
         if (((const struct override *)p)->duty.to_ns < before_ns)
             old[n++] = kap_arena_str(arena, ((const struct override *)p)->id);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     for (size_t i = 0; i < n; i++)
         (void)kap_oncall_drop(o, KAP_ONCALL_OVERRIDE, old[i], NULL);
 }
@@ -355,10 +355,10 @@ static bool read_local(struct kap_oncall *o, struct kap_str schedule, struct kap
     snprintf(whole, sizeof whole, "%.*sT%s:00Z", DAY, text.p, text.n == DAY ? "00:00" : text.p + DAY + 1);
     if (kap_time_parse_rfc3339(kap_str(whole), ret_ns, NULL) != KAP_OK)
         return false;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
     *ret_ns = kap_local_instant(p ? p->schedule->tz : NULL, *ret_ns / KAP_S);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     return true;
 }
 
@@ -382,9 +382,9 @@ static void complete_override(struct kap_oncall *o, json_t *json)
 /* An override must name a schedule and a person that exist. */
 static enum kap_status check_names(struct kap_oncall *o, const struct override *v, struct kap_error *err)
 {
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const bool has_schedule = kap_map_get(o->schedules, v->schedule), has_person = oncall_person(o, v->duty.person);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     if (!has_schedule)
         return kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(v->schedule));
     return has_person ? KAP_OK
@@ -456,9 +456,9 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
         return kap_fail(err, KAP_ENOTFOUND, "there is no %s \"%.*s\"", kind_names[kind], KAP_STR_ARG(id));
     key_of(kind, id, &key);
     KAP_TRY(o->opts.definitions->drop(o->opts.definitions->ctx, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err));
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     remove_one(o, kind, id);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     return KAP_OK;
 }
 
@@ -502,7 +502,7 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
     o->people = kap_map_new();
     o->schedules = kap_map_new();
     o->overrides = kap_map_new();
-    pthread_mutex_init(&o->lock, NULL);
+    kap_mutex_init(&o->lock, "oncall");
     pthread_cond_init(&o->wanted, NULL);
     oncall_turns_init(o);
     enum kap_status st = opts->definitions->each(opts->definitions->ctx, KAP_DEFINITION_ON_CALL, load_one, o, err);
@@ -540,7 +540,7 @@ void kap_oncall_free(struct kap_oncall *o)
     kap_map_free(o->schedules);
     kap_map_free(o->overrides);
     oncall_turns_done(o);
-    pthread_mutex_destroy(&o->lock);
+    kap_mutex_destroy(&o->lock);
     pthread_cond_destroy(&o->wanted);
     kap_free(o);
 }

@@ -90,12 +90,12 @@ static void problems_json(const struct kap_oncall *o, const struct plan *plan, s
 void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, struct kap_json *j)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
     const bool is_read = p && (p->schedule->calendar.n == 0 || p->calendar || p->problem);
     if (is_read)
         problems_json(o, p, oncall_overrides_of(o, schedule, arena), kap_clock_wall(o->opts.clock), j);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
 }
 
 /* ---- lists ---- */
@@ -162,7 +162,7 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
 {
     const int64_t now_ns = kap_clock_wall(o->opts.clock);
     void *v;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     kap_json_object(j);
     kap_json_key(j, "people");
     kap_json_array(j);
@@ -175,7 +175,7 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
         schedule_json(o, v, now_ns, j);
     kap_json_array_end(j);
     kap_json_object_end(j);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
 }
 
 /* ---- shifts ---- */
@@ -195,12 +195,12 @@ static bool each_shift(struct kap_oncall *o, struct kap_str schedule, int64_t fr
                        void (*fn)(void *ctx, const struct kap_shift *s), void *ctx)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
     if (p)
         kap_schedule_each_shift(p->schedule, oncall_calendar_of(p), oncall_overrides_of(o, schedule, arena), from_ns,
                                 to_ns, fn, ctx);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     return p;
 }
 

@@ -229,12 +229,12 @@ static int64_t turns(void *ctx, const struct kap_escalated *e,
     struct facts f = { 0 };
     read_facts(o, e, arena, &f);
     struct turns t = { .o = o, .f = &f, .again_ns = f.now_ns + LOOK_NS, .fn = fn, .ctx = fn_ctx };
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, e->schedule);
     t.since_ns = released_at(o, e, &f);
     if (p && f.is_known && !f.is_taken)
         notify_steps(&t, p, KAP_MAX(f.began_ns, t.since_ns), arena);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     return f.is_known ? t.again_ns : f.now_ns + KAP_S;
 }
 
@@ -260,25 +260,25 @@ static void contacts(void *ctx, struct kap_str schedule, void (*fn)(void *fn_ctx
     struct kap_oncall *o = ctx;
     struct listing l = { o, kap_map_new(), fn, fn_ctx };
     void *v;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
     if (p)
         oncall_everybody(p, list_contacts, &l);
     for (size_t i = 0; p && kap_map_next(o->overrides, &i, NULL, &v);)
         if (kap_str_eq(((const struct override *)v)->schedule, schedule))
             list_contacts(&l, ((const struct override *)v)->duty.person);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     kap_map_free(l.seen);
 }
 
 bool kap_oncall_contacts(struct kap_oncall *o, struct kap_str person, void (*fn)(void *ctx, struct kap_str contact),
                          void *ctx)
 {
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const struct person *p = oncall_person(o, person);
     for (size_t i = 0; p && i < p->n; i++)
         fn(ctx, p->contacts[i].id);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     return p;
 }
 
@@ -287,21 +287,21 @@ static struct kap_handler *contact(void *ctx, struct kap_str id)
     struct kap_oncall *o = ctx;
     const char *slash = memchr(id.p, '/', id.n);
     struct kap_handler *h = NULL;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const struct person *p = slash ? kap_map_get(o->people, kap_strn(id.p, (size_t)(slash - id.p))) : NULL;
     for (size_t i = 0; p && i < p->n && !h; i++)
         if (kap_str_eq(p->contacts[i].id, id))
             h = kap_handler_ref(p->contacts[i].handler);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     return h;
 }
 
 static void over(void *ctx, const struct kap_escalated *e)
 {
     struct kap_oncall *o = ctx;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     forget_released(o, e);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
 }
 
 /* ---- life ---- */

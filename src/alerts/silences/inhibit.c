@@ -2,8 +2,7 @@
 
 #include "base/map.h"
 #include "base/mem.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 struct kap_inhibitor {
     struct kap_inhibitor *next, **at; /* in the list of active ones of its category; `at` is NULL: not active */
@@ -13,7 +12,7 @@ struct kap_inhibitor {
 };
 
 struct kap_inhibitors {
-    pthread_rwlock_t lock;
+    kap_rwlock lock;
     struct kap_map *active; /* category -> struct head */
 };
 
@@ -24,7 +23,7 @@ struct head {
 struct kap_inhibitors *kap_inhibitors_new(void)
 {
     struct kap_inhibitors *r = KAP_NEW(struct kap_inhibitors);
-    pthread_rwlock_init(&r->lock, NULL);
+    kap_rwlock_init(&r->lock, "silences/inhibit");
     r->active = kap_map_new();
     return r;
 }
@@ -38,7 +37,7 @@ void kap_inhibitors_free(struct kap_inhibitors *r)
     while (kap_map_next(r->active, &i, NULL, &head))
         kap_free(head);
     kap_map_free(r->active);
-    pthread_rwlock_destroy(&r->lock);
+    kap_rwlock_destroy(&r->lock);
     kap_free(r);
 }
 
@@ -83,9 +82,9 @@ static void set_active(struct kap_inhibitors *r, struct kap_inhibitor *i, bool a
 
 void kap_inhibitor_set(struct kap_inhibitors *r, struct kap_inhibitor *i, bool active)
 {
-    pthread_rwlock_wrlock(&r->lock);
+    kap_lock_write(&r->lock);
     set_active(r, i, active);
-    pthread_rwlock_unlock(&r->lock);
+    kap_unlock_rw(&r->lock);
 }
 
 void kap_inhibitors_remove(struct kap_inhibitors *r, struct kap_inhibitor *i)
@@ -109,11 +108,11 @@ static bool holds(const struct kap_inhibitor *i, const struct kap_tags *tags)
 
 bool kap_inhibited(struct kap_inhibitors *r, struct kap_str category, const struct kap_tags *tags)
 {
-    pthread_rwlock_rdlock(&r->lock);
+    kap_lock_read(&r->lock);
     const struct head *h = kap_map_get(r->active, category);
     const struct kap_inhibitor *i = h ? h->first : NULL;
     while (i && !holds(i, tags))
         i = i->next;
-    pthread_rwlock_unlock(&r->lock);
+    kap_unlock_rw(&r->lock);
     return i;
 }

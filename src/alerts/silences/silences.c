@@ -1,10 +1,10 @@
 #include "alerts/silences/silences.h"
 
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 struct entry {
@@ -30,7 +30,7 @@ struct set { /* in byte order of the IDs */
 
 struct kap_silences {
     _Atomic bool any; /* read for each event, without the lock */
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct set *set;        /* replaced as a whole */
     struct kap_map *alerts; /* topic and event -> first struct place */
     struct kap_buf scratch;
@@ -80,9 +80,9 @@ static struct set *set_ref(struct kap_silences *ss)
 
 static struct set *snapshot(struct kap_silences *ss)
 {
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     struct set *set = set_ref(ss);
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
     return set;
 }
 
@@ -201,35 +201,35 @@ void kap_silences_put(struct kap_silences *ss, struct kap_silence *s)
     atomic_init(&e->refs, 1);
     e->s = *s;
     *s = (struct kap_silence){ 0 };
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     const size_t at = find(ss->set, e->s.id, &found);
     const struct entry *old = found ? ss->set->v[at] : NULL;
     add_places(ss, e, old);
     if (old)
         remove_places(ss, old);
     change(ss, at, found, e);
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
     entry_unref(e);
 }
 
 void kap_silences_drop(struct kap_silences *ss, struct kap_str id)
 {
     bool found;
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     const size_t at = find(ss->set, id, &found);
     if (found) {
         remove_places(ss, ss->set->v[at]);
         change(ss, at, true, NULL);
     }
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
 }
 
 void kap_silences_end(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t now_ns)
 {
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     for (struct place *p = places_of(ss, topic, event); p; p = p->next)
         end_place(ss, p, now_ns);
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
 }
 
 /* --- queries --- */
@@ -248,14 +248,14 @@ bool kap_silences_match(struct kap_silences *ss, const struct kap_event *ev, int
     bool match = false;
     if (!ss->any)
         return false;
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     for (struct place *p = places_of(ss, ev->topic, ev->id); p; p = p->next) {
         if (ends(p, ev))
             end_place(ss, p, now_ns);
         match = match || place_holds(p, ev, now_ns);
     }
     struct set *set = match || ss->set->n == 0 ? NULL : set_ref(ss);
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
     if (!set)
         return match;
     for (size_t i = 0; i < set->n && !match; i++) {
@@ -273,7 +273,7 @@ void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, i
 {
     struct entry *found[HOLDING];
     size_t n = 0;
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     for (const struct place *p = places_of(ss, ev->topic, ev->id); p && n < HOLDING; p = p->next) {
         if (!place_holds(p, ev, now_ns))
             continue;
@@ -281,7 +281,7 @@ void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, i
         found[n++] = p->e;
     }
     struct set *set = set_ref(ss);
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
     for (size_t i = 0; i < n; i++) {
         fn(ctx, &found[i]->s);
         entry_unref(found[i]);
@@ -300,7 +300,7 @@ bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct ka
 {
     struct entry *latest = NULL;
     size_t which = 0;
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     for (const struct place *p = places_of(ss, topic, event); p; p = p->next) {
         if (!p->e->s.is_on_it || (latest && latest->s.created_ns >= p->e->s.created_ns) ||
             (now_ns && (p->ended || !kap_silence_holds_at(&p->e->s, now_ns))))
@@ -310,7 +310,7 @@ bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct ka
     }
     if (latest)
         atomic_fetch_add_explicit(&latest->refs, 1, memory_order_relaxed);
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
     if (!latest)
         return false;
     fn(ctx, &latest->s, &latest->s.alerts[which]);
@@ -333,9 +333,9 @@ bool kap_silences_any(const struct kap_silences *ss)
 
 size_t kap_silences_len(struct kap_silences *ss)
 {
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     const size_t n = ss->set->n;
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
     return n;
 }
 
@@ -346,7 +346,7 @@ size_t kap_silences_over(struct kap_silences *ss, int64_t now_ns, struct kap_are
 {
     size_t n = 0;
     *wait_ms = 0;
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_str, ss->set->n + 1);
     for (size_t i = 0; i < ss->set->n; i++) {
         const struct entry *e = ss->set->v[i];
@@ -357,7 +357,7 @@ size_t kap_silences_over(struct kap_silences *ss, int64_t now_ns, struct kap_are
         else
             *wait_ms = OVER_NS / KAP_MS;
     }
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
     return n;
 }
 
@@ -379,13 +379,13 @@ static int64_t next_edge(const struct set *set, int64_t now_ns)
 
 uint64_t kap_silences_revision(struct kap_silences *ss, int64_t now_ns)
 {
-    pthread_mutex_lock(&ss->lock);
+    kap_lock(&ss->lock);
     if (now_ns >= ss->edge_ns) {
         ss->edge_ns = next_edge(ss->set, now_ns);
         ss->revision++;
     }
     const uint64_t revision = ss->revision;
-    pthread_mutex_unlock(&ss->lock);
+    kap_unlock(&ss->lock);
     return revision;
 }
 
@@ -394,7 +394,7 @@ uint64_t kap_silences_revision(struct kap_silences *ss, int64_t now_ns)
 struct kap_silences *kap_silences_new(void)
 {
     struct kap_silences *ss = KAP_NEW(struct kap_silences);
-    pthread_mutex_init(&ss->lock, NULL);
+    kap_mutex_init(&ss->lock, "silences");
     ss->set = set_new(0);
     ss->alerts = kap_map_new();
     ss->edge_ns = INT64_MIN;
@@ -410,6 +410,6 @@ void kap_silences_free(struct kap_silences *ss)
     set_unref(ss->set);
     kap_map_free(ss->alerts);
     kap_buf_done(&ss->scratch);
-    pthread_mutex_destroy(&ss->lock);
+    kap_mutex_destroy(&ss->lock);
     kap_free(ss);
 }

@@ -23,14 +23,14 @@ static void apply_notes(struct kap_board *b);
 /* Limits the memory of the inbox, as each note holds an event. At the start there may be a million. */
 static void make_room(struct kap_board *b)
 {
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     apply_notes(b);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
 }
 
 static void queue_notes(struct kap_board *b, const struct note *v, size_t n)
 {
-    pthread_mutex_lock(&b->inbox_lock);
+    kap_lock(&b->inbox_lock);
     struct notes *in = &b->inbox;
     KAP_GROW(in->v, in->cap, in->n + n);
     memcpy(in->v + in->n, v, n * sizeof *v);
@@ -40,7 +40,7 @@ static void queue_notes(struct kap_board *b, const struct note *v, size_t n)
         pthread_cond_signal(&b->some);
     }
     const bool is_full = in->n >= (size_t)(v->stored ? STORED_MAX : NOTES_MAX);
-    pthread_mutex_unlock(&b->inbox_lock);
+    kap_unlock(&b->inbox_lock);
     if (is_full)
         make_room(b);
 }
@@ -117,11 +117,11 @@ void kap_board_topic_gone(struct kap_board *b, struct kap_str topic)
 /* With the board's lock held. */
 static void apply_notes(struct kap_board *b)
 {
-    pthread_mutex_lock(&b->inbox_lock);
+    kap_lock(&b->inbox_lock);
     const struct notes all = b->inbox;
     b->inbox = b->taken;
     b->taken = all;
-    pthread_mutex_unlock(&b->inbox_lock);
+    kap_unlock(&b->inbox_lock);
     for (size_t i = 0; i < all.n; i++) {
         const struct note *n = &all.v[i];
         if (i + 1 < all.n && n[1].ev != n->ev && n[1].ev)
@@ -148,7 +148,7 @@ static void apply_notes(struct kap_board *b)
 
 void kap_board_lock(struct kap_board *b)
 {
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     apply_notes(b);
 }
 
@@ -158,11 +158,11 @@ void kap_board_unlock(struct kap_board *b)
     b->packs = b->first_form != NULL;
     const bool leaves_work = !b->is_settled || (b->packs && !packed);
     kap_arena_reset(b->read);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     if (leaves_work) { /* the thread may be waiting without a timeout */
-        pthread_mutex_lock(&b->inbox_lock);
+        kap_lock(&b->inbox_lock);
         pthread_cond_signal(&b->some);
-        pthread_mutex_unlock(&b->inbox_lock);
+        kap_unlock(&b->inbox_lock);
     }
 }
 
@@ -215,7 +215,7 @@ static bool wait_ms(struct kap_board *b, int64_t ms, size_t enough)
     int rc = 0;
     b->wanted = enough;
     while (!b->ending && backlog(b) < enough && rc == 0)
-        rc = pthread_cond_timedwait(&b->some, &b->inbox_lock, &until);
+        rc = kap_cond_wait_until(&b->some, &b->inbox_lock, &until);
     b->wanted = 0;
     return rc == ETIMEDOUT;
 }
@@ -234,7 +234,7 @@ static void *work(void *arg)
 {
     struct kap_board *b = arg;
     int64_t asked_ms = 0; /* the delay of the next call of settled() without a note; 0: none */
-    pthread_mutex_lock(&b->inbox_lock);
+    kap_lock(&b->inbox_lock);
     while (!b->ending) {
         const int64_t pack_ms = b->packs ? PACK_AFTER_MS : INT64_MAX;
         const int64_t again_ms = KAP_MIN(asked_ms ? asked_ms : INT64_MAX, pack_ms);
@@ -242,18 +242,18 @@ static void *work(void *arg)
         if (backlog(b) == 0 && !is_due) {
             b->wanted = 1;
             if (!b->ending && again_ms == INT64_MAX)
-                pthread_cond_wait(&b->some, &b->inbox_lock);
+                kap_cond_wait(&b->some, &b->inbox_lock);
             b->wanted = 0;
             continue;
         }
         if (!is_due)
             (void)wait_ms(b, TOGETHER_MS, GATHERED); /* the topics of an alert add their notes one after the other */
-        pthread_mutex_unlock(&b->inbox_lock);
+        kap_unlock(&b->inbox_lock);
         settle(b, &asked_ms);
-        pthread_mutex_lock(&b->inbox_lock);
+        kap_lock(&b->inbox_lock);
         (void)wait_ms(b, GATHER_MS, GATHERED);
     }
-    pthread_mutex_unlock(&b->inbox_lock);
+    kap_unlock(&b->inbox_lock);
     return NULL;
 }
 
@@ -263,8 +263,8 @@ struct kap_board *kap_board_new(const struct kap_board_options *opts)
     pthread_condattr_t attr;
     b->opts = *opts;
     b->read = kap_arena_new_small();
-    pthread_mutex_init(&b->inbox_lock, NULL);
-    pthread_mutex_init(&b->lock, NULL);
+    kap_mutex_init(&b->inbox_lock, "state/board:inbox");
+    kap_mutex_init(&b->lock, "state/board");
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&b->some, &attr);
@@ -278,20 +278,20 @@ void kap_board_free(struct kap_board *b)
 {
     if (!b)
         return;
-    pthread_mutex_lock(&b->inbox_lock);
+    kap_lock(&b->inbox_lock);
     b->ending = true;
     pthread_cond_signal(&b->some);
-    pthread_mutex_unlock(&b->inbox_lock);
+    kap_unlock(&b->inbox_lock);
     if (b->has_thread)
-        pthread_join(b->thread, NULL);
+        kap_thread_join(b->thread);
     for (size_t i = 0; i < b->inbox.n; i++)
         kap_event_unref(b->inbox.v[i].ev);
     board_free_all(b);
     kap_arena_free(b->read);
     kap_free(b->inbox.v);
     kap_free(b->taken.v);
-    pthread_mutex_destroy(&b->inbox_lock);
-    pthread_mutex_destroy(&b->lock);
+    kap_mutex_destroy(&b->inbox_lock);
+    kap_mutex_destroy(&b->lock);
     pthread_cond_destroy(&b->some);
     kap_free(b);
 }

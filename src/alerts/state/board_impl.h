@@ -6,8 +6,7 @@
 #include "alerts/state/board.h"
 #include "alerts/state/packed_alert.h"
 #include "base/table.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 enum { PACK_AFTER_MS = 1000 }; /* delay before an ended alert is packed, as many open again at once */
 
@@ -49,14 +48,14 @@ struct alert {
 
 struct kap_board {
     struct kap_board_options opts;
-    pthread_mutex_t inbox_lock; /* the event path waits for it: held only to add a note or to take all notes */
+    kap_mutex inbox_lock; /* the event path waits for it: held only to add a note or to take all notes */
     pthread_cond_t some;
     struct notes inbox;
     size_t wanted; /* number of notes that wakes the thread; 0: it is awake */
     bool ending;
     _Atomic bool is_settled;           /* no note was applied since settled() was called; changed with `lock` held */
     _Atomic bool packs;                /* some alerts are waiting to be packed */
-    pthread_mutex_t lock;              /* all below */
+    kap_mutex lock;                    /* all below */
     struct notes taken;                /* notes being applied; the memory is reused for the next inbox */
     struct kap_table alerts, by_topic; /* by task, node and ID; by topic and ID, once for each topic */
     struct alert *ended, *last_ended;  /* the oldest first */

@@ -1,9 +1,8 @@
 #include "alerts/state/event_pool.h"
 
 #include "base/expect.h"
+#include "base/lock.h"
 #include "base/mem.h"
-
-#include <pthread.h>
 
 /* Events are passed between threads in packs. Each thread has one pack in use and one full pack. */
 enum {
@@ -26,10 +25,10 @@ struct pack {
 };
 
 static struct {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_event *first; /* of the first pack; packs are linked by `origin` */
     size_t n, fewest;        /* number of packs; its minimum since the last trim */
-} pool = { .lock = PTHREAD_MUTEX_INITIALIZER };
+} pool = { .lock = KAP_MUTEX("state/event_pool") };
 
 static _Thread_local struct {
     struct pack open, full;
@@ -66,27 +65,27 @@ static void be_known(void)
 
 static struct pack take_pack(void)
 {
-    pthread_mutex_lock(&pool.lock);
+    kap_lock(&pool.lock);
     struct kap_event *first = pool.first;
     if (first) {
         pool.first = first->origin;
         pool.n--;
         pool.fewest = KAP_MIN(pool.fewest, pool.n);
     }
-    pthread_mutex_unlock(&pool.lock);
+    kap_unlock(&pool.lock);
     return (struct pack){ first, first ? PACK : 0 };
 }
 
 static void give_pack(struct pack p)
 {
-    pthread_mutex_lock(&pool.lock);
+    kap_lock(&pool.lock);
     const bool has_room = pool.n < PACKS;
     if (has_room) {
         p.first->origin = pool.first;
         pool.first = p.first;
         pool.n++;
     }
-    pthread_mutex_unlock(&pool.lock);
+    kap_unlock(&pool.lock);
     if (!has_room)
         free_pack(p.first);
 }
@@ -144,7 +143,7 @@ void event_pool_give(struct kap_event *ev)
 
 void kap_events_trim(void)
 {
-    pthread_mutex_lock(&pool.lock);
+    kap_lock(&pool.lock);
     struct kap_event *surplus = NULL;
     for (; pool.fewest > 0; pool.fewest--) {
         struct kap_event *first = pool.first;
@@ -154,7 +153,7 @@ void kap_events_trim(void)
         surplus = first;
     }
     pool.fewest = pool.n;
-    pthread_mutex_unlock(&pool.lock);
+    kap_unlock(&pool.lock);
     for (struct kap_event *next; surplus; surplus = next) {
         next = surplus->origin;
         free_pack(surplus);

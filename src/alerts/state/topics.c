@@ -14,7 +14,7 @@ struct kap_topics *kap_topics_new(const struct kap_topics_options *opts)
     ts->topics = kap_map_new();
     ts->quiet.next_ns = opts->forget_after_ns > 0 ? 0 : INT64_MAX;
     ts->started_ns = kap_clock_wall(ts->opts.clock);
-    pthread_mutex_init(&ts->lock, NULL);
+    kap_mutex_init(&ts->lock, "state/topics");
     return ts;
 }
 
@@ -71,7 +71,7 @@ void kap_topics_free(struct kap_topics *ts)
     kap_buf_done(&ts->packed);
     kap_quiet_done(&ts->quiet);
     kap_unsent_done(&ts->unsent);
-    pthread_mutex_destroy(&ts->lock);
+    kap_mutex_destroy(&ts->lock);
     kap_free(ts);
 }
 
@@ -137,7 +137,7 @@ struct kap_event_state kap_state_view(const struct kap_state *st, struct kap_are
 bool kap_topics_state(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id, struct kap_event_state *ret,
                       struct kap_arena *arena)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
     if (st) {
@@ -145,31 +145,31 @@ bool kap_topics_state(struct kap_topics *ts, struct kap_str topic, struct kap_st
         *ret = kap_state_view(whole ? whole : st, arena);
         kap_state_free(whole);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return st;
 }
 
 bool kap_topics_pack(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id, struct kap_buf *ret)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
     if (st)
         kap_buf_add(ret, kap_state_event(ts, t, st));
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return st;
 }
 
 void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_event *last)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_make(ts, topic);
     t->shown |= !kap_topic_is_anonymous(topic);
     const struct kap_levels before = kap_state_set(ts, t, last, packed_of(ts, last), KAP_LEVEL_OK,
                                                    last->quiet ? last->previous : last->level);
     kap_state_find(t, last->id)->was_loaded = true;
     kap_topic_escalate_state(ts, t, last);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     if (ts->opts.board)
         kap_board_event(ts->opts.board, last, before.level, false, true);
 }
@@ -336,9 +336,9 @@ static bool lacks_script(const struct kap_topic *t, const struct kap_event *ev)
 
 bool kap_topics_lacks_script(struct kap_topics *ts, const struct kap_event *ev)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const bool lacks = lacks_script(kap_topics_find(ts, ev->topic), ev);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return lacks;
 }
 
@@ -346,12 +346,12 @@ void kap_topics_match(struct kap_topics *ts, const struct kap_event *ev, struct 
 {
     struct internals ran = { 0 };
     const struct kap_considered c = { .wall_ns = kap_clock_wall(ts->opts.clock), .escalates = ts->escalation };
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
     ret->n = ret->nin_order = 0;
     if (t)
         consider_all(ts, t, ev, &c, ret, &ran);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     for (size_t i = 0; i < ran.n; i++)
         kap_handler_unref(ran.v[i]);
     kap_free((void *)ran.v);
@@ -374,7 +374,7 @@ static void apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, b
     struct kap_considered c = { .wall_ns = kap_clock_wall(ts->opts.clock),
                                 .is_silenced = is_silenced,
                                 .escalates = ts->escalation };
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = update_state(ts, ev, &c);
     if (ret)
         ret->n = ret->nin_order = 0;
@@ -382,7 +382,7 @@ static void apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, b
         ret->lacks_script = t && lacks_script(t, ev);
     if (ret && t)
         consider_all(ts, t, ev, &c, ret, &in);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     if (t && ts->opts.board && !ev->is_late)
         kap_board_event(ts->opts.board, ev, ev->before, is_silenced, false);
     run_internals(ts, &in, ev, now_ns);
@@ -406,7 +406,7 @@ bool kap_topics_release(struct kap_topics *ts, struct kap_event *ev, int64_t now
                                       .was_silenced = true,
                                       .escalates = ts->escalation };
     const bool is_late = ev->is_late;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
     const bool was_unsent = kap_unsent_settle(ts, t, ev);
     ret->n = ret->nin_order = 0;
@@ -416,7 +416,7 @@ bool kap_topics_release(struct kap_topics *ts, struct kap_event *ev, int64_t now
         ret->lacks_script = lacks_script(t, ev);
         consider_all(ts, t, ev, &c, ret, &in);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     run_internals(ts, &in, ev, now_ns);
     ev->is_late = is_late;
     return was_unsent;
@@ -450,7 +450,7 @@ static void keep_waiting(struct kap_topics *ts, struct kap_handler *h)
 static void release_left(struct kap_topics *ts)
 {
     size_t left = 0;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     for (size_t i = 0; i < ts->nleaving; i++) {
         if (ts->leaving[i]->tick_ns)
             ts->leaving[left++] = ts->leaving[i];
@@ -458,7 +458,7 @@ static void release_left(struct kap_topics *ts)
             kap_handler_unref(ts->leaving[i]);
     }
     ts->nleaving = left;
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }
 
 static void earliest(struct kap_handler *h, void *ctx)
@@ -469,10 +469,10 @@ static void earliest(struct kap_handler *h, void *ctx)
 
 int64_t kap_topics_next(struct kap_topics *ts)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     int64_t next = KAP_MIN(kap_retired_next(&ts->retired), ts->quiet.next_ns);
     each_waiting(ts, earliest, &next);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return next;
 }
 
@@ -538,9 +538,9 @@ static void run_due(struct kap_topics *ts, struct due *d)
 void kap_topics_finish(struct kap_topics *ts)
 {
     struct due d = { .now_ns = INT64_MAX };
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     each_waiting(ts, take_due, &d);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     run_due(ts, &d);
 }
 
@@ -549,11 +549,11 @@ int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns)
     struct due d = { .now_ns = now_ns };
     struct kap_forgotten gone = { 0 }, handlers = { 0 };
     const bool all_delivered = ts->opts.store.all_delivered && ts->opts.store.all_delivered(ts->opts.store.ctx);
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     each_waiting(ts, take_due, &d);
     kap_retired_tick(&ts->retired, now_ns, all_delivered, note_removed, &handlers);
     kap_quiet_tick(ts, now_ns, &gone);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     report_forgotten(ts, &gone);
     report_removed_handlers(ts, &handlers);
     run_due(ts, &d);
@@ -566,11 +566,11 @@ size_t kap_topics_bytes(struct kap_topics *ts)
     size_t bytes = 0, i = 0;
     void *t;
     const struct kap_state *st;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     while (kap_map_next(ts->topics, &i, NULL, &t))
         for (size_t k = 0; (st = kap_table_next(&((struct kap_topic *)t)->states, &k));)
             bytes += st->n;
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return bytes;
 }
 
@@ -578,7 +578,7 @@ size_t kap_topics_bytes(struct kap_topics *ts)
 
 void kap_topics_close(struct kap_topics *ts, struct kap_str topic)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, topic);
     if (t) {
         t->closed = true;
@@ -587,14 +587,14 @@ void kap_topics_close(struct kap_topics *ts, struct kap_str topic)
         if (!ts->opts.persist)
             kap_states_drop(t);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     if (t && !ts->opts.persist && ts->opts.board)
         kap_board_topic_gone(ts->opts.board, topic);
 }
 
 void kap_topics_delete(struct kap_topics *ts, struct kap_str topic)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, topic);
     if (t && t->closed)
         kap_topics_retire_inlines(ts, t);
@@ -606,7 +606,7 @@ void kap_topics_delete(struct kap_topics *ts, struct kap_str topic)
         kap_map_del(ts->topics, topic);
         free_topic(t);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     if (ts->opts.board)
         kap_board_topic_gone(ts->opts.board, topic);
     if (ts->opts.persist && ts->opts.store.delete_topic)
@@ -636,14 +636,14 @@ void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t 
     struct kap_str name;
     void *t;
     kap_buf_addf(&prefix, "main:%.*s:", KAP_STR_ARG(task));
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     while (kap_map_next(ts->topics, &i, &name, &t)) {
         if (!kap_str_has_prefix(name, kap_buf_str(&prefix)) || is_of_later_run(ts, t, last_run_ns))
             continue;
         KAP_GROW(names, cap, n + 1);
         names[n++] = kap_arena_str(arena, name);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     for (i = 0; i < n; i++)
         kap_topics_delete(ts, names[i]);
     kap_free(names);
@@ -696,11 +696,11 @@ enum kap_status kap_topics_check_handler(struct kap_topics *ts, const struct kap
     kap_handler_unref(h);
     KAP_TRY(status);
     bool taken = false;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, kap_str(spec->topic));
     if (t)
         place_of(t, kap_str(spec->id), &taken);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     if (taken && create)
         return kap_fail(err, KAP_EEXIST, "cannot register handler, handler with ID \"%s\" already exists", spec->id);
     return KAP_OK;
@@ -736,7 +736,7 @@ enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_h
     if (h->rules.nhours || h->rules.repeat_ns || h->rules.end == KAP_END_ALWAYS)
         ts->knows_more = true;
     const struct kap_defined d = { .spec = copy_spec(spec), .handler = h };
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_make(ts, kap_str(spec->topic));
     t->shown |= !kap_topic_is_anonymous(kap_str(spec->topic));
     bool found;
@@ -751,14 +751,14 @@ enum kap_status kap_topics_put_handler(struct kap_topics *ts, const struct kap_h
         t->ndefined++;
     }
     t->defined[at] = d;
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return KAP_OK;
 }
 
 bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id)
 {
     bool found = false;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, topic);
     const size_t at = t ? place_of(t, id, &found) : 0;
     if (found) {
@@ -767,7 +767,7 @@ bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, stru
         t->ndefined--;
         memmove(t->defined + at, t->defined + at + 1, (t->ndefined - at) * sizeof *t->defined);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return found;
 }
 
@@ -776,7 +776,7 @@ struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str top
     if (kap_is_contact(id))
         return kap_topics_contact_handler(ts, id);
     struct kap_handler *h = NULL;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     if (t) {
         bool found;
@@ -791,7 +791,7 @@ struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str top
     }
     if (!h)
         h = kap_retired_get(&ts->retired, topic, id);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     if (h && h->disabled)
         kap_handler_unref(KAP_STEAL(h));
     return h;

@@ -36,7 +36,7 @@ void kap_topics_each_collected(struct kap_topics *ts, int64_t now_ns, void (*fn)
 {
     struct items it = { .fn = fn, .ctx = ctx, .now_ns = now_ns };
     void *value;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     for (size_t i = 0; kap_map_next(ts->topics, &i, &it.topic, &value);) {
         const struct kap_topic *t = value;
         for (size_t k = 0; k < t->ndefined; k++) {
@@ -47,7 +47,7 @@ void kap_topics_each_collected(struct kap_topics *ts, int64_t now_ns, void (*fn)
                 h->type->each_collected(h->options, h->state, put_item, &it);
         }
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     kap_buf_done(&it.item);
 }
 

@@ -8,23 +8,23 @@ void kap_topics_answered(struct kap_topics *ts, const struct kap_event *ev, stru
 {
     if (!refused && !ts->knows_more)
         return;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
     if (t)
         kap_receiver_answered(&t->receivers, handler, ev, refused);
     ts->knows_more |= refused;
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }
 
 static void note_contact(struct kap_topics *ts, struct kap_str contact, const struct kap_event *ev)
 {
     const struct kap_contact_known k = { true, ev->level, kap_clock_wall(ts->opts.clock) };
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
     if (t)
         kap_receiver_note_contact(&t->receivers, contact, ev->id, ev->level, k.at_ns);
     ts->knows_more = true;
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     if (ts->opts.store.notified)
         ts->opts.store.notified(ts->opts.store.ctx, ev->topic, ev->id, contact, &k);
 }
@@ -35,11 +35,11 @@ void kap_topics_was_sent(struct kap_topics *ts, const struct kap_event *ev, stru
         note_contact(ts, handler, ev);
         return;
     }
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
     if (t)
         kap_receiver_was_sent(&t->receivers, handler, ev->id, ev->level);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }
 
 bool kap_topics_may_be_due(struct kap_topics *ts)
@@ -155,7 +155,7 @@ struct kap_topic_due *kap_topics_due(struct kap_topics *ts, uint32_t since_s, st
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     size_t i = 0;
     void *topic;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     while (kap_map_next(ts->topics, &i, NULL, &topic)) {
         s.topic = topic;
         for (size_t k = 0; k < s.topic->ninlines; k++)
@@ -163,7 +163,7 @@ struct kap_topic_due *kap_topics_due(struct kap_topics *ts, uint32_t since_s, st
         for (size_t k = 0; k < s.topic->ndefined; k++)
             search_handler(&s, s.topic->defined[k].handler, wall_ns);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     *n = s.n;
     return s.v;
 }
@@ -206,7 +206,7 @@ void kap_topics_send_state(struct kap_topics *ts, struct kap_event *ev, struct k
             send_to_contact(ts, ev, handler, ret);
         return;
     }
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
     struct kap_handler *h = handler_of(t, handler);
     const struct kap_considered c = { .wall_ns = kap_clock_wall(ts->opts.clock), .is_silenced = is_silenced };
@@ -214,7 +214,7 @@ void kap_topics_send_state(struct kap_topics *ts, struct kap_event *ev, struct k
         kap_topic_matches_add(ret, h);
     if (h && !is_silenced)
         kap_receiver_was_sent(&t->receivers, handler, ev->id, ev->level);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }
 
 static bool has_incidents(const struct kap_topic *t)
@@ -233,10 +233,10 @@ bool kap_topics_owes_ends(struct kap_topics *ts, struct kap_str task)
     void *t;
     bool owes = false;
     kap_buf_addf(&prefix, "main:%.*s:", KAP_STR_ARG(task));
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     while (!owes && kap_map_next(ts->topics, &i, &name, &t))
         owes = kap_str_has_prefix(name, kap_buf_str(&prefix)) && has_incidents(t);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return owes;
 }
 
@@ -278,19 +278,19 @@ struct kap_handler *kap_topics_contact_handler(struct kap_topics *ts, struct kap
 struct kap_contact_known kap_topics_contact(struct kap_topics *ts, struct kap_str topic, struct kap_str contact,
                                             struct kap_str event_id)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_contact_known k = t ? kap_receiver_contact(&t->receivers, contact, event_id)
                                          : (struct kap_contact_known){ 0 };
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return k;
 }
 
 void kap_topics_escalate_at(struct kap_topics *ts, const struct kap_topic_due *d, int64_t at_ns)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, d->topic);
     if (t)
         kap_receiver_check_at(&t->receivers, d->handler, d->id, at_ns / KAP_S);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }

@@ -125,7 +125,7 @@ enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, con
 {
     struct inlines made = { 0 };
     KAP_TRY(make_all(ts, topic, node, &made, err));
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_make(ts, topic);
     put_inlines(ts, t, made);
     t->named = topic_of(node);
@@ -133,7 +133,7 @@ enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, con
     t->shown = true;
     t->closed = false;
     t->recalled_ns = 0;
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return KAP_OK;
 }
 
@@ -142,7 +142,7 @@ enum kap_status kap_topics_recall(struct kap_topics *ts, struct kap_str topic, c
 {
     struct inlines made = { 0 };
     KAP_TRY(make_all(ts, topic, node, &made, err));
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_make(ts, topic);
     if (t->closed || t->ninlines == 0) {
         put_inlines(ts, t, made);
@@ -151,16 +151,16 @@ enum kap_status kap_topics_recall(struct kap_topics *ts, struct kap_str topic, c
         t->recalled_ns = run_ns;
         made = (struct inlines){ 0 };
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     drop_made(&made); /* the task has started here meanwhile */
     return KAP_OK;
 }
 
 struct kap_str kap_topics_named(struct kap_topics *ts, struct kap_str anonymous)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, anonymous);
     const struct kap_str named = t && t->named ? kap_sym_str(t->named) : KAP_STR("");
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return named;
 }

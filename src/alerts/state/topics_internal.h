@@ -8,8 +8,7 @@
 #include "alerts/state/topics.h"
 #include "base/map.h"
 #include "base/table.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 struct kap_state { /* of one event ID; followed by the ID and its latest event in binary form */
     int64_t time_ns;
@@ -78,7 +77,7 @@ struct kap_forgotten {
 
 struct kap_topics {
     struct kap_topics_options opts;
-    pthread_mutex_t lock; /* all below */
+    kap_mutex lock; /* all below */
     struct kap_map *topics;
     struct kap_buf packed; /* scratch */
     struct kap_quiet quiet;

@@ -109,7 +109,7 @@ enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, st
     link_json(j, "link", "self", self);
     kap_json_key(j, "topics");
     kap_json_array(j);
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     size_t n;
     KAP_AUTO_FREE struct item *topics = items(ts->topics, &n);
     for (size_t i = 0; i < n; i++) {
@@ -117,7 +117,7 @@ enum kap_status kap_topics_list_json(struct kap_topics *ts, const char *self, st
         if (t->shown && fits(pattern, topics[i].name) && kap_topic_level(t) >= min)
             topic_json(t, j);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     kap_json_array_end(j);
     kap_json_object_end(j);
     return KAP_OK;
@@ -131,21 +131,21 @@ static const struct kap_topic *shown_topic(struct kap_topics *ts, struct kap_str
 
 bool kap_topics_knows(struct kap_topics *ts, struct kap_str topic)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const bool knows = t && (t->shown || t->ndefined > 0);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return knows;
 }
 
 enum kap_status kap_topics_topic_json(struct kap_topics *ts, struct kap_str topic, struct kap_json *j,
                                       struct kap_error *err)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = shown_topic(ts, topic);
     if (t)
         topic_json(t, j);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return t ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "unknown topic: \"%.*s\"", KAP_STR_ARG(topic));
 }
 
@@ -192,14 +192,14 @@ static int id_cmp(const void *a, const void *b)
 /* Lists the IDs of events with at least that level, in byte order. False: there is no such topic. */
 static bool list_ids(struct kap_topics *ts, struct kap_str topic, enum kap_level min, struct ids *ret)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = shown_topic(ts, topic);
     const struct kap_state *st;
     ret->v = KAP_ARRAY(struct kap_str, t ? t->states.n + 1 : 1);
     for (size_t i = 0; t && (st = kap_table_next(&t->states, &i));)
         if (st->level >= min)
             ret->v[ret->n++] = kap_arena_str(ret->arena, kap_state_id(st));
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     qsort(ret->v, ret->n, sizeof *ret->v, id_cmp);
     return t;
 }
@@ -220,11 +220,11 @@ static void write_events(struct kap_topics *ts, struct kap_str topic, const stru
     struct kap_state *copies[COPIED];
     for (size_t from = 0; from < ids->n; from += COPIED) {
         const size_t n = KAP_MIN(ids->n - from, (size_t)COPIED);
-        pthread_mutex_lock(&ts->lock);
+        kap_lock(&ts->lock);
         const struct kap_topic *t = shown_topic(ts, topic);
         for (size_t i = 0; i < n; i++)
             copies[i] = copy_state(ts, t, ids->v[from + i]);
-        pthread_mutex_unlock(&ts->lock);
+        kap_unlock(&ts->lock);
         for (size_t i = 0; i < n; i++) {
             if (copies[i]) /* otherwise it was deleted meanwhile */
                 event_json(topic, ids->v[from + i], copies[i], with_details, j);
@@ -277,7 +277,7 @@ static const struct kap_state **in_order_of_ids(const struct kap_table *states)
 void kap_topics_each_event(struct kap_topics *ts, enum kap_level min, void (*fn)(void *ctx, struct kap_str packed),
                            void *ctx)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     size_t ntopics;
     KAP_AUTO_FREE struct item *topics = items(ts->topics, &ntopics);
     for (size_t i = 0; i < ntopics; i++) {
@@ -289,16 +289,16 @@ void kap_topics_each_event(struct kap_topics *ts, enum kap_level min, void (*fn)
             if (states[k]->level >= min)
                 fn(ctx, kap_state_event(ts, t, states[k]));
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }
 
 enum kap_status kap_topics_event_json(struct kap_topics *ts, struct kap_str topic, struct kap_str event_id,
                                       struct kap_json *j, struct kap_error *err)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = shown_topic(ts, topic);
     struct kap_state *st = copy_state(ts, t, event_id);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     if (st)
         event_json(topic, event_id, st, true, j);
     kap_state_free(st);
@@ -317,12 +317,12 @@ enum kap_status kap_topics_handlers_json(struct kap_topics *ts, const char *self
     kap_json_str(j, topic);
     kap_json_key(j, "handlers");
     kap_json_array(j);
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     for (size_t i = 0; t && i < t->ndefined; i++)
         if (fits(pattern, kap_str(t->defined[i].spec.id)))
             kap_handler_spec_json(&t->defined[i].spec, j);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     kap_json_array_end(j);
     kap_json_object_end(j);
     return KAP_OK;
@@ -332,7 +332,7 @@ enum kap_status kap_topics_handler_json(struct kap_topics *ts, struct kap_str to
                                         struct kap_json *j, struct kap_error *err)
 {
     bool found = false;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     for (size_t i = 0; t && i < t->ndefined && !found; i++) {
         if (!kap_str_is(id, t->defined[i].spec.id))
@@ -340,7 +340,7 @@ enum kap_status kap_topics_handler_json(struct kap_topics *ts, struct kap_str to
         found = true;
         kap_handler_spec_json(&t->defined[i].spec, j);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return found ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "unknown handler: \"%.*s\"", KAP_STR_ARG(id));
 }
 
@@ -350,7 +350,7 @@ void kap_topics_each_handler(struct kap_topics *ts,
 {
     size_t i = 0;
     void *value;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     while (kap_map_next(ts->topics, &i, NULL, &value)) {
         const struct kap_topic *t = value;
         for (size_t k = 0; k < t->ndefined; k++)
@@ -358,7 +358,7 @@ void kap_topics_each_handler(struct kap_topics *ts,
         for (size_t k = 0; k < t->ninlines && !t->closed; k++)
             fn(ctx, kap_str(t->name), t->inlines[k]->id, t->inlines[k]->type->kind);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }
 
 static int stats_cmp(const void *a, const void *b)
@@ -372,7 +372,7 @@ void kap_topics_each_stats(struct kap_topics *ts, void (*fn)(void *ctx, const st
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     size_t n = 0, i = 0;
     void *value;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic_stats *v = KAP_ARENA_ARRAY(arena, struct kap_topic_stats, kap_map_len(ts->topics) + 1);
     while (kap_map_next(ts->topics, &i, NULL, &value)) {
         const struct kap_topic *t = value;
@@ -385,7 +385,7 @@ void kap_topics_each_stats(struct kap_topics *ts, void (*fn)(void *ctx, const st
                 .level = kap_topic_level(t),
             };
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     qsort(v, n, sizeof *v, stats_cmp);
     for (size_t k = 0; k < n; k++)
         fn(ctx, &v[k]);

@@ -55,7 +55,7 @@ static struct place find_in_siblings(struct kap_topics *ts, const struct kap_ale
 
 bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, struct kap_event_state *ret)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct place own = find_in(ts, who->anonymous, who);
     struct place found = own.state ? own : find_in(ts, who->named, who);
     if (!found.state)
@@ -64,6 +64,6 @@ bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, s
         *ret = kap_state_view(found.state, NULL);
     if (found.state && !own.state && who->anonymous.n)
         kap_state_put(kap_topics_make(ts, who->anonymous), kap_state_copy(ts, found.topic, found.state));
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return found.state;
 }

@@ -73,21 +73,21 @@ void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struc
                               void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
     struct kap_event *ev = NULL;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
     if (st && kap_event_decode(kap_state_event(ts, t, st), &ev, NULL) == KAP_OK)
         each_receiver(&(struct view){ t, ev, kap_clock_wall(ts->opts.clock), false, ts->escalation }, fn, ctx);
     kap_event_unref(ev);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }
 
 void kap_topics_each_past_receiver(struct kap_topics *ts, const struct kap_event *ev, int64_t wall_ns,
                                    void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, ev->topic);
     if (t)
         each_receiver(&(struct view){ t, ev, wall_ns, true, ts->escalation }, fn, ctx);
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }

@@ -41,9 +41,9 @@ static const struct kap_state *state_of(struct kap_topics *ts, const struct kap_
 
 bool kap_topics_any_unsent(struct kap_topics *ts)
 {
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     const bool any = ts->unsent.n > 0;
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return any;
 }
 
@@ -52,7 +52,7 @@ struct kap_event **kap_topics_unsent(struct kap_topics *ts, size_t *n)
     struct kap_unsent *u = &ts->unsent;
     size_t left = 0;
     *n = 0;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_event **ret = KAP_ARRAY(struct kap_event *, u->n + 1);
     for (size_t i = 0; i < u->n; i++) {
         struct kap_topic *t;
@@ -70,7 +70,7 @@ struct kap_event **kap_topics_unsent(struct kap_topics *ts, size_t *n)
         ++*n;
     }
     u->n = left;
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
     return ret;
 }
 
@@ -92,7 +92,7 @@ bool kap_unsent_settle(struct kap_topics *ts, struct kap_topic *t, const struct 
 void kap_topics_hold_back(struct kap_topics *ts, const struct kap_event *ev)
 {
     struct kap_event *latest;
-    pthread_mutex_lock(&ts->lock);
+    kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
     const struct kap_state *st = t ? kap_state_find(t, ev->id) : NULL;
     if (st && !st->is_unsent && kap_event_decode(kap_state_event(ts, t, st), &latest, NULL) == KAP_OK) {
@@ -103,5 +103,5 @@ void kap_topics_hold_back(struct kap_topics *ts, const struct kap_event *ev)
         (void)kap_state_set(ts, t, latest, kap_buf_str(&ts->packed), KAP_LEVEL_OK, latest->previous);
         kap_event_unref(latest);
     }
-    pthread_mutex_unlock(&ts->lock);
+    kap_unlock(&ts->lock);
 }

@@ -6,6 +6,7 @@
 #include "api/v1/resource.h"
 
 #include "base/gotime.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/uuid.h"
@@ -14,11 +15,11 @@
 
 #include <jansson.h>
 #include <openssl/evp.h>
-#include <pthread.h>
 
 enum { NOTE_MAX = 4000 }; /* bytes */
 
-static pthread_mutex_t taking = PTHREAD_MUTEX_INITIALIZER; /* one of two who take it at the same moment is second */
+/* one of two who take it at the same moment is second */
+static kap_mutex taking = KAP_MUTEX("console/alert_take");
 
 struct targets {
     const struct kap_api *api;
@@ -358,7 +359,7 @@ static void take(void *ctx, struct kap_request *rq)
     json_t *body = read_body(rq);
     struct kap_str by, note;
     struct kap_error err;
-    pthread_mutex_lock(&taking);
+    kap_lock(&taking);
     if (body && read_name(rq, body, &by) && find_targets(&t, body, true) &&
         (!json_is_true(json_object_get(body, "if-free")) || are_free(&t, by))) {
         note = member(body, "note");
@@ -381,7 +382,7 @@ static void take(void *ctx, struct kap_request *rq)
             kap_reply_body(rq, 200, NULL);
         }
     }
-    pthread_mutex_unlock(&taking);
+    kap_unlock(&taking);
     json_decref(body);
     json_decref(t.alerts);
 }
@@ -419,11 +420,11 @@ enum kap_status kap_alert_take(const struct kap_api *api, struct kap_str topic, 
                                struct kap_str note, struct kap_error *err)
 {
     struct targets t = { .api = api, .alerts = json_array() };
-    pthread_mutex_lock(&taking);
+    kap_lock(&taking);
     enum kap_status st = find_one(&t, topic, id, err);
     if (st == KAP_OK)
         st = take_all(&t, by, note, NULL, err);
-    pthread_mutex_unlock(&taking);
+    kap_unlock(&taking);
     json_decref(t.alerts);
     return st;
 }

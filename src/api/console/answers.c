@@ -6,6 +6,7 @@
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -18,7 +19,6 @@
 #include "config/definitions/silences.h"
 #include "api/http/cookie.h"
 
-#include <pthread.h>
 #include <stdio.h>
 
 #define NAME_COOKIE "kapacitor-name"
@@ -286,14 +286,14 @@ static void act(struct visit *v, enum answer_action what)
 
 static void answer(void *ctx, struct kap_request *rq)
 {
-    static pthread_mutex_t lock =
-        PTHREAD_MUTEX_INITIALIZER; /* the second of two equal requests finds the first one's change */
+    /* the second of two equal requests finds the first one's change */
+    static kap_mutex lock = KAP_MUTEX("console/answers");
     struct visit v = { .api = ctx, .rq = rq, .topics = json_array() };
     if (open_link(&v)) {
-        pthread_mutex_lock(&lock);
+        kap_lock(&lock);
         (void)look(&v);
         act(&v, answer_action_of(kap_request_form(rq, "do")));
-        pthread_mutex_unlock(&lock);
+        kap_unlock(&lock);
     }
     json_decref(v.topics);
 }

@@ -6,7 +6,6 @@
 #include "api/console/routes.h"
 
 #include <errno.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <time.h>
 
@@ -29,7 +28,7 @@ struct reader {
 };
 
 struct kap_changes {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t some;
     struct reader *readers;
     _Atomic size_t nreaders;
@@ -51,7 +50,7 @@ void kap_changes_add(struct kap_changes *c, enum kap_change what, struct kap_str
 {
     if (!kap_changes_wanted(c))
         return;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     if (c->gathered[what].n++ < REPORTED_MAX) {
         kap_buf_adds(&c->gathered[what].entries, c->gathered[what].n > 1 ? "," : "");
         kap_buf_add(&c->gathered[what].entries, entry);
@@ -59,7 +58,7 @@ void kap_changes_add(struct kap_changes *c, enum kap_change what, struct kap_str
     if (!c->any)
         pthread_cond_signal(&c->some);
     c->any = true;
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
 }
 
 /* --- to the readers, with the lock held --- */
@@ -118,25 +117,25 @@ static bool wait_ms(struct kap_changes *c, int64_t ms)
     until.tv_nsec += ms % 1000 * 1000000;
     until.tv_sec += ms / 1000 + until.tv_nsec / 1000000000;
     until.tv_nsec %= 1000000000;
-    return pthread_cond_timedwait(&c->some, &c->lock, &until) != ETIMEDOUT;
+    return kap_cond_wait_until(&c->some, &c->lock, &until) != ETIMEDOUT;
 }
 
 static void *work(void *arg)
 {
     struct kap_changes *c = arg;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     while (!c->ending) {
         if (c->any) {
             while (!c->ending && wait_ms(c, GATHER_MS))
                 continue;
             report_gathered(c);
         } else if (!c->readers) {
-            pthread_cond_wait(&c->some, &c->lock);
+            kap_cond_wait(&c->some, &c->lock);
         } else if (!wait_ms(c, SIGN_OF_LIFE_S * 1000)) {
             give_all(c, KAP_STR(": here\n\n"));
         }
     }
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return NULL;
 }
 
@@ -145,7 +144,7 @@ static void *work(void *arg)
 static int64_t read_events(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct reader *r = ctx;
-    pthread_mutex_lock(&r->c->lock);
+    kap_lock(&r->c->lock);
     const size_t n = KAP_MIN(r->waiting.n - r->sent, max);
     if (n > 0)
         memcpy(buf, r->waiting.p + r->sent, n);
@@ -157,7 +156,7 @@ static int64_t read_events(void *ctx, uint64_t offset, char *buf, size_t max)
             kap_buf_adds(&r->waiting, "event: missed\ndata: {}\n\n");
         r->missed = false;
     }
-    pthread_mutex_unlock(&r->c->lock);
+    kap_unlock(&r->c->lock);
     return (int64_t)n;
 }
 
@@ -165,13 +164,13 @@ static void done_reading(void *ctx)
 {
     struct reader *r = ctx;
     struct kap_changes *c = r->c;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     struct reader **at = &c->readers;
     while (*at != r)
         at = &(*at)->next;
     *at = r->next;
     c->nreaders--;
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     kap_buf_done(&r->waiting);
     kap_free(r);
 }
@@ -203,7 +202,7 @@ static void follow(void *ctx, struct kap_request *rq)
     *r = (struct reader){ .c = c, .rq = rq };
     write_hello(api, &r->waiting);
     if (c)
-        pthread_mutex_lock(&c->lock);
+        kap_lock(&c->lock);
     const bool room = c && c->nreaders < READERS_MAX;
     if (room) {
         r->next = c->readers;
@@ -221,7 +220,7 @@ static void follow(void *ctx, struct kap_request *rq)
                                                .read = read_events,
                                                .done = done_reading });
     if (c)
-        pthread_mutex_unlock(&c->lock);
+        kap_unlock(&c->lock);
     if (room)
         return;
     kap_buf_done(&r->waiting);
@@ -240,7 +239,7 @@ struct kap_changes *kap_changes_new(void)
 {
     struct kap_changes *c = KAP_NEW(struct kap_changes);
     pthread_condattr_t attr;
-    pthread_mutex_init(&c->lock, NULL);
+    kap_mutex_init(&c->lock, "console/changes");
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&c->some, &attr);
@@ -253,15 +252,15 @@ void kap_changes_free(struct kap_changes *c)
 {
     if (!c)
         return;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     c->ending = true;
     pthread_cond_signal(&c->some);
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     if (c->has_thread)
-        pthread_join(c->thread, NULL);
+        kap_thread_join(c->thread);
     for (size_t i = 0; i < KINDS; i++)
         kap_buf_done(&c->gathered[i].entries);
-    pthread_mutex_destroy(&c->lock);
+    kap_mutex_destroy(&c->lock);
     pthread_cond_destroy(&c->some);
     kap_free(c);
 }

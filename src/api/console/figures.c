@@ -9,6 +9,7 @@
 
 #include "alerts/state/topics.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "stream/engine/engine.h"
@@ -16,7 +17,6 @@
 #include "api/console/routes.h"
 
 #include <jansson.h>
-#include <pthread.h>
 
 enum { MEMBERS_MAX = 128, NAMED = 3 };
 #define LOOK_EVERY_NS (10 * KAP_S)
@@ -31,10 +31,10 @@ struct rates {
 
 static struct rates rates_now(const struct kap_api *api, int64_t points, double cpu_s)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static kap_mutex lock = KAP_MUTEX("console/figures");
     static struct rates latest;
     const int64_t now_ns = kap_clock_mono(api->clock);
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     if (latest.at_ns == 0) { /* since the start */
         latest.at_ns = now_ns - (int64_t)(kap_api_uptime_s(api) * (double)KAP_S);
     }
@@ -43,7 +43,7 @@ static struct rates rates_now(const struct kap_api *api, int64_t points, double 
         latest = (struct rates){ now_ns, points, cpu_s, (double)(points - latest.points) / span_s,
                                  (cpu_s - latest.cpu_s) / span_s };
     const struct rates ret = latest;
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     return ret;
 }
 
@@ -148,18 +148,18 @@ static void write_figures(const struct kap_api *api, const char *self, struct ka
 /* Looked for now and then only: with thousands of tasks it takes a while, and every page that is open asks. */
 static json_t *problems(const struct kap_api *api)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static kap_mutex lock = KAP_MUTEX("console/figures");
     static json_t *known;
     static int64_t at_ns;
     const int64_t now_ns = kap_clock_mono(api->clock);
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     if (!known || now_ns - at_ns > LOOK_EVERY_NS) {
         json_decref(known);
         known = kap_problems_here(api);
         at_ns = now_ns;
     }
     json_t *copy = json_deep_copy(known);
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     return copy;
 }
 
@@ -275,9 +275,9 @@ static json_t *away_since(const struct kap_api *api, const char *member)
 /* Of one that is away, what it said last: name, version and figures. */
 static void recall(const struct kap_api *api, const char *id, json_t *m, const json_t *figures)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static kap_mutex lock = KAP_MUTEX("console/figures");
     static json_t *known; /* by ID */
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     if (!known)
         known = json_object();
     json_t *k = json_object_get(known, id);
@@ -296,7 +296,7 @@ static void recall(const struct kap_api *api, const char *id, json_t *m, const j
         json_object_update(m, copy);
         json_decref(copy);
     }
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
 }
 
 /* How many changes of definitions the others are not known to have. */

@@ -5,6 +5,7 @@
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "stream/engine/explain.h"
 #include "stream/engine/trace.h"
@@ -12,7 +13,6 @@
 #include "api/console/routes.h"
 
 #include <jansson.h>
-#include <pthread.h>
 
 #define MAX_WAITING_BYTES (1 << 20) /* what a slow client misses is left out */
 
@@ -122,7 +122,7 @@ struct session {
     struct kap_engine *engine;
     struct kap_str task;
     struct kap_trace *trace;
-    pthread_mutex_t lock; /* of what follows */
+    kap_mutex lock; /* of what follows */
     struct kap_buf waiting;
     size_t sent; /* of waiting */
     bool over;
@@ -132,26 +132,26 @@ struct session {
 static void on_line(void *ctx, struct kap_str line)
 {
     struct session *s = ctx;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     if (s->waiting.n - s->sent < MAX_WAITING_BYTES)
         kap_buf_add(&s->waiting, line);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     kap_stream_wake(s->rq);
 }
 
 static void on_end(void *ctx)
 {
     struct session *s = ctx;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->over = true;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     kap_stream_wake(s->rq);
 }
 
 static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct session *s = ctx;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const size_t n = KAP_MIN(s->waiting.n - s->sent, max);
     const bool end = n == 0 && s->over;
     if (n > 0)
@@ -161,7 +161,7 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
         kap_buf_reset(&s->waiting);
         s->sent = 0;
     }
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return end ? -1 : (int64_t)n;
 }
 
@@ -170,7 +170,7 @@ static void close_session(void *ctx)
     struct session *s = ctx;
     kap_engine_untrace(s->engine, s->task, s->trace);
     kap_buf_done(&s->waiting);
-    pthread_mutex_destroy(&s->lock);
+    kap_mutex_destroy(&s->lock);
 }
 
 /* A number from 1; the default when it is not given. False: answered. */
@@ -196,14 +196,14 @@ static void trace(void *ctx, struct kap_request *rq)
         return;
     struct session *s = KAP_ARENA_NEW(kap_request_arena(rq), struct session);
     *s = (struct session){ .rq = rq, .engine = api->engine, .task = id };
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->lock, "console/insight");
     const struct kap_trace_options opt = {
         .every = (uint32_t)every, .per_second = (uint32_t)limit, .line = on_line, .end = on_end, .ctx = s
     };
     struct kap_error err;
     const enum kap_status st = kap_engine_trace(api->engine, id, &opt, &s->trace, &err);
     if (st != KAP_OK) {
-        pthread_mutex_destroy(&s->lock);
+        kap_mutex_destroy(&s->lock);
         not_running(api, rq, id, st, &err);
         return;
     }

@@ -1,8 +1,7 @@
 #include "api/http/bodies.h"
 
 #include "base/mem.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 enum { SPARE_BODIES = 4, SPARE_LEAST_BYTES = 64 << 10, SPARE_MOST_BYTES = 2 << 20 };
 
@@ -11,7 +10,7 @@ enum { SPARE_BODIES = 4, SPARE_LEAST_BYTES = 64 << 10, SPARE_MOST_BYTES = 2 << 2
 #define LARGE_BUDGET ((size_t)192 << 20)    /* what requests have beyond them */
 
 struct kap_bodies {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_buf spare[SPARE_BODIES];
     unsigned nspare;
     bool taken; /* a spare one, since the last look */
@@ -22,7 +21,7 @@ struct kap_bodies {
 struct kap_bodies *kap_bodies_new(void)
 {
     struct kap_bodies *b = KAP_NEW(struct kap_bodies);
-    pthread_mutex_init(&b->lock, NULL);
+    kap_mutex_init(&b->lock, "http/bodies");
     return b;
 }
 
@@ -35,7 +34,7 @@ static void drop_spare(struct kap_bodies *b)
 void kap_bodies_free(struct kap_bodies *b)
 {
     drop_spare(b);
-    pthread_mutex_destroy(&b->lock);
+    kap_mutex_destroy(&b->lock);
     kap_free(b);
 }
 
@@ -43,14 +42,14 @@ void kap_bodies_free(struct kap_bodies *b)
 
 void kap_bodies_take(struct kap_bodies *b, struct kap_buf *body)
 {
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     if (b->nspare) {
         const size_t max = body->max;
         *body = b->spare[--b->nspare];
         body->max = max;
         b->taken = true;
     }
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
 }
 
 bool kap_bodies_give(struct kap_bodies *b, struct kap_buf *body)
@@ -60,25 +59,25 @@ bool kap_bodies_give(struct kap_bodies *b, struct kap_buf *body)
         return false;
     }
     kap_buf_reset(body);
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     const bool keep = b->nspare < SPARE_BODIES;
     if (keep) {
         b->spare[b->nspare++] = *body;
         *body = (struct kap_buf){ 0 };
     }
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     kap_buf_done(body);
     return keep;
 }
 
 bool kap_bodies_tidy(struct kap_bodies *b)
 {
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     if (!b->taken)
         drop_spare(b);
     b->taken = false;
     const bool left = b->nspare > 0;
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return left;
 }
 
@@ -110,7 +109,7 @@ bool kap_bodies_hold(struct kap_bodies *b, struct kap_body_share *share, size_t 
     if (bytes == share->bytes)
         return true;
     const size_t ordinary = ordinary_part(bytes), large = bytes - ordinary;
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     const bool room = has_room(b, share, ordinary, large);
     if (room) {
         b->ordinary += ordinary - ordinary_part(share->bytes);
@@ -120,6 +119,6 @@ bool kap_bodies_hold(struct kap_bodies *b, struct kap_body_share *share, size_t 
         if (bytes == 0 && share->is_largest)
             b->has_largest = share->is_largest = false;
     }
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return room;
 }

@@ -32,7 +32,7 @@ struct kap_connections {
     struct kap_connection_limits limits;
     int epoll, wake;
     pthread_t thread;
-    pthread_mutex_t lock; /* of all below */
+    kap_mutex lock; /* of all below */
     struct kap_connection *first;
     struct kap_connection **by_fd;
     size_t nby_fd, n;
@@ -116,15 +116,15 @@ static void *watch(void *arg)
 {
     struct kap_connections *w = arg;
     struct epoll_event events[64];
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     while (!w->stopping) {
         const int timeout_ms = look_at_all(w);
-        pthread_mutex_unlock(&w->lock);
+        kap_unlock(&w->lock);
         const int n = epoll_wait(w->epoll, events, KAP_COUNT(events), timeout_ms);
-        pthread_mutex_lock(&w->lock);
+        kap_lock(&w->lock);
         note_hang_ups(w, events, n);
     }
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     return NULL;
 }
 
@@ -155,12 +155,12 @@ enum kap_status kap_connections_new(const struct kap_connection_limits *limits, 
     w->limits = *limits;
     w->epoll = epoll_create1(EPOLL_CLOEXEC);
     w->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    pthread_mutex_init(&w->lock, NULL);
+    kap_mutex_init(&w->lock, "http/connections");
     if (w->epoll < 0 || w->wake < 0 || !add_fd(w, w->wake, EPOLLIN) ||
         kap_thread_start(&w->thread, "http watch", watch, w) != 0) {
         const enum kap_status st = kap_fail(err, KAP_EIO, "cannot watch HTTP connections: %s", strerror(errno));
         close_fds(w);
-        pthread_mutex_destroy(&w->lock);
+        kap_mutex_destroy(&w->lock);
         kap_free(w);
         return st;
     }
@@ -172,22 +172,22 @@ void kap_connections_free(struct kap_connections *w)
 {
     if (w == NULL)
         return;
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     w->stopping = true;
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     wake(w);
-    pthread_join(w->thread, NULL);
+    kap_thread_join(w->thread);
     close_fds(w);
-    pthread_mutex_destroy(&w->lock);
+    kap_mutex_destroy(&w->lock);
     kap_free(w->by_fd);
     kap_free(w);
 }
 
 size_t kap_connections_open(struct kap_connections *w)
 {
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     const size_t n = w->n;
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     return n;
 }
 
@@ -209,7 +209,7 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
     c->watch = w;
     c->fd = fd;
     c->since_ns = now_ns();
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     index_fd(w, c);
     c->next = w->first;
     if (w->first)
@@ -219,7 +219,7 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
     /* the library's own epoll has it as well */
     if (!add_fd(w, fd, EPOLLRDHUP | EPOLLET))
         c->hung_up = true; /* looked at every second instead */
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     if (alone)
         wake(w);
     return c;
@@ -228,7 +228,7 @@ struct kap_connection *kap_connection_open(struct kap_connections *w, int fd)
 void kap_connection_close(struct kap_connection *c)
 {
     struct kap_connections *w = c->watch;
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     epoll_ctl(w->epoll, EPOLL_CTL_DEL, c->fd, NULL);
     w->by_fd[c->fd] = NULL;
     if (c->prev)
@@ -238,7 +238,7 @@ void kap_connection_close(struct kap_connection *c)
     if (c->next)
         c->next->prev = c->prev;
     w->n--;
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     kap_free(c);
 }
 
@@ -246,9 +246,9 @@ void kap_connection_refuse(struct kap_connection *c, const char *bytes)
 {
     if (bytes)
         (void)!send(c->fd, bytes, strlen(bytes), MSG_NOSIGNAL | MSG_DONTWAIT);
-    pthread_mutex_lock(&c->watch->lock);
+    kap_lock(&c->watch->lock);
     c->cut = true;
-    pthread_mutex_unlock(&c->watch->lock);
+    kap_unlock(&c->watch->lock);
     shutdown(c->fd, SHUT_RDWR);
 }
 
@@ -260,7 +260,7 @@ void kap_connection_is(struct kap_connection *c, enum kap_connection_stage stage
     const enum kap_connection_stage before = atomic_exchange(&c->stage, stage);
     if (before != KAP_CONNECTION_STREAM && stage != KAP_CONNECTION_STREAM)
         return;
-    pthread_mutex_lock(&c->watch->lock);
+    kap_lock(&c->watch->lock);
     c->rq = stage == KAP_CONNECTION_STREAM ? rq : NULL;
-    pthread_mutex_unlock(&c->watch->lock);
+    kap_unlock(&c->watch->lock);
 }

@@ -7,7 +7,6 @@
 #include "base/thread.h"
 #include "config/definitions/users.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <time.h>
 
@@ -23,7 +22,7 @@ static bool is_needed(struct kap_first_admin *a)
 {
     const struct kap_first_admin_options *o = &a->opts;
     while (o->joins && o->joins(o->ctx) && !a->ends)
-        nanosleep(&(struct timespec){ .tv_nsec = 100 * KAP_MS }, NULL);
+        kap_sleep(100 * KAP_MS);
     return !a->ends && !kap_users_has_admin(o->users);
 }
 
@@ -74,6 +73,6 @@ void kap_first_admin_free(struct kap_first_admin *a)
     if (!a)
         return;
     a->ends = true;
-    pthread_join(a->thread, NULL);
+    kap_thread_join(a->thread);
     kap_free(a);
 }

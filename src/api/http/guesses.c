@@ -30,7 +30,7 @@ struct failures {
 };
 
 struct kap_guesses {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t changed;
     pthread_t threads[THREADS_MAX];
     unsigned nthreads;
@@ -140,15 +140,15 @@ static struct kap_guess *take_turn(struct kap_guesses *all)
 /* Lets go of the lock for the check itself. */
 static void check(struct kap_guesses *all, struct kap_guess *g)
 {
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     const bool right = g->check(g);
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     if (right) {
         kap_free(kap_map_del(all->failures, kap_str(g->who)));
         take_out(all, g);
-        pthread_mutex_unlock(&all->lock);
+        kap_unlock(&all->lock);
         g->done(g, KAP_GUESS_RIGHT);
-        pthread_mutex_lock(&all->lock);
+        kap_lock(&all->lock);
     } else {
         g->until_ns = now_ns() + note_wrong(all, g->who);
         g->state = KAP_GUESS_PAUSED;
@@ -164,9 +164,9 @@ static void finish(struct kap_guesses *all, struct kap_guess *g)
     take_out(all, g);
     struct kap_guess *next = take_turn(all);
     pthread_cond_broadcast(&all->changed);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     g->done(g, result);
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     if (next)
         check(all, next);
 }
@@ -175,7 +175,7 @@ static void *work(void *arg)
 {
     struct kap_guesses *all = arg;
     (void)setpriority(PRIO_PROCESS, 0, 10); /* of this thread: who guesses does not slow the tasks down */
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     while (!all->stopped) {
         int64_t until_ns;
         struct kap_guess *due = find_due(all, &until_ns), *next = due ? NULL : take_turn(all);
@@ -184,11 +184,11 @@ static void *work(void *arg)
         else if (next)
             check(all, next);
         else if (until_ns == INT64_MAX)
-            pthread_cond_wait(&all->changed, &all->lock);
+            kap_cond_wait(&all->changed, &all->lock);
         else
             kap_cond_wait_for(&all->changed, &all->lock, KAP_MAX(until_ns - now_ns(), 1));
     }
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     return NULL;
 }
 
@@ -199,7 +199,7 @@ enum kap_status kap_guesses_new(unsigned threads, struct kap_guesses **ret, stru
     struct kap_guesses *all = KAP_NEW(struct kap_guesses);
     all->guessers = kap_map_new();
     all->failures = kap_map_new();
-    pthread_mutex_init(&all->lock, NULL);
+    kap_mutex_init(&all->lock, "http/guesses");
     pthread_cond_init(&all->changed, NULL);
     for (; all->nthreads < KAP_MIN(threads, (unsigned)THREADS_MAX); all->nthreads++) {
         if (kap_thread_start(&all->threads[all->nthreads], "http password", work, all) != 0) {
@@ -213,20 +213,20 @@ enum kap_status kap_guesses_new(unsigned threads, struct kap_guesses **ret, stru
 
 void kap_guesses_add(struct kap_guesses *all, struct kap_guess *g)
 {
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     g->state = KAP_GUESS_HELD;
     g->until_ns = now_ns() + HELD_NS;
     put_in(all, g);
     pthread_cond_signal(&all->changed);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
 }
 
 void kap_guesses_end(struct kap_guesses *all)
 {
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     all->ending = true;
     pthread_cond_broadcast(&all->changed);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
 }
 
 void kap_guesses_free(struct kap_guesses *all)
@@ -234,17 +234,17 @@ void kap_guesses_free(struct kap_guesses *all)
     void *f;
     if (!all)
         return;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     all->stopped = true;
     pthread_cond_broadcast(&all->changed);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     for (unsigned i = 0; i < all->nthreads; i++)
-        pthread_join(all->threads[i], NULL);
+        kap_thread_join(all->threads[i]);
     for (size_t i = 0; kap_map_next(all->failures, &i, NULL, &f);)
         kap_free(f);
     kap_map_free(all->failures);
     kap_map_free(all->guessers); /* empty: all are done */
-    pthread_mutex_destroy(&all->lock);
+    kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);
     kap_free(all);
 }

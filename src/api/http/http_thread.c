@@ -82,7 +82,7 @@ void kap_http_thread_stop(struct kap_http_thread *t)
 {
     t->stopping = true;
     wake(t);
-    pthread_join(t->thread, NULL);
+    kap_thread_join(t->thread);
     thread_free(t);
 }
 

@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "base/version.h"
 
 #include <errno.h>
@@ -64,7 +65,7 @@ struct kap_httpd {
     struct kap_workers *workers;
     struct kap_guesses *guesses;
     struct kap_bodies *bodies;
-    pthread_mutex_t lock; /* of the three below */
+    kap_mutex lock; /* of the three below */
     pthread_cond_t idle;
     size_t nactive;
     struct kap_request *active; /* every request that is under way */
@@ -96,7 +97,7 @@ struct kap_httpd *kap_httpd_new(const struct kap_httpd_options *options)
     h->options.max_large_bytes = options->max_large_bytes ? options->max_large_bytes : 128 << 20;
     h->listener = -1;
     h->bodies = kap_bodies_new();
-    pthread_mutex_init(&h->lock, NULL);
+    kap_mutex_init(&h->lock, "http/httpd");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
@@ -363,13 +364,13 @@ static void *request_begins(void *ctx, const char *uri, struct MHD_Connection *c
     kap_connection_is(rq->connection, KAP_CONNECTION_HEAD, rq);
     if (rq->connection && is_too_long(uri))
         kap_connection_refuse(rq->connection, h->options.https ? NULL : too_long_answer);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->nactive++;
     rq->next_active = h->active;
     if (h->active)
         h->active->prev_active = rq;
     h->active = rq;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return rq;
 }
 
@@ -383,7 +384,7 @@ static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls,
     kap_connection_is(rq->connection, KAP_CONNECTION_IDLE, NULL);
     if (h->options.log_requests && rq->status != 0)
         kap_request_log(rq);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     if (rq->prev_active)
         rq->prev_active->next_active = rq->next_active;
     else
@@ -392,7 +393,7 @@ static void request_ends(void *ctx, struct MHD_Connection *conn, void **con_cls,
         rq->next_active->prev_active = rq->prev_active;
     if (--h->nactive == 0)
         pthread_cond_broadcast(&h->idle);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     kap_request_free(rq);
 }
 
@@ -746,24 +747,24 @@ static void wait_idle(struct kap_httpd *h, int64_t timeout_ns)
 {
     const struct timespec until = in_future(timeout_ns);
     while (h->nactive > 0) {
-        if (pthread_cond_timedwait(&h->idle, &h->lock, &until) == ETIMEDOUT)
+        if (kap_cond_wait_until(&h->idle, &h->lock, &until) == ETIMEDOUT)
             break;
     }
 }
 
 void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stopping = true;
     if (h->guesses)
         kap_guesses_end(h->guesses);
     wake_streams(h);
     wait_idle(h, timeout_ns);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     /* The library must not stop over a suspended connection, so these are waited for without a limit: what
      * answers them (workers, the engine, other members) always comes to an end. */
     while (h->nsuspended > 0)
-        nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
+        kap_sleep(1000000);
     while (h->nthreads > 0)
         kap_http_thread_stop(h->threads[--h->nthreads]);
     kap_guesses_free(KAP_STEAL(h->guesses));
@@ -791,7 +792,7 @@ void kap_httpd_free(struct kap_httpd *h)
     kap_free(h->certificate);
     kap_free(h->key);
     kap_free(h->tls_priorities);
-    pthread_mutex_destroy(&h->lock);
+    kap_mutex_destroy(&h->lock);
     pthread_cond_destroy(&h->idle);
     kap_free(h);
 }

@@ -25,7 +25,7 @@ struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *
     rq->start_wall = kap_clock_system.wall_ns(NULL);
     rq->start_mono = kap_clock_system.mono_ns(NULL);
     kap_uuid_new(rq->id);
-    pthread_mutex_init(&rq->stream_lock, NULL);
+    kap_mutex_init(&rq->stream_lock, "http/request:stream");
     pthread_cond_init(&rq->stream_wakes, NULL);
     return rq;
 }
@@ -42,7 +42,7 @@ void kap_request_free(struct kap_request *rq)
     (void)kap_bodies_hold(kap_httpd_bodies(rq->server), &rq->share, 0);
     kap_buf_done(&rq->out);
     pthread_cond_destroy(&rq->stream_wakes);
-    pthread_mutex_destroy(&rq->stream_lock);
+    kap_mutex_destroy(&rq->stream_lock);
     kap_arena_free(rq->arena);
     kap_free(rq);
 }
@@ -392,20 +392,20 @@ static ssize_t read_stream(void *ctx, uint64_t pos, char *buf, size_t max)
     struct kap_request *rq = ctx;
     for (;;) {
         /* The lock is not held over read(): those who wake it may hold locks that read() takes. */
-        pthread_mutex_lock(&rq->stream_lock);
+        kap_lock(&rq->stream_lock);
         rq->stream_woken = false;
-        pthread_mutex_unlock(&rq->stream_lock);
+        kap_unlock(&rq->stream_lock);
         const int64_t n = kap_request_stopping(rq) || rq->abandoned ? -1
                                                                     : rq->stream.read(rq->stream.ctx, pos, buf, max);
         if (n != 0)
             return n < 0 ? MHD_CONTENT_READER_END_OF_STREAM : (ssize_t)n;
-        pthread_mutex_lock(&rq->stream_lock);
+        kap_lock(&rq->stream_lock);
         const bool waits = !rq->stream_woken;
         if (waits) {
             rq->stream_waits = true;
             MHD_suspend_connection(rq->conn);
         }
-        pthread_mutex_unlock(&rq->stream_lock);
+        kap_unlock(&rq->stream_lock);
         if (waits)
             return 0;
     }
@@ -413,14 +413,14 @@ static ssize_t read_stream(void *ctx, uint64_t pos, char *buf, size_t max)
 
 void kap_stream_wake(struct kap_request *rq)
 {
-    pthread_mutex_lock(&rq->stream_lock);
+    kap_lock(&rq->stream_lock);
     if (rq->stream_waits) {
         rq->stream_waits = false;
         kap_http_thread_resume(rq->thread, rq->conn);
     }
     rq->stream_woken = true;
     pthread_cond_signal(&rq->stream_wakes);
-    pthread_mutex_unlock(&rq->stream_lock);
+    kap_unlock(&rq->stream_lock);
 }
 
 void kap_request_abandon(struct kap_request *rq)

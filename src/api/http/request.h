@@ -8,10 +8,10 @@
 #include "api/http/http_thread.h"
 #include "api/http/httpd.h"
 #include "base/uuid.h"
+#include "base/lock.h"
 
 #include <microhttpd.h>
 #include <netinet/in.h>
-#include <pthread.h>
 #include <zlib.h>
 
 #define KAP_HTTP_PREVIEW "/kapacitor/v1preview"
@@ -66,7 +66,7 @@ struct kap_request {
     } * headers; /* of its own */
     struct kap_buf out;
     struct kap_stream stream;
-    pthread_mutex_t stream_lock;
+    kap_mutex stream_lock;
     pthread_cond_t stream_wakes; /* of an inner request */
     bool stream_woken;
     bool inner;          /* of another member (api/v1/peer_call.h): there is no connection */

@@ -18,7 +18,7 @@ struct lane {
 
 struct kap_workers {
     struct kap_workers_options options;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct lane lanes[KAP_LANES];
     bool wants_quiet, ending;
 };
@@ -29,12 +29,12 @@ static void wait_for_work(struct lane *l)
     struct kap_workers *w = l->all;
     l->idle++;
     if (l != &w->lanes[KAP_LANE_OWN] || !w->wants_quiet) {
-        pthread_cond_wait(&l->wanted, &w->lock);
+        kap_cond_wait(&l->wanted, &w->lock);
     } else if (kap_cond_wait_for(&l->wanted, &w->lock, KAP_S) == ETIMEDOUT && w->wants_quiet) {
         w->wants_quiet = false;
-        pthread_mutex_unlock(&w->lock);
+        kap_unlock(&w->lock);
         w->options.quiet(w->options.ctx);
-        pthread_mutex_lock(&w->lock);
+        kap_lock(&w->lock);
     }
     l->idle--;
 }
@@ -43,7 +43,7 @@ static void *work(void *arg)
 {
     struct lane *l = arg;
     struct kap_workers *w = l->all;
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     for (;;) {
         while (!l->first && !w->ending)
             wait_for_work(l);
@@ -54,11 +54,11 @@ static void *work(void *arg)
         if (!l->first)
             l->end = &l->first;
         l->waiting--;
-        pthread_mutex_unlock(&w->lock);
+        kap_unlock(&w->lock);
         w->options.run(rq);
-        pthread_mutex_lock(&w->lock);
+        kap_lock(&w->lock);
     }
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     return NULL;
 }
 
@@ -75,7 +75,7 @@ enum kap_status kap_workers_new(const struct kap_workers_options *options, struc
 {
     struct kap_workers *w = KAP_NEW(struct kap_workers);
     w->options = *options;
-    pthread_mutex_init(&w->lock, NULL);
+    kap_mutex_init(&w->lock, "http/workers");
     bool good = true;
     for (int i = 0; i < KAP_LANES; i++) {
         struct lane *l = &w->lanes[i];
@@ -84,9 +84,9 @@ enum kap_status kap_workers_new(const struct kap_workers_options *options, struc
         l->most = options->most[i];
         l->threads = KAP_ARRAY(pthread_t, l->most);
         pthread_cond_init(&l->wanted, NULL);
-        pthread_mutex_lock(&w->lock);
+        kap_lock(&w->lock);
         good = good && start_thread(l); /* the others come with the work */
-        pthread_mutex_unlock(&w->lock);
+        kap_unlock(&w->lock);
     }
     if (!good) {
         kap_workers_free(w);
@@ -99,43 +99,43 @@ enum kap_status kap_workers_new(const struct kap_workers_options *options, struc
 void kap_workers_add(struct kap_workers *w, enum kap_lane lane, struct kap_request *rq)
 {
     struct lane *l = &w->lanes[lane];
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     rq->next = NULL;
     *l->end = rq;
     l->end = &rq->next;
     if (++l->waiting > l->idle && l->nthreads < l->most)
         (void)start_thread(l); /* without a new one it waits for those that are there */
     pthread_cond_signal(&l->wanted);
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
 }
 
 void kap_workers_call_quiet(struct kap_workers *w)
 {
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     if (!w->wants_quiet)
         pthread_cond_signal(&w->lanes[KAP_LANE_OWN].wanted);
     w->wants_quiet = true;
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
 }
 
 void kap_workers_free(struct kap_workers *w)
 {
     if (!w)
         return;
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     w->ending = true;
     for (int i = 0; i < KAP_LANES; i++)
         if (w->lanes[i].all)
             pthread_cond_broadcast(&w->lanes[i].wanted);
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     for (int i = 0; i < KAP_LANES; i++) {
         struct lane *l = &w->lanes[i];
         for (unsigned k = 0; k < l->nthreads; k++)
-            pthread_join(l->threads[k], NULL);
+            kap_thread_join(l->threads[k]);
         if (l->all)
             pthread_cond_destroy(&l->wanted);
         kap_free(l->threads);
     }
-    pthread_mutex_destroy(&w->lock);
+    kap_mutex_destroy(&w->lock);
     kap_free(w);
 }

@@ -2,11 +2,11 @@
 
 #include "base/duration.h"
 #include "base/json.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
 
 #include <jansson.h>
-#include <pthread.h>
 
 enum { MEMBERS = 128 };
 #define ASK_EVERY_NS (5 * KAP_S)
@@ -160,7 +160,7 @@ static json_t *ask(const struct kap_api *api, const char *member)
 /* Every page that is open asks: now and then is enough. */
 static void add_others(const struct kap_api *api, struct activity_known *k)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static kap_mutex lock = KAP_MUTEX("v1/activity_known");
     static json_t *known; /* answers by member */
     static int64_t at_ns;
     char members[MEMBERS][37];
@@ -169,7 +169,7 @@ static void add_others(const struct kap_api *api, struct activity_known *k)
     const char *member;
     json_t *answer, *list;
     size_t i;
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     if (!known || now_ns - at_ns > ASK_EVERY_NS || json_object_size(known) != n) {
         json_decref(known);
         known = json_object();
@@ -184,7 +184,7 @@ static void add_others(const struct kap_api *api, struct activity_known *k)
         json_array_foreach(json_object_get(answer, "past"), i, list) read_past(k, list);
         json_array_foreach(json_object_get(answer, "runs"), i, list) read_running(k, list);
     }
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
 }
 
 struct activity_known *activity_known_new(const struct kap_api *api, bool is_inner)

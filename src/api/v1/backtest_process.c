@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <sys/wait.h>
@@ -21,7 +20,7 @@ struct run {
     atomic_uint refs; /* of the request and of the thread */
     char *input;
     size_t ninput;
-    pthread_mutex_t lock;   /* of what follows */
+    kap_mutex lock;         /* of what follows */
     struct kap_request *rq; /* NULL: nobody listens any more */
     struct kap_buf waiting; /* lines that were not sent */
     size_t sent;
@@ -30,17 +29,17 @@ struct run {
 };
 
 static struct {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t changed;
     bool busy;
     unsigned waiting;
-} turn = { .lock = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER };
+} turn = { .lock = KAP_MUTEX("v1/backtest_process"), .changed = PTHREAD_COND_INITIALIZER };
 
 static void unref(struct run *r)
 {
     if (atomic_fetch_sub(&r->refs, 1) != 1)
         return;
-    pthread_mutex_destroy(&r->lock);
+    kap_mutex_destroy(&r->lock);
     kap_buf_done(&r->waiting);
     kap_free(r->input);
     kap_free(r);
@@ -50,18 +49,18 @@ static void unref(struct run *r)
 
 static void add(struct run *r, struct kap_str text, bool over)
 {
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     kap_buf_add(&r->waiting, text);
     r->over |= over;
     if (r->rq)
         kap_stream_wake(r->rq);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
 }
 
 static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct run *r = ctx;
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     const size_t n = KAP_MIN(r->waiting.n - r->sent, max);
     if (n)
         memcpy(buf, r->waiting.p + r->sent, n);
@@ -71,26 +70,26 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
         kap_buf_reset(&r->waiting);
         r->sent = 0;
     }
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     return ends ? -1 : (int64_t)n;
 }
 
 static void stop_listening(void *ctx)
 {
     struct run *r = ctx;
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     r->rq = NULL;
     if (r->pid)
         (void)kill(r->pid, SIGKILL);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     unref(r);
 }
 
 static bool is_wanted(struct run *r)
 {
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     const bool wanted = r->rq != NULL;
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     return wanted;
 }
 
@@ -146,9 +145,9 @@ static void await_end(struct run *r)
     int status = 0;
     while (waitpid(r->pid, &status, 0) < 0 && errno == EINTR)
         continue;
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     r->pid = 0;
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     if (WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == KAP_BACKTEST_FAILED))
         return;
     const bool is_slow = WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU;
@@ -162,9 +161,9 @@ static void run_process(struct run *r)
 {
     int in[2] = { -1, -1 }, out[2] = { -1, -1 }, rc = -1;
     if (pipe2(in, O_CLOEXEC) == 0 && pipe2(out, O_CLOEXEC) == 0) {
-        pthread_mutex_lock(&r->lock);
+        kap_lock(&r->lock);
         rc = r->rq ? spawn(in[0], out[1], &r->pid) : ECANCELED;
-        pthread_mutex_unlock(&r->lock);
+        kap_unlock(&r->lock);
     }
     close(in[0]);
     close(out[1]);
@@ -184,22 +183,22 @@ static void run_process(struct run *r)
 
 static bool take_turn(struct run *r)
 {
-    pthread_mutex_lock(&turn.lock);
+    kap_lock(&turn.lock);
     while (turn.busy && is_wanted(r))
         kap_cond_wait_for(&turn.changed, &turn.lock, LOOK_NS);
     const bool mine = !turn.busy;
     turn.busy |= mine;
     turn.waiting--;
-    pthread_mutex_unlock(&turn.lock);
+    kap_unlock(&turn.lock);
     return mine;
 }
 
 static void end_turn(void)
 {
-    pthread_mutex_lock(&turn.lock);
+    kap_lock(&turn.lock);
     turn.busy = false;
     pthread_cond_broadcast(&turn.changed);
-    pthread_mutex_unlock(&turn.lock);
+    kap_unlock(&turn.lock);
 }
 
 static void *work(void *arg)
@@ -220,10 +219,10 @@ static void *work(void *arg)
 
 static bool may_wait(void)
 {
-    pthread_mutex_lock(&turn.lock);
+    kap_lock(&turn.lock);
     const bool may = turn.waiting < WAITING_MAX;
     turn.waiting += may;
-    pthread_mutex_unlock(&turn.lock);
+    kap_unlock(&turn.lock);
     return may;
 }
 
@@ -239,7 +238,7 @@ void kap_backtest_answer(struct kap_request *rq, struct kap_str input)
     r->input = kap_strndup(input.p, input.n);
     r->ninput = input.n;
     r->rq = rq;
-    pthread_mutex_init(&r->lock, NULL);
+    kap_mutex_init(&r->lock, "v1/backtest_process");
     const struct kap_stream stream = {
         .ctx = r, .size = UINT64_MAX, .content_type = "application/x-ndjson", .read = read_lines, .done = stop_listening
     };

@@ -5,10 +5,9 @@
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
-
-#include <pthread.h>
 
 #define MAX_WAITING_BYTES (1 << 20) /* lines that a slow client misses are counted and said */
 
@@ -24,7 +23,7 @@ struct session {
     enum kap_log_level level;
     struct filter *filters; /* in the request's arena */
     size_t nfilters;
-    pthread_mutex_t lock; /* of what follows */
+    kap_mutex lock; /* of what follows */
     struct kap_buf waiting;
     size_t sent; /* of waiting */
     uint64_t missed;
@@ -144,21 +143,21 @@ static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const 
     struct session *s = ctx;
     if (!wanted(s, level, service, msg, kvs))
         return;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     if (s->waiting.n - s->sent > MAX_WAITING_BYTES)
         s->missed++;
     else if (s->json)
         json_line(&s->waiting, level, time_ns, service, msg, kvs);
     else
         kap_buf_add(&s->waiting, line);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     kap_stream_wake(s->rq);
 }
 
 static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct session *s = ctx;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const size_t n = KAP_MIN(s->waiting.n - s->sent, max);
     if (n > 0)
         memcpy(buf, s->waiting.p + s->sent, n);
@@ -171,7 +170,7 @@ static int64_t read_lines(void *ctx, uint64_t offset, char *buf, size_t max)
                          (unsigned long long)s->missed);
         s->missed = 0;
     }
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return (int64_t)n;
 }
 
@@ -180,7 +179,7 @@ static void close_session(void *ctx)
     struct session *s = ctx;
     kap_log_unsubscribe(s->handle); /* waits for a line that is being given */
     kap_buf_done(&s->waiting);
-    pthread_mutex_destroy(&s->lock);
+    kap_mutex_destroy(&s->lock);
 }
 
 /* "info", "info+"; a '+' that was not escaped has become a blank. */
@@ -233,10 +232,10 @@ static void follow(void *ctx, struct kap_request *rq)
     s->filters = KAP_ARENA_ARRAY(kap_request_arena(rq), struct filter, count_query(rq) + 1);
     if (!read_filters(s, rq))
         return;
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->lock, "v1/logs");
     s->handle = kap_log_subscribe(on_line, s);
     if (s->handle < 0) {
-        pthread_mutex_destroy(&s->lock);
+        kap_mutex_destroy(&s->lock);
         kap_reply_error(rq, 503, "too many clients follow the log");
         return;
     }

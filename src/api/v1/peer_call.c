@@ -79,11 +79,11 @@ bool kap_inner_streams(const struct kap_request *rq)
 /* Until kap_stream_wake(), for a second at most. */
 static void wait_for_piece(struct kap_request *rq)
 {
-    pthread_mutex_lock(&rq->stream_lock);
+    kap_lock(&rq->stream_lock);
     if (!rq->stream_woken)
         kap_cond_wait_for(&rq->stream_wakes, &rq->stream_lock, KAP_S);
     rq->stream_woken = false;
-    pthread_mutex_unlock(&rq->stream_lock);
+    kap_unlock(&rq->stream_lock);
 }
 
 void kap_inner_pump(struct kap_request *rq, bool (*fn)(void *ctx, struct kap_str piece), void *ctx)

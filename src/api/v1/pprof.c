@@ -4,7 +4,9 @@
  * notes the calls that it finds. One profile at a time. What is of Go's runtime (heap, goroutines, trace) is not here. */
 #include "api/v1/process.h"
 #include "api/v1/resource.h"
+#include "base/duration.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "config/config.h"
 
 #include <errno.h>
@@ -58,11 +60,6 @@ static bool set_timer(bool on)
            setitimer(ITIMER_PROF, &(struct itimerval){ each, each }, NULL) == 0;
 }
 
-static void pause_ms(int64_t ms)
-{
-    nanosleep(&(struct timespec){ .tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000 }, NULL);
-}
-
 /* Words, little-endian: a header, each sample with its count, an end; then the mappings as text. */
 static void write_profile(struct kap_buf *out)
 {
@@ -87,10 +84,10 @@ static void take_profile(struct kap_request *rq, int64_t seconds)
     profile.n = 0;
     const bool ok = set_timer(true);
     for (int64_t ms = 0; ok && ms < seconds * 1000 && !kap_request_stopping(rq); ms += 100)
-        pause_ms(100);
+        kap_sleep(100 * KAP_MS);
     (void)set_timer(false);
     while (profile.inside > 0)
-        pause_ms(1);
+        kap_sleep(KAP_MS);
     if (ok) {
         write_profile(kap_request_out(rq));
         kap_reply_body(rq, 200, "application/octet-stream");

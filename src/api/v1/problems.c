@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/shadow.h"
+#include "base/thread.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/explain.h"
 #include "net/influxdb/queues.h"
@@ -411,7 +412,7 @@ json_t *kap_problems(const struct kap_api *api, struct kap_request *rq)
     const int64_t end_ns = kap_clock_mono(api->clock) + SETTLE_NS;
     look_once(&l, true);
     while (l.may_pass && kap_clock_mono(api->clock) < end_ns) {
-        nanosleep(&(struct timespec){ .tv_nsec = LOOK_AGAIN_NS }, NULL);
+        kap_sleep(LOOK_AGAIN_NS);
         look_once(&l, true);
     }
     look_longer(&l);

@@ -6,6 +6,7 @@
 #include "base/small.h"
 #include "base/table.h"
 #include "base/data/tags_private.h"
+#include "base/lock.h"
 
 /* A pin marks a period. It ends when series leave the cache. The series that left in a period are freed when
  * neither this period nor an earlier one is pinned. */
@@ -16,7 +17,7 @@ struct kap_series_pin {
 };
 
 struct kap_series_cache {
-    pthread_rwlock_t lock;
+    kap_rwlock lock;
     struct kap_table series;
     size_t max;
     struct kap_series_ids ids;
@@ -27,7 +28,7 @@ struct kap_series_cache {
     struct kap_map *families; /* by the addresses of source and name */
     struct kap_series_hooks hooks;
     struct kap_series_pin *oldest, *current;
-    pthread_mutex_t ids_lock; /* ids are given back from anywhere */
+    kap_mutex ids_lock; /* ids are given back from anywhere */
     uint32_t *unused;
     uint32_t nunused, cap_unused;
 };
@@ -36,12 +37,8 @@ struct kap_series_cache *kap_series_cache_new(size_t max, const struct kap_serie
 {
     struct kap_series_cache *c = KAP_NEW(struct kap_series_cache);
     /* Parsers overlap all the time: a new series would wait for ever if readers went first. */
-    pthread_rwlockattr_t attr;
-    pthread_rwlockattr_init(&attr);
-    pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
-    pthread_rwlock_init(&c->lock, &attr);
-    pthread_rwlockattr_destroy(&attr);
-    pthread_mutex_init(&c->ids_lock, NULL);
+    kap_rwlock_init(&c->lock, "data/series");
+    kap_mutex_init(&c->ids_lock, "data/series:ids");
     c->max = KAP_MAX(max, (size_t)16);
     c->families = kap_map_new();
     c->oldest = c->current = KAP_NEW(struct kap_series_pin);
@@ -58,10 +55,10 @@ static size_t series_bytes(const struct kap_series *s)
 void kap_series_free(struct kap_series_cache *c, struct kap_series *s)
 {
     atomic_fetch_sub(&c->bytes, series_bytes(s));
-    pthread_mutex_lock(&c->ids_lock);
+    kap_lock(&c->ids_lock);
     KAP_GROW(c->unused, c->cap_unused, c->nunused + 1);
     c->unused[c->nunused++] = s->id;
-    pthread_mutex_unlock(&c->ids_lock);
+    kap_unlock(&c->ids_lock);
     kap_tags_unref(kap_series_tags(s));
 }
 
@@ -94,8 +91,8 @@ void kap_series_cache_free(struct kap_series_cache *c)
     kap_table_done(&c->series);
     kap_free((void *)c->ids.v);
     kap_free(c->unused);
-    pthread_mutex_destroy(&c->ids_lock);
-    pthread_rwlock_destroy(&c->lock);
+    kap_mutex_destroy(&c->ids_lock);
+    kap_rwlock_destroy(&c->lock);
     kap_free(c);
 }
 
@@ -117,12 +114,12 @@ size_t kap_series_cache_bytes(struct kap_series_cache *c)
 
 void kap_series_lock(struct kap_series_cache *c)
 {
-    pthread_rwlock_rdlock(&c->lock);
+    kap_lock_read(&c->lock);
 }
 
 void kap_series_unlock(struct kap_series_cache *c)
 {
-    pthread_rwlock_unlock(&c->lock);
+    kap_unlock_rw(&c->lock);
 }
 
 struct kap_series_pin *kap_series_pin(struct kap_series_cache *c)
@@ -169,9 +166,9 @@ void kap_series_unpin(struct kap_series_cache *c, struct kap_series_pin *pin)
     kap_series_unlock(c);
     if (!last)
         return;
-    pthread_rwlock_wrlock(&c->lock);
+    kap_lock_write(&c->lock);
     struct kap_series *list = take_free(c);
-    pthread_rwlock_unlock(&c->lock);
+    kap_unlock_rw(&c->lock);
     hand_over(c, list);
 }
 
@@ -226,19 +223,19 @@ static void evict(struct kap_series_cache *c)
 
 void kap_series_age(struct kap_series_cache *c, size_t n)
 {
-    pthread_rwlock_wrlock(&c->lock);
+    kap_lock_write(&c->lock);
     move_hand(c, KAP_MIN(n, c->ids.n), 0);
     struct kap_series *left = take_free(c);
-    pthread_rwlock_unlock(&c->lock);
+    kap_unlock_rw(&c->lock);
     hand_over(c, left);
 }
 
 static uint32_t take_id(struct kap_series_cache *c)
 {
-    pthread_mutex_lock(&c->ids_lock);
+    kap_lock(&c->ids_lock);
     const bool reuse = c->nunused > 0;
     const uint32_t id = reuse ? c->unused[--c->nunused] : c->ids.n;
-    pthread_mutex_unlock(&c->ids_lock);
+    kap_unlock(&c->ids_lock);
     if (!reuse) {
         KAP_GROW(c->ids.v, c->cap_ids, c->ids.n + 1);
         c->ids.v[c->ids.n++] = NULL;
@@ -442,7 +439,7 @@ enum kap_status kap_series_add(struct kap_series_cache *c, const struct kap_sour
     kap_series_unlock(c);
 
     struct kap_series *left = NULL;
-    pthread_rwlock_wrlock(&c->lock);
+    kap_lock_write(&c->lock);
     struct kap_series *s = kap_series_find(c, source, key, hash);
     if (!s) {
         if (c->series.n >= c->max)
@@ -450,7 +447,7 @@ enum kap_status kap_series_add(struct kap_series_cache *c, const struct kap_sour
         left = take_free(c);
         s = add(c, family_of(c, source, name), key, hash, &k);
     }
-    pthread_rwlock_unlock(&c->lock);
+    kap_unlock_rw(&c->lock);
     parts_done(&k);
     hand_over(c, left);
     kap_series_lock(c);

@@ -166,7 +166,7 @@ static void on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, 
     struct kap_alerts *a = ctx;
     for (size_t i = 0; i < n; i++) /* before taking the lock, on which others wait */
         kap_event_ref(outcomes[i].ev);
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     struct inbox *in = &a->inbox;
     KAP_GROW(in->outcomes, in->outcomes_cap, in->noutcomes + n);
     for (size_t i = 0; i < n; i++) {
@@ -175,7 +175,7 @@ static void on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, 
         o->error = o->error ? kap_strdup(o->error) : NULL;
     }
     post_inbox(a);
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
 }
 
 static void drop_answered(struct kap_alerts *a)
@@ -225,13 +225,13 @@ static void process_outcomes(struct kap_alerts *a, struct kap_dispatch_outcome *
  * events are delivered twice. */
 static void read_outcomes(struct kap_alerts *a)
 {
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     struct inbox *in = &a->inbox;
     struct kap_dispatch_outcome *outcomes = KAP_STEAL(in->outcomes);
     const size_t n = in->noutcomes;
     in->noutcomes = 0;
     in->outcomes_cap = 0;
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
     if (n)
         process_outcomes(a, outcomes, n);
     else
@@ -258,12 +258,12 @@ static void process_events(struct kap_alerts *a, struct kap_event *first)
 static void read_inbox(void *arg)
 {
     struct kap_alerts *a = arg;
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     const struct inbox in = a->inbox;
     a->inbox = (struct inbox){ 0 };
     if (in.events.n >= ON_THE_WAY_MAX)
         pthread_cond_broadcast(&a->room);
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
     process_outcomes(a, in.outcomes, in.noutcomes); /* so that handlers continue while the events are processed */
     process_events(a, in.events.first);
     touch(a);
@@ -283,10 +283,10 @@ static void events_add(struct events *to, struct kap_event *ev)
 /* Moves all events to the inbox. */
 static void queue_events(struct kap_alerts *a, struct events *from, bool may_wait)
 {
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     struct events *to = &a->inbox.events;
     while (may_wait && (to->n >= ON_THE_WAY_MAX || a->blocks_tasks) && !a->closed)
-        pthread_cond_wait(&a->room, &a->lock);
+        kap_cond_wait(&a->room, &a->lock);
     if (to->n)
         to->last->next = from->first;
     else
@@ -294,7 +294,7 @@ static void queue_events(struct kap_alerts *a, struct events *from, bool may_wai
     to->last = from->last;
     to->n += from->n;
     post_inbox(a);
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
     *from = (struct events){ 0 };
 }
 
@@ -520,7 +520,7 @@ enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap
     a->failing = kap_failing_new();
     a->notified = kap_map_new();
     a->names = kap_arena_new_small();
-    pthread_mutex_init(&a->lock, NULL);
+    kap_mutex_init(&a->lock, "alerts");
     pthread_cond_init(&a->room, NULL);
     uv_timer_init(kap_loop_uv(opts->loop), &a->timer);
     uv_timer_init(kap_loop_uv(opts->loop), &a->drain_timer);
@@ -598,11 +598,11 @@ void kap_alerts_close(struct kap_alerts *a)
 {
     if (!a || a->closed)
         return;
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     a->closed = true;
     a->tasks = NULL;
     pthread_cond_broadcast(&a->room);
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
     uv_close((uv_handle_t *)&a->timer, NULL);
     uv_close((uv_handle_t *)&a->drain_timer, NULL);
     if (a->dispatch)
@@ -640,7 +640,7 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_dead_letters_free(a->dead_letters);
     kap_buf_done(&a->api_url);
     kap_buf_done(&a->blob);
-    pthread_mutex_destroy(&a->lock);
+    kap_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->room);
     kap_free(a);
 }

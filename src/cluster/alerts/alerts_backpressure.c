@@ -50,10 +50,10 @@ int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns)
     const bool waits_for_period = b->has_backlog && stats.submitted - b->submitted >= BACKLOG_MAX;
     const bool blocks = !a->drained && (b->outbox_is_full || b->is_at_risk || waits_for_period);
     if (blocks != a->blocks_tasks) {
-        pthread_mutex_lock(&a->lock);
+        kap_lock(&a->lock);
         a->blocks_tasks = blocks;
         pthread_cond_broadcast(&a->room);
-        pthread_mutex_unlock(&a->lock);
+        kap_unlock(&a->lock);
     }
     return b->outbox_is_full || waits_for_period ? b->period_ends_ns : INT64_MAX;
 }

@@ -54,18 +54,18 @@ static int64_t settled(void *ctx)
     struct kap_alerts *a = ctx;
     const int64_t history_ms = kap_console_settled(a->opts.console);
     int64_t again_ms = 0, keys_ms = 0;
-    pthread_mutex_lock(&a->stored_lock);
+    kap_lock(&a->stored_lock);
     if (a->stored && a->sweeps) {
         again_ms = kap_stored_silences_sweep(a->stored, kap_clock_wall(a->opts.clock));
         keys_ms = alerts_links_store(a);
     }
-    pthread_mutex_unlock(&a->stored_lock);
+    kap_unlock(&a->stored_lock);
     return earlier(history_ms, earlier(again_ms, keys_ms));
 }
 
 struct kap_board *alerts_board_new(struct kap_alerts *a)
 {
-    pthread_mutex_init(&a->stored_lock, NULL);
+    kap_mutex_init(&a->stored_lock, "alerts/alerts_board:stored");
     return kap_board_new(&(struct kap_board_options){ .clock = a->opts.clock,
                                                       .ctx = a,
                                                       .taken = find_acknowledgement,
@@ -119,9 +119,9 @@ static void begin_to_sweep(void *ctx)
 
 void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences *stored)
 {
-    pthread_mutex_lock(&a->stored_lock);
+    kap_lock(&a->stored_lock);
     a->stored = stored;
-    pthread_mutex_unlock(&a->stored_lock);
+    kap_unlock(&a->stored_lock);
     if (!stored)
         return;
     kap_silences_each(a->silences, end_if_ok, a);

@@ -9,8 +9,7 @@
 #include "protocol/delivery/delivery.h"
 #include "storage/alert_db.h"
 #include "config/definitions/silences.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 /* Events queued for the loop, with references, linked by `next`. */
 struct events {
@@ -35,7 +34,7 @@ struct kap_alerts {
     struct kap_topics *topics;
     struct kap_silences *silences;
     struct kap_board *board;
-    pthread_mutex_t stored_lock;        /* for the next two members */
+    kap_mutex stored_lock;              /* for the next two members */
     struct kap_stored_silences *stored; /* NULL: silences are not removed */
     _Atomic bool sweeps;
     struct kap_failing *failing;
@@ -61,7 +60,7 @@ struct kap_alerts {
         struct kap_strings consoles;
         _Atomic unsigned down; /* bits of consoles whose member does not run */
         bool has_answers;
-        pthread_mutex_t lock;    /* of `users`, which stored_lock guards as well */
+        kap_mutex lock;          /* of `users`, which stored_lock guards as well */
         struct kap_users *users; /* who has the keys of links; NULL: there are none */
         _Atomic bool has_new_key;
         int64_t again_ns; /* monotonic: when to store it */
@@ -78,7 +77,7 @@ struct kap_alerts {
     struct kap_arena *names;
     struct kap_dispatch_outcome *answered; /* processed outcomes that have to be confirmed */
     size_t nanswered, answered_cap;
-    pthread_mutex_t lock; /* guards the inbox */
+    kap_mutex lock; /* guards the inbox */
     pthread_cond_t room;
     struct inbox inbox;
     bool blocks_tasks; /* the inbox takes no events of tasks */

@@ -13,7 +13,7 @@ void alerts_links_new(struct kap_alerts *a)
 {
     const struct kap_config_http *http = kap_config_section(a->opts.config, "http");
     const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
-    pthread_mutex_init(&a->links.lock, NULL);
+    kap_mutex_init(&a->links.lock, "alerts/alerts_links:links");
     a->links.arena = kap_arena_new_small();
     a->links.consoles = kap_console_urls(http->console_url, a->links.arena);
     a->links.has_answers = alert->answer_links;
@@ -24,7 +24,7 @@ void alerts_links_free(struct kap_alerts *a)
     if (!a->links.arena)
         return;
     kap_arena_free(a->links.arena);
-    pthread_mutex_destroy(&a->links.lock);
+    kap_mutex_destroy(&a->links.lock);
 }
 
 void alerts_links_members(struct kap_alerts *a)
@@ -44,7 +44,7 @@ static bool make_token(void *ctx, struct kap_str handler, const struct kap_event
     struct kap_alerts *a = ctx;
     const int64_t now_ns = kap_clock_wall(a->opts.clock);
     struct kap_answer answer = { .receiver = kap_answer_receiver(handler) };
-    pthread_mutex_lock(&a->links.lock);
+    kap_lock(&a->links.lock);
     struct kap_users *users = handler.n ? a->links.users : NULL;
     if (users) {
         answer.alert = kap_answer_alert(ev->topic, ev->id);
@@ -52,7 +52,7 @@ static bool make_token(void *ctx, struct kap_str handler, const struct kap_event
         if (!kap_answer_sign(users, &answer, now_ns / KAP_S, ret))
             a->links.has_new_key = true;
     }
-    pthread_mutex_unlock(&a->links.lock);
+    kap_unlock(&a->links.lock);
     return users != NULL;
 }
 
@@ -91,9 +91,9 @@ int64_t alerts_links_store(struct kap_alerts *a)
 
 void kap_alerts_answers(struct kap_alerts *a, struct kap_users *users)
 {
-    pthread_mutex_lock(&a->stored_lock); /* a key may be about to be stored */
-    pthread_mutex_lock(&a->links.lock);
+    kap_lock(&a->stored_lock); /* a key may be about to be stored */
+    kap_lock(&a->links.lock);
     a->links.users = users;
-    pthread_mutex_unlock(&a->links.lock);
-    pthread_mutex_unlock(&a->stored_lock);
+    kap_unlock(&a->links.lock);
+    kap_unlock(&a->stored_lock);
 }

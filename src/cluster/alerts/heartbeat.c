@@ -11,7 +11,6 @@
 #include "tasks/task.h"
 
 #include <jansson.h>
-#include <pthread.h>
 
 enum { MEMBERS_MAX = 128 };
 #define TIMEOUT_NS (5 * KAP_S)
@@ -28,7 +27,7 @@ struct kap_heartbeat {
     _Atomic bool cancel;  /* ends the wait for another member */
     _Atomic int64_t sent, failed, withheld;
     pthread_t thread;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t changed;
     bool runs, stops;
 };
@@ -219,16 +218,16 @@ static void *run(void *arg)
 {
     struct kap_heartbeat *h = arg;
     const int64_t interval_ns = h->config->interval_ns;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     while (!h->stops) {
         const int64_t now_ns = kap_clock_wall(h->api->clock), slot = now_ns / interval_ns + 1;
         if (kap_cond_wait_for(&h->changed, &h->lock, slot * interval_ns - now_ns) == 0)
             continue;
-        pthread_mutex_unlock(&h->lock);
+        kap_unlock(&h->lock);
         look(h, slot);
-        pthread_mutex_lock(&h->lock);
+        kap_lock(&h->lock);
     }
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return NULL;
 }
 
@@ -251,7 +250,7 @@ enum kap_status kap_heartbeat_new(const struct kap_api *api, const struct kap_on
     h->config = config;
     h->once = *once;
     h->headers = header_lines(&config->headers);
-    pthread_mutex_init(&h->lock, NULL);
+    kap_mutex_init(&h->lock, "alerts/heartbeat");
     pthread_cond_init(&h->changed, NULL);
     h->runs = kap_thread_start(&h->thread, "heartbeat", run, h) == 0;
     if (!h->runs) {
@@ -267,17 +266,17 @@ void kap_heartbeat_free(struct kap_heartbeat *h)
     if (!h)
         return;
     atomic_store(&h->cancel, true);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stops = true;
     pthread_cond_signal(&h->changed);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     if (h->runs)
-        pthread_join(h->thread, NULL);
+        kap_thread_join(h->thread);
     for (size_t i = 0; h->headers[i]; i++)
         kap_free((void *)(uintptr_t)h->headers[i]);
     kap_free((void *)h->headers);
     pthread_cond_destroy(&h->changed);
-    pthread_mutex_destroy(&h->lock);
+    kap_mutex_destroy(&h->lock);
     kap_free(h);
 }
 

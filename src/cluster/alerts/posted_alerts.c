@@ -3,12 +3,12 @@
 #include "base/duration.h"
 #include "base/files.h"
 #include "base/gotime.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "stream/runtime/snapshot.h"
 
-#include <pthread.h>
 #include <unistd.h>
 
 enum { LOOK_MS = 2000, ENDS_VERSION = 1, ENDS_BYTES = 256 << 20 };
@@ -30,7 +30,7 @@ struct kap_posted_alerts {
     const struct kap_clock *clock;
     struct kap_alerts *alerts;
     struct kap_topics *topics;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_map *v; /* struct posted by "topic\nid" */
     uint64_t sequence;
     char *ends_path; /* file with the end times of open alerts, as repetitions are not stored with alerts */
@@ -79,7 +79,7 @@ static void take(void *ctx, const struct kap_posted_alert *alert)
     struct kap_posted_alerts *p = ctx;
     struct kap_event *ev = alert->event;
     const bool fires = ev->level != KAP_LEVEL_OK;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     struct posted *a = find(p, ev->topic, ev->id, fires);
     const struct kap_event_state known = known_state(p, ev->topic, ev->id);
     const int64_t now_ns = kap_clock_wall(p->clock);
@@ -99,19 +99,19 @@ static void take(void *ctx, const struct kap_posted_alert *alert)
         a->json = kap_strndup(alert->json.p, alert->json.n);
         p->ends_changed = true;
     }
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 /* Any thread. */
 static bool latest(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *json)
 {
     struct kap_posted_alerts *p = ctx;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     const struct posted *a = find(p, topic, id, false);
     const bool known = a && a->json;
     if (known)
         kap_buf_adds(json, a->json);
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     return known;
 }
 
@@ -194,7 +194,7 @@ static void on_timer(uv_timer_t *timer)
     const bool leads = kap_alerts_leads(p->alerts);
     struct kap_str key;
     void *v;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     for (size_t i = 0; kap_map_next(p->v, &i, &key, &v);) {
         struct posted *a = v;
         if (a->ends_ns > now_ns)
@@ -213,7 +213,7 @@ static void on_timer(uv_timer_t *timer)
     }
     if (p->ends_changed)
         write_ends(p);
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 /* --- life --- */
@@ -253,7 +253,7 @@ struct kap_posted_alerts *kap_posted_alerts_new(struct kap_loop *loop, const str
     p->alerts = alerts;
     p->topics = kap_alerts_topics(alerts);
     p->v = kap_map_new();
-    pthread_mutex_init(&p->lock, NULL);
+    kap_mutex_init(&p->lock, "alerts/posted_alerts");
     p->ends_path = kap_asprintf("%s/posted-alerts", data_dir);
     read_ends(p);
     kap_topics_each_event(p->topics, KAP_LEVEL_INFO, load_open, p);
@@ -286,6 +286,6 @@ void kap_posted_alerts_free(struct kap_posted_alerts *p)
         free_posted(v);
     kap_map_free(p->v);
     kap_free(p->ends_path);
-    pthread_mutex_destroy(&p->lock);
+    kap_mutex_destroy(&p->lock);
     kap_free(p);
 }

@@ -44,7 +44,7 @@ struct kap_task_alerts {
     bool has_common; /* the common alert is open */
     int64_t now_ns;
     pthread_t thread;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t changed;
     bool runs, stops;
 };
@@ -215,15 +215,15 @@ void kap_task_alerts_look(struct kap_task_alerts *a, int64_t now_ns)
 static void *run(void *arg)
 {
     struct kap_task_alerts *a = arg;
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     while (!a->stops) {
         if (kap_cond_wait_for(&a->changed, &a->lock, LOOK_NS) == 0)
             continue;
-        pthread_mutex_unlock(&a->lock);
+        kap_unlock(&a->lock);
         kap_task_alerts_look(a, kap_clock_wall(a->api->clock));
-        pthread_mutex_lock(&a->lock);
+        kap_lock(&a->lock);
     }
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
     return NULL;
 }
 
@@ -232,7 +232,7 @@ struct kap_task_alerts *kap_task_alerts_idle(const struct kap_api *api)
     struct kap_task_alerts *a = KAP_NEW(struct kap_task_alerts);
     a->api = api;
     a->tasks = kap_map_new();
-    pthread_mutex_init(&a->lock, NULL);
+    kap_mutex_init(&a->lock, "alerts/task_alerts");
     pthread_cond_init(&a->changed, NULL);
     return a;
 }
@@ -255,16 +255,16 @@ void kap_task_alerts_free(struct kap_task_alerts *a)
     void *v;
     if (!a)
         return;
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     a->stops = true;
     pthread_cond_signal(&a->changed);
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
     if (a->runs)
-        pthread_join(a->thread, NULL);
+        kap_thread_join(a->thread);
     for (size_t i = 0; kap_map_next(a->tasks, &i, &id, &v);)
         forget(v);
     kap_map_free(a->tasks);
     pthread_cond_destroy(&a->changed);
-    pthread_mutex_destroy(&a->lock);
+    kap_mutex_destroy(&a->lock);
     kap_free(a);
 }

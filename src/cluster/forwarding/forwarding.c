@@ -61,10 +61,10 @@ static void read_databases(struct kap_forwarding *f)
     if (f->opts.definitions->each(f->opts.definitions->ctx, KAP_DEFINITION_DATABASE, note_database, &now, &err) !=
         KAP_OK)
         return;
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     struct name *old = f->databases;
     f->databases = now;
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     forwarding_drop_names(&old);
     kap_forwarder_set_idle(f->forwarder, now == NULL);
 }
@@ -78,9 +78,9 @@ static void on_database(void *ctx, enum kap_definition_kind kind, struct kap_str
 static bool is_forwarded(void *ctx, struct kap_str database)
 {
     struct kap_forwarding *f = ctx;
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     const bool yes = f->databases && forwarding_has_name(f->databases, database);
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     return yes;
 }
 
@@ -132,9 +132,9 @@ void forwarding_body_unref(struct body *b)
 
 bool forwarding_has_room(struct kap_forwarding *f)
 {
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     const bool room = !f->stopping && f->running && f->queued_bytes < QUEUE_BYTES;
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     return room;
 }
 
@@ -142,12 +142,12 @@ void forwarding_enqueue(struct kap_forwarding *f, struct body *body, uint64_t nu
 {
     struct arrival *a = KAP_NEW(struct arrival);
     *a = (struct arrival){ .body = body, .number = number };
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     *f->queue_end = a;
     f->queue_end = &a->next;
     f->queued_bytes += body->write.body.n;
     pthread_cond_signal(&f->arrived);
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
 }
 
 static void arrival_free(struct arrival *a)
@@ -170,10 +170,10 @@ static void take_in(struct kap_forwarding *f, const struct arrival *a)
 static void *work(void *arg)
 {
     struct kap_forwarding *f = arg;
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     for (;;) {
         while (!f->queue && !f->stopping)
-            pthread_cond_wait(&f->arrived, &f->lock);
+            kap_cond_wait(&f->arrived, &f->lock);
         struct arrival *a = f->queue;
         if (!a)
             break;
@@ -181,12 +181,12 @@ static void *work(void *arg)
         if (!f->queue)
             f->queue_end = &f->queue;
         f->queued_bytes -= a->body->write.body.n;
-        pthread_mutex_unlock(&f->lock);
+        kap_unlock(&f->lock);
         take_in(f, a);
         arrival_free(a);
-        pthread_mutex_lock(&f->lock);
+        kap_lock(&f->lock);
     }
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     return NULL;
 }
 
@@ -241,10 +241,10 @@ bool kap_forwarding_is_behind(void *forwarding, const char *member)
 {
     struct kap_forwarding *f = forwarding;
     bool behind = false;
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     for (size_t i = 0; i < f->nbehind; i++)
         behind = behind || strcmp(f->behind_ids[i], member) == 0;
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     return behind;
 }
 
@@ -344,7 +344,7 @@ enum kap_status kap_forwarding_new(const struct kap_forwarding_options *options,
     f->opts = *options;
     f->queue_end = &f->queue;
     f->changes = 1;
-    pthread_mutex_init(&f->lock, NULL);
+    kap_mutex_init(&f->lock, "forwarding");
     pthread_cond_init(&f->arrived, NULL);
     forwarding_members_start(f);
     f->pulse = kap_stall_new(options->loop, was_suspended, f);
@@ -364,12 +364,12 @@ void kap_forwarding_attach(struct kap_forwarding *f, struct kap_tasks *tasks, st
 
 void kap_forwarding_stop(struct kap_forwarding *f)
 {
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     f->stopping = true;
     pthread_cond_broadcast(&f->arrived);
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     if (f->running)
-        pthread_join(f->thread, NULL);
+        kap_thread_join(f->thread);
     f->running = false;
 }
 
@@ -401,7 +401,7 @@ void kap_forwarding_free(struct kap_forwarding *f)
         arrival_free(a);
     }
     kap_free(f->announced);
-    pthread_mutex_destroy(&f->lock);
+    kap_mutex_destroy(&f->lock);
     pthread_cond_destroy(&f->arrived);
     kap_free(f);
 }
@@ -419,9 +419,9 @@ void kap_forwarding_api(struct kap_forwarding *f, struct kap_api_forwarding *ret
 
 void kap_forwarding_stats(struct kap_forwarding *f, struct kap_api_stats *w)
 {
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     const struct kap_forwarder_stats stats = f->stats;
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     kap_api_stat_begin(w, "kapacitor_forwarding", NULL);
     kap_api_stat_value(w, "sent", (int64_t)stats.sent);
     kap_api_stat_value(w, "received", (int64_t)atomic_load(&f->received));

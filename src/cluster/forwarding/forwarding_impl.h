@@ -8,6 +8,7 @@
 #include "stream/engine/engine.h"
 #include "net/rpc/wire.h"
 #include "tasks/task.h"
+#include "base/lock.h"
 
 #include <stdatomic.h>
 
@@ -58,7 +59,7 @@ struct kap_forwarding {
     /* what came forwarded */
     pthread_t thread;
     bool running;
-    pthread_mutex_t lock; /* of what follows */
+    kap_mutex lock; /* of what follows */
     pthread_cond_t arrived;
     struct arrival *queue, **queue_end;
     size_t queued_bytes;

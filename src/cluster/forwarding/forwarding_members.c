@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/random.h"
+#include "base/thread.h"
 #include "cluster/transfer/stall.h"
 
 #define CALL_NS (5 * KAP_S)
@@ -21,14 +22,14 @@ static int64_t now(const struct kap_forwarding *f)
 static void show_behind(struct kap_forwarding *f, kap_forward_set behind)
 {
     f->behind = behind;
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     f->nbehind = 0;
     for (const struct peer *p = f->peers; p; p = p->next) {
         const int place = kap_forwarder_place(f->forwarder, kap_str(p->id));
         if (place >= 0 && behind >> place & 1)
             memcpy(f->behind_ids[f->nbehind++], p->id, sizeof p->id);
     }
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -63,9 +64,9 @@ static void on_timer(uv_timer_t *timer)
     forwarding_show(f);
     tick_every(f, busy ? TICK_MS : f->peers ? 4 * TICK_MS : 0);
     const struct kap_forwarder_stats stats = kap_forwarder_stats(f->forwarder);
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     f->stats = stats;
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
 }
 
 /* ---- writes to others ---- */
@@ -480,7 +481,7 @@ void kap_forwarding_refuse(void *forwarding)
         if (!kap_loop_call(c.f->opts.loop, look_for_clients, &c))
             return;
         if (c.wait)
-            nanosleep(&(struct timespec){ .tv_nsec = 10 * KAP_MS }, NULL);
+            kap_sleep(10 * KAP_MS);
     }
 }
 

@@ -18,7 +18,7 @@ struct silent {
 
 struct kap_once_service {
     struct kap_once_service_options opts;
-    pthread_mutex_t lock; /* all below */
+    kap_mutex lock; /* all below */
     pthread_cond_t news;
     struct kap_claims *claims;
     struct kap_once_results *results;
@@ -69,16 +69,16 @@ static bool is_silent(struct kap_once_service *s, const char *member)
 {
     const int64_t now_ns = now(s);
     bool found = false;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     for (size_t i = 0; i < s->nsilent; i++)
         found = found || (now_ns < s->silent[i].until_ns && strcmp(s->silent[i].id, member) == 0);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return found;
 }
 
 static void remember_silent(struct kap_once_service *s, const char *member)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     size_t i = 0;
     while (i < s->nsilent && strcmp(s->silent[i].id, member) != 0 && now(s) < s->silent[i].until_ns)
         i++;
@@ -87,7 +87,7 @@ static void remember_silent(struct kap_once_service *s, const char *member)
         s->silent[i].until_ns = now(s) + KAP_ONCE_RETRY_NS;
         s->nsilent = KAP_MAX(s->nsilent, i + 1);
     }
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 static void coordinator_of(struct kap_once_service *s, struct kap_str task, kap_uuid ret)
@@ -117,9 +117,9 @@ bool kap_once_service_is_first(struct kap_once_service *s, struct kap_str name)
 static enum kap_claim ask_here(const struct work *w, struct kap_claim_result *ret)
 {
     struct kap_once_service *s = w->s;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const enum kap_claim claim = kap_claims_ask(s->claims, w->key, s->opts.self, w->w->most_ns, now(s), ret);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return claim;
 }
 
@@ -155,9 +155,9 @@ static enum kap_claim ask_member(const struct work *w, const char *member, struc
 
 static bool is_known(const struct work *w, struct kap_claim_result *ret)
 {
-    pthread_mutex_lock(&w->s->lock);
+    kap_lock(&w->s->lock);
     const bool known = kap_claims_find(w->s->claims, w->key, ret);
-    pthread_mutex_unlock(&w->s->lock);
+    kap_unlock(&w->s->lock);
     return known;
 }
 
@@ -174,10 +174,10 @@ static void wait_for_results(const struct work *w)
 {
     struct kap_once_service *s = w->s;
     struct kap_claim_result result;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     if (!kap_claims_find(s->claims, w->key, &result))
         kap_cond_wait_for(&s->news, &s->lock, LOOK_NS);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 /* --- the end of work that was done here --- */
@@ -227,21 +227,21 @@ static void keep_result(const struct work *w, struct kap_once_result *r, struct 
     known->code = r->code;
     known->size = r->data.failed ? UNSHARED : r->data.n;
     memcpy(known->owner, s->opts.self, sizeof known->owner);
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     kap_claims_done(s->claims, w->key, known, now(s));
     if (r->data.n && !r->data.failed)
         kap_once_results_put(s->results, w->key, &r->data, now(s));
     pthread_cond_broadcast(&s->news);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 static void give_back(const struct work *w)
 {
     struct kap_once_service *s = w->s;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     kap_claims_release(s->claims, w->key, s->opts.self);
     pthread_cond_broadcast(&s->news);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 static enum kap_once_end do_it(const struct work *w)
@@ -301,9 +301,9 @@ static uint64_t next_key(struct kap_once_service *s, const struct kap_once_work 
     kap_buf_add(&b, w->task);
     kap_buf_addc(&b, '\0');
     kap_buf_add(&b, w->name);
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const uint64_t key = kap_claims_next(s->claims, kap_str_hash(kap_buf_str(&b)), now(s));
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return key;
 }
 
@@ -379,12 +379,12 @@ static void on_claim(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, u
     kap_uuid member = "";
     memcpy(member, from.p, KAP_MIN(from.n, (size_t)KAP_UUID_LEN));
     answer.claim = &claim;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     kap_once_results_expire(s->results, now(s));
     if (call->claim)
         serve(s, call->claim, member, &claim, &result);
     kap_peers_reply_with(s->opts.peers, number, &answer);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     kap__rpc__peer_call__free_unpacked(call, NULL);
 }
 
@@ -396,7 +396,7 @@ struct kap_once_service *kap_once_service_new(const struct kap_once_service_opti
     s->opts = *opts;
     s->claims = kap_claims_new(&(struct kap_claims_options){ lives, s });
     s->results = kap_once_results_new();
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->lock, "forwarding/once");
     pthread_cond_init(&s->news, NULL);
     kap_peers_serve_on_loop(opts->peers, KAP__RPC__PEER_CALL__KIND__CLAIM, on_claim, s);
     return s;
@@ -409,6 +409,6 @@ void kap_once_service_free(struct kap_once_service *s)
     kap_claims_free(s->claims);
     kap_once_results_free(s->results);
     pthread_cond_destroy(&s->news);
-    pthread_mutex_destroy(&s->lock);
+    kap_mutex_destroy(&s->lock);
     kap_free(s);
 }

@@ -7,7 +7,6 @@
 #include "net/rpc/wire.h"
 #include "tasks/task.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 
 #define CALL_NS (10 * INT64_C(1000000000))
@@ -36,7 +35,7 @@ struct kap_proxy {
     struct kap_handover *handover;
     struct kap_httpd *httpd;
     struct kap_tasks *tasks;
-    pthread_mutex_t lock; /* of what follows */
+    kap_mutex lock; /* of what follows */
     pthread_cond_t fewer;
     struct followed *followed;
     size_t nfollowed, ngiven, nanswering;
@@ -56,7 +55,7 @@ static struct followed *find_followed(struct kap_proxy *p, uint64_t number, stru
 static int64_t read_followed(void *ctx, uint64_t offset, char *buf, size_t max)
 {
     struct followed *f = ctx;
-    pthread_mutex_lock(&f->p->lock);
+    kap_lock(&f->p->lock);
     const size_t n = KAP_MIN(f->waiting.n - f->sent, max);
     if (n > 0)
         memcpy(buf, f->waiting.p + f->sent, n);
@@ -66,7 +65,7 @@ static int64_t read_followed(void *ctx, uint64_t offset, char *buf, size_t max)
         f->sent = 0;
     }
     const bool ended = f->ended && n == 0;
-    pthread_mutex_unlock(&f->p->lock);
+    kap_unlock(&f->p->lock);
     return ended ? -1 : (int64_t)n;
 }
 
@@ -75,14 +74,14 @@ static void done_followed(void *ctx)
 {
     struct followed *f = ctx;
     struct kap_proxy *p = f->p;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     struct followed **at = &p->followed;
     while (*at != f)
         at = &(*at)->next;
     *at = f->next;
     p->nfollowed--;
     pthread_cond_broadcast(&p->fewer);
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     kap_buf_done(&f->waiting);
     kap_free(f);
 }
@@ -92,14 +91,14 @@ static struct followed *follow(struct kap_proxy *p, const char *member, struct k
     struct followed *f = KAP_NEW(struct followed);
     *f = (struct followed){ .p = p, .number = kap_random_system_seed() | 1, .rq = rq };
     memcpy(f->member, member, sizeof f->member);
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     const bool room = p->nfollowed < STREAMS_MAX && !p->stopping;
     if (room) {
         f->next = p->followed;
         p->followed = f;
         p->nfollowed++;
     }
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     if (room)
         return f;
     kap_free(f);
@@ -111,7 +110,7 @@ static enum kap_status on_piece(void *ctx, struct kap_str from, const Kap__Rpc__
 {
     struct kap_proxy *p = ctx;
     const Kap__Rpc__HttpPiece *piece = call->http_piece;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     struct followed *f = piece ? find_followed(p, piece->stream, from) : NULL;
     const bool room = f && f->waiting.n - f->sent < WAITING_BYTES;
     if (room)
@@ -120,7 +119,7 @@ static enum kap_status on_piece(void *ctx, struct kap_str from, const Kap__Rpc__
         f->ended = f->ended || piece->last;
         kap_stream_wake(f->rq);
     }
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     return f ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the reader has closed the connection");
 }
 
@@ -128,7 +127,7 @@ void kap_proxy_members_changed(struct kap_proxy *p)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list(p->peers, peers, KAP_COUNT(peers));
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     for (struct followed *f = p->followed; f; f = f->next) {
         bool there = false;
         for (size_t i = 0; i < n; i++)
@@ -138,7 +137,7 @@ void kap_proxy_members_changed(struct kap_proxy *p)
         f->ended = true;
         kap_stream_wake(f->rq);
     }
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 static void take_answer(const Kap__Rpc__HttpAnswer *from, struct followed *f, struct kap_api_answer *ret)
@@ -259,9 +258,9 @@ static bool send_piece(struct given *g, struct kap_str data, bool last)
 static bool give_piece(void *ctx, struct kap_str data)
 {
     struct given *g = ctx;
-    pthread_mutex_lock(&g->p->lock);
+    kap_lock(&g->p->lock);
     const bool go_on = !g->p->stopping;
-    pthread_mutex_unlock(&g->p->lock);
+    kap_unlock(&g->p->lock);
     return go_on && send_piece(g, data, false);
 }
 
@@ -270,10 +269,10 @@ static void give_up(struct given *g)
     struct kap_proxy *p = g->p;
     kap_inner_end(g->rq);
     kap_free(g);
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     p->ngiven--;
     pthread_cond_broadcast(&p->fewer);
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 static void *give(void *arg)
@@ -291,10 +290,10 @@ static bool start_giving(struct kap_proxy *p, struct kap_str to, uint64_t number
     struct given *g = KAP_NEW(struct given);
     *g = (struct given){ .p = p, .number = number, .rq = rq };
     memcpy(g->to, to.p, KAP_MIN(to.n, (size_t)KAP_UUID_LEN));
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     const bool room = p->ngiven < STREAMS_MAX && !p->stopping && number != 0;
     p->ngiven++;
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     pthread_t thread;
     if (room && kap_thread_start(&thread, "peer stream", give, g) == 0) {
         pthread_detach(thread);
@@ -306,19 +305,19 @@ static bool start_giving(struct kap_proxy *p, struct kap_str to, uint64_t number
 
 static bool begin_answer(struct kap_proxy *p)
 {
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     const bool go_on = p->httpd && !p->stopping;
     p->nanswering += go_on;
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     return go_on;
 }
 
 static void end_answer(struct kap_proxy *p)
 {
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     p->nanswering--;
     pthread_cond_broadcast(&p->fewer);
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 static enum kap_status answer_http(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
@@ -361,7 +360,7 @@ struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_handover *ha
     struct kap_proxy *p = KAP_NEW(struct kap_proxy);
     p->peers = peers;
     p->handover = handover;
-    pthread_mutex_init(&p->lock, NULL);
+    kap_mutex_init(&p->lock, "forwarding/proxy");
     pthread_cond_init(&p->fewer, NULL);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP, on_http, p);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP_PIECE, on_piece, p);
@@ -376,22 +375,22 @@ void kap_proxy_attach(struct kap_proxy *p, struct kap_httpd *httpd, struct kap_t
 
 void kap_proxy_stop(struct kap_proxy *p)
 {
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     p->stopping = true;
     for (struct followed *f = p->followed; f; f = f->next) {
         f->ended = true;
         kap_stream_wake(f->rq);
     }
     while (p->ngiven + p->nanswering > 0)
-        pthread_cond_wait(&p->fewer, &p->lock);
-    pthread_mutex_unlock(&p->lock);
+        kap_cond_wait(&p->fewer, &p->lock);
+    kap_unlock(&p->lock);
 }
 
 void kap_proxy_free(struct kap_proxy *p)
 {
     if (!p)
         return;
-    pthread_mutex_destroy(&p->lock);
+    kap_mutex_destroy(&p->lock);
     pthread_cond_destroy(&p->fewer);
     kap_free(p);
 }

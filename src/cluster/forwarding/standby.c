@@ -15,7 +15,7 @@ struct kap_standby_service {
     struct kap_standby *held;
     pthread_t thread;
     bool running;
-    pthread_mutex_t lock; /* all below */
+    kap_mutex lock; /* all below */
     pthread_cond_t news;
     struct kap_buf written; /* hashes that the others are to know */
     int64_t late_ns;        /* the longest that one of these waited for InfluxDB */
@@ -45,11 +45,11 @@ static bool leads(void *ctx, struct kap_str task)
 static void on_end(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns)
 {
     struct kap_standby_service *s = ctx;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     kap_standby_hashes(w, &s->written);
     s->late_ns = KAP_MAX(s->late_ns, kap_clock_mono(s->opts.clock) - ready_ns);
     pthread_cond_signal(&s->news);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 static void report(const struct kap_standby_service *s, struct kap_str hashes, int64_t late_ns)
@@ -87,7 +87,7 @@ static void *run(void *arg)
 {
     struct kap_standby_service *s = arg;
     KAP_AUTO_BUF struct kap_buf hashes = { 0 };
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     while (!s->stopping) {
         const struct kap_buf written = s->written;
         const bool changed = s->members_changed;
@@ -96,18 +96,18 @@ static void *run(void *arg)
         s->written = hashes;
         s->members_changed = s->holds = false;
         hashes = written;
-        pthread_mutex_unlock(&s->lock);
+        kap_unlock(&s->lock);
         report(s, kap_buf_str(&hashes), late_ns);
         kap_buf_reset(&hashes);
         const int64_t next_ns = kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), changed ? leads : NULL, s);
-        pthread_mutex_lock(&s->lock);
+        kap_lock(&s->lock);
         s->holds |= next_ns != INT64_MAX; /* something may have come since */
         while (!s->stopping && !s->holds && !s->written.n && !s->members_changed)
-            pthread_cond_wait(&s->news, &s->lock);
+            kap_cond_wait(&s->news, &s->lock);
         if (!s->stopping && !s->members_changed)
             kap_cond_wait_for(&s->news, &s->lock, REPORT_NS); /* so that one message reports more points */
     }
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return NULL;
 }
 
@@ -117,7 +117,7 @@ struct kap_standby_service *kap_standby_service_new(const struct kap_standby_ser
 {
     struct kap_standby_service *s = KAP_NEW(struct kap_standby_service);
     s->opts = *opts;
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->lock, "forwarding/standby");
     pthread_cond_init(&s->news, NULL);
     s->held = kap_standby_new(&(struct kap_standby_options){ .write = write_now, .ctx = s, .max_bytes = HELD_BYTES });
     kap_influxdb_on_end(opts->influxdb, on_end, s);
@@ -130,11 +130,11 @@ void kap_standby_service_stop(struct kap_standby_service *s)
 {
     if (!s || !s->running)
         return;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->stopping = true;
     pthread_cond_signal(&s->news);
-    pthread_mutex_unlock(&s->lock);
-    pthread_join(s->thread, NULL);
+    kap_unlock(&s->lock);
+    kap_thread_join(s->thread);
     s->running = false;
     (void)kap_standby_tick(s->held, INT64_MAX, NULL, NULL);
 }
@@ -146,7 +146,7 @@ void kap_standby_service_free(struct kap_standby_service *s)
     kap_standby_free(s->held);
     kap_buf_done(&s->written);
     pthread_cond_destroy(&s->news);
-    pthread_mutex_destroy(&s->lock);
+    kap_mutex_destroy(&s->lock);
     kap_free(s);
 }
 
@@ -171,18 +171,18 @@ enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct 
     w->cluster = kap_buf_str(&name);
     if (w->lines.n)
         kap_standby_hold(s->held, task, w, kap_clock_mono(s->opts.clock) + flush_ns + MARGIN_NS);
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     if (!s->holds)
         pthread_cond_signal(&s->news);
     s->holds = true;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return KAP_OK;
 }
 
 void kap_standby_service_members_changed(struct kap_standby_service *s)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->members_changed = true;
     pthread_cond_signal(&s->news);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }

@@ -8,11 +8,11 @@
 
 #include "api/console/changes.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 enum { HOURS = KAP_API_HOURS, ANSWER_BYTES = 1000 };
@@ -22,7 +22,7 @@ enum record { NOTE = 3, PAST = 4, PROBLEM = 5, MESSAGE = 6 };
 enum { NOTES_MAX = 256 }; /* maximum number of lines waiting to be written */
 
 struct notes { /* log lines about the cluster, queued because the thread that logs must not wait */
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_buf lines; /* length-prefixed */
     size_t n;
 };
@@ -49,11 +49,11 @@ struct kap_console {
     struct kap_console_past *past;
     struct kap_changes *changes;
     struct kap_incidents *incidents;
-    pthread_mutex_t locator_lock;
+    kap_mutex locator_lock;
     struct kap_locator *locator; /* NULL: the places of alerts are not looked for */
     _Atomic(struct kap_console_share *) share;
     struct notes notes;
-    pthread_mutex_t lock; /* for the scratch buffer and the handlers */
+    kap_mutex lock; /* for the scratch buffer and the handlers */
     struct kap_buf scratch;
     struct kap_map *handlers;     /* by topic and handler */
     struct handler_stats *latest; /* the result of the latest search, as the next one is often for the same handler */
@@ -218,10 +218,10 @@ void kap_console_locate(struct kap_console *c, struct kap_engine *engine)
         .engine = engine, .incidents = c->incidents, .clock = c->clock, .found = keep_place, .ctx = c
     };
     struct kap_locator *now = engine ? kap_locator_new(&opts) : NULL;
-    pthread_mutex_lock(&c->locator_lock);
+    kap_lock(&c->locator_lock);
     struct kap_locator *before = c->locator;
     c->locator = now;
-    pthread_mutex_unlock(&c->locator_lock);
+    kap_unlock(&c->locator_lock);
     kap_locator_free(before);
 }
 
@@ -234,10 +234,10 @@ static void note_problem(struct kap_console *c, const struct kap_board_alert *a)
 {
     if (a->ntopics == 0 || !kap_incidents_note(c->incidents, a))
         return;
-    pthread_mutex_lock(&c->locator_lock);
+    kap_lock(&c->locator_lock);
     if (c->locator)
         kap_locator_wake(c->locator);
-    pthread_mutex_unlock(&c->locator_lock);
+    kap_unlock(&c->locator_lock);
 }
 
 /* --- the log --- */
@@ -280,23 +280,23 @@ static void on_line(void *ctx, enum kap_log_level level, int64_t time_ns, const 
     put(&w, kap_str(levels[level]));
     put(&w, kap_str(msg));
     put(&w, kap_buf_str(&fields));
-    pthread_mutex_lock(&c->notes.lock);
+    kap_lock(&c->notes.lock);
     if (c->notes.n < NOTES_MAX) {
         kap_buf_addn(&c->notes.lines, &record.n, sizeof record.n);
         kap_buf_add(&c->notes.lines, kap_buf_str(&record));
         c->notes.n++;
     }
-    pthread_mutex_unlock(&c->notes.lock);
+    kap_unlock(&c->notes.lock);
 }
 
 /* Writes the queued lines. Called on any other thread. */
 static void keep_notes(struct kap_console *c)
 {
-    pthread_mutex_lock(&c->notes.lock);
+    kap_lock(&c->notes.lock);
     struct kap_buf lines = c->notes.lines;
     c->notes.lines = (struct kap_buf){ 0 };
     c->notes.n = 0;
-    pthread_mutex_unlock(&c->notes.lock);
+    kap_unlock(&c->notes.lock);
     size_t n;
     for (size_t at = 0; at < lines.n; at += sizeof n + n) {
         memcpy(&n, lines.p + at, sizeof n);
@@ -438,13 +438,13 @@ void kap_console_forget(struct kap_console *c, struct kap_str topic, struct kap_
     kap_buf_add(&key, handler);
     if (!c)
         return;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     struct handler_stats *f = kap_map_del(c->handlers, kap_buf_str(&key));
     if (f && c->latest == f)
         c->latest = NULL;
     if (f)
         stats_free(f);
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
 }
 
 /* With the lock held. */
@@ -542,10 +542,10 @@ static void count_message(struct kap_console *c, struct kap_str task, int64_t at
 void kap_console_tried(struct kap_console *c, const struct kap_dispatch_try *t)
 {
     const int64_t at_ns = kap_clock_wall(c->clock);
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     for (size_t i = 0; i < t->n; i++)
         take_outcome(c, t, &t->outcomes[i], at_ns);
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     for (size_t i = 0; i < t->n && t->to_people; i++)
         if (t->outcomes[i].verdict == KAP_SENT && is_first_of_task(t, i))
             count_message(c, t->outcomes[i].ev->task, at_ns);
@@ -557,7 +557,7 @@ static void each_handler(void *ctx, void (*fn)(void *fn_ctx, const struct kap_ap
     const int64_t first = kap_clock_wall(c->clock) / KAP_HOUR - HOURS + 1;
     size_t i = 0;
     void *value;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     while (kap_map_next(c->handlers, &i, NULL, &value)) {
         const struct handler_stats *f = value;
         struct kap_api_fare out = {
@@ -568,7 +568,7 @@ static void each_handler(void *ctx, void (*fn)(void *fn_ctx, const struct kap_ap
                 out.hours[f->hours[h].number - first] = (struct kap_api_hour){ f->hours[h].sent, f->hours[h].given_up };
         fn(fn_ctx, &out);
     }
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
 }
 
 /* --- life --- */
@@ -595,7 +595,7 @@ struct kap_console *kap_console_new(const struct kap_config *config, const struc
     c->clock = clock;
     c->handlers = kap_map_new();
     c->changes = kap_changes_new();
-    pthread_mutex_init(&c->lock, NULL);
+    kap_mutex_init(&c->lock, "history/console");
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/history", data_dir);
     const struct kap_journal_options journal = { .folder = folder,
                                                  .most_bytes = (uint64_t)KAP_MAX(alert->history_size, 0),
@@ -607,12 +607,12 @@ struct kap_console *kap_console_new(const struct kap_config *config, const struc
         c->sent = kap_console_sent_new(texts, (uint64_t)alert->history_size / 4, alert->history_age_ns);
     c->past = kap_console_past_new();
     c->incidents = kap_incidents_new();
-    pthread_mutex_init(&c->locator_lock, NULL);
+    kap_mutex_init(&c->locator_lock, "history/console:locator");
     if (c->journal) {
         c->history = kap_history_new(c->journal);
         kap_journal_read(c->journal, 0, recall_past, c);
     }
-    pthread_mutex_init(&c->notes.lock, NULL);
+    kap_mutex_init(&c->notes.lock, "history/console:notes");
     kap_log_keep(on_line, c);
     const int64_t now_ns = kap_clock_wall(clock);
     read_history(c, &(struct kap_api_history_query){ .from_ns = now_ns - HOURS * KAP_HOUR, .to_ns = INT64_MAX }, c,
@@ -640,10 +640,10 @@ void kap_console_free(struct kap_console *c)
     kap_map_free(c->handlers);
     kap_changes_free(c->changes);
     kap_incidents_free(c->incidents);
-    pthread_mutex_destroy(&c->locator_lock);
+    kap_mutex_destroy(&c->locator_lock);
     kap_journal_close(c->journal);
     kap_buf_done(&c->scratch);
-    pthread_mutex_destroy(&c->lock);
+    kap_mutex_destroy(&c->lock);
     kap_free(c);
 }
 

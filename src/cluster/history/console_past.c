@@ -1,11 +1,11 @@
 #include "cluster/history/console_past.h"
 
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "stream/runtime/snapshot.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 #define DAY (24 * KAP_HOUR)
@@ -24,7 +24,7 @@ struct past {
 };
 
 struct kap_console_past {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_map *tasks;  /* task ID -> struct past */
     _Atomic size_t changes; /* since the latest record; read without the lock, like the next member */
     _Atomic int64_t written_ns;
@@ -56,7 +56,7 @@ void kap_console_past_changed(struct kap_console_past *p, struct kap_str task, e
 {
     if (task.n == 0 || at_ns < 0)
         return;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     struct past *t = past_of(p, task);
     struct day *d = day_of(t, at_ns / DAY);
     const bool is_over = level == KAP_LEVEL_OK;
@@ -68,29 +68,29 @@ void kap_console_past_changed(struct kap_console_past *p, struct kap_str task, e
         d->ended += is_over;
         d->brief += is_over && open_ns < BRIEF_NS;
     }
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 void kap_console_past_notified(struct kap_console_past *p, struct kap_str task, int64_t at_ns)
 {
     if (task.n == 0 || at_ns < 0)
         return;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     struct day *d = day_of(past_of(p, task), at_ns / DAY);
     if (d)
         d->messages++;
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 void kap_console_past_known(struct kap_console_past *p, struct kap_str task, int64_t at_ns)
 {
     if (task.n == 0)
         return;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     struct past *t = past_of(p, task);
     t->alerts = KAP_MAX(t->alerts, (uint64_t)1);
     t->last_ns = KAP_MAX(t->last_ns, at_ns);
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 /* --- storing --- */
@@ -130,7 +130,7 @@ void kap_console_past_write(struct kap_console_past *p, int64_t now_ns, void (*f
     struct kap_str task;
     void *value;
     size_t i = 0, n = 0;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     struct kap_snap w = kap_snap_writer(&part, VERSION);
     kap_snap_byte(&w, true); /* marks the first part */
     while (kap_map_next(p->tasks, &i, &task, &value)) {
@@ -147,7 +147,7 @@ void kap_console_past_write(struct kap_console_past *p, int64_t now_ns, void (*f
     fn(ctx, kap_buf_str(&part));
     p->changes = 0;
     p->written_ns = now_ns;
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 static void read_one(struct kap_console_past *p, struct kap_snap *r)
@@ -182,10 +182,10 @@ bool kap_console_past_read(struct kap_console_past *p, struct kap_str part)
     if (kap_snap_reader_since(&r, part, OLDEST, VERSION, NULL) != KAP_OK)
         return true;
     const bool is_first = kap_snap_get_byte(&r);
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     while (r.in.n && !r.bad)
         read_one(p, &r);
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     return !is_first;
 }
 
@@ -196,7 +196,7 @@ void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, con
     size_t i = 0;
     void *value;
     struct kap_api_past out;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     while (kap_map_next(p->tasks, &i, &out.task, &value)) {
         const struct past *t = value;
         out.alerts = t->alerts;
@@ -206,7 +206,7 @@ void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, con
                                                 t->days[d].brief, t->days[d].messages };
         fn(ctx, &out);
     }
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
 }
 
 /* --- life --- */
@@ -214,7 +214,7 @@ void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, con
 struct kap_console_past *kap_console_past_new(void)
 {
     struct kap_console_past *p = KAP_NEW(struct kap_console_past);
-    pthread_mutex_init(&p->lock, NULL);
+    kap_mutex_init(&p->lock, "history/console_past");
     p->tasks = kap_map_new();
     return p;
 }
@@ -228,6 +228,6 @@ void kap_console_past_free(struct kap_console_past *p)
     while (kap_map_next(p->tasks, &i, NULL, &value))
         kap_free(value);
     kap_map_free(p->tasks);
-    pthread_mutex_destroy(&p->lock);
+    kap_mutex_destroy(&p->lock);
     kap_free(p);
 }

@@ -37,7 +37,7 @@ struct kap_console_share {
     kap_uuid linked[KAP_MEMBERS_MAX]; /* used by the loop only, like the two members above */
     size_t nlinked;
     atomic_bool has_listeners; /* there are other members; a new member gets the whole board */
-    pthread_mutex_t lock;      /* for all below */
+    kap_mutex lock;            /* for all below */
     pthread_cond_t ended;
     struct list waiting;
     bool posted, repeats;
@@ -81,11 +81,11 @@ static void send_some(struct kap_console_share *s, const struct news *v, size_t 
 static void on_timer(uv_timer_t *timer)
 {
     struct kap_console_share *s = timer->data;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     struct list all = s->waiting;
     s->waiting = (struct list){ 0 };
     s->posted = false;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     for (size_t i = 0; i < all.n; i += AT_ONCE)
         send_some(s, all.v + i, KAP_MIN(all.n - i, (size_t)AT_ONCE));
     kap_arena_free(all.arena);
@@ -147,16 +147,16 @@ void kap_console_share_changed(struct kap_console_share *s, const struct kap_boa
         return;
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
     pack(a, &packed);
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     struct news *n = add(s);
     if (n)
         n->event = kap_arena_str(s->waiting.arena, kap_buf_str(&packed));
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 static void queue_result(struct kap_console_share *s, const struct kap_board_alert *a, const struct kap_board_told *t)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     struct news *n = add(s);
     if (n)
         *n = (struct news){ .topic = kap_sym_str(t->topic),
@@ -165,7 +165,7 @@ static void queue_result(struct kap_console_share *s, const struct kap_board_ale
                             .level = a->level,
                             .result = t->result,
                             .time_ns = t->time_ns };
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 void kap_console_share_notified(struct kap_console_share *s, const struct kap_board_alert *a,
@@ -179,11 +179,11 @@ void kap_console_share_problem(struct kap_console_share *s, struct kap_str packe
 {
     if (!atomic_load(&s->has_listeners))
         return;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     struct news *n = add(s);
     if (n)
         n->problem = kap_arena_str(s->waiting.arena, packed);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 /* --- sending all alerts to a new or returning member --- */
@@ -228,10 +228,10 @@ static void *repeat_all(void *arg)
     kap_board_each(s->board, repeat_one, s);
     kap_board_unlock(s->board);
     repeat_problems(s);
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->repeats = false;
     pthread_cond_broadcast(&s->ended);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return NULL;
 }
 
@@ -256,12 +256,12 @@ void kap_console_share_members(struct kap_console_share *s)
             memcpy(s->linked[s->nlinked++], peers[i].id, sizeof s->linked[0]);
     atomic_store(&s->has_listeners, s->nlinked > 0);
     pthread_t thread;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     if (is_new && !s->repeats && !s->closed && kap_thread_start(&thread, "alert news", repeat_all, s) == 0) {
         s->repeats = true;
         pthread_detach(thread);
     }
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 /* --- receiving --- */
@@ -315,7 +315,7 @@ struct kap_console_share *kap_console_share_new(struct kap_loop *loop, const str
     s->topics = topics;
     s->peers = peers;
     s->shares_alerts = alert->redundancy > 0;
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->lock, "history/console_share");
     pthread_cond_init(&s->ended, NULL);
     uv_timer_init(kap_loop_uv(loop), &s->timer);
     s->timer.data = s;
@@ -332,11 +332,11 @@ void kap_console_share_close(struct kap_console_share *s)
 {
     if (!s || s->closed)
         return;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->closed = true;
     while (s->repeats)
-        pthread_cond_wait(&s->ended, &s->lock);
-    pthread_mutex_unlock(&s->lock);
+        kap_cond_wait(&s->ended, &s->lock);
+    kap_unlock(&s->lock);
     uv_close((uv_handle_t *)&s->timer, NULL);
 }
 
@@ -346,7 +346,7 @@ void kap_console_share_free(struct kap_console_share *s)
         return;
     kap_arena_free(s->waiting.arena);
     kap_free(s->waiting.v);
-    pthread_mutex_destroy(&s->lock);
+    kap_mutex_destroy(&s->lock);
     pthread_cond_destroy(&s->ended);
     kap_free(s);
 }

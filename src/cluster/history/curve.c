@@ -2,10 +2,9 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "stream/engine/engine.h"
-
-#include <pthread.h>
 
 struct count {
     int64_t at_ns, points;
@@ -14,7 +13,7 @@ struct count {
 struct kap_curve {
     uv_timer_t timer;
     struct kap_engine *engine;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct count v[KAP_API_CURVE]; /* a ring with one value every KAP_API_CURVE_S seconds */
     size_t n;
 };
@@ -29,9 +28,9 @@ static struct count count_now(const struct kap_curve *c)
 static void take(struct kap_curve *c)
 {
     const struct count now = count_now(c);
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     c->v[c->n++ % KAP_API_CURVE] = now;
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -49,10 +48,10 @@ size_t kap_curve_read(void *curve, double ret[KAP_API_CURVE])
     struct kap_curve *c = curve;
     const struct count now = count_now(c);
     size_t n = 0;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     for (size_t i = c->n > KAP_API_CURVE ? c->n - KAP_API_CURVE : 0; i < c->n; i++)
         ret[n++] = rate(c->v[i % KAP_API_CURVE], i + 1 < c->n ? c->v[(i + 1) % KAP_API_CURVE] : now);
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return n;
 }
 
@@ -60,7 +59,7 @@ struct kap_curve *kap_curve_new(struct kap_loop *loop, struct kap_engine *engine
 {
     struct kap_curve *c = KAP_NEW(struct kap_curve);
     c->engine = engine;
-    pthread_mutex_init(&c->lock, NULL);
+    kap_mutex_init(&c->lock, "history/curve");
     uv_timer_init(kap_loop_uv(loop), &c->timer);
     c->timer.data = c;
     take(c);
@@ -78,6 +77,6 @@ void kap_curve_free(struct kap_curve *c)
 {
     if (!c)
         return;
-    pthread_mutex_destroy(&c->lock);
+    kap_mutex_destroy(&c->lock);
     kap_free(c);
 }

@@ -5,9 +5,8 @@
 
 #include "base/data/binary.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/mem.h"
-
-#include <pthread.h>
 
 enum { CHAPTER_VERSION = 3 };
 #define CHAPTER_NS (250 * KAP_MS)
@@ -23,7 +22,7 @@ struct known {
 
 struct kap_history {
     struct kap_journal *journal;
-    pthread_mutex_t lock; /* all below */
+    kap_mutex lock; /* all below */
     struct kap_buf chapter;
     size_t entry;                /* position of the latest entry */
     int64_t first_ns, latest_ns; /* wall clock */
@@ -178,7 +177,7 @@ int64_t kap_history_change(struct kap_history *h, const struct kap_board_alert *
         room += a->tags->v[i].val.n;
     for (size_t i = 0; i < a->nfields; i++)
         room += kap_value_room(&a->fields[i].v);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     at_ns = prepare_chapter(h, at_ns, a->time_ns);
     const uint32_t node = number_of_node(h, a);
     char *to = kap_put_str(kap_put_u64(begin_entry(h, CHANGE, room), node), a->id);
@@ -193,7 +192,7 @@ int64_t kap_history_change(struct kap_history *h, const struct kap_board_alert *
     if (a->by_ns)
         to = kap_put_str(kap_put_str(kap_put_i64(to, a->by_ns), a->by), a->note);
     end_entry(h, to);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return at_ns;
 }
 
@@ -202,7 +201,7 @@ int64_t kap_history_delivery(struct kap_history *h, const struct kap_api_deliver
     const struct kap_api_last *last = &d->last;
     const bool says_more = d->attempts != 1 || last->status || last->answer.n || last->error.n;
     const size_t room = 12 * KAP_U64_BYTES + d->event.n + d->message.n + last->answer.n + last->error.n;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     const int64_t at_ns = prepare_chapter(h, last->at_ns, d->time_ns);
     const uint32_t handler = number_of_handler(h, d);
     char *to = kap_put_str(kap_put_u64(begin_entry(h, DELIVERY, room), handler), d->event);
@@ -214,27 +213,27 @@ int64_t kap_history_delivery(struct kap_history *h, const struct kap_api_deliver
         to = kap_put_str(kap_put_str(to, last->answer), last->error);
     }
     end_entry(h, to);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return at_ns;
 }
 
 void kap_history_end_chapter(struct kap_history *h)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     end_chapter(h);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 int64_t kap_history_tick(struct kap_history *h, int64_t now_ns)
 {
     int64_t left_ms = 0;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     const int64_t age_ns = now_ns - h->first_ns;
     if (age_ns >= CHAPTER_NS || age_ns < 0)
         end_chapter(h);
     if (h->chapter.n)
         left_ms = (CHAPTER_NS - age_ns) / KAP_MS + 1;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return left_ms;
 }
 
@@ -422,7 +421,7 @@ struct kap_history *kap_history_new(struct kap_journal *journal)
 {
     struct kap_history *h = KAP_NEW(struct kap_history);
     h->journal = journal;
-    pthread_mutex_init(&h->lock, NULL);
+    kap_mutex_init(&h->lock, "history");
     return h;
 }
 
@@ -437,6 +436,6 @@ void kap_history_free(struct kap_history *h)
     }
     kap_buf_done(&h->chapter);
     kap_buf_done(&h->mark);
-    pthread_mutex_destroy(&h->lock);
+    kap_mutex_destroy(&h->lock);
     kap_free(h);
 }

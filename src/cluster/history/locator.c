@@ -7,8 +7,6 @@
 #include "stream/engine/watched.h"
 #include "alerts/incidents/inventory.h"
 
-#include <pthread.h>
-
 #define SURVEY_NS (4 * KAP_MINUTE) /* silent series stay in the engine's cache for at least 5 minutes */
 #define GATHER_NS (50 * KAP_MS)    /* alerts that begin together are looked at together; longer if that takes long, */
 #define GATHER_MAX_NS \
@@ -25,7 +23,7 @@ struct watched { /* the hosts of a task */
 
 struct kap_locator {
     struct kap_locator_options opts;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t wake;
     bool is_wanted, ending;
     pthread_t thread;
@@ -235,7 +233,7 @@ static void *work(void *arg)
 {
     struct kap_locator *l = arg;
     int64_t took_ns = 0;
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     while (!l->ending) {
         if (!l->is_wanted)
             (void)kap_cond_wait_for(&l->wake, &l->lock, KAP_MAX(until_survey(l), 1));
@@ -245,26 +243,26 @@ static void *work(void *arg)
         l->is_wanted = false;
         if (l->ending)
             break;
-        pthread_mutex_unlock(&l->lock);
+        kap_unlock(&l->lock);
         const int64_t begun_ns = kap_clock_mono(l->opts.clock);
         if (is_wanted)
             locate_new(l);
         if (until_survey(l) <= 0)
             survey(l);
         took_ns = kap_clock_mono(l->opts.clock) - begun_ns;
-        pthread_mutex_lock(&l->lock);
+        kap_lock(&l->lock);
     }
-    pthread_mutex_unlock(&l->lock);
+    kap_unlock(&l->lock);
     return NULL;
 }
 
 void kap_locator_wake(struct kap_locator *l)
 {
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     if (!l->is_wanted)
         pthread_cond_signal(&l->wake);
     l->is_wanted = true;
-    pthread_mutex_unlock(&l->lock);
+    kap_unlock(&l->lock);
 }
 
 struct kap_locator *kap_locator_new(const struct kap_locator_options *opts)
@@ -275,7 +273,7 @@ struct kap_locator *kap_locator_new(const struct kap_locator_options *opts)
     l->inventory = kap_inventory_new();
     l->watched = kap_map_new();
     l->is_wanted = true; /* problems of the time before the start */
-    pthread_mutex_init(&l->lock, NULL);
+    kap_mutex_init(&l->lock, "history/locator");
     pthread_cond_init(&l->wake, NULL);
     l->has_thread = kap_thread_start(&l->thread, "alert places", work, l) ==
                     0; /* else incidents are about single hosts */
@@ -286,17 +284,17 @@ void kap_locator_free(struct kap_locator *l)
 {
     if (!l)
         return;
-    pthread_mutex_lock(&l->lock);
+    kap_lock(&l->lock);
     l->ending = true;
     pthread_cond_signal(&l->wake);
-    pthread_mutex_unlock(&l->lock);
+    kap_unlock(&l->lock);
     if (l->has_thread)
-        pthread_join(l->thread, NULL);
+        kap_thread_join(l->thread);
     forget_watched(l, true);
     kap_map_free(l->watched);
     kap_inventory_free(l->inventory);
     kap_buf_done(&l->key);
-    pthread_mutex_destroy(&l->lock);
+    kap_mutex_destroy(&l->lock);
     pthread_cond_destroy(&l->wake);
     kap_free(l);
 }

@@ -85,9 +85,9 @@ static void members_set_cluster_id(void *ctx, struct kap_str cluster_id)
     struct kap_error err;
     if (kap_identity_set_cluster_id(c->opts.data_dir, c->opts.identity, id, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "cluster", "the cluster ID could not be kept", kap_kv_s("err", err.msg));
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     memcpy(c->cluster_id, id, sizeof id);
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     kap_rpc_net_set_cluster_id(c->rpc, kap_str(id));
     kap_log(KAP_LOG_INFO, "cluster", "cluster ID changed", kap_kv_s("cluster_id", id));
     c->defined = false;
@@ -255,7 +255,7 @@ static void show_lives(struct kap_cluster *c, const struct kap_member_life *live
 {
     const bool is_starting = kap_clock_mono(c->opts.clock) < c->silent_at_ns;
     struct kap_placement_member places[KAP_MEMBERS_MAX];
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     c->nothers = n - (n > 0);
     for (size_t i = 0; i < n; i++) {
         const struct kap_cluster_link *link = i > 0 ? kap_cluster_link_of(c, lives[i].id) : NULL;
@@ -271,7 +271,7 @@ static void show_lives(struct kap_cluster *c, const struct kap_member_life *live
     }
     kap_placement_set(&c->placement, places, n, c->task_redundancy);
     kap_cluster_note_api_addresses(c);
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
 }
 
 static void report_lives(struct kap_cluster *c)
@@ -546,7 +546,7 @@ enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const st
     c->opts = *opts;
     c->io = *io;
     c->relist_at_ns = INT64_MAX;
-    pthread_mutex_init(&c->lock, NULL);
+    kap_mutex_init(&c->lock, "membership/cluster");
     pthread_cond_init(&c->finished, NULL);
     memcpy(c->cluster_id, opts->identity->cluster_id, sizeof c->cluster_id);
     uv_timer_init(kap_loop_uv(opts->loop), &c->timer);
@@ -610,7 +610,7 @@ void kap_cluster_free(struct kap_cluster *c)
     kap_buf_done(&c->rpc_address);
     kap_buf_done(&c->api_address);
     kap_buf_done(&c->api_addresses);
-    pthread_mutex_destroy(&c->lock);
+    kap_mutex_destroy(&c->lock);
     pthread_cond_destroy(&c->finished);
     kap_free(c);
 }
@@ -645,9 +645,9 @@ bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member)
 
 struct kap_placement kap_cluster_placement(struct kap_cluster *c)
 {
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     const struct kap_placement p = c->placement;
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return p;
 }
 

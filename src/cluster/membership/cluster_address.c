@@ -113,7 +113,7 @@ void kap_cluster_note_api_addresses(struct kap_cluster *c)
 static char look_up(struct kap_cluster *c, struct kap_str address)
 {
     char found = '\0';
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     for (struct kap_str rest = kap_buf_str(&c->api_addresses); rest.n && found != '+';) {
         const size_t n = (size_t)((const char *)memchr(rest.p, ' ', rest.n) - rest.p);
         const struct kap_str known = kap_strn(rest.p + 1, n - 1);
@@ -121,7 +121,7 @@ static char look_up(struct kap_cluster *c, struct kap_str address)
             found = rest.p[0];
         rest = kap_strn(rest.p + n + 1, rest.n - n - 1);
     }
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return found;
 }
 

@@ -29,14 +29,14 @@ void kap_cluster_command_finished(void *ctx, uint64_t token, enum kap_status sta
         if (cmd->token != token)
             continue;
         *at = cmd->next;
-        pthread_mutex_lock(&c->lock);
+        kap_lock(&c->lock);
         if (err && cmd->err)
             *cmd->err = *err;
         cmd->status = status;
         snprintf(cmd->member, sizeof cmd->member, "%.*s", KAP_STR_ARG(member));
         cmd->finished = true;
         pthread_cond_broadcast(&c->finished);
-        pthread_mutex_unlock(&c->lock);
+        kap_unlock(&c->lock);
         return;
     }
 }
@@ -60,10 +60,10 @@ static enum kap_status run_command(struct kap_cluster_command *cmd)
     struct kap_cluster *c = cmd->c;
     if (!kap_loop_call(c->opts.loop, command_on_loop, cmd))
         return kap_fail(cmd->err, KAP_ESTATE, "the server is shutting down");
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     while (!cmd->finished)
-        pthread_cond_wait(&c->finished, &c->lock);
-    pthread_mutex_unlock(&c->lock);
+        kap_cond_wait(&c->finished, &c->lock);
+    kap_unlock(&c->lock);
     return cmd->status;
 }
 
@@ -128,9 +128,9 @@ static bool api_initialized(void *ctx)
 static void api_ids(void *ctx, char cluster_id[37], char server_id[37])
 {
     struct kap_cluster *c = ctx;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     memcpy(cluster_id, c->cluster_id, sizeof c->cluster_id);
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     memcpy(server_id, c->opts.identity->server_id, sizeof c->opts.identity->server_id);
 }
 

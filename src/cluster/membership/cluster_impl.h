@@ -8,7 +8,7 @@
 #include "net/rpc/tls.h"
 #include "cluster/membership/cluster.h"
 #include "storage/catalog_db.h"
-#include <pthread.h>
+#include "base/lock.h"
 
 /* What is known of the RPC link to a member. */
 struct kap_cluster_link {
@@ -70,7 +70,7 @@ struct kap_cluster {
     void (*left)(void *ctx);
     void *left_ctx;
     struct kap_cluster_command *commands; /* of operators, waiting */
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t finished;
     /* For other threads, guarded by the lock. */
     kap_uuid cluster_id;

@@ -109,16 +109,16 @@ static void look_at(struct kap_str address, struct kap_cluster_observed *o)
 static struct kap_cluster_observed observed(struct kap_cluster *c, size_t i, struct kap_str address)
 {
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     struct kap_cluster_observed o = c->observed[i];
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     if (o.at_ns && now_ns - o.at_ns < LOOK_AGAIN_NS)
         return o;
     look_at(address, &o);
     o.at_ns = now_ns;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     c->observed[i] = o;
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return o;
 }
 

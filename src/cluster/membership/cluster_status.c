@@ -47,7 +47,7 @@ static void api_observers(void *ctx, void (*fn)(void *fn_ctx, const struct kap_a
 static struct kap_placement who_works(struct kap_cluster *c)
 {
     size_t n = 0;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     struct kap_placement p = c->placement;
     for (size_t i = 0; i < p.n; i++) {
         bool presumed = false;
@@ -56,31 +56,31 @@ static struct kap_placement who_works(struct kap_cluster *c)
         if (!presumed)
             memmove(p.members[n++], p.members[i], sizeof p.members[0]);
     }
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     p.n = n;
     return p;
 }
 
 void kap_cluster_set_owners(struct kap_cluster *c, const struct kap_str *ids, size_t n)
 {
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     c->nalert_members = KAP_MIN(n, (size_t)KAP_MEMBERS_MAX);
     for (size_t i = 0; i < c->nalert_members; i++)
         snprintf(c->alert_members[i], sizeof c->alert_members[i], "%.*s", KAP_STR_ARG(ids[i]));
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
 }
 
 static size_t api_topic_members(void *ctx, struct kap_str topic, char (*ret)[37], size_t max)
 {
     struct kap_cluster *c = ctx;
     const struct kap_config_alert *alert = kap_config_section(c->opts.config, "alert");
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     size_t n = KAP_MIN(c->nalert_members, max);
     if (alert->redundancy > 0)
         n = KAP_MIN(n, (size_t)alert->redundancy);
     for (size_t i = 0; i < n; i++)
         memcpy(ret[i], c->alert_members[i], sizeof ret[i]);
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return n;
 }
 

@@ -1,13 +1,13 @@
 #include "cluster/membership/definitions.h"
 #include "base/mem.h"
-#include <pthread.h>
+#include "base/lock.h"
 
 struct kap_catalog_definitions {
     struct kap_definitions api;
     struct kap_loop *loop;
     struct kap_cluster *cluster;
     struct change *changes; /* waiting for the store; the loop's */
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t durable;
     struct {
         kap_definition_watch_fn fn;
@@ -50,11 +50,11 @@ struct change {
 
 static void finish(struct change *c, enum kap_status status)
 {
-    pthread_mutex_lock(&c->d->lock);
+    kap_lock(&c->d->lock);
     c->status = status;
     c->finished = true;
     pthread_cond_broadcast(&c->d->durable);
-    pthread_mutex_unlock(&c->d->lock);
+    kap_unlock(&c->d->lock);
 }
 
 static void on_durable(void *ctx, uint64_t token, enum kap_status status)
@@ -100,10 +100,10 @@ static enum kap_status run_change(struct change *c)
     struct kap_catalog_definitions *d = c->d;
     if (!kap_loop_call(d->loop, change_on_loop, c))
         return kap_fail(c->err, KAP_ESTATE, "the server is shutting down");
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     while (!c->finished)
-        pthread_cond_wait(&d->durable, &d->lock);
-    pthread_mutex_unlock(&d->lock);
+        kap_cond_wait(&d->durable, &d->lock);
+    kap_unlock(&d->lock);
     return c->status;
 }
 
@@ -187,10 +187,10 @@ static enum kap_status each(void *ctx, enum kap_definition_kind kind, kap_defini
 static void watch(void *ctx, enum kap_definition_kind kind, kap_definition_watch_fn fn, void *fn_ctx)
 {
     struct kap_catalog_definitions *d = ctx;
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     d->watchers[kind].fn = fn;
     d->watchers[kind].ctx = fn_ctx;
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
 }
 
 void kap_catalog_definitions_changed(struct kap_catalog_definitions *d, const struct kap_catalog_entry *e, bool local)
@@ -198,10 +198,10 @@ void kap_catalog_definitions_changed(struct kap_catalog_definitions *d, const st
     enum kap_definition_kind kind;
     if (!definition_kind(e->kind, &kind))
         return;
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     const kap_definition_watch_fn fn = d->watchers[kind].fn;
     void *fn_ctx = d->watchers[kind].ctx;
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     if (fn)
         fn(fn_ctx, kind, e->id, !local);
 }
@@ -213,7 +213,7 @@ struct kap_catalog_definitions *kap_catalog_definitions_new(struct kap_loop *loo
     struct kap_catalog_definitions *d = KAP_NEW(struct kap_catalog_definitions);
     d->loop = loop;
     d->api = (struct kap_definitions){ .ctx = d, .put = put, .get = get, .drop = drop, .each = each, .watch = watch };
-    pthread_mutex_init(&d->lock, NULL);
+    kap_mutex_init(&d->lock, "membership/definitions");
     pthread_cond_init(&d->durable, NULL);
     return d;
 }
@@ -228,7 +228,7 @@ void kap_catalog_definitions_free(struct kap_catalog_definitions *d)
 {
     if (!d)
         return;
-    pthread_mutex_destroy(&d->lock);
+    kap_mutex_destroy(&d->lock);
     pthread_cond_destroy(&d->durable);
     kap_free(d);
 }

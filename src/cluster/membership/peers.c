@@ -29,7 +29,7 @@ struct kap_peers {
     struct kap_buf spare; /* the loop's, for the next call: fresh memory costs page faults */
     pthread_t threads[THREADS];
     unsigned nthreads;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t wanted;
     struct waiting *queue, **queue_end;
     size_t nwaiting;
@@ -78,10 +78,10 @@ static void waiting_free(struct waiting *w)
 static void *work(void *arg)
 {
     struct kap_peers *p = arg;
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     for (;;) {
         while (!p->queue && !p->stopping)
-            pthread_cond_wait(&p->wanted, &p->lock);
+            kap_cond_wait(&p->wanted, &p->lock);
         struct waiting *w = p->queue;
         if (!w)
             break;
@@ -90,19 +90,19 @@ static void *work(void *arg)
         if (!p->queue)
             p->queue_end = &p->queue;
         const bool late = p->stopping;
-        pthread_mutex_unlock(&p->lock);
+        kap_unlock(&p->lock);
         if (!late)
             answer(p, w);
         waiting_free(w);
-        pthread_mutex_lock(&p->lock);
+        kap_lock(&p->lock);
     }
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     return NULL;
 }
 
 static bool enqueue(struct kap_peers *p, struct waiting *w)
 {
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     const bool room = p->nwaiting < WAITING_MAX && !p->stopping;
     if (room) {
         *p->queue_end = w;
@@ -110,7 +110,7 @@ static bool enqueue(struct kap_peers *p, struct waiting *w)
         p->nwaiting++;
         pthread_cond_signal(&p->wanted);
     }
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     return room;
 }
 
@@ -220,7 +220,7 @@ struct asking { /* shared by the thread that waits and the loop; the last one fr
     enum kap_status status;
     struct kap_error err;
     bool done;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t finished;
 };
 
@@ -228,14 +228,14 @@ static void asking_done(struct asking *a)
 {
     kap_buf_done(&a->bytes);
     kap_buf_done(&a->answer);
-    pthread_mutex_destroy(&a->lock);
+    kap_mutex_destroy(&a->lock);
     pthread_cond_destroy(&a->finished);
 }
 
 static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
 {
     struct asking *a = ctx;
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     a->status = status;
     if (status == KAP_OK)
         kap_buf_add(&a->answer, bytes);
@@ -243,7 +243,7 @@ static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, c
         a->err = *err;
     a->done = true;
     pthread_cond_signal(&a->finished);
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
 }
 
 static void ask_on_loop(void *arg)
@@ -264,16 +264,16 @@ enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Ka
     struct asking a = { .p = p, .timeout_ns = timeout_ns };
     memcpy(a.member, member, sizeof a.member);
     kap_rpc_pack(&a.bytes, &call->base);
-    pthread_mutex_init(&a.lock, NULL);
+    kap_mutex_init(&a.lock, "membership/peers");
     pthread_cond_init(&a.finished, NULL);
     if (!kap_loop_call(p->loop, ask_on_loop, &a)) {
         asking_done(&a);
         return kap_fail(err, KAP_ESTATE, "the server is shutting down");
     }
-    pthread_mutex_lock(&a.lock);
+    kap_lock(&a.lock);
     while (!a.done)
-        pthread_cond_wait(&a.finished, &a.lock);
-    pthread_mutex_unlock(&a.lock);
+        kap_cond_wait(&a.finished, &a.lock);
+    kap_unlock(&a.lock);
     enum kap_status st = a.status;
     *ret = NULL;
     if (st != KAP_OK)
@@ -288,10 +288,10 @@ static bool is_somebody_due(struct kap_cluster *c)
 {
     const int64_t now_ns = kap_clock_mono(c->opts.clock);
     bool due = false;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     for (size_t i = 0; i < c->nothers; i++)
         due = due || now_ns < c->others[i].link_due_ns;
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return due;
 }
 
@@ -300,20 +300,20 @@ void kap_peers_meet(struct kap_peers *p)
     const struct kap_clock *clock = p->cluster->opts.clock;
     const int64_t end_ns = kap_clock_mono(clock) + MEET_NS;
     while (is_somebody_due(p->cluster) && kap_clock_mono(clock) < end_ns)
-        nanosleep(&(struct timespec){ .tv_nsec = 20 * KAP_MS }, NULL);
+        kap_sleep(20 * KAP_MS);
 }
 
 size_t kap_peers_list(struct kap_peers *p, struct kap_peer *ret, size_t max)
 {
     struct kap_cluster *c = p->cluster;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     const size_t n = KAP_MIN(c->nothers, max);
     for (size_t i = 0; i < n; i++) {
         memcpy(ret[i].id, c->others[i].id, sizeof ret[i].id);
         ret[i].lives = c->others[i].lives;
         ret[i].linked = c->others[i].linked;
     }
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return n;
 }
 
@@ -325,7 +325,7 @@ struct kap_peers *kap_peers_new(struct kap_loop *loop, struct kap_cluster *clust
     p->loop = loop;
     p->cluster = cluster;
     p->queue_end = &p->queue;
-    pthread_mutex_init(&p->lock, NULL);
+    kap_mutex_init(&p->lock, "membership/peers");
     pthread_cond_init(&p->wanted, NULL);
     while (p->nthreads < THREADS && kap_thread_start(&p->threads[p->nthreads], "peer call", work, p) == 0)
         p->nthreads++;
@@ -344,12 +344,12 @@ void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_later_fn fn
 
 void kap_peers_stop(struct kap_peers *p)
 {
-    pthread_mutex_lock(&p->lock);
+    kap_lock(&p->lock);
     p->stopping = true;
     pthread_cond_broadcast(&p->wanted);
-    pthread_mutex_unlock(&p->lock);
+    kap_unlock(&p->lock);
     while (p->nthreads > 0)
-        pthread_join(p->threads[--p->nthreads], NULL);
+        kap_thread_join(p->threads[--p->nthreads]);
 }
 
 void kap_peers_free(struct kap_peers *p)
@@ -362,7 +362,7 @@ void kap_peers_free(struct kap_peers *p)
         p->queue = w->next;
         waiting_free(w);
     }
-    pthread_mutex_destroy(&p->lock);
+    kap_mutex_destroy(&p->lock);
     pthread_cond_destroy(&p->wanted);
     kap_buf_done(&p->spare);
     kap_free(p);

@@ -15,9 +15,9 @@
 bool kap_handover_gives(struct kap_handover *h, struct kap_str id)
 {
     struct kap_peer peers[1];
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     const bool goes = h->running && !h->stopping;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return goes && kap_peers_list(h->opts.peers, peers, 1) > 0;
 }
 
@@ -73,9 +73,9 @@ static size_t release(struct kap_handover *h, bool let_go, bool any)
         kap_free(l.v[i].as_asked.id);
     }
     kap_free(l.v);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stats.leaving = left;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return left;
 }
 
@@ -136,10 +136,10 @@ void kap_handover_leave(struct kap_handover *h, int64_t timeout_ns)
     const int64_t until = handover_now(h) + timeout_ns;
     if (!h->tasks || !handover_somebody_stays(h))
         return;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->leaving = true;
     h->leaving_until_ns = until + LEAVE_AGAIN_NS;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     report_leaving(h, true);
     while (handover_now(h) < until && handover_somebody_stays(h)) {
         struct task_count pending = { .h = h };
@@ -165,9 +165,9 @@ static enum kap_status peer_leaves(void *ctx, struct kap_str from, const Kap__Rp
 
 void kap_handover_was_removed(struct kap_handover *h)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->refuses_until_ns = handover_now(h) + LEAVE_AGAIN_NS;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 static void refuse_clients(struct kap_handover *h)
@@ -192,15 +192,15 @@ static bool runs_tasks(struct kap_handover *h)
 
 static void see_to_clients(struct kap_handover *h, bool alone)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     const int64_t until_ns = h->refuses_until_ns;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     h->was_alone = until_ns && (alone || h->was_alone);
     if (!until_ns || !(alone ? runs_tasks(h) : h->was_alone || handover_now(h) > until_ns))
         return;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->refuses_until_ns = 0;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     h->opts.feed.accept(h->opts.feed.ctx);
 }
 
@@ -309,12 +309,12 @@ bool handover_pass(struct kap_handover *h, int64_t ns)
     const int64_t at = until.tv_nsec + KAP_MAX(ns, 0);
     until.tv_sec += at / 1000000000;
     until.tv_nsec = at % 1000000000;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     int rc = 0;
     while (!h->stopping && rc == 0)
-        rc = pthread_cond_timedwait(&h->woken, &h->lock, &until);
+        rc = kap_cond_wait_until(&h->woken, &h->lock, &until);
     const bool go_on = !h->stopping;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return go_on;
 }
 
@@ -342,9 +342,9 @@ static void move_arrived(struct kap_handover *h)
 
 void handover_take_arrived(struct kap_handover *h)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     move_arrived(h);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 /* Waits for something to do; false: the end. */
@@ -355,26 +355,26 @@ static bool wait(struct kap_handover *h)
     const int64_t at = until.tv_nsec + (h->seekers ? ROUND_NS : 2 * ROUND_NS);
     until.tv_sec += at / 1000000000;
     until.tv_nsec = at % 1000000000;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     int rc = 0;
     while (!h->stopping && !h->wake && rc == 0)
-        rc = pthread_cond_timedwait(&h->woken, &h->lock, &until);
+        rc = kap_cond_wait_until(&h->woken, &h->lock, &until);
     h->wake = false;
     move_arrived(h);
     const bool go_on = !h->stopping;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return go_on;
 }
 
 /* True: this member is on its way out. */
 static bool leaves(struct kap_handover *h)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     const bool over = h->leaving && handover_now(h) > h->leaving_until_ns;
     if (over)
         h->leaving = false;
     const bool leaving = h->leaving;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     if (over) {
         report_leaving(h, false);
         h->opts.drain(h->opts.drain_ctx, false);
@@ -405,28 +405,28 @@ static void *drive(void *arg)
         size_t seeking = 0;
         for (const struct seeker *s = h->seekers; s; s = s->next)
             seeking++;
-        pthread_mutex_lock(&h->lock);
+        kap_lock(&h->lock);
         h->stats.seeking = seeking;
         if (alone)
             h->stats.leaving = 0;
-        pthread_mutex_unlock(&h->lock);
+        kap_unlock(&h->lock);
     }
     return NULL;
 }
 
 void kap_handover_members_changed(struct kap_handover *h)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->wake = true;
     pthread_cond_signal(&h->woken);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     const struct kap_handover_stats s = h->stats;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     struct kap_engine_stats engine;
     kap_engine_stats(h->opts.engine, &engine);
     kap_api_stat_begin(w, "kapacitor_handover", NULL);
@@ -449,7 +449,7 @@ struct kap_handover *kap_handover_new(const struct kap_handover_options *options
     struct kap_handover *h = KAP_NEW(struct kap_handover);
     h->opts = *options;
     atomic_init(&h->state_ns, INT64_MAX); /* not known yet: others wait */
-    pthread_mutex_init(&h->lock, NULL);
+    kap_mutex_init(&h->lock, "transfer/handover");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
@@ -492,12 +492,12 @@ enum kap_status kap_handover_start(struct kap_handover *h, struct kap_error *err
 
 void kap_handover_stop(struct kap_handover *h)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stopping = true;
     pthread_cond_broadcast(&h->woken);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     if (h->running)
-        pthread_join(h->thread, NULL);
+        kap_thread_join(h->thread);
     h->running = false;
     handover_give_expire(h, true);
     move_arrived(h);
@@ -517,7 +517,7 @@ void kap_handover_free(struct kap_handover *h)
     handover_missed_free(h);
     kap_holdings_done(&h->held);
     handover_sources_free(h);
-    pthread_mutex_destroy(&h->lock);
+    kap_mutex_destroy(&h->lock);
     pthread_cond_destroy(&h->woken);
     kap_free(h);
 }

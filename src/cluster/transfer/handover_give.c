@@ -19,7 +19,7 @@ void handover_transfer_free(struct transfer *t)
 void handover_give_expire(struct kap_handover *h, bool all)
 {
     const int64_t now = handover_now(h);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     struct transfer **const lists[] = { &h->outgoing, &h->incoming };
     for (size_t i = 0; i < KAP_COUNT(lists); i++) {
         for (struct transfer **at = lists[i]; *at;) {
@@ -32,7 +32,7 @@ void handover_give_expire(struct kap_handover *h, bool all)
             handover_transfer_free(t);
         }
     }
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 /* --- WHO --- */
@@ -106,7 +106,7 @@ static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to,
 {
     if (bytes->failed)
         return kap_fail(err, KAP_ELIMIT, "the state of task %.*s is too large to be handed over", KAP_STR_ARG(id));
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     struct transfer *t = transfer_new(&h->outgoing, ++h->last_transfer, to, id);
     if (t) {
         t->has = has;
@@ -115,7 +115,7 @@ static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to,
         *bytes = (struct kap_buf){ 0 };
         *number = t->number;
     }
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return t ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many tasks are handed over at a time");
 }
 
@@ -152,10 +152,10 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
         KAP_TRY((points ? begin_points : begin_giving)(h, from, asked, &number, err));
     Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
     *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     struct transfer *t = find_transfer(h->outgoing, from, number);
     if (!t || asked->offset > t->bytes.n) {
-        pthread_mutex_unlock(&h->lock);
+        kap_unlock(&h->lock);
         return kap_fail(err, KAP_ENOTFOUND, "nothing is handed over under this number");
     }
     const size_t n = KAP_MIN(t->bytes.n - asked->offset, (size_t)HANDOVER_PIECE_BYTES);
@@ -171,7 +171,7 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
         handover_transfer_free(t);
         h->stats.given += !points;
     }
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     answer->piece = piece;
     return KAP_OK;
 }
@@ -204,9 +204,9 @@ void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_n
     task.graph = graph;
     piece.task = &task;
     piece.size = state.n;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     piece.transfer = ++h->last_transfer;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     do {
         const size_t n = KAP_MIN(state.n - piece.offset, (size_t)HANDOVER_PIECE_BYTES);
         piece.data = kap_pb(kap_strn(state.p + piece.offset, n));
@@ -214,9 +214,9 @@ void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_n
             return; /* the next one comes soon */
         piece.offset += n;
     } while (piece.offset < state.n);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stats.copies_sent++;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 /* Adds a piece; the whole, off the list, once it is complete. NULL with KAP_OK: more is to come. */
@@ -247,17 +247,17 @@ static enum kap_status keep(void *ctx, struct kap_str from, const Kap__Rpc__Peer
     if (!h->tasks || !piece || !piece->task || piece->task->id.len == 0)
         return kap_fail(err, KAP_EINVAL, "no task was named");
     struct transfer *whole;
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     enum kap_status st = add_piece(h, from, piece, &whole, err);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     if (!whole)
         return st;
     st = kap_tasks_keep_copy(h->tasks, kap_str(whole->id), piece->task->run_ns, piece->task->graph,
                              kap_buf_str(&whole->bytes), err);
     handover_transfer_free(whole);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stats.copies_kept += st == KAP_OK;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return st;
 }
 

@@ -7,7 +7,7 @@
 #include "stream/engine/holdings.h"
 #include "cluster/transfer/input_journal.h"
 #include "tasks/task.h"
-#include <pthread.h>
+#include "base/lock.h"
 #include <stdatomic.h>
 
 #define HANDOVER_MS INT64_C(1000000)
@@ -86,7 +86,7 @@ struct kap_handover {
     struct contact *contacts;
     pthread_t thread;
     bool running;
-    pthread_mutex_t lock; /* of all that follows */
+    kap_mutex lock; /* of all that follows */
     pthread_cond_t woken;
     struct seeker *arrived;
     bool wake, stopping, leaving;

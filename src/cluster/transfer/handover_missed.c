@@ -14,11 +14,11 @@ enum { FEW = 10 };                    /* so few points have no meaning */
 
 void kap_handover_was_away(struct kap_handover *h)
 {
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     atomic_store(&h->away, h->running && !h->stopping);
     h->wake = true;
     pthread_cond_signal(&h->woken);
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 bool kap_handover_is_away(const struct kap_handover *h)
@@ -93,17 +93,17 @@ static int64_t points(struct kap_handover *h)
 static void take_sample(struct kap_handover *h)
 {
     const int64_t now_ns = handover_now(h), now = points(h);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     const struct sample *last = &h->samples[(h->nsamples + HANDOVER_SAMPLES - 1) % HANDOVER_SAMPLES];
     if (h->nsamples == 0 || now_ns - last->at_ns >= SAMPLE_NS)
         h->samples[h->nsamples++ % HANDOVER_SAMPLES] = (struct sample){ now_ns, now };
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 static int64_t points_since(struct kap_handover *h, int64_t at_ns)
 {
     const int64_t now = points(h);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     int64_t then = now;
     for (size_t i = 1; i <= KAP_MIN(h->nsamples, (size_t)HANDOVER_SAMPLES); i++) {
         const struct sample *s = &h->samples[(h->nsamples - i) % HANDOVER_SAMPLES];
@@ -111,7 +111,7 @@ static int64_t points_since(struct kap_handover *h, int64_t at_ns)
         if (s->at_ns <= at_ns)
             break;
     }
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     return now - then;
 }
 

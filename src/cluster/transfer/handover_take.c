@@ -106,7 +106,7 @@ bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_n
         return false;
     struct seeker *s = KAP_NEW(struct seeker);
     *s = (struct seeker){ .id = kap_strndup(id.p, id.n), .run_ns = run_ns, .since_ns = handover_now(h) };
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     const bool goes = !h->stopping;
     if (goes) {
         s->next = h->arrived;
@@ -114,7 +114,7 @@ bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_n
         h->wake = true;
         pthread_cond_signal(&h->woken);
     }
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
     if (!goes)
         handover_seeker_free(s);
     return goes;
@@ -169,18 +169,18 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
 {
     const struct kap_task_begin from = { .held = held_after(s, s->since) };
     begin(h, s, &from);
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stats.from_checkpoint++;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 static void fail_taking(struct kap_handover *h, const struct seeker *s, const struct kap_error *err)
 {
     kap_log(KAP_LOG_WARN, "cluster", "state transfer failed: the task waits and tries again", kap_kv_s("task", s->id),
             kap_kv_s("member", s->donor), kap_kv_s("err", err->msg));
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stats.failed++;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 static void drop_state(struct seeker *s)
@@ -220,9 +220,9 @@ static void begin_from_state(struct kap_handover *h, struct seeker *s)
     begin(h, s, &from);
     kap_log(KAP_LOG_INFO, "cluster", "task continues here with its state", kap_kv_s("task", s->id),
             kap_kv_s("from", s->donor), kap_kv_i("bytes", (int64_t)s->state.n));
-    pthread_mutex_lock(&h->lock);
+    kap_lock(&h->lock);
     h->stats.taken++;
-    pthread_mutex_unlock(&h->lock);
+    kap_unlock(&h->lock);
 }
 
 /* Its input is held back from now on, without what was lost. */

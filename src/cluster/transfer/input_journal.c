@@ -16,7 +16,7 @@ struct kap_input_journal {
     struct kap_journal *journal;
     int64_t keep_ns; /* 0: up to JOURNAL_BYTES */
     pthread_t writer;
-    pthread_mutex_t lock; /* of what follows */
+    kap_mutex lock; /* of what follows */
     pthread_cond_t added, closed;
     bool has_records, closing;
 };
@@ -25,9 +25,9 @@ static void add_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
     struct kap_input_journal *j = ctx;
     (void)kap_journal_add(j->journal, time_ns, record);
-    pthread_mutex_lock(&j->lock);
+    kap_lock(&j->lock);
     j->has_records = true;
-    pthread_mutex_unlock(&j->lock);
+    kap_unlock(&j->lock);
     pthread_cond_signal(&j->added);
 }
 
@@ -35,24 +35,24 @@ static void *write_records(void *arg)
 {
     struct kap_input_journal *j = arg;
     bool failing = false;
-    pthread_mutex_lock(&j->lock);
+    kap_lock(&j->lock);
     while (!j->closing) {
         if (!j->has_records && !failing) {
-            pthread_cond_wait(&j->added, &j->lock);
+            kap_cond_wait(&j->added, &j->lock);
             continue;
         }
         j->has_records = false;
-        pthread_mutex_unlock(&j->lock);
+        kap_unlock(&j->lock);
         struct kap_error err;
         const bool failed = kap_journal_flush(j->journal, &err) != KAP_OK;
         if (failed && !failing)
             kap_log(KAP_LOG_WARN, "cluster", "cannot write the input journal", kap_kv_s("err", err.msg));
         failing = failed;
-        pthread_mutex_lock(&j->lock);
+        kap_lock(&j->lock);
         if (!j->closing)
             (void)kap_cond_wait_for(&j->closed, &j->lock, failing ? RETRY_NS : GATHER_NS);
     }
-    pthread_mutex_unlock(&j->lock);
+    kap_unlock(&j->lock);
     return NULL;
 }
 
@@ -61,7 +61,7 @@ static void journal_free(struct kap_input_journal *j)
     kap_journal_close(j->journal);
     pthread_cond_destroy(&j->closed);
     pthread_cond_destroy(&j->added);
-    pthread_mutex_destroy(&j->lock);
+    kap_mutex_destroy(&j->lock);
     kap_free(j);
 }
 
@@ -82,7 +82,7 @@ struct kap_input_journal *kap_input_journal_open(const char *data_dir, struct ka
     struct kap_input_journal *j = KAP_NEW(struct kap_input_journal);
     j->engine = engine;
     j->keep_ns = checkpoint_interval_ns > 0 ? checkpoint_interval_ns + MARGIN_NS : 0;
-    pthread_mutex_init(&j->lock, NULL);
+    kap_mutex_init(&j->lock, "transfer/input_journal");
     pthread_cond_init(&j->added, NULL);
     pthread_cond_init(&j->closed, NULL);
     if (start(j, data_dir, &err) != KAP_OK) {
@@ -99,12 +99,12 @@ void kap_input_journal_close(struct kap_input_journal *j)
     if (!j)
         return;
     kap_engine_set_journal(j->engine, NULL, NULL, 0);
-    pthread_mutex_lock(&j->lock);
+    kap_lock(&j->lock);
     j->closing = true;
     pthread_cond_signal(&j->added);
     pthread_cond_signal(&j->closed);
-    pthread_mutex_unlock(&j->lock);
-    pthread_join(j->writer, NULL);
+    kap_unlock(&j->lock);
+    kap_thread_join(j->writer);
     journal_free(j);
 }
 

@@ -69,7 +69,7 @@ static uint16_t number_of(const struct entry *key)
 
 bool kap_answer_sign(struct kap_users *u, struct kap_answer *a, int64_t now_s, char ret[KAP_ANSWER_TOKEN + 1])
 {
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *key = signing_key(u, now_s);
     if (!key)
         key = make_key(u, now_s);
@@ -77,7 +77,7 @@ bool kap_answer_sign(struct kap_users *u, struct kap_answer *a, int64_t now_s, c
     a->expires_s = (uint32_t)(now_s + KAP_ANSWER_LASTS_S);
     kap_answer_write(a, kap_str(key->link_key), ret);
     const bool stored = !key->unstored;
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return stored;
 }
 
@@ -86,11 +86,11 @@ bool kap_answer_check(struct kap_users *u, struct kap_str token, int64_t now_s, 
     if (!kap_answer_read(token, ret) || ret->expires_s <= now_s)
         return false;
     KAP_AUTO_FREE char *id = key_id(ret->key);
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *key = kap_map_get(u->entries, kap_str(id));
     const bool good = key && key->link_key && key->until_s > now_s &&
                       kap_answer_is_signed(token, kap_str(key->link_key));
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return good;
 }
 
@@ -116,12 +116,12 @@ static size_t find(struct kap_users *u, bool (*fits)(const struct entry *e, int6
 {
     size_t n = 0;
     void *p;
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(u->entries) + 1);
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);)
         if (fits(p, now_s))
             (*ret)[n++] = kap_arena_str(arena, kap_str(((const struct entry *)p)->name));
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return n;
 }
 
@@ -140,20 +140,20 @@ static enum kap_status drop_all(struct kap_users *u, bool (*fits)(const struct e
 static enum kap_status store_key(struct kap_users *u, struct kap_str id, struct kap_error *err)
 {
     struct entry *copy = NULL;
-    pthread_mutex_lock(&u->change);
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->change);
+    kap_lock(&u->lock);
     const struct entry *e = kap_map_get(u->entries, id);
     if (e) {
         copy = new_entry(kap_strdup(e->name), e->until_s);
         copy->link_key = kap_strdup(e->link_key);
     }
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     const enum kap_status st = copy ? users_store(u, copy, err) : KAP_OK;
     if (copy && st == KAP_OK)
         users_take(u, id, copy);
     else
         users_entry_free(copy);
-    pthread_mutex_unlock(&u->change);
+    kap_unlock(&u->change);
     return st;
 }
 
@@ -186,11 +186,11 @@ struct counts {
 static struct counts counts_of(struct kap_users *u, const char *id)
 {
     struct counts ret = { 0 };
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *e = kap_map_get(u->entries, kap_str(id));
     if (e)
         ret = (struct counts){ e->taken, e->silenced };
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return ret;
 }
 
@@ -218,8 +218,8 @@ enum kap_status kap_answer_count(struct kap_users *u, uint64_t alert, bool silen
     struct entry *e = new_entry(id, now_s + COUNTED_S);
     e->taken = counts.taken + !silenced;
     e->silenced = counts.silenced + silenced;
-    pthread_mutex_lock(&u->change);
+    kap_lock(&u->change);
     const enum kap_status st = users_put(u, e, err);
-    pthread_mutex_unlock(&u->change);
+    kap_unlock(&u->change);
     return st == KAP_OK ? drop_all(u, is_over, now_s, err) : st;
 }

@@ -1,8 +1,8 @@
 #include "config/definitions/definitions.h"
 
 #include "base/mem.h"
+#include "base/lock.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 
 /* --- IDs --- */
@@ -52,7 +52,7 @@ struct entry {
 
 struct memory {
     struct kap_definitions api;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct entry *entries[KAP_DEFINITION_KINDS]; /* in byte order of the IDs */
     size_t n[KAP_DEFINITION_KINDS], cap[KAP_DEFINITION_KINDS];
     kap_definition_watch_fn watchers[KAP_DEFINITION_KINDS];
@@ -76,10 +76,10 @@ static size_t find(const struct memory *m, enum kap_definition_kind kind, struct
 
 static void report(struct memory *m, enum kap_definition_kind kind, struct kap_str id)
 {
-    pthread_mutex_lock(&m->lock);
+    kap_lock(&m->lock);
     const kap_definition_watch_fn fn = m->watchers[kind];
     void *ctx = m->watcher_ctx[kind];
-    pthread_mutex_unlock(&m->lock);
+    kap_unlock(&m->lock);
     if (fn)
         fn(ctx, kind, id, false);
 }
@@ -89,7 +89,7 @@ static enum kap_status memory_put(void *ctx, enum kap_definition_kind kind, stru
 {
     struct memory *m = ctx;
     bool found;
-    pthread_mutex_lock(&m->lock);
+    kap_lock(&m->lock);
     const size_t at = find(m, kind, id, &found);
     if (found) {
         kap_free(m->entries[kind][at].json);
@@ -100,7 +100,7 @@ static enum kap_status memory_put(void *ctx, enum kap_definition_kind kind, stru
         m->entries[kind][at].id = kap_strndup(id.p, id.n);
     }
     m->entries[kind][at].json = kap_strndup(json.p, json.n);
-    pthread_mutex_unlock(&m->lock);
+    kap_unlock(&m->lock);
     report(m, kind, id);
     return KAP_OK;
 }
@@ -110,11 +110,11 @@ static enum kap_status memory_get(void *ctx, enum kap_definition_kind kind, stru
 {
     struct memory *m = ctx;
     bool found;
-    pthread_mutex_lock(&m->lock);
+    kap_lock(&m->lock);
     const size_t at = find(m, kind, id, &found);
     if (found)
         kap_buf_adds(ret, m->entries[kind][at].json);
-    pthread_mutex_unlock(&m->lock);
+    kap_unlock(&m->lock);
     return found ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no definition '%.*s'", KAP_STR_ARG(id));
 }
 
@@ -122,7 +122,7 @@ static enum kap_status memory_drop(void *ctx, enum kap_definition_kind kind, str
 {
     struct memory *m = ctx;
     bool found;
-    pthread_mutex_lock(&m->lock);
+    kap_lock(&m->lock);
     const size_t at = find(m, kind, id, &found);
     if (found) {
         kap_free(m->entries[kind][at].id);
@@ -130,7 +130,7 @@ static enum kap_status memory_drop(void *ctx, enum kap_definition_kind kind, str
         m->n[kind]--;
         memmove(&m->entries[kind][at], &m->entries[kind][at + 1], (m->n[kind] - at) * sizeof(struct entry));
     }
-    pthread_mutex_unlock(&m->lock);
+    kap_unlock(&m->lock);
     if (found)
         report(m, kind, id);
     return KAP_OK;
@@ -141,12 +141,12 @@ static enum kap_status memory_each(void *ctx, enum kap_definition_kind kind, kap
                                    struct kap_error *err)
 {
     struct memory *m = ctx;
-    pthread_mutex_lock(&m->lock);
+    kap_lock(&m->lock);
     const size_t n = m->n[kind];
     struct entry *copy = KAP_ARRAY(struct entry, n + 1);
     for (size_t i = 0; i < n; i++)
         copy[i] = (struct entry){ kap_strdup(m->entries[kind][i].id), kap_strdup(m->entries[kind][i].json) };
-    pthread_mutex_unlock(&m->lock);
+    kap_unlock(&m->lock);
     bool more = true;
     for (size_t i = 0; i < n; i++) {
         more = more && fn(fn_ctx, kap_str(copy[i].id), kap_str(copy[i].json));
@@ -160,16 +160,16 @@ static enum kap_status memory_each(void *ctx, enum kap_definition_kind kind, kap
 static void memory_watch(void *ctx, enum kap_definition_kind kind, kap_definition_watch_fn fn, void *fn_ctx)
 {
     struct memory *m = ctx;
-    pthread_mutex_lock(&m->lock);
+    kap_lock(&m->lock);
     m->watchers[kind] = fn;
     m->watcher_ctx[kind] = fn_ctx;
-    pthread_mutex_unlock(&m->lock);
+    kap_unlock(&m->lock);
 }
 
 struct kap_definitions *kap_definitions_memory(void)
 {
     struct memory *m = KAP_NEW(struct memory);
-    pthread_mutex_init(&m->lock, NULL);
+    kap_mutex_init(&m->lock, "definitions");
     m->api = (struct kap_definitions){
         .ctx = m, .put = memory_put, .get = memory_get, .drop = memory_drop, .each = memory_each, .watch = memory_watch
     };
@@ -188,6 +188,6 @@ void kap_definitions_memory_free(struct kap_definitions *d)
         }
         kap_free(m->entries[kind]);
     }
-    pthread_mutex_destroy(&m->lock);
+    kap_mutex_destroy(&m->lock);
     kap_free(m);
 }

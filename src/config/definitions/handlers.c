@@ -2,13 +2,12 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 struct kap_topic_handlers {
     struct kap_definitions *definitions;
     struct kap_topics *topics;
-    pthread_mutex_t change; /* one change of this member at a time */
+    kap_mutex change; /* one change of this member at a time */
 };
 
 static void key_of(struct kap_buf *b, struct kap_str topic, struct kap_str id)
@@ -80,10 +79,10 @@ enum kap_status kap_topic_handlers_new(struct kap_definitions *definitions, stru
     struct kap_topic_handlers *h = KAP_NEW(struct kap_topic_handlers);
     h->definitions = definitions;
     h->topics = topics;
-    pthread_mutex_init(&h->change, NULL);
+    kap_mutex_init(&h->change, "definitions/handlers:change");
     const enum kap_status st = definitions->each(definitions->ctx, KAP_DEFINITION_HANDLER, load_one, h, err);
     if (st != KAP_OK) {
-        pthread_mutex_destroy(&h->change);
+        kap_mutex_destroy(&h->change);
         kap_free(h);
         return st;
     }
@@ -97,7 +96,7 @@ void kap_topic_handlers_free(struct kap_topic_handlers *h)
     if (h == NULL)
         return;
     h->definitions->watch(h->definitions->ctx, KAP_DEFINITION_HANDLER, NULL, NULL);
-    pthread_mutex_destroy(&h->change);
+    kap_mutex_destroy(&h->change);
     kap_free(h);
 }
 
@@ -147,18 +146,18 @@ static enum kap_status put(struct kap_topic_handlers *h, const struct kap_handle
 enum kap_status kap_topic_handlers_put(struct kap_topic_handlers *h, const struct kap_handler_spec *spec,
                                        const char *old_id, struct kap_error *err)
 {
-    pthread_mutex_lock(&h->change);
+    kap_lock(&h->change);
     const enum kap_status st = put(h, spec, old_id, err);
-    pthread_mutex_unlock(&h->change);
+    kap_unlock(&h->change);
     return st;
 }
 
 enum kap_status kap_topic_handlers_drop(struct kap_topic_handlers *h, struct kap_str topic, struct kap_str id,
                                         struct kap_error *err)
 {
-    pthread_mutex_lock(&h->change);
+    kap_lock(&h->change);
     const enum kap_status st = drop(h, topic, id, err);
-    pthread_mutex_unlock(&h->change);
+    kap_unlock(&h->change);
     return st;
 }
 

@@ -1,19 +1,19 @@
 #include "config/definitions/overrides.h"
 
 #include "base/json.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
 
 #include <ctype.h>
 #include <jansson.h>
-#include <pthread.h>
 #include <stdatomic.h>
 
 #define MAX_OVERRIDES 10000
 
 struct kap_overrides {
     struct kap_overrides_options opt;
-    pthread_mutex_t change; /* one update of this member at a time */
+    kap_mutex change; /* one update of this member at a time */
     _Atomic(const struct kap_config *) current, base;
     struct kap_config **made; /* all that were current, freed at the end; of the store's thread */
     size_t nmade, made_cap;
@@ -164,7 +164,7 @@ enum kap_status kap_overrides_new(const struct kap_overrides_options *options, s
     o->opt = *options;
     atomic_init(&o->current, options->base);
     atomic_init(&o->base, options->base);
-    pthread_mutex_init(&o->change, NULL);
+    kap_mutex_init(&o->change, "definitions/overrides:change");
     const enum kap_status st = options->skip ? KAP_OK : take_effect(o, err);
     if (st != KAP_OK) {
         kap_free(o);
@@ -184,7 +184,7 @@ void kap_overrides_free(struct kap_overrides *o)
     for (size_t i = 0; i < o->nmade; i++)
         kap_config_free(o->made[i]);
     kap_free(o->made);
-    pthread_mutex_destroy(&o->change);
+    kap_mutex_destroy(&o->change);
     kap_free(o);
 }
 
@@ -454,11 +454,11 @@ enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str sec
     if (o->opt.skip)
         return kap_fail(err, KAP_ESTATE, "skip-config-overrides is set: the configuration cannot be changed here");
     struct list l = { 0 };
-    pthread_mutex_lock(&o->change);
+    kap_lock(&o->change);
     enum kap_status st = read_all(o, &l, err);
     if (st == KAP_OK)
         st = json_array_size(a.remove) > 0 ? remove_elements(o, &l, &a, err) : change_element(o, &l, &a, err);
-    pthread_mutex_unlock(&o->change);
+    kap_unlock(&o->change);
     list_done(&l);
     return st;
 }

@@ -48,12 +48,12 @@ bool kap_session_find(struct kap_users *u, struct kap_str token, int64_t now_s, 
     if (token.n != KAP_SESSION_TOKEN)
         return false;
     KAP_AUTO_FREE char *id = id_of(token);
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *e = kap_map_get(u->entries, kap_str(id));
     const bool found = e && e->user && lasts(u, e, now_s);
     if (found)
         *ret_name = kap_arena_str(arena, kap_str(e->user));
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return found;
 }
 
@@ -64,7 +64,7 @@ static size_t find_old(struct kap_users *u, struct kap_str name, int64_t now_s, 
     const struct entry *first = NULL;
     size_t n = 0, of_user = 0;
     void *p;
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(u->entries) + 1);
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
         const struct entry *e = p;
@@ -79,7 +79,7 @@ static size_t find_old(struct kap_users *u, struct kap_str name, int64_t now_s, 
     }
     if (of_user >= MOST_OF_ONE_USER)
         (*ret)[n++] = kap_arena_str(arena, kap_str(first->name));
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return n;
 }
 
@@ -91,12 +91,12 @@ static void end_session(struct kap_users *u, struct kap_str id)
         return;
     kap_log(KAP_LOG_WARN, "auth", "a session ends on this member only: the store refuses the change",
             kap_kv_n("err", kap_str(err.msg)));
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     struct entry *e = kap_map_get(u->entries, id);
     const bool unstored = e && e->unstored;
     if (e)
         e->until_s = 0;
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     if (unstored)
         users_take(u, id, NULL);
 }
@@ -105,24 +105,24 @@ static void end_session(struct kap_users *u, struct kap_str id)
 static void begin_session(struct kap_users *u, struct entry *e)
 {
     struct kap_error err;
-    pthread_mutex_lock(&u->change);
+    kap_lock(&u->change);
     e->unstored = users_store(u, e, &err) != KAP_OK;
     if (e->unstored)
         kap_log(KAP_LOG_WARN, "auth", "a session is kept in memory on this member only: the store refuses it",
                 kap_kv_n("username", kap_str(e->user)), kap_kv_n("err", kap_str(err.msg)));
     users_take(u, kap_str(e->name), e);
-    pthread_mutex_unlock(&u->change);
+    kap_unlock(&u->change);
 }
 
 /* NULL: no such user. */
 static struct entry *new_session(struct kap_users *u, struct kap_str name, int64_t until_s, struct kap_str token)
 {
     char digest[2 * SHA256_DIGEST_LENGTH + 1];
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *user = users_find(u, name);
     if (user)
         digest_of(kap_str(user->hash), digest);
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     if (!user)
         return NULL;
     struct entry *e = KAP_NEW(struct entry);
@@ -155,9 +155,9 @@ enum kap_status kap_session_begin(struct kap_users *u, struct kap_str name, int6
 void kap_session_end(struct kap_users *u, struct kap_str token)
 {
     KAP_AUTO_FREE char *id = id_of(token);
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const bool there = kap_map_get(u->entries, kap_str(id)) != NULL;
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     if (there)
         end_session(u, kap_str(id));
 }

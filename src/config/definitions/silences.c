@@ -2,17 +2,16 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
-
-#include <pthread.h>
 
 #define KEPT_NS (24 * KAP_HOUR) /* after its end */
 
 struct kap_stored_silences {
     struct kap_definitions *definitions;
     struct kap_silences *silences;
-    pthread_mutex_t change; /* one change of this member at a time */
+    kap_mutex change; /* one change of this member at a time */
 };
 
 static void take(struct kap_stored_silences *st, struct kap_str id, struct kap_str text)
@@ -58,10 +57,10 @@ enum kap_status kap_stored_silences_new(struct kap_definitions *definitions, str
     struct kap_stored_silences *st = KAP_NEW(struct kap_stored_silences);
     st->definitions = definitions;
     st->silences = silences;
-    pthread_mutex_init(&st->change, NULL);
+    kap_mutex_init(&st->change, "definitions/silences:change");
     const enum kap_status status = definitions->each(definitions->ctx, KAP_DEFINITION_SILENCE, load_one, st, err);
     if (status != KAP_OK) {
-        pthread_mutex_destroy(&st->change);
+        kap_mutex_destroy(&st->change);
         kap_free(st);
         return status;
     }
@@ -76,7 +75,7 @@ void kap_stored_silences_free(struct kap_stored_silences *st)
     if (!st)
         return;
     st->definitions->watch(st->definitions->ctx, KAP_DEFINITION_SILENCE, NULL, NULL);
-    pthread_mutex_destroy(&st->change);
+    kap_mutex_destroy(&st->change);
     kap_free(st);
 }
 
@@ -139,24 +138,24 @@ static enum kap_status put(struct kap_stored_silences *st, const struct kap_sile
 enum kap_status kap_stored_silences_put(struct kap_stored_silences *st, struct kap_silence *s, int64_t now_ns,
                                         struct kap_error *err)
 {
-    pthread_mutex_lock(&st->change);
+    kap_lock(&st->change);
     drop_old(st, now_ns);
     const enum kap_status status = put(st, s, err);
     if (status == KAP_OK)
         kap_silences_put(st->silences, s);
     else
         kap_silence_done(s);
-    pthread_mutex_unlock(&st->change);
+    kap_unlock(&st->change);
     return status;
 }
 
 enum kap_status kap_stored_silences_drop(struct kap_stored_silences *st, struct kap_str id, struct kap_error *err)
 {
-    pthread_mutex_lock(&st->change);
+    kap_lock(&st->change);
     const enum kap_status status = is_known(st, id)
                                        ? drop(st, id, err)
                                        : kap_fail(err, KAP_ENOTFOUND, "unknown silence: \"%.*s\"", KAP_STR_ARG(id));
-    pthread_mutex_unlock(&st->change);
+    kap_unlock(&st->change);
     return status;
 }
 

@@ -147,9 +147,9 @@ static void entry_write(const struct entry *e, struct kap_buf *out)
 
 void users_take(struct kap_users *u, struct kap_str id, struct entry *e)
 {
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     users_entry_free(e ? kap_map_put(u->entries, id, e) : kap_map_del(u->entries, id));
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
 }
 
 static bool load_one(void *ctx, struct kap_str id, struct kap_str json)
@@ -179,8 +179,8 @@ enum kap_status kap_users_new(struct kap_definitions *definitions, int bcrypt_co
     u->definitions = definitions;
     u->cost = KAP_MIN(KAP_MAX(bcrypt_cost, 4), 31);
     u->entries = kap_map_new();
-    pthread_mutex_init(&u->change, NULL);
-    pthread_mutex_init(&u->lock, NULL);
+    kap_mutex_init(&u->change, "definitions/users:change");
+    kap_mutex_init(&u->lock, "definitions/users");
     const enum kap_status st = definitions->each(definitions->ctx, KAP_DEFINITION_USER, load_one, u, err);
     if (st != KAP_OK) {
         kap_users_free(u);
@@ -200,8 +200,8 @@ void kap_users_free(struct kap_users *u)
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &e);)
         users_entry_free(e);
     kap_map_free(u->entries);
-    pthread_mutex_destroy(&u->change);
-    pthread_mutex_destroy(&u->lock);
+    kap_mutex_destroy(&u->change);
+    kap_mutex_destroy(&u->lock);
     kap_free(u);
 }
 
@@ -223,11 +223,11 @@ static struct kap_user copy_user(const struct entry *e, struct kap_arena *arena)
 enum kap_status kap_users_get(struct kap_users *u, struct kap_str name, struct kap_arena *arena, struct kap_user *ret,
                               struct kap_error *err)
 {
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *e = users_find(u, name);
     if (e)
         *ret = copy_user(e, arena);
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return e ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no user exists");
 }
 
@@ -241,7 +241,7 @@ enum kap_status kap_users_list(struct kap_users *u, struct kap_str pattern, int6
 {
     if (pattern.n > 0 && kap_glob(pattern, KAP_STR("")) < 0)
         return kap_fail(err, KAP_EINVAL, "syntax error in pattern");
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     struct kap_user *all = KAP_ARENA_ARRAY(arena, struct kap_user, kap_map_len(u->entries) + 1);
     size_t n = 0;
     void *p;
@@ -250,7 +250,7 @@ enum kap_status kap_users_list(struct kap_users *u, struct kap_str pattern, int6
         if (e->hash && (pattern.n == 0 || kap_glob(pattern, kap_str(e->name)) == 1))
             all[n++] = copy_user(e, arena);
     }
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     qsort(all, n, sizeof *all, by_name);
     const size_t skip = KAP_MIN((size_t)KAP_MAX(offset, 0), n);
     *ret = all + skip;
@@ -262,10 +262,10 @@ bool kap_users_has_admin(struct kap_users *u)
 {
     bool has = false;
     void *p;
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     for (size_t i = 0; !has && kap_map_next(u->entries, &i, NULL, &p);)
         has = ((const struct entry *)p)->admin;
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return has;
 }
 
@@ -315,14 +315,14 @@ static void digest(const unsigned char salt[32], struct kap_str password, unsign
 bool kap_users_remember(struct kap_users *u, struct kap_str name, struct kap_str password)
 {
     unsigned char got[SHA256_DIGEST_LENGTH];
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *e = users_find(u, name);
     bool same = e && e->remembered;
     if (same) {
         digest(e->salt, password, got);
         same = CRYPTO_memcmp(got, e->digest, sizeof got) == 0;
     }
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return same;
 }
 
@@ -330,13 +330,13 @@ bool kap_users_check(struct kap_users *u, struct kap_str name, struct kap_str pa
 {
     /* of no password: a name that does not exist takes as long as a wrong password */
     static const char nobody[] = "$2b$10$abcdefghijklmnopqrstuu5s9MUbmbfJQa7GeN1CrqXVtv5NMFNEG";
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *e = users_find(u, name);
     KAP_AUTO_FREE char *hash = kap_strdup(e ? e->hash : nobody);
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     if (!password_fits(hash, password))
         return false;
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     struct entry *now = users_find(u, name);
     const bool same = now && strcmp(now->hash, hash) == 0; /* not changed meanwhile */
     if (same) {
@@ -344,7 +344,7 @@ bool kap_users_check(struct kap_users *u, struct kap_str name, struct kap_str pa
         digest(now->salt, password, now->digest);
         now->remembered = true;
     }
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return same;
 }
 
@@ -370,7 +370,7 @@ enum kap_status users_put(struct kap_users *u, struct entry *e, struct kap_error
 /* A copy without what is remembered; NULL: no such user. */
 static struct entry *copy_entry(struct kap_users *u, struct kap_str name)
 {
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *e = users_find(u, name);
     struct entry *copy = NULL;
     if (e) {
@@ -380,7 +380,7 @@ static struct entry *copy_entry(struct kap_users *u, struct kap_str name)
         copy->admin = e->admin;
         copy->permissions = e->permissions;
     }
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return copy;
 }
 
@@ -404,9 +404,9 @@ static enum kap_status create(struct kap_users *u, const struct kap_user *user, 
 enum kap_status kap_users_create(struct kap_users *u, const struct kap_user *user, struct kap_str password,
                                  struct kap_error *err)
 {
-    pthread_mutex_lock(&u->change);
+    kap_lock(&u->change);
     const enum kap_status st = create(u, user, password, err);
-    pthread_mutex_unlock(&u->change);
+    kap_unlock(&u->change);
     return st;
 }
 
@@ -439,19 +439,19 @@ static enum kap_status update(struct kap_users *u, struct kap_str name, const st
 enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const struct kap_user_change *change,
                                  struct kap_error *err)
 {
-    pthread_mutex_lock(&u->change);
+    kap_lock(&u->change);
     const enum kap_status st = update(u, name, change, err);
-    pthread_mutex_unlock(&u->change);
+    kap_unlock(&u->change);
     return st;
 }
 
 enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err)
 {
-    pthread_mutex_lock(&u->change);
+    kap_lock(&u->change);
     const enum kap_status st = u->definitions->drop(u->definitions->ctx, KAP_DEFINITION_USER, id, err);
     if (st == KAP_OK)
         users_take(u, id, NULL);
-    pthread_mutex_unlock(&u->change);
+    kap_unlock(&u->change);
     return st;
 }
 
@@ -474,9 +474,9 @@ enum kap_status kap_users_grant(struct kap_users *u, struct kap_str token, struc
     struct entry *e = KAP_NEW(struct entry);
     e->name = token_id(token);
     e->db = kap_strndup(db.p, db.n);
-    pthread_mutex_lock(&u->change);
+    kap_lock(&u->change);
     const enum kap_status st = users_put(u, e, err);
-    pthread_mutex_unlock(&u->change);
+    kap_unlock(&u->change);
     return st;
 }
 
@@ -489,12 +489,12 @@ enum kap_status kap_users_revoke(struct kap_users *u, struct kap_str token, stru
 bool kap_users_token(struct kap_users *u, struct kap_str token, struct kap_arena *arena, struct kap_str *ret_db)
 {
     KAP_AUTO_FREE char *id = token_id(token);
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const struct entry *e = kap_map_get(u->entries, kap_str(id));
     const bool found = e && e->db;
     if (found)
         *ret_db = kap_arena_str(arena, kap_str(e->db));
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return found;
 }
 
@@ -507,7 +507,7 @@ void kap_users_tokens(struct kap_users *u, struct kap_arena *arena, struct kap_s
 {
     const size_t prefix = sizeof TOKEN_PREFIX - 1;
     void *p;
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     struct kap_str *all = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(u->entries) + 1);
     size_t n = 0;
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &p);) {
@@ -515,7 +515,7 @@ void kap_users_tokens(struct kap_users *u, struct kap_arena *arena, struct kap_s
         if (kap_str_has_prefix(kap_str(e->name), KAP_STR(TOKEN_PREFIX)))
             all[n++] = kap_arena_str(arena, kap_str(e->name + prefix));
     }
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     qsort(all, n, sizeof *all, by_text);
     *ret = all;
     *ret_n = n;

@@ -4,9 +4,9 @@
 
 #include "base/map.h"
 #include "config/definitions/users.h"
+#include "base/lock.h"
 
 #include <openssl/sha.h>
-#include <pthread.h>
 
 struct entry {
     /* a user has a hash, a token a database, a session both of the next line, and what answers.h is about what follows */
@@ -26,8 +26,8 @@ struct entry {
 struct kap_users {
     struct kap_definitions *definitions;
     int cost;
-    pthread_mutex_t change; /* one change of this member at a time */
-    pthread_mutex_t lock;   /* of the map and the entries */
+    kap_mutex change; /* one change of this member at a time */
+    kap_mutex lock;   /* of the map and the entries */
     struct kap_map *entries;
 };
 

@@ -8,7 +8,6 @@
 #include "inputs/batch/source.h"
 #include "stream/runtime/run.h"
 
-#include <pthread.h>
 #include <time.h>
 
 #define WAIT_MAX_NS INT64_C(1000000000) /* a wall clock that is set is noticed within this time */
@@ -33,7 +32,7 @@ struct asker { /* a query node of a running task */
 
 struct kap_batches {
     struct kap_batches_options opt;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t changed; /* the schedule: for who watches it */
     pthread_cond_t turn;    /* no thread watches the schedule: wakes one of the idle ones */
     pthread_cond_t ended;   /* a query: for who stops its task */
@@ -234,7 +233,7 @@ static void wait_for(struct kap_batches *b, int64_t ns)
     ns = KAP_MIN(ns, WAIT_MAX_NS) + until.tv_nsec;
     until.tv_sec += ns / INT64_C(1000000000);
     until.tv_nsec = ns % INT64_C(1000000000);
-    pthread_cond_timedwait(&b->changed, &b->lock, &until);
+    kap_cond_wait_until(&b->changed, &b->lock, &until);
 }
 
 static void *run_queries(void *arg);
@@ -258,12 +257,12 @@ static void run_due(struct kap_batches *b, int64_t now_ns)
     a->place = SIZE_MAX;
     a->busy = true;
     pass_watch(b);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     if (left_out)
         (void)kap_engine_with_task(b->opt.engine, kap_str(a->task), report_gap, &(struct gap){ a, left_out, tick_ns },
                                    NULL);
     const enum kap_status st = ask(a, tick_ns);
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     a->busy = false;
     b->queries++;
     b->failures += st != KAP_OK;
@@ -290,24 +289,24 @@ static void watch(struct kap_batches *b)
         if (first)
             wait_for(b, first->due_ns - now_ns);
         else
-            pthread_cond_wait(&b->changed, &b->lock);
+            kap_cond_wait(&b->changed, &b->lock);
     }
 }
 
 static void *run_queries(void *arg)
 {
     struct kap_batches *b = arg;
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     while (!b->stopping) {
         if (!b->watched) {
             watch(b);
             continue;
         }
         b->idle++;
-        pthread_cond_wait(&b->turn, &b->lock);
+        kap_cond_wait(&b->turn, &b->lock);
         b->idle--;
     }
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return NULL;
 }
 
@@ -317,7 +316,7 @@ struct kap_batches *kap_batches_new(const struct kap_batches_options *options)
 {
     struct kap_batches *b = KAP_NEW(struct kap_batches);
     b->opt = *options;
-    pthread_mutex_init(&b->lock, NULL);
+    kap_mutex_init(&b->lock, "batch");
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
@@ -327,9 +326,9 @@ struct kap_batches *kap_batches_new(const struct kap_batches_options *options)
     pthread_cond_init(&b->ended, NULL);
     kap_heap_init(&b->schedule, by_due, moved);
     b->wall_ahead_ns = kap_clock_wall(b->opt.clock) - kap_clock_mono(b->opt.clock);
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     pass_watch(b);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return b;
 }
 
@@ -350,13 +349,13 @@ static void retire(struct kap_batches *b, struct asker **at)
     if (a->place != SIZE_MAX)
         kap_heap_remove(&b->schedule, a->place);
     while (a->busy)
-        pthread_cond_wait(&b->ended, &b->lock);
+        kap_cond_wait(&b->ended, &b->lock);
     free_asker(a);
 }
 
 void kap_batches_stop(struct kap_batches *b, struct kap_str id)
 {
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     for (struct asker *a = b->all; a; a = a->next) /* they end at the same time */
         if (kap_str_is(id, a->task))
             atomic_store(&a->stopped, true);
@@ -368,22 +367,22 @@ void kap_batches_stop(struct kap_batches *b, struct kap_str id)
             at = &(*at)->next;
         }
     }
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
 }
 
 void kap_batches_free(struct kap_batches *b)
 {
     if (!b)
         return;
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     b->stopping = true;
     for (struct asker *a = b->all; a; a = a->next)
         atomic_store(&a->stopped, true);
     pthread_cond_broadcast(&b->changed);
     pthread_cond_broadcast(&b->turn);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     for (size_t i = 0; i < b->nthreads; i++)
-        pthread_join(b->threads[i], NULL);
+        kap_thread_join(b->threads[i]);
     while (b->all) {
         struct asker *a = b->all;
         b->all = a->next;
@@ -393,7 +392,7 @@ void kap_batches_free(struct kap_batches *b)
     pthread_cond_destroy(&b->changed);
     pthread_cond_destroy(&b->turn);
     pthread_cond_destroy(&b->ended);
-    pthread_mutex_destroy(&b->lock);
+    kap_mutex_destroy(&b->lock);
     kap_free(b);
 }
 
@@ -425,7 +424,7 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
     if (!list) /* of a stream: no thread has to wake up for it */
         return st;
     const int64_t now_ns = kap_clock_wall(b->opt.clock);
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     while (list) {
         struct asker *a = list;
         list = a->next;
@@ -439,16 +438,16 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
         plan(b, a, now_ns);
     }
     pthread_cond_signal(&b->changed);
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return st;
 }
 
 struct kap_batches_stats kap_batches_stats(struct kap_batches *b)
 {
-    pthread_mutex_lock(&b->lock);
+    kap_lock(&b->lock);
     struct kap_batches_stats s = { b->queries, b->failures, 0 };
     for (const struct asker *a = b->all; a; a = a->next)
         s.scheduled++;
-    pthread_mutex_unlock(&b->lock);
+    kap_unlock(&b->lock);
     return s;
 }

@@ -16,7 +16,7 @@ struct kap_intake {
     struct kap_intake_options opt;
     pthread_t thread;
     bool runs;
-    pthread_mutex_t lock; /* all below */
+    kap_mutex lock; /* all below */
     pthread_cond_t changed;
     struct part *first, **last;
     size_t bytes;
@@ -30,10 +30,10 @@ static void on_answer(void *ctx, bool taken)
     struct kap_intake *in = ctx;
     if (!taken)
         kap_log_often(KAP_LOG_WARN, "inputs", "points of a listener did not reach all members that need them");
-    pthread_mutex_lock(&in->lock);
+    kap_lock(&in->lock);
     in->answered = true;
     pthread_cond_broadcast(&in->changed);
-    pthread_mutex_unlock(&in->lock);
+    kap_unlock(&in->lock);
 }
 
 static void forward(struct kap_intake *in, const struct part *p)
@@ -46,11 +46,11 @@ static void forward(struct kap_intake *in, const struct part *p)
     struct kap_error err;
     size_t n;
     in->opt.forward(in->opt.ctx, &w, on_answer, in);
-    pthread_mutex_lock(&in->lock);
+    kap_lock(&in->lock);
     while (!in->answered)
-        pthread_cond_wait(&in->changed, &in->lock);
+        kap_cond_wait(&in->changed, &in->lock);
     in->answered = false;
-    pthread_mutex_unlock(&in->lock);
+    kap_unlock(&in->lock);
     if (kap_engine_write(in->opt.engine, &w, &n, &err) != KAP_OK)
         kap_log_often(KAP_LOG_ERROR, "inputs", "failed to write points", kap_kv_s("err", err.msg));
 }
@@ -67,7 +67,7 @@ static void free_part(struct part *p)
 static struct part *take_first(struct kap_intake *in)
 {
     while (!in->first && !in->stopping)
-        pthread_cond_wait(&in->changed, &in->lock);
+        kap_cond_wait(&in->changed, &in->lock);
     struct part *p = in->first;
     if (p && !(in->first = p->next))
         in->last = &in->first;
@@ -78,16 +78,16 @@ static void *run(void *arg)
 {
     struct kap_intake *in = arg;
     struct part *p;
-    pthread_mutex_lock(&in->lock);
+    kap_lock(&in->lock);
     while ((p = take_first(in))) {
-        pthread_mutex_unlock(&in->lock);
+        kap_unlock(&in->lock);
         forward(in, p);
-        pthread_mutex_lock(&in->lock);
+        kap_lock(&in->lock);
         in->bytes -= p->lines.n;
         free_part(p);
         pthread_cond_broadcast(&in->changed);
     }
-    pthread_mutex_unlock(&in->lock);
+    kap_unlock(&in->lock);
     return NULL;
 }
 
@@ -114,14 +114,14 @@ static struct part *part_for(struct kap_intake *in, const struct kap_write *w, s
 
 static void collect(struct kap_intake *in, const struct kap_write *w, struct kap_str lines)
 {
-    pthread_mutex_lock(&in->lock);
+    kap_lock(&in->lock);
     while (in->bytes > 0 && in->bytes + lines.n > WAITING_BYTES)
-        pthread_cond_wait(&in->changed, &in->lock);
+        kap_cond_wait(&in->changed, &in->lock);
     struct part *p = part_for(in, w, lines.n);
     kap_buf_add(&p->lines, lines);
     in->bytes += lines.n;
     pthread_cond_broadcast(&in->changed);
-    pthread_mutex_unlock(&in->lock);
+    kap_unlock(&in->lock);
 }
 
 bool kap_intake_forwards(struct kap_intake *in, struct kap_str database)
@@ -155,7 +155,7 @@ enum kap_status kap_intake_new(const struct kap_intake_options *options, struct 
     struct kap_intake *in = KAP_NEW(struct kap_intake);
     in->opt = *options;
     in->last = &in->first;
-    pthread_mutex_init(&in->lock, NULL);
+    kap_mutex_init(&in->lock, "listeners/intake");
     pthread_cond_init(&in->changed, NULL);
     in->runs = !options->forwards || kap_thread_start(&in->thread, "forward", run, in) == 0;
     if (!in->runs) {
@@ -170,13 +170,13 @@ void kap_intake_free(struct kap_intake *in)
 {
     if (!in)
         return;
-    pthread_mutex_lock(&in->lock);
+    kap_lock(&in->lock);
     in->stopping = true;
     pthread_cond_broadcast(&in->changed);
-    pthread_mutex_unlock(&in->lock);
+    kap_unlock(&in->lock);
     if (in->runs && in->opt.forwards)
-        pthread_join(in->thread, NULL);
+        kap_thread_join(in->thread);
     pthread_cond_destroy(&in->changed);
-    pthread_mutex_destroy(&in->lock);
+    kap_mutex_destroy(&in->lock);
     kap_free(in);
 }

@@ -41,11 +41,11 @@ struct kap_subscriptions {
     struct kap_subscriptions_options opt;
     pthread_t thread;
     bool running;
-    pthread_mutex_t work; /* one check at a time; protects the members below */
+    kap_mutex work; /* one check at a time; protects the members below */
     struct kap_influxdb *client;
     const struct kap_config *config; /* the client's */
     struct target *targets;
-    pthread_mutex_t lock; /* guards what is below */
+    kap_mutex lock; /* guards what is below */
     pthread_cond_t changed;
     bool stopping, poked;
     size_t count;
@@ -413,7 +413,7 @@ static void revoke_unused(const struct linking *l)
  * of several changes may have no effect. */
 static void let_influxdb_look(void)
 {
-    (void)nanosleep(&(struct timespec){ .tv_nsec = 200 * KAP_MS }, NULL);
+    kap_sleep(200 * KAP_MS);
 }
 
 /* A statement for InfluxDB. */
@@ -640,9 +640,9 @@ static void count_all(struct kap_subscriptions *s)
     size_t count = 0;
     for (const struct target *t = s->targets; t; t = t->next)
         count += t->count;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->count = count;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 /* Also sets when each is checked again. The first failure is logged. */
@@ -654,7 +654,7 @@ static enum kap_status look(struct kap_subscriptions *s, int64_t *ret_wait_ns, s
     enum kap_status first = KAP_OK;
     size_t n;
     *ret_wait_ns = INT64_MAX;
-    pthread_mutex_lock(&s->work);
+    kap_lock(&s->work);
     look_around(l);
     take_config(l, s->opt.config(s->opt.ctx));
     const struct kap_config_influxdb *sections = kap_config_elements(s->config, "influxdb", &n);
@@ -683,7 +683,7 @@ static enum kap_status look(struct kap_subscriptions *s, int64_t *ret_wait_ns, s
         first = st;
     }
     count_all(s);
-    pthread_mutex_unlock(&s->work);
+    kap_unlock(&s->work);
     return first;
 }
 
@@ -696,7 +696,7 @@ static void wait_for_next(struct kap_subscriptions *s, int64_t wait_ns)
     const int64_t ns = KAP_MIN(wait_ns, INT64_C(86400) * 1000000000) + until.tv_nsec;
     until.tv_sec += ns / INT64_C(1000000000);
     until.tv_nsec = ns % INT64_C(1000000000);
-    while (!s->stopping && !s->poked && pthread_cond_timedwait(&s->changed, &s->lock, &until) == 0)
+    while (!s->stopping && !s->poked && kap_cond_wait_until(&s->changed, &s->lock, &until) == 0)
         continue;
 }
 
@@ -706,27 +706,27 @@ static void unlink_all(struct kap_subscriptions *s)
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct look *l = KAP_ARENA_NEW(arena, struct look);
     *l = (struct look){ .s = s, .arena = arena };
-    pthread_mutex_lock(&s->work);
+    kap_lock(&s->work);
     look_around(l);
     for (struct target *t = s->targets; t; t = t->next)
         t->seen = false;
     leave_targets(l);
-    pthread_mutex_unlock(&s->work);
+    kap_unlock(&s->work);
 }
 
 static void *run(void *arg)
 {
     struct kap_subscriptions *s = arg;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     while (!s->stopping) {
         int64_t wait_ns;
         s->poked = false;
-        pthread_mutex_unlock(&s->lock);
+        kap_unlock(&s->lock);
         (void)look(s, &wait_ns, NULL);
-        pthread_mutex_lock(&s->lock);
+        kap_lock(&s->lock);
         wait_for_next(s, wait_ns);
     }
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     if (kap_is_shadow())
         unlink_all(s);
     return NULL;
@@ -738,8 +738,8 @@ enum kap_status kap_subscriptions_new(const struct kap_subscriptions_options *op
     struct kap_subscriptions *s = KAP_NEW(struct kap_subscriptions);
     pthread_condattr_t attr;
     s->opt = *options;
-    pthread_mutex_init(&s->work, NULL);
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->work, "listeners/subscriptions:work");
+    kap_mutex_init(&s->lock, "listeners/subscriptions");
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&s->changed, &attr);
@@ -766,15 +766,15 @@ static void wait_for_end(struct kap_subscriptions *s)
 
 void kap_subscriptions_stop(struct kap_subscriptions *s)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->stopping = true;
     pthread_cond_broadcast(&s->changed);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     if (kap_is_shadow())
         wait_for_end(s);
     kap_influxdb_cancel(s->client);
     if (s->running)
-        pthread_join(s->thread, NULL);
+        kap_thread_join(s->thread);
     s->running = false;
 }
 
@@ -787,17 +787,17 @@ void kap_subscriptions_free(struct kap_subscriptions *s)
         free_target(s, &s->targets);
     kap_influxdb_free(s->client);
     pthread_cond_destroy(&s->changed);
-    pthread_mutex_destroy(&s->lock);
-    pthread_mutex_destroy(&s->work);
+    kap_mutex_destroy(&s->lock);
+    kap_mutex_destroy(&s->work);
     kap_free(s);
 }
 
 void kap_subscriptions_poke(struct kap_subscriptions *s)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->poked = true;
     pthread_cond_signal(&s->changed);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 enum kap_status kap_subscriptions_sync(struct kap_subscriptions *s, struct kap_error *err)
@@ -808,8 +808,8 @@ enum kap_status kap_subscriptions_sync(struct kap_subscriptions *s, struct kap_e
 
 size_t kap_subscriptions_count(struct kap_subscriptions *s)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const size_t n = s->count;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return n;
 }

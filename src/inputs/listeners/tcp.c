@@ -34,7 +34,7 @@ struct kap_tcp {
     int epoll, wake;
     pthread_t thread;
     bool running;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct listener *listeners, **last;
     struct connection *connections;
     bool stopping;
@@ -44,9 +44,9 @@ struct kap_tcp {
 
 static void hang_up(struct kap_tcp *t, struct connection *c)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     c->listener->stats.connections--;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     *c->at = c->next;
     if (c->next)
         c->next->at = c->at;
@@ -74,11 +74,11 @@ static void write_points(struct kap_tcp *t, struct listener *l, struct kap_taken
         report_wrong(l, taken->why.msg);
     if (taken->lines.n && kap_intake_write(t->intake, &w, &points, &err) != KAP_OK)
         report_wrong(l, err.msg);
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     l->stats.bytes_rx += (int64_t)bytes;
     l->stats.points_rx += (int64_t)points;
     l->stats.points_parse_fail += (int64_t)taken->wrong;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 /* Takes what is complete. False: the connection is of no use any more. */
@@ -120,10 +120,10 @@ static void accept_one(struct kap_tcp *t, struct listener *l)
     const int fd = accept4(l->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
     if (fd < 0)
         return;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     const bool room = l->stats.connections < CONNECTIONS_MAX;
     l->stats.connections += room;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     if (!room) {
         close(fd);
         return;
@@ -140,11 +140,11 @@ static void accept_one(struct kap_tcp *t, struct listener *l)
 
 static struct listener *as_listener(struct kap_tcp *t, const void *p)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     struct listener *l = t->listeners;
     while (l && l != p)
         l = l->next;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return l;
 }
 
@@ -154,9 +154,9 @@ static void *run(void *arg)
     struct epoll_event events[EVENTS];
     for (;;) {
         const int n = epoll_wait(t->epoll, events, EVENTS, -1);
-        pthread_mutex_lock(&t->lock);
+        kap_lock(&t->lock);
         const bool stopping = t->stopping;
-        pthread_mutex_unlock(&t->lock);
+        kap_unlock(&t->lock);
         if (stopping || (n < 0 && errno != EINTR))
             return NULL;
         for (int i = 0; i < n; i++) { /* one event for each: none is about a connection that was just closed */
@@ -179,7 +179,7 @@ enum kap_status kap_tcp_new(struct kap_intake *intake, struct kap_tcp **ret, str
     t->last = &t->listeners;
     t->epoll = epoll_create1(EPOLL_CLOEXEC);
     t->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    pthread_mutex_init(&t->lock, NULL);
+    kap_mutex_init(&t->lock, "listeners/tcp");
     if (t->epoll >= 0 && t->wake >= 0 && epoll_ctl(t->epoll, EPOLL_CTL_ADD, t->wake, &wake) == 0)
         t->running = kap_thread_start(&t->thread, "tcp input", run, t) == 0;
     if (!t->running) {
@@ -194,11 +194,11 @@ void kap_tcp_stop(struct kap_tcp *t)
 {
     if (!t || !t->running)
         return;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     t->stopping = true;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     (void)!write(t->wake, &(uint64_t){ 1 }, sizeof(uint64_t));
-    pthread_join(t->thread, NULL);
+    kap_thread_join(t->thread);
     t->running = false;
 }
 
@@ -227,7 +227,7 @@ void kap_tcp_free(struct kap_tcp *t)
         close(t->epoll);
     if (t->wake >= 0)
         close(t->wake);
-    pthread_mutex_destroy(&t->lock);
+    kap_mutex_destroy(&t->lock);
     kap_free(t);
 }
 
@@ -270,18 +270,18 @@ enum kap_status kap_tcp_listen(struct kap_tcp *t, const struct kap_tcp_options *
     l->stats = (struct kap_tcp_stats){ .service = o->service, .bind = l->bind };
     *ret_port = kap_socket_port(fd);
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = l };
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     *t->last = l;
     t->last = &l->next;
     const bool ok = epoll_ctl(t->epoll, EPOLL_CTL_ADD, fd, &event) == 0;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return ok ? KAP_OK : kap_fail(err, KAP_EIO, "listen tcp %.*s: %s", KAP_STR_ARG(o->bind), strerror(errno));
 }
 
 void kap_tcp_each(struct kap_tcp *t, void (*fn)(void *ctx, const struct kap_tcp_stats *s), void *ctx)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     for (const struct listener *l = t->listeners; l; l = l->next)
         fn(ctx, &l->stats);
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }

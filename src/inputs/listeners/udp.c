@@ -42,7 +42,7 @@ struct kap_udp {
     int epoll, wake;
     pthread_t reader, writer;
     bool reads, writes;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t idle, wanted;
     struct kap_udp_socket *sockets, **last;
     const struct kap_udp_socket *read_from, *written_from; /* right now, by the threads */
@@ -67,7 +67,7 @@ static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
     *d = (struct datagram){ .socket = s, .n = bytes };
     memcpy(d->text, u->datagram, bytes);
     d->text[bytes] = '\n';
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     *u->queue_end = d;
     u->queue_end = &d->next;
     s->stats.bytes_rx += (int64_t)bytes;
@@ -76,7 +76,7 @@ static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
     if (full)
         listen_for(u, s, 0);
     pthread_cond_signal(&u->wanted);
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return !full;
 }
 
@@ -87,9 +87,9 @@ static bool read_one(struct kap_udp *u, struct kap_udp_socket *s)
     if (n >= 0)
         return enqueue(u, s, (size_t)n);
     if (errno != EAGAIN && errno != EINTR) {
-        pthread_mutex_lock(&u->lock);
+        kap_lock(&u->lock);
         s->stats.read_fail++;
-        pthread_mutex_unlock(&u->lock);
+        kap_unlock(&u->lock);
     }
     return false;
 }
@@ -105,16 +105,16 @@ static bool is_open(const struct kap_udp *u, const struct kap_udp_socket *socket
 /* An event may come late, for a socket that is gone: it is looked up first. */
 static void read_socket(struct kap_udp *u, struct kap_udp_socket *s)
 {
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const bool open = is_open(u, s) && !s->full;
     u->read_from = open ? s : NULL;
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     for (int i = 0; open && i < IN_A_ROW && read_one(u, s); i++)
         continue;
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     u->read_from = NULL;
     pthread_cond_broadcast(&u->idle);
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
 }
 
 static void *run_reader(void *arg)
@@ -123,9 +123,9 @@ static void *run_reader(void *arg)
     struct epoll_event events[EVENTS];
     for (;;) {
         const int n = epoll_wait(u->epoll, events, EVENTS, -1);
-        pthread_mutex_lock(&u->lock);
+        kap_lock(&u->lock);
         const bool stopping = u->stopping;
-        pthread_mutex_unlock(&u->lock);
+        kap_unlock(&u->lock);
         if (stopping || (n < 0 && errno != EINTR))
             return NULL;
         for (int i = 0; i < n; i++)
@@ -179,7 +179,7 @@ static enum kap_status write_datagram(struct kap_udp *u, const struct datagram *
 static struct datagram *take_next(struct kap_udp *u)
 {
     while (u->queue == NULL && !u->stopping)
-        pthread_cond_wait(&u->wanted, &u->lock);
+        kap_cond_wait(&u->wanted, &u->lock);
     struct datagram *d = u->stopping ? NULL : u->queue;
     if (d == NULL)
         return NULL;
@@ -194,14 +194,14 @@ static void *run_writer(void *arg)
 {
     struct kap_udp *u = arg;
     struct datagram *d;
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     while ((d = take_next(u)) != NULL) {
         struct kap_udp_socket *s = d->socket;
         size_t points = 0, wrong = 0;
-        pthread_mutex_unlock(&u->lock);
+        kap_unlock(&u->lock);
         const enum kap_status st = write_datagram(u, d, &points, &wrong);
         kap_free(d);
-        pthread_mutex_lock(&u->lock);
+        kap_lock(&u->lock);
         count(&s->stats, st, (int64_t)points);
         s->stats.points_parse_fail += (int64_t)wrong;
         s->waiting--;
@@ -212,7 +212,7 @@ static void *run_writer(void *arg)
         u->written_from = NULL;
         pthread_cond_broadcast(&u->idle);
     }
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     return NULL;
 }
 
@@ -243,7 +243,7 @@ enum kap_status kap_udp_new(struct kap_intake *intake, struct kap_udp **ret, str
     u->queue_end = &u->queue;
     u->epoll = epoll_create1(EPOLL_CLOEXEC);
     u->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    pthread_mutex_init(&u->lock, NULL);
+    kap_mutex_init(&u->lock, "listeners/udp");
     pthread_cond_init(&u->idle, NULL);
     pthread_cond_init(&u->wanted, NULL);
     if (u->epoll >= 0 && u->wake >= 0 && epoll_ctl(u->epoll, EPOLL_CTL_ADD, u->wake, &wake) == 0) {
@@ -270,16 +270,16 @@ static void free_socket(struct kap_udp_socket *s)
 
 void kap_udp_stop(struct kap_udp *u)
 {
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     u->stopping = true;
     pthread_cond_broadcast(&u->wanted);
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     if (u->reads) {
         (void)!write(u->wake, &(uint64_t){ 1 }, sizeof(uint64_t));
-        pthread_join(u->reader, NULL);
+        kap_thread_join(u->reader);
     }
     if (u->writes)
-        pthread_join(u->writer, NULL);
+        kap_thread_join(u->writer);
     u->reads = u->writes = false;
 }
 
@@ -300,7 +300,7 @@ void kap_udp_free(struct kap_udp *u)
         close(u->wake);
     pthread_cond_destroy(&u->wanted);
     pthread_cond_destroy(&u->idle);
-    pthread_mutex_destroy(&u->lock);
+    kap_mutex_destroy(&u->lock);
     kap_free(u);
 }
 
@@ -359,13 +359,13 @@ enum kap_status kap_udp_open(struct kap_udp *u, const struct kap_udp_options *o,
     s->bind = kap_asprintf("%.*s:%d", (int)(colon - o->bind.p), o->bind.p, s->port);
     s->stats.bind = s->bind;
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = s };
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     const bool ok = epoll_ctl(u->epoll, EPOLL_CTL_ADD, fd, &event) == 0;
     if (ok) {
         *u->last = s;
         u->last = &s->next;
     }
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     if (!ok) {
         free_socket(s);
         return kap_fail(err, KAP_EIO, "listen udp %.*s: %s", KAP_STR_ARG(o->bind), strerror(errno));
@@ -376,11 +376,11 @@ enum kap_status kap_udp_open(struct kap_udp *u, const struct kap_udp_options *o,
 
 void kap_udp_close(struct kap_udp *u, struct kap_udp_socket *s)
 {
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     s->closing = true;
     (void)epoll_ctl(u->epoll, EPOLL_CTL_DEL, s->fd, NULL);
     while (u->read_from == s || u->written_from == s)
-        pthread_cond_wait(&u->idle, &u->lock);
+        kap_cond_wait(&u->idle, &u->lock);
     drop_waiting(u, s);
     struct kap_udp_socket **at = &u->sockets;
     while (*at != s)
@@ -388,7 +388,7 @@ void kap_udp_close(struct kap_udp *u, struct kap_udp_socket *s)
     *at = s->next;
     if (u->last == &s->next)
         u->last = at;
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
     free_socket(s);
 }
 
@@ -399,8 +399,8 @@ int kap_udp_port(const struct kap_udp_socket *s)
 
 void kap_udp_each(struct kap_udp *u, void (*fn)(void *ctx, const struct kap_udp_stats *s), void *ctx)
 {
-    pthread_mutex_lock(&u->lock);
+    kap_lock(&u->lock);
     for (const struct kap_udp_socket *s = u->sockets; s; s = s->next)
         fn(ctx, &s->stats);
-    pthread_mutex_unlock(&u->lock);
+    kap_unlock(&u->lock);
 }

@@ -25,7 +25,7 @@ struct kap_discoveries {
     void (*changed)(void *ctx);
     void *ctx;
     pthread_t thread;
-    pthread_mutex_t lock; /* guards what is below */
+    kap_mutex lock; /* guards what is below */
     pthread_cond_t poked;
     struct source *sources;
     _Atomic bool stopping;
@@ -92,9 +92,9 @@ static bool is_worth_a_look(struct kap_discoveries *d, const struct source *s)
     const struct kap_discovery *config = s->config;
     if (!s->kind->state || s->look_ns <= kap_clock_mono(&kap_clock_system))
         return true;
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     const uint64_t state = s->kind->state(config);
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     return state != s->state || config != s->config;
 }
 
@@ -106,10 +106,10 @@ static void look(struct kap_discoveries *d, struct source *s)
     const struct kap_discovery *config = s->config;
     kap_found_init(&found);
     found.before = &s->found; /* which only this thread changes */
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     const uint64_t state = s->kind->state ? s->kind->state(config) : 0;
     const enum kap_status st = s->kind->look(config, &d->stopping, &found, &err);
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     bool other = false;
     if (atomic_load(&d->stopping) || s->config != config) { /* of no use any more */
         kap_found_done(&found);
@@ -127,10 +127,10 @@ static void look(struct kap_discoveries *d, struct source *s)
     kap_found_done(&found);
     s->look_ns = config->refresh_ns > 0 ? kap_clock_mono(&kap_clock_system) + config->refresh_ns : INT64_MAX;
     set_due(s);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     if (other)
         d->changed(d->ctx);
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
 }
 
 static void free_source(struct source *s)
@@ -162,20 +162,20 @@ static void wait_for(struct kap_discoveries *d, const struct source *s)
 {
     struct timespec until;
     if (!s || s->due_ns == INT64_MAX) {
-        pthread_cond_wait(&d->poked, &d->lock);
+        kap_cond_wait(&d->poked, &d->lock);
         return;
     }
     clock_gettime(CLOCK_MONOTONIC, &until);
     const int64_t ns = s->due_ns - kap_clock_mono(&kap_clock_system) + until.tv_nsec;
     until.tv_sec += ns / KAP_S;
     until.tv_nsec = ns % KAP_S;
-    pthread_cond_timedwait(&d->poked, &d->lock, &until);
+    kap_cond_wait_until(&d->poked, &d->lock, &until);
 }
 
 static void *run(void *arg)
 {
     struct kap_discoveries *d = arg;
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     while (!atomic_load(&d->stopping)) {
         struct source *s = tidy(d);
         if (s && s->due_ns <= kap_clock_mono(&kap_clock_system) && is_worth_a_look(d, s))
@@ -185,7 +185,7 @@ static void *run(void *arg)
         else
             wait_for(d, s);
     }
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     return NULL;
 }
 
@@ -253,23 +253,23 @@ static void use_one(struct kap_discoveries *d, const struct kap_config *config, 
 void kap_discoveries_use(struct kap_discoveries *d, const struct kap_config *config,
                          const struct kap_discovery_use *uses, size_t n)
 {
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     for (struct source *s = d->sources; s; s = s->next)
         s->used = false;
     for (size_t i = 0; i < n; i++)
         use_one(d, config, &uses[i]);
     pthread_cond_signal(&d->poked);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
 }
 
 void kap_discoveries_each(struct kap_discoveries *d, const struct kap_discovery_use *use,
                           void (*fn)(void *ctx, const struct kap_found_target *t), void *ctx)
 {
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     const struct source *s = find_source(d, use);
     for (size_t i = 0; s && i < s->found.n; i++)
         fn(ctx, &s->found.v[i]);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
 }
 
 /* ---- life ---- */
@@ -281,7 +281,7 @@ enum kap_status kap_discoveries_new(void (*changed)(void *ctx), void *ctx, struc
     pthread_condattr_t attr;
     d->changed = changed;
     d->ctx = ctx;
-    pthread_mutex_init(&d->lock, NULL);
+    kap_mutex_init(&d->lock, "scraping/discoveries");
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
     pthread_cond_init(&d->poked, &attr);
@@ -299,17 +299,17 @@ void kap_discoveries_free(struct kap_discoveries *d)
 {
     if (!d)
         return;
-    pthread_mutex_lock(&d->lock);
+    kap_lock(&d->lock);
     atomic_store(&d->stopping, true);
     pthread_cond_signal(&d->poked);
-    pthread_mutex_unlock(&d->lock);
+    kap_unlock(&d->lock);
     if (d->running)
-        pthread_join(d->thread, NULL);
+        kap_thread_join(d->thread);
     for (struct source *next; d->sources; d->sources = next) {
         next = d->sources->next;
         free_source(d->sources);
     }
     pthread_cond_destroy(&d->poked);
-    pthread_mutex_destroy(&d->lock);
+    kap_mutex_destroy(&d->lock);
     kap_free(d);
 }

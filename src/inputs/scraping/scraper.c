@@ -370,7 +370,7 @@ void kap_scraper_stop(struct kap_scraper *s)
         return;
     atomic_store(&s->stopping, true);
     curl_multi_wakeup(s->multi);
-    pthread_join(s->thread, NULL);
+    kap_thread_join(s->thread);
     kap_discoveries_free(KAP_STEAL(s->discoveries));
     s->running = false;
 }

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 #include <time.h>
 #define THREADED /* the calls that wait for their answer */
@@ -34,7 +35,7 @@ static zhandle_t *connect_to(const struct kap_zookeeper *z, const _Atomic bool *
     for (int64_t waited_ns = 0; zh && waited_ns < z->timeout_ns && !atomic_load(cancel); waited_ns += 10 * KAP_MS) {
         if (zoo_state(zh) == ZOO_CONNECTED_STATE)
             return zh;
-        nanosleep(&(struct timespec){ .tv_nsec = 10 * KAP_MS }, NULL);
+        kap_sleep(10 * KAP_MS);
     }
     if (zh)
         zookeeper_close(zh);

@@ -2,8 +2,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "lang/template/internal.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 /* *ret is set on failure as well, unless the text is too long: it knows the place then. */
 static enum kap_status compile(const char *name, struct kap_str text, unsigned flags, struct kap_template **ret,
@@ -26,7 +25,7 @@ static enum kap_status compile(const char *name, struct kap_str text, unsigned f
 
 /* --- shared ones: the tasks of an installation have few different texts --- */
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static kap_mutex lock = KAP_MUTEX("template");
 static struct kap_map *templates; /* by key_of(); NULL: there are none */
 
 static struct kap_str key_of(struct kap_buf *b, const char *name, struct kap_str text, unsigned flags)
@@ -50,7 +49,7 @@ enum kap_status kap_template_new(const char *name, struct kap_str text, unsigned
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_str key = key_of(&b, name, text, flags);
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     struct kap_template *t = templates ? kap_map_get(templates, key) : NULL;
     enum kap_status status = KAP_OK;
     if (!t) {
@@ -67,7 +66,7 @@ enum kap_status kap_template_new(const char *name, struct kap_str text, unsigned
     } else {
         free_template(t);
     }
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     return status;
 }
 
@@ -77,7 +76,7 @@ void kap_template_free(struct kap_template *t)
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_str key = key_of(&b, t->name, t->text, t->flags);
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     if (--t->shared == 0) {
         kap_map_del(templates, key);
         if (kap_map_len(templates) == 0) {
@@ -86,7 +85,7 @@ void kap_template_free(struct kap_template *t)
         }
         free_template(t);
     }
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
 }
 
 enum kap_status kap_template_check(const char *name, struct kap_str text, unsigned flags, struct kap_error *err)

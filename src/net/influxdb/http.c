@@ -13,9 +13,9 @@
 
 CURL *kap_influxdb_take_handle(struct kap_influxdb *db)
 {
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     CURL *h = db->nhandles ? db->handles[--db->nhandles] : NULL;
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     return h ? h : curl_easy_init();
 }
 
@@ -24,10 +24,10 @@ void kap_influxdb_give_handle(struct kap_influxdb *db, CURL *h)
     if (!h)
         return;
     curl_easy_reset(h); /* forgets the call's buffers; connections stay */
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     if (db->nhandles < KAP_INFLUXDB_HANDLES)
         db->handles[db->nhandles++] = KAP_STEAL(h);
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     curl_easy_cleanup(h);
 }
 

@@ -124,7 +124,7 @@ static bool wanted(const struct kap_influxdb_cluster *clusters, size_t n, const 
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n)
 {
     struct kap_influxdb_sender *ended = NULL; /* one at a time: there are few */
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     for (size_t i = 0; i < db->n; i++)
         if (db->senders[i]->settings && !wanted(clusters, n, db->senders[i]->settings->name))
             set_settings(db->senders[i], NULL);
@@ -136,7 +136,7 @@ void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_c
             db->senders[i] = db->senders[--db->n];
         }
     }
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     if (ended)
         kap_influxdb_sender_free(ended);
 }
@@ -144,8 +144,8 @@ void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_c
 struct kap_influxdb *kap_influxdb_new(const struct kap_influxdb_cluster *clusters, size_t n)
 {
     struct kap_influxdb *db = KAP_NEW(struct kap_influxdb);
-    pthread_mutex_init(&db->lock, NULL);
-    pthread_mutex_init(&db->room_lock, NULL);
+    kap_mutex_init(&db->lock, "influxdb");
+    kap_mutex_init(&db->room_lock, "influxdb:room");
     db->clock = kap_steady_open(NULL, &kap_clock_system);
     kap_influxdb_configure(db, clusters, n);
     return db;
@@ -168,7 +168,7 @@ enum kap_status kap_influxdb_keep(struct kap_influxdb *db, const char *dir, uint
         close(fd);
         return kap_fail(err, KAP_ESTATE, "another process uses %s", dir);
     }
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     db->dir = kap_strdup(dir);
     db->lock_fd = fd;
     db->min_free_bytes = min_free_bytes;
@@ -177,7 +177,7 @@ enum kap_status kap_influxdb_keep(struct kap_influxdb *db, const char *dir, uint
     atomic_store(&db->clock_kept_ns, kap_clock_mono(&kap_clock_system));
     for (size_t i = 0; i < db->n; i++)
         kap_influxdb_sender_start(db->senders[i]);
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     return KAP_OK;
 }
 
@@ -190,11 +190,11 @@ void kap_influxdb_free(struct kap_influxdb *db)
 {
     if (!db)
         return;
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     db->stopping = true;
     for (size_t i = 0; i < db->n; i++)
         curl_multi_wakeup(db->senders[i]->multi);
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     for (size_t i = 0; i < db->n; i++)
         kap_influxdb_sender_free(db->senders[i]);
     while (db->nhandles)
@@ -204,8 +204,8 @@ void kap_influxdb_free(struct kap_influxdb *db)
         close(db->lock_fd);
     }
     kap_free(db->dir);
-    pthread_mutex_destroy(&db->lock);
-    pthread_mutex_destroy(&db->room_lock);
+    kap_mutex_destroy(&db->lock);
+    kap_mutex_destroy(&db->room_lock);
     kap_free(db->senders);
     kap_free(db);
 }
@@ -213,7 +213,7 @@ void kap_influxdb_free(struct kap_influxdb *db)
 struct kap_influxdb_settings *kap_influxdb_find(struct kap_influxdb *db, struct kap_str name, struct kap_error *err)
 {
     struct kap_influxdb_settings *found = NULL;
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     for (size_t i = 0; i < db->n && !found; i++) {
         struct kap_influxdb_settings *s = db->senders[i]->settings;
         if (s && (name.n ? kap_str_is(name, s->name) : s->is_default))
@@ -221,7 +221,7 @@ struct kap_influxdb_settings *kap_influxdb_find(struct kap_influxdb *db, struct 
     }
     if (found)
         atomic_fetch_add(&found->refs, 1);
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     if (found)
         return found;
     if (name.n == 0)
@@ -251,7 +251,7 @@ enum kap_status kap_influxdb_check(struct kap_influxdb *db, struct kap_str clust
 struct kap_influxdb_stats kap_influxdb_stats(struct kap_influxdb *db)
 {
     struct kap_influxdb_stats s = { 0 };
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     for (size_t i = 0; i < db->n; i++) {
         const struct kap_influxdb_sender *from = db->senders[i];
         s.written += from->stats.written;
@@ -263,7 +263,7 @@ struct kap_influxdb_stats kap_influxdb_stats(struct kap_influxdb *db)
         s.waiting += from->stats.waiting;
         s.waiting_bytes += from->inbox_bytes + from->queued_bytes;
     }
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     return s;
 }
 

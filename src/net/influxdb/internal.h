@@ -4,9 +4,9 @@
 
 #include "base/steady.h"
 #include "net/influxdb/influxdb.h"
+#include "base/lock.h"
 
 #include <curl/curl.h>
-#include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
 
@@ -94,7 +94,7 @@ struct kap_influxdb_sender { /* of one cluster */
 };
 
 struct kap_influxdb {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     bool stopping;
     bool only_reads; /* see kap_influxdb_only_read() */
     _Atomic bool cancelled;
@@ -109,7 +109,7 @@ struct kap_influxdb {
     struct kap_steady clock;       /* dates what waits */
     _Atomic int64_t clock_kept_ns; /* when it was written to the folder last; monotonic */
     atomic_uint brakes;            /* senders that brake */
-    pthread_mutex_t room_lock;
+    kap_mutex room_lock;
     void (*room)(void *ctx);
     void *room_ctx;
     void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns); /* set before the first write */

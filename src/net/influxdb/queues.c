@@ -19,11 +19,11 @@ static enum kap_status order(struct kap_influxdb *db, struct kap_str cluster,
     if (!c)
         return KAP_ENOTFOUND;
     struct kap_influxdb_sender *s = NULL;
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     for (size_t i = 0; i < db->n; i++)
         if (db->senders[i]->settings == c)
             s = db->senders[i];
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     kap_influxdb_settings_unref(c);
     if (s)
         (void)kap_influxdb_sender_order(s, fn, ctx);
@@ -85,13 +85,13 @@ void kap_influxdb_queues(struct kap_influxdb *db, void (*fn)(void *ctx, const st
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct listing l = { .arena = arena };
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     const size_t n = db->n;
     struct kap_str *names = KAP_ARENA_ARRAY(arena, struct kap_str, n + 1);
     for (size_t i = 0; i < n; i++)
         names[i] = db->senders[i]->settings ? kap_arena_str(arena, kap_str(db->senders[i]->settings->name))
                                             : KAP_STR("");
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     for (size_t i = 0; i < n; i++)
         if (names[i].n)
             (void)order(db, names[i], list_on_thread, &l, NULL);

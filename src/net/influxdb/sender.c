@@ -2,6 +2,7 @@
 #include "net/influxdb/internal.h"
 
 #include "base/clock.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -67,10 +68,10 @@ static void try_url(struct kap_influxdb_sender *s, struct kap_write_place *p)
 /* The settings of now; those of before for a cluster that is gone. Referenced. */
 static struct kap_influxdb_settings *current(struct kap_influxdb_sender *s)
 {
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     struct kap_influxdb_settings *c = s->settings ? s->settings : s->last_settings;
     atomic_fetch_add(&c->refs, 1);
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
     return c;
 }
 
@@ -124,9 +125,9 @@ static void end_request(struct kap_influxdb_sender *s, struct kap_write_place *p
     kap_write_queue_answer(p->queue, a->status, a->retry_after_s, a->text.n ? kap_buf_str(&a->text) : kap_str(a->why),
                            now_ns);
     if (a->status / 100 == 2) {
-        pthread_mutex_lock(&s->db->lock);
+        kap_lock(&s->db->lock);
         s->taken_ns = now_ns;
-        pthread_mutex_unlock(&s->db->lock);
+        kap_unlock(&s->db->lock);
     }
     free_request(p);
 }
@@ -160,7 +161,7 @@ static struct kap_write_place *place_of(struct kap_influxdb_sender *s, const str
 /* What was handed over. True: the settings are new. */
 static bool take_inbox(struct kap_influxdb_sender *s)
 {
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     struct kap_write_entry *first = s->inbox;
     if (first)
         s->oldest = KAP_MIN(s->oldest, first->number);
@@ -172,7 +173,7 @@ static bool take_inbox(struct kap_influxdb_sender *s)
     s->changed = false;
     if (s->settings)
         s->keeping = s->settings->keeping;
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
     for (struct kap_write_entry *e = first, *next; e; e = next) {
         next = e->next;
         kap_write_queue_add(place_of(s, e->db, e->rp)->queue, e);
@@ -222,32 +223,32 @@ static bool publish(struct kap_influxdb_sender *s)
         oldest = KAP_MIN(oldest, kap_write_queue_oldest(s->places[i]->queue));
     }
     const size_t bytes = queued_bytes(s);
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     s->stats = sum;
     s->oldest = oldest;
     s->queued_bytes = bytes;
     const bool released = s->brakes && (bytes + s->inbox_bytes < BRAKE_BYTES / 2 || now() - s->taken_ns > TAKING_NS);
     s->brakes = s->brakes && !released;
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
     return released && atomic_fetch_sub(&s->db->brakes, 1) == 1;
 }
 
 static void report_room(struct kap_influxdb *db)
 {
-    pthread_mutex_lock(&db->room_lock);
+    kap_lock(&db->room_lock);
     if (db->room)
         db->room(db->room_ctx);
-    pthread_mutex_unlock(&db->room_lock);
+    kap_unlock(&db->room_lock);
 }
 
 /* --- the thread --- */
 
 static void take_orders(struct kap_influxdb_sender *s, bool does_them)
 {
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     struct kap_influxdb_order *o = s->orders;
     s->orders = NULL;
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
     while (o) {
         struct kap_influxdb_order *next = o->next; /* it is gone once it is done */
         if (does_them)
@@ -262,24 +263,24 @@ static void sleep_until_due(struct kap_influxdb_sender *s, int64_t until_ns)
 {
     for (size_t i = 0; i < s->nplaces; i++)
         until_ns = KAP_MIN(until_ns, kap_write_queue_due(s->places[i]->queue));
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     s->polling = !s->inbox && !s->changed && !s->orders;
     const bool sleeps = s->polling, brakes = s->brakes;
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
     const int64_t ms = until_ns == INT64_MAX ? IDLE_MS : (until_ns - now() + 999999) / 1000000;
     if (sleeps && ms > 0)
         curl_multi_poll(s->multi, NULL, 0, (int)KAP_MIN(ms, brakes ? 250 : IDLE_MS), NULL);
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     s->polling = false;
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
 }
 
 /* 0: it continues. */
 static int64_t time_to_end(struct kap_influxdb_sender *s)
 {
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     const int64_t ns = s->db->stopping ? STOP_NS : s->settings ? 0 : GONE_NS;
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
     return ns;
 }
 
@@ -312,9 +313,9 @@ static void hurry(struct kap_influxdb_sender *s)
 
 static bool is_taking(struct kap_influxdb_sender *s)
 {
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     const bool taking = s->taken_ns && now() - s->taken_ns <= TAKING_NS;
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
     return taking;
 }
 
@@ -349,9 +350,9 @@ static void *run_sender(void *arg)
         if (!any)
             sleep_until_due(s, end_ns ? end_ns : soon || has_spares ? now() + TICK_NS : INT64_MAX);
     }
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     s->ended = true;
-    pthread_mutex_unlock(&s->db->lock);
+    kap_unlock(&s->db->lock);
     take_orders(s, false);
     return NULL;
 }
@@ -372,7 +373,7 @@ struct kap_influxdb_sender *kap_influxdb_sender_new(struct kap_influxdb *db, str
 void kap_influxdb_sender_free(struct kap_influxdb_sender *s)
 {
     if (s->started)
-        pthread_join(s->thread, NULL);
+        kap_thread_join(s->thread);
     for (size_t i = 0; i < s->nplaces; i++) {
         struct kap_write_place *p = s->places[i];
         kap_write_queue_free(p->queue);
@@ -416,7 +417,7 @@ bool kap_influxdb_sender_order(struct kap_influxdb_sender *s, void (*fn)(struct 
                                void *ctx)
 {
     struct kap_influxdb_order o = { .fn = fn, .ctx = ctx };
-    pthread_mutex_lock(&s->db->lock);
+    kap_lock(&s->db->lock);
     const bool runs = s->started && !s->ended;
     if (runs) {
         sem_init(&o.done, 0, 0);
@@ -425,9 +426,9 @@ bool kap_influxdb_sender_order(struct kap_influxdb_sender *s, void (*fn)(struct 
         s->orders = &o;
         curl_multi_wakeup(s->multi);
     }
-    pthread_mutex_unlock(&s->db->lock);
-    while (runs && sem_wait(&o.done) != 0)
-        continue;
+    kap_unlock(&s->db->lock);
+    if (runs)
+        kap_sem_wait(&o.done);
     if (runs)
         sem_destroy(&o.done);
     return runs;
@@ -468,11 +469,11 @@ enum kap_status kap_influxdb_write(struct kap_influxdb *db, const struct kap_inf
                                    .shared = w->shared,
                                    .receipt = kap_receipt_ref(w->receipt) };
     kap_write_entry_set_lines(e, w->lines);
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     struct kap_influxdb_sender *s = find_sender(db, c);
     if (s)
         enqueue(s, e);
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
     kap_influxdb_settings_unref(c);
     if (s)
         return KAP_OK;
@@ -487,10 +488,10 @@ const atomic_uint *kap_influxdb_brake(struct kap_influxdb *db)
 
 void kap_influxdb_on_room(struct kap_influxdb *db, void (*room)(void *ctx), void *ctx)
 {
-    pthread_mutex_lock(&db->room_lock);
+    kap_lock(&db->room_lock);
     db->room = room;
     db->room_ctx = ctx;
-    pthread_mutex_unlock(&db->room_lock);
+    kap_unlock(&db->room_lock);
 }
 
 void kap_influxdb_on_end(struct kap_influxdb *db,
@@ -513,14 +514,13 @@ static bool is_under_way(const struct kap_influxdb *db, uint64_t last)
 
 void kap_influxdb_settle(struct kap_influxdb *db, int64_t timeout_ns)
 {
-    const struct timespec pause = { .tv_nsec = 1000000 };
     const int64_t until_ns = now() + timeout_ns;
-    pthread_mutex_lock(&db->lock);
+    kap_lock(&db->lock);
     const uint64_t last = db->requests;
     while (is_under_way(db, last) && !db->stopping && !atomic_load(&db->cancelled) && now() < until_ns) {
-        pthread_mutex_unlock(&db->lock);
-        nanosleep(&pause, NULL);
-        pthread_mutex_lock(&db->lock);
+        kap_unlock(&db->lock);
+        kap_sleep(KAP_MS);
+        kap_lock(&db->lock);
     }
-    pthread_mutex_unlock(&db->lock);
+    kap_unlock(&db->lock);
 }

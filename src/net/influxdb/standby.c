@@ -2,8 +2,7 @@
 
 #include "base/mem.h"
 #include "base/receipt.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 #define REPORTS_NS (5 * INT64_C(1000000000))     /* the writing member reports points within this time */
 #define REMEMBERED_NS (60 * INT64_C(1000000000)) /* that points arrived, at least */
@@ -26,7 +25,7 @@ struct tally { /* how many equal points arrived; open addressing, a hash is neve
 
 struct kap_standby {
     struct kap_standby_options opts;
-    pthread_mutex_t lock; /* all below */
+    kap_mutex lock; /* all below */
     struct piece *first, **end;
     size_t bytes;
     struct tally arrived, before; /* the latest, and those of the time before */
@@ -114,7 +113,7 @@ void kap_standby_hashes(const struct kap_influxdb_write *w, struct kap_buf *out)
 
 void kap_standby_written(struct kap_standby *s, struct kap_str hashes, int64_t late_ns, int64_t now_ns)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->late_ns = late_ns;
     s->told_ns = now_ns;
     if (now_ns - s->turned_ns > REMEMBERED_NS) {
@@ -128,7 +127,7 @@ void kap_standby_written(struct kap_standby *s, struct kap_str hashes, int64_t l
         memcpy(&hash, hashes.p + i, sizeof hash);
         count(&s->arrived, hash | 1);
     }
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 /* --- what is held --- */
@@ -156,11 +155,11 @@ void kap_standby_hold(struct kap_standby *s, struct kap_str task, const struct k
     p->w.lines = keep(&p->text, w->lines);
     p->w.more = false;
     p->w.receipt = kap_receipt_ref(w->receipt);
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     *s->end = p;
     s->end = &p->next;
     s->bytes += p->text.n;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 /* Leaves those that did not arrive. Returns how many did. With the lock held. */
@@ -202,7 +201,7 @@ int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*leads)(vo
 {
     int64_t next_ns = INT64_MAX;
     struct piece *due = NULL, **due_end = &due, **at = &s->first;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const int64_t late_ns = now_ns < s->told_ns + REPORTS_NS ? s->late_ns : 0;
     for (struct piece *p; (p = *at);) {
         if (p->until_ns + late_ns > now_ns && s->bytes <= s->opts.max_bytes && !(leads && leads(leads_ctx, p->task))) {
@@ -218,7 +217,7 @@ int64_t kap_standby_tick(struct kap_standby *s, int64_t now_ns, bool (*leads)(vo
         due_end = &p->next;
     }
     s->end = at;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     while (due) {
         struct piece *p = due;
         due = p->next;
@@ -234,7 +233,7 @@ struct kap_standby *kap_standby_new(const struct kap_standby_options *opts)
     struct kap_standby *s = KAP_NEW(struct kap_standby);
     s->opts = *opts;
     s->end = &s->first;
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->lock, "influxdb/standby");
     return s;
 }
 
@@ -245,6 +244,6 @@ void kap_standby_free(struct kap_standby *s)
     (void)kap_standby_tick(s, INT64_MAX, NULL, NULL);
     kap_free(s->arrived.v);
     kap_free(s->before.v);
-    pthread_mutex_destroy(&s->lock);
+    kap_mutex_destroy(&s->lock);
     kap_free(s);
 }

@@ -1,9 +1,8 @@
 #include "net/influxdb/write_entry.h"
 
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/mem.h"
-
-#include <pthread.h>
 
 void kap_write_range_add(struct kap_write_range *to, const struct kap_write_range *more)
 {
@@ -18,11 +17,11 @@ void kap_write_range_add(struct kap_write_range *to, const struct kap_write_rang
 #define SPARE_KEPT_NS KAP_S
 enum { SPARE_MIN_BYTES = 128 << 10, SPARE_MAX_BYTES = 1 << 20, SPARES = 8 };
 static struct {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_buf v[SPARES];
     size_t n;
     int64_t wanted_ns; /* when an entry last asked for one */
-} spares = { .lock = PTHREAD_MUTEX_INITIALIZER };
+} spares = { .lock = KAP_MUTEX("influxdb/write_entry") };
 
 static bool has_spare_size(size_t bytes)
 {
@@ -31,30 +30,30 @@ static bool has_spare_size(size_t bytes)
 
 static struct kap_buf take_spare(int64_t now_ns)
 {
-    pthread_mutex_lock(&spares.lock);
+    kap_lock(&spares.lock);
     const struct kap_buf b = spares.n ? spares.v[--spares.n] : (struct kap_buf){ 0 };
     spares.wanted_ns = now_ns;
-    pthread_mutex_unlock(&spares.lock);
+    kap_unlock(&spares.lock);
     return b;
 }
 
 static bool keep_spare(const struct kap_buf *b)
 {
-    pthread_mutex_lock(&spares.lock);
+    kap_lock(&spares.lock);
     const bool has_room = spares.n < SPARES;
     if (has_room)
         spares.v[spares.n++] = (struct kap_buf){ .p = b->p, .cap = b->cap };
-    pthread_mutex_unlock(&spares.lock);
+    kap_unlock(&spares.lock);
     return has_room;
 }
 
 bool kap_write_entry_trim_spares(int64_t now_ns)
 {
-    pthread_mutex_lock(&spares.lock);
+    kap_lock(&spares.lock);
     while (spares.n && now_ns - spares.wanted_ns >= SPARE_KEPT_NS)
         kap_buf_done(&spares.v[--spares.n]);
     const bool has_some = spares.n > 0;
-    pthread_mutex_unlock(&spares.lock);
+    kap_unlock(&spares.lock);
     return has_some;
 }
 

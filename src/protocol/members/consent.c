@@ -1,6 +1,7 @@
 #include "protocol/members/consent.h"
 
 #include "base/buf.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "base/random.h"
 #include "base/uuid.h"
@@ -9,7 +10,6 @@
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <pthread.h>
 #include <stdio.h>
 
 enum { KEPT = 8, TOKEN_BYTES = 16 };
@@ -19,7 +19,7 @@ enum { KEPT = 8, TOKEN_BYTES = 16 };
 
 struct kap_consents {
     const struct kap_clock *clock;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct {
         char text[KAP_JOIN_TOKEN_LEN + 1];
         int64_t until_ns; /* 0: none */
@@ -35,7 +35,7 @@ struct kap_consents *kap_consents_new(const struct kap_clock *clock)
 {
     struct kap_consents *c = KAP_NEW(struct kap_consents);
     c->clock = clock;
-    pthread_mutex_init(&c->lock, NULL);
+    kap_mutex_init(&c->lock, "members/consent");
     return c;
 }
 
@@ -43,7 +43,7 @@ void kap_consents_free(struct kap_consents *c)
 {
     if (!c)
         return;
-    pthread_mutex_destroy(&c->lock);
+    kap_mutex_destroy(&c->lock);
     OPENSSL_cleanse(c, sizeof *c);
     kap_free(c);
 }
@@ -56,11 +56,11 @@ void kap_consents_token(struct kap_consents *c, char ret[KAP_JOIN_TOKEN_LEN + 1]
     for (size_t i = 0; i < sizeof random; i++)
         kap_buf_addf(&text, "%s%02x", i && i % 2 == 0 ? "-" : "", random[i]);
     memcpy(ret, text.p, KAP_JOIN_TOKEN_LEN + 1);
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     const size_t at = c->ntokens++ % KEPT;
     memcpy(c->tokens[at].text, ret, KAP_JOIN_TOKEN_LEN + 1);
     c->tokens[at].until_ns = kap_clock_mono(c->clock) + KAP_JOIN_TOKEN_NS;
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
 }
 
 static void add_part(struct kap_buf *out, struct kap_str s)
@@ -121,7 +121,7 @@ bool kap_consents_has(struct kap_consents *c, const struct kap_join *join, struc
 {
     const int64_t now_ns = kap_clock_mono(c->clock);
     bool has = false;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     for (size_t i = 0; i < KEPT && !has; i++)
         has = c->agreed[i].until_ns > now_ns && kap_str_is(join->cluster_id, c->agreed[i].cluster_id);
     if (!has && join->cluster_id.n == KAP_UUID_LEN && proves_token(c, join, proof, now_ns)) {
@@ -130,6 +130,6 @@ bool kap_consents_has(struct kap_consents *c, const struct kap_join *join, struc
         c->agreed[at].until_ns = now_ns + AGREED_NS;
         has = true;
     }
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     return has;
 }

@@ -32,7 +32,7 @@ struct kap_audit {
     struct kap_caller_options caller;
     _Atomic(const struct kap_api *) api;
     pthread_t thread;
-    pthread_mutex_t lock; /* all below */
+    kap_mutex lock; /* all below */
     pthread_cond_t changed;
     struct record *first, **last; /* to be sent */
     bool runs, stops;
@@ -61,11 +61,11 @@ static void queue(struct kap_audit *a, char *json)
     }
     struct record *r = KAP_NEW(struct record);
     r->json = json;
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     *a->last = r;
     a->last = &r->next;
     pthread_cond_signal(&a->changed);
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
 }
 
 static json_t *to_json(struct kap_str s)
@@ -222,25 +222,25 @@ static void flush(struct kap_audit *a)
 static void *run(void *arg)
 {
     struct kap_audit *a = arg;
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     while (a->first || !a->stops) {
         struct record *r = a->first;
         if (!r) {
-            pthread_cond_wait(&a->changed, &a->lock);
+            kap_cond_wait(&a->changed, &a->lock);
             continue;
         }
         a->first = r->next;
         if (!a->first)
             a->last = &a->first;
-        pthread_mutex_unlock(&a->lock);
+        kap_unlock(&a->lock);
         flush(a);
         if (r->json)
             send_record(a, kap_str(r->json));
         free(r->json);
         kap_free(r);
-        pthread_mutex_lock(&a->lock);
+        kap_lock(&a->lock);
     }
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
     return NULL;
 }
 
@@ -279,7 +279,7 @@ struct kap_audit *kap_audit_new(const struct kap_audit_options *options)
     a->definitions = (struct kap_definitions){
         .ctx = a, .put = put, .get = get, .drop = drop, .each = each, .watch = watch
     };
-    pthread_mutex_init(&a->lock, NULL);
+    kap_mutex_init(&a->lock, "audit");
     pthread_cond_init(&a->changed, NULL);
     const struct kap_config_http *http = kap_config_section(options->config, "http");
     a->caller.header = http->user_header.p;
@@ -303,12 +303,12 @@ void kap_audit_stop(struct kap_audit *a)
 {
     if (!a)
         return;
-    pthread_mutex_lock(&a->lock);
+    kap_lock(&a->lock);
     a->stops = true;
     pthread_cond_signal(&a->changed);
-    pthread_mutex_unlock(&a->lock);
+    kap_unlock(&a->lock);
     if (a->runs)
-        pthread_join(a->thread, NULL);
+        kap_thread_join(a->thread);
     a->runs = false;
     atomic_store(&a->api, NULL);
 }
@@ -328,6 +328,6 @@ void kap_audit_free(struct kap_audit *a)
     kap_journal_close(a->journal);
     kap_cidrs_done(&a->caller.proxies);
     pthread_cond_destroy(&a->changed);
-    pthread_mutex_destroy(&a->lock);
+    kap_mutex_destroy(&a->lock);
     kap_free(a);
 }

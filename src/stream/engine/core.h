@@ -7,13 +7,13 @@
 #define KAP_STREAM_ENGINE_CORE_H
 
 #include "base/data/line.h"
+#include "base/lock.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/received.h"
 #include "stream/runtime/lanes.h"
 #include "stream/runtime/rows.h"
 #include "stream/engine/idle_cpus.h"
 
-#include <pthread.h>
 #include <semaphore.h>
 
 enum { KAP_WORKERS_MAX = 64 };
@@ -165,7 +165,7 @@ struct kap_worker {
     unsigned number;
     pthread_t thread;
     /* the queue */
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t ready;
     struct kap_msg *head, **tail;
     bool sleeping, quit;
@@ -190,7 +190,7 @@ struct kap_worker {
     int64_t reads_until_ns;
     _Atomic uint32_t ntasks;
     /* outputs.c: a node waits for an answer from outside the process; its task does not change meanwhile */
-    pthread_mutex_t paused_lock;
+    kap_mutex paused_lock;
     pthread_cond_t paused_changed;
     bool paused;
 };
@@ -215,18 +215,18 @@ struct kap_engine {
     struct kap_engine_limits limits;
     struct kap_series_cache *cache;
 
-    pthread_mutex_t ingress_dbs_lock;
+    kap_mutex ingress_dbs_lock;
     struct kap_map *ingress_dbs; /* by "db\0rp" */
     struct kap_ingress_db *first_ingress_db;
     uint32_t ningress_dbs;
-    pthread_mutex_t ingress_lock;
+    kap_mutex ingress_lock;
     size_t ningress;
 
-    pthread_mutex_t pool_lock;
+    kap_mutex pool_lock;
     struct kap_input *pool;
     unsigned npool;
 
-    pthread_mutex_t tasks_lock;
+    kap_mutex tasks_lock;
     pthread_cond_t tasks_changed;
     bool abandons_opening; /* tasks_lock; see kap_engine_abandon_opening() */
     struct kap_map *tasks; /* by id; taps are not in it */
@@ -235,18 +235,18 @@ struct kap_engine {
     void (*on_failure)(void *ctx, struct kap_str id, const char *error);
     void *on_failure_ctx;
 
-    pthread_mutex_t waiters_lock;
+    kap_mutex waiters_lock;
     struct kap_waiter *waiters;
     _Atomic unsigned nwaiters;
     const atomic_uint *brake; /* NULL: input is not slowed down */
 
-    pthread_mutex_t order_lock; /* numbered input reaches all workers in the same order */
+    kap_mutex order_lock; /* numbered input reaches all workers in the same order */
     struct kap_received *received;
     struct kap_journaling journal;
     uint64_t loaded;    /* number of the last point before this start: all states have them */
     _Atomic bool notes; /* received points are noted */
 
-    pthread_mutex_t saves_lock; /* one snapshot at a time */
+    kap_mutex saves_lock; /* one snapshot at a time */
     _Atomic int64_t save_pause_max_ns, save_cpu_max_ns;
 
     _Atomic int64_t aged_ns; /* when the series cache was aged last */

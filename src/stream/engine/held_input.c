@@ -182,9 +182,9 @@ static bool is_contained(struct kap_engine *e, const struct kap_task *t, const s
         return true;
     if (!v->number)
         return false;
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     const bool had = kap_received_had(e->received, &t->contains, v->hash, v->before);
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
     return had;
 }
 

@@ -17,20 +17,20 @@ struct kap_holding {
 void kap_holdings_init(struct kap_holdings *all, struct kap_engine *engine)
 {
     *all = (struct kap_holdings){ .engine = engine };
-    pthread_mutex_init(&all->lock, NULL);
+    kap_mutex_init(&all->lock, "engine/holdings");
 }
 
 void kap_holdings_done(struct kap_holdings *all)
 {
-    pthread_mutex_destroy(&all->lock);
+    kap_mutex_destroy(&all->lock);
 }
 
 void kap_holdings_mark(struct kap_holdings *all)
 {
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     for (struct kap_holding *k = all->first; k; k = k->next)
         k->mark = kap_hold_mark(k->hold);
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
 }
 
 static void write_key(struct kap_buf *key, const struct kap_dbrp *dbrps, size_t n)
@@ -47,7 +47,7 @@ struct kap_holding *kap_holding_use(struct kap_holdings *all, const struct kap_d
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     write_key(&key, dbrps, n);
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     struct kap_holding *k = all->first;
     while (k && !kap_str_eq(kap_strn(k->key, k->key_n), kap_buf_str(&key)))
         k = k->next;
@@ -59,7 +59,7 @@ struct kap_holding *kap_holding_use(struct kap_holdings *all, const struct kap_d
         all->first = k;
     }
     k->users++;
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
     return k;
 }
 
@@ -68,7 +68,7 @@ void kap_holding_release(struct kap_holding *k)
     if (!k)
         return;
     struct kap_holdings *all = k->all;
-    pthread_mutex_lock(&all->lock);
+    kap_lock(&all->lock);
     if (--k->users == 0) {
         struct kap_holding **at = &all->first;
         while (*at != k)
@@ -79,7 +79,7 @@ void kap_holding_release(struct kap_holding *k)
         kap_free(k->key);
         kap_free(k);
     }
-    pthread_mutex_unlock(&all->lock);
+    kap_unlock(&all->lock);
 }
 
 const struct kap_hold *kap_holding_points(const struct kap_holding *k)
@@ -89,8 +89,8 @@ const struct kap_hold *kap_holding_points(const struct kap_holding *k)
 
 uint32_t kap_holding_mark(struct kap_holding *k)
 {
-    pthread_mutex_lock(&k->all->lock);
+    kap_lock(&k->all->lock);
     const uint32_t mark = k->mark;
-    pthread_mutex_unlock(&k->all->lock);
+    kap_unlock(&k->all->lock);
     return mark;
 }

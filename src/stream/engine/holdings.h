@@ -4,13 +4,12 @@
 #define KAP_STREAM_ENGINE_HOLDINGS_H
 
 #include "stream/engine/held_input.h"
-
-#include <pthread.h>
+#include "base/lock.h"
 
 struct kap_holding;
 struct kap_holdings {
     struct kap_engine *engine;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_holding *first;
     size_t n;
 };

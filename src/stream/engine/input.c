@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/data/packed.h"
 #include "base/data/remote_write.h"
+#include "base/thread.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -25,7 +26,7 @@ struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str d
     key[db.n] = '\0';
     if (rp.n)
         memcpy(key + db.n + 1, rp.p, rp.n);
-    pthread_mutex_lock(&e->ingress_dbs_lock);
+    kap_lock(&e->ingress_dbs_lock);
     struct kap_ingress_db *en = (struct kap_ingress_db *)kap_map_get(e->ingress_dbs, kap_strn(key, n));
     if (!en && (!bounded || e->ningress_dbs < e->limits.max_measurements)) {
         en = KAP_NEW(struct kap_ingress_db);
@@ -36,7 +37,7 @@ struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str d
         en->next = e->first_ingress_db;
         e->first_ingress_db = en;
     }
-    pthread_mutex_unlock(&e->ingress_dbs_lock);
+    kap_unlock(&e->ingress_dbs_lock);
     if (key != few)
         kap_free(key);
     return en;
@@ -44,19 +45,19 @@ struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str d
 
 void kap_ingress_db_use(struct kap_engine *e, struct kap_ingress_db *en, unsigned worker, int add)
 {
-    pthread_mutex_lock(&e->ingress_dbs_lock);
+    kap_lock(&e->ingress_dbs_lock);
     en->users[worker] = (uint32_t)((int)en->users[worker] + add);
     const uint64_t bit = UINT64_C(1) << worker;
     const uint64_t mask = atomic_load(&en->workers);
     atomic_store(&en->workers, en->users[worker] ? mask | bit : mask & ~bit);
-    pthread_mutex_unlock(&e->ingress_dbs_lock);
+    kap_unlock(&e->ingress_dbs_lock);
 }
 
 /* ---- counters ---- */
 
 static struct kap_ingress *ingress_of(struct kap_engine *e, struct kap_ingress_db *en, const struct kap_sym *name)
 {
-    pthread_mutex_lock(&e->ingress_lock);
+    kap_lock(&e->ingress_lock);
     if (e->ningress >= e->limits.max_measurements &&
         !kap_map_get(en->by_name, kap_strn((const char *)&name, sizeof(void *))))
         name = kap_sym_empty;
@@ -70,7 +71,7 @@ static struct kap_ingress *ingress_of(struct kap_engine *e, struct kap_ingress_d
         en->last = &in->next;
         e->ningress++;
     }
-    pthread_mutex_unlock(&e->ingress_lock);
+    kap_unlock(&e->ingress_lock);
     return in;
 }
 
@@ -166,15 +167,15 @@ void kap_engine_ingress(struct kap_engine *e,
                                    int64_t points),
                         void *ctx)
 {
-    pthread_mutex_lock(&e->ingress_dbs_lock);
-    pthread_mutex_lock(&e->ingress_lock);
+    kap_lock(&e->ingress_dbs_lock);
+    kap_lock(&e->ingress_lock);
     struct ingress_row *rows = KAP_ARRAY(struct ingress_row, e->ningress + 1);
     size_t n = 0;
     for (const struct kap_ingress_db *en = e->first_ingress_db; en; en = en->next)
         for (const struct kap_ingress *in = en->first; in; in = in->next)
             rows[n++] = (struct ingress_row){ &en->source, in };
-    pthread_mutex_unlock(&e->ingress_lock);
-    pthread_mutex_unlock(&e->ingress_dbs_lock);
+    kap_unlock(&e->ingress_lock);
+    kap_unlock(&e->ingress_dbs_lock);
     qsort(rows, n, sizeof *rows, ingress_cmp);
     for (size_t i = 0; i < n; i++)
         fn(ctx, kap_sym_str(rows[i].source->db), kap_sym_str(rows[i].source->rp), kap_sym_str(rows[i].in->name),
@@ -194,11 +195,11 @@ static int64_t last_second(struct kap_engine *e, const struct kap_ingress_db *en
                            size_t nnames)
 {
     int64_t last = 0;
-    pthread_mutex_lock(&e->ingress_lock);
+    kap_lock(&e->ingress_lock);
     for (const struct kap_ingress *in = en->first; in; in = in->next)
         if (is_one_of(in, names, nnames))
             last = KAP_MAX(last, atomic_load(&in->second));
-    pthread_mutex_unlock(&e->ingress_lock);
+    kap_unlock(&e->ingress_lock);
     return last;
 }
 
@@ -218,13 +219,13 @@ int64_t kap_engine_came_ns(struct kap_engine *e, const struct kap_dbrp *dbrps, s
 
 static struct kap_input *input_new(struct kap_engine *e)
 {
-    pthread_mutex_lock(&e->pool_lock);
+    kap_lock(&e->pool_lock);
     struct kap_input *in = e->pool;
     if (in) {
         e->pool = in->next;
         e->npool--;
     }
-    pthread_mutex_unlock(&e->pool_lock);
+    kap_unlock(&e->pool_lock);
     if (in)
         return in;
     in = (struct kap_input *)kap_calloc(1, sizeof *in + e->nworkers * sizeof *in->msgs);
@@ -253,21 +254,21 @@ void kap_input_free(struct kap_input *in)
     struct kap_engine *e = in->engine;
     kap_line_batch_clear(&in->batch);
     const bool keep = kap_line_batch_bytes(&in->batch) + in->packed.cap <= POOLED_BYTES;
-    pthread_mutex_lock(&e->pool_lock);
+    kap_lock(&e->pool_lock);
     if (keep && e->npool < POOLED_INPUTS) {
         in->next = e->pool;
         e->pool = in;
         e->npool++;
         in = NULL;
     }
-    pthread_mutex_unlock(&e->pool_lock);
+    kap_unlock(&e->pool_lock);
     kap_input_done(in);
 }
 
 /* Nothing came for a while. */
 void kap_input_quiet(struct kap_engine *e)
 {
-    pthread_mutex_lock(&e->pool_lock);
+    kap_lock(&e->pool_lock);
     struct kap_input *surplus = NULL;
     while (e->npool > POOLED_QUIET) {
         struct kap_input *in = e->pool;
@@ -276,7 +277,7 @@ void kap_input_quiet(struct kap_engine *e)
         in->next = surplus;
         surplus = in;
     }
-    pthread_mutex_unlock(&e->pool_lock);
+    kap_unlock(&e->pool_lock);
     while (surplus) {
         struct kap_input *next = surplus->next;
         kap_input_done(surplus);
@@ -483,11 +484,11 @@ void kap_input_wake(struct kap_engine *e, const struct kap_worker *w)
 
 void kap_engine_room(struct kap_engine *e)
 {
-    pthread_mutex_lock(&e->waiters_lock);
+    kap_lock(&e->waiters_lock);
     struct kap_waiter *list = e->waiters;
     e->waiters = NULL;
     atomic_store(&e->nwaiters, 0);
-    pthread_mutex_unlock(&e->waiters_lock);
+    kap_unlock(&e->waiters_lock);
     while (list) {
         struct kap_waiter *next = list->next;
         list->wake(list->ctx);
@@ -505,7 +506,7 @@ static bool wait_for_room(const struct kap_input *in, uint64_t workers, void (*w
         return true;
     struct kap_waiter *waiter = KAP_NEW(struct kap_waiter);
     *waiter = (struct kap_waiter){ wake, ctx, NULL };
-    pthread_mutex_lock(&e->waiters_lock);
+    kap_lock(&e->waiters_lock);
     waiter->next = e->waiters;
     e->waiters = waiter;
     atomic_fetch_add(&e->nwaiters, 1);
@@ -514,7 +515,7 @@ static bool wait_for_room(const struct kap_input *in, uint64_t workers, void (*w
         e->waiters = waiter->next;
         atomic_fetch_sub(&e->nwaiters, 1);
     }
-    pthread_mutex_unlock(&e->waiters_lock);
+    kap_unlock(&e->waiters_lock);
     if (!waits)
         kap_free(waiter);
     return waits;
@@ -571,8 +572,7 @@ enum kap_status kap_engine_write(struct kap_engine *e, const struct kap_write *w
     sem_t room;
     sem_init(&room, 0, 0);
     while (!kap_engine_submit(e, in, post, &room))
-        while (sem_wait(&room) != 0)
-            continue;
+        kap_sem_wait(&room);
     sem_destroy(&room);
     if (n)
         *n = points;

@@ -15,11 +15,11 @@ enum { RECORD_POINTS = 512 };
 void kap_engine_set_journal(struct kap_engine *e, void (*add)(void *ctx, int64_t time_ns, struct kap_str record),
                             void *ctx, int64_t latest_ns)
 {
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     e->journal = (struct kap_journaling){ .add = add,
                                           .ctx = ctx,
                                           .latest_ns = KAP_MAX(latest_ns, e->journal.latest_ns) };
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
 }
 
 /* A token bucket: `spent_until_ns` is when the input so far is within the average again. Points that are not written
@@ -80,8 +80,8 @@ void kap_journaling_write(struct kap_input *in, int64_t now_ns)
 
 int64_t kap_journaling_position(struct kap_engine *e)
 {
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     const int64_t latest_ns = e->journal.latest_ns = KAP_MAX(e->journal.latest_ns, kap_clock_wall(e->clock));
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
     return latest_ns;
 }

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "stream/engine/core.h"
+#include "base/lock.h"
 
 /* The worker that asks for help works too. It continues alone if no other worker is free, and waits only for those
  * that have begun. */
@@ -13,7 +14,7 @@ struct help {
 };
 
 struct kap_crew {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t done;
     struct kap_lanes *lanes;
     unsigned left, busy; /* lanes that no worker has begun; lanes that are being processed */
@@ -24,11 +25,11 @@ struct kap_crew {
 static void crew_unref(struct kap_crew *c) /* with the lock held, which it gives up */
 {
     const bool last = --c->refs == 0;
-    pthread_mutex_unlock(&c->lock);
+    kap_unlock(&c->lock);
     if (!last)
         return;
     pthread_cond_destroy(&c->done);
-    pthread_mutex_destroy(&c->lock);
+    kap_mutex_destroy(&c->lock);
     kap_free(c);
 }
 
@@ -37,9 +38,9 @@ static void take_lanes(struct kap_crew *c) /* with the lock held */
     while (c->left) {
         const unsigned number = --c->left;
         c->busy++;
-        pthread_mutex_unlock(&c->lock);
+        kap_unlock(&c->lock);
         kap_lanes_work_off(c->lanes, number);
-        pthread_mutex_lock(&c->lock);
+        kap_lock(&c->lock);
         c->busy--;
     }
     if (c->busy == 0)
@@ -51,7 +52,7 @@ static void run_help(struct kap_worker *w, struct kap_msg *m)
     struct help *h = (struct help *)(void *)m;
     struct kap_crew *c = h->crew;
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     h->sent = false;
     take_lanes(c);
     crew_unref(c);
@@ -61,7 +62,7 @@ static void run_help(struct kap_worker *w, struct kap_msg *m)
 static struct kap_crew *crew_new(struct kap_lanes *ls, unsigned nworkers)
 {
     struct kap_crew *c = kap_calloc(1, sizeof *c + nworkers * sizeof *c->help);
-    pthread_mutex_init(&c->lock, NULL);
+    kap_mutex_init(&c->lock, "engine/lane_workers");
     pthread_cond_init(&c->done, NULL);
     c->lanes = ls;
     c->refs = 1;
@@ -82,7 +83,7 @@ static void ask(struct kap_crew *c, struct kap_worker *w) /* with the lock held 
 
 static void crew_free(struct kap_crew *c)
 {
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     crew_unref(c);
 }
 
@@ -95,7 +96,7 @@ void kap_crew_run(struct kap_lanes *ls, void *ctx)
         ls->crew_free = crew_free;
     }
     struct kap_crew *c = ls->crew;
-    pthread_mutex_lock(&c->lock);
+    kap_lock(&c->lock);
     c->left = ls->most;
     for (unsigned i = 0, asked = 1; i < e->nworkers && asked < ls->most; i++) {
         struct kap_worker *other = &e->workers[i];
@@ -106,6 +107,6 @@ void kap_crew_run(struct kap_lanes *ls, void *ctx)
     }
     take_lanes(c);
     while (c->busy)
-        pthread_cond_wait(&c->done, &c->lock);
-    pthread_mutex_unlock(&c->lock);
+        kap_cond_wait(&c->done, &c->lock);
+    kap_unlock(&c->lock);
 }

@@ -157,7 +157,7 @@ bool kap_numbering_begin(struct kap_input *in)
     if (!atomic_load_explicit(&e->notes, memory_order_acquire))
         return false;
     const int64_t now_ns = kap_clock_mono(e->clock);
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     record_points(in, now_ns);
     kap_journaling_write(in, now_ns);
     return true;
@@ -165,16 +165,16 @@ bool kap_numbering_begin(struct kap_input *in)
 
 void kap_numbering_end(struct kap_engine *e)
 {
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
 }
 
 void kap_engine_note_points(struct kap_engine *e, bool on)
 {
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     if (on && !e->received)
         e->received = kap_received_new(KAP_RECEIVED_BYTES);
     atomic_store(&e->notes, on);
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
 }
 
 /* ---- for other members ---- */
@@ -191,13 +191,13 @@ static void state_begins(void *ctx)
 {
     struct take *t = ctx;
     struct kap_engine *e = t->engine;
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     const struct kap_task *task = kap_map_get(e->tasks, t->id);
     if (task && task->state == KAP_TASK_RUNNING) {
         t->has.upto = KAP_MAX(task->worker->upto, e->loaded);
         t->has.from = task->contains.history ? task->contains.from : 0;
     }
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
 }
 
 static bool take_part(void *ctx, struct kap_str bytes)
@@ -218,10 +218,10 @@ enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct 
 
 void kap_engine_points(struct kap_engine *e, uint64_t origin, uint64_t last, struct kap_buf *out)
 {
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     if (e->received)
         kap_received_give(e->received, origin, last, out);
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
 }
 
 enum kap_status kap_engine_learn_points(struct kap_engine *e, struct kap_str points, struct kap_span in_states,
@@ -234,10 +234,10 @@ enum kap_status kap_engine_learn_points(struct kap_engine *e, struct kap_str poi
 
 void kap_engine_save_points(struct kap_engine *e, struct kap_buf *out)
 {
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     if (e->received)
         kap_received_save(e->received, kap_clock_mono(e->clock), out);
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
 }
 
 enum kap_status kap_engine_load_points(struct kap_engine *e, struct kap_str saved, int64_t away_ns,
@@ -245,9 +245,9 @@ enum kap_status kap_engine_load_points(struct kap_engine *e, struct kap_str save
 {
     if (!e->received)
         return kap_fail(err, KAP_ESTATE, "received points are not noted here");
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     const enum kap_status st = kap_received_load(e->received, saved, kap_clock_mono(e->clock), away_ns, err);
     e->loaded = kap_received_next(e->received) - 1;
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
     return st;
 }

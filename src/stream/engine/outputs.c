@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 struct kap_outputs {
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_map *by_key; /* struct output */
 };
 
@@ -19,7 +19,7 @@ struct output {
 struct kap_outputs *kap_outputs_new(void)
 {
     struct kap_outputs *o = KAP_NEW(struct kap_outputs);
-    pthread_mutex_init(&o->lock, NULL);
+    kap_mutex_init(&o->lock, "engine/outputs");
     o->by_key = kap_map_new();
     return o;
 }
@@ -40,7 +40,7 @@ void kap_outputs_free(struct kap_outputs *o)
     for (size_t i = 0; kap_map_next(o->by_key, &i, NULL, &value);)
         free_output(value);
     kap_map_free(o->by_key);
-    pthread_mutex_destroy(&o->lock);
+    kap_mutex_destroy(&o->lock);
     kap_free(o);
 }
 
@@ -58,7 +58,7 @@ void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_str key = key_of(&b, task, endpoint);
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     struct output *out = kap_map_get(o->by_key, key);
     if (!out) {
         out = KAP_NEW(struct output);
@@ -68,7 +68,7 @@ void kap_outputs_publish(struct kap_outputs *o, struct kap_str task, struct kap_
     if (ok)
         kap_buf_add(&out->json, json);
     out->ok = ok;
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
 }
 
 /* A worker may be held up for long, by an outbox that cannot be written or by its input. */
@@ -102,10 +102,10 @@ static void publish_now(struct kap_worker *w, struct kap_msg *m)
 {
     struct refresh *r = (struct refresh *)(void *)m;
     publish_task(w, r->task);
-    pthread_mutex_lock(&w->paused_lock);
+    kap_lock(&w->paused_lock);
     r->done = true;
     pthread_cond_broadcast(&w->paused_changed);
-    pthread_mutex_unlock(&w->paused_lock);
+    kap_unlock(&w->paused_lock);
     refresh_unref(r);
 }
 
@@ -115,11 +115,11 @@ void kap_engine_pause(bool begins)
     struct kap_worker *w = kap_worker_self();
     if (!w)
         return;
-    pthread_mutex_lock(&w->paused_lock);
+    kap_lock(&w->paused_lock);
     w->paused = begins;
     if (begins)
         pthread_cond_broadcast(&w->paused_changed);
-    pthread_mutex_unlock(&w->paused_lock);
+    kap_unlock(&w->paused_lock);
 }
 
 static void send_refresh(struct kap_worker *w, struct kap_str task, struct refresh **ret)
@@ -139,7 +139,7 @@ void kap_outputs_refresh(struct kap_engine *e, struct kap_str task)
     if (!w)
         return;
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + PATIENCE_NS;
-    pthread_mutex_lock(&w->paused_lock);
+    kap_lock(&w->paused_lock);
     if (!w->paused)
         send_refresh(w, task, &r);
     while (!w->paused && !r->done) {
@@ -150,7 +150,7 @@ void kap_outputs_refresh(struct kap_engine *e, struct kap_str task)
     }
     if (w->paused && !(r && r->done))
         publish_task(w, task);
-    pthread_mutex_unlock(&w->paused_lock);
+    kap_unlock(&w->paused_lock);
     if (r)
         refresh_unref(r);
 }
@@ -159,9 +159,9 @@ void kap_outputs_unpublish(struct kap_outputs *o, struct kap_str task, struct ka
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_str key = key_of(&b, task, endpoint);
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     free_output(kap_map_del(o->by_key, key));
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
 }
 
 enum kap_status kap_outputs_get(struct kap_outputs *o, struct kap_str task, struct kap_str endpoint,
@@ -169,12 +169,12 @@ enum kap_status kap_outputs_get(struct kap_outputs *o, struct kap_str task, stru
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_str key = key_of(&b, task, endpoint);
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const struct output *found = kap_map_get(o->by_key, key);
     if (found && found->ok)
         kap_buf_add(out, kap_buf_str(&found->json));
     const bool missing = !found, bad = found && !found->ok;
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     if (missing)
         return kap_fail(err, KAP_ENOTFOUND, "no output");
     if (bad)

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/random.h"
+#include "base/lock.h"
 
 #include <string.h>
 
@@ -565,7 +566,7 @@ static void publish(struct kap_received *r, struct history *h)
     r->histories = h;
 }
 
-enum kap_status kap_received_adopt(struct kap_received *r, pthread_mutex_t *lock, struct kap_str records,
+enum kap_status kap_received_adopt(struct kap_received *r, kap_mutex *lock, struct kap_str records,
                                    struct kap_span in_states, int64_t now_ns, struct kap_history_id *ret,
                                    struct kap_error *err)
 {
@@ -577,10 +578,10 @@ enum kap_status kap_received_adopt(struct kap_received *r, pthread_mutex_t *lock
     const size_t n = hashes.n / sizeof(uint64_t);
     if (head.before > n || head.first == 0 || n > UINT32_MAX / 2)
         return kap_fail(err, KAP_EINVAL, "a list of points is damaged");
-    pthread_mutex_lock(lock);
+    kap_lock(lock);
     const struct history *old = head.since ? *place_of(r, head.origin) : NULL;
     if (head.since && (!old || old->id.last != head.since)) {
-        pthread_mutex_unlock(lock);
+        kap_unlock(lock);
         return kap_fail(err, KAP_ENOTFOUND, "the points before those on the list are not known any more");
     }
     const uint64_t first = old ? old->first : head.first;
@@ -588,7 +589,7 @@ enum kap_status kap_received_adopt(struct kap_received *r, pthread_mutex_t *lock
     struct entry *v = KAP_ARRAY(struct entry, known + n + 1);
     if (old)
         memcpy(v, old->v, known * sizeof *v);
-    pthread_mutex_unlock(lock);
+    kap_unlock(lock);
     known += read_hashes(&head, hashes, v + known);
     known = drop_missing(v, known, first, in_states.from);
     struct history *h = history_new(known);
@@ -599,10 +600,10 @@ enum kap_status kap_received_adopt(struct kap_received *r, pthread_mutex_t *lock
     h->until_ns = now_ns + KAP_RECEIVED_NS;
     h->upto = (uint32_t)in_states.upto;
     h->first = first;
-    pthread_mutex_lock(lock);
+    kap_lock(lock);
     publish(r, h);
     *ret = h->id;
-    pthread_mutex_unlock(lock);
+    kap_unlock(lock);
     return KAP_OK;
 }
 

@@ -17,9 +17,8 @@
 
 #include "base/buf.h"
 #include "base/error.h"
+#include "base/lock.h"
 #include "stream/engine/newest.h"
-
-#include <pthread.h>
 
 #define KAP_RECEIVED_BYTES (32u << 20)                  /* of own records, 8 a point; an index has 11 to 22 more */
 #define KAP_RECEIVED_NS (INT64_C(900) * 1000 * 1000000) /* for which a point is remembered */
@@ -82,7 +81,7 @@ struct kap_history_id {
 /* Adopts the records of another member. `in_states`: its points that are in states with which tasks start here.
  * `lock` protects `r` and is taken here for short times. KAP_ENOTFOUND: they continue others that are not here any
  * more: request all of them. */
-enum kap_status kap_received_adopt(struct kap_received *r, pthread_mutex_t *lock, struct kap_str records,
+enum kap_status kap_received_adopt(struct kap_received *r, kap_mutex *lock, struct kap_str records,
                                    struct kap_span in_states, int64_t now_ns, struct kap_history_id *ret,
                                    struct kap_error *err);
 /* Whether a state that contains `c` contains a point that was held back. `before`: the number of its previous arrival

@@ -64,7 +64,7 @@ size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
     struct kap_repeats repeats = { 0 };
     size_t points = 0;
     kap_line_parser_free(KAP_STEAL(r->parser));
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     for (size_t i = r->n; e->received && i-- > 0;) {
         struct record *record = &r->v[i];
         record->first = kap_received_add(e->received, record->arrivals, record->batch.n, kap_clock_mono(e->clock),
@@ -73,7 +73,7 @@ size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
             e->loaded = record->first + record->batch.n - 1;
         points += record->batch.n;
     }
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
     kap_free(repeats.v);
     return points;
 }
@@ -154,9 +154,9 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
 
 static bool other_member_had(struct kap_engine *e, const struct kap_task *t, uint64_t hash)
 {
-    pthread_mutex_lock(&e->order_lock);
+    kap_lock(&e->order_lock);
     const bool had = kap_received_had(e->received, &t->contains, hash, 0);
-    pthread_mutex_unlock(&e->order_lock);
+    kap_unlock(&e->order_lock);
     return had;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 #include <time.h>
 
@@ -40,7 +41,7 @@ bool kap_task_reads(const struct kap_task *t, const struct kap_sym *measurement)
 static void set_bases(struct kap_engine *e, struct kap_task *t)
 {
     size_t cap = 0;
-    pthread_mutex_lock(&e->ingress_lock);
+    kap_lock(&e->ingress_lock);
     for (size_t i = 0; i < t->ningress_dbs; i++) {
         size_t n = 0;
         const size_t at = t->nbases++;
@@ -54,7 +55,7 @@ static void set_bases(struct kap_engine *e, struct kap_task *t)
         }
         t->bases[at] = (int64_t)n; /* how many follow for this db */
     }
-    pthread_mutex_unlock(&e->ingress_lock);
+    kap_unlock(&e->ingress_lock);
     if (t->nbases)
         t->bases = kap_realloc(t->bases, t->nbases * sizeof *t->bases);
 }
@@ -66,7 +67,7 @@ static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct ka
     double per_minute = 0;
     const int64_t *base = t->bases;
     const int64_t now_ns = kap_clock_wall(e->clock);
-    pthread_mutex_lock(&e->ingress_lock);
+    kap_lock(&e->ingress_lock);
     for (size_t i = 0; i < t->ningress_dbs; i++) {
         int64_t known = *base++;
         for (const struct kap_ingress *in = t->ingress_dbs[i]->first; in; in = in->next) {
@@ -84,7 +85,7 @@ static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct ka
             }
         }
     }
-    pthread_mutex_unlock(&e->ingress_lock);
+    kap_unlock(&e->ingress_lock);
     if (st) {
         st->throughput = (double)per_second;
         st->points_a_minute = per_minute;
@@ -250,13 +251,13 @@ static void let_in(struct kap_engine *e, struct kap_task *t, bool fresh, const s
 /* Takes the ID, waiting for one that is on its way out; a failed one is replaced. */
 static enum kap_status take_id(struct kap_engine *e, struct kap_task *t, struct kap_error *err)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     for (;;) {
         struct kap_task *old = (struct kap_task *)kap_map_get(e->tasks, t->id);
         if (!old)
             break;
         if (old->state == KAP_TASK_RUNNING) {
-            pthread_mutex_unlock(&e->tasks_lock);
+            kap_unlock(&e->tasks_lock);
             return kap_fail(err, KAP_EEXIST, "task %.*s is already executing", KAP_STR_ARG(t->id));
         }
         if (old->state == KAP_TASK_FAILED) {
@@ -264,20 +265,20 @@ static enum kap_status take_id(struct kap_engine *e, struct kap_task *t, struct 
             task_free(old);
             break;
         }
-        pthread_cond_wait(&e->tasks_changed, &e->tasks_lock);
+        kap_cond_wait(&e->tasks_changed, &e->tasks_lock);
     }
     t->seq = ++e->task_seq;
     kap_map_put(e->tasks, t->id, t);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return KAP_OK;
 }
 
 static void give_up_id(struct kap_engine *e, struct kap_task *t)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     kap_map_del(e->tasks, t->id);
     pthread_cond_broadcast(&e->tasks_changed);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
 }
 
 /* Points that came before are new to it when they come again, as they are to its author, who tries it out. */
@@ -321,15 +322,14 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
     atomic_fetch_add(&t->worker->ntasks, 1);
     sem_t fed;
     sem_init(&fed, 0, 0);
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     t->state = KAP_TASK_RUNNING;
     t->opening = false;
     let_in(e, t, is_fresh(opts), held.hold ? &held : NULL, &fed); /* before another thread can stop it */
     pthread_cond_broadcast(&e->tasks_changed);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     if (held.hold)
-        while (sem_wait(&fed) != 0)
-            continue;
+        kap_sem_wait(&fed);
     sem_destroy(&fed);
     return KAP_OK;
 }
@@ -392,20 +392,20 @@ static enum kap_status stop_task(struct kap_engine *e, struct kap_task *t, bool 
 static enum kap_status stop(struct kap_engine *e, struct kap_str id, bool settle, struct last_state ret,
                             struct kap_error *err)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);
     if (!t || t->state == KAP_TASK_STOPPING) {
-        pthread_mutex_unlock(&e->tasks_lock);
+        kap_unlock(&e->tasks_lock);
         return no_task(id, err);
     }
     if (t->state == KAP_TASK_FAILED) {
         kap_map_del(e->tasks, id);
-        pthread_mutex_unlock(&e->tasks_lock);
+        kap_unlock(&e->tasks_lock);
         task_free(t);
         return ret.snapshot ? no_state(id, err) : KAP_OK;
     }
     t->state = KAP_TASK_STOPPING;
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return stop_task(e, t, settle, ret, err);
 }
 
@@ -424,15 +424,15 @@ enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, 
 void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t)
 {
     struct kap_engine *e = w->engine;
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     if (t->state != KAP_TASK_RUNNING) {
-        pthread_mutex_unlock(&e->tasks_lock);
+        kap_unlock(&e->tasks_lock);
         return;
     }
     struct kap_shard *s = t->shard;
     t->error = kap_strdup(s->failure->msg);
     t->state = KAP_TASK_STOPPING;
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
 
     kap_worker_remove_task(w, t);
     kap_shard_free(s);
@@ -442,17 +442,17 @@ void kap_worker_task_failed(struct kap_worker *w, struct kap_task *t)
     if (e->on_failure)
         e->on_failure(e->on_failure_ctx, t->id, t->error);
 
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     t->state = KAP_TASK_FAILED;
     pthread_cond_broadcast(&e->tasks_changed);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
 }
 
 void kap_engine_abandon_opening(struct kap_engine *e)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     e->abandons_opening = true;
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
 }
 
 /* Under the lock. NULL: there is none. */
@@ -469,20 +469,20 @@ static struct kap_task *next_to_stop(struct kap_engine *e)
 /* One after the other; one that is failing at this moment is waited for. */
 static bool stop_next(struct kap_engine *e)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     struct kap_task *task = next_to_stop(e);
     if (!task) {
-        pthread_mutex_unlock(&e->tasks_lock);
+        kap_unlock(&e->tasks_lock);
         return false;
     }
     if (task->state == KAP_TASK_STOPPING) {
-        pthread_cond_wait(&e->tasks_changed, &e->tasks_lock);
-        pthread_mutex_unlock(&e->tasks_lock);
+        kap_cond_wait(&e->tasks_changed, &e->tasks_lock);
+        kap_unlock(&e->tasks_lock);
         return true;
     }
     KAP_AUTO_FREE char *id = kap_strndup(task->id.p, task->id.n);
     const size_t n = task->id.n;
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     (void)kap_engine_stop(e, kap_strn(id, n), false, NULL);
     return true;
 }
@@ -501,10 +501,10 @@ void kap_tasks_stop_all(struct kap_engine *e)
 
 bool kap_engine_executing(struct kap_engine *e, struct kap_str id)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
     const bool executing = t && t->state == KAP_TASK_RUNNING;
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return executing;
 }
 
@@ -512,10 +512,10 @@ size_t kap_engine_count(struct kap_engine *e)
 {
     size_t n = 0, i = 0;
     void *t;
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     while (kap_map_next(e->tasks, &i, NULL, &t))
         n += ((const struct kap_task *)t)->state == KAP_TASK_RUNNING;
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return n;
 }
 
@@ -529,12 +529,12 @@ const struct kap_str *kap_engine_ids(struct kap_engine *e, struct kap_arena *are
     size_t n = 0, i = 0;
     struct kap_str id;
     void *t;
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     struct kap_str *ids = KAP_ARENA_ARRAY(arena, struct kap_str, kap_map_len(e->tasks) + 1);
     while (kap_map_next(e->tasks, &i, &id, &t))
         if (((const struct kap_task *)t)->state == KAP_TASK_RUNNING)
             ids[n++] = kap_arena_str(arena, id);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     qsort(ids, n, sizeof *ids, by_id);
     *ret_n = n;
     return ids;
@@ -542,10 +542,10 @@ const struct kap_str *kap_engine_ids(struct kap_engine *e, struct kap_arena *are
 
 char *kap_engine_task_error(struct kap_engine *e, struct kap_str id)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
     char *error = kap_strdup(t && t->error ? t->error : "");
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return error;
 }
 
@@ -558,26 +558,26 @@ void kap_engine_on_failure(struct kap_engine *e, void (*fn)(void *ctx, struct ka
 enum kap_status kap_engine_task_stats(struct kap_engine *e, struct kap_str id, struct kap_task_stats *ret,
                                       struct kap_graph **graph, struct kap_error *err)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
     if (!t || t->state != KAP_TASK_RUNNING) {
-        pthread_mutex_unlock(&e->tasks_lock);
+        kap_unlock(&e->tasks_lock);
         return no_task(id, err);
     }
     kap_shard_stats(t->shard, ret);
     if (t->shard->graph->type == KAP_TASK_STREAM)
         show_root(e, t, ret);
     *graph = kap_graph_ref(t->shard->graph);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return KAP_OK;
 }
 
 struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
     struct kap_worker *w = t && t->state == KAP_TASK_RUNNING ? t->worker : NULL;
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return w;
 }
 
@@ -593,10 +593,10 @@ struct with {
 struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64_t seq)
 {
     struct kap_engine *e = w->engine;
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     struct kap_task *t = (struct kap_task *)kap_map_get(e->tasks, id);
     const bool here = t && t->worker == w && t->shard && t->state == KAP_TASK_RUNNING && (!seq || t->seq == seq);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return here ? t : NULL;
 }
 
@@ -710,14 +710,14 @@ static void ask_ready(struct kap_shard *s, void *ctx)
 /* Some nodes have to fetch their state, for which they need their worker; other tasks may be saved meanwhile. */
 static enum kap_status make_ready(struct kap_engine *e, struct kap_str id, struct kap_error *err)
 {
-    struct timespec pause = { .tv_nsec = SAVE_PART_NS };
+    int64_t pause_ns = SAVE_PART_NS;
     for (;;) {
         bool ready = false;
         KAP_TRY(kap_engine_with_task(e, id, ask_ready, &ready, err));
         if (ready)
             return KAP_OK;
-        nanosleep(&pause, NULL);
-        pause.tv_nsec = (long)KAP_MIN(pause.tv_nsec * 2, READY_PAUSE_MAX_NS);
+        kap_sleep(pause_ns);
+        pause_ns = KAP_MIN(pause_ns * 2, READY_PAUSE_MAX_NS);
     }
 }
 
@@ -730,9 +730,9 @@ enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id,
         st = make_ready(e, id, err);
         if (st != KAP_OK)
             break;
-        pthread_mutex_lock(&e->saves_lock);
+        kap_lock(&e->saves_lock);
         st = save_all(&sv, id, err);
-        pthread_mutex_unlock(&e->saves_lock);
+        kap_unlock(&e->saves_lock);
     } while (st == KAP_OK && sv.early); /* another thread has saved it meanwhile */
     kap_buf_done(&sv.out);
     return st;
@@ -757,14 +757,14 @@ enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, st
 
 uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     const struct kap_task *t = (const struct kap_task *)kap_map_get(e->tasks, id);
     const bool running = t && t->state == KAP_TASK_RUNNING;
     uint64_t moves = running;
     const struct kap_shard *lane;
     for (unsigned i = 0; running && (lane = kap_lane(t->shard, i)); i++)
         moves += (uint64_t)kap_counter_get(&lane->moves);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return moves;
 }
 
@@ -787,13 +787,13 @@ uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const str
     atomic_fetch_add(&t->worker->ntasks, 1);
     add_branch(t, NULL);
     find_entrances(e, t, dbrps, n);
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     t->seq = ++e->task_seq;
     const uint64_t handle = t->seq;
     t->tap = (struct kap_tap){ handle, fn, ctx };
     kap_map_put(e->taps, handle_key(&handle), t);
     let_in(e, t, false, NULL, NULL);
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     return handle;
 }
 
@@ -805,9 +805,9 @@ uint64_t kap_engine_tap(struct kap_engine *e, const struct kap_dbrp *dbrps, size
 
 void kap_engine_untap(struct kap_engine *e, uint64_t handle)
 {
-    pthread_mutex_lock(&e->tasks_lock);
+    kap_lock(&e->tasks_lock);
     struct kap_task *t = (struct kap_task *)kap_map_del(e->taps, handle_key(&handle));
-    pthread_mutex_unlock(&e->tasks_lock);
+    kap_unlock(&e->tasks_lock);
     if (!t)
         return;
     kap_worker_call(t->worker, run_stop, t);

@@ -6,7 +6,6 @@
 #include "base/thread.h"
 
 #include <malloc.h>
-#include <pthread.h>
 #include <stdbool.h>
 #include <time.h>
 
@@ -23,7 +22,7 @@ enum {
 struct kap_trimmer {
     pthread_t thread;
     bool has_thread, ending;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t ended;
     size_t left;            /* free, and in pages that others use as well */
     int64_t at_ns, used_ns; /* the last time: when, and what the other threads had taken of processors */
@@ -72,22 +71,22 @@ static void run_round(struct kap_trimmer *t)
 static void *work(void *arg)
 {
     struct kap_trimmer *t = arg;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     while (!t->ending) {
         if (kap_cond_wait_for(&t->ended, &t->lock, EVERY_NS) == 0)
             continue;
-        pthread_mutex_unlock(&t->lock);
+        kap_unlock(&t->lock);
         run_round(t);
-        pthread_mutex_lock(&t->lock);
+        kap_lock(&t->lock);
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     return NULL;
 }
 
 struct kap_trimmer *kap_trimmer_new(void)
 {
     struct kap_trimmer *t = KAP_NEW(struct kap_trimmer);
-    pthread_mutex_init(&t->lock, NULL);
+    kap_mutex_init(&t->lock, "engine/trimmer");
     pthread_cond_init(&t->ended, NULL);
     t->has_thread = kap_thread_start(&t->thread, "trimmer", work, t) == 0;
     return t;
@@ -97,13 +96,13 @@ void kap_trimmer_free(struct kap_trimmer *t)
 {
     if (!t)
         return;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     t->ending = true;
     pthread_cond_signal(&t->ended);
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     if (t->has_thread)
-        pthread_join(t->thread, NULL);
-    pthread_mutex_destroy(&t->lock);
+        kap_thread_join(t->thread);
+    kap_mutex_destroy(&t->lock);
     pthread_cond_destroy(&t->ended);
     kap_free(t);
 }

@@ -20,12 +20,12 @@
 void kap_worker_send(struct kap_worker *w, struct kap_msg *m)
 {
     m->next = NULL;
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     *w->tail = m;
     w->tail = &m->next;
     const bool wake = w->sleeping;
     w->sleeping = false;
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     if (wake)
         pthread_cond_signal(&w->ready);
 }
@@ -52,10 +52,10 @@ static void sleep_until(struct kap_worker *w, int64_t next_timer_ns)
         return;
     w->sleeping = true;
     if (wait_ns == INT64_MAX) {
-        pthread_cond_wait(&w->ready, &w->lock);
+        kap_cond_wait(&w->ready, &w->lock);
     } else {
         const struct timespec until = in_future(wait_ns);
-        pthread_cond_timedwait(&w->ready, &w->lock, &until);
+        kap_cond_wait_until(&w->ready, &w->lock, &until);
     }
     w->sleeping = false;
 }
@@ -63,14 +63,14 @@ static void sleep_until(struct kap_worker *w, int64_t next_timer_ns)
 /* All messages that wait; NULL when the time for a timer may have come, or the end, or when it is quiet. */
 static struct kap_msg *take(struct kap_worker *w, int64_t next_timer_ns, bool *quit)
 {
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     if (!w->head && !w->quit)
         sleep_until(w, next_timer_ns);
     struct kap_msg *m = w->head;
     w->head = NULL;
     w->tail = &w->head;
     *quit = w->quit && !m;
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     return m;
 }
 
@@ -93,8 +93,7 @@ void kap_worker_call(struct kap_worker *w, void (*fn)(struct kap_worker *w, void
     struct call c = { .msg.run = run_call, .fn = fn, .ctx = ctx };
     sem_init(&c.done, 0, 0);
     kap_worker_send(w, &c.msg);
-    while (sem_wait(&c.done) != 0)
-        continue;
+    kap_sem_wait(&c.done);
     sem_destroy(&c.done);
 }
 
@@ -609,8 +608,8 @@ static void destroy_locks(struct kap_worker *w)
 {
     pthread_cond_destroy(&w->ready);
     pthread_cond_destroy(&w->paused_changed);
-    pthread_mutex_destroy(&w->paused_lock);
-    pthread_mutex_destroy(&w->lock);
+    kap_mutex_destroy(&w->paused_lock);
+    kap_mutex_destroy(&w->lock);
 }
 
 enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, unsigned number, struct kap_error *err)
@@ -622,8 +621,8 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
     w->index = kap_index_new();
     kap_by_task_init(&w->by_task);
     kap_heap_init(&w->timers, timer_cmp, timer_moved);
-    pthread_mutex_init(&w->lock, NULL);
-    pthread_mutex_init(&w->paused_lock, NULL);
+    kap_mutex_init(&w->lock, "engine/worker");
+    kap_mutex_init(&w->paused_lock, "engine/worker:paused");
     pthread_cond_init(&w->paused_changed, NULL);
     pthread_condattr_t attr;
     pthread_condattr_init(&attr);
@@ -643,11 +642,11 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
 
 void kap_worker_stop(struct kap_worker *w)
 {
-    pthread_mutex_lock(&w->lock);
+    kap_lock(&w->lock);
     w->quit = true;
-    pthread_mutex_unlock(&w->lock);
+    kap_unlock(&w->lock);
     pthread_cond_signal(&w->ready);
-    pthread_join(w->thread, NULL);
+    kap_thread_join(w->thread);
     for (uint32_t i = 0; i < w->nroutes; i++)
         drop_targets(&w->routes[i]);
     kap_free(w->routes);

@@ -1,6 +1,7 @@
 #include "base/mem.h"
 #include "base/receipt.h"
 #include "base/data/line.h"
+#include "base/lock.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/util.h"
@@ -20,7 +21,7 @@ enum { FLUSH_TIMER = 1, KEEP_TIMER };
 /* The result for the points, which another thread reports, also after the node has ended. */
 struct outlet {
     struct kap_receipt receipt;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_node *node; /* NULL: it is closed */
     int64_t written, errors;
 };
@@ -57,18 +58,18 @@ struct state {
 static void told(struct kap_receipt *r, int64_t done, int64_t errors)
 {
     struct outlet *o = (struct outlet *)(void *)r;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     o->written += done;
     o->errors += errors;
     if (o->node)
         kap_node_wake(o->node);
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
 }
 
 static void free_outlet(struct kap_receipt *r)
 {
     struct outlet *o = (struct outlet *)(void *)r;
-    pthread_mutex_destroy(&o->lock);
+    kap_mutex_destroy(&o->lock);
     kap_free(o);
 }
 
@@ -76,17 +77,17 @@ static struct outlet *new_outlet(struct kap_node *n)
 {
     struct outlet *o = KAP_NEW(struct outlet);
     *o = (struct outlet){ .receipt = { .refs = 1, .told = told, .free = free_outlet }, .node = n };
-    pthread_mutex_init(&o->lock, NULL);
+    kap_mutex_init(&o->lock, "nodes/influxdb_out");
     return o;
 }
 
 static bool wake(struct kap_node *n, void *state)
 {
     struct outlet *o = ((struct state *)state)->outlet;
-    pthread_mutex_lock(&o->lock);
+    kap_lock(&o->lock);
     const int64_t written = o->written, errors = o->errors;
     o->written = o->errors = 0;
-    pthread_mutex_unlock(&o->lock);
+    kap_unlock(&o->lock);
     kap_node_count(n, POINTS_WRITTEN, written);
     kap_node_count(n, WRITE_ERRORS, errors);
     return false;
@@ -163,9 +164,9 @@ static void close_out(struct kap_node *n, void *state)
 {
     struct state *s = state;
     hand_over_all(n, s, false);
-    pthread_mutex_lock(&s->outlet->lock);
+    kap_lock(&s->outlet->lock);
     s->outlet->node = NULL;
-    pthread_mutex_unlock(&s->outlet->lock);
+    kap_unlock(&s->outlet->lock);
     kap_receipt_unref(&s->outlet->receipt);
     for (size_t i = 0; i < s->ntargets; i++)
         kap_buf_done(&s->targets[i].lines);

@@ -3,10 +3,9 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
-
-#include <pthread.h>
 
 #define KEPT_NS (5 * KAP_MINUTE)
 enum { KEPT_NODES = 64 };
@@ -19,7 +18,7 @@ struct kept {
     int64_t closed_ns;
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static kap_mutex lock = KAP_MUTEX("nodes/judged_kept");
 static struct kept kept[KEPT_NODES]; /* the oldest first */
 static _Atomic size_t nkept;
 
@@ -39,17 +38,17 @@ void kap_judged_drop_kept(void)
 {
     if (nkept == 0)
         return;
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     while (nkept)
         drop(nkept - 1);
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
 }
 
 void kap_judged_keep(struct kap_judged_rest *r)
 {
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
     struct kept k = { .nnames = r->nnames, .closed_ns = now_ns };
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     while (nkept && (nkept == KEPT_NODES || now_ns - kept[0].closed_ns > KEPT_NS))
         drop(0);
     k.task = KAP_STEAL(r->task);
@@ -64,7 +63,7 @@ void kap_judged_keep(struct kap_judged_rest *r)
             kap_judged_series_free(same);
     }
     kept[nkept++] = k;
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
 }
 
 /* The column of each of the new node's fields; false: that of its curve is missing. */
@@ -98,9 +97,9 @@ static struct kap_judged_series *take(const struct kap_judged_rest *r, const cha
 void kap_judged_continue(const struct kap_judged_rest *r, struct kap_judged_series *s)
 {
     size_t columns[KAP_JUDGED_NAMES], cap = s->cap;
-    pthread_mutex_lock(&lock);
+    kap_lock(&lock);
     struct kap_judged_series *old = nkept ? take(r, s->id, columns) : NULL;
-    pthread_mutex_unlock(&lock);
+    kap_unlock(&lock);
     if (!old)
         return;
     while (cap < old->n)

@@ -1,12 +1,12 @@
 #include "stream/nodes/udf.h"
 
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/mem.h"
 #include "stream/runtime/node.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/udf/info.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 /* What may wait for one use of a UDF; more is left out. */
@@ -21,7 +21,7 @@ static const char *const counters[] = { "points_dropped", NULL };
 struct function {
     const struct kap_udf_program *program;
     struct kap_udf_host *host;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     struct kap_udf_session *asked;     /* the answer is still to be read */
     char *file;                        /* where its answer is kept; NULL: nowhere */
     struct type *known;                /* NULL: it has not answered */
@@ -615,9 +615,9 @@ static enum kap_status refuse(void *config, struct kap_graph_node *node, struct 
                               const struct kap_arg *args, size_t nargs, struct kap_error *err)
 {
     struct function *f = ((const struct type *)(const void *)node->type)->function;
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     const enum kap_status st = kap_fail(err, f->why.status, "the UDF cannot be used: %s", f->why.msg);
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     return st;
 }
 
@@ -674,9 +674,9 @@ static const struct type *learn(struct function *f)
 
 static const struct type *type_of(struct function *f)
 {
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     const struct type *t = f->known ? f->known : learn(f);
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     return t;
 }
 
@@ -705,9 +705,9 @@ enum kap_status kap_udf_function_check(struct kap_udf_functions *fs, size_t i, s
 {
     struct function *f = &fs->v[i];
     (void)type_of(f);
-    pthread_mutex_lock(&f->lock);
+    kap_lock(&f->lock);
     const bool known = f->known != NULL;
-    pthread_mutex_unlock(&f->lock);
+    kap_unlock(&f->lock);
     if (known)
         return KAP_OK;
     return refuse(NULL, &(struct kap_graph_node){ .type = &f->unusable->type }, NULL, NULL, 0, err);
@@ -726,7 +726,7 @@ struct kap_udf_functions *kap_udf_functions_new(struct kap_udf_host *h, const st
         f->arena = kap_arena_new_small();
         if (dir && !memchr(f->program->name.p, '/', f->program->name.n))
             f->file = kap_asprintf("%s/%.*s", dir, KAP_STR_ARG(f->program->name));
-        pthread_mutex_init(&f->lock, NULL);
+        kap_mutex_init(&f->lock, "nodes/udf");
         f->unusable = new_type(f);
         f->unusable->type.args = refuse;
         f->asked = kap_udf_ask(h, f->program);
@@ -741,7 +741,7 @@ void kap_udf_functions_free(struct kap_udf_functions *fs)
     for (size_t i = 0; i < fs->n; i++) {
         kap_udf_session_free(fs->v[i].asked);
         kap_free(fs->v[i].file);
-        pthread_mutex_destroy(&fs->v[i].lock);
+        kap_mutex_destroy(&fs->v[i].lock);
         kap_arena_free(fs->v[i].arena);
     }
     kap_free(fs->v);

@@ -374,11 +374,11 @@ void kap_node_wake(struct kap_node *n)
 {
     struct kap_shard *s = n->shard;
     atomic_store(&n->woken, true);
-    pthread_mutex_lock(&s->outside);
+    kap_lock(&s->outside);
     if (s->call_in && !s->called_in)
         s->call_in(s->call_in_ctx);
     s->called_in = true;
-    pthread_mutex_unlock(&s->outside);
+    kap_unlock(&s->outside);
 }
 
 bool kap_node_alone(const struct kap_node *n)
@@ -388,19 +388,19 @@ bool kap_node_alone(const struct kap_node *n)
 
 void kap_shard_attach(struct kap_shard *s, void (*call_in)(void *ctx), void *ctx)
 {
-    pthread_mutex_lock(&s->outside);
+    kap_lock(&s->outside);
     s->call_in = call_in;
     s->call_in_ctx = ctx;
     if (call_in && s->called_in)
         call_in(ctx);
-    pthread_mutex_unlock(&s->outside);
+    kap_unlock(&s->outside);
 }
 
 void kap_shard_wake(struct kap_shard *s)
 {
-    pthread_mutex_lock(&s->outside);
+    kap_lock(&s->outside);
     s->called_in = false;
-    pthread_mutex_unlock(&s->outside);
+    kap_unlock(&s->outside);
     bool moved = false;
     for (size_t i = 0; i < s->n; i++)
         if (atomic_exchange(&s->nodes[i].woken, false) && s->nodes[i].run->wake)

@@ -62,7 +62,7 @@ static struct kap_shard *make(struct kap_graph *g, struct kap_str task, const st
     s->graph = kap_graph_ref(g);
     s->task = kap_strn(kap_strndup(task.p, task.n), task.n);
     s->services = services;
-    pthread_mutex_init(&s->outside, NULL);
+    kap_mutex_init(&s->outside, "runtime/run:outside");
     s->scratch = kap_arena_new_for(0);
     s->n = g->n;
     s->nodes = KAP_ARRAY(struct kap_node, KAP_MAX(g->n, (size_t)1));
@@ -163,7 +163,7 @@ void kap_shard_free(struct kap_shard *s)
         kap_groups_free(s->groups);
     kap_free(s->failure);
     kap_graph_unref(s->graph);
-    pthread_mutex_destroy(&s->outside);
+    kap_mutex_destroy(&s->outside);
     kap_free((void *)(uintptr_t)s->task.p);
     kap_free(s);
 }

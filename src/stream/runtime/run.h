@@ -11,12 +11,12 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/data/block.h"
+#include "base/lock.h"
 #include "stream/runtime/capture.h"
 #include "stream/runtime/stats.h"
 #include "stream/runtime/node.h"
 #include "stream/runtime/services.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 /* A counter with one writer. */
@@ -135,7 +135,7 @@ struct kap_shard {
     struct kap_error *failure; /* the first of kap_node_fail(); NULL until then */
     int64_t filled_from_ns;    /* its state has points that were read from InfluxDB, from then on; 0: none */
     /* Calls from outside. While a worker runs the shard, `call_in` asks it to call kap_shard_wake(), once. */
-    pthread_mutex_t outside;
+    kap_mutex outside;
     void (*call_in)(void *ctx);
     void *call_in_ctx;
     bool called_in;

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "stream/runtime/lanes.h"
+#include "base/lock.h"
 
 #include <time.h>
 
@@ -17,7 +18,7 @@ struct traced_node {
 
 struct kap_trace {
     _Atomic unsigned refs; /* of the shard and of who asked */
-    pthread_mutex_t lock;  /* held while options are called */
+    kap_mutex lock;        /* held while options are called */
     struct kap_trace_options opt;
     bool closed; /* under the lock: nothing is written any more */
     /* the worker's own */
@@ -36,7 +37,7 @@ void kap_trace_unref(struct kap_trace *t)
 {
     if (atomic_fetch_sub(&t->refs, 1) != 1)
         return;
-    pthread_mutex_destroy(&t->lock);
+    kap_mutex_destroy(&t->lock);
     kap_buf_done(&t->line);
     kap_buf_done(&t->errors);
     kap_free(t->nodes);
@@ -233,19 +234,19 @@ void kap_trace_leave(struct kap_trace *t)
     kap_json_u64(&t->j, t->more);
     kap_json_object_end(&t->j);
     kap_buf_addc(&t->line, '\n');
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     if (!t->closed)
         t->opt.line(t->opt.ctx, kap_buf_str(&t->line));
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 void kap_trace_ended(struct kap_trace *t)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     if (!t->closed && t->opt.end)
         t->opt.end(t->opt.ctx);
     t->closed = true;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
     kap_trace_unref(t);
 }
 
@@ -262,7 +263,7 @@ struct kap_trace *kap_trace_new(const struct kap_trace_options *opt)
 {
     struct kap_trace *t = KAP_NEW(struct kap_trace);
     atomic_init(&t->refs, 1);
-    pthread_mutex_init(&t->lock, NULL);
+    kap_mutex_init(&t->lock, "runtime/trace");
     t->opt = *opt;
     t->opt.every = KAP_MAX(opt->every, 1u);
     t->opt.per_second = opt->per_second ? opt->per_second : PER_SECOND;
@@ -271,9 +272,9 @@ struct kap_trace *kap_trace_new(const struct kap_trace_options *opt)
 
 void kap_trace_close(struct kap_trace *t)
 {
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     t->closed = true;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 void kap_trace_begin(struct kap_shard *s, struct kap_trace *t)

@@ -60,7 +60,7 @@ struct kap_udf_session {
     struct kap_buf in, line, last_line;
 
     /* Shared. */
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t changed;
     void (*wake)(void *ctx);
     void *ctx;
@@ -119,7 +119,7 @@ static void destroy(struct kap_udf_session *s)
     kap_free(s->socket);
     kap_free(s->failure);
     pthread_cond_destroy(&s->changed);
-    pthread_mutex_destroy(&s->lock);
+    kap_mutex_destroy(&s->lock);
     kap_free(s);
 }
 
@@ -183,7 +183,7 @@ static void report(struct kap_udf_session *s) /* with the lock held */
 
 static void has_ended(struct kap_udf_session *s, const struct kap_error *why)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const bool first = !s->ended;
     s->ended = true;
     if (first && why) {
@@ -192,7 +192,7 @@ static void has_ended(struct kap_udf_session *s, const struct kap_error *why)
     }
     if (first)
         report(s);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 static void fail(struct kap_udf_session *s, uint64_t grace_ms, enum kap_status status, const char *fmt, ...)
@@ -297,13 +297,13 @@ static struct chunk *keepalive(struct kap_udf_session *s)
 /* The next one in order; NULL: there is none, and the thread that adds one has to wake the loop. */
 static struct chunk *next_chunk(struct kap_udf_session *s, bool *finished)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     struct chunk *c = s->first;
     if (c)
         s->first = c->next;
     s->awake = c != NULL;
     *finished = !c && s->finishing;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     return c;
 }
 
@@ -349,7 +349,7 @@ static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
 {
     size_t at = 0, n = 0;
     enum kap_status st;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const bool first = s->received.n == 0;
     while ((st = kap_udf_frame(kap_strn(s->in.p + at, s->in.n - at), &n, err)) == KAP_OK && n) {
         const struct kap_str frame = kap_strn(s->in.p + at, n);
@@ -365,7 +365,7 @@ static bool take_frames(struct kap_udf_session *s, struct kap_error *err)
         uv_read_stop((uv_stream_t *)&s->from);
     if (first && s->received.n)
         report(s);
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     memmove(s->in.p, s->in.p + at, s->in.n - at);
     s->in.n -= at;
     return st == KAP_OK;
@@ -391,9 +391,9 @@ static void on_read(uv_stream_t *from, ssize_t n, const uv_buf_t *buf)
 static void read_again(void *arg)
 {
     struct kap_udf_session *s = arg;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const bool paused = s->paused;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     if (paused || uv_is_closing((uv_handle_t *)&s->from))
         return;
     s->heard_ms = now_ms(s);
@@ -440,9 +440,9 @@ static void on_tick(uv_timer_t *timer)
 {
     struct kap_udf_session *s = timer->data;
     const uint64_t now = now_ms(s);
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     const bool paused = s->paused;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     if (paused) /* it is us who do not listen */
         s->heard_ms = s->asked_ms = now;
     if (now - s->heard_ms >= s->timeout_ms)
@@ -612,7 +612,7 @@ struct kap_udf_session *kap_udf_session_new(struct kap_udf_host *h, const struct
     s->connect_ms = (uint64_t)(options->connect_ns / KAP_MS);
     s->wake = options->wake;
     s->ctx = options->ctx;
-    pthread_mutex_init(&s->lock, NULL);
+    kap_mutex_init(&s->lock, "udf/session");
     pthread_cond_init(&s->changed, NULL);
     if (p->prog.n) {
         s->argv = make_argv(p);
@@ -637,9 +637,9 @@ void kap_udf_session_free(struct kap_udf_session *s)
 {
     if (!s)
         return;
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->wake = NULL;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     kap_loop_post(s->host->loop, release_on_loop, s);
 }
 
@@ -657,11 +657,11 @@ static struct chunk *open_chunk(struct kap_udf_session *s, enum kap_udf_kind ask
 void kap_udf_session_send(struct kap_udf_session *s, struct kap_str frames, enum kap_udf_kind asks)
 {
     atomic_fetch_add(&s->waiting, frames.n);
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     kap_buf_add(&open_chunk(s, asks)->bytes, frames);
     const bool asleep = !s->awake;
     s->awake = true;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     if (asleep)
         kap_loop_post(s->host->loop, write_on_loop, s);
 }
@@ -678,22 +678,22 @@ bool kap_udf_session_unreachable(struct kap_udf_session *s)
 
 void kap_udf_session_keepalives(struct kap_udf_session *s)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->keepalives = true;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
 }
 
 void kap_udf_session_finish(struct kap_udf_session *s)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     s->finishing = true;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     kap_loop_post(s->host->loop, write_on_loop, s);
 }
 
 enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *frames, struct kap_error *err)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     if (frames->n == 0) { /* no copy */
         const struct kap_buf taken = s->received;
         s->received = *frames;
@@ -704,7 +704,7 @@ enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *
     }
     const bool paused = s->paused, ended = s->ended;
     s->paused = false;
-    pthread_mutex_unlock(&s->lock);
+    kap_unlock(&s->lock);
     if (paused)
         kap_loop_post(s->host->loop, read_again, s);
     if (!ended)
@@ -715,10 +715,10 @@ enum kap_status kap_udf_session_take(struct kap_udf_session *s, struct kap_buf *
 
 void kap_udf_session_wait(struct kap_udf_session *s)
 {
-    pthread_mutex_lock(&s->lock);
+    kap_lock(&s->lock);
     while (s->received.n == 0 && !s->ended)
-        pthread_cond_wait(&s->changed, &s->lock);
-    pthread_mutex_unlock(&s->lock);
+        kap_cond_wait(&s->changed, &s->lock);
+    kap_unlock(&s->lock);
 }
 
 /* ---- the host ---- */
@@ -746,8 +746,7 @@ enum kap_status kap_udf_host_new(void (*said)(void *ctx, const struct kap_udf_li
         kap_free(h);
         return kap_fail(err, KAP_ELIMIT, "cannot start the thread of UDFs: %s", strerror(rc));
     }
-    while (sem_wait(&h->ready) != 0)
-        continue;
+    kap_sem_wait(&h->ready);
     *ret = h;
     return KAP_OK;
 }
@@ -768,7 +767,7 @@ void kap_udf_host_free(struct kap_udf_host *h)
         return;
     kap_loop_post(h->loop, hurry, h);
     kap_loop_stop(h->loop);
-    pthread_join(h->thread, NULL);
+    kap_thread_join(h->thread);
     kap_loop_free(h->loop);
     sem_destroy(&h->ready);
     kap_free(h);

@@ -9,8 +9,8 @@
 #include "tasks/offline/replay/replay.h"
 #include "storage/db.h"
 #include "tasks/task.h"
+#include "base/lock.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 enum kap_meta_kind { KAP_META_RECORDING, KAP_META_REPLAY };
@@ -44,7 +44,7 @@ struct kap_replays {
     struct kap_replays_options opt;
     char *dir;
     struct kap_db *db;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t changed;
     struct kap_map *tables[2]; /* struct kap_meta, by kind */
     struct kap_job *jobs;      /* under way */

@@ -188,10 +188,10 @@ void kap_meta_put(struct kap_replays *r, struct kap_meta *m)
     encode(m, &json);
     const struct kap_str id = kap_meta_id(m);
     const struct kap_db_value values[] = { kap_db_int(m->kind), kap_db_text(id), kap_db_text(kap_buf_str(&json)) };
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     run(r, PUT, values, KAP_COUNT(values));
     kap_meta_free(kap_map_put(r->tables[m->kind], id, m));
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
 }
 
 void kap_recording_take_over(struct kap_replays *r, const struct kap_recording *from)
@@ -211,11 +211,11 @@ void kap_replay_take_over(struct kap_replays *r, const struct kap_replay *from)
 bool kap_meta_drop(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
 {
     const struct kap_db_value values[] = { kap_db_int(kind), kap_db_text(id) };
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     struct kap_meta *m = kap_map_del(r->tables[kind], id);
     if (m)
         run(r, DROP, values, KAP_COUNT(values));
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     const bool was = m != NULL;
     kap_meta_free(m);
     return was;

@@ -19,7 +19,7 @@ struct tap {
     const struct kap_clock *clock;
     const struct kap_sym **names; /* measurements; NULL: all */
     size_t nnames;
-    pthread_mutex_t lock;
+    kap_mutex lock;
     pthread_cond_t changed;
     int64_t came_ns; /* the last point that was written, or the beginning */
     bool ended;
@@ -47,7 +47,7 @@ static void take_point(void *ctx, const struct kap_point *p)
     const bool later = is_later(t, p);
     if (!wanted(t, p))
         return;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     if (!t->ended && !later) {
         t->status = kap_srpl_write(t->writer, p, &t->err);
         t->came_ns = kap_clock_wall(t->clock);
@@ -56,7 +56,7 @@ static void take_point(void *ctx, const struct kap_point *p)
         t->ended = true;
         pthread_cond_signal(&t->changed);
     }
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 /* The measurements of the task's from() nodes, unless one takes any. */
@@ -95,27 +95,27 @@ static void wait_for_end(struct kap_job *job, struct tap *t)
 {
     t->came_ns = kap_clock_wall(t->clock);
     const bool is_past = t->came_ns >= t->stop_ns;
-    pthread_mutex_lock(&t->lock);
+    kap_lock(&t->lock);
     while (!t->ended && !atomic_load(&job->cancel) && !is_over(job, t, is_past))
         kap_cond_wait_for(&t->changed, &t->lock, LOOK_NS);
     t->ended = true;
-    pthread_mutex_unlock(&t->lock);
+    kap_unlock(&t->lock);
 }
 
 static enum kap_status record_stream(struct kap_job *job, struct kap_error *err)
 {
     struct tap t = { .stop_ns = job->record.stop_ns,
                      .clock = job->owner->opt.clock,
-                     .lock = PTHREAD_MUTEX_INITIALIZER,
+                     .lock = KAP_MUTEX("replay/record"),
                      .changed = PTHREAD_COND_INITIALIZER };
     KAP_TRY(kap_srpl_create(job->path, &t.writer, err));
     find_names(job->task.graph, &t);
     struct kap_engine *engine = job->owner->opt.engine;
     const uint64_t handle = kap_engine_tap(engine, job->task.dbrps, job->task.ndbrps, take_point, &t);
-    pthread_mutex_lock(&job->owner->lock);
+    kap_lock(&job->owner->lock);
     job->listens = true;
     pthread_cond_broadcast(&job->owner->changed);
-    pthread_mutex_unlock(&job->owner->lock);
+    kap_unlock(&job->owner->lock);
     wait_for_end(job, &t);
     kap_engine_untap(engine, handle);
     kap_free((void *)t.names);

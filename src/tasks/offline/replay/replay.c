@@ -21,7 +21,7 @@ enum kap_status kap_replays_new(const struct kap_replays_options *options, struc
     struct kap_replays *r = KAP_NEW(struct kap_replays);
     r->opt = *options;
     r->dir = kap_strdup(options->dir);
-    pthread_mutex_init(&r->lock, NULL);
+    kap_mutex_init(&r->lock, "replay");
     pthread_cond_init(&r->changed, NULL);
     for (size_t i = 0; i < KAP_COUNT(r->tables); i++)
         r->tables[i] = kap_map_new();
@@ -38,17 +38,17 @@ void kap_replays_free(struct kap_replays *r)
 {
     if (!r)
         return;
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     r->stopping = true;
     for (struct kap_job *j = r->jobs; j; j = j->next)
         atomic_store(&j->cancel, true);
     pthread_cond_broadcast(&r->changed);
     while (r->jobs)
-        pthread_cond_wait(&r->changed, &r->lock);
-    pthread_mutex_unlock(&r->lock);
+        kap_cond_wait(&r->changed, &r->lock);
+    kap_unlock(&r->lock);
     kap_meta_close(r);
     pthread_cond_destroy(&r->changed);
-    pthread_mutex_destroy(&r->lock);
+    kap_mutex_destroy(&r->lock);
     kap_free(r->dir);
     kap_free(r);
 }
@@ -74,9 +74,9 @@ static void free_job(struct kap_job *job)
 
 static bool is_known(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
 {
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     const bool known = kap_map_get(r->tables[kind], id) != NULL;
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     return known;
 }
 
@@ -116,10 +116,10 @@ static void linger(struct kap_job *job)
 {
     struct kap_replays *r = job->owner;
     const int64_t until_ns = kap_clock_mono(&kap_clock_system) + LINGER_S * KAP_S;
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     for (int64_t ns; !r->stopping && (ns = until_ns - kap_clock_mono(&kap_clock_system)) > 0;)
         kap_cond_wait_for(&r->changed, &r->lock, ns);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
 }
 
 static void *run_job(void *arg)
@@ -139,7 +139,7 @@ static void *run_job(void *arg)
     if (kap_job_lingers(job))
         linger(job);
     kap_job_close(job);
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     for (struct kap_job **at = &r->jobs; *at; at = &(*at)->next) {
         if (*at == job) {
             *at = job->next;
@@ -148,7 +148,7 @@ static void *run_job(void *arg)
     }
     free_job(job);
     pthread_cond_broadcast(&r->changed);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     return NULL;
 }
 
@@ -164,7 +164,7 @@ static bool is_under_way(const struct kap_replays *r, const struct kap_job *job)
 static void wait_until_it_listens(struct kap_replays *r, const struct kap_job *job)
 {
     while (is_under_way(r, job) && !job->listens)
-        pthread_cond_wait(&r->changed, &r->lock);
+        kap_cond_wait(&r->changed, &r->lock);
 }
 
 /* Takes the job; its beginning is shown first. */
@@ -177,7 +177,7 @@ static enum kap_status start_job(struct kap_job *job, struct kap_error *err)
     kap_meta_put(r, shown);
     const bool listens = job->meta->kind == KAP_META_RECORDING && job->record.kind == KAP_RECORD_STREAM;
     pthread_t thread;
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     enum kap_status st = r->stopping ? kap_fail(err, KAP_ESTATE, "the server is stopping") : KAP_OK;
     if (st == KAP_OK && kap_thread_start(&thread, "replay", run_job, job) != 0)
         st = kap_fail(err, KAP_EINTERNAL, "no thread could be started");
@@ -188,7 +188,7 @@ static enum kap_status start_job(struct kap_job *job, struct kap_error *err)
         if (listens)
             wait_until_it_listens(r, job);
     }
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     if (st != KAP_OK) {
         kap_meta_drop(r, job->meta->kind, kap_meta_id(job->meta));
         free_job(job);
@@ -320,22 +320,22 @@ enum kap_status kap_replay_start(struct kap_replays *r, const struct kap_replay_
 enum kap_status kap_recording_get(struct kap_replays *r, struct kap_str id, struct kap_arena *arena,
                                   struct kap_recording *ret, struct kap_error *err)
 {
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     const struct kap_meta *m = kap_map_get(r->tables[KAP_META_RECORDING], id);
     if (m)
         kap_recording_copy(arena, &m->recording, ret);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     return m ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no recording exists");
 }
 
 enum kap_status kap_replay_get(struct kap_replays *r, struct kap_str id, struct kap_arena *arena,
                                struct kap_replay *ret, struct kap_error *err)
 {
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     const struct kap_meta *m = kap_map_get(r->tables[KAP_META_REPLAY], id);
     if (m)
         kap_replay_copy(arena, &m->replay, ret);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     return m ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no replay exists");
 }
 
@@ -376,13 +376,13 @@ static struct kap_meta **find(struct kap_replays *r, enum kap_meta_kind kind, st
 struct kap_recording *kap_recording_list(struct kap_replays *r, struct kap_str pattern, int64_t offset, int64_t limit,
                                          struct kap_arena *arena, size_t *ret_n)
 {
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     struct kap_meta **v = find(r, KAP_META_RECORDING, pattern, offset, limit, ret_n);
     const size_t n = *ret_n;
     struct kap_recording *list = KAP_ARENA_ARRAY(arena, struct kap_recording, n + 1);
     for (size_t i = 0; i < n; i++)
         kap_recording_copy(arena, &v[i]->recording, &list[i]);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     kap_free((void *)v);
     return list;
 }
@@ -391,7 +391,7 @@ bool kap_replay_running(struct kap_replays *r, struct kap_str id, struct kap_str
                         struct kap_graph **graph)
 {
     bool found = false;
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     for (const struct kap_job *job = r->jobs; job && !found; job = job->next) {
         found = job->rig && kap_str_eq(job->replay.id, id) && kap_str_eq(job->replay.task, task);
         if (!found)
@@ -399,20 +399,20 @@ bool kap_replay_running(struct kap_replays *r, struct kap_str id, struct kap_str
         kap_rig_stats(job->rig, ret);
         *graph = kap_graph_ref(job->task.graph);
     }
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     return found;
 }
 
 struct kap_replay *kap_replay_list(struct kap_replays *r, struct kap_str pattern, int64_t offset, int64_t limit,
                                    struct kap_arena *arena, size_t *ret_n)
 {
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     struct kap_meta **v = find(r, KAP_META_REPLAY, pattern, offset, limit, ret_n);
     const size_t n = *ret_n;
     struct kap_replay *list = KAP_ARENA_ARRAY(arena, struct kap_replay, n + 1);
     for (size_t i = 0; i < n; i++)
         kap_replay_copy(arena, &v[i]->replay, &list[i]);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
     kap_free((void *)v);
     return list;
 }
@@ -420,11 +420,11 @@ struct kap_replay *kap_replay_list(struct kap_replays *r, struct kap_str pattern
 /* Ends the job of that name; its thread cleans up. */
 static void cancel(struct kap_replays *r, enum kap_meta_kind kind, struct kap_str id)
 {
-    pthread_mutex_lock(&r->lock);
+    kap_lock(&r->lock);
     for (struct kap_job *j = r->jobs; j; j = j->next)
         if (kap_str_eq(kind == KAP_META_RECORDING ? j->record.id : j->replay.id, id))
             atomic_store(&j->cancel, true);
-    pthread_mutex_unlock(&r->lock);
+    kap_unlock(&r->lock);
 }
 
 enum kap_status kap_recording_delete(struct kap_replays *r, struct kap_str id, struct kap_error *err)

@@ -4,6 +4,7 @@
 #include "alerts/silences/inhibit.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "stream/runtime/rig.h"
 #include "inputs/batch/source.h"
 
@@ -193,8 +194,7 @@ static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns,
         KAP_TRY(stopped(r, err));
         if (left_ns <= 0)
             return KAP_OK;
-        const struct timespec pause = { .tv_nsec = (long)KAP_MIN(left_ns, SLEEP_NS) };
-        nanosleep(&pause, NULL);
+        kap_sleep(KAP_MIN(left_ns, SLEEP_NS));
     }
 }
 
@@ -202,9 +202,9 @@ static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns,
 /* To those who ask how the run gets on; NULL: it does not run any more. */
 static void show_rig(struct run *r, struct kap_rig *rig)
 {
-    pthread_mutex_lock(&r->job->owner->lock);
+    kap_lock(&r->job->owner->lock);
     r->job->rig = rig;
-    pthread_mutex_unlock(&r->job->owner->lock);
+    kap_unlock(&r->job->owner->lock);
 }
 
 static enum kap_status begin(struct run *r, int64_t data_ns, struct kap_error *err)

@@ -4,6 +4,7 @@
 #include "stream/engine/received.h"
 
 #include "test.h"
+#include "base/lock.h"
 
 #define POINT UINT64_C(0x1234567812345678)
 #define NOW_NS INT64_C(1000000000)
@@ -33,7 +34,7 @@ static bool is_known(struct kap_received *r, const struct kap_contains *c, uint6
 
 static uint32_t take(struct kap_received *here, struct kap_received *there, struct kap_span has)
 {
-    pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    kap_mutex lock = KAP_MUTEX("engine/test_received");
     struct kap_buf records = { 0 };
     struct kap_history_id id;
     struct kap_error err;

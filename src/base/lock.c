@@ -1,0 +1,94 @@
+#include "base/lock.h"
+
+#include "base/duration.h"
+#include "base/lock_order.h"
+#include "base/thread.h"
+
+#include <time.h>
+
+#ifdef NDEBUG
+#define TAKING(lock) ((void)0)
+#define RELEASING(lock) ((void)0)
+#else
+#define TAKING(lock) kap_lock_order_taking(&(lock)->order)
+#define RELEASING(lock) kap_lock_order_releasing(&(lock)->order)
+#endif
+
+void kap_mutex_init(kap_mutex *m, const char *name)
+{
+    pthread_mutex_init(&m->mutex, NULL);
+    m->order = (struct kap_lock_rank){ .name = name };
+}
+
+void kap_mutex_destroy(kap_mutex *m)
+{
+    pthread_mutex_destroy(&m->mutex);
+}
+
+void kap_lock(kap_mutex *m)
+{
+    TAKING(m);
+    pthread_mutex_lock(&m->mutex);
+}
+
+void kap_unlock(kap_mutex *m)
+{
+    RELEASING(m);
+    pthread_mutex_unlock(&m->mutex);
+}
+
+void kap_rwlock_init(kap_rwlock *l, const char *name)
+{
+    pthread_rwlockattr_t attr;
+    pthread_rwlockattr_init(&attr);
+    pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(&l->rwlock, &attr);
+    pthread_rwlockattr_destroy(&attr);
+    l->order = (struct kap_lock_rank){ .name = name };
+}
+
+void kap_rwlock_destroy(kap_rwlock *l)
+{
+    pthread_rwlock_destroy(&l->rwlock);
+}
+
+void kap_lock_read(kap_rwlock *l)
+{
+    TAKING(l);
+    pthread_rwlock_rdlock(&l->rwlock);
+}
+
+void kap_lock_write(kap_rwlock *l)
+{
+    TAKING(l);
+    pthread_rwlock_wrlock(&l->rwlock);
+}
+
+void kap_unlock_rw(kap_rwlock *l)
+{
+    RELEASING(l);
+    pthread_rwlock_unlock(&l->rwlock);
+}
+
+void kap_cond_wait(pthread_cond_t *cond, kap_mutex *m)
+{
+    kap_assert_may_wait(m->order.name);
+    pthread_cond_wait(cond, &m->mutex);
+}
+
+int kap_cond_wait_for(pthread_cond_t *cond, kap_mutex *m, int64_t ns)
+{
+    kap_assert_may_wait(m->order.name);
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    const int64_t part_ns = until.tv_nsec + ns % KAP_S;
+    until.tv_sec += ns / KAP_S + part_ns / KAP_S;
+    until.tv_nsec = part_ns % KAP_S;
+    return pthread_cond_clockwait(cond, &m->mutex, CLOCK_MONOTONIC, &until);
+}
+
+int kap_cond_wait_until(pthread_cond_t *cond, kap_mutex *m, const struct timespec *until)
+{
+    kap_assert_may_wait(m->order.name);
+    return pthread_cond_timedwait(cond, &m->mutex, until);
+}
