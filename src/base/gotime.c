@@ -2,6 +2,7 @@
 #include "base/number.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/tz.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -443,13 +444,8 @@ bool kap_time_zone_known(struct kap_str name)
 {
     if (name.n == 0 || kap_str_is(name, "UTC") || kap_str_is(name, "Local") || access(ZONES, R_OK) != 0)
         return true;
-    if (name.p[0] == '/' || memchr(name.p, '\\', name.n) || memmem(name.p, name.n, "..", 2))
-        return false;
-    KAP_AUTO_FREE char *path = kap_asprintf(ZONES "/%.*s", KAP_STR_ARG(name));
-    FILE *f = fopen(path, "re");
-    char magic[4] = { 0 };
-    const bool known = f && fread(magic, 1, sizeof magic, f) == sizeof magic && memcmp(magic, "TZif", 4) == 0;
-    if (f)
-        fclose(f);
+    struct kap_tz *tz = NULL;
+    const bool known = kap_tz_new(name, &tz, NULL) == KAP_OK;
+    kap_tz_free(tz);
     return known;
 }

@@ -41,6 +41,7 @@ sources += files(
     'text.c',
     'thread.c',
     'tz.c',
+    'url.c',
     'uuid.c',
     'yaml.c',
 )

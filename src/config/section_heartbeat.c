@@ -1,9 +1,8 @@
 /* [heartbeat] */
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "config/section.h"
-
-#include <strings.h>
 
 static void init(void *config)
 {
@@ -24,8 +23,9 @@ static enum kap_status add_header(void *config, struct kap_arena *arena, const s
 static enum kap_status check(const void *config, struct kap_error *err)
 {
     const struct kap_config_heartbeat *c = config;
-    if (c->url.n && strncasecmp(c->url.p, "http://", 7) != 0 && strncasecmp(c->url.p, "https://", 8) != 0)
-        return kap_fail(err, KAP_EINVAL, "url must begin with http:// or https://");
+    struct kap_url url;
+    if (c->url.n && kap_url_parse_http(c->url, &url, err) != KAP_OK)
+        return kap_wrap(err, "url");
     if (!kap_str_is(c->method, "GET") && !kap_str_is(c->method, "POST") && !kap_str_is(c->method, "PUT"))
         return kap_fail(err, KAP_EINVAL, "method must be GET, POST or PUT, got \"%.*s\"", KAP_STR_ARG(c->method));
     if (c->interval_ns < KAP_S)

@@ -71,6 +71,7 @@ unit_tests = {
         'steady',
         'text',
         'tz',
+        'url',
         'yaml',
     ],
     'base/data': [

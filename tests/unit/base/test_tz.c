@@ -1,7 +1,8 @@
 /* Zones by name against the C library's own reading of the same files. */
-#include "test.h"
+#include "seeded.h"
 
 #include "base/duration.h"
+#include "base/gotime.h"
 #include "base/tz.h"
 
 #include <time.h>
@@ -57,12 +58,29 @@ TEST(what_is_no_zone_is_refused)
     assert_int_equal(kap_tz_read(KAP_STR("TZif2"), &tz, &err), KAP_EINVAL);
 }
 
+static void check_longer_name(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    struct kap_tz *tz = NULL;
+    kap_buf_adds(&name, ONE_OF(r, "UTC", "Europe/Berlin", "America/Argentina/Buenos_Aires", "Etc/GMT+12"));
+    kap_buf_addc(&name, (char)kap_random_below(r, 256));
+    kap_buf_adds(&name, ONE_OF(r, "", "UTC", "01:00", "(CET)"));
+    assert_int_equal(kap_tz_new(kap_buf_str(&name), &tz, NULL), KAP_ENOTFOUND);
+    assert_false(kap_time_zone_known(kap_buf_str(&name)));
+}
+
+TEST(a_name_is_read_to_its_last_character)
+{
+    for_seeds(1000, check_longer_name);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(is_as_far_ahead_as_the_c_library_says),
         cmocka_unit_test(changes_at_the_second),
         cmocka_unit_test(what_is_no_zone_is_refused),
+        cmocka_unit_test(a_name_is_read_to_its_last_character),
     };
     return RUN_TESTS(tests);
 }
