@@ -27,6 +27,7 @@ unit_tests = {
     ],
     'alerts/silences': [
         'silence',
+        'time_window',
     ],
     'alerts/state': [
         'board',

@@ -20,35 +20,10 @@ static enum kap_status read_deliver(struct kap_handler_rules *r, const json_t *v
     return kap_fail(err, KAP_EINVAL, "handler spec: \"deliver\" must be \"all\", \"newest\" or \"incident\"");
 }
 
-/* "mon-fri 08:00-18:00", "22:00-06:00" */
-static enum kap_status read_window(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
-{
-    const char *text = json_string_value(v), *blank = text ? strrchr(text, ' ') : NULL;
-    const char *times = blank ? blank + 1 : text, *dash = times ? strchr(times, '-') : NULL;
-    if (!dash)
-        return kap_fail(err, KAP_EINVAL, "handler spec: \"hours\" must be like \"mon-fri 08:00-18:00\"");
-    if (r->nhours == KAP_HANDLER_HOURS)
-        return kap_fail(err, KAP_ELIMIT, "handler spec: at most %d \"hours\"", KAP_HANDLER_HOURS);
-    json_t *window = json_object();
-    if (blank)
-        json_object_set_new(window, "days", json_stringn(text, (size_t)(blank - text)));
-    json_object_set_new(window, "from", json_stringn(times, (size_t)(dash - times)));
-    json_object_set_new(window, "to", json_string(dash + 1));
-    const enum kap_status status = kap_window_read(window, &r->hours[r->nhours], err);
-    json_decref(window);
-    if (status != KAP_OK)
-        return kap_wrap(err, "handler spec: \"hours\"");
-    r->nhours++;
-    return KAP_OK;
-}
-
 static enum kap_status read_hours(struct kap_handler_rules *r, const json_t *v, struct kap_error *err)
 {
-    r->nhours = 0;
-    if (!json_is_array(v))
-        return read_window(r, v, err);
-    for (size_t i = 0; i < json_array_size(v); i++)
-        KAP_TRY(read_window(r, json_array_get(v, i), err));
+    if (kap_windows_read(v, KAP_TIMES_RANGES, r->hours, &r->nhours, err) != KAP_OK)
+        return kap_wrap(err, "handler spec: \"hours\"");
     return KAP_OK;
 }
 
@@ -58,7 +33,7 @@ static enum kap_status read_zone(struct kap_handler_rules *r, const json_t *v, s
     if (!json_is_string(v) || json_string_length(v) >= sizeof r->zone)
         return kap_fail(err, KAP_EINVAL,
                         "handler spec: \"zone\" must be the name of a time zone, like \"Europe/Berlin\"");
-    if (kap_tz_new(kap_str(json_string_value(v)), &zone, err) != KAP_OK)
+    if (kap_tz_new(kap_strn(json_string_value(v), json_string_length(v)), &zone, err) != KAP_OK)
         return kap_wrap(err, "handler spec: \"zone\"");
     kap_tz_free(zone);
     snprintf(r->zone, sizeof r->zone, "%s", json_string_value(v));

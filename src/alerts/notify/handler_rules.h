@@ -8,11 +8,11 @@
 #include "alerts/silences/time_window.h"
 #include "lang/pipeline/handler.h"
 
-enum { KAP_HANDLER_HOURS = 14, KAP_HANDLER_ZONE = 64 };
+enum { KAP_HANDLER_ZONE = 64 };
 
 struct kap_handler_rules {
     enum kap_deliver deliver; /* KAP_DELIVER_BY_KIND: the default of the handler's kind */
-    struct kap_window hours[KAP_HANDLER_HOURS];
+    struct kap_window hours[KAP_WINDOWS_MOST];
     size_t nhours; /* 0: always */
     char zone[KAP_HANDLER_ZONE];
     int64_t repeat_ns; /* 0: never */

@@ -6,43 +6,39 @@
 
 #include <strings.h>
 
-enum { DAY_MINUTES = 1440, ALL_DAYS = 127 };
+enum { DAY_MINUTES = 1440, WEEK = 7, ALL_DAYS = 127 };
 
-static const char *const day_names[] = { "sun", "mon", "tue", "wed", "thu", "fri", "sat" };
+static const char *const day_names[WEEK] = { "sundays",   "mondays", "tuesdays", "wednesdays",
+                                             "thursdays", "fridays", "saturdays" };
 
-/* "mon", "Monday"; -1: invalid. */
-static int read_day(struct kap_str s)
+/* --- words --- */
+
+/* Each function named take_* removes what it has read from the beginning of the text, with the white space before it.
+ * If it returns false, the text is unchanged. */
+
+static void advance(struct kap_str *s, size_t n)
 {
-    for (int d = 0; d < (int)KAP_COUNT(day_names); d++)
-        if (s.n >= 3 && strncasecmp(s.p, day_names[d], 3) == 0)
-            return d;
-    return -1;
+    *s = kap_strn(s->p + n, s->n - n);
 }
 
-/* "mon-fri,sun" */
-static enum kap_status read_days(struct kap_str s, unsigned *ret, struct kap_error *err)
+/* Documents and web pages have non-breaking and thin spaces. */
+static bool is_space(uint32_t rune)
 {
-    const struct kap_str all = s;
-    unsigned days = 0;
-    while (s.n) {
-        const char *comma = memchr(s.p, ',', s.n);
-        const struct kap_str part = kap_str_trim(kap_strn(s.p, comma ? (size_t)(comma - s.p) : s.n));
-        const char *dash = memchr(part.p, '-', part.n);
-        const int first = read_day(part);
-        const int last = dash ? read_day(kap_str_trim(kap_strn(dash + 1, part.n - (size_t)(dash + 1 - part.p))))
-                              : first;
-        if (first < 0 || last < 0)
-            return kap_fail(err, KAP_EINVAL, "\"days\" are like \"mon-fri\" or \"sat,sun\", not \"%.*s\"",
-                            KAP_STR_ARG(all));
-        for (int d = first;; d = (d + 1) % 7) {
-            days |= 1U << d;
-            if (d == last)
-                break;
-        }
-        s = comma ? kap_strn(comma + 1, s.n - (size_t)(comma + 1 - s.p)) : KAP_STR("");
-    }
-    *ret = days ? days : ALL_DAYS;
-    return KAP_OK;
+    return rune == ' ' || (rune >= '\t' && rune <= '\r') || rune == 0xa0 || (rune >= 0x2002 && rune <= 0x200a) ||
+           rune == 0x202f;
+}
+
+static struct kap_str after_spaces(struct kap_str s)
+{
+    uint32_t rune;
+    for (size_t n; (n = kap_utf8_decode(s.p, s.n, &rune)) > 0 && is_space(rune);)
+        advance(&s, n);
+    return s;
+}
+
+static bool is_over(struct kap_str s)
+{
+    return after_spaces(s).n == 0;
 }
 
 static bool is_digit(char c)
@@ -50,21 +46,189 @@ static bool is_digit(char c)
     return c >= '0' && c <= '9';
 }
 
-/* "22:00", "6:30" */
+static struct kap_str first_word(struct kap_str s)
+{
+    size_t n = 0;
+    while (n < s.n && (s.p[n] | 0x20) >= 'a' && (s.p[n] | 0x20) <= 'z')
+        n++;
+    return kap_strn(s.p, n);
+}
+
+static bool take_word(struct kap_str *s, const char *word)
+{
+    struct kap_str rest = after_spaces(*s);
+    if (!kap_str_is_nocase(first_word(rest), word))
+        return false;
+    advance(&rest, strlen(word));
+    *s = rest;
+    return true;
+}
+
+static bool take_sign(struct kap_str *s, const char *signs)
+{
+    struct kap_str rest = after_spaces(*s);
+    if (rest.n == 0 || rest.p[0] == '\0' || !strchr(signs, rest.p[0]))
+        return false;
+    advance(&rest, 1);
+    *s = rest;
+    return true;
+}
+
+/* What stands between the ends of a range: a hyphen, a dash, a minus sign or a word. */
+static bool take_dash(struct kap_str *s)
+{
+    struct kap_str rest = after_spaces(*s);
+    uint32_t rune;
+    const size_t n = kap_utf8_decode(rest.p, rest.n, &rune);
+    if (n == 0 || !(rune == '-' || (rune >= 0x2010 && rune <= 0x2015) || rune == 0x2212))
+        return take_word(s, "to") || take_word(s, "through");
+    advance(&rest, n);
+    *s = rest;
+    return true;
+}
+
+/* What stands between the items of a list. */
+static bool take_comma(struct kap_str *s)
+{
+    const bool has_sign = take_sign(s, ",;&/");
+    return take_word(s, "and") || has_sign;
+}
+
+/* "mon", "Tues.", "Friday", "sundays": at least three letters of the name, and no others. */
+static bool take_day(struct kap_str *s, int *ret)
+{
+    struct kap_str rest = after_spaces(*s);
+    const struct kap_str word = first_word(rest);
+    for (int d = 0; d < WEEK && word.n >= 3; d++) {
+        if (strncasecmp(word.p, day_names[d], word.n) != 0 && !(d == 3 && kap_str_is_nocase(word, "weds")))
+            continue;
+        advance(&rest, word.n + (word.n < rest.n && rest.p[word.n] == '.'));
+        *s = rest;
+        *ret = d;
+        return true;
+    }
+    return false;
+}
+
+/* "22:00", "6:30", "24:00" */
+static bool take_time(struct kap_str *s, int *ret_minute)
+{
+    struct kap_str rest = after_spaces(*s);
+    size_t n = 0;
+    int hour = 0;
+    for (; n < 2 && n < rest.n && is_digit(rest.p[n]); n++)
+        hour = hour * 10 + rest.p[n] - '0';
+    if (n == 0 || rest.n < n + 3 || rest.p[n] != ':' || !is_digit(rest.p[n + 1]) || !is_digit(rest.p[n + 2]))
+        return false;
+    const int minute = (rest.p[n + 1] - '0') * 10 + rest.p[n + 2] - '0';
+    if (minute >= 60 || hour * 60 + minute > DAY_MINUTES)
+        return false;
+    advance(&rest, n + 3);
+    *s = rest;
+    *ret_minute = hour * 60 + minute;
+    return true;
+}
+
+/* --- days and hours --- */
+
+/* "mon-fri, sun". Returns their bits; 0: the text does not begin with a day. */
+static unsigned take_days(struct kap_str *s)
+{
+    unsigned days = 0;
+    for (int first; take_day(s, &first); (void)take_comma(s)) {
+        struct kap_str rest = *s;
+        int last = first;
+        if (take_dash(&rest) && take_day(&rest, &last))
+            *s = rest;
+        for (int d = first; d != last; d = (d + 1) % WEEK)
+            days |= 1U << d;
+        days |= 1U << last;
+    }
+    return days;
+}
+
+/* Without days of its own the window keeps those that it has. */
+static bool take_window(struct kap_str *s, enum kap_times form, bool is_first, struct kap_window *w)
+{
+    const unsigned days = take_days(s);
+    if (days) {
+        w->days = days;
+        (void)take_sign(s, ":");
+    }
+    w->to_minute = DAY_MINUTES;
+    if (!take_time(s, &w->from_minute))
+        return false;
+    if (form == KAP_TIMES_MOMENTS || (form == KAP_TIMES_OPEN_RANGES && is_first && is_over(*s)))
+        return true;
+    return take_dash(s) && take_time(s, &w->to_minute);
+}
+
+static enum kap_status refuse(struct kap_str text, struct kap_str rest, enum kap_times form, struct kap_error *err)
+{
+    enum { QUOTED = 80 };
+    const char *example = form == KAP_TIMES_MOMENTS ? "mon 09:00" : "mon-fri 08:00-18:00";
+    text = kap_utf8_cut(text, QUOTED);
+    rest = kap_utf8_cut(after_spaces(rest), QUOTED);
+    if (rest.n == 0)
+        return kap_fail(err, KAP_EINVAL, "must be like \"%s\", but \"%.*s\" is incomplete", example, KAP_STR_ARG(text));
+    return kap_fail(err, KAP_EINVAL, "must be like \"%s\", but \"%.*s\" is not understood at \"%.*s\"", example,
+                    KAP_STR_ARG(text), KAP_STR_ARG(rest));
+}
+
+static enum kap_status read_text(const json_t *v, enum kap_times form, struct kap_window *ret, size_t *n,
+                                 struct kap_error *err)
+{
+    if (!json_is_string(v))
+        return kap_fail(err, KAP_EINVAL, "must be a text or a list of texts");
+    const struct kap_str text = kap_strn(json_string_value(v), json_string_length(v));
+    struct kap_str s = text;
+    struct kap_window w = { .days = ALL_DAYS };
+    for (bool is_first = true;; is_first = false) {
+        if (!take_window(&s, form, is_first, &w))
+            return refuse(text, s, form, err);
+        if (*n == KAP_WINDOWS_MOST)
+            return kap_fail(err, KAP_ELIMIT, "must have at most %d times", KAP_WINDOWS_MOST);
+        ret[(*n)++] = w;
+        if (is_over(s))
+            return KAP_OK;
+        /* Two times with only a space between them may be a range as well as a list. */
+        if (!take_comma(&s) && first_word(after_spaces(s)).n == 0)
+            return refuse(text, s, form, err);
+    }
+}
+
+enum kap_status kap_windows_read(const json_t *json, enum kap_times form, struct kap_window ret[KAP_WINDOWS_MOST],
+                                 size_t *ret_n, struct kap_error *err)
+{
+    size_t n = 0;
+    if (!json_is_array(json))
+        KAP_TRY(read_text(json, form, ret, &n, err));
+    for (size_t i = 0; i < json_array_size(json); i++)
+        KAP_TRY(read_text(json_array_get(json, i), form == KAP_TIMES_MOMENTS ? form : KAP_TIMES_RANGES, ret, &n, err));
+    *ret_n = n;
+    return KAP_OK;
+}
+
+static enum kap_status read_days(const json_t *v, unsigned *ret, struct kap_error *err)
+{
+    if (v && !json_is_string(v))
+        return kap_fail(err, KAP_EINVAL, "\"days\" must be a string");
+    const struct kap_str text = v ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
+    struct kap_str s = text;
+    const unsigned days = take_days(&s);
+    if (!is_over(s))
+        return kap_fail(err, KAP_EINVAL, "\"days\" are like \"mon-fri\" or \"sat,sun\", not \"%.*s\"",
+                        KAP_STR_ARG(text));
+    *ret = days ? days : ALL_DAYS;
+    return KAP_OK;
+}
+
 static enum kap_status read_minute(const char *key, const json_t *v, int usual, int *ret, struct kap_error *err)
 {
-    const char *s = json_string_value(v);
+    struct kap_str s = json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
     *ret = usual;
-    if (!v)
+    if (!v || (take_time(&s, ret) && is_over(s)))
         return KAP_OK;
-    const size_t hours = s && is_digit(s[0]) ? 1 + is_digit(s[1]) : 0;
-    if (hours && s[hours] == ':' && is_digit(s[hours + 1]) && is_digit(s[hours + 2]) && s[hours + 3] == '\0') {
-        const int hour = hours == 2 ? (s[0] - '0') * 10 + s[1] - '0' : s[0] - '0';
-        const int minute = (s[hours + 1] - '0') * 10 + s[hours + 2] - '0';
-        *ret = hour * 60 + minute;
-        if (minute < 60 && *ret <= DAY_MINUTES)
-            return KAP_OK;
-    }
     return kap_fail(err, KAP_EINVAL, "\"%s\" must be a time of the day like \"22:00\"", key);
 }
 
@@ -79,13 +243,12 @@ enum kap_status kap_window_read(const json_t *json, struct kap_window *ret, stru
         if (strcmp(key, "days") != 0 && strcmp(key, "from") != 0 && strcmp(key, "to") != 0)
             return kap_fail(err, KAP_EINVAL, "a window has \"days\", \"from\" and \"to\", not \"%s\"", key);
     }
-    const json_t *days = json_object_get(json, "days");
-    if (days && !json_is_string(days))
-        return kap_fail(err, KAP_EINVAL, "\"days\" must be a string");
-    KAP_TRY(read_days(days ? kap_str(json_string_value(days)) : KAP_STR(""), &ret->days, err));
+    KAP_TRY(read_days(json_object_get(json, "days"), &ret->days, err));
     KAP_TRY(read_minute("from", json_object_get(json, "from"), 0, &ret->from_minute, err));
     return read_minute("to", json_object_get(json, "to"), DAY_MINUTES, &ret->to_minute, err);
 }
+
+/* --- writing --- */
 
 /* Appends the days, beginning with Monday. */
 static void add_days(const struct kap_window *w, struct kap_buf *out)
@@ -93,7 +256,7 @@ static void add_days(const struct kap_window *w, struct kap_buf *out)
     const size_t before = out->n;
     for (int i = 1; i <= 7; i++)
         if (w->days >> i % 7 & 1)
-            kap_buf_addf(out, "%s%s", out->n > before ? "," : "", day_names[i % 7]);
+            kap_buf_addf(out, "%s%.3s", out->n > before ? "," : "", day_names[i % 7]);
 }
 
 static void add_minute(int minute, struct kap_buf *out)

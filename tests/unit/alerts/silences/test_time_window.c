@@ -1,0 +1,175 @@
+/* Days and hours as people type them are read as they were meant, or refused. */
+#include "seeded.h"
+
+#include "alerts/silences/time_window.h"
+#include "base/mem.h"
+
+static enum kap_status parse(struct kap_str text, enum kap_times form, struct kap_window *ret, size_t *n,
+                             struct kap_error *err)
+{
+    json_t *json = json_stringn_nocheck(text.p, text.n);
+    const enum kap_status status = kap_windows_read(json, form, ret, n, err);
+    json_decref(json);
+    return status;
+}
+
+TEST(typed_forms)
+{
+    static const struct {
+        enum kap_times form;
+        const char *text, *meant; /* NULL: it is refused */
+    } cases[] = {
+        { KAP_TIMES_RANGES, "mon–wed 09:00 - 17:00", "mon,tue,wed 09:00-17:00" },
+        { KAP_TIMES_RANGES, "Friday to Monday: 9:00 to 17:00", "mon,fri,sat,sun 09:00-17:00" },
+        { KAP_TIMES_RANGES, "sat sun 22:00-06:00", "sat,sun 22:00-06:00" },
+        { KAP_TIMES_RANGES, "mon 08:00-12:00, 13:00-17:00", "mon 08:00-12:00|mon 13:00-17:00" },
+        { KAP_TIMES_OPEN_RANGES, "mon 18:00", "mon 18:00-24:00" },
+        { KAP_TIMES_MOMENTS, "mon 09:00, thu 14:00", "mon 09:00-24:00|thu 14:00-24:00" },
+        { KAP_TIMES_RANGES, "mon 18:00", NULL },
+        { KAP_TIMES_OPEN_RANGES, "mon 09:00 17:00", NULL },
+        { KAP_TIMES_OPEN_RANGES, "09:00, 17:00", NULL },
+        { KAP_TIMES_OPEN_RANGES, "mon 09:00 - fri 17:00", NULL },
+        { KAP_TIMES_RANGES, "09:00-17:00 mon-fri", NULL },
+        { KAP_TIMES_RANGES, "mon-wed-fri 09:00-17:00", NULL },
+        { KAP_TIMES_RANGES, "mon-fri except wed 09:00-17:00", NULL },
+        { KAP_TIMES_RANGES, "monthly 09:00-17:00", NULL },
+        { KAP_TIMES_RANGES, "9:00-5:00 pm", NULL },
+        { KAP_TIMES_RANGES, "09:00-17:00 CET", NULL },
+        { KAP_TIMES_RANGES, "09:00-17:00+01:00", NULL },
+        { KAP_TIMES_RANGES, "09:00-24:01", NULL },
+        { KAP_TIMES_RANGES, "", NULL },
+        { KAP_TIMES_MOMENTS, "mon 09:00-17:00", NULL },
+        { KAP_TIMES_MOMENTS, "mon 09:00:30", NULL },
+        { KAP_TIMES_MOMENTS, "mon 09:00+01:00", NULL },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_BUF struct kap_buf got = { 0 };
+        struct kap_window windows[KAP_WINDOWS_MOST];
+        size_t n = 0;
+        const bool is_read = parse(kap_str(cases[i].text), cases[i].form, windows, &n, NULL) == KAP_OK;
+        if (is_read != (cases[i].meant != NULL))
+            fail_msg("\"%s\" is %s", cases[i].text, is_read ? "accepted" : "refused");
+        for (size_t k = 0; k < n; k++) {
+            kap_buf_adds(&got, k ? "|" : "");
+            kap_window_text(&windows[k], &got);
+        }
+        STR_EQ(kap_buf_str(&got), is_read ? cases[i].meant : "");
+    }
+}
+
+static const char *random_dash(struct kap_random *r)
+{
+    return ONE_OF(r, "-", " - ", "–", " — ", " to ", " Through ", "\xc2\xa0-\xc2\xa0");
+}
+
+static int add_random_day(struct kap_random *r, struct kap_buf *out)
+{
+    static const char *const names[] = { "Sunday", "monday", "TUESDAY", "Wednesday", "thursday", "Friday", "saturday" };
+    const int day = (int)kap_random_below(r, 7);
+    kap_buf_addf(out, "%.*s", 3 + (int)kap_random_below(r, 7), names[day]);
+    return day;
+}
+
+static unsigned add_random_days(struct kap_random *r, struct kap_buf *out)
+{
+    unsigned days = 0;
+    for (uint64_t n = 1 + kap_random_below(r, 3); n-- > 0;) {
+        const int first = add_random_day(r, out);
+        int last = first;
+        if (kap_random_below(r, 2)) {
+            kap_buf_adds(out, random_dash(r));
+            last = add_random_day(r, out);
+        }
+        for (int d = 0; d < 7; d++)
+            days |= (unsigned)((d - first + 7) % 7 <= (last - first + 7) % 7) << d;
+        kap_buf_adds(out, n ? ONE_OF(r, ",", ", ", " ", " and ", "/", " & ") : "");
+    }
+    return days;
+}
+
+static int add_random_time(struct kap_random *r, struct kap_buf *out)
+{
+    const int minute = (int)kap_random_below(r, 1441);
+    kap_buf_addf(out, "%0*d:%02d", 1 + (int)kap_random_below(r, 2), minute / 60, minute % 60);
+    return minute;
+}
+
+static size_t add_random_windows(struct kap_random *r, struct kap_buf *out, struct kap_window *ret)
+{
+    const size_t n = 1 + kap_random_below(r, 3);
+    for (size_t i = 0; i < n; i++) {
+        kap_buf_adds(out, i ? ONE_OF(r, ",", "; ", " and ") : "");
+        ret[i].days = i ? ret[i - 1].days : 127;
+        if (kap_random_below(r, 3)) {
+            ret[i].days = add_random_days(r, out);
+            kap_buf_adds(out, ONE_OF(r, " ", "  ", ": ", "\t"));
+        }
+        ret[i].from_minute = add_random_time(r, out);
+        kap_buf_adds(out, random_dash(r));
+        ret[i].to_minute = add_random_time(r, out);
+    }
+    return n;
+}
+
+/* Handlers are stored with the text of kap_window_text(), so that text must be read too. */
+static void check_spelling(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 }, stored = { 0 };
+    struct kap_window meant[KAP_WINDOWS_MOST], got[KAP_WINDOWS_MOST];
+    struct kap_error err;
+    size_t n;
+    const size_t nmeant = add_random_windows(r, &text, meant);
+    OK(parse(kap_buf_str(&text), KAP_TIMES_RANGES, got, &n, &err), &err);
+    assert_int_equal(n, nmeant);
+    assert_memory_equal(got, meant, n * sizeof *got);
+    kap_window_text(&meant[0], &stored);
+    OK(parse(kap_buf_str(&stored), KAP_TIMES_RANGES, got, &n, &err), &err);
+    assert_memory_equal(got, meant, sizeof *got);
+}
+
+TEST(each_spelling_is_read_as_it_was_meant)
+{
+    for_seeds(5000, check_spelling);
+}
+
+static void insert_foreign(struct kap_random *r, struct kap_str good, struct kap_buf *out)
+{
+    static const char foreign[] = "\0qxzjk(#*?_~\xff";
+    const size_t at = kap_random_below(r, good.n + 1);
+    kap_buf_addn(out, good.p, at);
+    kap_buf_addc(out, foreign[kap_random_below(r, sizeof foreign - 1)]);
+    kap_buf_addn(out, good.p + at, good.n - at);
+}
+
+static void check_foreign_character(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf hours = { 0 }, bad_hours = { 0 }, days = { 0 }, bad_days = { 0 };
+    struct kap_window windows[KAP_WINDOWS_MOST];
+    struct kap_error err;
+    size_t n;
+    (void)add_random_windows(r, &hours, windows);
+    insert_foreign(r, kap_buf_str(&hours), &bad_hours);
+    assert_int_equal(parse(kap_buf_str(&bad_hours), KAP_TIMES_OPEN_RANGES, windows, &n, &err), KAP_EINVAL);
+
+    const unsigned meant = add_random_days(r, &days);
+    json_t *json = json_pack("{s:s}", "days", days.p);
+    OK(kap_window_read(json, windows, &err), &err);
+    assert_int_equal(windows[0].days, meant);
+    insert_foreign(r, kap_buf_str(&days), &bad_days);
+    json_object_set_new(json, "days", json_stringn_nocheck(bad_days.p, bad_days.n));
+    assert_int_equal(kap_window_read(json, windows, &err), KAP_EINVAL);
+    json_decref(json);
+}
+
+TEST(no_character_is_left_unread)
+{
+    for_seeds(10000, check_foreign_character);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = { cmocka_unit_test(typed_forms),
+                                        cmocka_unit_test(each_spelling_is_read_as_it_was_meant),
+                                        cmocka_unit_test(no_character_is_left_unread) };
+    return RUN_TESTS(tests);
+}
