@@ -1744,6 +1744,7 @@ paths:
                       properties:
                         id: {type: string}
                         contacts: {type: array, items: {type: string}, description: 'Such as ann/ntfy.'}
+                        problems: {type: array, items: {type: string}, description: What must be corrected in the definition.}
                   schedules:
                     type: array
                     items:
@@ -1833,7 +1834,7 @@ paths:
     get:
       operationId: showOnCallDefinition
       tags: [on call]
-      summary: Show a definition. Users who may only read do not get the options of contacts.
+      summary: Show a definition. Users who may only read do not get the options of contacts, and of a calendar only its host.
       responses:
         '200':
           description: The definition, or the calendar.

@@ -67,29 +67,34 @@ static int list(struct kap_client *c)
     return kap_command_print(&out);
 }
 
+/* Appends a line for each problem of these people or schedules. */
+static void add_problems(const json_t *list, const char *prefix, struct kap_buf *out)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *one = json_array_get(list, i), *problems = json_object_get(one, "problems");
+        for (size_t k = 0; k < json_array_size(problems); k++)
+            kap_buf_addf(out, "%s%s: %s\n", prefix, member(one, "id"), json_string_value(json_array_get(problems, k)));
+    }
+}
+
 /* Exit code 1 if there is a problem, for CI. */
 static int check(struct kap_client *c)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
     json_t *answer;
-    const json_t *s, *problem;
-    size_t i, k, n = 0;
     if (kap_client_json(c, "GET", "/oncall", NULL, &answer, &err) != KAP_OK)
         return kap_program_failed(&err);
-    json_array_foreach(json_object_get(answer, "schedules"), i, s)
-    {
-        json_array_foreach(json_object_get(s, "problems"), k, problem)
-        {
-            kap_buf_addf(&out, "%s: %s\n", member(s, "id"), json_string_value(problem));
-            n++;
-        }
-    }
-    if (n == 0)
-        kap_buf_addf(&out, "%zu schedules: somebody is on call at any time of the next 30 days\n", i);
+    const json_t *schedules = json_object_get(answer, "schedules");
+    add_problems(schedules, "", &out);
+    add_problems(json_object_get(answer, "people"), "person ", &out);
+    const bool has_problems = out.n > 0;
+    if (!has_problems)
+        kap_buf_addf(&out, "%zu schedules: somebody is on call at any time of the next 30 days\n",
+                     json_array_size(schedules));
     json_decref(answer);
     (void)kap_command_print(&out);
-    return n ? KAP_EXIT_FAILED : 0;
+    return has_problems ? KAP_EXIT_FAILED : 0;
 }
 
 static int put_override(struct kap_client *c, const struct kap_command *self, const char *schedule, const char *person)

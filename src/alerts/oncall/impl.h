@@ -2,11 +2,12 @@
 #ifndef KAP_ALERTS_ONCALL_IMPL_H
 #define KAP_ALERTS_ONCALL_IMPL_H
 
+#include "base/lock.h"
 #include "base/map.h"
 #include "alerts/oncall/calendar.h"
 #include "alerts/oncall/oncall.h"
 #include "alerts/oncall/schedule.h"
-#include "base/lock.h"
+#include "alerts/oncall/source.h"
 
 struct contact {
     struct kap_str id; /* "ann/ntfy" */
@@ -19,19 +20,22 @@ struct person {
     struct kap_str id;
     struct contact *contacts;
     size_t n;
+    json_t *problems; /* of the stored definition: see migrate.h */
 };
 
 struct override {
-    struct override *next; /* in the order of their IDs */
     struct kap_arena *arena;
     struct kap_str id, schedule, by;
     struct kap_duty duty;
+    int64_t made_ms; /* since 1970; 0: unknown, which counts as earlier than all others */
 };
 
 struct plan { /* a schedule with all that decides who is on call */
     struct kap_schedule *schedule;
     struct kap_calendar *calendar; /* NULL: there is none, or it was not read yet */
     char *problem;                 /* why the calendar could not be read the last time; NULL: it could */
+    json_t *problems;              /* of the stored definition: see migrate.h */
+    uint64_t defined, addressed;   /* kap_oncall.changes at its last definition, and when it got this calendar */
 };
 
 struct kap_oncall {
@@ -39,16 +43,20 @@ struct kap_oncall {
     struct kap_escalation escalation;
     kap_mutex lock; /* all below. Not held while the topics, the board, the incidents or silences are asked */
     struct kap_map *people, *schedules, *overrides;
-    struct kap_map *released; /* turns.c: alerts that somebody was on, and when that ended */
-    pthread_t reader;         /* calendars.c */
-    pthread_cond_t wanted;
-    bool ending, reads_now;
+    struct kap_map *released;    /* turns.c: alerts that somebody was on, and when that ended */
+    uint64_t changes;            /* counts the definitions of schedules */
+    struct calendars *calendars; /* calendars.c; NULL: its thread does not run */
 };
 
 /* With the lock held. */
 struct person *oncall_person(const struct kap_oncall *o, struct kap_str id); /* capitals do not matter; NULL: none */
 struct kap_duties oncall_calendar_of(const struct plan *p);
-/* The overrides of the schedule, in the order in which they were made. */
+
+/* overrides.c */
+enum kap_status oncall_override_read(const json_t *json, struct override **ret, struct kap_error *err);
+/* Adds to a new override what the user may leave out, and when it was made. Without the lock. */
+enum kap_status oncall_override_complete(struct kap_oncall *o, json_t *json, struct kap_error *err);
+/* The overrides of the schedule, in the order in which they were made. With the lock held. */
 struct kap_duties oncall_overrides_of(const struct kap_oncall *o, struct kap_str schedule, struct kap_arena *arena);
 
 /* turns.c */
@@ -61,9 +69,9 @@ size_t oncall_next(const struct plan *p, struct kap_duties overrides, int64_t ti
 void oncall_everybody(const struct plan *p, void (*fn)(void *ctx, struct kap_str person), void *ctx);
 
 /* calendars.c: the thread that reads them. */
-bool oncall_is_url(struct kap_str calendar); /* else it is a file of the server */
+/* Loads the stored copies before it returns. */
 enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *err);
 void oncall_calendars_stop(struct kap_oncall *o);
-void oncall_calendars_wake(struct kap_oncall *o); /* a schedule was defined */
+void oncall_calendars_wake(struct kap_oncall *o); /* a schedule was defined or deleted; with the lock held */
 
 #endif

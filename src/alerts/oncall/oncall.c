@@ -1,15 +1,13 @@
-/* The definitions: kept in the definitions store under "person/ID", "schedule/ID" and "override/SCHEDULE/ID". */
+/* The definitions: kept in the definitions store under "person/ID", "schedule/ID" and "override/ID". A change
+ * is only stored; the watcher of the store applies it, whichever member has made it. So memory follows the store. */
 #include "alerts/oncall/impl.h"
 
 #include "base/duration.h"
-#include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/uuid.h"
 #include "alerts/handlers/handlers.h"
+#include "alerts/oncall/migrate.h"
 #include "alerts/oncall/read.h"
-
-#include <stdio.h>
 
 static const char *const kind_names[KAP_ONCALL_KINDS] = { "person", "schedule", "override" };
 
@@ -29,6 +27,7 @@ static void free_person(struct person *p)
         return;
     for (size_t i = 0; i < p->n; i++)
         kap_handler_unref(p->contacts[i].handler);
+    json_decref(p->problems);
     kap_arena_free(p->arena);
 }
 
@@ -124,55 +123,6 @@ struct person *oncall_person(const struct kap_oncall *o, struct kap_str id)
     return p;
 }
 
-/* --- overrides --- */
-
-static enum kap_status read_time(const json_t *json, const char *key, int64_t *ret, struct kap_error *err)
-{
-    if (kap_time_parse_rfc3339(kap_on_call_text(json_object_get(json, key)), ret, NULL) == KAP_OK)
-        return KAP_OK;
-    return kap_fail(err, KAP_EINVAL, "\"%s\" must be a time like \"2027-01-04 18:00\" or \"2027-01-04T18:00:00+01:00\"",
-                    key);
-}
-
-static enum kap_status read_override(const json_t *json, struct override **ret, struct kap_error *err)
-{
-    static const char *const known[] = { "id", "schedule", "person", "from", "to", "by", NULL };
-    struct kap_arena *arena = kap_arena_new_small();
-    struct override *v = KAP_ARENA_NEW(arena, struct override);
-    v->arena = arena;
-    enum kap_status st = kap_on_call_members(json, known, err);
-    if (st == KAP_OK)
-        st = kap_on_call_read_id(json_object_get(json, "id"), arena, &v->id, err);
-    if (st == KAP_OK)
-        st = kap_on_call_read_id(json_object_get(json, "schedule"), arena, &v->schedule, err);
-    if (st == KAP_OK)
-        st = kap_on_call_read_id(json_object_get(json, "person"), arena, &v->duty.person, err);
-    if (st == KAP_OK)
-        st = read_time(json, "from", &v->duty.from_ns, err);
-    if (st == KAP_OK)
-        st = read_time(json, "to", &v->duty.to_ns, err);
-    if (st == KAP_OK && v->duty.to_ns <= v->duty.from_ns)
-        st = kap_fail(err, KAP_EINVAL, "\"to\" must be later than \"from\"");
-    v->by = kap_arena_str(arena, kap_on_call_text(json_object_get(json, "by")));
-    if (st != KAP_OK) {
-        kap_arena_free(arena);
-        return kap_wrap(err, "override");
-    }
-    *ret = v;
-    return KAP_OK;
-}
-
-struct kap_duties oncall_overrides_of(const struct kap_oncall *o, struct kap_str schedule, struct kap_arena *arena)
-{
-    struct kap_duty *v = KAP_ARENA_ARRAY(arena, struct kap_duty, kap_map_len(o->overrides) + 1);
-    struct kap_duties ret = { v, 0 };
-    void *p;
-    for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);)
-        if (kap_str_eq(((const struct override *)p)->schedule, schedule))
-            v[ret.n++] = ((const struct override *)p)->duty;
-    return ret;
-}
-
 struct kap_duties oncall_calendar_of(const struct plan *p)
 {
     return p->calendar ? (struct kap_duties){ p->calendar->v, p->calendar->n } : (struct kap_duties){ 0 };
@@ -187,34 +137,42 @@ static void free_plan(struct plan *p)
     kap_schedule_free(p->schedule);
     kap_calendar_free(p->calendar);
     kap_free(p->problem);
+    json_decref(p->problems);
     kap_free(p);
 }
 
 static void remove_one(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id)
 {
-    if (kind == KAP_ONCALL_PERSON)
+    if (kind == KAP_ONCALL_PERSON) {
         free_person(kap_map_del(o->people, id));
-    else if (kind == KAP_ONCALL_SCHEDULE)
+    } else if (kind == KAP_ONCALL_SCHEDULE) {
         free_plan(kap_map_del(o->schedules, id));
-    else {
+        oncall_calendars_wake(o);
+    } else {
         struct override *v = kap_map_del(o->overrides, id);
         if (v)
             kap_arena_free(v->arena);
     }
 }
 
-static void put_schedule(struct kap_oncall *o, struct kap_schedule *s)
+static void put_schedule(struct kap_oncall *o, struct kap_schedule *s, json_t *problems)
 {
     struct plan *p = kap_map_get(o->schedules, s->id);
     if (!p) {
         p = KAP_NEW(struct plan);
         kap_map_put(o->schedules, s->id, p);
     }
-    const bool same = p->schedule && kap_str_eq(p->schedule->calendar, s->calendar);
+    p->defined = ++o->changes;
+    if (!p->schedule || !kap_str_eq(p->schedule->calendar, s->calendar)) {
+        p->addressed = p->defined;
+        kap_calendar_free(KAP_STEAL(p->calendar));
+        kap_free(KAP_STEAL(p->problem));
+    }
     kap_schedule_free(p->schedule);
     p->schedule = s;
-    if (!same)
-        kap_calendar_free(KAP_STEAL(p->calendar));
+    json_decref(p->problems);
+    p->problems = json_incref(problems);
+    oncall_calendars_wake(o);
 }
 
 /* A definition that was read, and not taken yet. */
@@ -231,7 +189,7 @@ static enum kap_status parse(const struct kap_oncall *o, enum kap_oncall_kind ki
     switch (kind) {
     case KAP_ONCALL_PERSON: return read_person(o, json, &ret->person, err);
     case KAP_ONCALL_SCHEDULE: return kap_schedule_read(json, &ret->schedule, err);
-    default: return read_override(json, &ret->override, err);
+    default: return oncall_override_read(json, &ret->override, err);
     }
 }
 
@@ -248,21 +206,20 @@ static void drop_parsed(const struct parsed *p)
         kap_arena_free(p->override->arena);
 }
 
-static void take(struct kap_oncall *o, const struct parsed *p)
+static void take(struct kap_oncall *o, const struct parsed *p, json_t *problems)
 {
     kap_lock(&o->lock);
     if (p->person) {
+        p->person->problems = json_incref(problems);
         remove_one(o, KAP_ONCALL_PERSON, p->person->id);
         kap_map_put(o->people, p->person->id, p->person);
     } else if (p->schedule) {
-        put_schedule(o, p->schedule);
+        put_schedule(o, p->schedule, problems);
     } else {
         remove_one(o, KAP_ONCALL_OVERRIDE, p->override->id);
         kap_map_put(o->overrides, p->override->id, p->override);
     }
     kap_unlock(&o->lock);
-    if (p->schedule)
-        oncall_calendars_wake(o);
 }
 
 /* --- stored --- */
@@ -292,11 +249,21 @@ static bool load_one(void *ctx, struct kap_str key, struct kap_str text)
     struct kap_str id;
     struct parsed p;
     struct kap_error err;
-    json_t *json = json_loadb(text.p, text.n, 0, NULL);
-    if (!split(key, &kind, &id) || parse(o, kind, json, &p, &err) != KAP_OK)
-        kap_log(KAP_LOG_ERROR, "oncall", "cannot use a definition", kap_kv_n("id", key), kap_kv_s("err", err.msg));
+    if (!split(key, &kind, &id)) {
+        kap_log(KAP_LOG_WARN, "oncall", "this version does not know the kind of a definition", kap_kv_n("id", key));
+        return true;
+    }
+    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
+    kap_on_call_name_members(json);
+    json_t *problems = kap_on_call_migrate(json);
+    for (size_t i = 0; i < json_array_size(problems); i++)
+        kap_log(KAP_LOG_WARN, "oncall", "a stored definition must be corrected", kap_kv_n("id", key),
+                kap_kv_n("err", kap_on_call_text(json_array_get(problems, i))));
+    if (parse(o, kind, json, &p, &err) == KAP_OK)
+        take(o, &p, problems);
     else
-        take(o, &p);
+        kap_log(KAP_LOG_ERROR, "oncall", "cannot use a definition", kap_kv_n("id", key), kap_kv_s("err", err.msg));
+    json_decref(problems);
     json_decref(json);
     return true;
 }
@@ -307,12 +274,11 @@ static void on_change(void *ctx, enum kap_definition_kind definition, struct kap
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     enum kap_oncall_kind kind;
     struct kap_str id;
-    if (!remote || !split(key, &kind, &id))
-        return;
-    if (o->opts.definitions->get(o->opts.definitions->ctx, definition, key, &json, NULL) == KAP_OK) {
+    const enum kap_status st = o->opts.definitions->get(o->opts.definitions->ctx, definition, key, &json, NULL);
+    if (st == KAP_OK)
         load_one(o, key, kap_buf_str(&json));
+    if (st != KAP_ENOTFOUND || !split(key, &kind, &id))
         return;
-    }
     kap_lock(&o->lock);
     remove_one(o, kind, id);
     kap_unlock(&o->lock);
@@ -345,52 +311,6 @@ static void drop_old_overrides(struct kap_oncall *o)
         (void)kap_oncall_drop(o, KAP_ONCALL_OVERRIDE, old[i], NULL);
 }
 
-/* "2027-01-04 18:00" and "2027-01-04" are times of the clocks in the schedule's zone. False: another form. */
-static bool read_local(struct kap_oncall *o, struct kap_str schedule, struct kap_str text, int64_t *ret_ns)
-{
-    enum { DAY = 10, MINUTE = 16 };
-    char whole[32];
-    if (text.n != DAY && text.n != MINUTE)
-        return false;
-    snprintf(whole, sizeof whole, "%.*sT%s:00Z", DAY, text.p, text.n == DAY ? "00:00" : text.p + DAY + 1);
-    if (kap_time_parse_rfc3339(kap_str(whole), ret_ns, NULL) != KAP_OK)
-        return false;
-    kap_lock(&o->lock);
-    const struct plan *p = kap_map_get(o->schedules, schedule);
-    *ret_ns = kap_local_instant(p ? p->schedule->tz : NULL, *ret_ns / KAP_S);
-    kap_unlock(&o->lock);
-    return true;
-}
-
-/* Without `from`, the override begins now. */
-static void complete_override(struct kap_oncall *o, json_t *json)
-{
-    static const char *const keys[] = { "from", "to" };
-    const struct kap_str schedule = kap_on_call_text(json_object_get(json, "schedule"));
-    for (size_t i = 0; i < KAP_COUNT(keys); i++) {
-        const struct kap_str given = kap_on_call_text(json_object_get(json, keys[i]));
-        const bool begins_now = i == 0 && given.n == 0;
-        KAP_AUTO_BUF struct kap_buf text = { 0 };
-        int64_t time_ns = kap_clock_wall(o->opts.clock);
-        if (!begins_now && !read_local(o, schedule, given, &time_ns))
-            continue;
-        kap_time_rfc3339nano(&text, time_ns);
-        json_object_set_new(json, keys[i], json_stringn(text.p, text.n));
-    }
-}
-
-/* An override must name a schedule and a person that exist. */
-static enum kap_status check_names(struct kap_oncall *o, const struct override *v, struct kap_error *err)
-{
-    kap_lock(&o->lock);
-    const bool has_schedule = kap_map_get(o->schedules, v->schedule), has_person = oncall_person(o, v->duty.person);
-    kap_unlock(&o->lock);
-    if (!has_schedule)
-        return kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(v->schedule));
-    return has_person ? KAP_OK
-                      : kap_fail(err, KAP_ENOTFOUND, "there is no person \"%.*s\"", KAP_STR_ARG(v->duty.person));
-}
-
 /* It looks at what was parsed, because the JSON has several spellings for the same handler. */
 static enum kap_status check_harmless(const struct parsed *p, struct kap_error *err)
 {
@@ -403,33 +323,32 @@ static enum kap_status check_harmless(const struct parsed *p, struct kap_error *
                : KAP_OK;
 }
 
+static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kind kind, json_t *json, bool may_exec,
+                                       struct kap_buf *ret_id, struct kap_error *err)
+{
+    struct parsed p;
+    enum kap_status st = KAP_OK;
+    kap_on_call_name_members(json);
+    if (kind == KAP_ONCALL_OVERRIDE)
+        KAP_TRY(oncall_override_complete(o, json, err));
+    KAP_TRY(parse(o, kind, json, &p, err));
+    if (p.schedule && kap_calendar_source_check(p.schedule->calendar, err) != KAP_OK)
+        st = kap_wrap(err, "schedule: \"calendar\"");
+    if (st == KAP_OK && !may_exec)
+        st = check_harmless(&p, err);
+    if (st == KAP_OK)
+        st = store(o, kind, id_of(&p), json, err);
+    if (st == KAP_OK && ret_id)
+        kap_buf_add(ret_id, id_of(&p));
+    drop_parsed(&p);
+    return st;
+}
+
 enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *given, bool may_exec,
                                struct kap_buf *ret_id, struct kap_error *err)
 {
-    struct parsed p;
-    json_t *json = json_copy((json_t *)(uintptr_t)given);
-    char id[KAP_UUID_LEN + 1];
-    if (kind == KAP_ONCALL_OVERRIDE && json_is_object(json)) {
-        kap_uuid_new(id);
-        if (!json_object_get(json, "id"))
-            json_object_set_new(json, "id", json_string(id));
-        complete_override(o, json);
-    }
-    enum kap_status st = parse(o, kind, json, &p, err);
-    if (st == KAP_OK) {
-        if (p.override)
-            st = check_names(o, p.override, err);
-        else if (!may_exec)
-            st = check_harmless(&p, err);
-        if (st == KAP_OK)
-            st = store(o, kind, id_of(&p), json, err);
-        if (st == KAP_OK && ret_id)
-            kap_buf_add(ret_id, id_of(&p));
-        if (st == KAP_OK)
-            take(o, &p);
-        else
-            drop_parsed(&p);
-    }
+    json_t *json = json_deep_copy(given);
+    const enum kap_status st = check_and_store(o, kind, json, may_exec, ret_id, err);
     json_decref(json);
     if (st == KAP_OK && kind == KAP_ONCALL_OVERRIDE)
         drop_old_overrides(o);
@@ -443,7 +362,9 @@ json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct k
     if (o->opts.definitions->get(o->opts.definitions->ctx, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), &text, NULL) !=
         KAP_OK)
         return NULL;
-    return json_loadb(text.p, text.n, 0, NULL);
+    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
+    kap_on_call_name_members(json);
+    return json;
 }
 
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
@@ -455,11 +376,7 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
     if (!old)
         return kap_fail(err, KAP_ENOTFOUND, "there is no %s \"%.*s\"", kind_names[kind], KAP_STR_ARG(id));
     key_of(kind, id, &key);
-    KAP_TRY(o->opts.definitions->drop(o->opts.definitions->ctx, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err));
-    kap_lock(&o->lock);
-    remove_one(o, kind, id);
-    kap_unlock(&o->lock);
-    return KAP_OK;
+    return o->opts.definitions->drop(o->opts.definitions->ctx, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
 }
 
 /* --- files --- */
@@ -503,7 +420,6 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
     o->schedules = kap_map_new();
     o->overrides = kap_map_new();
     kap_mutex_init(&o->lock, "oncall");
-    pthread_cond_init(&o->wanted, NULL);
     oncall_turns_init(o);
     enum kap_status st = opts->definitions->each(opts->definitions->ctx, KAP_DEFINITION_ON_CALL, load_one, o, err);
     if (st == KAP_OK)
@@ -541,6 +457,5 @@ void kap_oncall_free(struct kap_oncall *o)
     kap_map_free(o->overrides);
     oncall_turns_done(o);
     kap_mutex_destroy(&o->lock);
-    pthread_cond_destroy(&o->wanted);
     kap_free(o);
 }

@@ -20,7 +20,7 @@ struct kap_oncall_options {
     struct kap_board *board;
     struct kap_incidents *incidents; /* NULL: there are none */
     struct kap_silences *silences;
-    const char *data_dir; /* for copies of calendars; NULL: there are none */
+    const char *data_dir; /* for copies of calendars */
 };
 
 enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap_oncall **ret, struct kap_error *err);

@@ -38,32 +38,41 @@ static int64_t instant(const struct kap_schedule *s, int64_t day, int minute)
     return kap_local_instant(s->tz, day * DAY_S + minute * 60);
 }
 
-static bool has_change(const struct kap_rotation *r, int64_t day)
+static bool has_day(const struct kap_window *w, int64_t day)
 {
-    return r->change.days >> (((day + THURSDAY) % WEEK + WEEK) % WEEK) & 1;
+    return w->days >> (((day + THURSDAY) % WEEK + WEEK) % WEEK) & 1;
 }
 
-/* Changes after the day `from`, up to the day `to`. */
-static int64_t count_changes(const struct kap_rotation *r, int64_t from, int64_t to)
+/* How often this change has happened from the day `first` up to that time. */
+static int64_t count_changes(const struct kap_schedule *s, const struct kap_window *change, int64_t first,
+                             int64_t time_ns)
 {
-    const int64_t weeks = (to - from) / WEEK;
-    int64_t n = weeks * __builtin_popcount(r->change.days);
-    for (int64_t day = from + weeks * WEEK + 1; day <= to; day++)
-        n += has_change(r, day);
+    int64_t last = day_of(s, time_ns);
+    while (last >= first && instant(s, last, change->from_minute) > time_ns)
+        last--;
+    const int64_t weeks = (last - first + 1) / WEEK;
+    int64_t n = weeks * __builtin_popcount(change->days);
+    for (int64_t day = first + weeks * WEEK; day <= last; day++)
+        n += has_day(change, day);
     return n;
 }
 
-/* -1: it does not apply then. */
+/* The first person begins with the first change of the first day, or with that day if it has none. -1: the rotation does
+ * not apply then. */
 static int64_t person_at(const struct kap_schedule *s, const struct kap_rotation *r, int64_t time_ns)
 {
-    const int begins_minute = has_change(r, r->from_day) ? r->change.from_minute : 0;
-    if ((r->has_hours && !kap_window_holds(&r->hours, s->tz, time_ns)) ||
-        time_ns < instant(s, r->from_day, begins_minute))
+    bool applies = r->nhours == 0, begins_with_change = false;
+    int64_t changes = 0;
+    for (size_t i = 0; i < r->nhours && !applies; i++)
+        applies = kap_window_holds(&r->hours[i], s->tz, time_ns);
+    if (!applies || time_ns < instant(s, r->from_day, 0))
         return -1;
-    int64_t day = day_of(s, time_ns);
-    while (day > r->from_day && (!has_change(r, day) || instant(s, day, r->change.from_minute) > time_ns))
-        day--;
-    return count_changes(r, r->from_day, day) / r->every % (int64_t)r->people.n;
+    for (size_t i = 0; i < r->nchanges; i++) {
+        changes += count_changes(s, &r->changes[i], r->from_day, time_ns);
+        begins_with_change |= has_day(&r->changes[i], r->from_day);
+    }
+    changes -= begins_with_change;
+    return changes < 0 ? -1 : changes / r->every % (int64_t)r->people.n;
 }
 
 static size_t of_duties(struct kap_duties d, int64_t time_ns, bool last_only, struct kap_str *ret)
@@ -119,12 +128,13 @@ static void next_of_rotation(const struct kap_schedule *s, const struct kap_rota
 {
     const int64_t today = KAP_MAX(day_of(s, time_ns), r->from_day);
     earlier(next_ns, instant(s, r->from_day, 0), time_ns);
-    for (int64_t day = today; day <= today + WEEK; day++) {
-        if (has_change(r, day))
-            earlier(next_ns, instant(s, day, r->change.from_minute), time_ns);
-        if (r->has_hours) {
-            earlier(next_ns, instant(s, day, r->hours.from_minute), time_ns);
-            earlier(next_ns, instant(s, day, r->hours.to_minute), time_ns);
+    for (int64_t day = today; day <= today + WEEK && instant(s, day, 0) < *next_ns; day++) {
+        for (size_t i = 0; i < r->nchanges; i++)
+            if (has_day(&r->changes[i], day))
+                earlier(next_ns, instant(s, day, r->changes[i].from_minute), time_ns);
+        for (size_t i = 0; i < r->nhours; i++) {
+            earlier(next_ns, instant(s, day, r->hours[i].from_minute), time_ns);
+            earlier(next_ns, instant(s, day, r->hours[i].to_minute), time_ns);
         }
     }
 }

@@ -34,23 +34,23 @@ static enum kap_status read_day(const json_t *v, int64_t *ret, struct kap_error 
     return KAP_OK;
 }
 
-/* "mon 09:00", "09:00", "mon-fri 09:00-17:00". Without an end it is the end of the day. */
-static enum kap_status read_times(const json_t *v, struct kap_window *ret, struct kap_error *err)
+/* Changes at the same time of the day are joined, so that none counts twice. */
+static enum kap_status read_changes(const json_t *v, struct kap_rotation *ret, struct kap_error *err)
 {
-    const struct kap_str text = kap_on_call_text(v);
-    const char *blank = text.n ? strrchr(text.p, ' ') : NULL, *times = blank ? blank + 1 : text.p;
-    const char *dash = text.n ? strchr(times, '-') : NULL;
-    if (text.n == 0)
-        return kap_fail(err, KAP_EINVAL, "must be a text");
-    json_t *window = json_object();
-    if (blank)
-        json_object_set_new(window, "days", json_stringn(text.p, (size_t)(blank - text.p)));
-    json_object_set_new(window, "from", dash ? json_stringn(times, (size_t)(dash - times)) : json_string(times));
-    if (dash)
-        json_object_set_new(window, "to", json_string(dash + 1));
-    const enum kap_status status = kap_window_read(window, ret, err);
-    json_decref(window);
-    return status;
+    struct kap_window given[KAP_WINDOWS_MOST];
+    size_t n;
+    KAP_TRY(kap_windows_read(v, KAP_TIMES_MOMENTS, given, &n, err));
+    for (size_t i = 0; i < n; i++) {
+        size_t k = 0;
+        if (n > 1 && given[i].from_minute == 24 * 60)
+            return kap_fail(err, KAP_EINVAL, "write 00:00 of the next day instead of 24:00");
+        while (k < ret->nchanges && ret->changes[k].from_minute != given[i].from_minute)
+            k++;
+        ret->changes[k].from_minute = given[i].from_minute;
+        ret->changes[k].days |= given[i].days;
+        ret->nchanges += k == ret->nchanges;
+    }
+    return KAP_OK;
 }
 
 static enum kap_status read_rotation(const json_t *json, struct kap_arena *arena, struct kap_rotation *ret,
@@ -64,13 +64,14 @@ static enum kap_status read_rotation(const json_t *json, struct kap_arena *arena
     KAP_TRY(kap_on_call_members(json, known, err));
     if (read_people(json_object_get(json, "people"), arena, KAP_ROTATION_PEOPLE, &ret->people, err) != KAP_OK)
         return kap_wrap(err, "\"people\"");
-    if (ret->people.n > 1 && !change)
-        return kap_fail(err, KAP_EINVAL, "\"change\" is missing: when the next person begins, like \"mon 09:00\"");
-    if (change && read_times(change, &ret->change, err) != KAP_OK)
+    if (change && read_changes(change, ret, err) != KAP_OK)
         return kap_wrap(err, "\"change\"");
-    if (hours && read_times(hours, &ret->hours, err) != KAP_OK)
+    if (ret->people.n > 1 && ret->nchanges == 0)
+        return kap_fail(err, KAP_EINVAL, "\"change\" is missing: when the next person begins, like \"mon 09:00\"");
+    if (hours && kap_windows_read(hours, KAP_TIMES_OPEN_RANGES, ret->hours, &ret->nhours, err) != KAP_OK)
         return kap_wrap(err, "\"hours\"");
-    ret->has_hours = hours;
+    if (hours && ret->nhours == 0)
+        return kap_fail(err, KAP_EINVAL, "\"hours\" must not be an empty list");
     if (from && read_day(from, &ret->from_day, err) != KAP_OK)
         return kap_wrap(err, "\"from\"");
     if (every && (json_integer_value(every) < 1 || json_integer_value(every) > 1000))
@@ -156,8 +157,8 @@ static enum kap_status fill(struct kap_schedule *s, const json_t *json, struct k
     KAP_TRY(kap_on_call_members(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), s->arena, &s->id, err) != KAP_OK)
         return kap_wrap(err, "\"id\"");
-    s->zone = kap_arena_str(s->arena, kap_on_call_text(json_object_get(json, "zone")));
-    s->calendar = kap_arena_str(s->arena, kap_on_call_text(json_object_get(json, "calendar")));
+    KAP_TRY(kap_on_call_read_text(json, "zone", s->arena, &s->zone, err));
+    KAP_TRY(kap_on_call_read_text(json, "calendar", s->arena, &s->calendar, err));
     if (kap_tz_new(s->zone, &s->tz, err) != KAP_OK)
         return kap_wrap(err, "\"zone\"");
     KAP_TRY(read_rotations(s, json_object_get(json, "rotations"), err));

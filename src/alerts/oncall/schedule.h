@@ -24,11 +24,12 @@ struct kap_people {
 
 struct kap_rotation {
     struct kap_people people;
-    struct kap_window change; /* its days and from_minute: when the next person begins */
-    unsigned every;           /* changes that a person stays on call */
-    int64_t from_day;         /* of the first person; days since 1970-01-01 in the schedule's zone */
-    struct kap_window hours;  /* of each day in which the rotation applies */
-    bool has_hours;
+    struct kap_window changes[KAP_WINDOWS_MOST]; /* days and from_minute: when the next person begins */
+    size_t nchanges;
+    unsigned every;                            /* changes that a person stays on call */
+    int64_t from_day;                          /* of the first person; days since 1970-01-01 in the schedule's zone */
+    struct kap_window hours[KAP_WINDOWS_MOST]; /* in which the rotation applies; none: always */
+    size_t nhours;
 };
 
 struct kap_step {

@@ -1,6 +1,7 @@
 /* Schedules as JSON and as calendars, and what is wrong with them. */
 #include "alerts/oncall/impl.h"
 
+#include "alerts/oncall/read.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
@@ -76,6 +77,8 @@ static void problems_json(const struct kap_oncall *o, const struct plan *plan, s
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_json_key(j, "problems");
     kap_json_array(j);
+    for (size_t i = 0; i < json_array_size(plan->problems); i++)
+        add_problem(&p, kap_on_call_text(json_array_get(plan->problems, i)));
     if (plan->problem) {
         kap_buf_addf(&b, "the calendar cannot be read: %s", plan->problem);
         add_problem(&p, kap_buf_str(&b));
@@ -154,6 +157,11 @@ static void person_json(const struct person *p, struct kap_json *j)
     kap_json_array(j);
     for (size_t i = 0; i < p->n; i++)
         kap_json_str(j, p->contacts[i].id);
+    kap_json_array_end(j);
+    kap_json_key(j, "problems");
+    kap_json_array(j);
+    for (size_t i = 0; i < json_array_size(p->problems); i++)
+        kap_json_str(j, kap_on_call_text(json_array_get(p->problems, i)));
     kap_json_array_end(j);
     kap_json_object_end(j);
 }

@@ -1,6 +1,8 @@
 /* /oncall: who is on call; people, schedules and overrides. */
 #include "alerts/oncall/oncall.h"
 
+#include "alerts/oncall/read.h"
+#include "alerts/oncall/source.h"
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
 #include "base/duration.h"
@@ -36,13 +38,19 @@ static bool read_target(struct kap_request *rq, enum kap_oncall_kind *kind, stru
     return false;
 }
 
-/* Options may contain the keys of services. */
-static void hide_options(const json_t *person)
+/* Options may contain the keys of services, and the address of a calendar is often its only protection. */
+static void hide_secrets(json_t *definition)
 {
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    const json_t *calendar = json_object_get(definition, "calendar");
     json_t *contact;
     size_t i;
-    json_array_foreach(json_object_get(person, "contacts"), i, contact)
+    json_array_foreach(json_object_get(definition, "contacts"), i, contact)
         json_object_set_new(contact, "options", json_object());
+    if (!calendar || json_is_null(calendar))
+        return;
+    kap_calendar_source_hide(kap_on_call_text(calendar), &shown);
+    json_object_set_new(definition, "calendar", json_stringn(shown.p, shown.n));
 }
 
 static void show_definition(const struct kap_api *api, struct kap_request *rq, enum kap_oncall_kind kind,
@@ -54,7 +62,7 @@ static void show_definition(const struct kap_api *api, struct kap_request *rq, e
         return;
     }
     if (kap_request_is_reader(rq))
-        hide_options(json);
+        hide_secrets(json);
     KAP_AUTO_FREE char *text = json_dumps(json, JSON_INDENT(4));
     json_decref(json);
     kap_buf_adds(kap_request_out(rq), text);
@@ -72,7 +80,7 @@ static void show_shifts(const struct kap_api *api, struct kap_request *rq, struc
         from_ns = kap_clock_wall(api->clock);
     if (!kap_request_has_query(rq, "to"))
         to_ns = from_ns + 14 * day_ns;
-    if (to_ns > from_ns && to_ns - from_ns > most_ns) {
+    if (to_ns > from_ns && (uint64_t)to_ns - (uint64_t)from_ns > (uint64_t)most_ns) {
         kap_reply_error(rq, 400, "from and to may be a year apart at most");
         return;
     }
@@ -119,6 +127,7 @@ static void put(const struct kap_api *api, struct kap_request *rq, enum kap_onca
     KAP_AUTO_BUF struct kap_buf id = { 0 };
     struct kap_error err;
     struct kap_json j;
+    kap_on_call_name_members(json); /* add_maker() looks for "by" */
     if (kind == KAP_ONCALL_OVERRIDE)
         add_maker(rq, json);
     if (kap_oncall_put(api->oncall, kind, json, !kap_request_is_bounded(rq), &id, &err) != KAP_OK) {

@@ -4,6 +4,8 @@
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
+#include "alerts/oncall/migrate.h"
+#include "alerts/oncall/read.h"
 #include "alerts/oncall/schedule.h"
 
 #include <stdio.h>
@@ -55,7 +57,7 @@ static void check_each_minute(const char *zone, const char *change, int minute, 
                                             zone, change, from);
     struct kap_schedule *s = schedule_of(text);
     const int64_t first = at(from) / (24 * KAP_HOUR);
-    const bool begins_on_change = s->rotations[0].change.days >> kap_civil(at(from)).weekday & 1;
+    const bool begins_on_change = s->rotations[0].changes[0].days >> kap_civil(at(from)).weekday & 1;
     int64_t begun = begins_on_change ? -1 : first, next_ns = 0;
     size_t turn = 0, changes = 0;
     const char *before = "";
@@ -63,7 +65,7 @@ static void check_each_minute(const char *zone, const char *change, int minute, 
         const int64_t local_ns = t + kap_tz_ahead_s(s->tz, t) * KAP_S;
         const struct kap_civil c = kap_civil(local_ns);
         const int64_t day = local_ns / (24 * KAP_HOUR);
-        const bool is_day = s->rotations[0].change.days >> c.weekday & 1;
+        const bool is_day = s->rotations[0].changes[0].days >> c.weekday & 1;
         if (is_day && c.hour * 60 + c.minute >= minute && day > begun && day >= first) {
             turn += begun >= 0;
             begun = day;
@@ -128,6 +130,71 @@ TEST(the_last_rotation_that_applies_counts)
     kap_schedule_free(s);
 }
 
+TEST(several_changes_and_hours)
+{
+    struct kap_schedule *s = schedule_of("{\"id\":\"s\",\"rotations\":[{\"people\":[\"ann\",\"ben\",\"cho\"],\"from\":"
+                                         "\"2027-01-04\",\"change\":[\"21:00\",\"09:00\",\"mon 09:00\"]},{\"people\":"
+                                         "\"dan\",\"hours\":[\"sat 10:00-12:00, 14:00-15:00\",\"sun 23:00-01:00\"]}]}");
+    static const char *const wanted[][2] = {
+        { "2027-01-04T08:59:00Z", "" },    { "2027-01-04T09:00:00Z", "ann" }, { "2027-01-04T21:00:00Z", "ben" },
+        { "2027-01-05T08:59:00Z", "ben" }, { "2027-01-05T09:00:00Z", "cho" }, { "2027-01-05T21:00:00Z", "ann" },
+        { "2027-01-09T11:00:00Z", "dan" }, { "2027-01-09T13:00:00Z", "ben" }, { "2027-01-09T14:30:00Z", "dan" },
+        { "2027-01-11T00:30:00Z", "dan" }, { "2027-01-11T09:00:00Z", "cho" }, { "2027-01-12T14:30:00Z", "ben" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(wanted); i++)
+        assert_string_equal(who(s, wanted[i][0]), wanted[i][1]);
+    assert_int_equal(kap_schedule_next_change(s, none, none, at("2027-01-09T15:00:00Z")), at("2027-01-09T21:00:00Z"));
+    kap_schedule_free(s);
+}
+
+TEST(stored_texts_that_are_refused_now_keep_their_meaning)
+{
+    json_t *json = json_loads("{\"id\":\"s\",\"zone\":[\"Europe/Berlin\"],\"rotations\":[{\"people\":[\"ann\",\"ben\"],"
+                              "\"change\":\"Montag 09:00-17:00\",\"from\":\"2027-01-04\"},{\"people\":\"dan\","
+                              "\"hours\":\"tue - wed except holidays, fri 09:00-17:00\"}]}",
+                              0, NULL);
+    struct kap_schedule *s;
+    struct kap_error err;
+    assert_int_equal(kap_schedule_read(json, &s, &err), KAP_EINVAL);
+    json_t *problems = kap_on_call_migrate(json);
+    assert_int_equal(json_array_size(problems), 3);
+    STR_EQ(kap_on_call_text(json_array_get(problems, 0)),
+           "rotation 1: \"change\": must be like \"mon 09:00\", but \"Montag 09:00-17:00\" is not understood at "
+           "\"Montag 09:00-17:00\"; it is read as \"Mon 09:00\"");
+    STR_EQ(kap_on_call_text(json_array_get(problems, 2)), "\"zone\" must be one text; it is ignored");
+    OK(kap_schedule_read(json, &s, &err), &err);
+    assert_string_equal(who(s, "2027-01-06T09:00:00Z"), "dan");
+    assert_string_equal(who(s, "2027-01-07T09:00:00Z"), "ann");
+    assert_string_equal(who(s, "2027-01-11T09:00:00Z"), "ben");
+    kap_schedule_free(s);
+    json_decref(problems);
+    json_decref(json);
+
+    json = json_loads("{\"contacts\":[{\"hours\":[\"sat 1:00-2:00\",\"mon bis fri 09:00-17:00\"]}]}", 0, NULL);
+    problems = kap_on_call_migrate(json);
+    assert_int_equal(json_array_size(problems), 1);
+    KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
+    assert_string_equal(text, "{\"contacts\":[{\"hours\":[\"sat 1:00-2:00\",\"mon 09:00-17:00\"]}]}");
+    json_decref(problems);
+    json_decref(json);
+}
+
+TEST(keys_are_not_case_sensitive)
+{
+    struct kap_schedule *s;
+    struct kap_error err;
+    json_t *json;
+    OK(kap_on_call_read_file(KAP_STR("Zone: Asia/Tokyo\nROTATIONS: [{People: 007, Hours: '09:00-17:00'}]\n"
+                                     "Steps: [{Notify: next, After: 1m}]\n"),
+                             KAP_STR("db"), &json, &err),
+       &err);
+    OK(kap_schedule_read(json, &s, &err), &err);
+    assert_string_equal(who(s, "2027-01-06T00:00:00Z"), "007");
+    assert_int_equal(s->steps[0].after_ns, KAP_MINUTE);
+    kap_schedule_free(s);
+    json_decref(json);
+}
+
 TEST(mistakes_are_named)
 {
     static const char *const texts[][2] = {
@@ -144,6 +211,10 @@ TEST(mistakes_are_named)
           "\"notify\":"
           "\"on-call\"}]}",
           "schedule: step 2 is before the previous one: \"after\" counts from the beginning" },
+        { "{\"id\":\"s\",\"zone\":[\"UTC\"],\"calendar\":\"x\"}", "schedule: \"zone\" must be one text" },
+        { "{\"id\":\"s\",\"calendar\":[\"a\",\"b\"]}", "schedule: \"calendar\" must be one text" },
+        { "{\"id\":\"s\",\"rotations\":[{\"people\":\"a\",\"hours\":[]}]}", NULL },
+        { "{\"id\":\"s\",\"rotations\":[{\"people\":\"a\",\"change\":\"00:00, 24:00\"}]}", NULL },
         { "{\"id\":\"s\",\"rotation\":[]}", "schedule: unknown member \"rotation\"" },
     };
     for (size_t i = 0; i < KAP_COUNT(texts); i++) {
@@ -161,6 +232,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = { cmocka_unit_test(each_minute_around_the_changes_of_summer_time),
                                         cmocka_unit_test(the_last_rotation_that_applies_counts),
+                                        cmocka_unit_test(several_changes_and_hours),
+                                        cmocka_unit_test(stored_texts_that_are_refused_now_keep_their_meaning),
+                                        cmocka_unit_test(keys_are_not_case_sensitive),
                                         cmocka_unit_test(mistakes_are_named) };
     return RUN_TESTS(tests);
 }

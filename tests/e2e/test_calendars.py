@@ -1,0 +1,132 @@
+#!/usr/bin/env python3
+"""Calendars of schedules: when they are requested, their stored copies, and the order of overrides.
+
+usage: test_calendars.py DEBUG_BUILD [RELEASE_BUILD]
+"""
+import concurrent.futures
+import datetime
+import http.server
+import pathlib
+import sys
+import threading
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import Cluster, wait_for  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+NOW = datetime.datetime.now(datetime.UTC)
+
+
+def at(days, form='%Y-%m-%dT%H:%M:%SZ'):
+    return (NOW + datetime.timedelta(days=days)).strftime(form)
+
+
+def weeks_of(title):
+    return (f'BEGIN:VCALENDAR\r\nVERSION:2.0\r\nBEGIN:VEVENT\r\nUID:1\r\nDTSTART:{at(-1, "%Y%m%dT%H%M%SZ")}\r\nDURATION:P7D\r\n'
+            f'RRULE:FREQ=WEEKLY\r\nSUMMARY:{title}\r\nEND:VEVENT\r\nEND:VCALENDAR\r\n')
+
+
+class Provider(http.server.ThreadingHTTPServer):
+    """/NAME.ics is a calendar in which NAME is always on call; other paths are not found. Requests wait for `answers`."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.server.paths.append(self.path)
+            self.server.answers.wait()
+            self.send_response(200 if self.path.endswith('.ics') else 404)
+            self.end_headers()
+            self.wfile.write(weeks_of(self.path[1:-4]).encode())
+
+        def log_message(self, *args):
+            pass
+
+    def __init__(self):
+        super().__init__(('127.0.0.1', 0), self.Handler)
+        self.paths, self.answers, self.url = [], threading.Event(), f'http://127.0.0.1:{self.server_port}'
+        self.answers.set()
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, request, client_address):
+        """A member that stops closes its connections."""
+
+    def close(self):
+        self.answers.set()
+        self.shutdown()
+        self.server_close()
+
+
+class Calendars(unittest.TestCase):
+    PEOPLE = ('ann', 'ben', 'eva')
+
+    def setUp(self):
+        self.provider = Provider()
+        self.addCleanup(self.provider.close)
+        self.cluster = Cluster(BUILD, ('serverA',))
+        self.addCleanup(self.cluster.__exit__, None, None, None)
+        self.a = self.cluster.start().members[0]
+        for name in self.PEOPLE:
+            self.person(name)
+
+    def person(self, name, **more):
+        self.a.post('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': self.provider.url}}], **more})
+
+    def schedule(self, name):
+        return next(s for s in self.a.get('/oncall')['schedules'] if s['id'] == name)
+
+    def copies(self):
+        return sorted(self.cluster.folder.glob('**/calendars/*'))
+
+    def test_a_silent_provider_delays_nothing(self):
+        for name in self.PEOPLE:
+            self.a.post('/oncall/schedules', {'id': name, 'calendar': f'{self.provider.url}/{name}.ics'})
+            wait_for('the calendar', lambda n=name: self.schedule(n)['on-call'] == [n])
+        self.assertEqual(self.provider.paths, ['/ann.ics', '/ben.ics', '/eva.ics'], 'only a schedule that was defined is read')
+        self.assertEqual(self.a.stop(), 0)
+        self.copies()[0].write_text(weeks_of('ann'))  # as version 0.2.0 stored it, without its address
+        self.provider.answers.clear()
+        self.a.start()
+        self.assertEqual([self.schedule(n)['on-call'] for n in self.PEOPLE], [[n] for n in self.PEOPLE])
+        wait_for('the requests run side by side', lambda: len(self.provider.paths) == 6)
+        self.assertEqual(self.a.stop(), 0)
+
+    def test_a_copy_belongs_to_its_address(self):
+        good, bad = {'id': 'db', 'calendar': f'{self.provider.url}/ann.ics'}, {'id': 'db', 'calendar': f'{self.provider.url}/gone'}
+        self.a.post('/oncall/schedules', good)
+        wait_for('the calendar', lambda: self.schedule('db')['on-call'] == ['ann'])
+        self.a.post('/oncall/schedules', {**bad, 'rotations': [{'people': 'eva'}]})
+        wait_for('the failure', lambda: 'answered 404' in str(self.schedule('db')['problems']))
+        self.assertEqual((self.schedule('db')['on-call'], self.copies()), (['eva'], []))
+        self.a.post('/oncall/schedules', good)
+        wait_for('the copy', self.copies)
+        self.a.request('DELETE', '/kapacitor/v1/oncall/schedules/db')
+        wait_for('the copy goes with its schedule', lambda: not self.copies())
+
+        self.a.post('/oncall/schedules', {'id': 'db', 'calendar': good['calendar'].replace('http', 'webcal')})
+        wait_for('webcal is read by HTTPS', lambda: 'SSL' in str(self.schedule('db')['problems']))
+        for calendar in 'ftp://example.org/a.ics', f'{self.provider.url}/a.ics {self.provider.url}/b.ics', [good['calendar']]:
+            self.assertEqual(self.a.request('POST', '/kapacitor/v1/oncall/schedules', {'id': 'db', 'calendar': calendar})[0], 400)
+
+    def test_the_later_override_counts_after_a_restart(self):
+        for i in range(8):
+            self.a.post('/oncall/schedules', {'id': f's{i}', 'rotations': [{'people': 'ann'}]})
+            first, second = ({'id': f'z{i}'} if i & 1 else {}), ({'id': f'0{i}'} if i & 2 else {})
+            self.a.post('/oncall/overrides', {'schedule': f's{i}', 'person': 'ben', 'to': at(2), **first})
+            made = self.a.post('/oncall/overrides', {'schedule': f's{i}', 'person': 'eva', 'from': at(-1), 'to': at(1), **second})
+            if not second:  # members of version 0.2.0 refuse other keys
+                self.assertEqual(set(self.a.get(f'/oncall/overrides/{made["id"]}')), {'id', 'schedule', 'person', 'from', 'to'})
+        self.assertEqual(self.a.stop(), 0)
+        self.a.start()
+        self.assertEqual([s['on-call'] for s in self.a.get('/oncall')['schedules']], [['eva']] * 8)
+
+    def test_the_stored_definition_is_the_one_that_counts(self):
+        with concurrent.futures.ThreadPoolExecutor(3) as clients:
+            for _ in range(40):
+                list(clients.map(lambda n: self.a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': [n]}]}), self.PEOPLE))
+                self.assertEqual(self.a.get('/oncall/schedules/db')['rotations'][0]['people'], self.schedule('db')['on-call'])
+        long_range = '/kapacitor/v1/oncall/schedules/db/shifts?from=1700-01-01T00:00:00Z&to=2250-01-01T00:00:00Z'
+        self.assertEqual(self.a.request('GET', long_range)[0], 400)
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + sys.argv[3:])
