@@ -67,7 +67,7 @@ struct kap_gossip_net {
     struct kap_gossip_own own;
     struct kap_swim_addr bound; /* the one address that is listened at; n 0: all */
     char *wanted_cluster;       /* NULL: disabled */
-    bool resolving, stopping;
+    bool resolving, leaving, stopping;
     int64_t resolve_ns, seed_ns;
     struct seed *seeds;
     size_t n_seeds, seed_next, seeds_generation;
@@ -728,6 +728,8 @@ struct kap_gossip_stats kap_gossip_stats(const struct kap_gossip_net *net)
 
 enum kap_status kap_gossip_enable(struct kap_gossip_net *net, const char *cluster_id, struct kap_error *err)
 {
+    if (net->leaving) /* Enabling would announce this member as alive again, and cancel the leave. */
+        return KAP_OK;
     char *const wanted = kap_strdup(cluster_id);
     kap_free(net->wanted_cluster);
     net->wanted_cluster = wanted;
@@ -785,6 +787,7 @@ void kap_gossip_seen_at(struct kap_gossip_net *net, const char *ip)
 
 void kap_gossip_leave(struct kap_gossip_net *net)
 {
+    net->leaving = true;
     kap_swim_leave(net->core, now_of(net));
     rearm(net);
 }

@@ -54,6 +54,7 @@ enum kap_status kap_gossip_join(struct kap_gossip_net *net, const char *addr, st
 void kap_gossip_set_seeds(struct kap_gossip_net *net, const struct kap_gossip_seed *seeds, size_t n);
 /* Another member reached this machine at this IP address. */
 void kap_gossip_seen_at(struct kap_gossip_net *net, const char *ip);
+/* Final: kap_gossip_enable() has no effect afterwards. */
 void kap_gossip_leave(struct kap_gossip_net *net);
 enum kap_status kap_gossip_set_tags(struct kap_gossip_net *net, const struct kap_wire_tag *tags, size_t n,
                                     struct kap_error *err);

@@ -222,6 +222,8 @@ void kap_swim_disable(struct kap_swim *s)
 {
     if (!s->enabled)
         return;
+    if (s->leave != LEAVE_NO && s->leave != LEAVE_DONE)
+        swim_finish_leave(s); /* The caller of kap_swim_leave() waits for the event. */
     s->enabled = false;
     forget_everything(s);
 }

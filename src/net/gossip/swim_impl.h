@@ -242,6 +242,7 @@ void swim_serf_leave_intent(struct kap_swim *s, struct kap_str name, bool prune)
 void swim_serf_expire_intents(struct kap_swim *s);
 void swim_serf_reset(struct kap_swim *s);
 void swim_leave_tick(struct kap_swim *s);
+void swim_finish_leave(struct kap_swim *s);
 
 /* swim_query.c */
 void swim_handle_query(struct kap_swim *s, struct kap_str body, struct kap_str message);

@@ -393,10 +393,16 @@ static bool anybody_else(const struct kap_swim *s)
     return false;
 }
 
-static void finish_leave(struct kap_swim *s)
+void swim_finish_leave(struct kap_swim *s)
 {
     s->leave = LEAVE_DONE;
     swim_emit(s, KAP_SWIM_EV_LEAVE_DONE, NULL, NULL, "");
+}
+
+/* A long gossip interval must not extend the time limit of a step. */
+static int64_t leave_beat_ns(const struct kap_swim *s)
+{
+    return KAP_MIN(s->cfg.gossip_interval_ns, s->cfg.leave_timeout_ns);
 }
 
 void kap_swim_leave(struct kap_swim *s, int64_t now_ns)
@@ -406,13 +412,13 @@ void kap_swim_leave(struct kap_swim *s, int64_t now_ns)
     s->now_ns = now_ns;
     swim_set_serf(s, s->self, SERF_LEAVING);
     if (!anybody_else(s)) {
-        finish_leave(s);
+        swim_finish_leave(s);
         return;
     }
     swim_serf_leave_intent(s, swim_name(s->self), false);
     s->leave = LEAVE_INTENT;
     s->leave_broadcast = s->queues[QUEUE_INTENTS].last_id;
-    s->leave_ns = now_ns + s->cfg.gossip_interval_ns;
+    s->leave_ns = now_ns + leave_beat_ns(s);
 }
 
 /* The intent first, then the dead message: in the other order stock members call it a failure. */
@@ -432,8 +438,8 @@ void swim_leave_tick(struct kap_swim *s)
     const enum swim_queue queue = s->leave == LEAVE_INTENT ? QUEUE_INTENTS : QUEUE_MEMBERS;
     const bool waiting = s->leave != LEAVE_LINGER && kap_broadcasts_has(&s->queues[queue], s->leave_broadcast);
     /* Looked at on every gossip beat, up to the time limit of each step. */
-    s->leave_ns = s->now_ns + s->cfg.gossip_interval_ns;
-    s->leave_waited_ns += s->cfg.gossip_interval_ns;
+    s->leave_ns = s->now_ns + leave_beat_ns(s);
+    s->leave_waited_ns += leave_beat_ns(s);
     if (waiting && s->leave_waited_ns < s->cfg.leave_timeout_ns)
         return;
     s->leave_waited_ns = 0;
@@ -443,6 +449,6 @@ void swim_leave_tick(struct kap_swim *s)
         s->leave = LEAVE_LINGER;
         s->leave_ns = s->now_ns + s->cfg.leave_linger_ns;
     } else {
-        finish_leave(s);
+        swim_finish_leave(s);
     }
 }

@@ -149,6 +149,8 @@ TEST(seeds_bring_members_together_and_a_leave_is_seen)
     }
     assert_true(run_until(&w, all_alive, 10 * KAP_S));
     kap_gossip_leave(w.hosts[0].net);
+    struct kap_error err;
+    OK(kap_gossip_enable(w.hosts[0].net, "c", &err), &err); /* as after a change of the keys */
     assert_true(run_until(&w, first_left, 20 * KAP_S));
     world_done(&w);
 }

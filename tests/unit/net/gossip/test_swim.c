@@ -1123,6 +1123,17 @@ TEST(a_leave_says_the_intent_first_and_then_dead_from_itself)
     rig_free(r);
 }
 
+TEST(a_leave_ends_when_gossip_is_disabled)
+{
+    struct rig *r = rig_new();
+    give_alive(r, "x", 2, 1);
+    kap_swim_leave(r->core, r->now_ns);
+    assert_false(saw(r, KAP_SWIM_EV_LEAVE_DONE));
+    kap_swim_disable(r->core);
+    assert_true(saw(r, KAP_SWIM_EV_LEAVE_DONE));
+    rig_free(r);
+}
+
 TEST(a_removed_member_is_forgotten_and_stays_out)
 {
     struct rig *r = rig_new();
@@ -1249,6 +1260,7 @@ int main(void)
         cmocka_unit_test(key_queries_change_the_ring),
         cmocka_unit_test(a_member_alone_neither_gossips_nor_accepts_gossip),
         cmocka_unit_test(a_leave_says_the_intent_first_and_then_dead_from_itself),
+        cmocka_unit_test(a_leave_ends_when_gossip_is_disabled),
         cmocka_unit_test(a_removed_member_is_forgotten_and_stays_out),
         cmocka_unit_test(waking_up_late_accuses_nobody),
         cmocka_unit_test(what_we_send_does_not_kill_a_stock_agent),
