@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 enum { MEMBERS = 5, IDS = 20, CLIENTS = 4, POINTS = 16000, LINES = 400 };
-#define EVERY_NS (50 * KAP_MS)      /* between points */
+#define EVERY_NS (50 * KAP_MS)      /* between points, at first */
 #define CLIENT_WAITS_NS (5 * KAP_S) /* for an answer */
 #define FLUSH_NS (10 * KAP_S)       /* of Telegraf */
 #define WRITER_WAITS_NS (30 * KAP_S)
@@ -129,6 +129,8 @@ struct feed {
     struct kap_heap events;
     enum feed_kind kind;
     bool forwards;
+    int refused;
+    int64_t every_ns; /* between points */
     int members, turn;
     int busy[MEMBERS]; /* writers of a subscription */
     struct member member[MEMBERS];
@@ -586,6 +588,7 @@ static void answer(void *ctx, void *ticket, bool taken)
     follow(m->feed, t->body, taken ? "is answered" : "is refused", m->number, t->client);
     if (taken)
         take_in(m, t->body);
+    m->feed->refused += !taken;
     respond(m->feed, m->number, t->client, t->request, taken);
     unref(t->body);
     kap_free(t);
@@ -678,7 +681,7 @@ static void new_point(struct feed *f)
         f->busy[i]++;
         schedule(f, 200 * KAP_US + within(f, 300 * KAP_US), WRITE_ONCE, i, point);
     }
-    schedule(f, EVERY_NS, POINT, 0, 0);
+    schedule(f, f->every_ns, POINT, 0, 0);
 }
 
 /* ---- events ---- */
@@ -849,6 +852,16 @@ void feed_forward(struct feed *f)
     f->forwards = true;
 }
 
+void feed_every(struct feed *f, int64_t ns)
+{
+    f->every_ns = ns;
+}
+
+int feed_refused(const struct feed *f)
+{
+    return f->refused;
+}
+
 void feed_far(struct feed *f, int64_t ns)
 {
     f->way_ns = ns;
@@ -914,6 +927,7 @@ struct feed *feed_new(uint64_t seed, int members, enum feed_kind kind)
     f->now_ns = KAP_S;
     f->members = members;
     f->kind = kind;
+    f->every_ns = EVERY_NS;
     f->forwards = kind == FEED_BALANCER;
     f->aloud = getenv("KAP_TRACE") != NULL;
     kap_random_seed(&f->random, seed);

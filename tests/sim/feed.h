@@ -36,9 +36,11 @@ void feed_break(struct feed *f, int a, int b); /* only these two do not reach ea
 void feed_heal(struct feed *f, int member);
 
 void feed_forward(struct feed *f);                      /* writes are forwarded, though each member is sent all */
+void feed_every(struct feed *f, int64_t ns);            /* between two points */
 void feed_far(struct feed *f, int64_t ns);              /* what members say to each other takes so long */
 void feed_slow(struct feed *f, int member, int64_t ns); /* it answers writes so late */
 
+int feed_refused(const struct feed *f); /* writes that running members have answered with 503 so far */
 /* All members run the task, reach each other and are in step. */
 bool feed_is_whole(const struct feed *f);
 bool feed_is_last(const struct feed *f, int member); /* no other one is well: what it has is lost with it */

@@ -150,6 +150,24 @@ static void a_partition_ends_while_one_starts(void **state)
     }
 }
 
+/* Each write comes after a pause. The members that are left accept it at once. */
+static void rare_writes_while_one_is_down(void **state)
+{
+    for (uint64_t seed = 1; seed <= 16; seed++) {
+        struct feed *f = feed_new(seed, 2 + (int)(seed % 4), FEED_BALANCER);
+        const struct fault *fault = &faults[seed <= 8 ? KILL : STOP];
+        feed_run(f, 2 * KAP_S);
+        feed_every(f, 1200 * KAP_MS + (int64_t)seed * 300 * KAP_MS);
+        feed_run(f, 10 * KAP_S);
+        fault->begin(f, 1);
+        const int before = feed_refused(f);
+        feed_run(f, 75 * KAP_S);
+        assert_int_equal(feed_refused(f), before);
+        fault->end(f, 1);
+        judge(f, "rare writes while one is down", 500 * KAP_MS);
+    }
+}
+
 /* Others wait for it now and then only. */
 static void one_is_slow(void **state)
 {
@@ -394,6 +412,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(one_after_the_other),
         cmocka_unit_test(one_returns_while_another_starts),
         cmocka_unit_test(a_partition_ends_while_one_starts),
+        cmocka_unit_test(rare_writes_while_one_is_down),
         cmocka_unit_test(one_is_slow),
         cmocka_unit_test(ten_minutes),
         cmocka_unit_test(kept_and_sent_again),

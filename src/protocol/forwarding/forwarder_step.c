@@ -260,17 +260,21 @@ static bool may_come_back(const struct forwarder_peer *p, int64_t now_ns)
 
 static void see_to_late(struct kap_forwarder *f, int64_t now_ns)
 {
-    bool late = false, soon = false;
+    bool late = false, soon = false, unheard = false;
     for (int i = 0; i < f->nfellows; i++) {
-        late = late || is_late(f, &f->peers[i], KAP_WRITE_WAIT_NS, now_ns);
-        soon = soon || is_late(f, &f->peers[i], KAP_WRITE_WAIT_NS / 2, now_ns);
+        const struct forwarder_peer *p = &f->peers[i];
+        const bool is_overdue = is_late(f, p, KAP_WRITE_WAIT_NS, now_ns);
+        late = late || is_overdue;
+        soon = soon || is_late(f, p, KAP_WRITE_WAIT_NS / 2, now_ns);
+        /* A member whose connection was closed or refused has ended. That is no sign that this one is cut off. */
+        unheard = unheard || (is_overdue && (p->linked || p->silent));
     }
     for (int i = 0; i < f->nfellows && soon; i++)
         f->peers[i].probe = true;
     if (!late)
         return;
     see_who_is_mute(f, now_ns);
-    if (f->resumed_ns && !f->waited_in_vain)
+    if (unheard && f->resumed_ns && !f->waited_in_vain)
         wait_for_sign(f, now_ns);
     if (is_cut_off(f, now_ns)) {
         if (f->state == IN_STEP)
