@@ -53,6 +53,16 @@ static struct place find_in_siblings(struct kap_topics *ts, const struct kap_ale
     return (struct place){ 0 };
 }
 
+static int64_t duration_of(struct kap_topics *ts, struct place at)
+{
+    struct kap_event *ev;
+    if (kap_event_decode(kap_state_event(ts, at.topic, at.state), &ev, NULL) != KAP_OK)
+        return 0;
+    const int64_t duration_ns = ev->duration_ns;
+    kap_event_unref(ev);
+    return duration_ns;
+}
+
 bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, struct kap_event_state *ret)
 {
     kap_lock(&ts->lock);
@@ -62,6 +72,8 @@ bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, s
         found = find_in_siblings(ts, who);
     if (found.state)
         *ret = kap_state_view(found.state, NULL);
+    if (found.state && ret->level != KAP_LEVEL_OK)
+        ret->duration_ns = duration_of(ts, found);
     if (found.state && !own.state && who->anonymous.n)
         kap_state_put(kap_topics_make(ts, who->anonymous), kap_state_copy(ts, found.topic, found.state));
     kap_unlock(&ts->lock);

@@ -39,7 +39,7 @@ struct known_id {
 /* The latest event of an ID. The topic may not have it yet when the next message of that ID arrives. */
 struct latest {
     uint64_t id; /* its hash and that of the group; 0: a free slot */
-    int64_t time_ns;
+    int64_t time_ns, duration_ns;
     enum kap_level level;
 };
 
@@ -95,6 +95,7 @@ struct alerted {
     char *id_text; /* of a group that may have several IDs, after its first event; else NULL */
     size_t at;     /* index of the newest level */
     bool triggered, flapping;
+    bool is_inherited;         /* the level is from the topic or a snapshot, and no message was judged since */
     int64_t first_ns, last_ns; /* triggered */
     int64_t seen_ns;           /* data time of the latest message */
     struct kap_inhibitor **inhibitors;
@@ -159,6 +160,11 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
  * complete. */
 bool alert_is_owed(struct kap_node *n, struct state *s, struct group *of, const struct kap_tags *tags,
                    struct kap_alert_verdict *v);
+
+/* alert_doubt.c */
+/* True: the point has a lower `level` than the inherited one only because a node above does not know the past. */
+bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *g, const struct kap_point *p,
+                       enum kap_level level);
 
 /* alert_ids.c */
 bool alert_id_has_tags(struct kap_str text);

@@ -207,7 +207,7 @@ void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_eve
         kap_node_charge(n, LATEST_SLOTS * (int64_t)sizeof *s->latest);
     }
     const uint64_t id = slot_of(ev->id, ev->group);
-    s->latest[(id >> 32) % LATEST_SLOTS] = (struct latest){ id, ev->time_ns, ev->level };
+    s->latest[(id >> 32) % LATEST_SLOTS] = (struct latest){ id, ev->time_ns, ev->duration_ns, ev->level };
 }
 
 /* The state of an ID in its topic, or after a later event that the topic does not have yet. OK: there is none. */
@@ -225,7 +225,7 @@ static struct latest known_of(struct kap_node *n, const struct state *s, const s
     struct latest known = { .time_ns = INT64_MIN };
     struct kap_event_state st;
     if (sv->alert_restore && sv->alert_restore(sv->ctx, &who, &st))
-        known = (struct latest){ id, st.time_ns, st.level };
+        known = (struct latest){ id, st.time_ns, st.duration_ns, st.level };
     const struct latest *latest = s->latest ? &s->latest[(id >> 32) % LATEST_SLOTS] : NULL;
     return latest && latest->id == id && latest->time_ns >= known.time_ns ? *latest : known;
 }
@@ -249,6 +249,9 @@ void alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     g->seen_ns = known.time_ns;
     add_level(s, g, known.level);
     triggered(n, s, g, known.time_ns);
+    if (known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
+        g->first_ns = known.time_ns - known.duration_ns; /* The alert goes on, and so does its duration. */
+    g->is_inherited = true;
     of->event_level = of->sent_level = known.level & 3U;
     alert_forget_if_over(n, s, of);
 }
@@ -262,6 +265,7 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
     struct alerted *g = alert_alerted_of(n, s, of);
     v->previous = (enum kap_level)of->sent_level;
     g->seen_ns = v->time_ns;
+    g->is_inherited = false;
     add_level(s, g, v->level);
     const bool is_news = v->level != of->event_level, is_ok = v->level == KAP_LEVEL_OK;
     if (!is_news && (is_ok || (s->changes_only && !is_expired(n, s->cfg, g, v->time_ns))))

@@ -40,6 +40,8 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
 {
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
     v.level = alert_level_of(n, s, p, alert_current_level(g));
+    if (g->is == ALERTED && g->alerted->is_inherited && alert_is_in_doubt(n, s, g, p, v.level))
+        return;
     if (g->has_others)
         alert_ids_note(s, p->group, p->time_ns, v.level);
     if (kap_judged_wants(&s->judged, p))

@@ -89,7 +89,7 @@ static enum kap_status load_state(struct kap_node *n, const struct state *s, str
     g->first_ns = kap_snap_get_i64(r);
     g->last_ns = kap_snap_get_i64(r);
     g->seen_ns = g->last_ns;
-    of->restored = true;
+    of->restored = g->is_inherited = true;
     of->event_level = of->sent_level = g->history[g->at] & 3U;
     if (r->version != PLAIN_VERSION) {
         g->id = kap_snap_get_u64(r);

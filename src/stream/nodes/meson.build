@@ -1,5 +1,6 @@
 sources += files(
     'alert.c',
+    'alert_doubt.c',
     'alert_events.c',
     'alert_ids.c',
     'alert_levels.c',

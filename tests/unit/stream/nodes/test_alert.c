@@ -477,6 +477,40 @@ static void restored_state(void **state)
     world_close(&w);
 }
 
+/* The events of a task that raises an alert with 1, then begins again without state and gets `values`. */
+static void after_lost_state(const char *nodes, const char *values, const char *events)
+{
+    struct world w;
+    world_open(&w);
+    KAP_AUTO_FREE char *script = kap_asprintf("stream|from()|%s.id('x').stateChangesOnly().topic('t')", nodes);
+    struct kap_rig *rig = task(&w, script);
+    feed(rig, "m", 1, "1 1 1 1 1");
+    kap_buf_reset(&w.events);
+    kap_rig_free(rig);
+    rig = task(&w, script);
+    feed(rig, "m", 6, values);
+    expect(&w, events);
+    kap_rig_free(rig);
+    world_close(&w);
+}
+
+static void no_recovery_before_it_is_known(void **state)
+{
+    static const char duration[] = "stateDuration(lambda: \"v\" > 0)|alert().crit(lambda: \"state_duration\" >= 3)";
+    after_lost_state(duration, "1 1 0", "OK CRITICAL 8 4\n");
+    after_lost_state(duration, "0", "OK CRITICAL 6 2\n");
+    after_lost_state(duration, "1 1 1 1 1 0 1 1", "OK CRITICAL 11 7\n");
+    after_lost_state("stateCount(lambda: \"v\" > 0)|alert().crit(lambda: \"state_count\" >= 3)", "1 1 0",
+                     "OK CRITICAL 8 5\n");
+    /* The other condition is false, however long the state has lasted. */
+    after_lost_state("stateCount(lambda: \"v\" > 0)|alert().crit(lambda: \"state_count\" >= 3 AND \"v\" < 2)", "1 2",
+                     "OK CRITICAL 7 4\n");
+    /* The level does not fall to a warning either, and the duration counts from the first warning. */
+    after_lost_state("stateCount(lambda: \"v\" > 0)|alert().warn(lambda: \"state_count\" >= 1)"
+                     ".crit(lambda: \"state_count\" >= 4)",
+                     "1 1 0", "OK CRITICAL 8 7\n");
+}
+
 /* Each ID has its own state, whether the topic has the events of the other one or not. */
 static void groups_share_an_id(void **state)
 {
@@ -686,6 +720,7 @@ int main(void)
         cmocka_unit_test(output_data),
         cmocka_unit_test(inhibition),
         cmocka_unit_test(restored_state),
+        cmocka_unit_test(no_recovery_before_it_is_known),
         cmocka_unit_test(groups_share_an_id),
         cmocka_unit_test(event_ids_of_a_group_have_separate_states),
         cmocka_unit_test(problems_with_abandoned_event_ids_end),
