@@ -46,6 +46,7 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "url", &url,
       "http(s)://host:port of a member's API. Without it KAPACITOR_URL, then http://localhost:9092." },
     { KAP_FLAG_BOOL, "skipVerify", &skip_verify, "Accept any certificate. Without it KAPACITOR_UNSAFE_SSL." },
+    KAP_PROGRAM_TIMEOUT_FLAG,
     { KAP_FLAG_STRING, "fingerprint", &ctl_member_flags.fingerprint,
       "With member add: the fingerprint that the key of the member must have. Without it the first key that answers is "
       "trusted; its fingerprint is shown." },

@@ -47,6 +47,7 @@ static const char head[] =
     "    for ((i = 1; i < last; i++)); do\n"
     "        case ${all[i]} in\n"
     "            -url) server+=(-url \"${all[i+1]}\"); ((i++));;\n"
+    "            -timeout) ((i++));;\n"
     "            -skipVerify) server+=(-skipVerify);;\n"
     "            -*) ;;\n"
     "            *) command=${all[i]}; break;;\n"
@@ -86,7 +87,7 @@ static void add_flags(struct kap_buf *out, const struct kap_flag *flags)
 
 static void add_commands(struct kap_buf *out)
 {
-    kap_buf_adds(out, "        '') flags='-url -skipVerify' words='help");
+    kap_buf_adds(out, "        '') flags='-url -skipVerify -timeout' words='help");
     for (size_t g = 0; kap_command_groups[g]; g++) {
         for (const struct kap_command *c = kap_command_groups[g]; c->name; c++)
             kap_buf_addf(out, " %s", c->name);

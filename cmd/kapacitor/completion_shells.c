@@ -18,6 +18,7 @@ static const char zsh_head[] =
     "    for ((i = 2; i < CURRENT; i++)); do\n"
     "        case ${words[i]} in\n"
     "            -url) server+=(-url ${words[i+1]}); ((i++));;\n"
+    "            -timeout) ((i++));;\n"
     "            -skipVerify) server+=(-skipVerify);;\n"
     "            -*) ;;\n"
     "            *) command=${words[i]}; break;;\n"
@@ -79,7 +80,7 @@ static void zsh_command(struct kap_buf *out, const struct kap_command *c)
 void kap_completion_zsh(struct kap_buf *out)
 {
     kap_buf_adds(out, zsh_head);
-    kap_buf_adds(out, "        '') flags=(-url -skipVerify) after=(help");
+    kap_buf_adds(out, "        '') flags=(-url -skipVerify -timeout) after=(help");
     each_command(out, add_name);
     kap_buf_adds(out, ");;\n        help) after=(");
     each_command(out, add_name);
@@ -97,6 +98,7 @@ static const char fish_head[] =
     "end\n"
     "complete -c kapacitor -f\n"
     "complete -c kapacitor -n __fish_use_subcommand -o url -r -d 'Where the server is.'\n"
+    "complete -c kapacitor -n __fish_use_subcommand -o timeout -r -d 'Time limit of a request.'\n"
     "complete -c kapacitor -n __fish_use_subcommand -o skipVerify -d 'Do not check its certificate.'\n";
 
 /* Within single quotes. */

@@ -11,6 +11,7 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "url", &url,
       "http(s)://host:port of the server. Without it KAPACITOR_URL, then http://localhost:9092." },
     { KAP_FLAG_BOOL, "skipVerify", &skip_verify, "Accept any certificate. Without it KAPACITOR_UNSAFE_SSL." },
+    KAP_PROGRAM_TIMEOUT_FLAG,
     { 0 },
 };
 

@@ -1,5 +1,6 @@
 #include "client/http.h"
 
+#include "base/duration.h"
 #include "base/http.h"
 #include "base/mem.h"
 
@@ -12,6 +13,7 @@
 struct kap_client {
     CURL *curl;
     char *base, *query; /* without and with the '?' */
+    long timeout_ms;    /* 0: none */
 };
 
 /* Without what every path begins with: people copy it from the API's pages. */
@@ -50,6 +52,12 @@ enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_cli
     }
     *ret = c;
     return KAP_OK;
+}
+
+void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns)
+{
+    c->timeout_ms = timeout_ns > 0 ? (long)KAP_MIN(KAP_MAX(timeout_ns / KAP_MS, 1), INT32_MAX) : 0;
+    curl_easy_setopt(c->curl, CURLOPT_CONNECTTIMEOUT_MS, c->timeout_ms);
 }
 
 void kap_client_free(struct kap_client *c)
@@ -195,6 +203,14 @@ static size_t receive_header(char *p, size_t size, size_t n, void *ctx)
     return line.n;
 }
 
+static enum kap_status timed_out(const struct kap_client *c, const char *method, struct kap_error *err)
+{
+    return kap_fail(err, KAP_ETIMEOUT,
+                    "no response from the server at %s within %gs%s; -timeout or KAPACITOR_TIMEOUT sets this limit",
+                    c->base, (double)c->timeout_ms / 1000,
+                    strcmp(method, "GET") == 0 ? "" : " (it may still carry out the request)");
+}
+
 enum kap_status kap_client_call(struct kap_client *c, const char *method, const char *path, const struct kap_str *body,
                                 struct kap_buf *out, struct kap_error *err)
 {
@@ -217,8 +233,11 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
     curl_easy_setopt(c->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)(body ? body->n : 0));
     if (body == NULL)
         curl_easy_setopt(c->curl, CURLOPT_HTTPGET, 1L);
+    curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, c->timeout_ms);
     const CURLcode code = curl_easy_perform(c->curl);
     curl_slist_free_all(headers);
+    if (code == CURLE_OPERATION_TIMEDOUT && c->timeout_ms)
+        return timed_out(c, method, err);
     if (code != CURLE_OK)
         return kap_fail(err, KAP_ETIMEOUT, "cannot reach the server at %s: %s", c->base,
                         problem[0] ? problem : curl_easy_strerror(code));

@@ -1,7 +1,7 @@
 /* The HTTP API from a client's side, over libcurl. One server, one thread.
  * The URL may hold credentials: http://user:password@host:9092, or ?u=USER&p=PASSWORD, which goes on every
  * request. Failures carry the server's own message; KAP_ENOTFOUND for 404, KAP_EINVAL for 400, KAP_ETIMEOUT:
- * it cannot be reached. */
+ * it cannot be reached, or does not respond in time. */
 #ifndef KAP_CLIENT_HTTP_H
 #define KAP_CLIENT_HTTP_H
 
@@ -15,6 +15,8 @@ struct kap_client;
 /* Owned; free with kap_client_free(). Fails when the URL is none. */
 enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err);
 void kap_client_free(struct kap_client *c); /* NULL is fine */
+/* Limits each call that does not stream, and connecting for those that do. 0, as at first: there is no limit. */
+void kap_client_set_timeout(struct kap_client *c, int64_t timeout_ns);
 /* `path` is below /kapacitor/v1 ("/tasks?pattern=a"); or a whole path when it starts with /kapacitor/. `body`
  * NULL: none. The answer is appended to `out`, which may be NULL. */
 enum kap_status kap_client_call(struct kap_client *c, const char *method, const char *path, const struct kap_str *body,

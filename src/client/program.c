@@ -10,7 +10,21 @@
 #include <unistd.h>
 
 #define DEFAULT_URL "http://localhost:9092"
+#define DEFAULT_TIMEOUT_NS KAP_MINUTE /* longer than the removal of a member that does not respond */
 #define MAX_FILE_BYTES (16 << 20)
+
+const char *kap_program_timeout;
+
+static enum kap_status read_timeout(int64_t *ret_ns, struct kap_error *err)
+{
+    const bool is_flag = kap_program_timeout != NULL;
+    const struct kap_str text = kap_str_trim(kap_str(is_flag ? kap_program_timeout : getenv("KAPACITOR_TIMEOUT")));
+    *ret_ns = DEFAULT_TIMEOUT_NS;
+    if ((is_flag || text.n) && (kap_duration_parse_go(text, ret_ns, NULL) != KAP_OK || *ret_ns < 0))
+        return kap_fail(err, KAP_EINVAL, "%s must be a duration such as 30s or 5m, or 0 for no limit, not \"%.*s\"",
+                        is_flag ? "-timeout" : "KAPACITOR_TIMEOUT", KAP_STR_ARG(text));
+    return KAP_OK;
+}
 
 enum kap_status kap_program_connect(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err)
 {
@@ -19,7 +33,11 @@ enum kap_status kap_program_connect(const char *url, bool skip_verify, struct ka
         return kap_fail(err, KAP_EINVAL, "KAPACITOR_UNSAFE_SSL must be true or false, not \"%s\"", unsafe);
     if (url == NULL || *url == '\0')
         url = env && *env ? env : DEFAULT_URL;
-    return kap_client_new(url, skip_verify, ret, err);
+    int64_t timeout_ns;
+    KAP_TRY(read_timeout(&timeout_ns, err));
+    KAP_TRY(kap_client_new(url, skip_verify, ret, err));
+    kap_client_set_timeout(*ret, timeout_ns);
+    return KAP_OK;
 }
 
 enum kap_status kap_program_read(const char *path, struct kap_buf *out, struct kap_error *err)

@@ -9,6 +9,14 @@
 
 enum { KAP_EXIT_USAGE = 1, KAP_EXIT_ARGUMENTS = 2, KAP_EXIT_FAILED = 3, KAP_EXIT_CLIENT = 4, KAP_EXIT_AWAY = 6 };
 
+/* The value of -timeout, for kap_program_connect(). NULL: KAPACITOR_TIMEOUT, then one minute. */
+extern const char *kap_program_timeout;
+#define KAP_PROGRAM_TIMEOUT_FLAG \
+    { \
+        KAP_FLAG_STRING, "timeout", &kap_program_timeout, \
+            "Time limit of a request that does not stream; 0: none. Without it KAPACITOR_TIMEOUT, then 1m." \
+    }
+
 /* `url` and `skip_verify` as the flags gave them (NULL, false: not given), then KAPACITOR_URL and
  * KAPACITOR_UNSAFE_SSL, then http://localhost:9092. */
 enum kap_status kap_program_connect(const char *url, bool skip_verify, struct kap_client **ret, struct kap_error *err);
