@@ -45,10 +45,10 @@ enum kap_status kap_command_list(struct kap_client *c, const char *path, const c
     return KAP_OK;
 }
 
-/* Runs a method on every object of a list that came from `list`. Their links are not used: servers do not agree on how they are
+/* Deletes every object of a list that came from `list`. Their links are not used: servers do not agree on how they are
  * escaped. */
-static enum kap_status each_of(struct kap_client *c, const char *list, const json_t *all, const char *method,
-                               const json_t *body, const char *doing, struct kap_error *err)
+static enum kap_status delete_each(struct kap_client *c, const char *list, const json_t *all, const char *doing,
+                                   struct kap_error *err)
 {
     for (size_t i = 0; i < json_array_size(all); i++) {
         const char *id = json_string_value(json_object_get(json_array_get(all, i), "id"));
@@ -57,7 +57,7 @@ static enum kap_status each_of(struct kap_client *c, const char *list, const jso
             continue;
         kap_buf_addf(&path, "%s/", list);
         kap_client_escape(&path, id);
-        if (kap_client_json(c, method, path.p, body, NULL, err) != KAP_OK)
+        if (kap_client_json(c, "DELETE", path.p, NULL, NULL, err) != KAP_OK)
             return kap_wrap(err, "%s %s", doing, id);
     }
     return KAP_OK;
@@ -90,34 +90,55 @@ static enum kap_status find_named(struct kap_client *c, char *name, struct kap_e
     return KAP_ENOTFOUND;
 }
 
-/* `reload`: a server that knows the word keeps the state of a task that is disabled to be enabled again. */
-static enum kap_status set_all(struct kap_client *c, const char *status, bool reload, char **args, size_t n,
-                               struct kap_error *err)
+static enum kap_status set_status(struct kap_client *c, const char *path, const char *status, bool reload,
+                                  struct kap_error *err)
 {
-    json_t *all;
-    KAP_TRY(kap_command_list(c, "/tasks", "tasks", args, n, "&fields=link", &all, err));
     json_t *body = json_pack("{s:s}", "status", status);
     if (reload)
         json_object_set_new(body, "reload", json_true());
-    const enum kap_status st = each_of(c, "/tasks", all, "PATCH", body,
-                                       strcmp(status, "enabled") == 0 ? "enabling task" : "disabling task", err);
+    const enum kap_status st = kap_client_json(c, "PATCH", path, body, NULL, err);
     json_decref(body);
-    json_decref(all);
     return st;
+}
+
+enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *versions = kap_asprintf("%s/versions", path);
+    if (kap_client_json(c, "GET", versions, NULL, NULL, err) != KAP_ENOTFOUND)
+        return KAP_OK;
+    KAP_TRY(set_status(c, path, "disabled", true, err));
+    return set_status(c, path, "enabled", false, err);
+}
+
+static enum kap_status change_one(struct kap_client *c, const char *verb, const char *id, struct kap_error *err)
+{
+    const bool disables = strcmp(verb, "disable") == 0, reloads = strcmp(verb, "reload") == 0;
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    kap_buf_adds(&path, "/tasks/");
+    kap_client_escape(&path, id);
+    if (set_status(c, path.p, disables ? "disabled" : "enabled", reloads, err) != KAP_OK ||
+        (reloads && kap_command_finish_reload(c, path.p, err) != KAP_OK))
+        return kap_wrap(err, "%s task %s", disables ? "disabling" : "enabling", id);
+    return KAP_OK;
 }
 
 static int change(struct kap_client *c, const struct kap_command *self, char **args, size_t n)
 {
     struct kap_error err;
     enum kap_status st = KAP_OK;
+    json_t *all = NULL;
     if (n == 0)
         return kap_command_misused(self, "Must pass at least one task ID");
     for (size_t i = 0; i < n && st == KAP_OK; i++)
         st = find_named(c, args[i], &err);
-    if (st == KAP_OK && strcmp(self->name, "enable") != 0)
-        st = set_all(c, "disabled", strcmp(self->name, "reload") == 0, args, n, &err);
-    if (st == KAP_OK && strcmp(self->name, "disable") != 0)
-        st = set_all(c, "enabled", false, args, n, &err);
+    if (st == KAP_OK)
+        st = kap_command_list(c, "/tasks", "tasks", args, n, "&fields=link", &all, &err);
+    for (size_t i = 0; i < json_array_size(all) && st == KAP_OK; i++) {
+        const char *id = json_string_value(json_object_get(json_array_get(all, i), "id"));
+        if (id && id[0])
+            st = change_one(c, self->name, id, &err);
+    }
+    json_decref(all);
     return st == KAP_OK ? 0 : kap_program_failed(&err);
 }
 
@@ -129,7 +150,7 @@ static enum kap_status delete_listed(struct kap_client *c, const char *path, con
     json_t *all;
     KAP_TRY(kap_command_list(c, path, member, patterns, n, query, &all, err));
     KAP_AUTO_FREE char *doing = kap_asprintf("deleting %s", what);
-    const enum kap_status st = each_of(c, path, all, "DELETE", NULL, doing, err);
+    const enum kap_status st = delete_each(c, path, all, doing, err);
     json_decref(all);
     return st;
 }
@@ -145,7 +166,7 @@ static enum kap_status delete_unpaged(struct kap_client *c, const char *path, co
         kap_buf_addf(&url, "%s?pattern=", path);
         kap_client_escape(&url, patterns[i]);
         KAP_TRY(kap_client_json(c, "GET", url.p, NULL, &answer, err));
-        const enum kap_status st = each_of(c, path, json_object_get(answer, member), "DELETE", NULL, doing, err);
+        const enum kap_status st = delete_each(c, path, json_object_get(answer, member), doing, err);
         json_decref(answer);
         KAP_TRY(st);
     }

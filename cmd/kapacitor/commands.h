@@ -52,5 +52,8 @@ int kap_command_print(const struct kap_buf *out);
  * "&fields=.." or "". Owned array. */
 enum kap_status kap_command_list(struct kap_client *c, const char *path, const char *member, char **patterns, size_t n,
                                  const char *query, json_t **ret, struct kap_error *err);
+/* To be called after a PATCH of the task at `path` with "reload". Kapacitor 1.x ignores that field, and has no versions
+ * of tasks: there the task is disabled and enabled. */
+enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path, struct kap_error *err);
 
 #endif

@@ -105,27 +105,28 @@ static enum kap_status collect(const char *id, json_t *body, struct kap_error *e
 
 /* --- creating and changing --- */
 
-static enum kap_status set_status(struct kap_client *c, const char *path, const char *status, struct kap_error *err)
-{
-    json_t *body = json_pack("{s:s}", "status", status);
-    const enum kap_status st = kap_client_json(c, "PATCH", path, body, NULL, err);
-    json_decref(body);
-    return st;
-}
-
-/* Creates an object, or changes the one that there is. `ret` gets what was there before, or NULL. */
+/* Creates an object, or changes the one that there is. `reloads`: an enabled task is reloaded by the same request, so
+ * that it misses no point and its unchanged nodes keep their state. */
 static enum kap_status create_or_change(struct kap_client *c, const char *list, const char *id, json_t *body,
-                                        struct kap_buf *path, json_t **ret, struct kap_error *err)
+                                        bool reloads, struct kap_buf *path, struct kap_error *err)
 {
+    json_t *before = NULL;
     kap_buf_addf(path, "%s/", list);
     kap_client_escape(path, id);
-    const enum kap_status there = kap_client_json(c, "GET", path->p, NULL, ret, err);
-    if (there == KAP_OK)
+    const enum kap_status there = kap_client_json(c, "GET", path->p, NULL, &before, err);
+    const bool is_enabled = kap_str_is(kap_str(json_string_value(json_object_get(before, "status"))), "enabled");
+    json_decref(before);
+    if (there == KAP_ENOTFOUND) {
+        json_object_set_new(body, "id", json_string(id));
+        return kap_client_json(c, "POST", list, body, NULL, err);
+    }
+    KAP_TRY(there);
+    if (!reloads || !is_enabled)
         return kap_client_json(c, "PATCH", path->p, body, NULL, err);
-    if (there != KAP_ENOTFOUND)
-        return there;
-    json_object_set_new(body, "id", json_string(id));
-    return kap_client_json(c, "POST", list, body, NULL, err);
+    json_object_set_new(body, "status", json_string("enabled"));
+    json_object_set_new(body, "reload", json_true());
+    KAP_TRY(kap_client_json(c, "PATCH", path->p, body, NULL, err));
+    return kap_command_finish_reload(c, path->p, err);
 }
 
 static int script_failed(const struct kap_error *err, const json_t *body, bool is_template)
@@ -180,22 +181,15 @@ static int define(struct kap_client *c, const struct kap_command *self, char **a
         return code;
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *body = json_object(), *before = NULL;
+    json_t *body = json_object();
     enum kap_status st = collect(args[0], body, &err);
     if (given.note)
         json_object_set_new(body, "note", json_string(given.note));
     if (st == KAP_OK)
-        st = create_or_change(c, "/tasks", args[0], body, &path, &before, &err);
-    const char *status = json_string_value(json_object_get(before, "status"));
-    if (st == KAP_OK && !given.no_reload && status && strcmp(status, "enabled") == 0) {
-        st = set_status(c, path.p, "disabled", &err);
-        if (st == KAP_OK)
-            st = set_status(c, path.p, "enabled", &err);
-    }
+        st = create_or_change(c, "/tasks", args[0], body, !given.no_reload, &path, &err);
     code = st == KAP_OK ? 0 : script_failed(&err, body, false);
     if (st == KAP_OK)
         show_warnings(c, path.p);
-    json_decref(before);
     json_decref(body);
     return code;
 }
@@ -207,13 +201,12 @@ static int define_template(struct kap_client *c, const struct kap_command *self,
         return code;
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *body = json_object(), *before = NULL;
+    json_t *body = json_object();
     enum kap_status st = collect(args[0], body, &err);
     json_object_del(body, "dbrps");
     if (st == KAP_OK)
-        st = create_or_change(c, "/templates", args[0], body, &path, &before, &err);
+        st = create_or_change(c, "/templates", args[0], body, false, &path, &err);
     code = st == KAP_OK ? 0 : script_failed(&err, body, true);
-    json_decref(before);
     json_decref(body);
     return code;
 }

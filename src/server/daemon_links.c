@@ -188,6 +188,11 @@ static void deleted(void *ctx, struct kap_str id, int64_t run_ns)
     kap_alerts_forget_task(d->alerts, id, run_ns);
 }
 
+static void reloads(void *ctx)
+{
+    kap_alerts_catch_up(((const struct kap_daemon *)ctx)->alerts);
+}
+
 static enum kap_status source_start(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
                                     struct kap_error *err)
 {
@@ -231,6 +236,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->gives = gives;
     ret->saved = saved;
     ret->deleted = deleted;
+    ret->reloads = reloads;
     ret->placed_ctx = d;
     ret->source_start = source_start;
     ret->source_stop = source_stop;

@@ -26,8 +26,10 @@ static void align(struct kap_tasks *t, struct kap_definition *def)
         kap_tasks_set_presence(t, def->id, false, false);
     if (running != 0 && def->reloading && (!def->enabled || (wanted && running != def->run_ns)))
         kap_tasks_pause(t, def->id);
-    else if (running != 0 && (!wanted || running != def->run_ns))
-        kap_tasks_halt(t, def->id, !def->enabled || wanted);
+    else if (running != 0 && (!def->enabled || (wanted && running != def->run_ns)))
+        kap_tasks_park(t, def->id); /* It may have been enabled again before this member saw that it was disabled. */
+    else if (running != 0 && !wanted)
+        kap_tasks_halt(t, def->id, false);
     if (wanted && running != def->run_ns)
         kap_tasks_seek(t, def);
 }

@@ -287,12 +287,14 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
         if (starts)
             def->run_ns = def->modified_ns;
         st = put_update(t, old, def, err);
-        if (st == KAP_OK && (def->reloading || tries_again))
+        if (st == KAP_OK && def->enabled && (def->reloading || tries_again))
+            st = kap_tasks_reload(t, def, err);
+        else if (st == KAP_OK && starts)
+            st = kap_tasks_run(t, def, err);
+        else if (st == KAP_OK && def->reloading)
             kap_tasks_pause(t, def->id);
         else if (st == KAP_OK && old->enabled && !def->enabled)
-            kap_tasks_halt(t, def->id, true);
-        if (st == KAP_OK && (starts || tries_again))
-            st = kap_tasks_run(t, def, err);
+            kap_tasks_park(t, def->id);
         if (st == KAP_OK && (starts || tries_again))
             st = kap_tasks_await_start(t, def->id, err);
     }

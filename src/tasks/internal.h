@@ -46,11 +46,19 @@ struct kap_restart {    /* of a task that has failed */
     int64_t began_ns;   /* monotonic, of the latest start; 0: it does not run */
 };
 
+struct kap_parked { /* the state of a task that was disabled a moment ago: see parked.c */
+    struct kap_buf state;
+    uint64_t graph;
+    int64_t position_ns;
+    int64_t until_ns; /* monotonic */
+};
+
 struct kap_task_entry { /* in the table; under the table's lock */
     struct kap_definition *def;
     struct kap_restart restart;
     char *error; /* why it does not execute; NULL: nothing is wrong. Of this member only */
     struct kap_running running;
+    struct kap_parked *parked; /* NULL: there is none */
 };
 
 struct kap_change { /* to be looked at by the applier */
@@ -151,6 +159,8 @@ void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking
 /* run.c; under the change lock. Starting is a no-op where the task is not placed. */
 bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id);
 enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err);
+/* Stops a task and starts it with `def`. Unchanged nodes keep their state, and no point is lost in between. */
+enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err);
 /* What it held is given up. */
 void kap_tasks_halt(struct kap_tasks *t, struct kap_str id, bool settle);
 void kap_tasks_halted(struct kap_tasks *t, struct kap_str id); /* it has been stopped otherwise */
@@ -184,6 +194,13 @@ void kap_fill_drop(struct kap_fill *f);                       /* it is not wante
 /* Waits for a moment until the task begins. Not under the change lock. */
 void kap_fills_await(struct kap_fills *all, struct kap_str id);
 
+/* parked.c */
+void kap_tasks_park(struct kap_tasks *t, struct kap_str id); /* stops a task that is disabled; under the change lock */
+/* Before a start, under the change lock: the parked state becomes the task's checkpoint, or is discarded. */
+void kap_tasks_unpark(struct kap_tasks *t, const struct kap_definition *def);
+void kap_tasks_expire_parked(struct kap_tasks *t);
+void kap_parked_free(struct kap_parked *p); /* NULL is fine */
+
 /* restart.c */
 void kap_tasks_starting(struct kap_tasks *t, struct kap_str id); /* clears its error and the restart it waits for */
 void kap_tasks_began(struct kap_tasks *t, struct kap_str id);    /* clears its error, unless it has failed since */
@@ -203,6 +220,8 @@ enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err)
 void kap_tasks_keep_end(struct kap_tasks *t);
 /* Stops a task so that the next start continues from its state. */
 void kap_tasks_pause(struct kap_tasks *t, struct kap_str id);
+/* Writes a checkpoint; a failure is logged. */
+void kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_str state, int64_t position_ns);
 /* The state to start with; nothing is appended when there is none that fits, which is logged. *changed: it is of an
  * earlier form of the task. */
 void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_buf *state, bool *changed);

@@ -8,6 +8,7 @@ sources += files(
     'fill.c',
     'load.c',
     'loader.c',
+    'parked.c',
     'record.c',
     'restart.c',
     'run.c',

@@ -3,6 +3,11 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "stream/engine/held_input.h"
+
+#include <stdatomic.h>
+
+#define RELOAD_HELD_BYTES (64u << 20) /* of input; then input waits */
 
 bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id)
 {
@@ -34,12 +39,50 @@ enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, s
 {
     if (t->opt.engine == NULL || !t->started || !kap_tasks_is_placed(t, def->id))
         return KAP_OK;
+    kap_tasks_unpark(t, def);
     return begin(t, def, &(struct kap_task_begin){ 0 }, err);
+}
+
+struct reload {
+    struct kap_hold *hold;
+    _Atomic unsigned refs; /* of kap_tasks_reload(), and of the start, which may take longer */
+};
+
+static void reload_unref(void *ctx)
+{
+    struct reload *r = ctx;
+    if (atomic_fetch_sub(&r->refs, 1) > 1)
+        return;
+    kap_hold_free(r->hold);
+    kap_free(r);
+}
+
+enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err)
+{
+    const bool holds = t->opt.engine && t->started && def->type == KAP_TASK_STREAM && kap_tasks_is_placed(t, def->id);
+    struct kap_hold *hold = holds ? kap_engine_hold_after(t->opt.engine, def->id, def->dbrps, def->ndbrps,
+                                                          RELOAD_HELD_BYTES)
+                                  : NULL;
+    kap_tasks_pause(t, def->id);
+    if (t->opt.reloads)
+        t->opt.reloads(t->opt.placed_ctx);
+    if (!hold)
+        return kap_tasks_run(t, def, err);
+    struct reload *r = KAP_NEW(struct reload);
+    *r = (struct reload){ .hold = hold, .refs = 2 };
+    const struct kap_task_begin from = { .held = { .hold = hold, .since = 1 },
+                                         .release = reload_unref,
+                                         .release_ctx = r };
+    const enum kap_status st = begin(t, def, &from, err);
+    kap_hold_release_brake(hold); /* A start that was set aside must not delay the input of other tasks. */
+    reload_unref(r);
+    return st;
 }
 
 void kap_tasks_seek(struct kap_tasks *t, struct kap_definition *def)
 {
     if (t->opt.seeks && t->opt.engine && t->started && kap_tasks_is_placed(t, def->id)) {
+        kap_tasks_unpark(t, def);
         kap_tasks_set_error(t, def->id, NULL);
         kap_tasks_set_running(t, def->id, def->run_ns, 0, false);
         kap_tasks_set_presence(t, def->id, true, false); /* before another thread checks whether it looks for a state */

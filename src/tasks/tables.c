@@ -13,6 +13,7 @@ static void entry_free(struct kap_task_entry *e)
     if (e == NULL)
         return;
     kap_definition_unref(e->def);
+    kap_parked_free(e->parked);
     kap_free(e->error);
     kap_free(e);
 }

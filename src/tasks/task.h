@@ -54,7 +54,10 @@ struct kap_tasks_options {
     /* A task was deleted, here or by another member, and has stopped here; `run_ns`: when it was last started. Must
      * not call back. May be NULL. */
     void (*deleted)(void *ctx, struct kap_str id, int64_t run_ns);
-    void *placed_ctx; /* of these five */
+    /* A task has stopped and starts again at once. Returns when the topics have its last alert events, as changed alert
+     * nodes take their levels from there. May be NULL. */
+    void (*reloads)(void *ctx);
+    void *placed_ctx; /* of these six */
     /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
      * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */
     const char *checkpoints;
@@ -72,6 +75,9 @@ bool kap_tasks_free(struct kap_tasks *t);
 void kap_tasks_start(struct kap_tasks *t);
 /* Stops all running tasks, which leave checkpoints; definitions keep their status. */
 void kap_tasks_stop(struct kap_tasks *t);
+/* For a process that ends although kap_tasks_stop() has not completed: writes the checkpoints of the tasks that run on
+ * one worker of the engine. Waits for that worker only. */
+void kap_tasks_rescue(struct kap_tasks *t, unsigned worker);
 /* The set of members changed: placement is looked at again. */
 void kap_tasks_replace(struct kap_tasks *t);
 

@@ -73,11 +73,19 @@ static void set_saved(struct kap_tasks *t, struct kap_str id, uint64_t moves)
     kap_unlock(&t->lock);
 }
 
+void kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_str state, int64_t position_ns)
+{
+    KAP_AUTO_FREE char *temporary = NULL;
+    struct kap_error err;
+    if (kap_checkpoint_write(t->opt.checkpoints, id, graph, state, position_ns, &temporary, &err) != KAP_OK ||
+        kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) != KAP_OK)
+        log_failure("task's state is not kept", id, &err);
+}
+
 /* A task that has failed keeps its latest checkpoint: the next start uses it. */
 void kap_tasks_pause(struct kap_tasks *t, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
-    KAP_AUTO_FREE char *temporary = NULL;
     const struct kap_running r = kap_tasks_running(t, id);
     struct kap_error err;
     if (r.seeking || kap_tasks_is_aside(t, id)) { /* what is on disk is still all there is */
@@ -94,10 +102,8 @@ void kap_tasks_pause(struct kap_tasks *t, struct kap_str id)
     const bool executed = kap_engine_stop_saving(t->opt.engine, id, &state, &position_ns, &err) == KAP_OK;
     if (executed && state.n == 0)
         kap_checkpoint_remove(t->opt.checkpoints, id);
-    else if (executed && (kap_checkpoint_write(t->opt.checkpoints, id, r.graph, kap_buf_str(&state), position_ns,
-                                               &temporary, &err) != KAP_OK ||
-                          kap_checkpoint_commit(t->opt.checkpoints, id, temporary, &err) != KAP_OK))
-        log_failure("task's state is not kept", id, &err);
+    else if (executed)
+        kap_tasks_keep(t, id, r.graph, kap_buf_str(&state), position_ns);
     kap_tasks_halted(t, id);
 }
 
@@ -177,6 +183,27 @@ static void save(struct kap_tasks *t, struct kap_str id)
         t->opt.saved(t->opt.placed_ctx, id, r.run_ns, r.graph, kap_buf_str(&state));
 }
 
+/* Without the change lock, which the thread that hangs may hold. */
+void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
+    size_t n = 0;
+    const struct kap_str *ids = keeps(t) ? kap_engine_ids(t->opt.engine, arena, &n) : NULL;
+    for (size_t i = 0; i < n; i++) {
+        KAP_AUTO_FREE char *temporary = NULL;
+        struct kap_error err;
+        if (kap_engine_worker_of(t->opt.engine, ids[i]) != (int)worker)
+            continue;
+        enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, &temporary, NULL, &err);
+        if (st == KAP_OK)
+            st = kap_checkpoint_commit(t->opt.checkpoints, ids[i], temporary, &err);
+        if (st == KAP_ENOTFOUND)
+            kap_checkpoint_remove(t->opt.checkpoints, ids[i]);
+        else if (st != KAP_OK && st != KAP_ESTATE)
+            log_failure("task's state is not kept", ids[i], &err);
+    }
+}
+
 enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph,
                                     struct kap_str state, struct kap_error *err)
 {
@@ -251,6 +278,7 @@ static void *saver(void *arg)
     while (sleep_until(t, at_ns)) {
         const bool is_early = kap_clock_mono(&kap_clock_system) < at_ns;
         save_all(t, is_early);
+        kap_tasks_expire_parked(t);
         if (!is_early)
             at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
     }

@@ -52,10 +52,8 @@ static enum kap_status reload_from(struct kap_tasks *t, const struct kap_definit
     if (def->enabled)
         def->run_ns = kap_clock_wall(t->opt.clock);
     enum kap_status st = kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err);
-    if (st == KAP_OK && def->enabled) {
-        kap_tasks_pause(t, def->id);
-        st = kap_tasks_run(t, def, err);
-    }
+    if (st == KAP_OK && def->enabled)
+        st = kap_tasks_reload(t, def, err);
     kap_definition_unref(def);
     return st;
 }

@@ -340,6 +340,11 @@ static void publish(void *ctx, struct kap_str topic, struct kap_event *ev)
     kap_event_unref(derived);
 }
 
+void kap_alerts_catch_up(struct kap_alerts *a)
+{
+    kap_loop_call(a->opts.loop, read_inbox, a);
+}
+
 struct forget_call {
     struct kap_alerts *a;
     struct kap_str task;
@@ -592,6 +597,20 @@ void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *c
     kap_delivery_leave(a->delivery);
     uv_timer_start(&a->drain_timer, on_drain_timer, (uint64_t)(for_ns / 1000000), 0);
     touch(a);
+}
+
+void kap_alerts_store(struct kap_alerts *a)
+{
+    read_inbox(a);
+    if (a->delivery && a->db)
+        kap_delivery_save(a->delivery);
+}
+
+void kap_alerts_flush(struct kap_alerts *a)
+{
+    struct kap_error err;
+    if (a->db && kap_alert_db_flush(a->db, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "alert", "pending alert events could not be stored", kap_kv_s("err", err.msg));
 }
 
 void kap_alerts_close(struct kap_alerts *a)

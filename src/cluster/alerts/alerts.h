@@ -39,6 +39,10 @@ void kap_alerts_renewed(
     struct kap_alerts *a); /* tasks of this member load their states from other members; the loop's thread */
 /* A task has loaded its state from that member, and does not run yet. Any thread but the loop's. */
 void kap_alerts_took_state(struct kap_alerts *a, const char *member);
+/* Before the end: kap_alerts_store() passes all pending events and states to the outbox, on the loop's thread.
+ * kap_alerts_flush() waits until they are on disk. */
+void kap_alerts_store(struct kap_alerts *a);
+void kap_alerts_flush(struct kap_alerts *a);
 void kap_alerts_close(struct kap_alerts *a); /* timers; the loop's thread */
 void kap_alerts_free(struct kap_alerts *a);  /* after the loop has drained; NULL is fine */
 
@@ -75,6 +79,8 @@ bool kap_alerts_leads(const struct kap_alerts *a); /* whether this member delive
  * closed. */
 void kap_alerts_bundle(struct kap_alerts *a, bool open);
 
+/* Returns when the events that were collected so far are submitted. Any thread. */
+void kap_alerts_catch_up(struct kap_alerts *a);
 /* Deletes the alert state of a deleted task, whose last run began at `last_run_ns`. Any thread. */
 void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns);
 

@@ -112,6 +112,7 @@ struct kap_task { /* a running task, or a tap */
     int64_t started_ns, stopped_ns; /* positions in the journal: see stream/engine/recovery.h */
     struct kap_point_set *read;     /* see already_read.c; NULL: nothing of it may still arrive */
     struct kap_task *next_read;
+    struct kap_hold *hold_after; /* see kap_engine_hold_after(); NULL: there is none */
     /* While a batch is worked off: see by_task.c. */
     struct kap_task *next_by_task;
     uint32_t first_point, last_point, npoints;
@@ -170,6 +171,7 @@ struct kap_worker {
     struct kap_msg *head, **tail;
     bool sleeping, quit;
     _Atomic size_t queued_bytes;
+    _Atomic bool hold_is_full; /* see kap_engine_hold_after() */
     /* the thread's own */
     struct kap_index *index;
     bool quiet; /* no message has come for a while */
@@ -345,7 +347,10 @@ struct kap_task *kap_worker_task(struct kap_worker *w, struct kap_str id, uint64
 uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const struct kap_dbrp *dbrps, size_t n,
                            void (*fn)(void *ctx, const struct kap_point *p), void *ctx);
 
-/* held_input.c: on the worker of the task, which is there already */
+/* held_input.c */
+void kap_hold_begin(struct kap_hold *h);                      /* on the worker, when the task has left it */
+struct kap_worker *kap_hold_worker(const struct kap_hold *h); /* the only one that has its points; else NULL */
+/* On the worker of the task, which is there already. */
 void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
 
 #endif

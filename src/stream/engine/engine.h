@@ -99,7 +99,8 @@ enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, 
 /* Whether it executes. A task that a node has ended does not, and keeps its error until it is stopped or
  * started again (starting replaces it). */
 bool kap_engine_executing(struct kap_engine *e, struct kap_str id);
-size_t kap_engine_count(struct kap_engine *e); /* how many do */
+int kap_engine_worker_of(struct kap_engine *e, struct kap_str id); /* its number; -1: the task does not execute */
+size_t kap_engine_count(struct kap_engine *e);                     /* how many do */
 /* The IDs of all that do, in byte order; in the arena. */
 const struct kap_str *kap_engine_ids(struct kap_engine *e, struct kap_arena *arena, size_t *ret_n);
 /* The error that ended it, "" if none; owned. */

@@ -25,6 +25,8 @@ struct part {
     struct kap_worker *worker;
     uint64_t tap;
     size_t max_bytes;
+    bool is_early;       /* the task that is being replaced still gets the points */
+    bool brakes;         /* when it is full, input waits and nothing is dropped */
     uint32_t mark, lost; /* points were dropped that are behind the mark `lost` */
     struct kap_buf text;
     struct held *v;
@@ -34,7 +36,8 @@ struct part {
 struct kap_hold {
     struct kap_engine *engine;
     uint32_t mark;
-    struct part parts[]; /* one for each worker */
+    struct kap_worker *only; /* NULL: all workers hold points */
+    struct part parts[];     /* one for each worker */
 };
 
 static uint32_t name_hash(const struct kap_sym *name)
@@ -68,6 +71,8 @@ static void drop_older_half(struct part *p)
 static void on_point(void *ctx, const struct kap_point *point)
 {
     struct part *p = ctx;
+    if (p->is_early)
+        return;
     const size_t at = p->text.n;
     kap_line_write(&p->text, point, 1);
     const struct kap_str line = kap_strn(p->text.p + at, p->text.n - at);
@@ -86,20 +91,74 @@ static void on_point(void *ctx, const struct kap_point *point)
         .hash = kap_point_hash(point),
         .key = kap_point_key(point),
     };
-    if (p->text.n + p->n * sizeof *p->v > p->max_bytes)
+    if (p->text.n + p->n * sizeof *p->v <= p->max_bytes)
+        return;
+    if (p->brakes)
+        atomic_store(&p->worker->hold_is_full, true);
+    else
         drop_older_half(p);
+}
+
+static struct kap_hold *hold_new(struct kap_engine *e, size_t max_bytes)
+{
+    struct kap_hold *h = kap_calloc(1, sizeof *h + e->nworkers * sizeof h->parts[0]);
+    h->engine = e;
+    for (unsigned i = 0; i < e->nworkers; i++)
+        h->parts[i] = (struct part){ .engine = e, .worker = &e->workers[i], .max_bytes = max_bytes };
+    return h;
 }
 
 struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, size_t max_bytes)
 {
-    struct kap_hold *h = kap_calloc(1, sizeof *h + e->nworkers * sizeof h->parts[0]);
-    h->engine = e;
-    for (unsigned i = 0; i < e->nworkers; i++) {
-        struct part *p = &h->parts[i];
-        *p = (struct part){ .engine = e, .worker = &e->workers[i], .max_bytes = max_bytes };
-        p->tap = kap_engine_tap_on(e, p->worker, dbrps, n, on_point, p);
-    }
+    struct kap_hold *h = hold_new(e, max_bytes);
+    for (unsigned i = 0; i < e->nworkers; i++)
+        h->parts[i].tap = kap_engine_tap_on(e, &e->workers[i], dbrps, n, on_point, &h->parts[i]);
     return h;
+}
+
+/* Workers get the writes of several clients in different orders. So only the task's own worker knows which points come
+ * after the task's last one, and the successor runs there too. */
+struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, const struct kap_dbrp *dbrps, size_t n,
+                                       size_t max_bytes)
+{
+    struct kap_worker *w = kap_task_worker(e, id);
+    if (!w)
+        return NULL;
+    struct kap_hold *h = hold_new(e, max_bytes);
+    struct part *p = &h->parts[w->number];
+    h->only = w;
+    h->mark = p->mark = 1;
+    p->is_early = p->brakes = true;
+    p->tap = kap_engine_tap_on(e, w, dbrps, n, on_point, p);
+    kap_lock(&e->tasks_lock);
+    struct kap_task *t = kap_map_get(e->tasks, id);
+    if (t)
+        t->hold_after = h;
+    kap_unlock(&e->tasks_lock);
+    return h;
+}
+
+void kap_hold_begin(struct kap_hold *h)
+{
+    h->parts[h->only->number].is_early = false;
+}
+
+struct kap_worker *kap_hold_worker(const struct kap_hold *h)
+{
+    return h ? h->only : NULL;
+}
+
+static void release_brake(struct kap_worker *w, void *ctx)
+{
+    struct kap_hold *h = ctx;
+    h->parts[w->number].brakes = false;
+    atomic_store(&w->hold_is_full, false);
+}
+
+void kap_hold_release_brake(struct kap_hold *h)
+{
+    kap_worker_call(h->only, release_brake, h);
+    kap_engine_room(h->engine);
 }
 
 void kap_hold_free(struct kap_hold *h)
@@ -143,7 +202,8 @@ bool kap_hold_complete(const struct kap_hold *h, uint32_t mark)
 {
     struct look l = { .h = h };
     for (unsigned i = 0; i < h->engine->nworkers; i++)
-        kap_worker_call(h->parts[i].worker, look, &l);
+        if (h->parts[i].tap)
+            kap_worker_call(h->parts[i].worker, look, &l);
     return l.lost < mark;
 }
 

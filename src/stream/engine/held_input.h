@@ -17,6 +17,12 @@ void kap_engine_note_points(struct kap_engine *e, bool on);
 
 /* Collects the points written to these databases and policies from now on, on each worker up to `max_bytes` of them. */
 struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, size_t max_bytes);
+/* For a task that is about to be replaced: collects the points from the moment at which the task is stopped, behind
+ * mark 1. The caller must stop the task before it frees the hold. While more than `max_bytes` are held, input waits
+ * and nothing is dropped, until kap_hold_release_brake(). One such hold brakes at a time. NULL: the task does not execute. */
+struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, const struct kap_dbrp *dbrps, size_t n,
+                                       size_t max_bytes);
+void kap_hold_release_brake(struct kap_hold *h); /* must be called once for such a hold */
 /* A new mark: what comes after this call is behind it and behind all earlier ones. 1 and up. */
 uint32_t kap_hold_mark(struct kap_hold *h);
 /* False: more came after the mark than is kept. */

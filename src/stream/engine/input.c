@@ -464,7 +464,8 @@ static bool full(const struct kap_input *in, uint64_t workers)
     if (e->brake && atomic_load_explicit(e->brake, memory_order_relaxed))
         return true;
     for (unsigned i = 0; i < e->nworkers; i++)
-        if (workers >> i & 1 && atomic_load(&e->workers[i].queued_bytes) >= limit)
+        if (workers >> i & 1 &&
+            (atomic_load(&e->workers[i].queued_bytes) >= limit || atomic_load(&e->workers[i].hold_is_full)))
             return true;
     return false;
 }

@@ -318,7 +318,7 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
     }
     t->contains = held.contains;
     t->started_ns = kap_journaling_position(e);
-    t->worker = idlest(e);
+    t->worker = kap_hold_worker(held.hold) ? kap_hold_worker(held.hold) : idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
     sem_t fed;
     sem_init(&fed, 0, 0);
@@ -354,6 +354,8 @@ static void run_stop(struct kap_worker *w, void *ctx)
 {
     struct kap_task *t = ctx;
     t->stopped_ns = position_of(t);
+    if (t->hold_after)
+        kap_hold_begin(t->hold_after);
     kap_worker_remove_task(w, t);
 }
 
@@ -579,6 +581,12 @@ struct kap_worker *kap_task_worker(struct kap_engine *e, struct kap_str id)
     struct kap_worker *w = t && t->state == KAP_TASK_RUNNING ? t->worker : NULL;
     kap_unlock(&e->tasks_lock);
     return w;
+}
+
+int kap_engine_worker_of(struct kap_engine *e, struct kap_str id)
+{
+    const struct kap_worker *w = kap_task_worker(e, id);
+    return w ? (int)w->number : -1;
 }
 
 struct with {

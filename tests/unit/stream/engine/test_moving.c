@@ -440,6 +440,50 @@ TEST(test_each_point_counts_once_whoever_was_away)
         play(seed + i);
 }
 
+static bool is_accepted(struct kap_engine *e, int time_ns)
+{
+    struct kap_error err;
+    struct kap_input *in;
+    size_t n;
+    KAP_AUTO_FREE char *line = kap_asprintf("cpu v=1 %d\n", time_ns);
+    const struct kap_write w = { .db = KAP_STR("db"), .rp = KAP_STR("rp"), .body = kap_str(line) };
+    OK(kap_engine_parse(e, &w, &in, &n, &err), &err);
+    const bool accepted = kap_engine_submit(e, in, NULL, NULL);
+    if (!accepted)
+        kap_input_free(in);
+    kap_engine_drain(e);
+    return accepted;
+}
+
+TEST(test_input_waits_while_a_task_is_replaced)
+{
+    struct kap_error err;
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct kap_engine *e = make();
+    kap_engine_note_points(e, false);
+    assert_null(kap_engine_hold_after(e, KAP_STR("t"), db_rp, 1, 1000));
+    start(e, "other", KAP_STR(""), (struct kap_held){ 0 });
+    start(e, "t", KAP_STR(""), (struct kap_held){ 0 });
+    OK(kap_engine_stop(e, KAP_STR("other"), false, &err), &err); /* The task's worker is not the first idle one. */
+    struct kap_hold *hold = kap_engine_hold_after(e, KAP_STR("t"), db_rp, 1, 1000);
+    int n = 0;
+    while (n < 100)
+        assert_true(is_accepted(e, n++));
+    OK(kap_engine_stop_saving(e, KAP_STR("t"), &state, NULL, &err), &err);
+    while (n < 200 && is_accepted(e, n))
+        n++;
+    assert_in_range(n, 101, 199);
+    assert_true(kap_hold_complete(hold, 1));
+    start(e, "t", kap_buf_str(&state), (struct kap_held){ .hold = hold, .since = 1 });
+    kap_hold_release_brake(hold);
+    kap_hold_free(hold);
+    assert_true(is_accepted(e, n++));
+    const struct bag bag = bag_of(e, "t");
+    for (int i = 0; i < TIMES; i++)
+        assert_int_equal(bag.seen[i], i < n);
+    kap_engine_free(e);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -447,6 +491,7 @@ int main(void)
         cmocka_unit_test(test_what_is_sent_once_more_counts_once),
         cmocka_unit_test(test_repeats_are_found_anywhere_in_a_long_write),
         cmocka_unit_test(test_a_hold_has_a_limit),
+        cmocka_unit_test(test_input_waits_while_a_task_is_replaced),
         cmocka_unit_test(test_each_point_counts_once_whoever_was_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
