@@ -3,6 +3,7 @@
 #include "base/blocked.h"
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/stopping.h"
 
 #include <dirent.h>
 #include <pthread.h>
@@ -157,6 +158,22 @@ static size_t end_of_host(struct kap_str url)
     while (i < url.n && url.p[i] != '/' && url.p[i] != '?')
         i++;
     return i;
+}
+
+static int is_cancelled(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
+{
+    const _Atomic bool *cancel = ctx;
+    return kap_stop_is_overdue() || (cancel && atomic_load(cancel));
+}
+
+CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel)
+{
+    if (kap_stop_is_overdue())
+        return CURLE_ABORTED_BY_CALLBACK;
+    curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, is_cancelled);
+    curl_easy_setopt(h, CURLOPT_XFERINFODATA, (void *)(uintptr_t)cancel);
+    return curl_easy_perform(h);
 }
 
 void kap_http_follow(CURL *h)

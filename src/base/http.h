@@ -18,6 +18,9 @@ void kap_http_proxy(CURL *h, const char *proxy);
 void kap_http_trust(CURL *h, const char *ca_file);
 /* Follows redirects, as Go programs do; a POST remains a POST, with its body. */
 void kap_http_follow(CURL *h);
+/* As curl_easy_perform(). CURLE_ABORTED_BY_CALLBACK within a second when *cancel becomes true (`cancel` may be NULL), and
+ * when the stop of the server is overdue (base/stopping.h). */
+CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel);
 /* Is it a web page, such as a login form or the error page of a proxy? Then the service itself did not answer. */
 bool kap_http_is_page(struct kap_str body);
 /* The readable text of an answer: a page's title, else its text. */

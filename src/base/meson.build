@@ -35,6 +35,7 @@ sources += files(
     'small.c',
     'spares.c',
     'steady.c',
+    'stopping.c',
     'str.c',
     'sym.c',
     'table.c',

@@ -108,12 +108,6 @@ static size_t keep(char *p, size_t size, size_t n, void *ctx)
     return body->failed ? 0 : size * n;
 }
 
-static int watch_cancel(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
-{
-    const _Atomic bool *cancel = ctx;
-    return atomic_load(cancel);
-}
-
 static enum kap_status read_json(struct kap_str body, json_t **ret, struct kap_error *err)
 {
     json_error_t why;
@@ -161,12 +155,7 @@ enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t time
     curl_easy_setopt(r->easy, CURLOPT_ERRORBUFFER, why);
     curl_easy_setopt(r->easy, CURLOPT_WRITEFUNCTION, keep);
     curl_easy_setopt(r->easy, CURLOPT_WRITEDATA, ret_body);
-    if (cancel) {
-        curl_easy_setopt(r->easy, CURLOPT_NOPROGRESS, 0L);
-        curl_easy_setopt(r->easy, CURLOPT_XFERINFOFUNCTION, watch_cancel);
-        curl_easy_setopt(r->easy, CURLOPT_XFERINFODATA, (void *)(uintptr_t)cancel);
-    }
-    const CURLcode code = curl_easy_perform(r->easy);
+    const CURLcode code = kap_http_perform(r->easy, cancel);
     *ret_status = 0;
     curl_easy_getinfo(r->easy, CURLINFO_RESPONSE_CODE, ret_status);
     kap_input_request_end(r);

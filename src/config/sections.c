@@ -83,7 +83,7 @@ static const struct kap_prop http_props[] = {
     KEY(STRING, struct kap_config_http, https_private_key, "https-private-key",
         "PEM file of the private key, if the certificate's file does not contain it."),
     KEY(DURATION, struct kap_config_http, shutdown_timeout_ns, "shutdown-timeout",
-        "How long requests may take to complete when the server stops."),
+        "How long requests may take to complete when the server stops; 20s at most."),
     SECRET(STRING, struct kap_config_http, shared_secret, "shared-secret", "Key that signs JSON web tokens."),
     KEY(INT, struct kap_config_http, max_write_bytes, "max-write-size",
         "Largest body of a write, uncompressed, in bytes."),

@@ -3,7 +3,6 @@
 #include "base/blocked.h"
 #include "base/mem.h"
 #include "base/shadow.h"
-#include "base/thread.h"
 #include "config/tls.h"
 #include "server/backup.h"
 #include "server/notify.h"
@@ -442,6 +441,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
 /* Also after a start that failed half-way: each part may be missing. */
 static void close_all(struct kap_daemon *d)
 {
+    kap_daemon_stop_step(d, "inputs and calendars");
     kap_heartbeat_free(d->heartbeat);
     kap_task_alerts_free(d->task_alerts);
     if (d->console)
@@ -463,6 +463,7 @@ static void close_all(struct kap_daemon *d)
         kap_handover_stop(d->handover);
     if (d->forwarding)
         kap_forwarding_stop(d->forwarding);
+    kap_daemon_stop_step(d, "starts of tasks and batch queries");
     d->is_stuck = !kap_tasks_free(d->tasks);
     if (d->is_stuck)
         kap_engine_abandon_opening(d->engine);
@@ -473,9 +474,12 @@ static void close_all(struct kap_daemon *d)
     kap_curve_close(d->curve);
     kap_posted_alerts_close(d->posted);
     kap_disk_close(d->disk);
+    kap_daemon_stop_step(d, "workers and UDFs");
     kap_engine_free(d->engine);
     kap_udfs_free(d->udfs);
     kap_standby_service_stop(d->services.standby);
+    atomic_store(&d->stop.stage, KAP_STOP_QUEUES_CLOSE);
+    kap_daemon_stop_step(d, "the queues of InfluxDB");
     kap_influxdb_free(d->influxdb);
     kap_standby_service_free(d->services.standby);
     kap_once_service_free(d->once);
@@ -483,12 +487,15 @@ static void close_all(struct kap_daemon *d)
         uv_close((uv_handle_t *)&d->signals[i], NULL);
     if (d->console)
         kap_console_set_share(d->console, NULL);
+    kap_daemon_stop_step(d, "alert handlers");
     kap_console_share_close(d->share);
     kap_alerts_close(d->alerts);
+    kap_daemon_stop_step(d, "connections and name lookups");
     kap_forwarding_close(d->forwarding);
     kap_cluster_close(d->cluster);
     if (d->loop)
         kap_loop_drain(d->loop);
+    kap_daemon_stop_step(d, "the catalog, the history and the audit");
     kap_proxy_free(d->proxy);
     kap_forwarding_free(d->forwarding);
     kap_peers_free(d->peers);
@@ -506,6 +513,7 @@ static void close_all(struct kap_daemon *d)
     kap_catalog_definitions_free(d->definitions);
     kap_outputs_free(d->outputs);
     kap_daemon_services_done(&d->services);
+    kap_daemon_stop_end(d);
     kap_loop_free(d->loop);
     if (d->identity_open)
         kap_identity_close(&d->identity);
@@ -571,7 +579,7 @@ enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reloa
     const enum kap_status status = start(&d, err);
     if (status == KAP_OK) {
         kap_loop_run(d.loop);
-        kap_thread_join(d.stopper);
+        kap_daemon_stop_join(&d);
     }
     close_all(&d);
     if (status == KAP_OK)

@@ -41,7 +41,21 @@
 #include "tasks/offline/replay/replay.h"
 #include "tasks/task.h"
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
+
+/* How far the stop has stored what must be durable; in this order. */
+enum kap_stop_stage { KAP_STOP_BEGUN, KAP_STOP_TASKS_STORED, KAP_STOP_OUTBOX_STORED, KAP_STOP_QUEUES_CLOSE };
+
+struct kap_daemon_stop { /* see daemon_stop.c */
+    pthread_t thread, deadline;
+    sem_t ended;
+    _Atomic(const char *) step; /* what it waits for */
+    _Atomic(enum kap_stop_stage) stage;
+    _Atomic bool is_abandoned;
+    _Atomic unsigned rescuers; /* threads that are still storing */
+    _Atomic unsigned next_worker;
+};
 
 struct kap_daemon {
     const struct kap_config *config;
@@ -104,7 +118,7 @@ struct kap_daemon {
     bool is_stuck; /* the start of a task is still busy at the end */
     bool stopping;
     int64_t stopping_ns; /* since then */
-    pthread_t stopper;
+    struct kap_daemon_stop stop;
 };
 
 struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d);
@@ -114,5 +128,11 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
 void kap_daemon_stats(void *ctx, struct kap_api_stats *w);
 void kap_daemon_watch_signals(struct kap_daemon *d);
+/* On the loop: begins the stop. The loop ends when tasks and outbox are stored, and the other members are told. */
+void kap_daemon_stop_begin(struct kap_daemon *d);
+void kap_daemon_stop_join(struct kap_daemon *d); /* after the loop has ended */
+/* Names what the stop waits for next. Does not return when the stop was abandoned. */
+void kap_daemon_stop_step(struct kap_daemon *d, const char *what);
+void kap_daemon_stop_end(struct kap_daemon *d); /* nothing is left that could hang */
 
 #endif

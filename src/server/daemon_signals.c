@@ -1,7 +1,5 @@
-/* Signals: SIGHUP reads the configuration again, SIGTERM and SIGINT stop the server: input first, then tasks, then what they
- * left behind. */
+/* Signals: SIGHUP reads the configuration again, SIGTERM and SIGINT stop the server (daemon_stop.c). */
 #include "server/daemon_impl.h"
-#include "base/thread.h"
 #include "server/notify.h"
 #include "stream/nodes/sideload.h"
 #include <signal.h>
@@ -9,57 +7,6 @@
 
 /* A signal may come to the process and to its group, as `timeout` sends it. */
 #define TWICE_NS INT64_C(1000000000)
-/* For others to take what runs here. */
-#define LEAVE_NS (5 * INT64_C(1000000000))
-/* For attempts in progress; the others are informed of the results. */
-#define STOP_DRAIN_NS (2 * INT64_C(1000000000))
-
-static void stop_loop(void *ctx)
-{
-    struct kap_daemon *d = ctx;
-    kap_loop_stop(d->loop);
-}
-
-static void leave(void *ctx)
-{
-    struct kap_daemon *d = ctx;
-    kap_cluster_leave(d->cluster, stop_loop, d);
-}
-
-static void drain(void *ctx)
-{
-    struct kap_daemon *d = ctx;
-    kap_alerts_drain(d->alerts, STOP_DRAIN_NS, leave, d);
-}
-
-/* On a thread of its own: what it waits for may need the loop. */
-static void *stop_input(void *arg)
-{
-    struct kap_daemon *d = arg;
-    const struct kap_config_http *http = kap_config_section(d->config, "http");
-    kap_handover_leave(d->handover, LEAVE_NS);
-    kap_forwarding_leave(d->forwarding);
-    kap_proxy_stop(d->proxy);
-    kap_inputs_stop(atomic_load(&d->inputs));
-    kap_httpd_stop(d->httpd, http->shutdown_timeout_ns);
-    kap_loader_free(KAP_STEAL(d->loader));
-    kap_first_admin_free(KAP_STEAL(d->first_admin));
-    kap_stats_service_free(KAP_STEAL(d->stats));
-    kap_heartbeat_free(KAP_STEAL(d->heartbeat));
-    kap_task_alerts_free(KAP_STEAL(d->task_alerts));
-    kap_alerts_store_silences(d->alerts, NULL);
-    kap_replays_free(d->replays); /* their events need the loop */
-    d->replays = NULL;
-    kap_handover_stop(d->handover);
-    kap_forwarding_stop(d->forwarding);
-    kap_tasks_stop(d->tasks);
-    kap_standby_service_stop(d->services.standby);
-    kap_handover_keep(d->handover);
-    kap_audit_stop(d->audit);
-    kap_peers_stop(d->peers);
-    kap_loop_post(d->loop, drain, d);
-    return NULL;
-}
 
 /* A key that a running server does not apply. */
 static void add_difference(void *ctx, const char *section, const char *key)
@@ -118,8 +65,7 @@ static void on_signal(uv_signal_t *handle, int signum)
     d->stopping_ns = kap_clock_mono(&kap_clock_system);
     kap_log(KAP_LOG_INFO, "run", "signal received, initializing clean shutdown...");
     kap_notify("STOPPING=1");
-    if (kap_thread_start(&d->stopper, "shutdown", stop_input, d) != 0)
-        _exit(1);
+    kap_daemon_stop_begin(d);
 }
 
 void kap_daemon_watch_signals(struct kap_daemon *d)

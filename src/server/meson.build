@@ -5,6 +5,7 @@ sources += files(
     'daemon_links.c',
     'daemon_signals.c',
     'daemon_stats.c',
+    'daemon_stop.c',
     'disk.c',
     'inputs.c',
     'notify.c',

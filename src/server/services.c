@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/shadow.h"
 #include "base/size.h"
+#include "base/stopping.h"
 #include "net/influxdb/queues.h"
 #include "stream/runtime/shadow_services.h"
 #include "inputs/scaling/scaling.h"
@@ -101,7 +102,8 @@ static bool make_request(void *ctx, struct kap_once_result *ret)
     kap_http_client_request(r->req, r->reply, r->arena);
     if (ret)
         ret->code = r->reply->status;
-    return true;
+    return r->reply->status ||
+           !kap_stop_is_overdue(); /* Another replica makes a request that the stop has cancelled. */
 }
 
 static void name_request(struct kap_str name, const struct kap_http_request *req, struct kap_buf *out)
@@ -125,6 +127,7 @@ static void http_once(void *ctx, struct kap_str task, struct kap_str name, const
                                         .name = kap_buf_str(&whole),
                                         .most_ns = (req->timeout_ns ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS) +
                                                    REQUEST_MARGIN_NS,
+                                        .cancel = &kap_stop_overdue,
                                         .run = make_request,
                                         .ctx = &r };
     ask_outside(s);

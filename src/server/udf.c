@@ -137,6 +137,12 @@ enum kap_status kap_udfs_new(const struct kap_config *config, const char *data_d
     return KAP_OK;
 }
 
+void kap_udfs_shorten_timeouts(struct kap_udfs *u)
+{
+    if (u->host)
+        kap_udf_host_shorten_timeouts(u->host);
+}
+
 void kap_udfs_free(struct kap_udfs *u)
 {
     if (!u)

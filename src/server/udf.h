@@ -14,7 +14,8 @@ struct kap_udfs;
  * `data_dir`: see kap_udf_functions_new(). */
 enum kap_status kap_udfs_new(const struct kap_config *config, const char *data_dir, struct kap_udfs **ret,
                              struct kap_error *err);
-void kap_udfs_free(struct kap_udfs *u); /* after all tasks; NULL is fine */
+void kap_udfs_free(struct kap_udfs *u);             /* after all tasks; NULL is fine */
+void kap_udfs_shorten_timeouts(struct kap_udfs *u); /* see kap_udf_host_shorten_timeouts() */
 /* What scripts may use, with the functions. */
 const struct kap_registry *kap_udfs_registry(const struct kap_udfs *u);
 

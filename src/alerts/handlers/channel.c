@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/http.h"
 #include "base/mem.h"
+#include "base/stopping.h"
 
 #include <poll.h>
 
@@ -23,7 +24,7 @@ struct kap_channel {
 
 static bool is_cancelled(const struct kap_channel *c)
 {
-    return c->cancel && atomic_load(c->cancel);
+    return (c->cancel && atomic_load(c->cancel)) || kap_stop_is_overdue();
 }
 
 static enum kap_status wait_for(const struct kap_channel *c, short events, struct kap_error *err)
@@ -101,7 +102,7 @@ static void set_up(struct kap_channel *c, const struct kap_channel_options *o)
         curl_easy_setopt(e, CURLOPT_URL, url);
         kap_http_proxy(e, "");
         curl_easy_setopt(e, CURLOPT_SSL_ENABLE_ALPN, 0L); /* it would announce HTTP */
-        if (o->ca_file) /* it replaces the system's authorities */
+        if (o->ca_file)                                   /* it replaces the system's authorities */
             curl_easy_setopt(e, CURLOPT_CAPATH, NULL);
     }
     kap_http_trust(e, o->ca_file);

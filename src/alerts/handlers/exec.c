@@ -1,6 +1,7 @@
 #include "base/duration.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
+#include "base/stopping.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -91,10 +92,10 @@ static enum end converse(const struct kap_handler_env *env, pid_t pid, int *to, 
         }
         struct pollfd p[2] = { { .fd = from, .events = POLLIN }, { .fd = *to, .events = POLLOUT } };
         const int64_t left_ns = until_ns - mono_ns();
-        if (left_ns <= 0)
-            return TOO_LONG;
-        if (*to < 0 && kap_server_ends(env))
+        if (*to < 0 && left_ns > 0 && kap_server_ends(env))
             return GOES_ON;
+        if (left_ns <= 0 || kap_stop_is_overdue())
+            return TOO_LONG;
         const int ready = poll(p, 2, (int)KAP_MIN(left_ns / KAP_MS + 1, LOOK_EVERY_MS));
         if ((ready < 0 && errno != EINTR) || ((ready == 0 || output->n == OUTPUT_BYTES) && has_ended(pid)))
             return ENDED;

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/map.h"
+#include "base/stopping.h"
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/kafka_oauth.h"
 #include "alerts/handlers/util.h"
@@ -437,6 +438,8 @@ static enum kap_verdict produce(rd_kafka_t *rk, struct message *m, const struct 
             rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
         else if (stop_ns || !kap_may_leave(env))
             rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE);
+        if (!report.done && kap_stop_is_overdue())
+            rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
     }
     return judge(m, report.error, report.unsure, err);
 }

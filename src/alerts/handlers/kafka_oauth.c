@@ -83,7 +83,7 @@ static enum kap_status ask(const struct source *s, const char *form, bool basic,
     curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_body);
     curl_easy_setopt(e, CURLOPT_WRITEDATA, &body);
-    const CURLcode code = curl_easy_perform(e);
+    const CURLcode code = kap_http_perform(e, NULL);
     *status = 0;
     curl_easy_getinfo(e, CURLINFO_RESPONSE_CODE, status);
     curl_easy_cleanup(e);

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/stopping.h"
 #include "base/thread.h"
 
 #include <errno.h>
@@ -32,7 +33,7 @@ static int wait_for(int fd, short events, int64_t until_ns, const struct kap_han
         const int rc = poll(&p, 1, (int)KAP_MIN(left_ns / KAP_MS + 1, STOP_CHECK_MS));
         if (rc > 0 || (rc < 0 && errno != EINTR))
             return 0; /* the next call on the socket says what is wrong */
-        if (env && kap_server_ends(env))
+        if ((env && kap_server_ends(env)) || kap_stop_is_overdue())
             return ECANCELED;
     }
 }
@@ -82,7 +83,7 @@ bool kap_tcp_taken(int fd, const struct kap_handler_env *env, int64_t timeout_ns
     useconds_t pause_us = 50;
     while (ioctl(fd, SIOCOUTQ, &unsent) == 0 && unsent > 0) {
         const int64_t waited_ns = mono_ns() - began_ns;
-        if (waited_ns > timeout_ns || (waited_ns > KAP_S && !kap_may_leave(env))) {
+        if (waited_ns > timeout_ns || kap_stop_is_overdue() || (waited_ns > KAP_S && !kap_may_leave(env))) {
             setsockopt(fd, SOL_SOCKET, SO_LINGER, &none, sizeof none);
             return false;
         }

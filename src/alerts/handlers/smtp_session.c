@@ -2,6 +2,7 @@
 
 #include "base/http.h"
 #include "base/mem.h"
+#include "base/stopping.h"
 
 #include <ctype.h>
 #include <strings.h>
@@ -38,11 +39,12 @@ static size_t give(char *to, size_t size, size_t n, void *ctx)
     return take;
 }
 
-/* A stop of the server ends a session whose text has not begun to leave. Later the mail would be sent twice. */
+/* A stop of the server ends a session whose text has not begun to leave. Later the mail would be sent twice, so
+ * the session continues until the stop is overdue. */
 static int watch_stop(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
 {
     const struct session *s = ctx;
-    return s->given == 0 && kap_server_ends(s->env);
+    return (s->given == 0 && kap_server_ends(s->env)) || kap_stop_is_overdue();
 }
 
 /* STARTTLS follows an EHLO that offers it. If the server offers it and then refuses it, the connection may be
@@ -138,7 +140,7 @@ static enum kap_verdict judge(const struct session *s, CURLcode code, long reply
     }
     if (code == CURLE_ABORTED_BY_CALLBACK && kap_server_ends(s->env)) {
         kap_fail(err, KAP_EIO, "smtp: the server is stopping");
-        return KAP_RETRY;
+        return s->given == s->mail->text.n ? KAP_UNSURE : KAP_RETRY;
     }
     if (reply >= 400 && s->said.n)
         kap_fail(err, KAP_EIO, "smtp: the server answered %.*s", KAP_STR_ARG(kap_buf_str(&s->said)));

@@ -523,9 +523,9 @@ enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const 
     const enum kap_status status = kap_http_send_new(type, options, env, ev, NULL, &s, err);
     if (status != KAP_OK)
         return status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP;
-    CURLcode code = curl_easy_perform(s->easy);
+    CURLcode code = kap_http_perform(s->easy, NULL);
     while (kap_http_send_again(s, type, code))
-        code = curl_easy_perform(s->easy);
+        code = kap_http_perform(s->easy, NULL);
     const enum kap_verdict verdict = kap_http_send_judge(s, type, code, err);
     kap_http_send_free(s);
     return verdict;

@@ -3,6 +3,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "base/duration.h"
+#include "base/stopping.h"
 
 #define PERIOD_NS (50 * KAP_MS)
 enum {
@@ -48,7 +49,8 @@ int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns)
     b->is_at_risk = exceeds(b->is_at_risk, stats.at_risk, AT_RISK_MAX);
     b->has_backlog = exceeds(b->has_backlog, stats.backlog, BACKLOG_MAX);
     const bool waits_for_period = b->has_backlog && stats.submitted - b->submitted >= BACKLOG_MAX;
-    const bool blocks = !a->drained && (b->outbox_is_full || b->is_at_risk || waits_for_period);
+    const bool blocks = !a->drained && !kap_stop_is_overdue() &&
+                        (b->outbox_is_full || b->is_at_risk || waits_for_period);
     if (blocks != a->blocks_tasks) {
         kap_lock(&a->lock);
         a->blocks_tasks = blocks;

@@ -85,10 +85,12 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
         if (strcmp(req->method, "POST") != 0) /* else a 303 could not make a GET of it */
             curl_easy_setopt(h, CURLOPT_CUSTOMREQUEST, req->method);
     }
-    const CURLcode code = curl_easy_perform(h);
+    const CURLcode code = kap_http_perform(h, NULL);
     long status = 0;
     if (code == CURLE_OK)
         curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &status);
+    else if (code == CURLE_ABORTED_BY_CALLBACK)
+        ret->error = "the server is stopping";
     else
         ret->error = kap_arena_strdup(arena, kap_blocked_problem(code, why));
     curl_slist_free_all(headers);

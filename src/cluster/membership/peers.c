@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/stopping.h"
 #include "base/thread.h"
 #include "net/rpc/wire.h"
 #include "cluster/membership/cluster_impl.h"
@@ -266,7 +267,7 @@ enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Ka
     kap_rpc_pack(&a.bytes, &call->base);
     kap_mutex_init(&a.lock, "membership/peers");
     pthread_cond_init(&a.finished, NULL);
-    if (!kap_loop_call(p->loop, ask_on_loop, &a)) {
+    if (kap_stop_is_overdue() || !kap_loop_call(p->loop, ask_on_loop, &a)) {
         asking_done(&a);
         return kap_fail(err, KAP_ESTATE, "the server is shutting down");
     }

@@ -85,12 +85,6 @@ struct curl_slist *kap_influxdb_set_up(CURL *h, const struct kap_influxdb_settin
     return headers;
 }
 
-static int watch_cancel(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
-{
-    const _Atomic bool *cancel = ctx;
-    return atomic_load(cancel);
-}
-
 void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const char *url,
                         const struct kap_influxdb_call *c, struct kap_influxdb_answer *a)
 {
@@ -118,11 +112,6 @@ void kap_influxdb_begin(CURL *h, const struct kap_influxdb_settings *s, const ch
         curl_easy_setopt(h, CURLOPT_POST, 1L);
         curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
         curl_easy_setopt(h, CURLOPT_POSTFIELDS, c->body.n ? c->body.p : "");
-    }
-    if (c->cancel) {
-        curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
-        curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, watch_cancel);
-        curl_easy_setopt(h, CURLOPT_XFERINFODATA, (void *)(uintptr_t)c->cancel);
     }
 }
 
@@ -152,7 +141,7 @@ void kap_influxdb_call(CURL *h, struct kap_influxdb_settings *s, const struct ka
     for (size_t i = 0; i < s->nurls; i++) {
         const size_t at = (first + i) % s->nurls;
         kap_influxdb_begin(h, s, s->urls[at], c, a);
-        kap_influxdb_end(h, curl_easy_perform(h), a);
+        kap_influxdb_end(h, kap_http_perform(h, c->cancel), a);
         if (!kap_influxdb_worth_repeating(a->status)) {
             atomic_store(&s->url, at);
             return;

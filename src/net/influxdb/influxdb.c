@@ -186,15 +186,24 @@ void kap_influxdb_cancel(struct kap_influxdb *db)
     atomic_store(&db->cancelled, true);
 }
 
+bool kap_influxdb_stop(struct kap_influxdb *db)
+{
+    bool has_ended = true;
+    kap_lock(&db->lock);
+    db->stopping = true;
+    for (size_t i = 0; i < db->n; i++) {
+        curl_multi_wakeup(db->senders[i]->multi);
+        has_ended = has_ended && (db->senders[i]->ended || !db->senders[i]->started);
+    }
+    kap_unlock(&db->lock);
+    return has_ended;
+}
+
 void kap_influxdb_free(struct kap_influxdb *db)
 {
     if (!db)
         return;
-    kap_lock(&db->lock);
-    db->stopping = true;
-    for (size_t i = 0; i < db->n; i++)
-        curl_multi_wakeup(db->senders[i]->multi);
-    kap_unlock(&db->lock);
+    (void)kap_influxdb_stop(db);
     for (size_t i = 0; i < db->n; i++)
         kap_influxdb_sender_free(db->senders[i]);
     while (db->nhandles)

@@ -55,6 +55,8 @@ enum kap_status kap_influxdb_keep(struct kap_influxdb *db, const char *dir, uint
                                   struct kap_error *err);
 /* Tries once more what is waiting, for two seconds at most, keeps the rest on disk, then ends. NULL is fine. */
 void kap_influxdb_free(struct kap_influxdb *db);
+/* Begins the same without waiting, and frees nothing. True: all is sent or on disk. */
+bool kap_influxdb_stop(struct kap_influxdb *db);
 
 struct kap_influxdb_write {
     struct kap_str cluster; /* "": the default */

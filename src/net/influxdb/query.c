@@ -53,12 +53,6 @@ static size_t take_answer(char *p, size_t size, size_t n, void *ctx)
     return r->stopped ? 0 : size * n;
 }
 
-static int watch_cancel(void *ctx, curl_off_t dltotal, curl_off_t dlnow, curl_off_t ultotal, curl_off_t ulnow)
-{
-    const struct reading *r = ctx;
-    return r->cancel && atomic_load(r->cancel);
-}
-
 static void ask(const struct kap_influxdb_settings *s, const char *url, const char *path, struct reading *r)
 {
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
@@ -81,10 +75,7 @@ static void ask(const struct kap_influxdb_settings *s, const char *url, const ch
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->why);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, take_answer);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
-    curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, watch_cancel);
-    curl_easy_setopt(h, CURLOPT_XFERINFODATA, r);
-    const CURLcode code = curl_easy_perform(h);
+    const CURLcode code = kap_http_perform(h, r->cancel);
     curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &r->status);
     if (code != CURLE_OK && !r->stopped) {
         r->outcome = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ? KAP_ETIMEOUT : KAP_EIO;

@@ -1,6 +1,7 @@
 #include "stream/engine/core.h"
 
 #include "base/mem.h"
+#include "base/stopping.h"
 
 #include <stdatomic.h>
 #include <unistd.h>
@@ -115,13 +116,14 @@ static void nothing(struct kap_worker *w, void *ctx)
 {
 }
 
-/* Tasks may loop points back while the queue is processed, so this takes several rounds. */
+/* Tasks may loop points back while the queue is processed, so this takes several rounds. Tasks that write to each
+ * other may never be done. */
 void kap_engine_drain(struct kap_engine *e)
 {
     do {
         for (unsigned i = 0; i < e->nworkers; i++)
             kap_worker_call(&e->workers[i], nothing, NULL);
-    } while (atomic_load(&e->inflight) != 0);
+    } while (atomic_load(&e->inflight) != 0 && !kap_stop_is_overdue());
 }
 
 void kap_engine_stats(struct kap_engine *e, struct kap_engine_stats *ret)

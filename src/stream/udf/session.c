@@ -19,6 +19,8 @@
 enum { PAUSE_MS = 50, PAUSE_MAX_MS = 2000, LAST_MS = 1000 };
 /* After the end of the input it may work for this many timeouts. */
 enum { ENDING_TIMEOUTS = 10 };
+/* The timeout when the stop of the server is overdue. */
+enum { OVERDUE_MS = 2000 };
 
 extern char **environ;
 
@@ -759,6 +761,23 @@ static void hurry(void *arg)
         if (!uv_is_closing((uv_handle_t *)&s->timer))
             uv_timer_start(&s->timer, on_last_moment, LAST_MS, 0);
     }
+}
+
+static void shorten_timeouts(void *arg)
+{
+    const struct kap_udf_host *h = arg;
+    for (struct kap_udf_session *s = h->sessions; s; s = s->next) {
+        if (!s->connected || s->ending || s->timeout_ms <= OVERDUE_MS || uv_is_closing((uv_handle_t *)&s->timer))
+            continue;
+        s->timeout_ms = OVERDUE_MS;
+        s->heard_ms = s->asked_ms = now_ms(s);
+        uv_timer_start(&s->timer, on_tick, 0, OVERDUE_MS / 2);
+    }
+}
+
+void kap_udf_host_shorten_timeouts(struct kap_udf_host *h)
+{
+    kap_loop_post(h->loop, shorten_timeouts, h);
 }
 
 void kap_udf_host_free(struct kap_udf_host *h)

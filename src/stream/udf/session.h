@@ -38,6 +38,8 @@ enum kap_status kap_udf_host_new(void (*said)(void *ctx, const struct kap_udf_li
                                  struct kap_udf_host **ret, struct kap_error *err);
 /* All sessions were freed; processes that do not end within a second are killed. NULL is fine. */
 void kap_udf_host_free(struct kap_udf_host *h);
+/* The stop of the server is overdue: functions that do not respond within two seconds from now on fail. */
+void kap_udf_host_shorten_timeouts(struct kap_udf_host *h);
 
 struct kap_udf_session_options {
     const struct kap_udf_program *program;

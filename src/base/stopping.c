@@ -1,0 +1,3 @@
+#include "base/stopping.h"
+
+_Atomic bool kap_stop_overdue;

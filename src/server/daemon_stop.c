@@ -1,0 +1,241 @@
+/* The stop of the server: input first, then tasks, then what they left behind. It ends within 45 s, whatever other
+ * programs do. A thread of its own watches two deadlines:
+ *
+ *  1. After PATIENCE_NS all waits for endpoints, members and functions fail (base/stopping.h). The stop then continues in
+ *     its normal order.
+ *  2. After ABANDON_NS it hangs in something that cannot be cancelled, such as a file system. Its remaining steps are
+ *     not taken, so nothing more is freed. Checkpoints, outbox and queues are stored beside it, and the process exits. */
+#include "server/daemon_impl.h"
+
+#include "base/duration.h"
+#include "base/stopping.h"
+#include "base/thread.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#define LEAVE_NS (5 * KAP_S) /* for others to take what runs here */
+#define DRAIN_NS (2 * KAP_S) /* for attempts in progress; the others are informed of the results */
+/* Since the signal. */
+#define PATIENCE_NS (20 * KAP_S)
+#define ABANDON_NS (35 * KAP_S)
+#define CHECKPOINTS_UNTIL_NS (39 * KAP_S)
+#define EXIT_NS (43 * KAP_S)
+enum { ALARM_S = 44 }; /* The kernel ends the process even if the log blocks. */
+
+static int64_t elapsed_ns(const struct kap_daemon *d)
+{
+    return kap_clock_mono(&kap_clock_system) - d->stopping_ns;
+}
+
+void kap_daemon_stop_step(struct kap_daemon *d, const char *what)
+{
+    atomic_store(&d->stop.step, what);
+    while (atomic_load(&d->stop.is_abandoned))
+        pause();
+}
+
+/* --- the normal order --- */
+
+static void stop_loop(void *ctx)
+{
+    struct kap_daemon *d = ctx;
+    kap_alerts_store(d->alerts);
+    kap_loop_stop(d->loop);
+}
+
+static void leave(void *ctx)
+{
+    struct kap_daemon *d = ctx;
+    atomic_store(&d->stop.step, "gossip");
+    kap_cluster_leave(d->cluster, stop_loop, d);
+}
+
+static void drain(void *ctx)
+{
+    struct kap_daemon *d = ctx;
+    kap_alerts_drain(d->alerts, DRAIN_NS, leave, d);
+}
+
+static void stop_input(struct kap_daemon *d)
+{
+    const struct kap_config_http *http = kap_config_section(d->config, "http");
+    kap_daemon_stop_step(d, "other members to take the tasks");
+    kap_handover_leave(d->handover, LEAVE_NS);
+    kap_forwarding_leave(d->forwarding);
+    kap_daemon_stop_step(d, "requests of other members");
+    kap_proxy_stop(d->proxy);
+    kap_daemon_stop_step(d, "listeners, scrapers and subscriptions");
+    kap_inputs_stop(atomic_load(&d->inputs));
+    kap_daemon_stop_step(d, "HTTP requests");
+    kap_httpd_stop(d->httpd, KAP_MIN(http->shutdown_timeout_ns, KAP_MAX(PATIENCE_NS - elapsed_ns(d), 0)));
+    kap_daemon_stop_step(d, "the [load] directory");
+    kap_loader_free(KAP_STEAL(d->loader));
+    kap_daemon_stop_step(d, "statistics and heartbeat");
+    kap_first_admin_free(KAP_STEAL(d->first_admin));
+    kap_stats_service_free(KAP_STEAL(d->stats));
+    kap_heartbeat_free(KAP_STEAL(d->heartbeat));
+    kap_task_alerts_free(KAP_STEAL(d->task_alerts));
+    kap_alerts_store_silences(d->alerts, NULL);
+    kap_daemon_stop_step(d, "recordings and replays");
+    kap_replays_free(KAP_STEAL(d->replays)); /* their events need the loop */
+    kap_daemon_stop_step(d, "state transfers and forwarded writes");
+    kap_handover_stop(d->handover);
+    kap_forwarding_stop(d->forwarding);
+}
+
+/* On a thread of its own: what it waits for may need the loop. */
+static void *stop_in_order(void *arg)
+{
+    struct kap_daemon *d = arg;
+    stop_input(d);
+    kap_daemon_stop_step(d, "tasks and their checkpoints");
+    kap_tasks_stop(d->tasks);
+    kap_standby_service_stop(d->services.standby);
+    kap_handover_keep(d->handover);
+    atomic_store(&d->stop.stage, KAP_STOP_TASKS_STORED);
+    kap_daemon_stop_step(d, "the audit and calls of other members");
+    kap_audit_stop(d->audit);
+    kap_peers_stop(d->peers);
+    kap_daemon_stop_step(d, "deliveries in progress");
+    kap_loop_post(d->loop, drain, d);
+    return NULL;
+}
+
+void kap_daemon_stop_join(struct kap_daemon *d)
+{
+    kap_thread_join(d->stop.thread);
+    kap_daemon_stop_step(d, "the outbox");
+    kap_alerts_flush(d->alerts);
+    atomic_store(&d->stop.stage, KAP_STOP_OUTBOX_STORED);
+}
+
+/* --- when it hangs --- */
+
+static void *rescue_checkpoints(void *arg)
+{
+    struct kap_daemon *d = arg;
+    kap_tasks_rescue(d->tasks, atomic_fetch_add(&d->stop.next_worker, 1));
+    atomic_fetch_sub(&d->stop.rescuers, 1);
+    return NULL;
+}
+
+static void store_outbox(void *ctx)
+{
+    kap_alerts_store(((struct kap_daemon *)ctx)->alerts);
+}
+
+static void *rescue_outbox(void *arg)
+{
+    struct kap_daemon *d = arg;
+    (void)kap_loop_call(d->loop, store_outbox, d);
+    kap_alerts_flush(d->alerts);
+    atomic_fetch_sub(&d->stop.rescuers, 1);
+    return NULL;
+}
+
+static void *rescue_queues(void *arg)
+{
+    struct kap_daemon *d = arg;
+    while (!kap_influxdb_stop(d->influxdb))
+        kap_sleep(10 * KAP_MS);
+    atomic_fetch_sub(&d->stop.rescuers, 1);
+    return NULL;
+}
+
+/* Each part has its own thread, as it may hang for the same reason as the stop. */
+static void rescue(struct kap_daemon *d, void *(*fn)(void *arg))
+{
+    pthread_t thread;
+    atomic_fetch_add(&d->stop.rescuers, 1);
+    if (kap_thread_start(&thread, "rescue", fn, d) == 0)
+        pthread_detach(thread);
+}
+
+static bool await_rescuers(const struct kap_daemon *d, int64_t until_ns)
+{
+    while (atomic_load(&d->stop.rescuers) && elapsed_ns(d) < until_ns)
+        kap_sleep(10 * KAP_MS);
+    return atomic_load(&d->stop.rescuers) == 0;
+}
+
+static _Noreturn void abandon(struct kap_daemon *d)
+{
+    atomic_store(&d->stop.is_abandoned, true);
+    const enum kap_stop_stage stage = atomic_load(&d->stop.stage);
+    const char *step = atomic_load(&d->stop.step);
+    if (stage < KAP_STOP_TASKS_STORED) {
+        struct kap_engine_stats engine;
+        kap_engine_stats(d->engine, &engine);
+        for (unsigned i = 0; i < engine.workers; i++)
+            rescue(d, rescue_checkpoints);
+        (void)await_rescuers(d, CHECKPOINTS_UNTIL_NS);
+    }
+    if (stage < KAP_STOP_OUTBOX_STORED)
+        rescue(d, rescue_outbox);
+    if (stage < KAP_STOP_QUEUES_CLOSE)
+        rescue(d, rescue_queues);
+    kap_log(KAP_LOG_ERROR, "run",
+            await_rescuers(d, EXIT_NS) ? "the stop hangs: exiting; checkpoints, outbox and queues are stored"
+                                       : "the stop hangs: exiting; the latest state could not be stored completely",
+            kap_kv_s("waits_for", step));
+    _exit(1);
+}
+
+/* --- the deadlines --- */
+
+static void on_overdue(void *ctx)
+{
+    struct kap_daemon *d = ctx;
+    if (atomic_load(&d->stop.stage) >= KAP_STOP_OUTBOX_STORED) /* The loop has ended, and parts are being freed. */
+        return;
+    kap_udfs_shorten_timeouts(d->udfs);
+    kap_alerts_store(d->alerts); /* This also releases tasks that wait for the outbox. */
+}
+
+/* False: the stop has ended before. */
+static bool lasts_until(struct kap_daemon *d, int64_t since_signal_ns)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    const int64_t at_ns = now.tv_sec * KAP_S + now.tv_nsec + KAP_MAX(since_signal_ns - elapsed_ns(d), 0);
+    const struct timespec at = { .tv_sec = at_ns / KAP_S, .tv_nsec = at_ns % KAP_S };
+    int rc;
+    while ((rc = sem_clockwait(&d->stop.ended, CLOCK_MONOTONIC, &at)) != 0 && errno == EINTR)
+        continue;
+    return rc != 0;
+}
+
+static void *watch_deadlines(void *arg)
+{
+    struct kap_daemon *d = arg;
+    if (!lasts_until(d, PATIENCE_NS))
+        return NULL;
+    const char *step = atomic_load(&d->stop.step);
+    atomic_store(&kap_stop_overdue, true);
+    kap_loop_post(d->loop, on_overdue, d);
+    kap_log(KAP_LOG_WARN, "run", "the stop takes long: requests to endpoints, members and functions are cancelled",
+            kap_kv_s("waits_for", step));
+    if (lasts_until(d, ABANDON_NS))
+        abandon(d);
+    return NULL;
+}
+
+void kap_daemon_stop_begin(struct kap_daemon *d)
+{
+    alarm(ALARM_S);
+    sem_init(&d->stop.ended, 0, 0);
+    atomic_store(&d->stop.step, "its threads");
+    if (kap_thread_start(&d->stop.deadline, "stop deadline", watch_deadlines, d) != 0 ||
+        kap_thread_start(&d->stop.thread, "shutdown", stop_in_order, d) != 0)
+        _exit(1);
+}
+
+void kap_daemon_stop_end(struct kap_daemon *d)
+{
+    if (!d->stopping)
+        return;
+    sem_post(&d->stop.ended);
+    kap_thread_join(d->stop.deadline);
+    sem_destroy(&d->stop.ended);
+}
