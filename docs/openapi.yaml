@@ -1830,7 +1830,7 @@ paths:
   /kapacitor/v1/oncall/{kind}/{id}:
     parameters:
     - {name: kind, in: path, required: true, schema: {type: string, enum: [people, schedules, overrides]}}
-    - {name: id, in: path, required: true, schema: {type: string}, description: 'For a schedule also ID.ics: the next 60 days as a calendar.'}
+    - {name: id, in: path, required: true, schema: {type: string}, description: 'For a schedule also ID.ics: the previous month, this one and the next three as a calendar.'}
     get:
       operationId: showOnCallDefinition
       tags: [on call]

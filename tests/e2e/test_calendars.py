@@ -107,6 +107,18 @@ class Calendars(unittest.TestCase):
         for calendar in 'ftp://example.org/a.ics', f'{self.provider.url}/a.ics {self.provider.url}/b.ics', [good['calendar']]:
             self.assertEqual(self.a.request('POST', '/kapacitor/v1/oncall/schedules', {'id': 'db', 'calendar': calendar})[0], 400)
 
+    def test_entries_name_people_and_reach_any_date(self):
+        path = self.cluster.folder / 'db.ics'
+        path.write_text(weeks_of('On Call - Ben Miller - Database'))
+        self.a.post('/oncall/schedules', {'id': 'db', 'calendar': str(path), 'rotations': [{'people': 'eva'}]})
+        wait_for('the name is reported', lambda: 'there is no person "Ben Miller"' in str(self.schedule('db')['problems']))
+        self.assertEqual(self.schedule('db')['on-call'], ['eva'])
+        self.person('ben', names=['Ben Miller'])
+        self.assertEqual((self.schedule('db')['on-call'], self.schedule('db')['problems']), (['ben'], []))
+        later = self.a.get(f'/oncall/schedules/db/shifts?from={at(500)}&to={at(860)}')
+        self.assertEqual([s['people'] for s in later['shifts']], [['ben']])
+        self.assertIn(f'DTSTART:{at(-1, "%Y%m%dT%H%M%SZ")}\r\n', self.a.request('GET', '/kapacitor/v1/oncall/schedules/db.ics')[1])
+
     def test_the_later_override_counts_after_a_restart(self):
         for i in range(8):
             self.a.post('/oncall/schedules', {'id': f's{i}', 'rotations': [{'people': 'ann'}]})

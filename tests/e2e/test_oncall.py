@@ -114,7 +114,7 @@ class OnCall(unittest.TestCase):
         calendar = self.cluster.folder / 'db.ics'
         calendar.write_text(own)
         self.a.post('/oncall/schedules', {'id': 'db', 'calendar': str(calendar)})
-        wait_for('the calendar', lambda: self.a.get('/oncall')['schedules'][0]['on-call'] == ['Ben'])
+        wait_for('the calendar', lambda: self.a.get('/oncall')['schedules'][0]['on-call'] == ['ben'])
         code, text = self.a.client('kapacitor', 'oncall', 'check')
         self.assertEqual(code, 0, text)
         calendar.write_text(own.replace('Ben', 'Benn'))

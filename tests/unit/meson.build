@@ -23,6 +23,9 @@ unit_tests = {
     ],
     'alerts/oncall': [
         'calendar',
+        'feed',
+        'recurrence',
+        'roster',
         'schedule',
     ],
     'alerts/silences': [

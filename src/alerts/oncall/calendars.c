@@ -68,6 +68,7 @@ static void take_calendar(const struct calendars *c, const struct source *s, str
     if (p) {
         unused = p->calendar;
         p->calendar = calendar;
+        kap_roster_free(KAP_STEAL(p->roster));
     }
     kap_unlock(&c->o->lock);
     kap_calendar_free(unused);
@@ -295,6 +296,42 @@ static void *run(void *arg)
     }
     follow_schedules(c); /* removes the copy of a schedule that was deleted just before the stop */
     return NULL;
+}
+
+/* --- other times --- */
+
+static enum kap_status read_copy_between(const char *data_dir, const struct source *s, int64_t from_ns, int64_t to_ns,
+                                         size_t left_out, struct kap_calendar **ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_calendar *calendar;
+    if (!kap_calendar_copy_read(data_dir, s->schedule, s->address, &text))
+        return kap_fail(err, KAP_EIO, "the calendar has no stored copy, so only the next 92 days are known");
+    KAP_TRY(parse(s->zone, kap_buf_str(&text), from_ns, to_ns, &calendar, err));
+    if (calendar->left_out > left_out) { /* the problems of the schedule do not name these */
+        kap_calendar_free(calendar);
+        return kap_fail(err, KAP_EINVAL, "the calendar has too many repetitions for this range of time");
+    }
+    *ret = calendar;
+    return KAP_OK;
+}
+
+enum kap_status oncall_calendar_between(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                                        struct kap_calendar **ret, struct kap_error *err)
+{
+    *ret = NULL;
+    kap_lock(&o->lock);
+    const struct plan *p = kap_map_get(o->schedules, schedule);
+    const struct kap_calendar *known = p ? p->calendar : NULL;
+    const bool is_beyond = known && from_ns < to_ns && (from_ns < known->from_ns || to_ns > known->to_ns);
+    const size_t left_out = known ? known->left_out : 0;
+    struct source *s = is_beyond ? new_source(p) : NULL;
+    kap_unlock(&o->lock);
+    if (!s)
+        return KAP_OK;
+    const enum kap_status st = read_copy_between(o->opts.data_dir, s, from_ns, to_ns, left_out, ret, err);
+    kap_arena_free(s->arena);
+    return st;
 }
 
 /* --- life --- */

@@ -6,6 +6,7 @@
 #include "base/map.h"
 #include "alerts/oncall/calendar.h"
 #include "alerts/oncall/oncall.h"
+#include "alerts/oncall/roster.h"
 #include "alerts/oncall/schedule.h"
 #include "alerts/oncall/source.h"
 
@@ -20,7 +21,8 @@ struct person {
     struct kap_str id;
     struct contact *contacts;
     size_t n;
-    json_t *problems; /* of the stored definition: see migrate.h */
+    struct kap_people names, addresses; /* for calendars: those of "names", and those that its contacts send mail to */
+    json_t *problems;                   /* of the stored definition: see migrate.h */
 };
 
 struct override {
@@ -31,8 +33,10 @@ struct override {
 };
 
 struct plan { /* a schedule with all that decides who is on call */
+    struct kap_oncall *owner;
     struct kap_schedule *schedule;
     struct kap_calendar *calendar; /* NULL: there is none, or it was not read yet */
+    struct kap_roster *roster;     /* see oncall_roster_of() */
     char *problem;                 /* why the calendar could not be read the last time; NULL: it could */
     json_t *problems;              /* of the stored definition: see migrate.h */
     uint64_t defined, addressed;   /* kap_oncall.changes at its last definition, and when it got this calendar */
@@ -43,13 +47,18 @@ struct kap_oncall {
     struct kap_escalation escalation;
     kap_mutex lock; /* all below. Not held while the topics, the board, the incidents or silences are asked */
     struct kap_map *people, *schedules, *overrides;
-    struct kap_map *released;    /* turns.c: alerts that somebody was on, and when that ended */
-    uint64_t changes;            /* counts the definitions of schedules */
-    struct calendars *calendars; /* calendars.c; NULL: its thread does not run */
+    struct kap_directory *directory; /* see oncall_directory() */
+    struct kap_map *released;        /* turns.c: alerts that somebody was on, and when that ended */
+    uint64_t changes;                /* counts the definitions of schedules */
+    struct calendars *calendars;     /* calendars.c; NULL: its thread does not run */
 };
 
 /* With the lock held. */
 struct person *oncall_person(const struct kap_oncall *o, struct kap_str id); /* capitals do not matter; NULL: none */
+/* These are made at their first use after a change of a person or the calendar, so that defining many people costs no
+ * more than defining one. They are valid until the lock is released. */
+const struct kap_directory *oncall_directory(struct kap_oncall *o);
+const struct kap_roster *oncall_roster_of(const struct plan *p); /* an empty one if there is no calendar */
 struct kap_duties oncall_calendar_of(const struct plan *p);
 
 /* overrides.c */
@@ -72,6 +81,10 @@ void oncall_everybody(const struct plan *p, void (*fn)(void *ctx, struct kap_str
 /* Loads the stored copies before it returns. */
 enum kap_status oncall_calendars_start(struct kap_oncall *o, struct kap_error *err);
 void oncall_calendars_stop(struct kap_oncall *o);
+/* A plan has the entries of about three months. For a range beyond them this reads the stored copy; otherwise *ret is
+ * NULL. Without the lock. */
+enum kap_status oncall_calendar_between(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                                        struct kap_calendar **ret, struct kap_error *err);
 void oncall_calendars_wake(struct kap_oncall *o); /* a schedule was defined or deleted; with the lock held */
 
 #endif

@@ -81,11 +81,42 @@ static enum kap_status read_contact(const struct kap_oncall *o, struct person *p
     return st;
 }
 
+static void add_name(struct kap_people *list, struct kap_str name, struct kap_arena *arena)
+{
+    list->v = KAP_ARENA_ROOM(arena, list->v, list->n);
+    list->v[list->n++] = kap_arena_str(arena, name);
+}
+
+static enum kap_status read_names(struct person *p, const json_t *names, struct kap_error *err)
+{
+    enum { MOST = 16 };
+    const bool is_list = json_is_array(names);
+    const size_t n = is_list ? json_array_size(names) : names != NULL;
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_str name = kap_str_trim(kap_on_call_text(is_list ? json_array_get(names, i) : names));
+        if (name.n == 0 || i == MOST)
+            return kap_fail(err, KAP_EINVAL, "\"names\" must be a list of at most %d names or mail addresses", MOST);
+        add_name(&p->names, name, p->arena);
+    }
+    return KAP_OK;
+}
+
+static void read_addresses(struct person *p, const struct contact *c, const json_t *json)
+{
+    const json_t *to = json_object_get(json_object_get(json, "options"), "to");
+    if (strcmp(c->handler->type->kind, "smtp") != 0)
+        return;
+    if (json_is_string(to))
+        add_name(&p->addresses, kap_on_call_text(to), p->arena);
+    for (size_t i = 0; i < json_array_size(to); i++)
+        add_name(&p->addresses, kap_on_call_text(json_array_get(to, i)), p->arena);
+}
+
 static enum kap_status fill_person(const struct kap_oncall *o, struct person *p, const json_t *json,
                                    struct kap_error *err)
 {
     enum { MOST = 16 };
-    static const char *const known[] = { "id", "person", "contacts", NULL };
+    static const char *const known[] = { "id", "person", "names", "contacts", NULL };
     const json_t *id = json_object_get(json, "person"), *list = json_object_get(json, "contacts");
     KAP_TRY(kap_on_call_members(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), p->arena, &p->id, err) != KAP_OK)
@@ -93,10 +124,12 @@ static enum kap_status fill_person(const struct kap_oncall *o, struct person *p,
     if (json_array_size(list) == 0 || json_array_size(list) > MOST)
         return kap_fail(err, KAP_EINVAL, "\"contacts\" must be a list of 1 to %d contacts", MOST);
     p->contacts = KAP_ARENA_ARRAY(p->arena, struct contact, json_array_size(list));
-    for (size_t i = 0; i < json_array_size(list); i++)
+    for (size_t i = 0; i < json_array_size(list); i++) {
         if (read_contact(o, p, json_array_get(list, i), err) != KAP_OK)
             return kap_wrap(err, "contact %zu", i + 1);
-    return KAP_OK;
+        read_addresses(p, &p->contacts[i], json_array_get(list, i));
+    }
+    return read_names(p, json_object_get(json, "names"), err);
 }
 
 static enum kap_status read_person(const struct kap_oncall *o, const json_t *json, struct person **ret,
@@ -123,9 +156,50 @@ struct person *oncall_person(const struct kap_oncall *o, struct kap_str id)
     return p;
 }
 
+/* --- the people of calendars; with the lock held --- */
+
+const struct kap_directory *oncall_directory(struct kap_oncall *o)
+{
+    void *v;
+    if (o->directory)
+        return o->directory;
+    o->directory = kap_directory_new();
+    for (size_t i = 0; kap_map_next(o->people, &i, NULL, &v);) {
+        const struct person *p = v;
+        kap_directory_add(o->directory, p->id, p->id, KAP_NAME_ID);
+        for (size_t k = 0; k < p->names.n; k++)
+            kap_directory_add(o->directory, p->names.v[k], p->id, KAP_NAME_GIVEN);
+        for (size_t k = 0; k < p->addresses.n; k++)
+            kap_directory_add(o->directory, p->addresses.v[k], p->id, KAP_NAME_OF_CONTACT);
+    }
+    return o->directory;
+}
+
+const struct kap_roster *oncall_roster_of(const struct plan *p)
+{
+    static const struct kap_roster empty;
+    if (!p->calendar)
+        return &empty;
+    struct plan *own = kap_map_get(p->owner->schedules, p->schedule->id);
+    if (!own->roster)
+        own->roster = kap_roster_new(p->calendar, oncall_directory(p->owner));
+    return own->roster;
+}
+
 struct kap_duties oncall_calendar_of(const struct plan *p)
 {
-    return p->calendar ? (struct kap_duties){ p->calendar->v, p->calendar->n } : (struct kap_duties){ 0 };
+    const struct kap_roster *roster = oncall_roster_of(p);
+    return (struct kap_duties){ roster->v, roster->n };
+}
+
+static void forget_names(struct kap_oncall *o)
+{
+    void *p;
+    if (!o->directory)
+        return;
+    kap_directory_free(KAP_STEAL(o->directory));
+    for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &p);)
+        kap_roster_free(KAP_STEAL(((struct plan *)p)->roster));
 }
 
 /* --- in memory; with the lock held --- */
@@ -136,6 +210,7 @@ static void free_plan(struct plan *p)
         return;
     kap_schedule_free(p->schedule);
     kap_calendar_free(p->calendar);
+    kap_roster_free(p->roster);
     kap_free(p->problem);
     json_decref(p->problems);
     kap_free(p);
@@ -145,6 +220,7 @@ static void remove_one(struct kap_oncall *o, enum kap_oncall_kind kind, struct k
 {
     if (kind == KAP_ONCALL_PERSON) {
         free_person(kap_map_del(o->people, id));
+        forget_names(o);
     } else if (kind == KAP_ONCALL_SCHEDULE) {
         free_plan(kap_map_del(o->schedules, id));
         oncall_calendars_wake(o);
@@ -160,12 +236,14 @@ static void put_schedule(struct kap_oncall *o, struct kap_schedule *s, json_t *p
     struct plan *p = kap_map_get(o->schedules, s->id);
     if (!p) {
         p = KAP_NEW(struct plan);
+        p->owner = o;
         kap_map_put(o->schedules, s->id, p);
     }
     p->defined = ++o->changes;
     if (!p->schedule || !kap_str_eq(p->schedule->calendar, s->calendar)) {
         p->addressed = p->defined;
         kap_calendar_free(KAP_STEAL(p->calendar));
+        kap_roster_free(KAP_STEAL(p->roster));
         kap_free(KAP_STEAL(p->problem));
     }
     kap_schedule_free(p->schedule);
@@ -452,6 +530,7 @@ void kap_oncall_free(struct kap_oncall *o)
         free_plan(p);
     for (size_t i = 0; kap_map_next(o->overrides, &i, NULL, &p);)
         kap_arena_free(((struct override *)p)->arena);
+    kap_directory_free(o->directory);
     kap_map_free(o->people);
     kap_map_free(o->schedules);
     kap_map_free(o->overrides);

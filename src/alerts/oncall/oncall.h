@@ -46,11 +46,12 @@ enum kap_status kap_oncall_unload(void *oncall, const char *folder, struct kap_s
 void kap_oncall_json(struct kap_oncall *o, struct kap_json *j);
 /* "problems" of one schedule, as a member of the open object. Nothing is written before its calendar has been read. */
 void kap_oncall_problems_json(struct kap_oncall *o, struct kap_str schedule, struct kap_json *j);
-/* The shifts of a schedule as members of the open object: "shifts": [{"from", "to", "people"}]. False: no such schedule. */
-bool kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
-                            struct kap_json *j);
-/* The shifts of the next 60 days as a calendar (RFC 5545). False: no such schedule. */
-bool kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out);
+/* The shifts of a schedule as members of the open object: "shifts": [{"from", "to", "people"}]. */
+enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                                       struct kap_json *j, struct kap_error *err);
+/* The shifts as a calendar: see feed.h. */
+enum kap_status kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
+                                    struct kap_error *err);
 /* Calls fn with the contacts of a person. False: there is no such person. */
 bool kap_oncall_contacts(struct kap_oncall *o, struct kap_str person, void (*fn)(void *ctx, struct kap_str contact),
                          void *ctx);

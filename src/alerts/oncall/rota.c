@@ -95,12 +95,28 @@ static size_t of_duties(struct kap_duties d, int64_t time_ns, bool last_only, st
     return n;
 }
 
+/* The duties of a calendar's first shift that has not ended at that time. */
+static struct kap_duties shift_at(struct kap_duties calendar, int64_t time_ns)
+{
+    size_t low = 0, high = calendar.n;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (calendar.v[middle].to_ns <= time_ns)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    while (high < calendar.n && calendar.v[high].to_ns == calendar.v[low].to_ns)
+        high++;
+    return high > low ? (struct kap_duties){ calendar.v + low, high - low } : (struct kap_duties){ 0 };
+}
+
 size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                        int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE])
 {
     size_t n = of_duties(overrides, time_ns, true, ret);
     if (n == 0)
-        n = of_duties(calendar, time_ns, false, ret);
+        n = of_duties(shift_at(calendar, time_ns), time_ns, false, ret);
     for (size_t i = s->nrotations; n == 0 && i-- > 0;) {
         const int64_t person = person_at(s, &s->rotations[i], time_ns);
         if (person >= 0)
@@ -144,7 +160,7 @@ int64_t kap_schedule_next_change(const struct kap_schedule *s, struct kap_duties
 {
     int64_t next_ns = INT64_MAX;
     next_of_duties(overrides, time_ns, &next_ns);
-    next_of_duties(calendar, time_ns, &next_ns);
+    next_of_duties(shift_at(calendar, time_ns), time_ns, &next_ns);
     for (size_t i = 0; i < s->nrotations; i++)
         next_of_rotation(s, &s->rotations[i], time_ns, &next_ns);
     return next_ns;

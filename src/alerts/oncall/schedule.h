@@ -63,7 +63,8 @@ struct kap_duties {
 enum kap_status kap_schedule_read(const json_t *json, struct kap_schedule **ret, struct kap_error *err);
 void kap_schedule_free(struct kap_schedule *s); /* NULL is fine */
 
-/* rota.c: who is on call at that time. Returns the number of people; 0: nobody. Of overrides the last one counts. */
+/* rota.c: who is on call at that time. Returns the number of people; 0: nobody. Of overrides the last one counts.
+ * The duties of a calendar are in order, and two of them have the same times or do not overlap: see roster.h. */
 size_t kap_schedule_at(const struct kap_schedule *s, struct kap_duties calendar, struct kap_duties overrides,
                        int64_t time_ns, struct kap_str ret[KAP_ON_CALL_PEOPLE]);
 /* The next time at which other people may be on call; INT64_MAX: never. */

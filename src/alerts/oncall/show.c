@@ -1,13 +1,13 @@
 /* Schedules as JSON and as calendars, and what is wrong with them. */
 #include "alerts/oncall/impl.h"
 
+#include "alerts/oncall/feed.h"
 #include "alerts/oncall/read.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
 
 #define CHECKED_NS (30 * 24 * KAP_HOUR)
-#define CALENDAR_NS (60 * 24 * KAP_HOUR)
 enum { PROBLEMS = 20 };
 
 static void people_json(struct kap_json *j, const char *key, const struct kap_str *v, size_t n)
@@ -70,6 +70,17 @@ static void if_unknown(void *ctx, struct kap_str person)
     add_problem(p, kap_buf_str(&b));
 }
 
+static void add_calendar_problems(struct problems *p, int64_t now_ns)
+{
+    const struct kap_calendar *calendar = p->plan->calendar;
+    const struct kap_roster *roster = oncall_roster_of(p->plan);
+    for (size_t i = 0; calendar && i < calendar->nproblems; i++)
+        add_problem(p, calendar->problems[i]);
+    for (size_t i = 0; i < roster->nproblems; i++)
+        if (roster->problems[i].until_ns > now_ns)
+            add_problem(p, roster->problems[i].text);
+}
+
 static void problems_json(const struct kap_oncall *o, const struct plan *plan, struct kap_duties overrides,
                           int64_t now_ns, struct kap_json *j)
 {
@@ -83,9 +94,11 @@ static void problems_json(const struct kap_oncall *o, const struct plan *plan, s
         kap_buf_addf(&b, "the calendar cannot be read: %s", plan->problem);
         add_problem(&p, kap_buf_str(&b));
     }
+    add_calendar_problems(&p, now_ns);
+    oncall_everybody(plan, if_unknown, &p);
+    /* The gaps are last: they may be many, and the problems above are often their cause. */
     kap_schedule_each_shift(plan->schedule, oncall_calendar_of(plan), overrides, now_ns, now_ns + CHECKED_NS, if_gap,
                             &p);
-    oncall_everybody(plan, if_unknown, &p);
     kap_json_array_end(j);
     kap_map_free(p.seen);
 }
@@ -198,65 +211,42 @@ static void shift_json(void *ctx, const struct kap_shift *s)
     kap_json_object_end(j);
 }
 
-/* False: there is no such schedule. */
-static bool each_shift(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
-                       void (*fn)(void *ctx, const struct kap_shift *s), void *ctx)
+static enum kap_status each_shift(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                                  void (*fn)(void *ctx, const struct kap_shift *s), void *ctx, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_calendar *beyond;
+    KAP_TRY(oncall_calendar_between(o, schedule, from_ns, to_ns, &beyond, err));
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
+    struct kap_roster *roster = p && beyond ? kap_roster_new(beyond, oncall_directory(o)) : NULL;
     if (p)
-        kap_schedule_each_shift(p->schedule, oncall_calendar_of(p), oncall_overrides_of(o, schedule, arena), from_ns,
-                                to_ns, fn, ctx);
+        kap_schedule_each_shift(p->schedule,
+                                roster ? (struct kap_duties){ roster->v, roster->n } : oncall_calendar_of(p),
+                                oncall_overrides_of(o, schedule, arena), from_ns, to_ns, fn, ctx);
     kap_unlock(&o->lock);
-    return p;
+    kap_roster_free(roster);
+    kap_calendar_free(beyond);
+    return p ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));
 }
 
-bool kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
-                            struct kap_json *j)
+enum kap_status kap_oncall_shifts_json(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
+                                       struct kap_json *j, struct kap_error *err)
 {
     kap_json_key(j, "shifts");
     kap_json_array(j);
-    const bool found = each_shift(o, schedule, from_ns, to_ns, shift_json, j);
+    const enum kap_status st = each_shift(o, schedule, from_ns, to_ns, shift_json, j, err);
     kap_json_array_end(j);
-    return found;
+    return st;
 }
 
-struct writing {
-    struct kap_buf *out;
-    struct kap_str schedule;
-    int64_t now_ns;
-};
-
-static void add_stamp(struct kap_buf *b, const char *name, int64_t time_ns)
+enum kap_status kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out,
+                                    struct kap_error *err)
 {
-    kap_buf_addf(b, "%s:", name);
-    kap_time_format(b, time_ns, KAP_STR("20060102T150405Z"));
-    kap_buf_adds(b, "\r\n");
-}
-
-static void add_entry(void *ctx, const struct kap_shift *s)
-{
-    const struct writing *w = ctx;
-    if (s->n == 0)
-        return;
-    kap_buf_addf(w->out, "BEGIN:VEVENT\r\nUID:%lld-%.*s@kapacitor\r\n", (long long)(s->from_ns / KAP_S),
-                 KAP_STR_ARG(w->schedule));
-    add_stamp(w->out, "DTSTAMP", w->now_ns);
-    add_stamp(w->out, "DTSTART", s->from_ns);
-    add_stamp(w->out, "DTEND", s->to_ns);
-    kap_buf_adds(w->out, "SUMMARY:");
-    for (size_t i = 0; i < s->n; i++) /* a comma in a text is escaped */
-        kap_buf_addf(w->out, "%s%.*s", i ? "\\, " : "", KAP_STR_ARG(s->people[i]));
-    kap_buf_adds(w->out, "\r\nEND:VEVENT\r\n");
-}
-
-bool kap_oncall_calendar(struct kap_oncall *o, struct kap_str schedule, struct kap_buf *out)
-{
-    struct writing w = { out, schedule, kap_clock_wall(o->opts.clock) };
-    kap_buf_addf(out, "BEGIN:VCALENDAR\r\nVERSION:2.0\r\nPRODID:-//Kapacitor//On call//EN\r\nX-WR-CALNAME:%.*s\r\n",
-                 KAP_STR_ARG(schedule));
-    const bool found = each_shift(o, schedule, w.now_ns, w.now_ns + CALENDAR_NS, add_entry, &w);
-    kap_buf_adds(out, "END:VCALENDAR\r\n");
-    return found;
+    if (!kap_id_valid(schedule))
+        return kap_fail(err, KAP_ENOTFOUND, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));
+    struct kap_feed feed = kap_feed_begin(out, schedule, kap_clock_wall(o->opts.clock));
+    KAP_TRY(each_shift(o, schedule, feed.from_ns, feed.to_ns, kap_feed_add, &feed, err));
+    kap_feed_end(&feed);
+    return KAP_OK;
 }

@@ -133,11 +133,9 @@ static void each_of(struct kap_people people, void (*fn)(void *ctx, struct kap_s
 
 void oncall_everybody(const struct plan *p, void (*fn)(void *ctx, struct kap_str person), void *ctx)
 {
-    const struct kap_duties calendar = oncall_calendar_of(p);
     for (size_t i = 0; i < p->schedule->nrotations; i++)
         each_of(p->schedule->rotations[i].people, fn, ctx);
-    for (size_t i = 0; i < calendar.n; i++)
-        fn(ctx, calendar.v[i].person);
+    each_of(oncall_roster_of(p)->people, fn, ctx);
     for (size_t i = 0; i < p->schedule->nsteps; i++)
         each_of(p->schedule->steps[i].people, fn, ctx);
 }

@@ -73,6 +73,7 @@ static void show_shifts(const struct kap_api *api, struct kap_request *rq, struc
 {
     const int64_t day_ns = 24 * KAP_HOUR, most_ns = 366 * day_ns;
     int64_t from_ns, to_ns;
+    struct kap_error err;
     struct kap_json j;
     if (!kap_query_range(api, rq, &from_ns, &to_ns))
         return;
@@ -86,12 +87,21 @@ static void show_shifts(const struct kap_api *api, struct kap_request *rq, struc
     }
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    const bool found = kap_oncall_shifts_json(api->oncall, schedule, from_ns, to_ns, &j);
+    const enum kap_status st = kap_oncall_shifts_json(api->oncall, schedule, from_ns, to_ns, &j, &err);
     kap_json_object_end(&j);
-    if (found)
+    if (st == KAP_OK)
         kap_reply_body(rq, 200, NULL);
     else
-        kap_reply_error(rq, 404, "there is no schedule \"%.*s\"", KAP_STR_ARG(schedule));
+        kap_reply_failure(rq, st, &err);
+}
+
+static void show_calendar(const struct kap_api *api, struct kap_request *rq, struct kap_str schedule)
+{
+    struct kap_error err;
+    if (kap_oncall_calendar(api->oncall, schedule, kap_request_out(rq), &err) == KAP_OK)
+        kap_reply_body(rq, 200, "text/calendar; charset=utf-8");
+    else
+        kap_reply_failure(rq, err.status, &err);
 }
 
 static void show(void *ctx, struct kap_request *rq)
@@ -105,10 +115,7 @@ static void show(void *ctx, struct kap_request *rq)
     if (kind == KAP_ONCALL_SCHEDULE && kap_str_is(more, "shifts")) {
         show_shifts(api, rq, id);
     } else if (kind == KAP_ONCALL_SCHEDULE && kap_str_has_suffix(id, ics)) {
-        if (kap_oncall_calendar(api->oncall, kap_strn(id.p, id.n - ics.n), kap_request_out(rq)))
-            kap_reply_body(rq, 200, "text/calendar; charset=utf-8");
-        else
-            kap_reply_error(rq, 404, "there is no schedule \"%.*s\"", (int)(id.n - ics.n), id.p);
+        show_calendar(api, rq, kap_strn(id.p, id.n - ics.n));
     } else {
         show_definition(api, rq, kind, id);
     }

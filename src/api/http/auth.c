@@ -230,6 +230,9 @@ static bool makes_first_admin(struct kap_auth *a, struct kap_request *rq)
 static enum kap_gate refuse_credentials(struct kap_request *rq, const char *why)
 {
     kap_httpd_stats(kap_request_server(rq))->auth_failed++;
+    /* Calendar programs log in only when they are asked to. Elsewhere a browser would show its own dialog over the page. */
+    if (kap_str_has_prefix(resource(rq), KAP_STR("/oncall/")) && kap_str_has_suffix(resource(rq), KAP_STR(".ics")))
+        kap_reply_header(rq, "WWW-Authenticate", "Basic realm=\"Kapacitor\", charset=\"UTF-8\"");
     if (!(kap_request_flags(rq) & KAP_FOR_LOGIN))
         return refuse(rq, 401, "%s", why);
     kap_request_set_refusal(rq, why);
