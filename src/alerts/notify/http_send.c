@@ -509,6 +509,10 @@ enum kap_verdict kap_handler_attempt(const struct kap_handler_type *type, const 
                                      const struct kap_handler_env *env, const struct kap_event *ev,
                                      struct kap_error *err)
 {
+    if (!type->build && !type->send) { /* the event was pending when the kind of its handler was changed */
+        kap_fail(err, KAP_ESTATE, "the handler was changed to the kind %s, which sends nothing itself", type->kind);
+        return KAP_GIVE_UP;
+    }
     if (env->disabled) { /* another member may have another setting */
         kap_fail(err, KAP_ESTATE, "handler '%s' is disabled here by disable-handlers", type->kind);
         return KAP_RETRY;

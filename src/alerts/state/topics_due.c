@@ -4,13 +4,26 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
+static struct kap_handler *handler_of(const struct kap_topic *t, struct kap_str id)
+{
+    for (size_t i = 0; t && i < t->ninlines; i++)
+        if (kap_str_eq(t->inlines[i]->id, id))
+            return t->inlines[i];
+    for (size_t i = 0; t && i < t->ndefined; i++)
+        if (kap_str_eq(t->defined[i].handler->id, id))
+            return t->defined[i].handler;
+    return NULL;
+}
+
 void kap_topics_answered(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler, bool refused)
 {
     if (!refused && !ts->knows_more)
         return;
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
-    if (t)
+    const struct kap_handler *h = handler_of(t, handler);
+    /* The handler may have become one that escalates. Its records are then about the steps, not about an endpoint. */
+    if (t && !(h && h->type->escalates))
         kap_receiver_answered(&t->receivers, handler, ev, refused);
     ts->knows_more |= refused;
     kap_unlock(&ts->lock);
@@ -166,17 +179,6 @@ struct kap_topic_due *kap_topics_due(struct kap_topics *ts, uint32_t since_s, st
     kap_unlock(&ts->lock);
     *n = s.n;
     return s.v;
-}
-
-static struct kap_handler *handler_of(const struct kap_topic *t, struct kap_str id)
-{
-    for (size_t i = 0; t && i < t->ninlines; i++)
-        if (kap_str_eq(t->inlines[i]->id, id))
-            return t->inlines[i];
-    for (size_t i = 0; t && i < t->ndefined; i++)
-        if (kap_str_eq(t->defined[i].handler->id, id))
-            return t->defined[i].handler;
-    return NULL;
 }
 
 static void send_to_contact(struct kap_topics *ts, const struct kap_event *ev, struct kap_str id,
