@@ -198,6 +198,21 @@ static void leader_without_endpoint(struct members *m)
     members_run(m, 10 * KAP_S);
 }
 
+/* The member that delivers for the leader is stopped in the middle of an attempt. */
+static void stopped_while_it_delivers_for_the_leader(struct members *m)
+{
+    const int leader = members_leader(m);
+    members_bar(m, leader, true);
+    for (int i = 1; i <= 2; i++) {
+        members_run(m, 8 * KAP_S);
+        members_stop(m, (leader + i) % 3);
+        members_run(m, 3 * KAP_S);
+        members_start(m, (leader + i) % 3);
+    }
+    members_bar(m, leader, false);
+    members_run(m, 10 * KAP_S);
+}
+
 static void all_replaced(struct members *m)
 {
     for (int i = 0; i < 3; i++) {
@@ -572,6 +587,8 @@ static const struct scenario scenarios[] = {
     { "two members do not reach each other", broken_connection, 2 * KAP_S, RULE(RELAY) },
     { "the endpoint is down", endpoint_down, 2 * KAP_S },
     { "only one member reaches the endpoint", leader_without_endpoint, 3 * KAP_S, RULE(OTHER_ROUTE) },
+    { "stopped while it delivers for the leader", stopped_while_it_delivers_for_the_leader, 8 * KAP_S,
+      .options = { .endpoint_ns = 200 * KAP_MS } },
     { "all members replaced", all_replaced, KAP_S, .options = { .spares = 3 } },
     { "a single server leaves as others are added", leaves_as_others_are_added, 2 * KAP_S,
       .options = { .members = 1, .spares = 2, .endpoint_ns = 400 * KAP_MS } },

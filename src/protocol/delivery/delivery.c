@@ -233,7 +233,6 @@ void kap_delivery_stay(struct kap_delivery *d)
 void kap_delivery_detach(struct kap_delivery *d)
 {
     delivery_enter(d);
-    lead_end(d);
     log_drop_pending(d);
 }
 

@@ -69,6 +69,7 @@ void log_note_stop(struct kap_delivery *d, int64_t wall_ns)
 
 void log_drop_pending(struct kap_delivery *d)
 {
+    lead_end(d); /* a follower may be making an attempt for the leader */
     if (d->pending.oldest)
         d->log.lacks_from = d->pending.oldest->index;
     while (d->pending.oldest)
