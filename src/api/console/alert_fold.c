@@ -160,7 +160,8 @@ struct alert_row *alert_fold(struct alert_item *items, size_t n, struct kap_aren
 {
     struct rows rows = { .v = KAP_ARENA_ARRAY(arena, struct alert_row, n + 1) };
     find_pairs(items, n, arena);
-    qsort(items, n, sizeof *items, item_cmp);
+    if (n)
+        qsort(items, n, sizeof *items, item_cmp);
     for (size_t i = 0, end; i < n; i = end) {
         for (end = i + 1; end < n && belongs(&items[end - 1], &items[end]); end++)
             continue;
