@@ -135,7 +135,7 @@ static void end(struct kap_incidents *x, struct problem *p, int64_t ended_ns, bo
     if (p->shown.ended_ns && !(p->is_guess && !is_guess))
         return;
     x->nended += !p->shown.ended_ns;
-    p->shown.ended_ns = ended_ns;
+    p->shown.ended_ns = KAP_MAX(ended_ns, p->shown.begun_ns);
     p->is_guess = is_guess;
     x->is_counted = false;
 }
@@ -233,7 +233,17 @@ static struct alert alert_of(const struct kap_board_alert *a)
     return (struct alert){ a->ntopics ? a->topics[0] : kap_sym_empty, kap_sym(a->task), kap_sym(a->node), a->id };
 }
 
-bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a)
+/* This problem of its alert is the open one, even if the data of others have later times. */
+static void make_open(struct kap_incidents *x, struct problem *p)
+{
+    for (struct problem *later = p->later; later; later = later->later)
+        end(x, later, later->shown.begun_ns, true);
+    x->nended -= p->shown.ended_ns != 0;
+    p->shown.ended_ns = 0;
+    p->is_guess = false;
+}
+
+static bool note(struct kap_incidents *x, const struct kap_board_alert *a, bool is_present)
 {
     const struct alert alert = alert_of(a);
     struct kap_str host;
@@ -249,6 +259,8 @@ bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a
     if (a->level == KAP_LEVEL_OK) {
         end(x, p, a->time_ns, false);
         set_acknowledgement(p, a->by, a->note, a->by_ns);
+    } else if (is_present) {
+        make_open(x, p);
     } else {
         reopen(x, p);
     }
@@ -257,13 +269,23 @@ bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a
     return is_new;
 }
 
+bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a)
+{
+    return note(x, a, false);
+}
+
+bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_board_alert *a)
+{
+    return note(x, a, true);
+}
+
 void kap_incidents_check(struct kap_incidents *x, bool (*exists)(void *ctx, const struct kap_problem *p), void *ctx,
                          int64_t now_ns)
 {
     kap_lock(&x->lock);
     for (size_t i = 0; i < x->n && x->nended < x->n; i++)
         if (!x->v[i]->shown.ended_ns && !exists(ctx, &x->v[i]->shown))
-            end(x, x->v[i], KAP_MAX(now_ns, x->v[i]->shown.begun_ns), true);
+            end(x, x->v[i], now_ns, true);
     kap_unlock(&x->lock);
 }
 

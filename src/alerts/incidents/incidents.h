@@ -56,6 +56,8 @@ void kap_incidents_free(struct kap_incidents *x); /* NULL is fine */
 /* The level of an alert has changed. Changes may be reported in any order, and more than once. True: a problem is
  * new. */
 bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a);
+/* The same for the present state of an alert, which counts whatever the times of its earlier problems. */
+bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_board_alert *a);
 
 /* Ends open problems whose alerts do not exist any more, and whose end was not reported. exists() must not call this
  * module. */

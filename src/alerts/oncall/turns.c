@@ -60,8 +60,8 @@ static void read_facts(const struct kap_oncall *o, const struct kap_escalated *e
     const struct kap_board_alert *a = kap_board_find(o->opts.board, e->topic, e->id);
     ret->is_known = a && a->level != KAP_LEVEL_OK;
     if (ret->is_known) {
-        const bool rose = a->level > a->previous;
-        ret->began_ns = a->changed_ns - (rose ? 0 : a->level_ns - a->open_ns) - earlier_ns(o, a, ret->now_ns);
+        const int64_t open_for_ns = a->level > a->previous ? 0 : KAP_MAX(a->level_ns - a->open_ns, 0);
+        ret->began_ns = a->changed_ns - open_for_ns - earlier_ns(o, a, ret->now_ns);
         ret->told = KAP_ARENA_ARRAY(arena, struct kap_board_told, a->ntold + 1);
         ret->ntold = a->ntold;
         for (size_t i = 0; i < a->ntold; i++)

@@ -89,6 +89,16 @@ void kap_board_event(struct kap_board *b, struct kap_event *ev, enum kap_level b
                                 .at_ns = kap_clock_wall(b->opts.clock) });
 }
 
+void kap_board_event_of_others(struct kap_board *b, struct kap_event *ev)
+{
+    add_note(b, &(struct note){ .kind = EVENT,
+                                .before = ev->previous,
+                                .stored = true,
+                                .by_others = true,
+                                .ev = kap_event_ref(ev),
+                                .at_ns = kap_clock_wall(b->opts.clock) });
+}
+
 void kap_board_told(struct kap_board *b, struct kap_event *ev, struct kap_str handler, enum kap_told result)
 {
     add_note(b, &(struct note){ .kind = TOLD,

@@ -77,6 +77,8 @@ void kap_board_free(struct kap_board *b); /* NULL is fine */
 
 /* The event is the new state of its ID in its topic. `before`: the previous level there. `stored`: see changed(). */
 void kap_board_event(struct kap_board *b, struct kap_event *ev, enum kap_level before, bool silenced, bool stored);
+/* Another member reports the change of an alert. It counts only while no topic here has the alert. */
+void kap_board_event_of_others(struct kap_board *b, struct kap_event *ev);
 void kap_board_told(struct kap_board *b, struct kap_event *ev, struct kap_str handler, enum kap_told result);
 void kap_board_told_by_others(struct kap_board *b, struct kap_event *ev, struct kap_str handler, enum kap_told result,
                               int64_t time_ns);

@@ -76,7 +76,7 @@ static void note_acknowledgement(struct kap_board *b, struct form *f)
 
 static void end(struct kap_board *b, struct alert *a, const struct kap_event *ev)
 {
-    a->form->shown.ended_ns = ev->time_ns;
+    a->form->shown.ended_ns = KAP_MAX(ev->time_ns, a->form->shown.open_ns);
     note_acknowledgement(b, a->form);
     board_list(b, a);
 }
@@ -113,6 +113,24 @@ static void add_topics(struct kap_board *b, struct alert *a, const struct note *
             board_add_topic(b, a, n->ev);
 }
 
+static enum origin origin_of(const struct note *n)
+{
+    return n->by_others ? REPORTED : n->ev->published ? PUBLISHED : RAISED;
+}
+
+/* An alert follows one of its topics, in the order in which that topic has accepted the events, whatever the times of
+ * their data. The same events also arrive through its other topics, possibly later. Only among these do times tell which
+ * one is newer. */
+static bool is_latest(struct kap_board *b, const struct alert *a, const struct note *n)
+{
+    const enum origin origin = origin_of(n);
+    if (origin != a->origin && (a->follows || origin == REPORTED))
+        return origin > a->origin;
+    if (origin != REPORTED && (!a->follows || a->follows == board_topic(b, n->ev)->id))
+        return true;
+    return n->ev->time_ns >= board_look_at(b, a)->time_ns;
+}
+
 void board_take_event(struct kap_board *b, const struct note *n, const struct note *end_of_notes)
 {
     const struct kap_event *ev = n->ev;
@@ -127,11 +145,16 @@ void board_take_event(struct kap_board *b, const struct note *n, const struct no
             b->opts.past(b->opts.ctx, ev);
         return;
     }
-    if (is_new)
+    if (is_new) {
         a = board_add(b, ev, hash);
+    } else if (!is_latest(b, a, n)) {
+        if (ev->time_ns == board_look_at(b, a)->time_ns)
+            board_add_topic(b, a, ev);
+        return;
+    }
     const struct kap_board_alert *s = &board_form_of(b, a)->shown;
-    if (ev->time_ns < s->time_ns && !is_new)
-        return; /* another topic had a newer event */
+    a->follows = board_topic(b, ev)->id;
+    a->origin = (uint8_t)origin_of(n);
     const bool changes = is_new || ev->level != s->level;
     if (changes)
         change_level(b, a, n, is_new);

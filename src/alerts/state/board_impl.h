@@ -12,6 +12,13 @@ enum { PACK_AFTER_MS = 1000 }; /* delay before an ended alert is packed, as many
 
 enum kind { EVENT, TOLD, GONE };
 
+/* How an event has reached the board. Copies arrive after the original, and may be incomplete. */
+enum origin {
+    REPORTED,  /* by another member */
+    PUBLISHED, /* in the topic of a publish handler */
+    RAISED,    /* in a topic of the alert node */
+};
+
 struct note {
     enum kind kind;
     enum kap_level before;
@@ -43,7 +50,9 @@ struct alert {
     struct form *form;               /* NULL: it is packed */
     struct kap_packed_alert *packed; /* NULL: it is not packed */
     struct alert *next_ended, *prev_ended;
-    bool is_ended; /* it is in the list of ended alerts */
+    uint32_t follows; /* the ID of the symbol of the topic whose event it shows; 0: none of its topics */
+    uint8_t origin;   /* of that event: enum origin */
+    bool is_ended;    /* it is in the list of ended alerts */
 };
 
 struct kap_board {

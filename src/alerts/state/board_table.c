@@ -184,6 +184,8 @@ void board_remove_topic(struct kap_board *b, struct alert *a, const struct kap_s
         return;
     struct kap_board_alert *s = &board_form_of(b, a)->shown;
     kap_table_remove(&b->by_topic, topic_hash(topic, s->id), a);
+    if (a->follows == topic->id)
+        a->follows = 0;
     memmove(&s->topics[i], &s->topics[i + 1], (--s->ntopics - i) * sizeof *s->topics);
     if (s->ntopics == 0)
         drop(b, a, topic);

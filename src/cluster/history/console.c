@@ -232,7 +232,7 @@ struct kap_incidents *kap_console_incidents(struct kap_console *c)
 
 static void note_problem(struct kap_console *c, const struct kap_board_alert *a)
 {
-    if (a->ntopics == 0 || !kap_incidents_note(c->incidents, a))
+    if (a->ntopics == 0 || !kap_incidents_note_present(c->incidents, a))
         return;
     kap_lock(&c->locator_lock);
     if (c->locator)

@@ -287,7 +287,7 @@ static enum kap_status on_changes(void *ctx, struct kap_str from, const Kap__Rpc
         struct kap_event *ev;
         if (kap_event_decode(kap_pb_str(news->events[i]), &ev, NULL) != KAP_OK)
             continue;
-        kap_board_event(s->board, ev, ev->previous, false, true);
+        kap_board_event_of_others(s->board, ev);
         kap_event_unref(ev);
     }
     for (size_t i = 0; news && i < news->n_told; i++)

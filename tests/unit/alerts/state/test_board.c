@@ -208,6 +208,49 @@ TEST(the_start_loads_times_of_levels)
     kap_buf_done(&h.text);
 }
 
+/* As a clock that is set back, or a batch query, gives them: each event has an older time than the one before. */
+TEST(events_count_in_the_order_of_their_topic)
+{
+    static const enum kap_level levels[] = { KAP_LEVEL_OK, KAP_LEVEL_CRITICAL, KAP_LEVEL_OK, KAP_LEVEL_WARNING,
+                                             KAP_LEVEL_OK };
+    struct calls h = { 0 };
+    struct kap_board *b = new_board(&h);
+    for (size_t i = 1; i < KAP_COUNT(levels); i++) {
+        const int64_t after_s = -10 * (int64_t)i;
+        raise_event(b, (struct sample){ "main:t:alert2", "x", levels[i - 1], levels[i], after_s });
+        raise_event(b, (struct sample){ "cpu", "x", levels[i - 1], levels[i], after_s });
+        struct kap_event *late = sample_event("published", "x", KAP_LEVEL_CRITICAL); /* copies of the first event */
+        late->time_ns = now_ns - 10 * KAP_S;
+        late->published = 1;
+        kap_board_event(b, late, KAP_LEVEL_OK, false, false);
+        kap_board_event_of_others(b, late);
+        kap_event_unref(late);
+        kap_board_lock(b);
+        const struct kap_board_alert *a = kap_board_find(b, KAP_STR("published"), KAP_STR("x"));
+        assert_int_equal(a->level, levels[i]);
+        assert_int_equal(a->ended_ns, levels[i] == KAP_LEVEL_OK ? a->open_ns : 0);
+        kap_board_unlock(b);
+    }
+    assert_string_equal(h.text.p, "x OK>CRITICAL,x CRITICAL>OK,x OK>WARNING,x WARNING>OK,");
+    kap_board_free(b);
+    kap_buf_done(&h.text);
+}
+
+TEST(a_topic_that_lags_repeats_no_change)
+{
+    static const char *const topics[] = { "main:t:alert2", "cpu" };
+    struct calls h = { 0 };
+    struct kap_board *b = new_board(&h);
+    for (size_t i = 0; i < KAP_COUNT(topics); i++) {
+        raise_event(b, (struct sample){ topics[i], "x", KAP_LEVEL_OK, KAP_LEVEL_CRITICAL, 0 });
+        raise_event(b, (struct sample){ topics[i], "x", KAP_LEVEL_CRITICAL, KAP_LEVEL_OK, 10 });
+    }
+    assert_int_equal(size_of(b), 1);
+    assert_string_equal(h.text.p, "x OK>CRITICAL,x CRITICAL>OK,");
+    kap_board_free(b);
+    kap_buf_done(&h.text);
+}
+
 struct settling {
     pthread_t reader;
     _Atomic int by_reader, changes, settled_changes;
@@ -431,6 +474,8 @@ int main(void)
         cmocka_unit_test(lists_notifications_of_the_level),
         cmocka_unit_test(the_start_loads_times_of_levels),
         cmocka_unit_test(notes_that_a_reader_applies_are_settled_by_the_thread),
+        cmocka_unit_test(events_count_in_the_order_of_their_topic),
+        cmocka_unit_test(a_topic_that_lags_repeats_no_change),
         cmocka_unit_test(packed_alerts_are_unchanged),
         cmocka_unit_test(ended_alerts_use_little_memory),
         cmocka_unit_test(filters),
