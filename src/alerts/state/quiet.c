@@ -187,7 +187,7 @@ static struct kap_state *packed(struct kap_topics *ts, struct kap_topic *t, cons
 static bool is_forgotten(const struct kap_topics *ts, const struct kap_state *st)
 {
     return ts->opts.forget_after_ns > 0 && st->level == KAP_LEVEL_OK && st->sent == KAP_LEVEL_OK &&
-           ts->quiet.now_s - st->at_s > ts->opts.forget_after_ns / KAP_S;
+           ts->quiet.now_ns / KAP_S - st->at_s > ts->opts.forget_after_ns / KAP_S;
 }
 
 /* False: all states of the topic were checked. */
@@ -239,7 +239,6 @@ void kap_quiet_tick(struct kap_topics *ts, int64_t now_ns, struct kap_forgotten 
     int looks = LOOKS, packs = PACKS;
     void *t;
     q->now_ns = now_ns;
-    q->now_s = (uint32_t)(now_ns / KAP_S);
     if (now_ns < q->next_ns)
         return;
     if (!q->topic && !q->state)

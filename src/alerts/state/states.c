@@ -2,6 +2,7 @@
  * ID and its event. */
 #include "alerts/state/topics_internal.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/small.h"
 
@@ -83,10 +84,11 @@ static bool is_unsent(const struct kap_event *ev, const struct kap_state *st)
 }
 
 struct kap_levels kap_state_set(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
-                                struct kap_str packed, enum kap_level unknown, enum kap_level sent)
+                                struct kap_str packed, enum kap_level unknown, enum kap_level sent, int64_t now_ns)
 {
+    const uint32_t now_s = (uint32_t)(now_ns / KAP_S);
     struct kap_state *old = kap_state_find(t, ev->id), *st = old;
-    const uint32_t since_s = old && old->level == ev->level ? old->since_s : ts->quiet.now_s;
+    const uint32_t since_s = old && old->level == ev->level ? old->since_s : now_s;
     const struct kap_levels before = old ? (struct kap_levels){ old->level, old->sent, old->was_loaded }
                                          : (struct kap_levels){ unknown, unknown, false };
     const bool fits = old && !old->pattern && packed.n <= old->room && packed.n >= old->room / 2;
@@ -102,7 +104,7 @@ struct kap_levels kap_state_set(struct kap_topics *ts, struct kap_topic *t, cons
     st->sent = sent;
     st->time_ns = ev->time_ns;
     st->fresh = true;
-    st->at_s = ts->quiet.now_s;
+    st->at_s = now_s;
     st->since_s = since_s;
     st->was_loaded = false;
     st->is_unsent = is_unsent(ev, st);

@@ -166,7 +166,8 @@ void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_eve
     struct kap_topic *t = kap_topics_make(ts, topic);
     t->shown |= !kap_topic_is_anonymous(topic);
     const struct kap_levels before = kap_state_set(ts, t, last, packed_of(ts, last), KAP_LEVEL_OK,
-                                                   last->quiet ? last->previous : last->level);
+                                                   last->quiet ? last->previous : last->level,
+                                                   kap_clock_mono(ts->opts.clock));
     kap_state_find(t, last->id)->was_loaded = true;
     kap_topic_escalate_state(ts, t, last);
     kap_unlock(&ts->lock);
@@ -259,24 +260,25 @@ static enum kap_level level_before(const struct kap_state *old, const struct kap
 }
 
 /* Sets the state to a silenced event. The state keeps the level that handlers were sent last. */
-static struct kap_levels set_silenced(struct kap_topics *ts, struct kap_topic *t, struct kap_event *ev)
+static struct kap_levels set_silenced(struct kap_topics *ts, struct kap_topic *t, struct kap_event *ev, int64_t now_ns)
 {
     const struct kap_str packed = ev->packed;
     const bool quiet = ev->quiet;
     ev->previous = level_before(kap_state_find(t, ev->id), ev);
     ev->quiet = true;
     ev->packed = KAP_STR("");
-    const struct kap_levels before = kap_state_set(ts, t, ev, packed_of(ts, ev), ev->previous, ev->previous);
+    const struct kap_levels before = kap_state_set(ts, t, ev, packed_of(ts, ev), ev->previous, ev->previous, now_ns);
     ev->quiet = quiet;
     ev->packed = packed;
     return before;
 }
 
-static struct kap_levels set_state(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev)
+static struct kap_levels set_state(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
+                                   int64_t now_ns)
 {
     const struct kap_state *old = ev->quiet ? kap_state_find(t, ev->id) : NULL;
     const enum kap_level sent = !ev->quiet ? ev->level : old ? old->sent : ev->previous;
-    return kap_state_set(ts, t, ev, packed_of(ts, ev), ev->published ? ev->previous : KAP_LEVEL_OK, sent);
+    return kap_state_set(ts, t, ev, packed_of(ts, ev), ev->published ? ev->previous : KAP_LEVEL_OK, sent, now_ns);
 }
 
 static bool sends_incidents(const struct kap_topic *t)
@@ -290,7 +292,8 @@ static bool sends_incidents(const struct kap_topic *t)
 }
 
 /* Updates the state; from then on the topic is in the API. NULL: the event is outdated. */
-static struct kap_topic *update_state(struct kap_topics *ts, struct kap_event *ev, struct kap_considered *c)
+static struct kap_topic *update_state(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns,
+                                      struct kap_considered *c)
 {
     struct kap_topic *t = kap_topics_find(ts, ev->topic);
     if (!t || !t->shown) {
@@ -303,7 +306,7 @@ static struct kap_topic *update_state(struct kap_topics *ts, struct kap_event *e
     ev->before = ev->previous;
     if (ev->is_late)
         return t;
-    const struct kap_levels before = c->is_silenced ? set_silenced(ts, t, ev) : set_state(ts, t, ev);
+    const struct kap_levels before = c->is_silenced ? set_silenced(ts, t, ev, now_ns) : set_state(ts, t, ev, now_ns);
     ev->before = before.level;
     ev->previous = before.sent;
     ev->quiet |= ev->level == KAP_LEVEL_OK && before.level != KAP_LEVEL_OK && before.sent == KAP_LEVEL_OK;
@@ -375,7 +378,7 @@ static void apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, b
                                 .is_silenced = is_silenced,
                                 .escalates = ts->escalation };
     kap_lock(&ts->lock);
-    struct kap_topic *t = update_state(ts, ev, &c);
+    struct kap_topic *t = update_state(ts, ev, now_ns, &c);
     if (ret)
         ret->n = ret->nin_order = 0;
     if (ret)

@@ -46,7 +46,7 @@ struct kap_topics_options {
     /* Reports a new handler whose events cannot be delivered (foresee() of its type). May be NULL. Any thread, without
      * locks. */
     void (*foreseen)(void *env_ctx, struct kap_str topic, const struct kap_handler *h, const char *why);
-    const struct kap_clock *clock; /* its wall clock, for the hours of handlers; NULL: the system's */
+    const struct kap_clock *clock; /* for the hours of handlers, and the age of loaded states; NULL: the system's */
     struct kap_board *board;       /* receives all states; NULL: there is none. Borrowed */
 };
 
@@ -113,9 +113,10 @@ struct kap_topic_due { /* strings are in the arena */
     enum kap_level level;
 };
 /* States that have to be sent to a handler now: its hours have begun, it was changed after it had rejected them, or a
- * repetition is due. Only repetitions that became due after `since_s` are included, by the clock of kap_topics_tick()
- * in seconds; 0: none. */
-struct kap_topic_due *kap_topics_due(struct kap_topics *ts, uint32_t since_s, struct kap_arena *arena, size_t *n);
+ * repetition is due. Only repetitions that became due after `since_s` and until `now_s` are included, by the clock of
+ * kap_topics_tick() in seconds; `since_s` 0: none. */
+struct kap_topic_due *kap_topics_due(struct kap_topics *ts, uint32_t since_s, uint32_t now_s, struct kap_arena *arena,
+                                     size_t *n);
 bool kap_topics_may_be_due(struct kap_topics *ts); /* cheap */
 /* Sends the latest event of its ID to one of these handlers: *ret has that handler, or none. */
 void kap_topics_send_state(struct kap_topics *ts, struct kap_event *ev, struct kap_str handler, bool is_silenced,

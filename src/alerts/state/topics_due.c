@@ -65,7 +65,7 @@ struct search {
     struct kap_topic *topic;
     struct kap_handler *handler;
     struct kap_arena *arena;
-    uint32_t since_s;
+    uint32_t since_s, now_s;
     struct kap_topic_due *v;
     size_t n, cap;
 };
@@ -107,7 +107,7 @@ static void find_loaded(struct search *s)
 
 static void find_repeated(struct search *s)
 {
-    const uint32_t now_s = s->ts->quiet.now_s, every_s = (uint32_t)(s->handler->rules.repeat_ns / KAP_S);
+    const uint32_t now_s = s->now_s, every_s = (uint32_t)(s->handler->rules.repeat_ns / KAP_S);
     const struct kap_state *st;
     for (size_t i = 0; (st = kap_table_next(&s->topic->states, &i));)
         if (st->level != KAP_LEVEL_OK && !st->is_unsent && now_s > st->since_s &&
@@ -162,9 +162,10 @@ static void search_handler(struct search *s, struct kap_handler *h, int64_t wall
         find_repeated(s);
 }
 
-struct kap_topic_due *kap_topics_due(struct kap_topics *ts, uint32_t since_s, struct kap_arena *arena, size_t *n)
+struct kap_topic_due *kap_topics_due(struct kap_topics *ts, uint32_t since_s, uint32_t now_s, struct kap_arena *arena,
+                                     size_t *n)
 {
-    struct search s = { .ts = ts, .arena = arena, .since_s = since_s };
+    struct search s = { .ts = ts, .arena = arena, .since_s = since_s, .now_s = now_s };
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     size_t i = 0;
     void *topic;

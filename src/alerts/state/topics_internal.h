@@ -58,7 +58,6 @@ struct kap_quiet {                      /* see quiet.c */
     size_t topic, state;                /* the next ones to be checked */
     int rounds;                         /* rounds through all states that are still to be done */
     int64_t now_ns, next_ns, round_began_ns;
-    uint32_t now_s;
 };
 
 struct kap_unsent { /* states that are or were held back by a silence */
@@ -109,7 +108,7 @@ void kap_states_drop(struct kap_topic *t); /* all of them */
 /* Sets the state to the event, which is `packed` in binary form, and the level that handlers were sent last to `sent`.
  * Returns the previous levels; `unknown` if there was no state. */
 struct kap_levels kap_state_set(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
-                                struct kap_str packed, enum kap_level unknown, enum kap_level sent);
+                                struct kap_str packed, enum kap_level unknown, enum kap_level sent, int64_t now_ns);
 
 /* quiet.c */
 struct kap_str kap_state_event(struct kap_topics *ts, const struct kap_topic *t,

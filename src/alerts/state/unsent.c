@@ -3,6 +3,7 @@
  * list. */
 #include "alerts/state/topics_internal.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 
 void kap_unsent_add(struct kap_topics *ts, const struct kap_topic *t, struct kap_state *st)
@@ -84,7 +85,7 @@ bool kap_unsent_settle(struct kap_topics *ts, struct kap_topic *t, const struct 
     latest->quiet = false;
     kap_buf_reset(&ts->packed);
     kap_event_encode(latest, &ts->packed);
-    (void)kap_state_set(ts, t, latest, kap_buf_str(&ts->packed), KAP_LEVEL_OK, latest->level);
+    (void)kap_state_set(ts, t, latest, kap_buf_str(&ts->packed), KAP_LEVEL_OK, latest->level, st->at_s * KAP_S);
     kap_event_unref(latest);
     return true;
 }
@@ -100,7 +101,7 @@ void kap_topics_hold_back(struct kap_topics *ts, const struct kap_event *ev)
         latest->previous = latest->level == KAP_LEVEL_OK ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK;
         kap_buf_reset(&ts->packed);
         kap_event_encode(latest, &ts->packed);
-        (void)kap_state_set(ts, t, latest, kap_buf_str(&ts->packed), KAP_LEVEL_OK, latest->previous);
+        (void)kap_state_set(ts, t, latest, kap_buf_str(&ts->packed), KAP_LEVEL_OK, latest->previous, st->at_s * KAP_S);
         kap_event_unref(latest);
     }
     kap_unlock(&ts->lock);

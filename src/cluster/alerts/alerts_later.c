@@ -67,7 +67,7 @@ static void send_due(struct kap_alerts *a, bool leads, int64_t now_ns)
         return;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     size_t n = 0;
-    const struct kap_topic_due *due = leads ? kap_topics_due(a->topics, a->looked_s, arena, &n) : NULL;
+    const struct kap_topic_due *due = leads ? kap_topics_due(a->topics, a->looked_s, now_s, arena, &n) : NULL;
     a->looked_s = leads ? now_s : 0;
     const struct kap_escalation *e = kap_topics_escalates(a->topics);
     for (size_t i = 0; i < n; i++) {

@@ -168,16 +168,15 @@ static void send_later(struct kap_rule_topics *t)
         return;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     size_t n = 0;
-    const struct kap_topic_due *due = kap_topics_due(t->topics, since_s, arena, &n);
+    const struct kap_topic_due *due = kap_topics_due(t->topics, since_s, now_s, arena, &n);
     for (size_t i = 0; i < n; i++)
         send_state(t, &due[i]);
 }
 
 void kap_rule_topics_tick(struct kap_rule_topics *t, int64_t now_ns)
 {
-    const bool is_new_second = (uint32_t)(now_ns / 1000000000) != t->looked_s;
     t->now_ns = now_ns;
-    if (now_ns >= t->next_ns || (is_new_second && json_array_size(t->b->handlers))) /* the topics know the time by it */
+    if (now_ns >= t->next_ns)
         t->next_ns = kap_topics_tick(t->topics, now_ns);
     send_later(t);
 }
