@@ -21,14 +21,15 @@ struct facts {
 
 static void note_taken(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
 {
-    *(bool *)ctx = true;
+    *(enum kap_level *)ctx = a->level;
 }
 
-static bool is_taken(const struct kap_oncall *o, struct kap_str topic, struct kap_str id, int64_t now_ns)
+/* The highest level that is acknowledged; OK: none. An acknowledgement may arrive after its alert has got worse. */
+static enum kap_level taken_up_to(const struct kap_oncall *o, struct kap_str topic, struct kap_str id, int64_t now_ns)
 {
-    bool taken = false;
-    kap_silences_taken(o->opts.silences, topic, id, now_ns, note_taken, &taken);
-    return taken;
+    enum kap_level level = KAP_LEVEL_OK;
+    kap_silences_taken(o->opts.silences, topic, id, now_ns, note_taken, &level);
+    return level;
 }
 
 /* The steps of an incident began when it first had an alert of this level. Later alerts follow them, unless somebody has
@@ -43,7 +44,7 @@ static int64_t earlier_ns(const struct kap_oncall *o, const struct kap_board_ale
     for (const struct kap_problem *p = in ? in->first : NULL; p && most_ns >= 0; p = p->next) {
         if (p->ended_ns || kap_str_eq(p->id, a->id))
             continue;
-        if (is_taken(o, kap_sym_str(p->topic), p->id, now_ns))
+        if (taken_up_to(o, kap_sym_str(p->topic), p->id, now_ns) != KAP_LEVEL_OK)
             most_ns = -1;
         else if (p->level >= a->level)
             most_ns = KAP_MAX(most_ns, a->level_ns - p->begun_ns);
@@ -67,7 +68,7 @@ static void read_facts(const struct kap_oncall *o, const struct kap_escalated *e
         for (size_t i = 0; i < a->ntold; i++)
             ret->told[i] = a->told[i];
         for (size_t i = 0; i < a->ntopics && !ret->is_taken; i++)
-            ret->is_taken = is_taken(o, kap_sym_str(a->topics[i]), e->id, ret->now_ns);
+            ret->is_taken = taken_up_to(o, kap_sym_str(a->topics[i]), e->id, ret->now_ns) >= a->level;
     }
     kap_board_unlock(o->opts.board);
 }

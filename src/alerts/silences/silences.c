@@ -19,6 +19,7 @@ struct place {
     struct entry *e;
     uint32_t i;
     bool ended;
+    bool exceeded; /* an acknowledged alert has got worse: the acknowledgement only says who was on it */
     struct place *next;
 };
 
@@ -110,8 +111,11 @@ static void add_places(struct kap_silences *ss, struct entry *e, const struct en
         const struct kap_silence_alert *a = &e->s.alerts[i];
         struct place *p = KAP_NEW(struct place), *first = places_of(ss, a->topic, a->event);
         *p = (struct place){ .e = e, .i = (uint32_t)i, .next = first };
-        for (const struct place *known = first; known && old; known = known->next)
-            p->ended |= known->e == old && known->ended && old->s.created_ns == e->s.created_ns;
+        for (const struct place *known = first; known && old; known = known->next) {
+            const bool is_same = known->e == old && old->s.created_ns == e->s.created_ns;
+            p->ended |= is_same && known->ended;
+            p->exceeded |= is_same && known->exceeded;
+        }
         e->left -= p->ended;
         (void)kap_map_put(ss->alerts, alert_key(ss, a->topic, a->event), p);
     }
@@ -148,10 +152,18 @@ static void end_place(struct kap_silences *ss, struct place *p, int64_t now_ns)
     ss->revision++;
 }
 
+static void exceed_place(struct kap_silences *ss, struct place *p, enum kap_level level)
+{
+    if (p->exceeded || !p->e->s.is_on_it || level <= p->e->s.alerts[p->i].level)
+        return;
+    p->exceeded = true;
+    ss->revision++;
+}
+
 static bool place_holds(const struct place *p, const struct kap_event *ev, int64_t now_ns)
 {
     const struct kap_silence *s = &p->e->s;
-    return !p->ended && ev->level != KAP_LEVEL_OK && ev->level <= s->alerts[p->i].level &&
+    return !p->ended && !p->exceeded && ev->level != KAP_LEVEL_OK && ev->level <= s->alerts[p->i].level &&
            (s->levels == 0 || s->levels >> ev->level & 1) && kap_silence_holds_at(s, now_ns);
 }
 
@@ -232,6 +244,18 @@ void kap_silences_end(struct kap_silences *ss, struct kap_str topic, struct kap_
     kap_unlock(&ss->lock);
 }
 
+void kap_silences_level(struct kap_silences *ss, struct kap_str topic, struct kap_str event, enum kap_level level,
+                        int64_t at_ns)
+{
+    if (!ss->any)
+        return;
+    kap_lock(&ss->lock);
+    for (struct place *p = places_of(ss, topic, event); p; p = p->next)
+        if (at_ns > p->e->s.created_ns)
+            exceed_place(ss, p, level);
+    kap_unlock(&ss->lock);
+}
+
 /* --- queries --- */
 
 /* Whether the event ends the silence of its alert. It does if it is OK, or if it begins a new problem: then the old one
@@ -252,6 +276,8 @@ bool kap_silences_match(struct kap_silences *ss, const struct kap_event *ev, int
     for (struct place *p = places_of(ss, ev->topic, ev->id); p; p = p->next) {
         if (ends(p, ev))
             end_place(ss, p, now_ns);
+        if (!ev->is_late && !ev->replayed)
+            exceed_place(ss, p, ev->level);
         match = match || place_holds(p, ev, now_ns);
     }
     struct set *set = match || ss->set->n == 0 ? NULL : set_ref(ss);
@@ -303,7 +329,7 @@ bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct ka
     kap_lock(&ss->lock);
     for (const struct place *p = places_of(ss, topic, event); p; p = p->next) {
         if (!p->e->s.is_on_it || (latest && latest->s.created_ns >= p->e->s.created_ns) ||
-            (now_ns && (p->ended || !kap_silence_holds_at(&p->e->s, now_ns))))
+            (now_ns && (p->ended || p->exceeded || !kap_silence_holds_at(&p->e->s, now_ns))))
             continue;
         latest = p->e;
         which = p->i;

@@ -30,12 +30,16 @@ void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, i
 uint64_t kap_silences_revision(struct kap_silences *ss, int64_t now_ns);
 
 /* Calls fn with the latest acknowledgement of an alert. False: there is none. `now_ns` 0: includes an acknowledgement
- * that has just ended with its alert. */
+ * that has just ended with its alert, or whose alert has got worse. */
 bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t now_ns,
                         void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                         void *ctx);
 /* The alert is OK, as known from another source than kap_silences_match(). */
 void kap_silences_end(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t now_ns);
+/* The alert had this level at that time, as known from another source than kap_silences_match(). Earlier
+ * acknowledgements of a lower level no longer count. */
+void kap_silences_level(struct kap_silences *ss, struct kap_str topic, struct kap_str event, enum kap_level level,
+                        int64_t at_ns);
 /* Returns the IDs of silences that lasted until alerts are OK, once all these alerts have been OK for two seconds.
  * During that time other members may still have to receive the end, and who had acknowledged the alerts. *wait_ms: when
  * to call again for further ones; 0: there are none. */

@@ -28,8 +28,13 @@ static void changed(void *ctx, const struct kap_board_alert *alert, bool silence
 {
     const struct kap_alerts *a = ctx;
     kap_console_changed(a->opts.console, alert, silenced, stored);
-    for (size_t i = 0; i < alert->ntopics && alert->level == KAP_LEVEL_OK; i++) /* also from other members */
-        kap_silences_end(a->silences, kap_sym_str(alert->topics[i]), alert->id, kap_clock_wall(a->opts.clock));
+    for (size_t i = 0; i < alert->ntopics; i++) { /* also from other members */
+        const struct kap_str topic = kap_sym_str(alert->topics[i]);
+        if (alert->level == KAP_LEVEL_OK)
+            kap_silences_end(a->silences, topic, alert->id, kap_clock_wall(a->opts.clock));
+        else
+            kap_silences_level(a->silences, topic, alert->id, alert->level, alert->changed_ns);
+    }
 }
 
 static void notified(void *ctx, const struct kap_board_alert *alert, const struct kap_board_told *t)
@@ -100,14 +105,20 @@ void alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struc
 
 /* --- silences that end with their alerts --- */
 
-/* Ends the silence of alerts that became OK while this member was not running. */
-static void end_if_ok(void *ctx, const struct kap_silence *s)
+/* Applies the stored states to a silence: its alerts may have become OK, or worse, before the start. */
+static void apply_states(void *ctx, const struct kap_silence *s)
 {
     struct kap_alerts *a = ctx;
     struct kap_event_state st;
-    for (size_t i = 0; i < s->nalerts && s->until_ok; i++)
-        if (kap_topics_state(a->topics, s->alerts[i].topic, s->alerts[i].event, &st, NULL) && st.level == KAP_LEVEL_OK)
-            kap_silences_end(a->silences, s->alerts[i].topic, s->alerts[i].event, 0);
+    for (size_t i = 0; i < s->nalerts && s->until_ok; i++) {
+        const struct kap_silence_alert *one = &s->alerts[i];
+        if (!kap_topics_state(a->topics, one->topic, one->event, &st, NULL))
+            continue;
+        if (st.level == KAP_LEVEL_OK)
+            kap_silences_end(a->silences, one->topic, one->event, 0);
+        else
+            kap_silences_level(a->silences, one->topic, one->event, st.level, st.time_ns);
+    }
 }
 
 /* Definitions are changed through the loop, so removal starts when the loop runs. */
@@ -124,6 +135,6 @@ void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences 
     kap_unlock(&a->stored_lock);
     if (!stored)
         return;
-    kap_silences_each(a->silences, end_if_ok, a);
+    kap_silences_each(a->silences, apply_states, a);
     kap_loop_post(a->opts.loop, begin_to_sweep, a);
 }

@@ -251,6 +251,7 @@ static void acknowledgements_last_until_ok(void **state)
     const int64_t now = 2000 * KAP_S;
     assert_true(kap_silences_match(ss, warn, now));
     assert_false(kap_silences_match(ss, other, now)); /* an ID is not a pattern */
+    crit->is_late = true;                             /* it does not change the state */
     assert_false(kap_silences_match(ss, crit, now));
     assert_true(kap_silences_match(ss, warn, now));
     ok->is_late = true;
@@ -277,6 +278,41 @@ static void acknowledgements_last_until_ok(void **state)
     kap_silences_free(ss);
 }
 
+static void ignore(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+}
+
+static void acknowledgements_end_when_the_alert_gets_worse(void **state)
+{
+    static const char taken[] = "{\"id\": \"a\", \"kind\": \"on-it\", \"until\": \"ok\", \"author\": \"ann\","
+                                " \"created\": \"1970-01-01T00:20:00Z\","
+                                " \"alerts\": [{\"topic\": \"t\", \"event\": \"x\", \"level\": \"WARNING\"},"
+                                " {\"topic\": \"t\", \"event\": \"y\", \"level\": \"WARNING\"}]}";
+    const struct kap_str t = KAP_STR("t"), x = KAP_STR("x"), y = KAP_STR("y");
+    const int64_t now = 2000 * KAP_S;
+    struct kap_silences *ss = kap_silences_new();
+    struct kap_event *warn = sample_event("t", "x", KAP_LEVEL_WARNING),
+                     *crit = sample_event("t", "x", KAP_LEVEL_CRITICAL);
+    struct kap_silence s = silence(taken);
+    warn->previous = crit->previous = KAP_LEVEL_WARNING;
+    kap_silences_put(ss, &s);
+    assert_true(kap_silences_match(ss, warn, now));
+    assert_false(kap_silences_match(ss, crit, now));
+    s = silence(taken); /* as received from another member */
+    kap_silences_put(ss, &s);
+    assert_false(kap_silences_match(ss, warn, now));
+    assert_false(kap_silences_taken(ss, t, x, now, ignore, NULL));
+    assert_true(kap_silences_taken(ss, t, x, 0, ignore, NULL));
+
+    kap_silences_level(ss, t, y, KAP_LEVEL_CRITICAL, 1000 * KAP_S); /* before it was acknowledged */
+    assert_true(kap_silences_taken(ss, t, y, now, ignore, NULL));
+    kap_silences_level(ss, t, y, KAP_LEVEL_CRITICAL, now);
+    assert_false(kap_silences_taken(ss, t, y, now, ignore, NULL));
+    kap_event_unref(warn);
+    kap_event_unref(crit);
+    kap_silences_free(ss);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +323,7 @@ int main(void)
         cmocka_unit_test(matches_until_it_expires),
         cmocka_unit_test(windows_recur_in_their_zone),
         cmocka_unit_test(acknowledgements_last_until_ok),
+        cmocka_unit_test(acknowledgements_end_when_the_alert_gets_worse),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
