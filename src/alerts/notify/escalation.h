@@ -12,6 +12,9 @@
 struct kap_escalated { /* an alert that a handler escalates */
     struct kap_str topic, id, schedule;
     enum kap_level level;
+    /* For how long all attempts at a contact have failed, whichever alerts of the topic they were for. Takes no lock. */
+    int64_t (*failing_ns)(void *ctx, struct kap_str topic, struct kap_str contact);
+    void *ctx;
 };
 
 struct kap_contact_known { /* what a contact was sent last about an alert */

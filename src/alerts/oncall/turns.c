@@ -145,6 +145,7 @@ void oncall_everybody(const struct plan *p, void (*fn)(void *ctx, struct kap_str
 
 struct turns {
     const struct kap_oncall *o;
+    const struct kap_escalated *e;
     const struct facts *f;
     struct kap_map *seen; /* people of this step */
     int64_t start_ns;     /* of the step */
@@ -154,13 +155,15 @@ struct turns {
     void *ctx;
 };
 
-static bool has_failed(const struct facts *f, const struct contact *c)
+/* A service that is down is tried with one alert at a time, so many others may have had no attempt of their own. */
+static bool has_failed(const struct turns *t, const struct contact *c)
 {
+    const struct facts *f = t->f;
     for (size_t i = 0; i < f->ntold; i++)
         if (kap_str_eq(kap_sym_str(f->told[i].handler), c->id))
             return f->told[i].result == KAP_TOLD_GIVEN_UP ||
                    (f->told[i].result == KAP_TOLD_RETRYING && f->now_ns - f->told[i].time_ns > FAILS_NS);
-    return false;
+    return t->e->failing_ns(t->e->ctx, t->e->topic, c->id) > FAILS_NS;
 }
 
 static void notify(void *ctx, struct kap_str name)
@@ -172,13 +175,13 @@ static void notify(void *ctx, struct kap_str name)
     int64_t at_ns = t->start_ns;
     for (size_t i = 0; i < p->n; i++) {
         const struct contact *c = &p->contacts[i];
-        at_ns = i && has_failed(t->f, &p->contacts[i - 1]) ? at_ns : t->start_ns + c->after_ns;
+        at_ns = i && has_failed(t, &p->contacts[i - 1]) ? at_ns : t->start_ns + c->after_ns;
         if (at_ns > t->f->now_ns) {
             t->again_ns = KAP_MIN(t->again_ns, at_ns);
             t->reaches = true;
             return;
         }
-        t->reaches |= !has_failed(t->f, c);
+        t->reaches |= !has_failed(t, c);
         t->fn(t->ctx, c->id, t->since_ns);
     }
 }
@@ -227,7 +230,7 @@ static int64_t turns(void *ctx, const struct kap_escalated *e,
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct facts f = { 0 };
     read_facts(o, e, arena, &f);
-    struct turns t = { .o = o, .f = &f, .again_ns = f.now_ns + LOOK_NS, .fn = fn, .ctx = fn_ctx };
+    struct turns t = { .o = o, .e = e, .f = &f, .again_ns = f.now_ns + LOOK_NS, .fn = fn, .ctx = fn_ctx };
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, e->schedule);
     t.since_ns = released_at(o, e, &f);

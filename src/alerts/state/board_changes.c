@@ -182,6 +182,8 @@ void board_take_told(struct kap_board *b, const struct note *n)
     if (i == KAP_BOARD_TOLD || (i < s->ntold && s->told[i].result == KAP_TOLD_SENT))
         return;
     const bool is_news = i == s->ntold || s->told[i].result != n->result;
+    if (!is_news && n->result == KAP_TOLD_RETRYING)
+        return;             /* the time of the first failure stays: a contact has failed some time after it */
     if (i == f->told_cap) { /* most alerts have one handler */
         f->told_cap = KAP_MAX(2 * f->told_cap, (size_t)1);
         s->told = kap_realloc(s->told, f->told_cap * sizeof *s->told);

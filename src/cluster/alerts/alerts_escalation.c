@@ -141,11 +141,38 @@ static bool is_held_back(struct kap_alerts *a, const struct kap_topic_due *d)
     return held;
 }
 
-void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *d, const struct kap_escalation *e)
+/* A copy of what the dispatcher knows, as its lock must not be taken under that of the schedules. */
+struct failing_contacts {
+    struct kap_arena *arena;
+    struct kap_map *for_ns; /* by topic and contact */
+};
+
+static void note_failing(void *ctx, const struct kap_dispatch_stats *s)
+{
+    const struct failing_contacts *f = ctx;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    if (!s->failing_ns || !kap_is_contact(s->handler))
+        return;
+    int64_t *for_ns = KAP_ARENA_NEW(f->arena, int64_t);
+    *for_ns = KAP_MIN(s->failing_ns, s->stuck_ns);
+    key_of(s->topic, KAP_STR(""), s->handler, &key);
+    (void)kap_map_put(f->for_ns, kap_buf_str(&key), for_ns);
+}
+
+static int64_t failing_ns(void *ctx, struct kap_str topic, struct kap_str contact)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    key_of(topic, KAP_STR(""), contact, &key);
+    const int64_t *for_ns = kap_map_get(((const struct failing_contacts *)ctx)->for_ns, kap_buf_str(&key));
+    return for_ns ? *for_ns : 0;
+}
+
+static void escalate(struct kap_alerts *a, const struct kap_topic_due *d, const struct kap_escalation *e,
+                     struct failing_contacts *failing)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct due_contacts c = { .a = a, .d = d, .arena = arena };
-    const struct kap_escalated alert = { d->topic, d->id, d->schedule, d->level };
+    const struct kap_escalated alert = { d->topic, d->id, d->schedule, d->level, failing_ns, failing };
     const bool is_over = d->level == KAP_LEVEL_OK;
     int64_t again_ns = 0;
     if (is_over)
@@ -166,4 +193,18 @@ void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *d, const 
     if (again_ns == 0)
         e->over(e->ctx, &alert);
     kap_free(c.v);
+}
+
+void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *due, size_t n)
+{
+    const struct kap_escalation *e = kap_topics_escalates(a->topics);
+    if (!e || n == 0)
+        return;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct failing_contacts failing = { arena, kap_map_new() };
+    kap_dispatch_each_stats(a->dispatch, note_failing, &failing);
+    for (size_t i = 0; i < n; i++)
+        if (due[i].schedule.n)
+            escalate(a, &due[i], e, &failing);
+    kap_map_free(failing.for_ns);
 }

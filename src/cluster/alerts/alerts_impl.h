@@ -121,8 +121,8 @@ bool alerts_is_silenced(struct kap_alerts *a, const struct kap_event *ev);
 /* Sends the states that are due. Returns when to check again. */
 int64_t alerts_send_later(struct kap_alerts *a, int64_t now_ns);
 
-/* alerts_escalation.c: an alert is escalated, and it is time to look whose turn it is. */
-void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *d, const struct kap_escalation *e);
+/* alerts_escalation.c: notifies the contacts whose turn it is, for those of the due states that are escalated. */
+void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *due, size_t n);
 void alerts_escalation_done(struct kap_alerts *a);
 #define ALERTS_NOTIFIED "/notified" /* the rows of contacts that were notified; no topic has that name */
 void alerts_notified(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str contact,

@@ -69,13 +69,10 @@ static void send_due(struct kap_alerts *a, bool leads, int64_t now_ns)
     size_t n = 0;
     const struct kap_topic_due *due = leads ? kap_topics_due(a->topics, a->looked_s, now_s, arena, &n) : NULL;
     a->looked_s = leads ? now_s : 0;
-    const struct kap_escalation *e = kap_topics_escalates(a->topics);
+    alerts_escalate(a, due, n);
     for (size_t i = 0; i < n; i++) {
-        if (due[i].schedule.n) {
-            if (e)
-                alerts_escalate(a, &due[i], e);
+        if (due[i].schedule.n)
             continue;
-        }
         a->only = due[i].handler;
         kap_delivery_send_latest(a->delivery, due[i].topic, due[i].id);
     }
