@@ -23,6 +23,10 @@ struct kap_contact_known { /* what a contact was sent last about an alert */
     int64_t at_ns; /* wall clock */
 };
 
+/* The record of this contact, which no person has, says when the present occurrence of an alert began. What contacts were
+ * sent before that time was about an earlier occurrence, whose end may not have been sent, or not by this member. */
+#define KAP_CONTACT_BEGAN "/began"
+
 struct kap_escalation {
     void *ctx;
     /* A reference to the handler of a contact; NULL: there is none. */

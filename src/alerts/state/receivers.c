@@ -9,7 +9,7 @@ struct known {
     bool was_off;             /* an event arrived outside the handler's hours */
     bool has_refused, is_due; /* the endpoint has rejected it; the handler was changed since then */
     bool is_open;             /* the handler was sent a problem that has not ended; or escalates it */
-    int64_t at_s;             /* wall clock: of a contact, when it was notified; escalated: the next check */
+    int64_t at_ns;            /* wall clock: of a contact, when it was notified; escalated: the next check */
 };
 
 /* A series or task with this event ID that is not OK. */
@@ -244,7 +244,7 @@ void kap_receiver_escalate(struct kap_receivers *r, const struct kap_handler *h,
     k = k ? k : add(r, h->id, ev->id, ev->level);
     k->is_open = matches || is_over;
     k->level = ev->level;
-    k->at_s = 0;
+    k->at_ns = 0;
 }
 
 void kap_receiver_escalate_loaded(struct kap_receivers *r, const struct kap_handler *h, const struct kap_event *ev)
@@ -263,7 +263,7 @@ struct escalated {
 static void if_escalated(void *ctx, struct kap_str id, struct known *k)
 {
     const struct escalated *e = ctx;
-    if (k->is_open && k->at_s <= e->now_s)
+    if (k->is_open && k->at_ns / KAP_S <= e->now_s)
         e->fn(e->ctx, id, k->level);
 }
 
@@ -277,7 +277,7 @@ void kap_receiver_check_at(struct kap_receivers *r, struct kap_str handler, stru
 {
     struct known *k = find(r, handler, id);
     if (k && at_s)
-        k->at_s = at_s;
+        k->at_ns = at_s * KAP_S;
     else if (k && k->level == KAP_LEVEL_OK)
         forget(r, handler, id);
 }
@@ -293,11 +293,11 @@ void kap_receiver_note_contact(struct kap_receivers *r, struct kap_str contact, 
     }
     k = k ? k : add(r, contact, id, level);
     k->level = level;
-    k->at_s = now_ns / KAP_S + 1; /* not before the time that it stands for */
+    k->at_ns = now_ns;
 }
 
 struct kap_contact_known kap_receiver_contact(const struct kap_receivers *r, struct kap_str contact, struct kap_str id)
 {
     const struct known *k = find(r, contact, id);
-    return k ? (struct kap_contact_known){ true, k->level, k->at_s * KAP_S } : (struct kap_contact_known){ 0 };
+    return k ? (struct kap_contact_known){ true, k->level, k->at_ns } : (struct kap_contact_known){ 0 };
 }

@@ -160,17 +160,34 @@ bool kap_topics_pack(struct kap_topics *ts, struct kap_str topic, struct kap_str
     return st;
 }
 
+static int64_t began_ns(const struct kap_event *ev)
+{
+    return ev->time_ns - KAP_MAX(ev->duration_ns, 0);
+}
+
+/* Whether an occurrence has begun or ended between a state and the one that another member has. */
+static bool is_other_occurrence(const struct kap_state *st, const struct kap_event *last)
+{
+    if (last->level == KAP_LEVEL_OK)
+        return st->level != KAP_LEVEL_OK;
+    return st->level == KAP_LEVEL_OK || began_ns(last) > st->time_ns;
+}
+
 void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_event *last)
 {
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_make(ts, topic);
     t->shown |= !kap_topic_is_anonymous(topic);
+    const struct kap_state *old = kap_state_find(t, last->id);
+    const bool occurs = old && is_other_occurrence(old, last) && kap_topic_escalates(ts, t);
     const struct kap_levels before = kap_state_set(ts, t, last, packed_of(ts, last), KAP_LEVEL_OK,
                                                    last->quiet ? last->previous : last->level,
                                                    kap_clock_mono(ts->opts.clock));
     kap_state_find(t, last->id)->was_loaded = true;
     kap_topic_escalate_state(ts, t, last);
     kap_unlock(&ts->lock);
+    if (occurs)
+        kap_topics_note_occurrence(ts, topic, last, KAP_MIN(began_ns(last), kap_clock_wall(ts->opts.clock)));
     if (ts->opts.board)
         kap_board_event(ts->opts.board, last, before.level, false, true);
 }
@@ -385,7 +402,11 @@ static void apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, b
         ret->lacks_script = t && lacks_script(t, ev);
     if (ret && t)
         consider_all(ts, t, ev, &c, ret, &in);
+    const bool occurs = t && !ev->is_late && (ev->before == KAP_LEVEL_OK) != (ev->level == KAP_LEVEL_OK) &&
+                        kap_topic_escalates(ts, t);
     kap_unlock(&ts->lock);
+    if (occurs)
+        kap_topics_note_occurrence(ts, ev->topic, ev, c.wall_ns);
     if (t && ts->opts.board && !ev->is_late)
         kap_board_event(ts->opts.board, ev, ev->before, is_silenced, false);
     run_internals(ts, &in, ev, now_ns);

@@ -29,17 +29,31 @@ void kap_topics_answered(struct kap_topics *ts, const struct kap_event *ev, stru
     kap_unlock(&ts->lock);
 }
 
-static void note_contact(struct kap_topics *ts, struct kap_str contact, const struct kap_event *ev)
+static void note_contact_at(struct kap_topics *ts, struct kap_str topic, struct kap_str contact,
+                            const struct kap_event *ev, int64_t wall_ns)
 {
-    const struct kap_contact_known k = { true, ev->level, kap_clock_wall(ts->opts.clock) };
+    const struct kap_contact_known k = { true, ev->level, wall_ns };
     kap_lock(&ts->lock);
-    struct kap_topic *t = kap_topics_find(ts, ev->topic);
+    struct kap_topic *t = kap_topics_find(ts, topic);
     if (t)
         kap_receiver_note_contact(&t->receivers, contact, ev->id, ev->level, k.at_ns);
     ts->knows_more = true;
     kap_unlock(&ts->lock);
     if (ts->opts.store.notified)
-        ts->opts.store.notified(ts->opts.store.ctx, ev->topic, ev->id, contact, &k);
+        ts->opts.store.notified(ts->opts.store.ctx, topic, ev->id, contact, &k);
+}
+
+/* The record belongs to the present occurrence, also if the clock was set back since that began. */
+static void note_contact(struct kap_topics *ts, struct kap_str contact, const struct kap_event *ev)
+{
+    const struct kap_contact_known began = kap_topics_contact(ts, ev->topic, KAP_STR(KAP_CONTACT_BEGAN), ev->id);
+    note_contact_at(ts, ev->topic, contact, ev, KAP_MAX(kap_clock_wall(ts->opts.clock), began.at_ns));
+}
+
+void kap_topics_note_occurrence(struct kap_topics *ts, struct kap_str topic, const struct kap_event *ev,
+                                int64_t wall_ns)
+{
+    note_contact_at(ts, topic, KAP_STR(KAP_CONTACT_BEGAN), ev, wall_ns);
 }
 
 void kap_topics_was_sent(struct kap_topics *ts, const struct kap_event *ev, struct kap_str handler)
@@ -249,6 +263,16 @@ void kap_topics_escalation(struct kap_topics *ts, const struct kap_escalation *e
 {
     ts->escalation = escalation;
     ts->knows_more = true; /* alerts may be open since before the start */
+}
+
+bool kap_topic_escalates(const struct kap_topics *ts, const struct kap_topic *t)
+{
+    bool any = false;
+    for (size_t i = 0; i < t->ninlines && !any; i++)
+        any = t->inlines[i]->type->escalates;
+    for (size_t i = 0; i < t->ndefined && !any; i++)
+        any = t->defined[i].handler->type->escalates;
+    return any && ts->escalation;
 }
 
 static void escalate_state(struct kap_topic *t, struct kap_handler *h, const struct kap_event *ev)

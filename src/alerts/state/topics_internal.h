@@ -133,6 +133,10 @@ bool kap_unsent_settle(struct kap_topics *ts, struct kap_topic *t, const struct 
 /* The state was set to an event that was not applied here, such as one from the other side of a partition. Its
  * escalation begins, continues or ends. */
 void kap_topic_escalate_state(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev);
+bool kap_topic_escalates(const struct kap_topics *ts, const struct kap_topic *t); /* whether one of its handlers does */
+/* An occurrence of an alert began at that time, or has ended if the event is OK. Without the lock. */
+void kap_topics_note_occurrence(struct kap_topics *ts, struct kap_str topic, const struct kap_event *ev,
+                                int64_t wall_ns);
 
 /* topics.c */
 /* The values of a state. Strings only if there is an arena for copies and the state has the whole event. */

@@ -65,18 +65,33 @@ static bool was_reported(struct kap_alerts *a, const struct kap_topic_due *d, st
     return found;
 }
 
-static struct kap_contact_known known_of(struct kap_alerts *a, const struct kap_topic_due *d, struct kap_str contact)
+static struct kap_contact_known record_of(struct kap_alerts *a, const struct kap_topic_due *d, struct kap_str contact)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     const struct kap_contact_known known = kap_topics_contact(a->topics, d->topic, contact, d->id);
-    int64_t at_ns;
     if (known.any)
         return known;
-    if (was_reported(a, d, contact, &at_ns))
-        return (struct kap_contact_known){ true, d->level, at_ns };
     key_of(d->topic, d->id, contact, &key);
     const struct kap_contact_known *before = kap_map_get(a->notified, kap_buf_str(&key)); /* the start */
     return before ? *before : known;
+}
+
+/* Whether the contact was sent the present level of this occurrence, at `since_ns` or later. */
+static bool knows(struct kap_alerts *a, const struct kap_topic_due *d, struct kap_str contact, int64_t since_ns)
+{
+    const struct kap_contact_known k = record_of(a, d, contact);
+    int64_t at_ns;
+    if (k.any && k.level == d->level && k.at_ns >= record_of(a, d, KAP_STR(KAP_CONTACT_BEGAN)).at_ns)
+        return k.at_ns >= since_ns;
+    return was_reported(a, d, contact, &at_ns) && at_ns >= since_ns;
+}
+
+/* A record from before the start does not show an end that another member has sent meanwhile. */
+static bool awaits_end(struct kap_alerts *a, const struct kap_topic_due *d, struct kap_str contact)
+{
+    int64_t at_ns;
+    return kap_topics_contact(a->topics, d->topic, contact, d->id).any ||
+           (record_of(a, d, contact).any && !was_reported(a, d, contact, &at_ns));
 }
 
 void alerts_escalation_done(struct kap_alerts *a)
@@ -119,12 +134,9 @@ static void drop_informed(struct due_contacts *c)
 {
     const bool is_over = c->d->level == KAP_LEVEL_OK;
     size_t n = 0;
-    for (size_t i = 0; i < c->n; i++) {
-        const struct kap_contact_known k = known_of(c->a, c->d, c->v[i].id);
-        const bool knows = k.any && k.level == c->d->level && k.at_ns >= c->v[i].since_ns;
-        if (is_over ? k.any && k.level != KAP_LEVEL_OK : !knows)
+    for (size_t i = 0; i < c->n; i++)
+        if (is_over ? awaits_end(c->a, c->d, c->v[i].id) : !knows(c->a, c->d, c->v[i].id, c->v[i].since_ns))
             c->v[n++] = c->v[i];
-    }
     c->n = n;
 }
 
