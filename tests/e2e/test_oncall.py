@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, free_ports, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 and pathlib.Path(sys.argv[2]).is_dir() else BUILD
@@ -25,7 +25,7 @@ stream|from().measurement('m').groupBy('host')|alert().id('{{ index .Tags "host"
 
 
 class OnCall(unittest.TestCase):
-    def begin(self, names, build, steps, people=('ann', 'ben', 'eva')):
+    def begin(self, names, build, steps, people=('ann', 'ben', 'eva'), more='', match=''):
         self.cluster = Cluster(build, names, '[alert]\n  single-messages = 0\n')
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.cluster.start()
@@ -38,8 +38,8 @@ class OnCall(unittest.TestCase):
             self.addCleanup(self.pagers[person].close)
             self.person(person, self.pagers[person].url)
         self.schedule(steps)
-        self.a.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
-        self.a.post('/tasks', {'id': 't', 'type': 'stream', 'status': 'enabled', 'script': TASK + ".topic('t')"})
+        self.a.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}, 'match': match})
+        self.a.post('/tasks', {'id': 't', 'type': 'stream', 'status': 'enabled', 'script': TASK + more + ".topic('t')"})
         for member in self.cluster.members:
             wait_for('the task runs', lambda m=member: 't' in m.running())
 
@@ -134,6 +134,110 @@ class OnCall(unittest.TestCase):
             time.sleep(0.1)  # the pace of the recoveries
         wait_for('the acknowledgements are removed', lambda: not self.a.get('/alerts/silences')['silences'])
         wait_for('all are sent', lambda: all(self.levels('ann', h) == ['CRITICAL', 'OK'] and self.levels('ann', 'new-' + h) for h in hosts))
+        self.assertEqual(self.a.stop(), 0)
+
+    def listed(self, member=None, query=''):
+        return {e['id']: e for e in (member or self.a).get('/alerts/events?topic=t&limit=1000' + query)['events']}
+
+    def test_the_order_of_events_counts_and_not_their_times(self):
+        self.begin(('serverA',), BUILD, [{'notify': 'on-call'}])
+        sent = []
+        for value, level, minutes in (99, 'CRITICAL', 60), (0, 'OK', 0), (99, 'CRITICAL', -10), (0, 'OK', 120), (99, 'CRITICAL', -5):
+            self.a.write(f'm,host=a v={value} {time.time_ns() + minutes * 60 * 10**9}\n')
+            sent.append(level)
+            wait_for(f'the person on call is sent {sent}', lambda: self.levels('ann') == sent)
+            self.assertEqual(list(self.listed()), ['a'] * (level != 'OK'))
+            self.assertEqual(len(self.a.get('/alerts/report?last=1h')['open']), int(level != 'OK'))
+        self.assertCountEqual([c['level'] for c in self.a.get('/alerts/history?event=a')['changes']], sent)
+
+    def test_an_acknowledged_alert_gets_worse(self):
+        self.begin(('serverA', 'serverB'), BUILD, [{'notify': 'on-call'}, {'notify': 'next', 'after': '2s'}],
+                   more='.warn(lambda: "v" > 5)', match='level() == CRITICAL')
+        self.write('a', 7)
+        wait_for('it is listed', self.listed)
+        self.a.post('/alerts/take', {'alerts': [{'topic': 't', 'id': 'a'}], 'by': 'eva'})
+        for member in self.cluster.members:
+            wait_for('it is acknowledged', lambda m=member: self.listed(m, '&state=taken'))
+        self.write('a', 99)
+        wait_for('both steps', lambda: self.levels('ann') == self.levels('ben') == ['CRITICAL'])
+        self.write('a', 7)
+        for member in self.cluster.members:
+            wait_for('it is better', lambda m=member: self.listed(m)['a']['level'] == 'WARNING')
+            self.assertEqual(list(self.listed(member, '&state=free')), ['a'])
+        self.a.post('/alerts/take', {'alerts': [{'topic': 't', 'id': 'a'}], 'by': 'ann', 'if-free': True})
+        self.assertEqual(self.listed()['a']['by']['name'], 'ann')
+
+    def test_each_occurrence_has_its_own_steps(self):
+        """Nobody is sent the end of the earlier ones: the script has noRecoveries()."""
+        self.begin(('serverA',), BUILD, [{'notify': 'on-call'}, {'notify': 'next', 'after': '3s'}], more='.noRecoveries()')
+        for n in 1, 2, 3:
+            self.write('a', 99)
+            wait_for('the first step', lambda n=n: len(self.levels('ann')) == n)
+            if n == 3:
+                self.assertEqual(self.a.stop(), 0)
+                self.a.start()
+            wait_for('the second step', lambda n=n: len(self.levels('ben')) == n)
+            self.write('a', 0)
+            wait_for('it has ended', lambda: not self.listed())
+        self.assertEqual(self.levels('ann'), ['CRITICAL'] * 3)
+
+    def test_an_alert_comes_back_whose_end_another_member_has_sent(self):
+        self.begin(('serverA', 'serverB'), BUILD, [{'notify': 'on-call'}])
+        a, b = self.cluster.members
+        self.write('a', 99)
+        wait_for('the person on call', lambda: self.levels('ann') == ['CRITICAL'])
+        self.assertEqual(a.stop(), 0)
+        self.write('a', 0)
+        wait_for('the other member sends the end', lambda: self.levels('ann') == ['CRITICAL', 'OK'])
+        a.start()
+        wait_for('it has learned of the end', lambda: 't' in a.running() and self.listed(a, '&state=ended'))
+        self.assertEqual(b.stop(), 0)
+        self.write('a', 99)
+        wait_for('the person on call again', lambda: self.levels('ann') == ['CRITICAL', 'OK', 'CRITICAL'])
+
+    def test_services_that_are_down_and_repetitions(self):
+        """One test, as both take their time: 20 s until a contact has failed, and a minute until a repetition."""
+        self.begin(('serverA',), BUILD, [{'notify': 'on-call'}, {'notify': 'next', 'after': '10m'}])
+        chat = Sink()
+        self.addCleanup(chat.close)
+        self.a.post('/alerts/topics/t/handlers', {'id': 'chat', 'kind': 'post', 'options': {'url': chat.url}, 'repeat': '1m'})
+        self.pagers['ann'].status = 503
+        self.a.post('/oncall/people', {'id': 'ann', 'contacts': [
+            {'kind': 'post', 'options': {'url': self.pagers['ann'].url}},
+            {'kind': 'tcp', 'options': {'address': f'127.0.0.1:{free_ports(1)[0]}'}, 'after': '10m'}]})
+        hosts = [f'h{i}' for i in range(30)]
+        self.a.write(''.join(f'm,host={host} v=99\n' for host in hosts))
+        wait_for('the next step, after both contacts', lambda: all(self.levels('ben', host) for host in hosts), 70)
+        self.assertGreater(self.pagers['ben'].all()[0].at - chat.all()[0].at, 39)
+        wait_for('each alert is repeated', lambda: len(chat.all()) == 2 * len(hosts), 40)
+        self.assertEqual(sorted(d.event['id'] for d in chat.all()), sorted(hosts * 2))
+        self.assertGreater(chat.all()[len(hosts)].at - chat.all()[0].at, 55)
+
+    def test_the_kind_of_a_handler_changes_while_events_wait(self):
+        self.begin(('serverA',), BUILD, [{'notify': 'on-call'}])
+        down, log = Sink(), self.cluster.folder / 'alerts.log'
+        self.addCleanup(down.close)
+        down.status = 503
+        kinds = {'aggregate': {'id': 'all', 'topic': 'u', 'interval': 10**9}, 'log': {'path': str(log)}, 'oncall': {'schedule': 'db'},
+                 'publish': {'topics': ['u']}}
+        for n, host in enumerate(('running', 'restarted'), 1):
+            for kind in kinds:
+                self.a.post('/alerts/topics/t/handlers', {'id': f'{host}-{kind}', 'kind': 'post', 'options': {'url': down.url}})
+            self.write(host, 99)
+            # After some failures the next attempt is seconds away, so the events are still stored at the stop.
+            wait_for('attempts fail', lambda n=n: sum(d['attempts'] >= 3 * n - 2 for d in self.a.get('/alerts/deliveries')['deliveries']) == len(kinds))
+            for kind, options in kinds.items():
+                spec = {'id': f'{host}-{kind}', 'kind': kind, 'options': options}
+                self.assertEqual(self.a.request('PUT', '/kapacitor/v1/alerts/topics/t/handlers/' + spec['id'], spec)[0], 200)
+            if host == 'restarted':
+                self.assertEqual(self.a.stop(), 0)
+                self.a.start()
+            wait_for('the new handler is sent it', lambda host=host: log.exists() and log.read_text().count(f'"id":"{host}"') == 1)
+            letters = wait_for('dead letters', lambda n=n: len(all_ := self.a.get('/alerts/dead-letters')['dead-letters']) == 3 * n and all_)
+            for letter in letters:
+                self.assertIn(f'changed to the kind {letter["handler"].split("-")[1]}', letter['error'])
+            for kind in kinds:
+                self.a.request('DELETE', f'/kapacitor/v1/alerts/topics/t/handlers/{host}-{kind}')
         self.assertEqual(self.a.stop(), 0)
 
     def test_files_and_handlers_in_scripts(self):
