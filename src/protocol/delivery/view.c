@@ -515,6 +515,8 @@ static bool has_successor(const struct kap_delivery *d)
 
 bool view_may_go(const struct kap_delivery *d)
 {
+    if (d->view.role == FOLLOWS && d->pending.under_way)
+        return false; /* the leader would repeat the attempts that it has asked this member to make */
     return d->view.leaving && !d->proposals.first && (d->view.left || d->view.role == FOLLOWS || d->view.n > 1);
 }
 
