@@ -11,6 +11,7 @@
 #include <librdkafka/rdkafka.h>
 #include <stdatomic.h>
 
+#define REFUSAL_NS KAP_MINUTE    /* librdkafka repeats an error that lasts every 30 s */
 #define STOP_WAIT_NS (5 * KAP_S) /* how long a stop waits for the answer to a message that has left */
 
 struct options {
@@ -179,7 +180,11 @@ struct producer {
     rd_kafka_t *rk;
     char *settings;
     size_t users;
-    bool replaced; /* the last user ends it */
+    bool replaced;                   /* the last user ends it */
+    struct kap_kafka_tokens *tokens; /* NULL: OAUTHBEARER is not used */
+    /* Why the brokers were not reached since the latest delivery; "": nothing is known. Under producers_lock. */
+    char cause[320];
+    int64_t refused_ns; /* when it was noted, if it is a refusal of a certificate or login; else 0 */
 };
 
 static kap_mutex producers_lock = KAP_MUTEX("handlers/kafka:producers");
@@ -199,6 +204,45 @@ static void on_delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *ctx)
     r->done = true;
 }
 
+/* A message only says that it has timed out. A refusal says more than the failures of other addresses and brokers. */
+static void on_error(rd_kafka_t *rk, int error, const char *reason, void *ctx)
+{
+    struct producer *p = ctx;
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    const bool is_refusal = error == RD_KAFKA_RESP_ERR__SSL || error == RD_KAFKA_RESP_ERR__AUTHENTICATION;
+    if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) /* a summary of the others */
+        return;
+    kap_lock(&producers_lock);
+    if (is_refusal || !p->refused_ns || now_ns - p->refused_ns > REFUSAL_NS) {
+        snprintf(p->cause, sizeof p->cause, "%s", reason);
+        p->refused_ns = is_refusal ? now_ns : 0;
+    }
+    kap_unlock(&producers_lock);
+}
+
+static void on_token_wanted(rd_kafka_t *rk, const char *config, void *ctx)
+{
+    kap_kafka_tokens_refresh(((const struct producer *)ctx)->tokens, rk);
+}
+
+/* The outcome of a request. Errors of the library itself, which are negative, get their cause. */
+static enum kap_status outcome(struct producer *p, rd_kafka_resp_err_t error, struct kap_error *err)
+{
+    enum kap_status status = KAP_OK;
+    rd_kafka_poll(p->rk, 0);
+    kap_lock(&producers_lock);
+    if (error == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        p->cause[0] = '\0';
+        p->refused_ns = 0;
+    } else if (error < 0 && p->cause[0]) {
+        status = kap_fail(err, KAP_EIO, "kafka: %s: %s", rd_kafka_err2str(error), p->cause);
+    } else {
+        status = kap_fail(err, KAP_EIO, "kafka: %s", rd_kafka_err2str(error));
+    }
+    kap_unlock(&producers_lock);
+    return status;
+}
+
 static enum kap_status set(rd_kafka_conf_t *conf, const char *name, const char *value, struct kap_error *err)
 {
     char error[256];
@@ -213,6 +257,11 @@ static struct kap_str mechanism_of(const struct config *c)
     return c->sasl_mechanism.n || c->sasl_username.n == 0 ? c->sasl_mechanism : KAP_STR("PLAIN");
 }
 
+static bool uses_tokens(const struct config *c)
+{
+    return kap_str_is_nocase(c->sasl_mechanism, "OAUTHBEARER");
+}
+
 static const char *protocol_of(const struct config *c)
 {
     if (mechanism_of(c).n)
@@ -223,9 +272,9 @@ static const char *protocol_of(const struct config *c)
 static enum kap_status set_sasl(rd_kafka_conf_t *conf, const struct config *c, struct kap_error *err)
 {
     KAP_TRY(set(conf, "sasl.mechanism", mechanism_of(c).p, err));
-    if (strcasecmp(c->sasl_mechanism.p, "OAUTHBEARER") == 0) {
+    if (uses_tokens(c)) {
         KAP_TRY(kap_kafka_oauth_check(&c->oauth, err));
-        kap_kafka_oauth_use(conf, &c->oauth);
+        rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_token_wanted);
         return KAP_OK;
     }
     if (strcasecmp(c->sasl_mechanism.p, "GSSAPI") != 0) {
@@ -261,7 +310,7 @@ static enum kap_status set_all(rd_kafka_conf_t *conf, const struct config *c, co
     char number[32];
     KAP_TRY(set(conf, "bootstrap.servers", brokers, err));
     KAP_TRY(set(conf, "client.id", "kapacitor", err));
-    KAP_TRY(set(conf, "log_level", "0", err)); /* what goes wrong is reported with the message */
+    KAP_TRY(set(conf, "log_level", "0", err)); /* see on_error() */
     snprintf(number, sizeof number, "%lld", (long long)(c->batch_size > 0 ? c->batch_size : 100));
     KAP_TRY(set(conf, "batch.num.messages", number, err));
     KAP_TRY(set(conf, "linger.ms", "0", err));
@@ -278,7 +327,7 @@ static enum kap_status set_all(rd_kafka_conf_t *conf, const struct config *c, co
 }
 
 static enum kap_status new_producer(const struct config *c, const char *brokers, const char *partitioner,
-                                    rd_kafka_t **ret, struct kap_error *err)
+                                    struct producer **ret, struct kap_error *err)
 {
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     const enum kap_status status = set_all(conf, c, brokers, partitioner, err);
@@ -286,15 +335,22 @@ static enum kap_status new_producer(const struct config *c, const char *brokers,
         rd_kafka_conf_destroy(conf);
         return status;
     }
+    struct producer *p = KAP_NEW(struct producer);
+    p->tokens = uses_tokens(c) ? kap_kafka_tokens_new(&c->oauth) : NULL;
+    rd_kafka_conf_set_opaque(conf, p);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivered);
+    rd_kafka_conf_set_error_cb(conf, on_error);
     rd_kafka_conf_enable_sasl_queue(conf, 1);
     char error[256];
-    *ret = rd_kafka_new(RD_KAFKA_PRODUCER, conf, error, sizeof error);
-    if (*ret) { /* tokens are renewed also while there is nothing to send */
-        rd_kafka_error_destroy(rd_kafka_sasl_background_callbacks_enable(*ret));
+    p->rk = rd_kafka_new(RD_KAFKA_PRODUCER, conf, error, sizeof error);
+    if (p->rk) { /* tokens are renewed also while there is nothing to send */
+        rd_kafka_error_destroy(rd_kafka_sasl_background_callbacks_enable(p->rk));
+        *ret = p;
         return KAP_OK;
     }
     rd_kafka_conf_destroy(conf);
+    kap_kafka_tokens_free(p->tokens);
+    kap_free(p);
     return kap_fail(err, KAP_EINVAL, "kafka: %s", error);
 }
 
@@ -322,9 +378,8 @@ static void add_settings(struct kap_buf *text, const struct config *c)
 
 static void end_producer(struct producer *p)
 {
-    void *tokens = rd_kafka_opaque(p->rk);
     rd_kafka_destroy(p->rk);
-    kap_kafka_oauth_done(tokens);
+    kap_kafka_tokens_free(p->tokens);
     kap_free(p->settings);
     kap_free(p);
 }
@@ -357,12 +412,12 @@ static enum kap_status take_producer(const struct config *c, const char *partiti
         producers = kap_map_new();
     struct producer *p = kap_map_get(producers, kap_buf_str(&key));
     if (!p || !kap_str_is(kap_buf_str(&settings), p->settings)) {
-        rd_kafka_t *rk = NULL;
-        status = new_producer(c, brokers.p, partitioner, &rk, err);
+        struct producer *made = NULL;
+        status = new_producer(c, brokers.p, partitioner, &made, err);
         if (status == KAP_OK) {
             old = p;
-            p = KAP_NEW(struct producer);
-            *p = (struct producer){ .rk = rk, .settings = kap_buf_take(&settings) };
+            p = made;
+            p->settings = kap_buf_take(&settings);
             kap_map_put(producers, kap_buf_str(&key), p);
         }
     }
@@ -387,13 +442,13 @@ static bool is_final(rd_kafka_resp_err_t error)
 }
 
 /* A producer keeps what it cannot send, for when it can. */
-static bool is_reached(rd_kafka_t *rk, struct kap_error *err)
+static bool is_reached(struct producer *p, struct kap_error *err)
 {
     const struct rd_kafka_metadata *brokers = NULL;
-    const rd_kafka_resp_err_t rc = rd_kafka_metadata(rk, 0, NULL, &brokers, KAP_S / KAP_MS);
+    const rd_kafka_resp_err_t rc = rd_kafka_metadata(p->rk, 0, NULL, &brokers, KAP_S / KAP_MS);
     if (brokers)
         rd_kafka_metadata_destroy(brokers);
-    return rc == RD_KAFKA_RESP_ERR_NO_ERROR || kap_fail(err, KAP_EIO, "kafka: %s", rd_kafka_err2str(rc)) == KAP_OK;
+    return outcome(p, rc, err) == KAP_OK;
 }
 
 static bool is_too_large(rd_kafka_resp_err_t error)
@@ -407,27 +462,28 @@ struct message {
     bool is_too_large;        /* as the brokers answered */
 };
 
-static enum kap_verdict judge(struct message *m, rd_kafka_resp_err_t error, bool unsure, struct kap_error *err)
+static enum kap_verdict judge(struct producer *p, struct message *m, rd_kafka_resp_err_t error, bool unsure,
+                              struct kap_error *err)
 {
-    if (error == RD_KAFKA_RESP_ERR_NO_ERROR)
+    if (outcome(p, error, err) == KAP_OK)
         return KAP_SENT;
     m->is_too_large = is_too_large(error);
-    kap_fail(err, KAP_EIO, "kafka: %s", rd_kafka_err2str(error));
     return is_final(error) ? KAP_GIVE_UP : unsure ? KAP_UNSURE : KAP_RETRY;
 }
 
-static enum kap_verdict produce(rd_kafka_t *rk, struct message *m, const struct kap_handler_env *env,
+static enum kap_verdict produce(struct producer *p, struct message *m, const struct kap_handler_env *env,
                                 struct kap_error *err)
 {
+    rd_kafka_t *rk = p->rk;
     struct report report = { 0 };
-    if ((env->careful && !is_reached(rk, err)) || !kap_may_leave(env))
+    if ((env->careful && !is_reached(p, err)) || !kap_may_leave(env))
         return KAP_RETRY;
     const rd_kafka_resp_err_t rc = rd_kafka_producev(
         rk, RD_KAFKA_V_TOPIC(m->topic), RD_KAFKA_V_KEY(m->key.n ? m->key.p : NULL, m->key.n),
         RD_KAFKA_V_VALUE((void *)(uintptr_t)m->body.p, m->body.n), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),
         RD_KAFKA_V_OPAQUE(&report), RD_KAFKA_V_END);
     if (rc != RD_KAFKA_RESP_ERR_NO_ERROR)
-        return judge(m, rc, false, err);
+        return judge(p, m, rc, false, err);
     int64_t stop_ns = 0;
     while (!report.done) { /* librdkafka reports every message, at the latest after message.timeout.ms */
         if (rd_kafka_poll(rk, 100) > 0 || report.done)
@@ -441,7 +497,7 @@ static enum kap_verdict produce(rd_kafka_t *rk, struct message *m, const struct 
         if (!report.done && kap_stop_is_overdue())
             rd_kafka_purge(rk, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
     }
-    return judge(m, report.error, report.unsure, err);
+    return judge(p, m, report.error, report.unsure, err);
 }
 
 /* Topics have letters, digits, and "._-"; a tag in the name may have others. */
@@ -480,9 +536,9 @@ static enum kap_verdict send_message(const void *options, const struct kap_handl
     struct producer *p = NULL;
     if (body_of(o, env, ev, arena, &m.body, err) != KAP_OK || take_producer(c, partitioner_of(o), &p, err) != KAP_OK)
         return KAP_GIVE_UP;
-    enum kap_verdict verdict = produce(p->rk, &m, env, err);
+    enum kap_verdict verdict = produce(p, &m, env, err);
     if (m.is_too_large && body_of(o, env, &bare, arena, &m.body, err) == KAP_OK)
-        verdict = produce(p->rk, &m, env, err);
+        verdict = produce(p, &m, env, err);
     give_back(p);
     return verdict;
 }

@@ -11,7 +11,7 @@
 #define TIMEOUT_S 10L
 #define STATIC_LIFE (365 * 24 * KAP_HOUR) /* the lifetime of a configured token is not known */
 
-struct source {
+struct kap_kafka_tokens {
     char *url, *form; /* NULL: the token is `token` */
     char *client;     /* its ID and secret as further fields of the form */
     char *id, *secret;
@@ -63,7 +63,7 @@ static enum kap_status read_answer(struct kap_str body, long status, struct kap_
 }
 
 /* Once; `form` has the client's ID and secret, or they go as HTTP Basic. */
-static enum kap_status ask(const struct source *s, const char *form, bool basic, struct kap_buf *token,
+static enum kap_status ask(const struct kap_kafka_tokens *s, const char *form, bool basic, struct kap_buf *token,
                            int64_t *life_ns, long *status, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf body = { .max = 65536 };
@@ -93,7 +93,8 @@ static enum kap_status ask(const struct source *s, const char *form, bool basic,
 }
 
 /* RFC 6749, 2.3.1: every server knows clients that log in by HTTP Basic; some want them in the form. */
-static enum kap_status fetch(const struct source *s, struct kap_buf *token, int64_t *life_ns, struct kap_error *err)
+static enum kap_status fetch(const struct kap_kafka_tokens *s, struct kap_buf *token, int64_t *life_ns,
+                             struct kap_error *err)
 {
     long status;
     const enum kap_status st = ask(s, s->form, true, token, life_ns, &status, err);
@@ -103,9 +104,8 @@ static enum kap_status fetch(const struct source *s, struct kap_buf *token, int6
     return ask(s, form, false, token, life_ns, &status, err);
 }
 
-static void on_refresh(rd_kafka_t *rk, const char *config, void *opaque)
+void kap_kafka_tokens_refresh(const struct kap_kafka_tokens *s, rd_kafka_t *rk)
 {
-    const struct source *s = opaque;
     KAP_AUTO_BUF struct kap_buf token = { 0 };
     struct kap_error err = { 0 };
     int64_t life_ns = STATIC_LIFE;
@@ -151,9 +151,9 @@ static char *escaped(struct kap_str s)
     return kap_buf_take(&b);
 }
 
-void kap_kafka_oauth_use(rd_kafka_conf_t *conf, const struct kap_kafka_oauth *o)
+struct kap_kafka_tokens *kap_kafka_tokens_new(const struct kap_kafka_oauth *o)
 {
-    struct source *s = KAP_NEW(struct source);
+    struct kap_kafka_tokens *s = KAP_NEW(struct kap_kafka_tokens);
     s->margin_ns = o->margin_ns;
     s->principal = kap_strndup(o->client_id.p, o->client_id.n);
     if (o->access_token.n) {
@@ -177,13 +177,11 @@ void kap_kafka_oauth_use(rd_kafka_conf_t *conf, const struct kap_kafka_oauth *o)
         s->extensions[2 * i] = kap_strdup(o->extensions.v[i].key.p);
         s->extensions[2 * i + 1] = kap_strdup(o->extensions.v[i].value.s.p);
     }
-    rd_kafka_conf_set_opaque(conf, s);
-    rd_kafka_conf_set_oauthbearer_token_refresh_cb(conf, on_refresh);
+    return s;
 }
 
-void kap_kafka_oauth_done(void *opaque)
+void kap_kafka_tokens_free(struct kap_kafka_tokens *s)
 {
-    struct source *s = opaque;
     if (!s)
         return;
     char *const texts[] = { s->url, s->form, s->client, s->id, s->secret, s->token, s->principal };

@@ -1,6 +1,6 @@
 /* Tokens for SASL/OAUTHBEARER of Kafka: one that is configured, or those of a token endpoint by the client credentials grant
  * (RFC 6749 section 4.4). librdkafka asks for the next one before a token ends.
- * Ownership: a source is made for a producer and lives as long as the process. Threads: those that poll the producer. */
+ * Ownership: a source is made for a producer and freed after it. Threads: those that poll the producer. */
 #ifndef KAP_ALERTS_HANDLERS_KAFKA_OAUTH_H
 #define KAP_ALERTS_HANDLERS_KAFKA_OAUTH_H
 
@@ -16,10 +16,11 @@ struct kap_kafka_oauth { /* as configured */
 };
 
 enum kap_status kap_kafka_oauth_check(const struct kap_kafka_oauth *o, struct kap_error *err);
-/* Before the producer is made of conf. */
-void kap_kafka_oauth_use(rd_kafka_conf_t *conf, const struct kap_kafka_oauth *o);
 
-/* Frees what kap_kafka_oauth_use() made, rd_kafka_opaque() of the producer, after its end; NULL is fine. */
-void kap_kafka_oauth_done(void *opaque);
+struct kap_kafka_tokens;
+struct kap_kafka_tokens *kap_kafka_tokens_new(const struct kap_kafka_oauth *o); /* owned */
+void kap_kafka_tokens_free(struct kap_kafka_tokens *s);                         /* NULL is fine */
+/* Gives the producer a token, or the reason why there is none. */
+void kap_kafka_tokens_refresh(const struct kap_kafka_tokens *s, rd_kafka_t *rk);
 
 #endif

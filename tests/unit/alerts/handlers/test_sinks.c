@@ -1071,12 +1071,44 @@ static void kafka_token(void **state)
     *(struct kap_str *)member(&m,
                               "sasl-oauth-token-url") = kap_str(kap_arena_printf(m.a, "http://127.0.0.1:%d/", s->port));
     assert_int_equal(attempt(&m, ev, &err), KAP_RETRY); /* there is no broker */
+    assert_non_null(strstr(err.msg, "kafka: Local: Message timed out: "));
     assert_true(s->n > 0);
     assert_string_equal(s->bodies[0], "grant_type=client_credentials");
     assert_non_null(strstr(s->heads[0], "Authorization: Basic bWU6YStiJTI2Yw==\r\n")); /* me:a+b%26c */
     kap_arena_free(m.a);
     kap_event_unref(ev);
     sink_close(s);
+}
+
+/* The other broker refuses connections, again and again, which says less. */
+static void kafka_names_an_unknown_certificate(void **state)
+{
+    struct made m;
+    struct kap_error err;
+    struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_CRITICAL);
+    const int port = free_port(SOCK_STREAM);
+    make_unchecked(&m, &kap_handler_kafka, "{topic: alerts}");
+    make_certificate(m.a);
+    char *const argv[] = { kap_arena_strdup(m.a, "/bin/sh"), kap_arena_strdup(m.a, "-c"),
+                           kap_arena_printf(
+                               m.a, "exec openssl s_server -www -accept 127.0.0.1:%d -cert %s/tls.crt -key %s/tls.key",
+                               port, dir, dir),
+                           NULL };
+    const pid_t pid = start(argv);
+    assert_true(connects(port));
+    struct kap_str brokers[] = { kap_str(kap_arena_printf(m.a, "127.0.0.1:%d", port)),
+                                 kap_str(kap_arena_printf(m.a, "127.0.0.1:%d", free_port(SOCK_STREAM))) };
+    *(bool *)member(&m, "enabled") = *(bool *)member(&m, "use-ssl") = true;
+    *(struct kap_strings *)member(&m, "brokers") = (struct kap_strings){ brokers, KAP_COUNT(brokers) };
+    *(int64_t *)member(&m, "timeout") = 100 * KAP_MS;
+    int attempts = 0; /* the library tries the brokers in turn */
+    while (attempt(&m, ev, &err) == KAP_RETRY && !strstr(err.msg, "certificate") && attempts < 30)
+        attempts++;
+    stop(pid);
+    assert_int_equal(attempt(&m, ev, &err), KAP_RETRY);
+    assert_non_null(strstr(err.msg, "certificate verify failed"));
+    kap_arena_free(m.a);
+    kap_event_unref(ev);
 }
 
 /* While the broker is down an event waits; afterwards the events of an ID stay in one partition. */
@@ -1286,6 +1318,7 @@ int main(void)
 #ifdef KAP_WITH_KAFKA
         cmocka_unit_test(kafka),
         cmocka_unit_test(kafka_token),
+        cmocka_unit_test(kafka_names_an_unknown_certificate),
         cmocka_unit_test(kafka_down_and_up),
 #endif
     };
