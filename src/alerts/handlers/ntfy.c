@@ -1,9 +1,12 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/util.h"
+#include "base/text.h"
 
-/* https://docs.ntfy.sh/publish/#publish-as-json; longer messages become attachments, which few read. */
-enum { TEXT_BYTES = 4096, TITLE_CHARS = 250, BUTTONS = 3 };
+/* https://docs.ntfy.sh/publish/#publish-as-json. A message of 4,096 bytes becomes an attachment, which a server refuses by default,
+ * and a request of 8,192 bytes is refused. */
+enum { TEXT_BYTES = 4095, REQUEST_BYTES = 8191, TITLE_CHARS = 250, BUTTONS = 3 };
+enum { LEAST_TEXT_BYTES = 1024 }; /* links are left out before the message gets shorter */
 
 struct options {
     struct kap_str topic, title, click;
@@ -95,6 +98,58 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
     kap_json_array_end(j);
 }
 
+struct notification {
+    struct kap_str topic, title, message, click;
+    struct kap_strings tags;
+    int64_t priority;
+    struct kap_links links;
+};
+
+static void write_members(struct kap_json *j, const struct notification *n)
+{
+    kap_json_text(j, "topic", n->topic);
+    kap_json_text(j, "title", n->title);
+    kap_json_text(j, "message", n->message);
+    kap_json_key(j, "priority");
+    kap_json_i64(j, n->priority);
+    kap_json_texts(j, "tags", n->tags);
+    if (n->click.n)
+        kap_json_text(j, "click", n->click);
+    write_buttons(j, &n->links);
+}
+
+/* Cuts the message to so many bytes. True: the request is small enough then. */
+static bool fits(struct notification *n, struct kap_str message, size_t bytes, struct kap_arena *arena)
+{
+    KAP_AUTO_BODY struct kap_body body;
+    n->message = kap_cut_bytes(message, bytes, arena);
+    write_members(kap_body_begin(&body), n);
+    return body.text.n + strlen("}\n") <= REQUEST_BYTES;
+}
+
+/* A byte takes up to six in JSON, so the longest message that fits is searched for. */
+static void fit(struct notification *n, struct kap_str given, struct kap_arena *arena)
+{
+    KAP_AUTO_BUF struct kap_buf valid = { 0 }; /* ntfy counts three bytes for each one that is not UTF-8 */
+    kap_text_add_valid(&valid, kap_utf8_cut(given, 2 * (size_t)TEXT_BYTES));
+    const struct kap_str message = kap_arena_str(arena, kap_buf_str(&valid));
+    if (fits(n, message, TEXT_BYTES, arena))
+        return;
+    if (!fits(n, message, LEAST_TEXT_BYTES, arena))
+        n->click = KAP_STR("");
+    if (!fits(n, message, LEAST_TEXT_BYTES, arena))
+        n->links.n = 0;
+    size_t low = strlen(KAP_ELLIPSIS), high = TEXT_BYTES;
+    while (low < high) {
+        const size_t middle = (low + high + 1) / 2;
+        if (fits(n, message, middle, arena))
+            low = middle;
+        else
+            high = middle - 1;
+    }
+    n->message = kap_cut_bytes(message, low, arena);
+}
+
 static enum kap_status build(const void *options, const struct kap_handler_env *env, const struct kap_event *ev,
                              struct kap_arena *arena, struct kap_http_out *ret, struct kap_error *err)
 {
@@ -102,24 +157,19 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     static const char *const emoji[] = { "white_check_mark", "information_source", "warning", "rotating_light" };
     const struct options *o = options;
     const struct config *c = env->config;
-    struct kap_str topic = kap_or(o->topic, c->topic);
-    const struct kap_str server = server_of(c->url, &topic);
-    if (topic.n == 0)
-        return kap_fail(err, KAP_EINVAL, "ntfy: no topic is given");
-    const struct kap_links links = kap_alert_links(env, ev, arena);
-    KAP_AUTO_BODY struct kap_body body;
-    struct kap_json *j = kap_body_begin(&body);
-    kap_json_text(j, "topic", topic);
-    kap_json_text(j, "title", kap_cut(kap_or(o->title, ev->id), TITLE_CHARS, arena));
-    kap_json_text(j, "message", kap_cut_bytes(ev->message, TEXT_BYTES, arena));
-    kap_json_key(j, "priority");
-    kap_json_i64(j, o->priority ? o->priority : priorities[ev->level]);
     struct kap_str by_level = kap_str(emoji[ev->level]);
-    kap_json_texts(j, "tags", o->tags.n ? o->tags : (struct kap_strings){ &by_level, 1 });
-    const struct kap_str click = kap_or(o->click, links.page);
-    if (click.n)
-        kap_json_text(j, "click", click);
-    write_buttons(j, &links);
+    struct notification n = { .topic = kap_or(o->topic, c->topic),
+                              .title = kap_cut(kap_or(o->title, ev->id), TITLE_CHARS, arena),
+                              .tags = o->tags.n ? o->tags : (struct kap_strings){ &by_level, 1 },
+                              .priority = o->priority ? o->priority : priorities[ev->level] };
+    const struct kap_str server = server_of(c->url, &n.topic);
+    if (n.topic.n == 0)
+        return kap_fail(err, KAP_EINVAL, "ntfy: no topic is given");
+    n.links = kap_alert_links(env, ev, arena);
+    n.click = kap_or(o->click, n.links.page);
+    fit(&n, ev->message, arena);
+    KAP_AUTO_BODY struct kap_body body;
+    write_members(kap_body_begin(&body), &n);
     KAP_TRY(kap_body_post(&body, arena, server, ret));
     if (c->token.n)
         ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p));

@@ -62,6 +62,11 @@ static bool is_mode(struct kap_str mode)
     return i < KAP_COUNT(modes);
 }
 
+static enum kap_markup markup_of(struct kap_str mode)
+{
+    return kap_str_is_nocase(mode, "html") ? KAP_HTML : KAP_MARKDOWN;
+}
+
 static const struct kap_mark markdown_marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
 static const struct kap_mark html_marks[] = { { "<", "&lt;" }, { 0 } };
 
@@ -106,7 +111,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const struct config *c = env->config;
     const struct kap_str mode = kap_or(o->parse_mode, c->parse_mode);
     const struct kap_str thread = kap_or(o->thread_id, c->thread_id);
-    const enum kap_markup markup = mode.n && strcasecmp(mode.p, "html") == 0 ? KAP_HTML : KAP_MARKDOWN;
+    const enum kap_markup markup = markup_of(mode);
     if (!is_mode(mode))
         return kap_fail(err, KAP_EINVAL, "parseMode %.*s is not valid, please use 'Markdown' or 'HTML'",
                         KAP_STR_ARG(mode));
@@ -132,18 +137,52 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     return kap_body_post(&body, arena, kap_url_join(arena, kap_str(url), KAP_STR("sendMessage")), ret);
 }
 
+static struct kap_str url_of_button(const json_t *row, size_t i)
+{
+    return kap_str(json_string_value(json_object_get(json_array_get(row, i), "url")));
+}
+
+/* The page that answers the alert is the link of the first answer without its action. Without answers it is the alert's page. */
+static struct kap_str link_of(const json_t *body)
+{
+    const json_t *row = json_array_get(json_object_get(json_object_get(body, "reply_markup"), "inline_keyboard"), 0);
+    const struct kap_str answer = url_of_button(row, 1);
+    const char *action = answer.n ? memrchr(answer.p, '?', answer.n) : NULL;
+    return action ? kap_strn(answer.p, (size_t)(action - answer.p)) : url_of_button(row, 0);
+}
+
+/* The URL itself is shown, so that it can be copied. In Markdown it is code, which needs no escapes, and so is also right when the
+ * message is sent again without its mode. */
+static void add_link(struct kap_buf *out, struct kap_str url, struct kap_str mode)
+{
+    const bool is_html = kap_str_is_nocase(mode, "html");
+    const char *quote = mode.n && !is_html ? "`" : "";
+    kap_buf_addf(out, "\n%s", quote);
+    for (size_t i = 0; i < url.n; i++) {
+        if (mode.n && strchr("`\\<>", url.p[i]))
+            kap_buf_addf(out, "%%%02X", (unsigned char)url.p[i]);
+        else if (is_html && url.p[i] == '&')
+            kap_buf_adds(out, "&amp;");
+        else
+            kap_buf_addc(out, url.p[i]);
+    }
+    kap_buf_adds(out, quote);
+}
+
 /* Telegram refuses buttons with hosts like "kapacitor" or "localhost": https://github.com/rubenlagus/TelegramBots/issues/302. In the
  * text the address can be copied at least. */
-static bool link_in_text(json_t *body)
+static bool link_in_text(json_t *body, struct kap_arena *arena)
 {
-    const json_t *first = json_array_get(
-        json_array_get(json_object_get(json_object_get(body, "reply_markup"), "inline_keyboard"), 0), 0);
-    const char *url = json_string_value(json_object_get(first, "url"));
-    const char *text = json_string_value(json_object_get(body, "text"));
-    if (!url || !text)
+    const struct kap_str url = link_of(body), mode = kap_str(json_string_value(json_object_get(body, "parse_mode")));
+    struct kap_str text = kap_str(json_string_value(json_object_get(body, "text")));
+    KAP_AUTO_BUF struct kap_buf link = { 0 };
+    if (url.n == 0)
         return false;
-    if (!json_object_get(body, "parse_mode") && strlen(text) + strlen(url) < TEXT_CHARS)
-        json_object_set_new(body, "text", json_sprintf("%s\n%s", text, url));
+    add_link(&link, url, mode);
+    if (link.n <= TEXT_CHARS / 2) {
+        text = kap_cut_markup(text, TEXT_CHARS - link.n, markup_of(mode), arena);
+        json_object_set_new(body, "text", json_sprintf("%.*s%s", KAP_STR_ARG(text), link.p));
+    }
     return json_object_del(body, "reply_markup") == 0;
 }
 
@@ -162,7 +201,7 @@ static bool amend(struct kap_http_out *out, long status, struct kap_str answer, 
     } else if (status / 100 == 4 && why && strcasestr(why, "can't parse")) {
         changed = json_object_del(body, "parse_mode") == 0;
     } else if (status / 100 == 4 && why && (strstr(why, "BUTTON_URL") || strcasestr(why, "button URL"))) {
-        changed = link_in_text(body);
+        changed = link_in_text(body, arena);
     } else if (status / 100 == 4 && why && (strcasestr(why, "thread not found") || strstr(why, "TOPIC_"))) {
         changed = json_object_del(body, "message_thread_id") == 0;
     }

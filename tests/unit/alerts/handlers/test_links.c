@@ -4,6 +4,7 @@
 
 #include "alerts/notify/answer.h"
 #include "alerts/notify/link.h"
+#include "alerts/handlers/limits.h"
 #include "alerts/handlers/mail.h"
 
 #define PAGE "http://kap-a:9092/alerts/t/ID"
@@ -122,6 +123,73 @@ TEST(telegram_refuses_a_button)
     assert_string_equal(kap_arena_str(arena, out.body).p, "{\"text\":\"ID\\n" PAGE "\"}");
 }
 
+static json_t *request_of(const struct kap_handler_type *t, const char *options, const char *id, struct kap_str message,
+                          struct made *m, struct kap_http_out *out)
+{
+    static const char *const config[] = { "url", "http://u", NULL };
+    struct kap_event *ev = event(id, KAP_LEVEL_CRITICAL, 2);
+    struct kap_error err;
+    *m = make(t, options, config);
+    *out = (struct kap_http_out){ 0 };
+    m->env.links.consoles = kap_console_urls(KAP_STR("http://kap_a:9092,http://kap-b:9092"), m->arena);
+    m->env.links.token = make_token;
+    ev->message = message;
+    assert_int_equal(t->build(m->options, &m->env, ev, m->arena, out, &err), KAP_OK);
+    kap_event_unref(ev);
+    return json_loadb(out->body.p, out->body.n, 0, NULL);
+}
+
+TEST(telegram_has_the_link_that_answers_in_each_mode)
+{
+#define ANSWER "http://kap_a:9092/a/" TOKEN
+    static const char *const modes[][2] = { { "", "\n" ANSWER },
+                                            { "HTML", "\n" ANSWER },
+                                            { "Markdown", "\n`" ANSWER "`" },
+                                            { "MarkdownV2", "\n`" ANSWER "`" } };
+    KAP_AUTO_FREE char *longest = kap_asprintf("%05000d", 0);
+    for (size_t i = 0; i < 2 * KAP_COUNT(modes); i++) {
+        struct made m;
+        struct kap_http_out out;
+        KAP_AUTO_FREE char *options = kap_asprintf("{\"parse-mode\":\"%s\"}", modes[i / 2][0]);
+        json_decref(request_of(&kap_handler_telegram, options, "ID", kap_str(i % 2 ? longest : "full"), &m, &out));
+        assert_true(
+            kap_handler_telegram.amend(&out, 400, KAP_STR("{\"description\":\"BUTTON_URL_INVALID\"}"), m.arena));
+        json_t *body = json_loadb(out.body.p, out.body.n, 0, NULL);
+        const struct kap_str text = kap_str(json_string_value(json_object_get(body, "text")));
+        assert_null(json_object_get(body, "reply_markup"));
+        assert_true(kap_str_has_suffix(text, kap_str(modes[i / 2][1])));
+        assert_int_equal(kap_prefix(text, 4096), text.n);
+        json_decref(body);
+        kap_arena_free(m.arena);
+    }
+}
+
+/* ntfy 2.13.0 takes a message of less than 4,096 bytes in a request of less than 8,192. Nothing is cut that fits. */
+TEST(ntfy_takes_every_message)
+{
+    static const char *const pieces[] = { "x",    "<",    "\"",        "\n", "\xc3\xbc", "\xf0\x9f\x94\xa5",
+                                          "\xff", "\x01", "<td>1</td>" };
+    static const size_t lengths[] = { 10, 1300, 4095, 4096, 20000 };
+    KAP_AUTO_FREE char *long_id = kap_asprintf("%9000s", "ID");
+    for (size_t i = 0; i < 2 * KAP_COUNT(pieces) * KAP_COUNT(lengths); i++) {
+        const char *piece = pieces[i / 2 % KAP_COUNT(pieces)];
+        KAP_AUTO_BUF struct kap_buf text = { 0 };
+        struct made m;
+        struct kap_http_out out;
+        while (text.n < lengths[i / 2 / KAP_COUNT(pieces)])
+            kap_buf_adds(&text, piece);
+        json_t *body = request_of(&kap_handler_ntfy, "{\"topic\":\"t\"}", i % 2 ? long_id : "ID", kap_buf_str(&text),
+                                  &m, &out);
+        const size_t sent = json_string_length(json_object_get(body, "message"));
+        assert_in_range(out.body.n, 1, 8191);
+        assert_in_range(sent, 1, 4095);
+        assert_true(sent >= text.n || sent > 4090 || out.body.n > 8170);
+        assert_true(i % 2 || json_array_size(json_object_get(body, "actions")) == 3);
+        json_decref(body);
+        kap_arena_free(m.arena);
+    }
+}
+
 TEST(a_mail_has_them_in_both_parts)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
@@ -141,8 +209,12 @@ TEST(a_mail_has_them_in_both_parts)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_service_is_sent_links),    cmocka_unit_test(without_console_url_there_are_none),
-        cmocka_unit_test(a_recovery_needs_no_answer),    cmocka_unit_test(telegram_refuses_a_button),
+        cmocka_unit_test(each_service_is_sent_links),
+        cmocka_unit_test(without_console_url_there_are_none),
+        cmocka_unit_test(a_recovery_needs_no_answer),
+        cmocka_unit_test(telegram_refuses_a_button),
+        cmocka_unit_test(telegram_has_the_link_that_answers_in_each_mode),
+        cmocka_unit_test(ntfy_takes_every_message),
         cmocka_unit_test(a_mail_has_them_in_both_parts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
