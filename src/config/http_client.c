@@ -139,7 +139,10 @@ static enum kap_status refused(long status, struct kap_str body, struct kap_erro
 {
     json_t *answer = json_loadb(body.p ? body.p : "", body.n, 0, NULL);
     const struct kap_str why = reason_of(answer, body);
-    const enum kap_status kind = status == 404 ? KAP_ENOTFOUND : status == 403 ? KAP_ESTATE : KAP_EIO;
+    const enum kap_status kind = status == 404   ? KAP_ENOTFOUND
+                                 : status == 403 ? KAP_ESTATE
+                                 : status == 410 ? KAP_ETIMEOUT
+                                                 : KAP_EIO;
     const enum kap_status st = why.n ? kap_fail(err, kind, "%.*s (HTTP status %ld)", KAP_STR_ARG(why), status)
                                      : kap_fail(err, kind, "HTTP status %ld", status);
     json_decref(answer);

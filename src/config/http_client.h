@@ -44,8 +44,8 @@ void kap_input_request_body(struct kap_input_request *r, const char *method, str
 /* Sends it and waits for the answer, at most timeout_ns or until `cancel` (NULL: never). Ends the request. */
 enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
                                        long *ret_status, struct kap_buf *ret_body, struct kap_error *err);
-/* The same for an answer in JSON, which is owned. KAP_EIO: its status is not 200, KAP_ENOTFOUND: it is 404;
- * with the reason that the answer gives. */
+/* The same for an answer in JSON, which is owned. KAP_EIO: its status is not 200, KAP_ENOTFOUND: it is 404,
+ * KAP_ESTATE: 403, KAP_ETIMEOUT: 410, what was asked for has expired; with the reason that the answer gives. */
 enum kap_status kap_input_request_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
                                        json_t **ret, struct kap_error *err);
 /* A member of an object, borrowed from it; "": it is no string, or not there. */

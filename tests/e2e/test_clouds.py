@@ -33,6 +33,34 @@ class WithServer(unittest.TestCase):
         self.member = self.cluster.members[0]
 
 
+class KubernetesLists(WithServer):
+    """Pages as k8s.io/apiserver 0.36 serves them: an opaque token, and 410 when its revision was compacted."""
+
+    def listed(self, expiring):
+        """The result of the service's test, and the tokens of its requests."""
+        tokens = []
+
+        def answer(method, path, headers, body):
+            asked = dict(urllib.parse.parse_qsl(urllib.parse.urlparse(path).query))
+            tokens.append(asked.get('continue'))
+            if tokens[-1] == 'b+2' and tokens.count('b+2') <= expiring:
+                return 410, {'kind': 'Status', 'reason': 'Expired', 'message': 'The provided continue parameter is too old'}
+            return 200, {'metadata': {'continue': {None: 'a&1', 'a&1': 'b+2', 'b+2': ''}[tokens[-1]]}, 'items': []}
+        server = Http(answer)
+        self.addCleanup(server.close)
+        self.start(f'[[kubernetes]]\n  enabled = true\n  id = "k"\n  api-servers = ["{server.url}"]\n  resource = "pod"\n')
+        return self.member.post('/service-tests/kubernetes', {'id': 'k'}), tokens
+
+    def test_a_list_begins_anew_when_its_token_has_expired(self):
+        result, tokens = self.listed(1)
+        self.assertEqual((result['success'], tokens), (True, [None, 'a&1', 'b+2'] * 2))
+
+    def test_a_token_that_always_expires_is_a_failure(self):
+        result, tokens = self.listed(100)
+        self.assertIn('too old (HTTP status 410)', result['message'])
+        self.assertEqual(len(tokens), 9)
+
+
 class Scaling(WithServer):
     def define(self, node):
         self.member.post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':

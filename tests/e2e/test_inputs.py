@@ -253,12 +253,14 @@ class Inputs(unittest.TestCase):
             {'host': '127.0.0.1', 'ports': [app]}, {'host': '127.0.0.1', 'ports': []}]}]}})
         triton = self.serve({'/metrics': 'load 1\n', '/v1/discover': {'containers': [{'vm_uuid': 'vm1'}]}}, certificate)
         kubernetes = self.serve({
-            '/api/v1/nodes': {'items': [{'status': {'daemonEndpoints': {'kubeletEndpoint': {'Port': kubelet}}, 'addresses': [
+            '/api/v1/nodes?limit=250': {'items': [{'status': {'daemonEndpoints': {'kubeletEndpoint': {'Port': kubelet}}, 'addresses': [
                 {'type': 'Hostname', 'address': 'n'}, {'type': 'InternalIP', 'address': '127.0.0.1'}]}}]},
-            '/api/v1/namespaces/n/pods': {'items': [{'status': {'podIP': '127.0.0.1'}, 'spec': {'containers': [
+            '/api/v1/namespaces/n/pods?limit=250': {'metadata': {'continue': 'next'}, 'items': []},
+            '/api/v1/namespaces/n/pods?limit=250&continue=next': {'items': [{'status': {'podIP': '127.0.0.1'}, 'spec': {'containers': [
                 {'name': 'a', 'ports': [{'containerPort': pod}]}, {'name': 'b'}]}}, {'status': {}, 'spec': {'containers': []}}]},
-            '/apis/discovery.k8s.io/v1/endpointslices': {'items': [{'ports': [{'port': end}], 'endpoints': [{'addresses': ['127.0.0.1']}]}]},
-            '/api/v1/pods': {'items': [{'status': {'podIP': ip}, 'spec': {'containers': [{'ports': [{'containerPort': port}
+            '/apis/discovery.k8s.io/v1/endpointslices?limit=250': {'items': [{'ports': [{'port': end}], 'endpoints': [{'addresses': ['127.0.0.1']}]}]},
+            '/api/v1/pods?limit=250': {'metadata': {'continue': 'next'}, 'items': []},
+            '/api/v1/pods?limit=250&continue=next': {'items': [{'status': {'podIP': ip}, 'spec': {'containers': [{'ports': [{'containerPort': port}
                                                                                                      for port in (end, side)]}]}}
                                        for ip in ('127.0.0.1', '127.0.0.99')]}})
         nobody, = free_ports(1)

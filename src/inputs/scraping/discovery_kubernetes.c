@@ -4,6 +4,8 @@
 
 #include "base/buf.h"
 #include "base/duration.h"
+#include "base/escape.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "config/http_client.h"
 
@@ -115,44 +117,88 @@ static const struct resource *find_resource(struct kap_str name)
 
 /* ---- asking ---- */
 
-static enum kap_status list(const struct kap_kubernetes *k, const char *api, const char *resource,
-                            const _Atomic bool *cancel, json_t **ret, struct kap_error *err)
+/* Parsed JSON takes 25 times the memory of its text: a page of pods with 8 KB each takes 50 MiB. */
+enum { PAGE_ITEMS = 250, PAGES_MAX = 4000, LIST_ATTEMPTS = 3 };
+
+struct listing {
+    const struct kap_kubernetes *k;
+    const _Atomic bool *cancel;
+    const char *api, *resource;
+    bool in_namespace;
+    void (*add)(const json_t *item, struct kap_found *ret);
+    const struct kap_map *pod_ips; /* only pods with these addresses are added; NULL: all items */
+};
+
+static void page_path(const struct listing *l, struct kap_str token, struct kap_buf *path)
 {
-    KAP_AUTO_BUF struct kap_buf path = { 0 };
-    kap_buf_adds(&path, api);
-    if (k->namespace.n)
-        kap_buf_addf(&path, "namespaces/%.*s/", KAP_STR_ARG(k->namespace));
-    kap_buf_adds(&path, resource);
-    return kap_kubernetes_call(k, path.p, KAP_STR(""), cancel, ret, err);
+    kap_buf_adds(path, l->api);
+    if (l->in_namespace && l->k->namespace.n)
+        kap_buf_addf(path, "namespaces/%.*s/", KAP_STR_ARG(l->k->namespace));
+    kap_buf_addf(path, "%s?limit=%d%s", l->resource, PAGE_ITEMS, token.n ? "&continue=" : "");
+    kap_url_escape(path, token);
 }
 
-static bool has_address(const struct kap_found *found, size_t n, struct kap_str ip)
+/* Replaces the token by that of the next page; "": this was the last one. */
+static enum kap_status read_page(const struct listing *l, struct kap_buf *token, struct kap_found *ret,
+                                 struct kap_error *err)
 {
-    bool has = false;
-    for (size_t i = 0; i < n && !has; i++) {
-        const struct kap_str address = found->v[i].address;
-        const size_t bracket = address.p[0] == '[';
-        const struct kap_str host = kap_strn(address.p + bracket, address.n - bracket);
-        has = host.n > ip.n && kap_str_has_prefix(host, ip) && host.p[ip.n] == (bracket ? ']' : ':');
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    json_t *page = NULL, *item;
+    size_t i;
+    page_path(l, kap_buf_str(token), &path);
+    KAP_TRY(kap_kubernetes_call(l->k, path.p, KAP_STR(""), l->cancel, &page, err));
+    json_array_foreach(json_object_get(page, "items"), i, item)
+    {
+        if (!l->pod_ips || kap_map_get(l->pod_ips, kap_input_text(json_object_get(item, "status"), "podIP")))
+            l->add(item, ret);
     }
-    return has;
+    kap_buf_reset(token);
+    kap_buf_add(token, kap_input_text(json_object_get(page, "metadata"), "continue"));
+    json_decref(page);
+    return KAP_OK;
+}
+
+static enum kap_status read_pages(const struct listing *l, struct kap_found *ret, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf token = { 0 };
+    for (int i = 0; i < PAGES_MAX; i++) {
+        KAP_TRY(read_page(l, &token, ret, err));
+        if (token.n == 0)
+            return KAP_OK;
+    }
+    return kap_fail(err, KAP_ELIMIT, "the list of %s has more than %d pages", l->resource, PAGES_MAX);
+}
+
+/* Adds the whole list or nothing. The token of a page expires when etcd compacts its revision; then the list begins anew. */
+static enum kap_status list(const struct listing *l, struct kap_found *ret, struct kap_error *err)
+{
+    const size_t before = ret->n;
+    enum kap_status st = KAP_ETIMEOUT;
+    for (int i = 0; i < LIST_ATTEMPTS && st == KAP_ETIMEOUT; i++) {
+        st = read_pages(l, ret, err);
+        if (st != KAP_OK)
+            ret->n = before;
+    }
+    return st;
+}
+
+/* Of "10.0.0.1:80" or "[fd00::1]:80". */
+static struct kap_str host_of(struct kap_str address)
+{
+    const size_t n = (size_t)((const char *)memrchr(address.p, ':', address.n) - address.p);
+    return address.p[0] == '[' && n >= 2 ? kap_strn(address.p + 1, n - 2) : kap_strn(address.p, n);
 }
 
 /* As Prometheus does: the pods behind a service are asked at their other ports as well. Who may not list pods does without. */
 static void add_other_ports(const struct kap_kubernetes *k, const _Atomic bool *cancel, struct kap_found *ret)
 {
-    json_t *pods = NULL, *pod;
-    size_t i;
-    const size_t n = ret->n;
-    if (n == 0 || list(k, "/api/v1/", "pods", cancel, &pods, NULL) != KAP_OK)
+    if (ret->n == 0)
         return;
-    json_array_foreach(json_object_get(pods, "items"), i, pod)
-    {
-        const struct kap_str ip = kap_input_text(json_object_get(pod, "status"), "podIP");
-        if (ip.n && has_address(ret, n, ip))
-            add_pod(pod, ret);
-    }
-    json_decref(pods);
+    struct kap_map *ips = kap_map_new();
+    for (size_t i = 0; i < ret->n; i++)
+        kap_map_put(ips, host_of(ret->v[i].address), ret);
+    (void)list(&(struct listing){ k, cancel, "/api/v1/", "pods", true, add_pod, ips }, ret, NULL);
+    kap_map_free(ips);
 }
 
 static int by_address(const void *a, const void *b)
@@ -176,13 +222,9 @@ static void leave_out_doubles(struct kap_found *ret)
 static enum kap_status look_at_endpoints(const struct kap_kubernetes *k, const _Atomic bool *cancel,
                                          struct kap_found *ret, struct kap_error *err)
 {
-    json_t *answer = NULL, *item;
-    size_t i;
-    const bool sliced = list(k, "/apis/discovery.k8s.io/v1/", "endpointslices", cancel, &answer, err) == KAP_OK;
-    if (!sliced)
-        KAP_TRY(list(k, "/api/v1/", "endpoints", cancel, &answer, err));
-    json_array_foreach(json_object_get(answer, "items"), i, item)(sliced ? add_slice : add_endpoints)(item, ret);
-    json_decref(answer);
+    const struct listing slices = { k, cancel, "/apis/discovery.k8s.io/v1/", "endpointslices", true, add_slice };
+    if (list(&slices, ret, err) != KAP_OK)
+        KAP_TRY(list(&(struct listing){ k, cancel, "/api/v1/", "endpoints", true, add_endpoints }, ret, err));
     add_other_ports(k, cancel, ret);
     leave_out_doubles(ret);
     return KAP_OK;
@@ -193,20 +235,10 @@ static enum kap_status look(const void *config, const _Atomic bool *cancel, stru
 {
     const struct kap_kubernetes *k = config;
     const struct resource *resource = find_resource(k->resource);
-    KAP_AUTO_BUF struct kap_buf path = { 0 };
-    json_t *answer = NULL;
     if (resource->add == add_endpoints)
         return look_at_endpoints(k, cancel, ret, err);
-    kap_buf_adds(&path, "/api/v1/");
-    if (resource->in_namespace && k->namespace.n)
-        kap_buf_addf(&path, "namespaces/%.*s/", KAP_STR_ARG(k->namespace));
-    kap_buf_adds(&path, resource->path);
-    KAP_TRY(kap_kubernetes_call(k, path.p, KAP_STR(""), cancel, &answer, err));
-    const json_t *items = json_object_get(answer, "items");
-    for (size_t i = 0; i < json_array_size(items); i++)
-        resource->add(json_array_get(items, i), ret);
-    json_decref(answer);
-    return KAP_OK;
+    return list(&(struct listing){ k, cancel, "/api/v1/", resource->path, resource->in_namespace, resource->add }, ret,
+                err);
 }
 
 /* ---- the section ---- */

@@ -70,7 +70,8 @@ enum kap_status kap_kubernetes_call(const struct kap_kubernetes *k, const char *
         return ask_from_inside(&c, ret, err);
     enum kap_status st = kap_fail(err, KAP_ENOTFOUND, "there are no api-servers");
     c.tls.ca = k->ca_path;
-    for (size_t i = 0; st != KAP_OK && i < k->api_servers.n && !(cancel && atomic_load(cancel)); i++)
+    for (size_t i = 0; st != KAP_OK && st != KAP_ETIMEOUT && i < k->api_servers.n && !(cancel && atomic_load(cancel));
+         i++)
         st = ask(&c, k->api_servers.v[i], ret, err);
     return st;
 }

@@ -13,7 +13,7 @@ struct kap_kubernetes {
 };
 
 /* Asks the first server that answers for `path`, or has `patch` merged into what is there (RFC 7386) unless that is "".
- * *ret is owned. */
+ * *ret is owned. KAP_ETIMEOUT: the status is 410, which all servers would answer. */
 enum kap_status kap_kubernetes_call(const struct kap_kubernetes *k, const char *path, struct kap_str patch,
                                     const _Atomic bool *cancel, json_t **ret, struct kap_error *err);
 
