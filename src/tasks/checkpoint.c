@@ -274,6 +274,11 @@ static enum kap_status check(const json_t *header, struct kap_str task, struct k
         return kap_fail(err, KAP_EINVAL, "it is damaged: %zu bytes of %lld", state.n, (long long)bytes);
     if (!has_hex(header, "sum", kap_str_hash(state)))
         return kap_fail(err, KAP_EINVAL, "it is damaged: the checksum differs");
+    /* Files of earlier versions have neither key. */
+    const json_t *position = json_object_get(header, "position");
+    if ((position || json_object_get(header, "position_sum")) &&
+        !has_hex(header, "position_sum", sum_of_position(json_integer_value(position))))
+        return kap_fail(err, KAP_EINVAL, "it is damaged: the checksum of its position differs");
     return KAP_OK;
 }
 

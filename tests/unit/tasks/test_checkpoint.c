@@ -142,14 +142,11 @@ TEST(damage_is_refused)
         const char *version = memmem(whole, n, "\"version\":\"" KAP_VERSION, sizeof "\"version\":\"" KAP_VERSION - 1);
         const size_t from = (size_t)(version - whole);
         const bool reported_only = !cut && at >= from && at < from + sizeof "\"version\":\"" KAP_VERSION;
-        /* a damaged position costs the points of the journal, and not the state */
-        const size_t position_at = (size_t)((const char *)memmem(whole, n, "\"position\"", 10) - whole);
         int64_t position_ns = 0;
         (void)kap_checkpoint_position(dir, KAP_STR("a"), &position_ns);
         assert_true(position_ns == POSITION_NS || position_ns == 0);
-        const bool lacks_position = !cut && at >= position_at && position_ns == 0;
         /* of another graph: the nodes themselves compare */
-        if (!reported_only && !lacks_position && st != KAP_EINVAL && !(st == KAP_OK && changed))
+        if (!reported_only && st != KAP_EINVAL && !(st == KAP_OK && changed))
             fail_msg("%s at %zu was taken", cut ? "cut" : "bit", at);
         kap_buf_reset(&got);
     }
