@@ -617,7 +617,7 @@ static const struct scenario scenarios[] = {
     { "the primary is restarted", primary_restarts, 8 * KAP_S, RULE(NEW_REPLICA) },
     { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) },
     { "a joining member asks twice", joins_twice, 8 * KAP_S, .options = { .event_bytes = 2000 } },
-    { "connections lose 30 %", connections_lose, 60 * KAP_S },
+    { "connections lose 30 %", connections_lose, (30 + 8) * KAP_S }, /* the loss, and a takeover */
     { "one member answers late", one_is_slow, 4 * KAP_S },
     { "one connection loses 30 %", one_connection_loses, KAP_S, RULE(RELAY) },
     { "an endpoint answers a former leader", answered_late, 20 * KAP_S, RULE(LATE_OUTCOME) },
