@@ -25,7 +25,7 @@ CASES = [
     ('it comes and goes in a silence', 'silence, a C, a O, end of silence, a O', '', {}),
     ('it ends and begins again in a silence', 'a C, silence, a O, a C, end of silence', 'a C', {}),
     ('it changes in a silence', 'a W, silence, a O, a C, end of silence', 'a W, a C', {}),
-    ('two silences in turn', 'silence, a C, end of silence, silence, a O, end of silence', 'a C, a O', {}),
+    ('two silences in turn', 'silence, a C, end of silence, sent, silence, a O, end of silence', 'a C, a O', {}),
     ('begins while another alert inhibits it', 'power C, a C, power O, a C', 'a C', {}),
     ('ends while another alert inhibits it', 'a C, power C, a O, power O, a O', 'a C, a O', {}),
     ('acknowledged: no repetitions, but the end', 'a C, take, a C, a C, a O', 'a C, a O', {'script': ''}),
@@ -59,6 +59,18 @@ CASES = [
 VALUES = {'C': 3, 'W': 2, 'O': 0}
 LEVELS = {'CRITICAL': 'C', 'WARNING': 'W', 'OK': 'O'}
 START = 1_700_000_000
+# Each point then raises a marker event in another topic, and reaches a node that counts it.
+MARKER = """points|alert().id('{{{{ index .Tags "id" }}}}').topic('marker-{}').crit(lambda: TRUE).message('{{{{ index .Fields "n" }}}}')
+    |httpOut('marked')"""
+
+
+class Endpoint(Sink):
+    refused = 0
+
+    def receive(self, request):
+        status = super().receive(request)
+        self.refused += status == 400
+        return status
 
 
 class Case:
@@ -66,21 +78,22 @@ class Case:
 
     def __init__(self, members, number, rules):
         self.members, self.name, self.time, self.written = members, f'case{number}', START, set()
-        self.sink, self.rules, self.silence = Sink(), dict(rules), None
+        self.sink, self.rules, self.silence, self.points = Endpoint(), dict(rules), None, 0
         options = self.rules.pop('script', '.stateChangesOnly()')
-        self.define(self.name, f"""stream|from().measurement('{self.name}').groupBy('group')
-            |alert().id('{{{{ index .Tags "id" }}}}').topic('{self.name}').category('{self.name}')
-            .warn(lambda: "v" == 2).crit(lambda: "v" == 3){options}""")
-        self.define(f'power-{self.name}', f"""stream|from().measurement('power-{self.name}')
-            |alert().id('power').category('power').crit(lambda: "v" == 3).inhibit('{self.name}').topic('power-{self.name}')""")
+        self.define(self.name, f"""var points = stream|from().measurement('{self.name}').groupBy('group')
+            points|alert().id('{{{{ index .Tags "id" }}}}').topic('{self.name}').category('{self.name}')
+            .warn(lambda: "v" == 2).crit(lambda: "v" == 3){options}
+            {MARKER.format(self.name)}""")
+        self.define(f'power-{self.name}', f"""var points = stream|from().measurement('power-{self.name}')
+            points|alert().id('power').category('power').crit(lambda: "v" == 3).inhibit('{self.name}').topic('power-{self.name}')
+            {MARKER.format(self.name)}""")
         self.handler()
 
     def define(self, name, script):
         self.members[0].post('/tasks', {'id': name, 'type': 'stream', 'dbrps': [{'db': 'machine', 'rp': 'autogen'}],
                                         'script': script, 'status': 'enabled'})
         for member in self.members:
-            wait_for(f'{name} runs', lambda m=member: m.request('GET', f'/kapacitor/v1/tasks/{name}')[0] == 200
-                     and m.get(f'/tasks/{name}')['executing'], 30)
+            wait_for(f'{name} runs', lambda m=member: name in m.running() and not m.stats('kapacitor_handover')['seeking'], 30)
 
     def definition(self, **more):
         rules = dict(self.rules)
@@ -99,24 +112,30 @@ class Case:
                                                self.definition(**more))
         assert status // 100 == 2, text
 
-    def collected(self, member, task):
-        stats = member.get(f'/tasks/{task}')['stats']['node-stats']
-        return sum(node['collected'] for name, node in stats.items() if name.startswith('alert'))
+    def marked(self, member, task):
+        """How many points the task has processed on this member. GET /tasks may have the counters of another member."""
+        return sum(row['values']['collected'] for row in member.get('/debug/vars')['kapacitor'].values()
+                   if row['name'] == 'nodes' and row['tags']['task'] == task and row['tags']['node'].startswith('http_out'))
 
-    def write(self, thing, level, group='1'):
-        """Series report at the same times."""
+    def write(self, thing, level, group='1', members=None):
+        """Returns when each replica has processed the point, and each member has its events. Series report at the same times.
+
+        Each replica decides by itself whether an event is inhibited. So the next point must wait for all of them, or replicas
+        raise the event at different points, and both events are sent."""
         if (thing, group) in self.written:
             self.time += 1
             self.written = set()
         self.written.add((thing, group))
+        self.points += 1
         task = self.name if thing != 'power' else f'power-{self.name}'
-        before = [self.collected(member, task) for member in self.members]
+        before = {member: self.marked(member, task) for member in members or self.members}
+        for member in before:
+            member.write(f'{task},id={thing},group={group} v={VALUES[level]},n={self.points}i {self.time}000000000\n')
+        for member, n in before.items():
+            wait_for('the point', lambda m=member, n=n: self.marked(m, task) > n)
         for member in self.members:
-            member.write(f'{task},id={thing},group={group} v={VALUES[level]} {self.time}000000000\n')
-        for member, n in zip(self.members, before):
-            wait_for('the point', lambda m=member, n=n: self.collected(m, task) > n)
-            if thing == 'power':
-                wait_for('the inhibitor', lambda m=member: LEVELS[m.get(f'/alerts/topics/{task}')['level']] == level)
+            wait_for('its marker', lambda m=member: m.get(f'/alerts/topics/marker-{self.name}/events/{thing}')['state']['message']
+                     == str(self.points))
 
     def alerts(self):
         return [{'topic': self.name, 'id': 'a'}]
@@ -133,10 +152,15 @@ class Case:
                     s['id'] == self.silence for s in m.get('/alerts/silences')['silences']))
         elif what == 'end of silence':
             first.request('DELETE', f'/kapacitor/v1/alerts/silences/{self.silence}')
-            time.sleep(0.6)
+            for member in self.members:
+                wait_for('the end of the silence', lambda m=member: all(
+                    s['id'] != self.silence for s in m.get('/alerts/silences')['silences']))
+        elif what == 'sent':
+            wait_for('a message', self.sink.all)
         elif what in ('take', 'release'):
             wait_for('an open alert', lambda: first.post(f'/alerts/{what}', {'alerts': self.alerts(), 'by': 'ann'}) or True)
-            time.sleep(0.6)
+            for member in self.members:
+                wait_for(what, lambda m=member: (m.get(f'/alerts/events/{self.name}/a')['state'] == 'taken') == (what == 'take'))
         elif what in ('away', 'refuse', 'accept', 'back'):
             if what == 'away':
                 wait_for('what was sent before', lambda: not self.waiting())
@@ -151,10 +175,18 @@ class Case:
             self.handler()
         else:
             self.write(*what.split())
-            if self.sink.status != 200:  # the attempt has failed before the next step
-                wait_for('an attempt', lambda: self.sink.status == 400 or all(
-                    d['attempts'] > 0 for d in self.waiting()))
+            if self.sink.status == 400:
+                wait_for('the refusal', lambda: self.sink.refused and not self.waiting())
+            elif self.sink.status != 200:  # the attempt has failed before the next step
+                wait_for('an attempt', lambda: all(d['attempts'] > 0 for d in self.waiting()))
                 time.sleep(0.2)
+
+    def finish(self):
+        """Returns when each replica has reported all of its events, and each delivery was attempted."""
+        for number, member in enumerate(self.members):
+            self.write(f'last{number}', 'O', f'last{number}', [member])
+        # A member whose attempt has failed goes on listing it for a while after another member has succeeded.
+        wait_for('the deliveries end', lambda: all(d['state'] == 'retrying' for d in self.waiting()), 30)
 
     def got(self):
         """By event ID, as events of different IDs may change places."""
@@ -179,10 +211,10 @@ class Notifications(unittest.TestCase):
             for step in steps.split(', '):
                 case.step(step)
             try:
-                wait_for(what, lambda: case.got() == want, 6)
-                time.sleep(0.5)  # nothing more comes
-            except Failed:
-                pass
+                wait_for(what, lambda: case.got() == want, 20)
+                case.finish()
+            except Failed as failure:
+                return what, steps, want, f'{case.got()} ({failure})'
             return what, steps, want, case.got()
         finally:
             case.sink.close()

@@ -3,9 +3,7 @@
 
 usage: test_oncall.py DEBUG_BUILD [RELEASE_BUILD]      ESCALATIONS: how many alerts begin while members are killed (50)
 """
-import collections
 import datetime
-import json
 import os
 import pathlib
 import re
@@ -55,10 +53,8 @@ class OnCall(unittest.TestCase):
     def write(self, host, value):
         line = f'm,host={host} v={value} {time.time_ns()}\n'
         for member in self.cluster.members:
-            try:
+            if member.process.poll() is None:
                 member.write(line)
-            except (OSError, Exception):  # noqa: B014 it is down: another one has it
-                pass
 
     def levels(self, person, host='a'):
         return [d.event['level'] for d in self.pagers[person].all() if d.event['id'] == host]
@@ -80,7 +76,9 @@ class OnCall(unittest.TestCase):
         self.write('b', 99)
         wait_for('the person on call', lambda: self.levels('ann', 'b') == ['CRITICAL'])
         self.a.post('/alerts/take', {'alerts': [{'topic': 't', 'id': 'b'}], 'by': 'ann'})
-        time.sleep(7)
+        self.write('marker', 99)
+        wait_for('the second step of a later alert', lambda: self.levels('ben', 'marker'))
+        self.write('marker', 1)
         self.assertEqual(self.levels('ben', 'b'), [])
         self.a.post('/alerts/release', {'alerts': [{'topic': 't', 'id': 'b'}]})
         wait_for('the first step again', lambda: self.levels('ann', 'b') == ['CRITICAL'] * 2)
@@ -294,29 +292,34 @@ class OnCall(unittest.TestCase):
 
     def test_each_step_once_while_members_are_killed(self):
         self.begin(('serverA', 'serverB', 'serverC'), RELEASE, [{'notify': 'on-call'}, {'notify': ['eva'], 'after': '6s'}])
-        began, n, taken = time.monotonic(), 0, []
+        n, taken, kills = 0, [], []
         while n < ESCALATIONS:
-            member = self.cluster.members[int(time.monotonic() - began) // 10 % 3]
+            member = self.cluster.members[len(kills) % 3]
+            kills.append((member.hostname, time.time()))
             member.kill()
             for _ in range(25):
                 self.write(f'h{n}', 99)
                 n += 1
                 time.sleep(0.12)
+            taken.append(f'h{n - 1}')
+            wait_for('the person on call', lambda: self.levels('ann', taken[-1]), 30)
+            other = self.cluster.members[len(kills) % 3]
+            wait_for('the acknowledgement', lambda m=other: m.post('/alerts/take', {'alerts': [{'topic': 't', 'id': taken[-1]}], 'by': 'ann'}))
             member.start()
-            time.sleep(2)
-            late = f'h{n - 1}'
-            wait_for('the person on call', lambda host=late: self.levels('ann', host), 30)
-            self.a.post('/alerts/take', {'alerts': [{'topic': 't', 'id': late}], 'by': 'ann'})
-            taken.append(late)
-            time.sleep(3)
+            wait_for('it is ready', lambda m=member: m.request('GET', '/ready')[0] == 200 and 't' in m.running(), 30)
+            wait_for('second steps are being sent', lambda first=f'h{n - 25}': self.levels('eva', first), 30)
         hosts = [f'h{i}' for i in range(n)]
         wait_for('nobody is left out', lambda: all(self.levels('ann', h) for h in hosts) and
                  all(self.levels('eva', h) for h in hosts if h not in taken), 40)
-        time.sleep(8)
-        sent = collections.Counter((p, h) for p in ('ann', 'eva') for h in hosts for _ in self.levels(p, h))
+        self.write('marker', 99)
+        wait_for('the second step of a later alert', lambda: self.levels('eva', 'marker'), 30)
         self.assertEqual([h for h in taken if self.levels('eva', h)], [])
-        twice = {k: v for k, v in sent.items() if v > 1}
-        self.assertLessEqual(len(twice), max(2, len(sent) // 100), json.dumps(list(twice)))
+        # Only a delivery that was in progress when its sender was killed may be repeated, and only once.
+        for person in 'ann', 'eva':
+            for host in hosts:
+                first, *again = [d for d in self.pagers[person].all() if d.event['id'] == host] or [None]
+                in_progress = again and any(first.member == name and abs(first.at - at) < 1 for name, at in kills)
+                self.assertLessEqual(len(again), bool(in_progress), (person, host, [(d.member, d.at) for d in (first, *again) if d], kills))
 
 
 if __name__ == '__main__':

@@ -129,9 +129,9 @@ class Once(unittest.TestCase):
   disable-subscriptions = true
 ''')
         self.define(QUERY, 'batch')
-        start = len(influx.ranges)
-        time.sleep(5)
-        self.assertIn(len(influx.ranges) - start, (4, 5, 6))
+        start, began = len(influx.ranges), time.monotonic()
+        wait_for('five queries', lambda: len(influx.ranges) >= start + 5)
+        self.assertGreater(time.monotonic() - began, 3, 'one query a second')
         self.assertEqual(len(set(influx.ranges)), len(influx.ranges), 'no range twice')
         wait_for('all have equal rows', lambda: len({tuple(self.logged(m)[-3:]) for m in self.members}) == 1)
         for member in self.members[:2]:

@@ -284,12 +284,11 @@ class Interop(unittest.TestCase):
         other = self.node(2, '-key', KEY, '-join', first.addr, cluster='11111111-1879-4f40-87e2-4080c04d3096')
         stranger = self.agent(3, '-encrypt', KEY, tags=('cluster=22222222-1879-4f40-87e2-4080c04d3096',))
         stranger.serf('join', first.addr)
-        time.sleep(3)
+        for node, words in ((first, ('refused', 'another cluster')), (other, ('join-failed', 'refused')),
+                            (first, ('refused', 'no installed keys'))):
+            wait_for(' '.join(words), lambda n=node, w=words: any(all(word in e for word in w) for e in n.events))
         self.assertEqual(set(first.members()), {'node-0'})
         self.assertEqual(set(other.members()), {'node-2'})
-        self.assertTrue(any('refused' in e and 'another cluster' in e for e in first.events), first.events)
-        self.assertTrue(any('join-failed' in e and 'refused' in e for e in other.events), other.events)
-        self.assertTrue(any('refused' in e and 'no installed keys' in e for e in first.events), first.events)
 
     def test_another_address_after_a_leave_and_after_a_crash(self):
         first = self.node(0)
@@ -321,9 +320,9 @@ class Interop(unittest.TestCase):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
             s.sendto(alive('agent-1', self.addr(3)), (host, int(port)))
         wait_for('the agent asked who it is', lambda: '_serf_conflict' in agent.output())
-        time.sleep(5)
-        self.assertIsNone(agent.process.poll(), 'the stock agent has quit')
+        wait_for('the result of the vote', lambda: 'in name conflict resolution' in agent.output(), 30)
         self.assertIn('majority in name conflict resolution', agent.output())
+        self.assertIsNone(agent.process.poll(), 'the stock agent has quit')
 
     def test_what_kills_a_stock_agent_does_not_kill_ours(self):
         first = self.node(0)
@@ -338,8 +337,9 @@ class Interop(unittest.TestCase):
         for bad in (b'\x06\xff', b'\x0a\xff\xff\xff\xff', random.randbytes(5000), b''):
             with socket.create_connection((host, int(port)), timeout=5) as c:
                 c.sendall(bad)
-        time.sleep(3)
-        self.assertTrue(self.all_alive([first, second]))
+        third = self.node(2, '-join', first.addr)
+        wait_for('a later member joins', lambda: self.all_alive([first, second, third]))
+        self.assertFalse([e for e in first.events + second.events if e.startswith('event failed')])
 
 
 if __name__ == '__main__':
