@@ -20,7 +20,7 @@ import time
 from typing import Any
 
 from cases import Maker
-from differences import Difference, Reason, close, compare, first, meant
+from differences import Difference, Reason, begins, close, compare, first, meant, parsed, seen_in_case
 from scripts import S, Case, line, script
 from servers import Server, stamp
 from shrink import smaller
@@ -30,6 +30,7 @@ BUILD = HERE.parents[1] / 'build'
 SIDELOAD = {
     'default.yml': 'limit: 2.5\nsize: 4\n', 'x.yml': 'limit: 10\nteam: rot\n"on": false\n', 'y.yml': 'size: 1\nteam: a b\n'}
 ANSWER = tuple[int, Any]
+Sent = dict[str, list[bytes]]  # by sink
 
 
 class Run:
@@ -139,7 +140,8 @@ class Run:
         running = [(a[1].get('executing'), bool(a[1].get('error'))) for a in (ours, theirs)]
         return None if running[0] == running[1] else Difference('executing', '', ours[1], theirs[1])
 
-    async def run(self) -> Difference | None:
+    async def run(self) -> tuple[Difference | None, Sent]:
+        """The difference, and what the reference has sent."""
         ends = [s.ends for s in self.servers]
         for s in self.servers:
             s.mock.begin(self.name, self.case)
@@ -151,8 +153,9 @@ class Run:
         for s, n in zip(self.servers, ends):
             if found and (await s.revive() or s.ends > n):
                 found = Difference(f'end of {s.label}', '', s.last_words, '')
+        theirs = self.servers[1].mock.sent[self.name]
         await self.clean()
-        return found
+        return found, theirs
 
     async def clean(self) -> None:
         for path in self.undo:
@@ -169,9 +172,12 @@ class Comparison:
         self.suspects: list[tuple[str, Case]] = []  # that ran when a server ended
         self.begun = time.monotonic()
 
-    async def run(self, case: Case, patience: float = 1.0) -> Difference | None:
+    async def play(self, case: Case, patience: float) -> tuple[Difference | None, Sent]:
         self.runs += 1
         return await Run(self.servers, case, f'case{self.runs}x', patience).run()
+
+    async def run(self, case: Case, patience: float = 1.0) -> Difference | None:
+        return (await self.play(case, patience))[0]
 
     def reason(self, case: Case, d: Difference | None) -> Reason | None:
         """Why a difference is none to look at."""
@@ -179,13 +185,25 @@ class Comparison:
             return Reason('refused by both' if d else 'equal')
         return meant(case, script(case)[0], d)
 
-    async def steady_reason(self, case: Case, d: Difference | None) -> Reason | None:
-        """Runs a case again if it differs without a reason: what chance decides is no difference."""
+    async def confirmed_reason(self, case: Case, d: Difference | None) -> Reason | None:
+        """The reason, unless the reference contradicts it in its witness case."""
         reason = self.reason(case, d)
+        if d and reason and reason.witness:
+            _, theirs = await self.play(reason.witness(case), 2)
+            if not reason.confirms(parsed(d.sink, theirs.get(d.sink, []))):
+                return seen_in_case(case, script(case)[0], d)
+        return reason
+
+    async def steady_reason(self, case: Case, d: Difference | None) -> Reason | None:
+        """Runs a case again, with more patience, if it differs without a reason. What chance decides in the reference is no difference."""
+        reason = await self.confirmed_reason(case, d)
         for _ in range(0 if reason or not d or d.kind.startswith('end of') else 2):
-            again = await self.run(case, 8)
-            if not again or not d or again.sink != d.sink or not close(again.theirs, d.theirs):
-                return self.reason(case, again) or Reason('differs from run to run')
+            again, theirs = await self.play(case, 8)
+            if not again or not d:
+                ours_changed = d and d.kind in ('more', 'fewer', 'other', 'order') and close(parsed(d.sink, theirs.get(d.sink, [])), d.theirs)
+                return None if d and ours_changed and not begins(d.ours, d.theirs) else Reason('equal after a longer wait')
+            if again.sink != d.sink or not close(again.theirs, d.theirs):
+                return await self.confirmed_reason(case, again) or Reason('the reference differs from run to run')
         return reason
 
     async def judge(self, label: str, case: Case) -> None:

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable
 
 from expressions import INEXACT
-from scripts import Case
+from scripts import S, Case
 
 Control = Callable[[Case], Case]
 COMBINES_ALL = '|combine(lambda: TRUE, lambda: TRUE)'
@@ -20,6 +20,13 @@ def in_time_order(case: Case) -> Case:
     by_tags = '|combine' in str(case['statements'])  # as cases.py orders them
     data = sorted(case['data'], key=lambda p: (p[3], sorted(p[1].items()) if by_tags else []))
     return {**case, 'data': data, 'late': False}
+
+
+def with_later_points(case: Case) -> Case:
+    """The data are followed by a copy of themselves, at least a minute later. Then the reference sends what it held back."""
+    times = [p[3] for p in case['data']] or [0]
+    shift = ((max(times) - min(times)) // (60 * S) + 2) * 60 * S
+    return {**case, 'data': [*case['data'], *((name, tags, fields, at + shift) for name, tags, fields, at in case['data'])]}
 
 
 def first_points(count: int) -> Control:

@@ -1,12 +1,14 @@
 """What differs between the outputs of both servers, and which differences are meant."""
+import itertools
 import json
+import math
 import re
-from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from datetime import datetime
 from typing import Any, NamedTuple
 
 from controls import (COMBINES_ALL, INEXACT_CALL, Control, combining_all, exact_functions, first_points, ids_of_groups, in_time_order,
-                      with_property, without)
+                      with_later_points, with_property, without)
 from expressions import NOT_FINITE
 from scripts import Case
 
@@ -88,7 +90,7 @@ def without_nothing(message: Any) -> Any:
     for row in message.get('series') or []:
         row['tags'] = {k: v for k, v in row.get('tags', {}).items() if v}
         columns = [c for c in zip(row.get('columns', []), *row.get('values', [])) if any(v is not None for v in c[1:])]
-        row['columns'], *row['values'] = zip(*columns) if columns else [()]
+        row['columns'], *row['values'] = map(list, zip(*columns)) if columns else [[]]
     return message
 
 
@@ -144,102 +146,158 @@ def has_own_ids(script: str) -> bool:
     return any('.Group' not in i or (mixed and '.Name' in i) for i in ids) or bool(mixed and len(ids) < script.count('|alert('))
 
 
-def by_series(messages: Sequence[Any]) -> dict[str, list[str]]:
-    out: dict[str, list[str]] = {}
+Series = dict[str, list[str]]  # the messages of each series, as text
+DURATION = re.compile(r'-?(?:[\d.]+(?:h|ms|m|s|µs|ns))+|(?<=Duration&#34;:)-?\d+')
+
+
+class Reason(NamedTuple):
+    """Why a difference is intended. With neither a control nor a witness, the two outputs show exactly that difference."""
+    text: str
+    control: Control | None = None  # makes the case in which the difference must be gone
+    witness: Control | None = None  # makes the case in which the reference must send our further messages
+    confirms: Callable[[list[Any]], bool] = bool  # is given what the reference sends to the sink in that case
+
+
+def by_series(messages: Sequence[Any]) -> Series:
+    out: Series = {}
     for m in messages:
         out.setdefault(series(m), []).append(NUMBER.sub(short, text(m)))
     return out
 
 
-def goes_on(ours: list[Any], theirs: list[Any], between: bool) -> bool:
-    """We have all that the reference has, and further messages behind them, or between them."""
-    a = by_series(ours)
-    if not between:
-        return all(a.get(k, [])[:len(v)] == v for k, v in by_series(theirs).items())
-    rest = {k: iter(v) for k, v in a.items()}
-    return all(m in rest.get(k, ()) for k, v in by_series(theirs).items() for m in v)
+def times(message: Any) -> list[int]:
+    """The times of a message's points, in nanoseconds."""
+    if isinstance(message, str):
+        return [int(found[3])] if (found := LINE.fullmatch(message)) else []
+    stamps = [message['time']] if 'time' in message else [row[0] for s in message.get('series') or [] for row in s.get('values', [])]
+    return [round(datetime.fromisoformat(stamp).timestamp() * 1e6) * 1000 for stamp in stamps]
 
 
-def has_all(ours: list[Any], theirs: list[Any]) -> bool:
-    """We have each message of the reference, in any order."""
-    return not Counter(NUMBER.sub(short, text(m)) for m in theirs) - Counter(NUMBER.sub(short, text(m)) for m in ours)
+def ties_sorted(messages: list[Any]) -> list[Any]:
+    """Sorts the points of a batch, and the lines of a series, that follow each other with equal times."""
+    def within(items: list[Any], tie: Callable[[Any], Any]) -> list[Any]:
+        return [item for _, equal in itertools.groupby(items, tie) for item in sorted(equal, key=text)]
+    if all(isinstance(m, str) for m in messages):
+        return within(messages, lambda line: (series(line), times(line)))
+    return [{**m, 'series': [{**row, 'values': within(row.get('values', []), lambda point: point[0])} for row in m['series']]}
+            if m.get('series') else m for m in messages]
 
 
-def unordered(messages: list[Any]) -> list[Any]:
-    """With the points of each message sorted."""
-    def one(message: Any) -> Any:
-        if not isinstance(message, dict) or not message.get('series'):
-            return message
-        return {'series': [{**row, 'values': sorted(row.get('values', []), key=text)} for row in message['series']]}
-    return [one(m) for m in messages]
+def begins(some: list[Any], more: list[Any]) -> bool:
+    """In each series, `more` begins with the messages of `some`."""
+    longer = by_series(more)
+    return all(longer.get(key, [])[:len(messages)] == messages for key, messages in by_series(some).items())
 
 
-def but_last(ours: list[Any], theirs: list[Any]) -> bool:
-    """Only the last messages of series differ."""
-    a, b = by_series(ours), by_series(theirs)
-    return all(a.get(k, [])[:len(v) - 1] == v[:-1] for k, v in b.items())
+def is_within(some: list[Any], more: list[Any]) -> bool:
+    """In each series, `more` has the messages of `some` in their order."""
+    rest = {key: iter(messages) for key, messages in by_series(more).items()}
+    return all(m in rest.get(key, ()) for key, messages in by_series(some).items() for m in messages)
 
 
-def without_names(messages: list[Any]) -> list[str]:
-    """Times and numbers of the messages' points."""
-    return [NUMBER.sub(short, text([[v for v in row if v is not None and not (isinstance(v, str) and not CLOCK.match(v))]
-                                    for s in m.get('series', []) for row in s['values']])) for m in messages if isinstance(m, dict)]
+def further(ours: list[Any], theirs: list[Any]) -> list[Any]:
+    """Our messages beside those of the reference. Empty if we lack one of these, or if a further one is a repetition."""
+    known = {m for messages in by_series(theirs).values() for m in messages}
+    new = {key: m for m in ours if (key := NUMBER.sub(short, text(m))) not in known}
+    return list(new.values()) if is_within(theirs, ours) and len(theirs) + len(new) == len(ours) else []
 
 
-def without_minus_zero(messages: list[Any]) -> list[str]:
-    return [NUMBER.sub(short, text(m)).replace('=-0', '=0') for m in messages]
+def equal_after(change: Callable[[Any], Any], ours: list[Any], theirs: list[Any]) -> bool:
+    return close([change(m) for m in ours], [change(m) for m in theirs])
 
 
-def seen_in_outputs(case: Case, script: str, d: Difference) -> str:
-    """The reason of an intended difference that the two outputs show, or ''."""
-    a, b, live = d.ours, d.theirs, case['mode'] == 'stream'
-    lists = isinstance(a, list) and isinstance(b, list)
-    said = text(b)
-    if lists and not live and BATCHES_GROUPED.search(script) and but_last(a, b):
-        return 'the reference loses the last batch of groupBy at the end of the data'
-    if lists and BATCHES_GROUPED.search(script) and but_last(unordered(a), unordered(b)):
-        return 'groupBy sorts batches: in the reference points of one time have any order'
-    if lists and not live and BATCHES_GROUPED.search(script) and d.sink.startswith('influx') and has_all(a, b):
-        return 'groupBy sorts batches, and the reference loses the last one: it writes fewer lines, those of one time in any order'
-    if lists and len(a) > len(b) and HOLDS.search(script) and goes_on(a, b, '|union(' in script):
-        return 'time goes on though a side is silent'
-    if 'flatten' in script and '"columns": ["time"]' in said:
-        return 'flatten of points without the tag: the reference returns points without fields'
-    if '"duration": -' in said or str(2**63 - 1) in re.findall(r'"duration": (\d+)', said):
-        return 'the reference counts the duration of an alert from a later or unknown event'
-    if '|flatten(' in script and re.search(r'"([^".]+)\1\.', said):
-        return 'flatten: the reference begins the name of a field with a tag of the point before'
-    if '|flatten(' in script and '|groupBy(' in script and 'state_duration' in said and NEGATIVE.search(said):
-        return 'late points make no negative times'
-    if d.kind == 'other' and re.search('[|](top|bottom)\\(', script) and without_names(a) == without_names(b):
-        return 'top and bottom: of equal values at one time the reference takes any'
-    if re.search('holtWinters|@', script) and d.kind == 'other' and without_minus_zero(a) == without_minus_zero(b):
-        return '-0 of holtWinters, or that went through a user defined function, is 0'
-    if d.sink == 'looped' and d.kind == 'more' and NOT_FINITE.search(script):
-        return 'kapacitorLoopback leaves out NaN: the reference loses the point in httpPost'
-    if 'j1(' in script and 'e-300' in said and d.kind == 'other':
-        return 'j1 of a tiny negative number: the reference returns a positive one'
-    groups = set(re.findall(r'measurement\([^)]*\)(?:\s*\.where\(.*\))?(?:\s*\.groupBy\(([^)]*)\))?', script))
-    if d.kind == 'order' and ('|join(' in script or ('|union(' in script and len(groups) > 1)):
-        return 'messages of different groups that have the same tags, without an order'
-    if '"name": "barrier"' in said:
-        return 'the reference calls a group whose first message is a barrier "barrier"'
-    if d.sink.startswith('alert') and d.kind == 'more' and 'null' in text(a):
-        return 'alerts with NaN or Inf: the reference loses the event'
+def without_texts(message: Any) -> Any:
+    """The series, times and numbers of a message's points."""
+    if not isinstance(message, dict) or not message.get('series'):
+        return message
+    return [series(message), [[row[0], *(v for v in row[1:] if v is not None and not isinstance(v, str))]
+                              for s in message['series'] for row in s.get('values', [])]]
+
+
+def without_name(message: Any) -> Any:
+    return {'series': [{**row, 'name': ''} for row in message['series']]} if isinstance(message, dict) and message.get('series') else message
+
+
+def has_fields(message: Any) -> bool:
+    return not isinstance(message, dict) or all(row.get('columns') != ['time'] for row in message.get('series') or [])
+
+
+def width(message: Any) -> int:
+    return len(message['series'][0]['columns'])
+
+
+def has_false_duration(event: Any) -> bool:
+    return isinstance(event, dict) and not 0 <= event.get('duration', 0) < 2**63 - 1
+
+
+def but_false_durations(ours: list[Any], theirs: list[Any]) -> bool:
+    """Equal, except for the duration of events to which the reference gives a negative or endless one."""
+    def blank(event: Any) -> Any:
+        return {**event, 'duration': 0, **{key: DURATION.sub('', event.get(key, '')) for key in ('message', 'details')}}
+    return len(ours) == len(theirs) and all(
+        not has_false_duration(a) and close(blank(a), blank(b)) if has_false_duration(b) else close(a, b) for a, b in zip(ours, theirs))
+
+
+def only_named_barrier(ours: list[Any], theirs: list[Any]) -> bool:
+    named = [m for m in theirs if '"name": "barrier"' not in text(m)]
+    return len(named) < len(theirs) and is_within(named, ours) and by_series(list(map(without_name, ours))) == by_series(
+        list(map(without_name, theirs)))
+
+
+def in_order_of_time(messages: list[Any]) -> bool:
+    return all(times(a)[:1] <= times(b)[:1] for a, b in itertools.pairwise(messages) if series(a) == series(b))
+
+
+def seen_in_outputs(case: Case, script: str, d: Difference) -> Reason | None:
+    """The reason of an intended difference that the two outputs show. Each rule predicts the difference."""
     if d.kind == 'end of theirs':
-        return f'the reference ended: {a.splitlines()[0]}'
-    return ''
-
-
-class Reason(NamedTuple):
-    text: str
-    control: Control | None = None  # makes the case in which the difference must be gone
+        return Reason(f'the reference ended: {d.ours.splitlines()[0]}')
+    if not isinstance(d.ours, list) or not isinstance(d.theirs, list):
+        return None
+    grouped = bool(BATCHES_GROUPED.search(script))
+    ordered = ties_sorted if grouped else list
+    a, b = ordered(d.ours), ordered(d.theirs)
+    if grouped and close(a, b):
+        return Reason('groupBy sorts batches: in the reference points of one time have any order')
+    if 'flatten' in script and close(a, list(filter(has_fields, b))):
+        return Reason('flatten of points without the tag: the reference returns points without fields')
+    if any(map(has_false_duration, b)) and but_false_durations(a, b):
+        return Reason('the reference counts the duration of an alert from a later or unknown event')
+    if re.search('[|](top|bottom)\\(', script) and equal_after(without_texts, a, b):
+        return Reason('top and bottom: of equal values at one time the reference takes any')
+    if re.search('holtWinters|@', script) and equal_after(lambda m: re.sub(r'=-0(?![.\d])', '=0', text(m)), a, b):
+        return Reason('-0 of holtWinters, or that went through a user defined function, is 0')
+    if 'j1(' in script and equal_after(lambda m: re.sub(r'-(?=[\d.]+e-30\d)', '', text(m)), a, b):
+        return Reason('j1 of a tiny negative number: the reference returns a positive one')
+    if only_named_barrier(a, b):
+        return Reason('the reference calls a group whose first message is a barrier "barrier"')
+    more = further(a, b)
+    if more and d.sink.startswith('alert') and all(None in row for event in more for s in event['data']['series'] for row in s['values'][-1:]):
+        return Reason('alerts with NaN or Inf: the reference loses the event')
+    if more and d.sink == 'looped' and NOT_FINITE.search(script) and max(map(width, more)) < max(map(width, b), default=math.inf):
+        return Reason('kapacitorLoopback leaves out a field that is NaN: the reference loses the point in httpPost')
+    follows = is_within if '|union(' in script else begins
+    if len(a) > len(b) and HOLDS.search(script) and follows(b, a):
+        why = ('the reference loses the last batch of groupBy at the end of the data' if grouped and case['mode'] != 'stream'
+               else 'time goes on though a side is silent')
+        return Reason(why, witness=with_later_points, confirms=lambda later: follows(a, ordered(later)))
+    if d.kind == 'order' and re.search(r'[|](join|union)\(', script) and '.groupBy(' in script and in_order_of_time(a):
+        return Reason('messages of different groups that have the same tags, without an order', without('.groupBy('))
+    return None
 
 
 def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
     """The reason of an intended difference that only the script or the data show."""
     if not isinstance(d.ours, list) or not isinstance(d.theirs, list):
         return None
+    said = text(d.theirs)
+    if '|flatten(' in script and ('"columns": ["time"]' in said or re.search(r'"([^".]+)\1\.', said)):
+        return Reason('flatten of points without the tag: the reference returns points without fields, or with a tag of the point before',
+                      without('|flatten('))
+    if '|flatten(' in script and '|groupBy(' in script and 'state_duration' in said and NEGATIVE.search(said):
+        return Reason('late points make no negative times', without('|groupBy('))
+    if case['late'] and any(map(has_false_duration, d.theirs)):
+        return Reason('the reference counts the duration of an alert from a later event', in_time_order)
     if '|union(' in script and '|groupBy(' in script and BATCHES_GROUPED.search(script) and measurements(script) > 1:
         return Reason('groupBy of a union of batches: the reference writes points of one measurement under the name of the other',
                       without('|groupBy('))
@@ -277,5 +335,4 @@ def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
 
 def meant(case: Case, script: str, d: Difference) -> Reason | None:
     """Why a difference is intended."""
-    seen = seen_in_outputs(case, script, d)
-    return Reason(seen) if seen else seen_in_case(case, script, d)
+    return seen_in_outputs(case, script, d) or seen_in_case(case, script, d)
