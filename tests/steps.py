@@ -16,6 +16,10 @@ SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
 PYTHON = sys.executable
 RELEASE, PROGRAMS = 'build/release', 'build/release-tests'
 SIMULATORS = {'delivery': 50, 'membership': 4, 'catalog': 125, 'feeds': 125}  # random runs in `make check`
+JUDGE = f'{PYTHON} tests/judges/run'
+# The cases of the judges in `make check`. Each takes less than two minutes.
+JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '117', 'twin.telegraf': '7', 'twin.subscription': '8',
+          'night.oncall': '100', 'night.restarts': '101 --without oncall'}
 # These files assert short times, and use fixed addresses in a network namespace of their own.
 TIMED_FILES = ('scenarios', 'namespaces')
 
@@ -24,7 +28,7 @@ class Load(enum.Enum):
     """How a step loads the machine, which decides when it may start."""
     COMPUTES = 'computes'  # one for each core, with the lowest priority
     WAITS = 'waits'  # several at a time
-    TIMED = 'timed'  # asserts short times, and starts when the WAITS steps have ended
+    TIMED = 'timed'  # asserts short times: has a high priority, and starts when the WAITS steps have ended
     ALONE = 'alone'  # runs when all other steps have ended
 
 
@@ -70,6 +74,7 @@ def quick(b: Builds, seed: int) -> list[Step]:
             f'--logbase unit && ! grep -a "^.  SKIPPED " {b.debug}/meson-logs/unit.txt')
     return [Step('unit', Load.WAITS, unit, slots=3),  # with the seeds of the fuzz targets
             Step('golden', Load.WAITS, f'scripts/run-golden {b.debug}', slots=3),
+            Step('compare', Load.COMPUTES, f'{PYTHON} tests/compare/test_differences.py'),
             Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs')]
 
 
@@ -85,7 +90,10 @@ def check(b: Builds, seed: int) -> list[Step]:
             *quick(b, seed),
             Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving'),
             *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in optimised.items()),
+            Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', slots=2),
             *end_to_end(b),
+            *(Step(f'judges/{name}', Load.TIMED, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,))
+              for name, case in JUDGED.items()),
             # The walk-through alerts on the number of processes of the machine.
             Step('walk-through', Load.ALONE, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
 
@@ -110,11 +118,17 @@ def soak(b: Builds, seed: int) -> list[Step]:
     alone = {'million': f'{PYTHON} tests/soak/million.py {b.release}',
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}',
              'e2e/alerts': e2e('alerts', 'KAP_SOAK=1')}
+    judged = {'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
+              'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1'}
     return [*release_builds(b),
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
             *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in computing.items()),
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
+            Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
+            Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),
+            *(Step(f'judges/{name}', Load.TIMED, f'{JUDGE} {name.split(".")[0]} {b.release} {cases} --jobs 2', (RELEASE,))
+              for name, cases in judged.items()),
             Step('e2e/scenarios', Load.TIMED, isolated(e2e('scenarios', 'KAP_SOAK=1')), (RELEASE,)),
             Step('threads/walk-through', Load.ALONE, 'scripts/check-threads build/tsan cluster', ('build/threads',)),
             *(Step(name, Load.ALONE, command, (RELEASE,)) for name, command in alone.items())]

@@ -5,7 +5,6 @@ Everything listens on 127.0.0.1 and lives below one temporary folder; whatever w
 import collections
 import fcntl
 import http.client
-import http.server
 import json
 import os
 import pathlib
@@ -17,6 +16,8 @@ import subprocess
 import tempfile
 import threading
 import time
+
+from endpoint import Endpoint
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 SOAK = bool(os.environ.get('KAP_SOAK'))
@@ -291,50 +292,25 @@ class Cluster:
 Delivery = collections.namedtuple('Delivery', 'at member key event')
 
 
-class Sink:
+class Sink(Endpoint):
     """An HTTP endpoint that records what is posted to it. `status` and `delay` may be changed while it runs."""
 
     def __init__(self, on_delivery=None, host='127.0.0.1'):
-        self.host = host
         self.deliveries, self.status, self.delay = [], 200, 0.0
         self.lock = threading.Lock()
         self.on_delivery = on_delivery
-        sink = self
+        super().__init__(self.receive, host)
 
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = 'HTTP/1.1'
-
-            def do_POST(self):
-                body = self.rfile.read(int(self.headers.get('Content-Length', 0)))
-                member, event = self.headers.get('X-Kapacitor-Member', ''), json.loads(body)
-                status = sink.status if sink.admits(member, event) else 503
-                if sink.delay:
-                    time.sleep(sink.delay)
-                if status // 100 == 2:
-                    sink.record(Delivery(time.time(), member, self.headers.get('Idempotency-Key', ''), event))
-                if sink.loses_answer():
-                    self.close_connection = True
-                    return
-                self.send_response(status)
-                self.send_header('Content-Length', '0')
-                self.end_headers()
-
-            def log_message(self, *args):
-                pass
-
-        class Server(http.server.ThreadingHTTPServer):
-            request_queue_size = 128
-
-            def handle_error(self, request, client_address):
-                pass  # a member that was killed hangs up
-
-        self.server = Server((host, 0), Handler)
-        self.server.daemon_threads = True
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-
-    @property
-    def url(self):
-        return f'http://{self.host}:{self.server.server_address[1]}/'
+    def receive(self, request):
+        if request.method != 'POST':
+            return 501
+        member, event = request.headers.get('X-Kapacitor-Member', ''), json.loads(request.body)
+        status = self.status if self.admits(member, event) else 503
+        if self.delay:
+            time.sleep(self.delay)
+        if status // 100 == 2:
+            self.record(Delivery(time.time(), member, request.headers.get('Idempotency-Key', ''), event))
+        return None if self.loses_answer() else status
 
     def admits(self, member, event):
         """Whether what this member sends is taken; else it gets a 503."""
@@ -353,10 +329,6 @@ class Sink:
     def all(self):
         with self.lock:
             return list(self.deliveries)
-
-    def close(self):
-        self.server.shutdown()
-        self.server.server_close()
 
 
 def identity(delivery):

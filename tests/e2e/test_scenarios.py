@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Faults and how often an alert arrives, with five real members on hosts of their own, three of which own the topic (A, B
 and C in the order in which they deliver, D and E the others). The numbers are those of the table of scenarios that the
-simulator goes through in full; here the network, the processes, the disks and the endpoint are real.
+simulator goes through in full; here the network, the processes, the disks and the endpoint are real. Faults that need not
+strike at a certain moment of a delivery, such as restarts, pauses and full disks, are played by tests/judges/rig.
 
 usage: test_scenarios.py DEBUG_BUILD [RELEASE_BUILD]     (needs root)
 environment: KAP_SOAK=1 runs the slow ones as well
@@ -162,7 +163,7 @@ class Hosts(unittest.TestCase):
 
 class Scenarios(Hosts):
     """By their number in the table."""
-    tests_per_part = 10
+    tests_per_part = 8
 
     def test_01_nothing_happens(self):
         self.event('s1')
@@ -170,12 +171,6 @@ class Scenarios(Hosts):
         self.assertEqual(self.senders('s1'), [self.a.address])
         self.assertLess(took, 1.0)
         self.stays('s1', 1, seconds=DELAY + 0.5)
-
-    def test_02_the_deliverer_is_down(self):
-        self.a.kill()
-        self.event('s2')
-        self.arrives('s2', DELAY + 8)
-        self.stays('s2', 1, seconds=DELAY)
 
     def test_03_killed_before_it_has_delivered(self):
         self.sinks['h1'].refused = {self.a.address}
@@ -240,21 +235,6 @@ class Scenarios(Hosts):
         self.arrives('s12', 30)
         self.assertNotIn(self.a.address, self.senders('s12'))
         self.stays('s12', 1)
-
-    def test_13_a_short_pause(self):
-        self.a.pause()
-        self.event('s13')
-        time.sleep(DELAY / 4)
-        self.a.resume()
-        self.arrives('s13')
-        self.stays('s13', 1)
-
-    def test_14_a_long_pause_before_it_delivers(self):
-        self.a.pause()
-        self.event('s14')
-        self.arrives('s14', 15)
-        self.a.resume()
-        self.stays('s14', 1)
 
     def test_15_a_long_pause_while_it_delivers(self):
         self.when_delivered('s15', self.a.pause)
@@ -339,33 +319,6 @@ class Scenarios(Hosts):
         for host in self.hosts:
             self.assertNotIn('failed', Net.sees(host))
 
-    def test_28_a_graceful_restart(self):
-        self.event('s28a')
-        self.assertEqual(self.a.stop(), 0)
-        self.event('s28b')
-        self.a.start()
-        self.event('s28c')
-        for name in ('s28a', 's28b', 's28c'):
-            self.arrives(name)
-        time.sleep(2 * DELAY)
-        self.assertEqual([self.count(n) for n in ('s28a', 's28b', 's28c')], [1, 1, 1])
-
-    @soak_only
-    def test_30_a_rolling_restart(self):
-        names = []
-        for host in self.hosts:
-            self.assertEqual(host.stop(), 0)
-            for _ in range(100):
-                names.append(f's30-{len(names)}')
-                self.event(names[-1])
-            host.start()
-            self.net.wait_alive()
-            wait_for('all tasks run', lambda m=host: self.defined(m), 30)
-        for name in names:
-            self.arrives(name, 60)
-        time.sleep(2 * DELAY)
-        self.assertEqual([n for n in names if self.count(n) != 1], [])
-
     def test_31_all_lose_their_power(self):
         self.sinks['h1'].status = 503
         names = [f's31-{i}' for i in range(30)]
@@ -415,17 +368,6 @@ class Scenarios(Hosts):
         levels = self.levels('s39')
         self.assertIn(len(levels), (3, 4), levels)
         self.assertEqual(levels[-3:], ['CRITICAL', 'OK', 'CRITICAL'])
-
-    def test_41_the_disk_of_the_deliverer_is_full(self):
-        self.a.fill_disk()
-        self.event('s41')
-        self.arrives('s41', 30)
-        self.stays('s41', 1, seconds=2 * DELAY)
-        self.a.empty_disk()
-        wait_for('its tasks go on', lambda: self.a.stats('kapacitor_handover')['seeking'] == 0, 30)
-        self.event('s41-later')
-        self.arrives('s41-later', 30)
-        self.stays('s41-later', 1, seconds=DELAY)
 
     @soak_only
     def test_44_many_events_and_a_kill(self):

@@ -1,0 +1,397 @@
+"""A night of ordinary life with alerts, handlers and people on call. The right ones must be notified, and be sent the end."""
+import argparse
+import collections
+import concurrent.futures
+import json
+import random
+import signal
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+from members import API, DOWN, NO_CONNECTION, NO_RESPONSE, Broken, Cluster, Member, wait_until
+from network import HUB
+from verdict import Verdict
+
+from .judge import ALLOWANCE, Fault, judge, timeline
+from .record import CRITICAL, EVER, LEVELS, OK, PEOPLE, STEPS, WARNING, Alert, Receiver, Record, Rule, Span
+from .services import Services
+
+# Each action is a method of Night; the number is its weight. Traits are properties of hosts, rules and people. See README.md.
+WEIGHTS = {'ack': 14, 'release': 10, 'silence': 5, 'unsilence': 8, 'override': 2, 'remove-override': 2, 'redefine': 2, 'insert-node': 1, 'define': 2,
+           'change-id': 1, 'add-handler': 2, 'rename-handler': 2, 'change-handler': 1, 'remove-handler': 1, 'outage': 3, 'stop': 3, 'kill': 3}
+TRAITS = ('oncall', 'late', 'ahead', 'rare', 'inhibit', 'no-recoveries', 'count',
+          'ack-worse', 'ack-end', 'silence-end', 'quick-release', 'overlap', 'named-twice')
+KINDS = 'post', 'slack', 'pagerduty2'
+TICK, SECONDS, STEADY = .5, 40, 5  # STEADY: a level lasts for at least so many accepted points
+ACTIONS = (*WEIGHTS, *TRAITS)
+RESPONSE_WITHIN = 25  # seconds
+CONFIG = '''[[influxdb]]
+enabled = false
+[[slack]]
+enabled = true
+default = true
+url = "{url}slack"
+[pagerduty2]
+enabled = true
+url = "{url}pagerduty2"
+routing-key = "unused"
+'''
+
+
+def call(member: Member, method: str, path: str, body: Any = None) -> tuple[int, str]:
+    status, text = member.call(method, path, body, timeout=RESPONSE_WITHIN)
+    if status == NO_RESPONSE:
+        raise Broken(f'{member.name} does not respond to {method} {path} within {RESPONSE_WITHIN} s')
+    return status, text
+
+
+def ask(member: Member, method: str, path: str, body: Any = None, absent: Any = None) -> Any:
+    """A request that must succeed. If `absent` is given, it is the result of a 404."""
+    for _ in range(20):
+        status, text = call(member, method, f'{API}/{path}', body)
+        if status != 503:
+            break
+        time.sleep(.5)
+    if status == 404 and absent is not None:
+        return absent
+    if status // 100 != 2:
+        raise Broken(f'{member.name} responds to {method} {path} with {status} {" ".join(text.split())[:150]}')
+    return json.loads(text or '{}')
+
+
+class Night:
+    def __init__(self, cluster: Cluster, seed: int, without: set[str]):
+        self.cluster, self.members, self.r = cluster, cluster.members, random.Random(seed)
+        self.has = set(ACTIONS) - without
+        self.record = Record()
+        self.services = Services(self.record, cluster.network.address[HUB])
+        # Two hosts for a rule are too few for a common incident, so each alert has steps of its own.
+        self.rules = [Rule('cpu', ('h1', 'h2')), Rule('swap', ('h3', 'h4'), tail=".onCall('team')" * ('oncall' in self.has)),
+                      Rule('disk', ('h5', 'h6'), changes_only=False),
+                      Rule('net', ('h7', 'h8'), changes_only=seed % 3 > 0, recoveries='no-recoveries' not in self.has),
+                      Rule('mem', ('h9', 'h10'), counts='count' in self.has), Rule('app', ('h11', 'h12'), tail=".category('app')")]
+        self.rules += [Rule('up', ('h11', 'h12'), tail=".inhibit('app', 'host')")] * ('inhibit' in self.has)
+        self.record.receivers += [Receiver(name, 'person') for name in PEOPLE if 'oncall' in self.has]
+        self.live = {(rule.name, host): self.new_alert(rule, host) for rule in self.rules for host in rule.hosts}
+        self.steady: dict[str, int] = collections.defaultdict(lambda: STEADY)  # event ID: points since something changed
+        self.handlers: dict[str, tuple[str, Receiver | None]] = {}  # ID: topic and receiver; None: the schedule
+        self.silences: dict[str, Span] = {}
+        self.overrides: dict[str, str] = {}  # ID: person; the latest one last
+        self.serial = iter(range(1, 1000))
+        self.background = concurrent.futures.ThreadPoolExecutor(1)
+        self.restart, self.restarted = self.background.submit(lambda: None), 0.0
+
+    def member(self) -> Member:
+        return self.r.choice([m for m in self.members if m.well])
+
+    def new_alert(self, rule: Rule, host: str) -> Alert:
+        id = f'{host}.{rule.name}{rule.suffix}'
+        return self.record.alerts.setdefault(id, Alert(id, rule, host))
+
+    def pick(self, fits: Callable[[Alert], object]) -> Alert | None:
+        return self.r.choice([a for a in self.live.values() if a.rule.name != 'up' and fits(a)] or [None])
+
+    # ---- hosts ----
+
+    def next_level(self, alert: Alert, resting: bool) -> int:
+        if self.steady[alert.id] < STEADY:
+            return alert.level
+        if alert.rule.name == 'up' and resting:
+            return OK
+        if resting or self.r.random() > (.07 if alert.level or alert.rule.name == 'up' else .14):
+            return alert.level
+        level = self.r.choice([OK, OK, WARNING + CRITICAL - alert.level] if alert.level else [WARNING, CRITICAL])
+        if (ack := alert.ack()) and ((level == OK and 'ack-end' not in self.has) or (level > ack.level and 'ack-worse' not in self.has)):
+            return alert.level
+        if level == OK and 'silence-end' not in self.has and any(h.what == 'silence' and h.end == EVER for h in alert.holds):
+            return alert.level
+        return level
+
+    def change(self, alert: Alert, at: float, level: int) -> None:
+        if alert.rule.name == 'up' and OK in (level, alert.level):
+            for other in (a for a in self.record.alerts.values() if a.rule.name == 'app' and a.host == alert.host):
+                other.holds += [Span(at, what='inhibition')] * (level != OK)
+                for hold in (h for h in other.holds if h.what == 'inhibition' and level == OK):
+                    hold.end = min(hold.end, at)
+                self.record.note(other.id, 'is inhibited' if level else 'is not inhibited any more')
+        alert.change(at, level)
+        self.steady[alert.id] = 0
+        for former in self.record.alerts.values():
+            if former.replaced < at and former.rule is alert.rule and former.host == alert.host and level == OK != former.level:
+                former.change(at, OK)
+
+    def tick(self, resting: bool = False) -> None:
+        """Each host writes a point to each member that runs."""
+        now, lines = self.record.now(), ''
+        if self.record.points and now > self.record.points[-1] + 2 * TICK:  # the machine is busy
+            self.record.troubles.append(Span(self.record.points[-1], now))
+        self.record.points.append(now)
+        for alert in self.live.values():
+            if (level := self.next_level(alert, resting)) != alert.level:
+                self.change(alert, now, level)
+            if 'rare' in self.has and alert.host in ('h2', 'h12') and self.steady[alert.id] >= STEADY:
+                continue
+            trait, off = self.r.choice([('late', -self.r.uniform(1, 4)), ('ahead', self.r.uniform(1, 8))])
+            if trait not in self.has or resting or self.r.random() > (.1 if alert.phases[-1].start == now else .003):
+                off = 0
+            else:
+                self.record.note(alert.id, f'the point is dated {off:+.1f} s')
+            lines += f'{alert.rule.name},host={alert.host} v={alert.level},n={len(self.record.points) - 1}i {time.time_ns() + int(off * 1e9)}\n'
+        running = [m for m in self.members if m.well]
+        answers = [call(m, 'POST', '/write?db=d&rp=autogen', lines)[0] for m in running]
+        for member, status in zip(running, answers):
+            if status == NO_CONNECTION or (len(self.record.points) % 6 == 0 and call(member, 'GET', '/metrics')[0] != 200):
+                raise Broken(f'{member.name} has ended by itself, or refuses /metrics')
+        for alert in self.live.values():
+            self.steady[alert.id] += 204 in answers
+        time.sleep(max(0, now + TICK - self.record.now()))
+        if 204 not in answers:
+            self.record.troubles.append(Span(now, self.record.now()))
+        if self.restart.done():
+            self.restart.result()
+
+    # ---- people ----
+
+    def ack(self) -> None:
+        member, who = self.member(), self.r.choice(PEOPLE[:3])
+        seen = {(e['id'], e['level']) for e in ask(member, 'GET', 'alerts/events?limit=1000')['events']}
+        if alert := self.pick(lambda a: (a.id, LEVELS[a.level]) in seen and a.level and not a.ack() and self.steady[a.id] >= 3):
+            hold = Span(self.record.now(), what=who, level=alert.level)
+            if ask(member, 'POST', 'alerts/take', {'alerts': [{'topic': alert.rule.name, 'id': alert.id}], 'by': who}, absent=False):
+                alert.holds.append(hold)
+                self.steady[alert.id] = min(self.steady[alert.id], STEADY - 2)
+                self.record.note(alert.id, f'{who} acknowledges on {member.name}')
+
+    def release(self) -> None:
+        now = self.record.now()
+        alert = self.pick(lambda a: (ack := a.ack()) and now - ack.start > (1 if 'quick-release' in self.has else 7))
+        if alert and (ack := alert.ack()):
+            self.record.note(alert.id, f'{ack.what} releases')
+            ask(self.member(), 'POST', 'alerts/release', {'alerts': [{'topic': alert.rule.name, 'id': alert.id}], 'by': ack.what})
+            ack.end, self.steady[alert.id] = now, min(self.steady[alert.id], STEADY - 2)
+
+    def silence(self) -> None:
+        if alert := self.pick(lambda a: True):
+            alert.holds.append(hold := Span(self.record.now(), what='silence'))
+            self.silences[ask(self.member(), 'POST', 'alerts/silences', {'topic': alert.rule.name, 'event': alert.id, 'duration': '1h'})['id']] = hold
+            self.record.note(alert.id, 'a silence begins')
+
+    def unsilence(self) -> None:
+        for id, hold in list(self.silences.items())[:1]:
+            if self.record.now() > hold.start + 2:
+                self.record.note(next(a.id for a in self.record.alerts.values() if any(h is hold for h in a.holds)), 'a silence ends')
+                self.silences.pop(id).end = self.record.now()
+                ask(self.member(), 'DELETE', 'alerts/silences/' + id)
+
+    def override(self) -> None:
+        if not self.overrides or 'overlap' in self.has:
+            who = self.r.choice(PEOPLE[1:]) if 'named-twice' in self.has else 'gil'
+            now, to = self.record.now(), time.strftime('%FT%TZ', time.gmtime(time.time() + 3600))
+            self.overrides[ask(self.member(), 'POST', 'oncall/overrides', {'schedule': 'team', 'person': who, 'to': to})['id']] = who
+            self.shift(now, f'an override for {who} is added')
+
+    def remove_override(self) -> None:
+        if self.overrides and (now := self.record.now()) > self.record.shifts[-1].start + 2:
+            ask(self.member(), 'DELETE', 'oncall/overrides/' + (id := self.r.choice(list(self.overrides))))
+            self.shift(now, f'the override for {self.overrides.pop(id)} is removed')
+
+    def shift(self, at: float, why: str) -> None:
+        who = ['ann', *self.overrides.values()][-1]
+        self.record.shifts[-1].end = at
+        self.record.shifts.append(Span(at, what=who))
+        self.record.repeats.append(Span(at, at, who))
+        for person in PEOPLE:
+            self.record.note(person, f'{why}: {who} is on call')
+
+    # ---- rules and handlers ----
+
+    def script(self, rule: Rule) -> str:
+        count = ' AND "state_count" >= 3' * rule.counts
+        return (f"// version {next(self.serial)}\nstream|from().measurement('{rule.name}').groupBy('host')" + '|stateCount(lambda: "v" > 0)' * rule.counts
+                + '|where(lambda: "v" >= 0)' * rule.inserted + f"""|alert().id('{{{{ index .Tags "host" }}}}.{rule.name}{rule.suffix}')"""
+                + """.message('{{ .ID }} #{{ index .Fields "n" }}').details('')""" + f'.warn(lambda: "v" == 1{count}).crit(lambda: "v" == 2{count})'
+                + '.stateChangesOnly()' * rule.changes_only + '.noRecoveries()' * (not rule.recoveries) + f".topic('{rule.name}'){rule.tail}\n")
+
+    def redefine(self, rule: Rule | None = None, how: str = 'a new comment', by_command: bool = False) -> None:
+        rule, member, began = rule or self.r.choice(self.rules), self.member(), self.record.now()
+        self.record.note(rule.name, f'the rule gets {how} by ' + ('`kapacitor define`' if by_command else 'PATCH'))
+        if by_command:
+            (path := member.folder / 'rule.tick').write_text(self.script(rule))
+            member.must('kapacitor', 'define', rule.name, '-tick', str(path))
+        else:
+            ask(member, 'PATCH', 'tasks/' + rule.name, {'script': self.script(rule), 'reload': True})
+        self.record.troubles.append(Span(began, self.record.now() + TICK))
+        self.steady.update({self.live[rule.name, host].id: 0 for host in rule.hosts})
+
+    def define(self) -> None:
+        self.redefine(by_command=True)
+
+    def insert_node(self) -> None:
+        rule = self.r.choice(self.rules)
+        rule.inserted = not rule.inserted
+        self.redefine(rule, 'a node more' if rule.inserted else 'a node less')
+
+    def change_id(self) -> None:
+        rule, now = self.r.choice(self.rules[:5]), self.record.now()
+        rule.suffix = str(next(self.serial))
+        for host in rule.hosts:
+            former, self.live[rule.name, host] = self.live[rule.name, host], self.new_alert(rule, host)
+            former.replaced = now
+            self.live[rule.name, host].phases = [Span(0, now), Span(now, level=former.level)] if former.level else [Span(0)]
+        self.redefine(rule, 'another event ID')
+
+    def put_handler(self, id: str, topic: str, to: Receiver | None, former: str = '') -> None:
+        body: dict[str, Any] = {'id': id, 'kind': 'oncall', 'options': {'schedule': 'team'}}
+        if to:
+            options = {'post': {'url': f'{self.services.url}post/{to.name}'}, 'slack': {'channel': '#' + to.name}, 'pagerduty2': {'routing-key': to.name}}
+            body |= {'kind': to.kind, 'options': options[to.kind]}
+        ask(self.member(), 'PUT' if former else 'POST', f'alerts/topics/{topic}/handlers' + f'/{former}' * bool(former), body)
+        self.handlers.pop(former, None)
+        self.handlers[id] = topic, to
+
+    def add_handler(self, topic: str = '', kind: str = '', former: str = '') -> None:
+        topic, kind = topic or self.r.choice(self.rules).name, kind or self.r.choice(KINDS)
+        to = Receiver(f'{kind}-{next(self.serial)}', kind, topic, Span(self.record.now()))
+        self.record.receivers.append(to)
+        self.record.note(to.name, 'the handler is given this destination' if former else 'the handler is defined')
+        self.put_handler(former or to.name, topic, to, former)
+
+    def rename_handler(self) -> None:
+        id, (topic, to) = self.r.choice(list(self.handlers.items()))
+        if to:  # it may count as a new handler, which is sent the open alerts
+            self.record.repeats.append(Span(self.record.now(), self.record.now(), to.name))
+        self.record.note(to.name if to else topic, f'the {to.kind if to else "oncall"} handler is renamed')
+        self.put_handler(f'renamed-{next(self.serial)}', topic, to, id)
+
+    def remove_handler(self, replace: bool = False) -> None:
+        id, to = self.r.choice([(id, to) for id, (_, to) in self.handlers.items() if to])
+        if self.record.now() > to.life.start + 2:
+            to.life.end = self.record.now()
+            self.record.note(to.name, 'the handler is given another destination' if replace else 'the handler is removed')
+            if replace:
+                self.add_handler(to.topic, to.kind, id)
+            else:
+                ask(self.member(), 'DELETE', f'alerts/topics/{self.handlers.pop(id)[0]}/handlers/{id}')
+
+    def change_handler(self) -> None:
+        self.remove_handler(replace=True)
+
+    # ---- failures ----
+
+    def outage(self) -> None:
+        service, now, seconds = self.r.choice(KINDS + PEOPLE[:2]), self.record.now(), self.r.uniform(1, 4)
+        if not any(t.what == service and t.end > now for t in self.record.troubles):
+            self.services.failing[service] = now + seconds
+            self.record.troubles.append(Span(now - TICK, now + 2 * seconds + 2, service))  # the pauses between attempts grow
+            for to in (r for r in self.record.receivers if service in (r.kind, r.name) or (service in PEOPLE and r.kind == 'person')):
+                self.record.note(to.name, f'{service} answers 503 for {seconds:.1f} s')
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
+        if not self.restart.done() or self.record.now() < self.restarted + 3:
+            return
+        self.tick()  # what was defined a moment ago reaches the other members
+        self.tick()
+        member, pause, now = self.member(), self.r.uniform(.5, 6 if self.members[1:] else 2), self.record.now()
+        member.check_alive()
+        member.trouble = DOWN
+        self.record.note('', f'{member.name} is ' + ('killed' if how == signal.SIGKILL else 'stopped') + f', and started {pause:.1f} s after its end')
+        self.record.repeats += [Span(now, now)] * (how == signal.SIGKILL)
+        self.record.troubles.append(Span(now - TICK, now + 3))
+        for alert in self.live.values():  # the last points may be lost: the hosts write them again
+            self.steady[alert.id] = 0 if self.steady[alert.id] < STEADY or not self.members[1:] else STEADY
+
+        def restart() -> None:
+            member.end(how)
+            time.sleep(pause)
+            self.record.troubles.append(trouble := Span(self.record.now()))
+            member.start(ready=True)
+            trouble.end = self.restarted = self.record.now() + 2
+        self.restart = self.background.submit(restart)
+
+    def kill(self) -> None:
+        self.stop(signal.SIGKILL)
+
+    # ---- the night ----
+
+    def set_up(self) -> None:
+        self.cluster.form(CONFIG.format(url=self.services.url))
+        first = self.members[0]
+        for name in PEOPLE:
+            ask(first, 'POST', 'oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': f'{self.services.url}person/{name}'}}]})
+        day = time.gmtime(time.time() - 86400)
+        ask(first, 'POST', 'oncall/schedules', {
+            'id': 'team', 'steps': [{'notify': who, 'after': f'{after}s'} for who, after in STEPS.items()],
+            'rotations': [{'people': PEOPLE[:3], 'change': time.strftime('%a 09:00', day).lower(), 'from': time.strftime('%F', day)}]})
+        for rule in self.rules:
+            ask(first, 'POST', 'tasks', {'id': rule.name, 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'autogen'}], 'script': self.script(rule), 'status': 'enabled'})
+        self.cluster.wait_for_tasks({rule.name for rule in self.rules})
+        for rule in self.rules:
+            for kind in KINDS:
+                self.add_handler(rule.name, kind)
+            if 'oncall' in self.has and rule.name not in ('swap', 'up'):
+                self.put_handler('page-' + rule.name, rule.name, None)
+        for member in self.members:
+            wait_until(f'{member.name} has the handlers', lambda m=member: all(
+                m.call('GET', f'{API}/alerts/topics/{topic}/handlers/{id}')[0] == 200 for id, (topic, _) in self.handlers.items()), 60)
+
+    def views(self) -> Iterator[Fault]:
+        """Promises 2 and 8: what each member answers at rest."""
+        for member in self.members:
+            listed = {e['id']: e for e in ask(member, 'GET', 'alerts/events?limit=1000')['events']}
+            states = {e['id']: e['state'] for r in self.rules for e in ask(member, 'GET', f'alerts/topics/{r.name}/events', absent={}).get('events', [])}
+            for alert in (a for a in self.record.alerts.values() if a.replaced == EVER or a.level == OK):
+                for name, view in (('the list', listed), ('the topic', states)):
+                    level = view.get(alert.id, {}).get('level', 'OK')
+                    if level != LEVELS[alert.level] and (alert.level or alert.rule.recoveries):
+                        yield Fault(2, f'{name} has a wrong level', alert, f'{member.name}, which says {level}')
+                event, ack = listed.get(alert.id, {}), alert.ack()
+                if alert.level and event and (by := event['by']['name'] if event['state'] == 'taken' else None) != (ack and ack.what):
+                    yield Fault(8, 'a wrong acknowledgement is listed', alert, f'{member.name}, which says {by or "nobody"}')
+            if (who := ask(member, 'GET', 'oncall')['schedules'][0]['on-call']) != [self.record.shifts[-1].what]:
+                yield Fault(8, 'a wrong person is on call', to=f'{member.name}, which says {who} for the overrides {list(self.overrides.values())}')
+
+    def play(self) -> list[Fault]:
+        self.set_up()
+        end = self.record.now() + SECONDS
+        while self.record.now() < end:
+            self.tick()
+            if any(m.well for m in self.members) and (action := self.r.choices(list(WEIGHTS), list(WEIGHTS.values()))[0]) in self.has:
+                getattr(self, action.replace('-', '_'))()
+        while self.silences or not self.restart.done() or any(a.level for a in self.live.values() if a.rule.name == 'up'):
+            self.tick(resting=True)
+            if self.restart.done():
+                self.unsilence()
+        for wait in (max(STEPS.values()) + ALLOWANCE + 1, ALLOWANCE):  # the second wait tells late from missing
+            end = self.record.now() + wait
+            while self.record.now() < end:
+                self.tick(resting=True)
+            faults = [*self.views(), *judge(self.record, self.record.now())]
+            if all(f.late or f.at < end - wait for f in faults):
+                break
+        return faults
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument('--members', type=int, default=3)
+
+
+def play(options: argparse.Namespace, case: str, without: set[str], folder: Path, verdict: Verdict) -> None:
+    night = Night(Cluster(options.build, folder, options.members), int(case), without)
+    faults, alerts = night.play(), night.record.alerts.values()
+    kinds = collections.defaultdict(list)
+    for fault in sorted((f for f in faults if not f.late), key=lambda f: (f.promise, f.at)):
+        kinds[f'promise {fault.promise}, {fault.what}'].append(fault)
+    for kind, same in kinds.items():
+        lines = [f'{len(same)} times']
+        for fault in same if options.verbose else same[:1]:
+            lines += [f'{fault.alert.id if fault.alert else ""} at {fault.to}' + f', by {fault.at:.1f}' * (fault.at < EVER)]
+            lines += timeline(night.record, fault)
+        verdict.find(kind, '\n    '.join(lines))
+    verdict.notes.append(f'{sum(len(a.occurrences()) for a in alerts)} occurrences, {sum(len(a.messages) for a in alerts)} messages, '
+                         f'{sum(f.late for f in faults)} late')
+    for member in night.members:
+        member.stop()
+    for defect in night.cluster.defects():
+        verdict.find('defect', defect)

@@ -1,0 +1,205 @@
+"""A cluster under faults must send what an undisturbed single server sends for the same data and commands."""
+import argparse
+import itertools
+import json
+import math
+import sys
+import threading
+import time
+from dataclasses import fields, replace
+from glob import glob
+from pathlib import Path
+from random import Random
+
+from endpoint import Endpoint, Request, Response
+from faults import RANKS, Stage
+from members import API, FULL, Broken, Cluster, Member, call, wait_until
+from network import HUB, sh
+from outputs import Output
+from real_influxdb import start_influxdb
+from verdict import Verdict
+
+from . import workload
+from .cases import KINDS, TRAITS, Case, random_case
+from .judge import SINGLE, judge
+from .wire import slow_down
+
+ACTIONS = (*KINDS, *TRAITS)
+CONFIG = '''http = {{log-enabled = false}}
+logging = {{level = "INFO"}}
+cluster = {{task-redundancy = {case.redundancy}}}
+task = {{fill = {fill}}}
+[[influxdb]]
+  enabled = true
+  default = true
+  name = "main"
+  urls = ["http://hub:8086"]
+  disable-subscriptions = {unsubscribed}
+[[influxdb]]
+  enabled = true
+  name = "out"
+  urls = ["http://hub:80"]
+  disable-subscriptions = true
+  compression = "none"
+'''
+DISK_MB = 4096      # data folders are in memory, so that a busy disk is not one more fault
+
+
+class Both(Stage):
+    def __init__(self, case: Case, build: Path, folder: Path, verdict: Verdict) -> None:
+        super().__init__(Cluster(build, folder, case.members, disk_mb=DISK_MB))
+        self.case, self.folder, self.verdict = case, folder, verdict
+        self.single, self.everyone = Member(build, self.network, folder, SINGLE, DISK_MB), self.cluster.members
+        self.cluster.everyone.append(self.single)
+        if case.delay:
+            slow_down(self.network, [member.name for member in self.everyone], case.delay / 1000)
+        self.hub = self.network.address[HUB]
+        self.url = f'http://{self.hub}'
+        self.journal: list[tuple[float, str, str, str]] = []
+        self.acted: list[float] = []
+
+    def receive(self, request: Request) -> Response:
+        """The endpoint of all handlers, of httpPost and of influxDBOut."""
+        self.journal.append((time.monotonic(), request.sender, request.path[1:].partition('?')[0], request.body.decode()))
+        return 204
+
+    def set_up(self) -> None:
+        case = self.case
+        Endpoint(self.receive, self.hub, 80)
+        config = CONFIG.format(case=case, fill=str(bool(case.fill)).lower(), unsubscribed=str(case.feed != 'subscription').lower())
+        for member, skew in zip(self.everyone, itertools.cycle((0, case.skew, -case.skew))):
+            if skew:
+                member.environment = [f'LD_PRELOAD={glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]}', f'FAKETIME={skew:+}',
+                                      'FAKETIME_DONT_FAKE_MONOTONIC=1', 'FAKETIME_FORCE_MONOTONIC_FIX=0']
+        self.single.configure(config)
+        sh('mount', '--bind', self.single.folder / 'hosts', '/etc/hosts')       # for InfluxDB, in this namespace only
+        start_influxdb(self.hub, 'telegraf', self.folder)
+        self.single.start(ready=True)
+        self.cluster.form(config)
+        if case.feed == 'balancer':
+            self.everyone[0].must('kapacitor-ctl', 'forwarding', 'on', 'telegraf')
+        if case.feed == 'subscription':
+            wait_until('each server has subscribed', lambda: self.subscribers() == case.members + 1, 90)
+        for member in (self.single, self.everyone[0]):
+            self.define(member)
+        self.cluster.wait_for_tasks(set(workload.TASKS), case.feed == 'balancer')
+        wait_until('the tasks of the single server run', lambda: self.single.running() >= set(workload.TASKS), 60)
+        self.rank = dict(zip(RANKS, self.cluster.ranked('cpu')))
+        (self.folder / 'placement').write_text(self.everyone[0].must('kapacitor-ctl', 'task', 'placement'))
+
+    def subscribers(self) -> int:
+        series = json.loads(call(self.hub, 'GET', '/query?q=SHOW+SUBSCRIPTIONS', port=8086)[1])['results'][0].get('series', [])
+        return sum(len(row['values']) for row in series if row['name'] == 'telegraf')
+
+    def define(self, member: Member) -> None:
+        url = self.url
+        requests = [(f'/alerts/topics/{topic}/handlers',
+                     {'id': name, 'kind': kind, 'options': options or {'url': f'{url}/{name}'}} | more)
+                    for topic, name, kind, options, more in workload.HANDLERS]
+        for task in workload.TASKS:
+            script = workload.script(task, url, self.case.interval)
+            kind, db = 'batch' if script.startswith('batch') else 'stream', 'loop' if task == 'looped' else 'telegraf'
+            requests.append(('/tasks', {'id': task, 'type': kind, 'script': script, 'status': 'enabled',
+                                        'dbrps': [{'db': db, 'rp': 'autogen'}]}))
+        for path, body in requests:
+            status, text = member.call('POST', API + path, body)
+            if status != 200:
+                raise Broken(f'{member.name} refuses {body["id"]}: {text}')
+
+    def flow(self) -> None:
+        """InfluxDB gets all points, for queries and for filling."""
+        turn, seen = itertools.cycle(self.everyone), {}
+
+        def balanced() -> Member:       # health checks take a member out after 2 s
+            for member in self.everyone:
+                if member.well:
+                    seen[member] = time.monotonic()
+            for member in itertools.islice(turn, len(self.everyone)):
+                if time.monotonic() - seen[member] < 2:
+                    break
+            return member
+
+        choices = {'subscription': [], 'balancer': [lambda: self.single, balanced],
+                   'telegraf': [lambda member=member: member for member in (self.single, *self.everyone)]}
+        every = 0.1 if self.case.feed == 'balancer' else self.case.interval
+        outputs = [Output(choose, self.began, every, {}) for choose in choices[self.case.feed]]
+        for tick, lines in enumerate(workload.points(self.case.data, self.epoch, self.case.interval)):
+            self.wait_until(tick * self.case.interval + 0.1)
+            call(self.hub, 'POST', '/write?db=telegraf', '\n'.join(lines), 8086)
+            for output in outputs:
+                output.add([(line, line.encode()) for line in lines])
+                output.now.set()
+
+    def act(self) -> None:
+        """People use any member that is well, and try again until one answers. Then the single server is told the same."""
+        random = Random(self.case.data)
+        for tick, method, path, body in workload.actions(self.url, self.case.interval):
+            self.wait_until((tick + 0.6) * self.case.interval)
+            while not (member := random.choice(self.everyone)).well \
+                    or not 0 < (answer := member.call(method, API + path, body))[0] < 500:
+                time.sleep(0.1)
+            if answer[0] != (expected := self.single.call(method, API + path, body))[0]:
+                self.verdict.find('other status', f'{method} {path}: {member.name} answers {answer}, the single server {expected[0]}')
+            self.acted.append(time.monotonic())
+            print(f'{self.acted[-1] - self.began:.1f} {method} {path} at {member.name}: {answer[0]}', file=sys.stderr)
+
+    def unfed(self, member: Member) -> None:
+        """A step: the member gets no data from outside, but reaches everybody. `fed` ends it."""
+        sh(*self.network.at(member.name), 'nft', '-f', '-', input='table ip unfed { chain in { type filter hook input priority 0; '
+           f'ip saddr {self.hub} tcp dport 9092 reject with tcp reset; }}; }}\n')
+        member.trouble = FULL       # for Stage: not well, and not parted from the others
+
+    def fed(self, member: Member) -> None:
+        sh(*self.network.at(member.name), 'nft', 'delete', 'table', 'ip', 'unfed')
+        member.trouble = ''
+
+    def wait_until(self, second: float) -> None:
+        time.sleep(max(0.0, self.began + second - time.monotonic()))
+
+    def run(self) -> None:
+        self.set_up()
+        self.epoch = math.ceil(time.time() / self.case.interval) * self.case.interval
+        self.began = time.monotonic() + self.epoch - time.time()
+        for work in (self.flow, self.act):
+            threading.Thread(target=work, daemon=True).start()
+        for second, *step in self.case.schedule():
+            self.wait_until(second)
+            self.step(*step)
+        self.wait_until((workload.TICKS - 1) * self.case.interval + 0.9)
+        self.check_alive()
+        facts = self.facts()
+        (self.folder / 'facts.json').write_text(json.dumps(facts))
+        judge(facts, self.verdict)
+        for member in self.cluster.everyone:
+            member.stop()
+        for defect in self.cluster.defects():
+            self.verdict.find('defect', defect)
+
+    def facts(self) -> dict:
+        """All that the judge needs. Times are seconds since the first point."""
+        def since(times: list[float]) -> list[float]:
+            return [round(t - self.began, 3) for t in times]
+        names = {address: name for name, address in self.network.address.items()}
+        journal = [(*since([at]), names[sender], path, body) for at, sender, path, body in list(self.journal)]
+        lists = {member.name: {what: member.call('GET', f'{API}/alerts/{what}')[1] for what in
+                               ('events?limit=1000', 'incidents')} for member in (self.single, *self.everyone)}
+        for member in self.everyone:
+            if member.well and (status := member.run('kapacitor-ctl', 'status')).returncode:
+                self.verdict.find('status has a problem', f'{member.name}: {status.stdout.partition("Problem: ")[2].strip()}')
+        return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
+                'strikes': {member.name: since(member.strikes) for member in self.everyone}, 'acted': since(self.acted),
+                'splits': [since(split) for split in self.splits], 'outages': [since(outage) for outage in self.outages],
+                'ranks': {rank: member.name for rank, member in self.rank.items()}, 'late': self.late}
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.epilog = 'The case "plain" has three members and no fault. These options replace what a case has: see cases.py.'
+    for field in fields(Case):
+        parser.add_argument(f'--{field.name}', type=field.type)
+
+
+def play(options: argparse.Namespace, name: str, without: set[str], folder: Path, verdict: Verdict) -> None:
+    given = {field.name: getattr(options, field.name) for field in fields(Case) if getattr(options, field.name) is not None}
+    case = replace(Case() if name == 'plain' else random_case(int(name), without), **given)
+    verdict.notes.append(f'plain {case}')
+    Both(case, options.build, folder, verdict).run()
