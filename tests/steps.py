@@ -18,7 +18,7 @@ RELEASE, PROGRAMS = 'build/release', 'build/release-tests'
 SIMULATORS = {'delivery': 50, 'membership': 4, 'catalog': 125, 'feeds': 125}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check`. Each takes less than two minutes.
-JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '117', 'twin.telegraf': '7', 'twin.subscription': '8',
+JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '94', 'twin.telegraf': '7', 'twin.subscription': '8',
           'night.oncall': '100', 'night.restarts': '101 --without oncall'}
 # These files assert short times, and use fixed addresses in a network namespace of their own.
 TIMED_FILES = ('scenarios', 'namespaces')
