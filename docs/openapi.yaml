@@ -1322,13 +1322,17 @@ paths:
                   counts:
                     type: object
                     description: Number of alerts by state and level, without the filters for these two.
-                    additionalProperties:
-                      type: object
-                      additionalProperties: {type: integer}
+                    required: [free, taken, silenced, ended]
+                    properties:
+                      free: {$ref: '#/components/schemas/ByLevel'}
+                      taken: {$ref: '#/components/schemas/ByLevel'}
+                      silenced: {$ref: '#/components/schemas/ByLevel'}
+                      ended: {$ref: '#/components/schemas/ByLevel'}
                   total: {type: integer, description: Rows before offset and limit.}
                   open:
                     type: object
                     description: 'Where the key of a folded row is given: how many alerts of its task were open in its place.'
+                    required: [from, counts]
                     properties:
                       from: {type: string, format: date-time}
                       counts:
@@ -1376,6 +1380,7 @@ paths:
             application/json:
               schema:
                 type: object
+                required: [receivers]
                 properties:
                   id: {type: string}
                   level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
@@ -1384,6 +1389,7 @@ paths:
                     type: array
                     items:
                       type: object
+                      required: [topic, handler, kind, result]
                       properties:
                         topic: {type: string}
                         handler: {type: string}
@@ -1579,7 +1585,7 @@ paths:
                 allOf:
                 - {$ref: '#/components/schemas/Incident'}
                 - type: object
-                  required: [timeline, sent]
+                  required: [timeline, sent, curve]
                   properties:
                     reason: {type: string, description: Why its alerts belong together.}
                     timeline:
@@ -1598,6 +1604,7 @@ paths:
                     curve:
                       type: object
                       description: Number of open alerts at times that are as far apart.
+                      required: [from, to, counts]
                       properties:
                         from: {type: string, format: date-time}
                         to: {type: string, format: date-time}
@@ -1607,6 +1614,7 @@ paths:
                       description: Notifications by handler. A message about several alerts counts once.
                       items:
                         type: object
+                        required: [topic, handler, kind, first, last, messages, alerts, failed]
                         properties:
                           incident: {type: string}
                           topic: {type: string}
@@ -2517,6 +2525,7 @@ paths:
             application/json:
               schema:
                 type: object
+                required: [nodes]
                 properties:
                   nodes: {type: array, items: {$ref: '#/components/schemas/ExplainedNode'}}
                   filled_from: {type: string, format: date-time, description: 'The windows have data from InfluxDB, from then on.'}
@@ -2921,6 +2930,7 @@ paths:
                   cannot-alert: {type: integer}
                   look-at:
                     type: object
+                    required: [total, tasks]
                     properties:
                       total: {type: integer}
                       tasks:
@@ -2961,10 +2971,7 @@ paths:
                       properties:
                         id: {type: string}
                         series: {type: integer, description: Number of matching groups of the alert node.}
-                        open:
-                          type: object
-                          description: Number of matching open alerts, by level.
-                          additionalProperties: {type: integer}
+                        open: {$ref: '#/components/schemas/ByLevel'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -2986,7 +2993,7 @@ paths:
                     type: array
                     items:
                       type: object
-                      required: [id, answers]
+                      required: [id, answers, status]
                       properties:
                         id: {type: string}
                         name: {type: string}
@@ -2995,30 +3002,7 @@ paths:
                         status: {type: string}
                         asked: {type: boolean, description: This member answers the request.}
                         answers: {type: boolean}
-                        figures:
-                          type: object
-                          properties:
-                            points-per-second: {type: number}
-                            points-per-second-hour:
-                              type: array
-                              items: {type: integer}
-                              description: In each half minute of the last hour, the oldest first; the last one is not over.
-                            points: {type: integer}
-                            series: {type: integer}
-                            tasks: {type: integer, description: Number of enabled tasks.}
-                            stream-tasks: {type: integer, description: Number of enabled stream tasks.}
-                            tasks-executing: {type: integer}
-                            topics: {type: integer}
-                            topics-delivering: {type: integer, description: Those whose events this member delivers.}
-                            waiting-for:
-                              type: array
-                              items: {type: string}
-                              description: The first three handlers with pending deliveries.
-                            deliveries-waiting: {type: integer}
-                            cpu: {type: number, description: 'Processors in use: 1.5 means one and a half.'}
-                            memory-bytes: {type: integer}
-                            uptime: {type: string}
-                            last-point: {type: string, format: date-time, description: Time of the latest data.}
+                        figures: {$ref: '#/components/schemas/Figures'}
                         problems:
                           type: array
                           description: Problems of the member, a sentence each.
@@ -3028,17 +3012,11 @@ paths:
                           type: array
                           description: 'IDs of the other members that it reaches. If the lists of members differ, the network is partitioned.'
                           items: {type: string}
-                        open:
-                          type: object
-                          description: Number of its open alerts without silences.
-                          properties:
-                            CRITICAL: {type: integer}
-                            WARNING: {type: integer}
-                            INFO: {type: integer}
+                        open: {$ref: '#/components/schemas/ByLevel'}
                         away-since: {type: string, format: date-time, description: Since when it does not answer.}
                         last:
-                          type: object
                           description: The latest statistics of a member that does not answer.
+                          allOf: [{$ref: '#/components/schemas/Figures'}]
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/cluster/log:
@@ -3062,6 +3040,7 @@ paths:
                     type: array
                     items:
                       type: object
+                      required: [time, level, text]
                       properties:
                         time: {type: string, format: date-time}
                         member: {type: string}
@@ -3646,21 +3625,7 @@ components:
         created: {type: string, format: date-time}
         modified: {type: string, format: date-time}
         last-enabled: {type: string, format: date-time}
-        activity:
-          type: object
-          nullable: true
-          description: Only as one of a list's fields; null when the task does not run.
-          properties:
-            points: {type: integer, description: That its sources took.}
-            points-per-second: {type: number}
-            series: {type: integer}
-            errors: {type: integer}
-            bytes: {type: integer}
-            cpu-ns: {type: integer}
-            alert-nodes: {type: integer}
-            alerts: {type: integer, description: 'Changes of its alerts to another level than OK, since ever.'}
-            last-alert: {type: string, format: date-time}
-            failing: {type: string, description: The node at which all points fail.}
+        activity: {$ref: '#/components/schemas/Activity'}
         cost:
           type: object
           nullable: true
@@ -4042,12 +4007,11 @@ components:
         kept-back:
           type: object
           description: Notifications of the last 24 hours that it would have kept back.
+          required: [count, levels, half-hours, alerts]
           properties:
             from: {type: string, format: date-time}
             count: {type: integer}
-            levels:
-              type: object
-              additionalProperties: {type: integer}
+            levels: {$ref: '#/components/schemas/ByLevel'}
             half-hours:
               type: array
               items: {type: integer}
@@ -4055,6 +4019,7 @@ components:
               type: array
               items:
                 type: object
+                required: [topic, id, message, count]
                 properties:
                   topic: {type: string}
                   id: {type: string}
@@ -4068,7 +4033,7 @@ components:
         id: {type: string}
     Alert:
       type: object
-      required: [topic, id, state, level]
+      required: [topic, id, state, level, count, message]
       properties:
         topic: {type: string, description: The main one.}
         topics:
@@ -4097,6 +4062,7 @@ components:
           description: What became of the first notifications at this level.
           items:
             type: object
+            required: [handler, result]
             properties:
               handler: {type: string}
               kind: {type: string}
@@ -4106,6 +4072,7 @@ components:
         by:
           type: object
           description: The user who has taken the alert.
+          required: [name, since]
           properties:
             name: {type: string}
             since: {type: string, format: date-time}
@@ -4119,6 +4086,7 @@ components:
         incident:
           type: object
           description: With fold=incident.
+          required: [id, name, begun, alerts, times]
           properties:
             id: {type: string}
             name: {type: string}
@@ -4128,6 +4096,7 @@ components:
         fold:
           type: object
           description: Of a folded row.
+          required: [key, tag, value, of, values]
           properties:
             key: {type: string}
             tag: {type: string}
@@ -4139,6 +4108,7 @@ components:
               type: array
               items:
                 type: object
+                required: [tag, value, count]
                 properties:
                   tag: {type: string}
                   value: {type: string}
@@ -4180,6 +4150,7 @@ components:
           description: It holds only then. to that is not after from is of the next day.
           items:
             type: object
+            required: [from, to]
             properties:
               days: {type: string, example: mon-fri}
               from: {type: string, example: '22:00'}
@@ -4196,6 +4167,54 @@ components:
               topic: {type: string}
               event: {type: string}
               level: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest that is silent.}
+    ByLevel:
+      type: object
+      description: Numbers of alerts. In a member's figures, its open alerts without silences.
+      required: [CRITICAL, WARNING, INFO]
+      properties:
+        CRITICAL: {type: integer}
+        WARNING: {type: integer}
+        INFO: {type: integer}
+    Figures:
+      type: object
+      properties:
+        points-per-second: {type: number}
+        points-per-second-hour:
+          type: array
+          items: {type: integer}
+          description: In each half minute of the last hour, the oldest first; the last one is not over.
+        points: {type: integer}
+        series: {type: integer}
+        tasks: {type: integer, description: Number of enabled tasks.}
+        stream-tasks: {type: integer, description: Number of enabled stream tasks.}
+        tasks-executing: {type: integer}
+        topics: {type: integer}
+        topics-delivering: {type: integer, description: Those whose events this member delivers.}
+        waiting-for:
+          type: array
+          items: {type: string}
+          description: The first three handlers with pending deliveries.
+        deliveries-waiting: {type: integer}
+        cpu: {type: number, description: 'Processors in use: 1.5 means one and a half.'}
+        memory-bytes: {type: integer}
+        uptime: {type: string}
+        last-point: {type: string, format: date-time, description: Time of the latest data.}
+    Activity:
+      type: object
+      nullable: true
+      description: Of a task, only as one of a list's fields; null when the task does not run.
+      required: [points-per-second, series, errors, cpu-ns]
+      properties:
+        points: {type: integer, description: That its sources took.}
+        points-per-second: {type: number}
+        series: {type: integer}
+        errors: {type: integer}
+        bytes: {type: integer}
+        cpu-ns: {type: integer}
+        alert-nodes: {type: integer}
+        alerts: {type: integer, description: 'Changes of its alerts to another level than OK, since ever.'}
+        last-alert: {type: string, format: date-time}
+        failing: {type: string, description: The node at which all points fail.}
     TaskActivity:
       type: object
       required: [id, type, status, executing, open, week, activity]
@@ -4207,23 +4226,18 @@ components:
         error: {type: string}
         modified: {type: string, format: date-time}
         last-enabled: {type: string, format: date-time}
-        open:
-          type: object
-          additionalProperties: {type: integer}
-          description: Open alerts by level.
+        open: {$ref: '#/components/schemas/ByLevel'}
         week:
           type: object
           description: The last seven days, in UTC.
+          required: [alerts, ended, brief, messages, days]
           properties:
             alerts: {type: integer}
             ended: {type: integer}
             brief: {type: integer, description: Those that were over within five minutes.}
             messages: {type: integer, description: 'Notifications to people, also through services such as PagerDuty. One about several alerts counts once.'}
             days: {type: array, items: {type: integer}, description: 'Alerts of each day, today at the end.'}
-        activity:
-          type: object
-          nullable: true
-          description: As in the list of tasks.
+        activity: {$ref: '#/components/schemas/Activity'}
         trouble:
           type: object
           required: [kind, text, cannot-alert]
@@ -4233,7 +4247,7 @@ components:
             cannot-alert: {type: boolean}
     Delivery:
       type: object
-      required: [topic, handler, event, state]
+      required: [topic, handler, event, state, level, time, since]
       properties:
         topic: {type: string}
         handler: {type: string}
@@ -4272,7 +4286,7 @@ components:
         body-bytes: {type: integer, description: 'Of all of it, where it was cut.'}
     HandlerState:
       type: object
-      required: [topic, handler, state]
+      required: [topic, handler, state, kind]
       properties:
         topic: {type: string}
         handler: {type: string}
@@ -4283,6 +4297,7 @@ components:
         last:
           type: object
           description: The latest attempt.
+          required: [time]
           properties:
             time: {type: string, format: date-time}
             duration: {type: string}
@@ -4292,13 +4307,14 @@ components:
         day:
           type: object
           description: In the last 24 hours.
+          required: [sent, given-up]
           properties:
             sent: {type: integer}
             given-up: {type: integer}
             hours:
               type: array
               description: 'Of each hour, the present one at the end: how many were sent, and how many given up.'
-              items: {type: array, items: {type: integer}}
+              items: {type: array, items: {type: integer}, minItems: 2, maxItems: 2}
     Incident:
       type: object
       required: [id, name, level, state, begun, alerts, open, times, by]
@@ -4317,6 +4333,7 @@ components:
           description: The users who acknowledged alerts.
           items:
             type: object
+            required: [name, since]
             properties:
               name: {type: string}
               since: {type: string, format: date-time}
@@ -4341,7 +4358,7 @@ components:
         fields: {type: object}
         silenced: {type: boolean}
         open-for: {type: string, description: 'At the end: how long it was open.'}
-        was: {type: string, description: 'At the end: the highest level.'}
+        was: {type: string, enum: [OK, INFO, WARNING, CRITICAL], description: 'At the end: the highest level.'}
         by:
           type: object
           description: 'At the end of an acknowledgement: the user.'
@@ -4353,12 +4370,13 @@ components:
       description: Members that did not answer; what only they know is not here.
       items:
         type: object
+        required: [member, error]
         properties:
           member: {type: string}
           error: {type: string}
     Me:
       type: object
-      required: [authentication, signed-in, may-change]
+      required: [authentication, signed-in, may-change, may-read]
       properties:
         authentication: {type: boolean, description: 'false: the server has no users.'}
         signed-in: {type: boolean}
@@ -4371,6 +4389,7 @@ components:
           items: {type: string, enum: [api, read_api, config_api, write_points, exec_api]}
         server:
           type: object
+          required: [id, name, version]
           properties:
             id: {type: string}
             cluster: {type: string}
@@ -4378,7 +4397,7 @@ components:
             version: {type: string}
     ExplainedNode:
       type: object
-      required: [node, kind, parents, in, out]
+      required: [node, kind, parents, in, out, dropped, errors, groups, bytes, cpu_ns]
       properties:
         node: {type: string, example: window2}
         kind: {type: string}
@@ -4394,26 +4413,27 @@ components:
         ranges:
           type: object
           description: 'Likewise between what the fields of a batch were: the lowest and the highest value.'
-          additionalProperties: {type: array, items: {type: number}}
+          additionalProperties: {type: array, items: {type: number}, minItems: 2, maxItems: 2}
         in: {type: integer, description: 'Points, or whole batches.'}
         out: {type: integer}
         dropped:
           type: array
-          items: {type: object, properties: {count: {type: integer}, why: {type: string}}}
+          items: {type: object, required: [count, why], properties: {count: {type: integer}, why: {type: string}}}
         holds: {type: string, nullable: true, description: What it waits for.}
         errors:
           type: array
-          items: {type: object, properties: {count: {type: integer}, error: {type: string}}}
+          items: {type: object, required: [count, error], properties: {count: {type: integer}, error: {type: string}}}
         groups: {type: integer}
         bytes: {type: integer}
         cpu_ns: {type: integer}
         counters: {type: object}
         edges:
           type: array
-          items: {type: object, properties: {to: {type: string}, processed: {type: integer}}}
+          items: {type: object, required: [to, processed], properties: {to: {type: string}, processed: {type: integer}}}
     Why:
       type: object
       description: Samples of what was judged are kept for two hours.
+      required: [node, event]
       properties:
         node: {type: string}
         event: {type: string}
@@ -4428,14 +4448,16 @@ components:
           type: array
           items:
             type: object
+            required: [level, text]
             properties:
-              level: {type: string}
+              level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
               text: {type: string}
               holds: {type: boolean}
-              operands: {type: array, items: {type: object}}
+              operands: {type: array, items: {type: object, required: [text], properties: {text: {type: string}, value: {nullable: true}}}}
               nearest:
                 type: object
                 description: The comparison that it hangs on.
+                required: [text, value, op, limit, short]
                 properties:
                   text: {type: string}
                   value: {type: number}
@@ -4446,13 +4468,15 @@ components:
           type: array
           items:
             type: object
+            required: [level, op, value]
             properties:
-              level: {type: string}
+              level: {type: string, enum: [OK, INFO, WARNING, CRITICAL]}
               op: {type: string, enum: [<, <=, '>', '>=']}
               value: {type: number}
         series:
           type: object
           description: 'What was judged: milliseconds, values and levels (0 OK to 3 CRITICAL).'
+          required: [field, from, times, values]
           properties:
             field: {type: string}
             from: {type: string, format: date-time}
@@ -4462,6 +4486,7 @@ components:
             came:
               type: object
               description: 'What was passed on before it was worked on, at the same times.'
+              required: [node, field]
               properties:
                 node: {type: string}
                 field: {type: string}
