@@ -121,6 +121,16 @@ static bool wanted(const struct kap_influxdb_cluster *clusters, size_t n, const 
     return false;
 }
 
+/* The control loop applies configurations, and must not wait for a thread to end. */
+static bool is_gone(struct kap_influxdb_sender *s)
+{
+    if (s->ended && s->started && pthread_tryjoin_np(s->thread, NULL) == 0) {
+        s->started = false;
+        return true;
+    }
+    return !s->settings && !s->started;
+}
+
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n)
 {
     struct kap_influxdb_sender *ended = NULL; /* one at a time: there are few */
@@ -131,7 +141,7 @@ void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_c
     for (size_t i = 0; i < n; i++)
         add_cluster(db, &clusters[i]);
     for (size_t i = 0; i < db->n && !ended; i++) {
-        if (db->senders[i]->ended || (!db->senders[i]->settings && !db->senders[i]->started)) {
+        if (is_gone(db->senders[i])) {
             ended = db->senders[i];
             db->senders[i] = db->senders[--db->n];
         }

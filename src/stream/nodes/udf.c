@@ -1,8 +1,8 @@
 #include "stream/nodes/udf.h"
 
 #include "base/duration.h"
-#include "base/lock.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "stream/runtime/node.h"
 #include "stream/runtime/snapshot.h"
 #include "stream/udf/info.h"
@@ -24,8 +24,8 @@ struct function {
     kap_mutex lock;
     struct kap_udf_session *asked;     /* the answer is still to be read */
     char *file;                        /* where its answer is kept; NULL: nowhere */
-    struct type *known;                /* NULL: it has not answered */
-    struct type *recalled;             /* what it was, while it does not answer */
+    struct type *_Atomic known;        /* NULL: it has not answered */
+    struct type *_Atomic recalled;     /* what it was, while it does not answer */
     struct type *unusable;             /* refuses to be called, with `why` */
     _Atomic unsigned failed_snapshots; /* in a row; SNAPSHOTS_TRIED: it is not asked for them any more */
     struct kap_error why;
@@ -680,12 +680,19 @@ static const struct type *type_of(struct function *f)
     return t;
 }
 
+/* The control loop reads scripts only to find their handlers, and must not wait for a function to answer. */
+static const struct kap_node_type *type_without_asking(const struct function *f)
+{
+    const struct type *t = f->known ? f->known : f->recalled;
+    return t ? &t->type : kap_udf_unknown(NULL, f->program->name);
+}
+
 const struct kap_node_type *kap_udf_function(void *functions, struct kap_str name)
 {
     const struct kap_udf_functions *fs = functions;
     for (size_t i = 0; i < fs->n; i++)
         if (kap_str_eq(fs->v[i].program->name, name))
-            return &type_of(&fs->v[i])->type;
+            return kap_on_loop() ? type_without_asking(&fs->v[i]) : &type_of(&fs->v[i])->type;
     return NULL;
 }
 
