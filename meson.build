@@ -11,11 +11,17 @@ add_project_arguments(cc.get_supported_arguments([
 ]), language: 'c')
 add_project_arguments('-D_GNU_SOURCE', language: 'c')
 
+# libbacktrace comes with GCC, in a folder of headers that Clang does not search.
+if cc.get_id() == 'clang'
+    add_project_arguments('-idirafter', run_command('gcc', '-print-file-name=include', check: true).stdout().strip(), language: 'c')
+endif
+
 deps = [
     dependency('threads'), cc.find_library('m'), cc.find_library('crypt'), cc.find_library('resolv'), cc.find_library('snappy', has_headers: 'snappy-c.h'),
     dependency('libuv'), dependency('libmicrohttpd'), dependency('gnutls'), dependency('libcurl'), dependency('sqlite3'),
     dependency('jansson'), dependency('yaml-0.1'), dependency('openssl'), dependency('libpcre2-8'), dependency('re2'),
     dependency('msgpack', 'msgpack-c'), dependency('libprotobuf-c'), dependency('libxxhash'), dependency('zlib'), dependency('libisal'), dependency('expat'), dependency('icu-i18n'), dependency('icu-uc'),
+    cc.find_library('backtrace'),
 ]
 foreach optional : [['kafka', 'rdkafka'], ['mqtt', 'libcurl'], ['snmp', 'netsnmp']]
     found = dependency(optional[1], required: get_option(optional[0]))

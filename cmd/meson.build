@@ -28,7 +28,7 @@ programs = {
         'users.c',
         'versions.c',
     ],
-    'kapacitor-ctl': ['main.c', 'member.c', 'queue.c'],
+    'kapacitor-ctl': ['crash.c', 'main.c', 'member.c', 'queue.c'],
     'tickfmt': ['main.c'],
 }
 # `version` names the commit, also of an archive without a repository.

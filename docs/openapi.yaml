@@ -34,7 +34,7 @@ paths:
     get:
       operationId: health
       tags: [server]
-      summary: Check whether the server answers.
+      summary: Check whether the server answers, and none of its threads hangs.
       description: Needs no credentials.
       responses:
         '200':
@@ -43,6 +43,11 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Health'}
         '401': {$ref: '#/components/responses/Unauthorized'}
+        '503':
+          description: A thread has made no progress for 5 s.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Health'}
     head:
       operationId: healthHead
       tags: [server]
@@ -50,6 +55,7 @@ paths:
       responses:
         '200': {description: It does.}
         '401': {$ref: '#/components/responses/Unauthorized'}
+        '503': {description: A thread has made no progress for 5 s.}
   /ready:
     get:
       operationId: ready
@@ -2428,6 +2434,54 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/crashes:
+    get:
+      operationId: listCrashes
+      tags: [server]
+      summary: List the latest 100 crashes of the cluster, the oldest first, and what is quarantined on this server.
+      responses:
+        '200':
+          description: The crashes.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [crashes, quarantined]
+                properties:
+                  crashes:
+                    type: array
+                    items:
+                      type: object
+                      required: [time, member, host, version, cause, work]
+                      properties:
+                        time: {type: string, format: date-time}
+                        member: {type: string}
+                        host: {type: string}
+                        version: {type: string}
+                        cause: {type: string, description: 'The signal, or which thread made no progress.'}
+                        work: {type: array, items: {type: string}, description: 'What the thread worked on, the innermost first.'}
+                  quarantined: {type: array, items: {type: string}}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+  /kapacitor/v1/crashes/retry:
+    post:
+      operationId: retryCrash
+      tags: [server]
+      summary: End a quarantine on all members. Admins only.
+      description: A file is quarantined on one server only, and is used again at its next start.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [work]
+              properties:
+                work: {type: string, description: 'One of the names in `quarantined`.'}
+      responses:
+        '204': {description: The work is tried again.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/NotFound'}
   /kapacitor/v1/audit:
     get:
       operationId: listAudit
@@ -4657,7 +4711,7 @@ components:
         message: {type: string}
         status:
           type: string
-          enum: [pass, ready, not ready]
+          enum: [pass, fail, ready, not ready]
         version: {type: string}
         rpc-port: {type: integer, description: By which the member is added to a cluster.}
     ClusterStatus:

@@ -9,6 +9,10 @@ enum kap_status ctl_show(json_t *answer, void (*format)(const json_t *answer, st
                          struct kap_error *err);
 enum kap_status ctl_done(struct kap_error *err); /* nothing to say but that it worked */
 
+/* crash.c */
+enum kap_status ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err);
+enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct kap_error *err);
+
 /* member.c */
 extern struct ctl_member_flags {
     const char *fingerprint, *token_file;

@@ -6,6 +6,7 @@
 #include "base/version.h"
 #include "config/config.h"
 #include "server/backtest.h"
+#include "server/crash/signals.h"
 #include "server/daemon.h"
 #include "server/registry.h"
 #include "alerts/handlers/handlers.h"
@@ -166,6 +167,7 @@ static enum kap_status run(int argc, char **argv, struct kap_error *err)
         kap_log(KAP_LOG_INFO, "run", "kapacitor starting", kap_kv_s("version", KAP_VERSION),
                 kap_kv_s("commit", KAP_COMMIT));
         log_notes(config);
+        kap_crash_signals_install(KAP_VERSION " (" KAP_COMMIT ")");
         status = kap_daemon_run(config, load_again, &a, err);
     }
     if (a.pidfile)

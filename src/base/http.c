@@ -1,5 +1,6 @@
 #include "base/http.h"
 
+#include "base/activity.h"
 #include "base/blocked.h"
 #include "base/buf.h"
 #include "base/mem.h"
@@ -173,7 +174,10 @@ CURLcode kap_http_perform(CURL *h, const _Atomic bool *cancel)
     curl_easy_setopt(h, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(h, CURLOPT_XFERINFOFUNCTION, is_cancelled);
     curl_easy_setopt(h, CURLOPT_XFERINFODATA, (void *)(uintptr_t)cancel);
-    return curl_easy_perform(h);
+    kap_wait_begin("an HTTP response");
+    const CURLcode code = curl_easy_perform(h);
+    kap_wait_end();
+    return code;
 }
 
 void kap_http_follow(CURL *h)

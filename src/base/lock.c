@@ -1,8 +1,8 @@
 #include "base/lock.h"
 
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/lock_order.h"
-#include "base/thread.h"
 
 #include <time.h>
 
@@ -72,23 +72,28 @@ void kap_unlock_rw(kap_rwlock *l)
 
 void kap_cond_wait(pthread_cond_t *cond, kap_mutex *m)
 {
-    kap_assert_may_wait(m->order.name);
+    kap_wait_begin(m->order.name);
     pthread_cond_wait(cond, &m->mutex);
+    kap_wait_end();
 }
 
 int kap_cond_wait_for(pthread_cond_t *cond, kap_mutex *m, int64_t ns)
 {
-    kap_assert_may_wait(m->order.name);
+    kap_wait_begin(m->order.name);
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
     const int64_t part_ns = until.tv_nsec + ns % KAP_S;
     until.tv_sec += ns / KAP_S + part_ns / KAP_S;
     until.tv_nsec = part_ns % KAP_S;
-    return pthread_cond_clockwait(cond, &m->mutex, CLOCK_MONOTONIC, &until);
+    const int rc = pthread_cond_clockwait(cond, &m->mutex, CLOCK_MONOTONIC, &until);
+    kap_wait_end();
+    return rc;
 }
 
 int kap_cond_wait_until(pthread_cond_t *cond, kap_mutex *m, const struct timespec *until)
 {
-    kap_assert_may_wait(m->order.name);
-    return pthread_cond_timedwait(cond, &m->mutex, until);
+    kap_wait_begin(m->order.name);
+    const int rc = pthread_cond_timedwait(cond, &m->mutex, until);
+    kap_wait_end();
+    return rc;
 }

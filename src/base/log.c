@@ -5,6 +5,7 @@
 #include "base/gotime.h"
 #include "base/json.h"
 #include "base/lock.h"
+#include "base/log_fatal.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include <errno.h>
@@ -259,6 +260,50 @@ void kap_log_write(enum kap_log_level level, const char *service, const char *ms
     }
     write_line(level, kap_buf_str(&line));
 }
+
+/* ---- the last lines ---- */
+
+struct fatal_line {
+    bool is_json;
+    size_t n;
+    char p[8192];
+};
+
+static void add_fatal_field(struct fatal_line *l, const char *key, const char *value, bool is_quoted)
+{
+    enum { SYNTAX_BYTES = 64 }; /* for the key, the quotes and the end of the line */
+    if (l->n + SYNTAX_BYTES >= sizeof l->p)
+        return;
+    const char *quote = is_quoted || l->is_json ? "\"" : "";
+    const char *separator = l->is_json ? (l->n ? "," : "{") : (l->n ? " " : "");
+    l->n += (size_t)snprintf(l->p + l->n, SYNTAX_BYTES, l->is_json ? "%s\"%.20s\":%s" : "%s%.20s=%s", separator, key,
+                             quote);
+    for (; *value && l->n + SYNTAX_BYTES < sizeof l->p; value++)
+        l->p[l->n++] = (unsigned char)*value < ' ' || *value == '"' || *value == '\\' ? '?' : *value;
+    if (*quote)
+        l->p[l->n++] = '"';
+}
+
+void kap_log_fatal(const char *msg, const char *const *fields)
+{
+    struct fatal_line line = { .is_json = as_json };
+    const struct kap_civil t = kap_civil(kap_clock_wall(&kap_clock_system));
+    char time[48];
+    snprintf(time, sizeof time, "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", (int)t.year, t.month, t.day, t.hour, t.minute,
+             t.second, t.nsec / 1000000);
+    add_fatal_field(&line, "ts", time, false);
+    add_fatal_field(&line, "lvl", level_names[KAP_LOG_ERROR], false);
+    add_fatal_field(&line, "msg", msg, true);
+    add_fatal_field(&line, "service", "run", false);
+    for (; fields[0]; fields += 2)
+        add_fatal_field(&line, fields[0], fields[1], true);
+    if (line.is_json)
+        line.p[line.n++] = '}';
+    line.p[line.n++] = '\n';
+    write_line(KAP_LOG_ERROR, kap_strn(line.p, line.n));
+}
+
+/* ---- limits ---- */
 
 bool kap_log_may(struct kap_log_limit *limit, int64_t now_ns, int64_t *ret_missed)
 {

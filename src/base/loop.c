@@ -1,4 +1,5 @@
 #include "base/loop.h"
+#include "base/activity.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -57,6 +58,7 @@ static void on_wake(uv_async_t *wake)
         for (struct call *next; c; c = next) {
             next = c->next;
             c->fn(c->arg);
+            kap_progress_made();
             finish(l, c, true);
         }
     }

@@ -1,4 +1,5 @@
 sources += files(
+    'activity.c',
     'actor.c',
     'arena.c',
     'blocked.c',
@@ -29,6 +30,7 @@ sources += files(
     'names.c',
     'number.c',
     'power.c',
+    'quarantine.c',
     'random.c',
     'shadow.c',
     'size.c',

@@ -1,5 +1,6 @@
 #include "base/thread.h"
 
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -7,6 +8,7 @@
 #include <execinfo.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <time.h>
 
 /* Signals for a thread's own faults: blocked, they would end the process without a message. And the timer of a
@@ -19,13 +21,39 @@ struct start {
     char name[16]; /* as the kernel has them */
 };
 
+enum { SIGNAL_STACK_BYTES = 128 << 10 };
+
+/* The pages are not touched before a crash. NULL: the thread has a stack for signals already, as with a sanitizer. */
+static void *add_signal_stack(void)
+{
+    stack_t present;
+    if (sigaltstack(NULL, &present) != 0 || !(present.ss_flags & SS_DISABLE))
+        return NULL;
+    void *pages = mmap(NULL, SIGNAL_STACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (pages == MAP_FAILED)
+        return NULL;
+    (void)sigaltstack(&(stack_t){ .ss_sp = pages, .ss_size = SIGNAL_STACK_BYTES }, NULL);
+    return pages;
+}
+
+void kap_thread_signal_stack(void)
+{
+    (void)add_signal_stack();
+}
+
 /* The thread names itself, which is one call; for others it would take a file of /proc. */
 static void *begin(void *arg)
 {
     const struct start s = *(const struct start *)arg;
     kap_free(arg);
     pthread_setname_np(pthread_self(), s.name);
-    return s.fn(s.arg);
+    void *signal_stack = add_signal_stack();
+    void *result = s.fn(s.arg);
+    if (signal_stack) {
+        (void)sigaltstack(&(stack_t){ .ss_flags = SS_DISABLE }, NULL);
+        munmap(signal_stack, SIGNAL_STACK_BYTES);
+    }
+    return result;
 }
 
 int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), void *arg)
@@ -34,6 +62,7 @@ int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), v
     sigfillset(&all);
     for (size_t i = 0; i < sizeof own_signals / sizeof own_signals[0]; i++)
         sigdelset(&all, own_signals[i]);
+    sigdelset(&all, KAP_SIGNAL_STACK);
     struct start *s = KAP_NEW(struct start);
     s->fn = fn;
     s->arg = arg;
@@ -72,21 +101,24 @@ void kap_assert_may_wait(const char *what)
 
 void kap_thread_join(pthread_t thread)
 {
-    kap_assert_may_wait("a thread");
+    kap_wait_begin("a thread");
     pthread_join(thread, NULL);
+    kap_wait_end();
 }
 
 void kap_sem_wait(sem_t *sem)
 {
-    kap_assert_may_wait("a semaphore");
+    kap_wait_begin("a semaphore");
     while (sem_wait(sem) != 0)
         continue;
+    kap_wait_end();
 }
 
 void kap_sleep(int64_t ns)
 {
-    kap_assert_may_wait("some time");
+    kap_wait_begin("some time");
     struct timespec left = { .tv_sec = ns / KAP_S, .tv_nsec = ns % KAP_S };
     while (nanosleep(&left, &left) != 0 && errno == EINTR)
         continue;
+    kap_wait_end();
 }

@@ -11,6 +11,12 @@
 /* As pthread_create(); returns 0 or an errno value. `name`: at most 15 characters. */
 int kap_thread_start(pthread_t *ret, const char *name, void *(*fn)(void *arg), void *arg);
 
+/* The signal that makes a thread log its stack (server/crash/signals.h). */
+#define KAP_SIGNAL_STACK SIGRTMIN
+/* Gives the main thread a stack for signal handlers, so that an overflow of its own stack can be reported.
+ * kap_thread_start() does the same for the others. */
+void kap_thread_signal_stack(void);
+
 /* Whether this thread is running the control loop. base/loop sets it. */
 bool kap_on_loop(void);
 void kap_set_on_loop(bool on);

@@ -1,5 +1,6 @@
 #include "server/daemon_impl.h"
 #include "api/console/console.h"
+#include "base/activity.h"
 #include "base/blocked.h"
 #include "base/mem.h"
 #include "base/shadow.h"
@@ -28,6 +29,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     kap_damage_begin(d->data_dir);
     KAP_TRY(kap_identity_open(d->data_dir, &d->identity, err));
     d->identity_open = true;
+    d->crashes = kap_crashes_new(d->data_dir, d->identity.server_id, d->root->hostname);
     KAP_TRY(kap_shadow_check_folder(d->data_dir, &d->identity, err));
     if (kap_restore_is_needed(d->data_dir))
         kap_log(
@@ -69,6 +71,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     const struct kap_cluster_io io = kap_daemon_cluster_io(d);
     KAP_TRY(kap_cluster_new(&cluster, &io, &d->cluster, err));
     d->peers = kap_peers_new(d->loop, d->cluster);
+    kap_crashes_connect(d->crashes, d->loop, d->peers, kap_daemon_quarantine_changed, d);
     d->share = kap_console_share_new(d->loop, d->config, kap_alerts_board(d->alerts), kap_alerts_topics(d->alerts),
                                      d->peers);
     kap_console_set_share(d->console, d->share);
@@ -319,6 +322,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .audit = d->audit,
         .dead_letters = &d->api_dead_letters,
         .outbox = kap_alerts_outbox(d->alerts),
+        .crashes = d->crashes,
         .disk_problem = kap_disk_problem,
         .disk_ctx = d->disk,
         .damage = kap_damage_each,
@@ -399,6 +403,7 @@ static enum kap_status start_inputs(struct kap_daemon *d, struct kap_error *err)
 
 static void keep_mails(const struct kap_daemon *d)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("mail") });
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/mail", d->data_dir);
     struct kap_handler_env env;
     kap_topics_env(kap_alerts_topics(d->alerts), &kap_handler_smtp, &env);
@@ -408,6 +413,7 @@ static void keep_mails(const struct kap_daemon *d)
 static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
 {
     return_memory();
+    KAP_TRY(kap_watchdog_new(&d->watchdog, err));
     d->trimmer = kap_trimmer_new();
     KAP_TRY(open_stores(d, err));
     KAP_TRY(open_engine(d, err));
@@ -489,6 +495,7 @@ static void close_all(struct kap_daemon *d)
         kap_console_set_share(d->console, NULL);
     kap_daemon_stop_step(d, "alert handlers");
     kap_console_share_close(d->share);
+    kap_crashes_close(d->crashes);
     kap_alerts_close(d->alerts);
     kap_daemon_stop_step(d, "connections and name lookups");
     kap_forwarding_close(d->forwarding);
@@ -513,6 +520,8 @@ static void close_all(struct kap_daemon *d)
     kap_catalog_definitions_free(d->definitions);
     kap_outputs_free(d->outputs);
     kap_daemon_services_done(&d->services);
+    kap_crashes_free(d->crashes);
+    kap_watchdog_free(d->watchdog);
     kap_daemon_stop_end(d);
     kap_loop_free(d->loop);
     if (d->identity_open)
@@ -578,7 +587,7 @@ enum kap_status kap_daemon_run(const struct kap_config *config, kap_daemon_reloa
     KAP_TRY(apply_limits(config, err));
     const enum kap_status status = start(&d, err);
     if (status == KAP_OK) {
-        kap_loop_run(d.loop);
+        kap_watchdog_run_loop(d.watchdog, d.loop);
         kap_daemon_stop_join(&d);
     }
     close_all(&d);

@@ -14,6 +14,8 @@
 #include "cluster/history/console_share.h"
 #include "cluster/history/curve.h"
 #include "cluster/alerts/posted_alerts.h"
+#include "server/crash/crashes.h"
+#include "server/crash/watchdog.h"
 #include "server/daemon.h"
 #include "cluster/membership/definitions.h"
 #include "server/disk.h"
@@ -66,6 +68,8 @@ struct kap_daemon {
     struct kap_loop *loop;
     struct kap_identity identity;
     bool identity_open;
+    struct kap_watchdog *watchdog;
+    struct kap_crashes *crashes;
     struct kap_takeover *takeover;
     struct kap_console *console;
     struct kap_console_share *share;
@@ -126,6 +130,8 @@ void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options
 void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
 /* For kap_overrides_options.changed and kap_api.more_stats. */
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
+/* For kap_crashes_connect(). */
+void kap_daemon_quarantine_changed(void *ctx);
 void kap_daemon_stats(void *ctx, struct kap_api_stats *w);
 void kap_daemon_watch_signals(struct kap_daemon *d);
 /* On the loop: begins the stop. The loop ends when tasks and outbox are stored, and the other members are told. */

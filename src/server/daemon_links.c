@@ -34,6 +34,7 @@ void kap_daemon_config_changed(void *ctx, const struct kap_config *config)
 static void members_changed(void *ctx, const struct kap_member_life *members, size_t n)
 {
     struct kap_daemon *d = ctx;
+    kap_crashes_members_changed(d->crashes); /* first, so that the others know before work moves to them */
     kap_alerts_members(d->alerts, members, n);
     kap_tasks_replace(d->tasks);
     kap_handover_members_changed(d->handover);
@@ -43,6 +44,14 @@ static void members_changed(void *ctx, const struct kap_member_life *members, si
     kap_proxy_members_changed(d->proxy);
     kap_changes_add(kap_console_changes(d->console), KAP_CHANGE_MEMBERS, KAP_STR(""));
     kap_console_share_members(d->share);
+}
+
+void kap_daemon_quarantine_changed(void *ctx)
+{
+    struct kap_daemon *d = ctx;
+    kap_catalog_definitions_release(d->definitions);
+    kap_tasks_replace(d->tasks);
+    kap_alerts_quarantine_changed(d->alerts);
 }
 
 static void delivery_message(void *ctx, struct kap_str member, struct kap_str bytes)

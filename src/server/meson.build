@@ -16,4 +16,5 @@ sources += files(
     'udf.c',
 )
 subdir('audit')
+subdir('crash')
 subdir('import')

@@ -2,6 +2,7 @@
 
 #include "api/v1/resource.h"
 #include "server/audit/audit.h"
+#include "server/crash/crashes.h"
 #include "base/mem.h"
 #include "api/compat/routes.h"
 #include "api/console/routes.h"
@@ -59,6 +60,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_pprof };
     for (size_t i = 0; i < KAP_COUNT(all); i++)
         kap_httpd_add(h, all[i], (void *)(uintptr_t)api);
+    kap_httpd_add(h, kap_routes_crashes, api->crashes);
     kap_httpd_add(h, kap_routes_influxdb, (void *)(uintptr_t)api);
     if (api->cluster && api->cluster->clock_warning)
         kap_httpd_remark(h, api->cluster->clock_warning, api->cluster->ctx);

@@ -4,6 +4,7 @@
 #include "cluster/membership/http_client.h"
 #include "cluster/forwarding/standby.h"
 #include "alerts/notify/httppost.h"
+#include "base/activity.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/shadow.h"
@@ -295,6 +296,7 @@ static size_t influxdb_clusters(const struct kap_config *config, struct kap_infl
 
 void kap_daemon_influxdb_keep(struct kap_influxdb *db, const struct kap_config *config, const char *data_dir)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("influxdb-queue") });
     const struct kap_config_influxdb_queue *c = kap_config_section(config, "influxdb-queue");
     KAP_AUTO_FREE char *usual = kap_asprintf("%s/influxdb-queue", data_dir);
     uint64_t min_free = 0;

@@ -1,5 +1,6 @@
 #include "storage/alert_db.h"
 
+#include "base/activity.h"
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/map.h"
@@ -145,6 +146,7 @@ static enum kap_status load_places(struct kap_alert_db *db, struct kap_error *er
 
 enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **ret, struct kap_error *err)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/alert.db", data_dir);
     struct kap_behind *db = NULL;
     KAP_TRY(kap_behind_open(path, &schema, (struct kap_behind_times){ LINGER_NS, APPLY_NS }, &db, err));
@@ -260,6 +262,7 @@ static enum kap_status load_all(struct kap_alert_db *db, struct load *l, struct 
 enum kap_status kap_alert_db_load(struct kap_alert_db *db, const struct kap_alert_db_loader *loader,
                                   struct kap_error *err)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
     KAP_TRY(kap_behind_settle(db->db, err));
     struct load l = { .to = loader, .done = kap_map_new() };
     const enum kap_status status = load_all(db, &l, err);

@@ -1,5 +1,6 @@
 #include "storage/catalog_db.h"
 
+#include "base/activity.h"
 #include "base/mem.h"
 #include <sqlite3.h>
 
@@ -36,6 +37,7 @@ static const struct kap_db_schema schema = {
 
 enum kap_status kap_catalog_db_open(const char *data_dir, struct kap_catalog_db **ret, struct kap_error *err)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("catalog.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", data_dir);
     struct kap_db *db = NULL;
     KAP_TRY(kap_db_open(path, &schema, &db, err));
@@ -86,6 +88,7 @@ enum kap_status kap_catalog_db_load(struct kap_catalog_db *db,
                                     void (*row)(void *ctx, const struct kap_catalog_row *row), void *ctx,
                                     uint64_t *ret_watermark, struct kap_error *err)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("catalog.db") });
     struct load l = { .row = row, .ctx = ctx };
     KAP_TRY(kap_db_read(db->db,
                         "SELECT kind, id, blob, deleted, is_foreign, stamp, origin FROM entry ORDER BY kind, id", NULL,

@@ -78,8 +78,10 @@ void kap_tasks_apply_placement(struct kap_tasks *t)
     size_t n;
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
-        if (t->started)
+        if (t->started) {
             align(t, v[i]);
+            kap_tasks_follow_quarantine(t, v[i]);
+        }
         kap_definition_unref(v[i]);
     }
     kap_free(v);

@@ -41,6 +41,7 @@ struct kap_restart {    /* of a task that has failed */
     unsigned failures;  /* in a row */
     unsigned crashes;   /* those of them that ended the executing task; the others are failed starts */
     bool without_state; /* the next start drops the checkpoint */
+    bool quarantined;   /* it is started again when that ends */
     int64_t since_ns;   /* when the first of them was */
     int64_t due_ns;     /* monotonic; 0: it is not to be started again */
     int64_t began_ns;   /* monotonic, of the latest start; 0: it does not run */
@@ -208,7 +209,11 @@ void kap_tasks_forgive(struct kap_tasks *t, struct kap_str id);  /* what failed 
 /* It is started again after a pause. `executed`: else it did not start. Any thread. */
 void kap_tasks_failed(struct kap_tasks *t, struct kap_str id, const char *error, bool executed);
 int64_t kap_tasks_next_restart(struct kap_tasks *t); /* in so many ns; INT64_MAX: none is waiting */
-void kap_tasks_restart_due(struct kap_tasks *t);     /* one of them; under the change lock */
+/* True: the task is quarantined (base/quarantine.h), which it then shows as its error. */
+bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id);
+/* Stops the task if it was quarantined while it ran, and starts it if its quarantine has ended. */
+void kap_tasks_follow_quarantine(struct kap_tasks *t, struct kap_definition *def);
+void kap_tasks_restart_due(struct kap_tasks *t); /* one of them; under the change lock */
 
 /* apply.c */
 void kap_tasks_apply_placement(struct kap_tasks *t); /* under the change lock */

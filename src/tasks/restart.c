@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 
 #define FIRST_PAUSE_NS KAP_S
 #define LONGEST_PAUSE_NS (5 * KAP_MINUTE)
@@ -123,6 +124,41 @@ static void restart(struct kap_tasks *t, struct kap_definition *def, bool withou
         kap_tasks_forget(t, def->id);
     }
     kap_tasks_seek(t, def);
+}
+
+/* Returns the value before. */
+static bool set_quarantined(struct kap_tasks *t, struct kap_str id, bool quarantined)
+{
+    kap_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    const bool before = e && e->restart.quarantined;
+    if (e)
+        e->restart.quarantined = quarantined;
+    kap_unlock(&t->lock);
+    return before;
+}
+
+bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id)
+{
+    struct kap_error err;
+    if (kap_quarantine_check(&(struct kap_work){ KAP_WORK_TASK, { id } }, &err) == KAP_OK)
+        return false;
+    (void)set_quarantined(t, id, true);
+    kap_tasks_set_error(t, id, err.msg);
+    return true;
+}
+
+void kap_tasks_follow_quarantine(struct kap_tasks *t, struct kap_definition *def)
+{
+    if (!kap_is_quarantined(&(struct kap_work){ KAP_WORK_TASK, { def->id } })) {
+        if (set_quarantined(t, def->id, false))
+            restart(t, def, false);
+    } else if (t->opt.engine && kap_engine_executing(t->opt.engine, def->id)) {
+        if (t->opt.source_stop)
+            t->opt.source_stop(t->opt.source_ctx, def->id);
+        (void)kap_engine_stop(t->opt.engine, def->id, false, NULL);
+        (void)kap_tasks_note_quarantine(t, def->id);
+    }
 }
 
 void kap_tasks_restart_due(struct kap_tasks *t)

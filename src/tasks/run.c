@@ -22,6 +22,11 @@ static enum kap_status begin(struct kap_tasks *t, struct kap_definition *def, co
     kap_tasks_set_error(t, def->id, NULL);
     /* remembered also when it fails: restart.c starts it again */
     kap_tasks_set_running(t, def->id, def->run_ns, 0, false);
+    if (kap_tasks_note_quarantine(t, def->id)) {
+        if (from->release)
+            from->release(from->release_ctx);
+        return KAP_OK;
+    }
     bool aside;
     if (kap_tasks_start_one(t, def, from, &aside, e) == KAP_OK) {
         if (!aside) {

@@ -7,6 +7,7 @@
  * wanted. */
 #include "tasks/internal.h"
 
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -134,6 +135,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
 
 static enum kap_status run(struct start *s)
 {
+    KAP_WORK_ON(work, KAP_WORK_TASK, { s->def->id });
     struct kap_graph *graph;
     KAP_TRY(kap_definition_graph(s->tasks, s->def, false, &graph, NULL, NULL, &s->err));
     const bool waits = kap_fill_begin(s->tasks->fills, s->def, graph, &s->from, &s->fill);

@@ -57,6 +57,7 @@ unit_tests = {
         'problems',
     ],
     'base': [
+        'activity',
         'blocked',
         'collections',
         'cron',
@@ -189,6 +190,9 @@ unit_tests = {
     ],
     'server/audit': [
         'difference',
+    ],
+    'server/crash': [
+        'list',
     ],
     'server/import': [
         'bolt',

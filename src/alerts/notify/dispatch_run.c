@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 #include "base/shadow.h"
 #include "base/thread.h"
 
@@ -9,6 +10,7 @@
 #include <stdatomic.h>
 
 enum { IDLE_S = 30 };    /* an idle thread of the pool ends after this time */
+enum { FATAL_S = 30 };   /* without progress of the thread of HTTP requests, after which the process ends */
 #define UNTAKEN_NS KAP_S /* after this time a request that TCP has not acknowledged may be cancelled */
 #define CUT_OFF "this member has lost contact with its cluster, another member may deliver the event"
 
@@ -76,6 +78,41 @@ static struct kap_event *subject_of(const struct job *j)
     return all;
 }
 
+/* --- what a crash is blamed on --- */
+
+struct blame {
+    struct kap_work handler, delivery;
+    bool has_delivery; /* an attempt with several events is blamed on the handler alone */
+};
+
+static void blame_begin(struct blame *b, const struct job *j)
+{
+    const struct kap_event *ev = j->attempts[0].ev;
+    b->handler = (struct kap_work){ KAP_WORK_HANDLER, { ev->topic, j->handler->id } };
+    b->delivery = (struct kap_work){ KAP_WORK_DELIVERY, { ev->topic, j->handler->id, ev->id }, (uint64_t)ev->time_ns };
+    b->has_delivery = j->n == 1;
+    kap_work_begin(&b->handler);
+    if (b->has_delivery)
+        kap_work_begin(&b->delivery);
+}
+
+static void blame_end(const struct blame *b)
+{
+    kap_work_end(&b->handler);
+}
+
+/* The events of a quarantined handler wait in the outbox. A quarantined delivery becomes a dead letter, so that later events
+ * of its ID are not held up. */
+static bool is_quarantined(const struct blame *b, enum kap_verdict *ret, struct kap_error *err)
+{
+    if (b->has_delivery && kap_quarantine_check(&b->delivery, err) != KAP_OK) {
+        *ret = KAP_GIVE_UP;
+        return true;
+    }
+    *ret = KAP_RETRY;
+    return kap_quarantine_check(&b->handler, err) != KAP_OK;
+}
+
 /* --- the pool --- */
 
 /* In shadow mode. */
@@ -96,7 +133,11 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
     const struct kap_handler *h = j->handler;
     set_env(d, j, &env);
     KAP_AUTO_FREE enum kap_verdict *verdicts = verdicts_of(j, KAP_RETRY);
-    if (kap_is_shadow()) {
+    struct blame blame;
+    blame_begin(&blame, j);
+    if (is_quarantined(&blame, &verdicts[0], &err)) {
+        /* No attempt is made. */
+    } else if (kap_is_shadow()) {
         leave_out(j, &env, verdicts);
     } else if (j->n > 1 && h->type->send_many) {
         struct kap_event **evs = KAP_ARRAY(struct kap_event *, j->n);
@@ -111,6 +152,7 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
             verdicts[i] = verdicts[0];
         kap_event_unref(ev);
     }
+    blame_end(&blame);
     kap_lock(&d->lock);
     d->seeking++;
     if (j->held && !j->left_ns)
@@ -159,10 +201,19 @@ static void begin_http(struct kap_dispatch *d, struct job *j)
     struct kap_handler_env env;
     struct kap_error err = { 0 };
     set_env(d, j, &env);
+    struct blame blame;
+    enum kap_verdict verdict;
+    blame_begin(&blame, j);
+    if (is_quarantined(&blame, &verdict, &err)) {
+        blame_end(&blame);
+        finish_all(d, j, verdict, err.msg, false);
+        return;
+    }
     struct kap_event *ev = subject_of(j);
     const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
                                                      &j->http, &err);
     kap_event_unref(ev);
+    blame_end(&blame);
     if (status != KAP_OK) {
         finish_all(d, j, status == KAP_ENOTFOUND ? KAP_SENT : KAP_GIVE_UP, err.msg, false);
         return;
@@ -241,7 +292,10 @@ static void end_http(struct kap_dispatch *d)
             continue;
         }
         struct kap_error err = { 0 };
+        struct blame blame;
+        blame_begin(&blame, j);
         const enum kap_verdict verdict = kap_http_send_judge(j->http, j->handler->type, code, &err);
+        blame_end(&blame);
         keep_handle(d, j);
         finish_all(d, j, verdict, err.msg, code == CURLE_OK);
     }
@@ -254,13 +308,23 @@ static void perform(struct kap_dispatch *d)
     end_http(d);
 }
 
+static void await_endpoints(struct kap_dispatch *d, int pause_ms)
+{
+    kap_wait_begin("endpoints");
+    curl_multi_poll(d->multi, NULL, 0, pause_ms, NULL);
+    kap_wait_end();
+}
+
 void *dispatch_http(void *arg)
 {
     struct kap_dispatch *d = arg;
-    for (bool waited = false;;) {
+    struct kap_watched watched = { .name = "the dispatcher", .fatal_s = FATAL_S };
+    kap_watched_begin(&watched);
+    for (bool waited = false;; kap_progress_made()) {
         kap_lock(&d->lock);
         if (d->stopping) {
             kap_unlock(&d->lock);
+            kap_watched_end(&watched);
             return NULL;
         }
         const int pause_ms = dispatch_run_wakes(d);
@@ -275,7 +339,7 @@ void *dispatch_http(void *arg)
         if (j || waited)
             perform(d);
         else
-            curl_multi_poll(d->multi, NULL, 0, pause_ms, NULL);
+            await_endpoints(d, pause_ms);
         waited = !j && !waited;
     }
 }

@@ -4,6 +4,7 @@
 #include "alerts/state/topics_internal.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 
 struct kap_topics *kap_topics_new(const struct kap_topics_options *opts)
 {
@@ -211,6 +212,9 @@ bool kap_topic_matches_event(const struct kap_topic *t, struct kap_handler *h, c
 {
     if (!h->match)
         return true;
+    KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
+    if (kap_is_quarantined(&work))
+        return false;
     bool match = false;
     struct kap_error err;
     if (kap_match_eval(h->match, ev, &match, &err) != KAP_OK)
@@ -253,6 +257,9 @@ static void consider(struct kap_topic *t, struct kap_handler *h, const struct ka
 static void run_internal(struct kap_topics *ts, struct kap_handler *h, struct kap_event *ev, int64_t now_ns)
 {
     struct kap_handler_env env;
+    KAP_WORK_ON(work, KAP_WORK_HANDLER, { ev->topic, h->id });
+    if (kap_is_quarantined(&work))
+        return;
     kap_topics_env(ts, h->type, &env);
     h->tick_ns = h->type->collect(h->options, h->state, &env, ev, now_ns);
 }

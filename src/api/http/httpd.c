@@ -5,6 +5,7 @@
 #include "api/http/origin.h"
 #include "api/http/request.h"
 #include "api/http/workers.h"
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -276,11 +277,20 @@ static void enqueue(struct kap_request *rq)
 
 static void run_route(struct kap_request *rq)
 {
+    /* The pattern stands for the path, which may contain a secret. */
+    KAP_WORK_ON(work, KAP_WORK_REQUEST,
+                { kap_str(rq->route->method), kap_str(rq->route->pattern + strspn(rq->route->pattern, "/")) });
     kap_request_find_unknown(rq);
     if (rq->unknown && rq->route->flags & KAP_ROUTE_STRICT)
         kap_reply_error(rq, 400, "the request is not understood");
     else
         rq->route->fn(rq->route_ctx, rq);
+}
+
+static void reply_not_ready(struct kap_request *rq, const char *hanging)
+{
+    kap_buf_addf(kap_request_out(rq), "{\"status\":\"not ready\",\"message\":\"%s makes no progress\"}", hanging);
+    kap_reply_body(rq, 503, NULL);
 }
 
 static void add_remark(const struct kap_httpd *h, struct kap_request *rq)
@@ -535,7 +545,7 @@ static enum MHD_Result body_complete(struct kap_request *rq)
 {
     int status;
     kap_connection_is(rq->connection, KAP_CONNECTION_BUSY, rq);
-    const char *wrong = kap_request_body_error(rq, &status);
+    const char *wrong = kap_request_body_error(rq, &status), *hanging = kap_hanging_thread();
     if (rq->judged == NOT_JUDGED && rq->server->stopping)
         kap_reply_error(rq, 503, "the server is stopping");
     else if (rq->judged == NOT_JUDGED)
@@ -552,6 +562,8 @@ static enum MHD_Result body_complete(struct kap_request *rq)
         kap_reply_text(rq, status, "%s", wrong);
     else if (wrong)
         kap_reply_error(rq, status, "%s", wrong);
+    else if (rq->route->flags & KAP_ROUTE_PROBE && hanging) /* The thread of probes may wait for the one that hangs. */
+        reply_not_ready(rq, hanging);
     else if (rq->route->flags & KAP_ROUTE_INLINE)
         run_route(rq);
     else {

@@ -268,6 +268,7 @@ struct kap_api {
     void *curve_ctx;
     struct kap_users *users;
     struct kap_audit *audit; /* NULL: there is none */
+    struct kap_crashes *crashes;
     const struct kap_api_dead_letters *dead_letters;
     struct kap_api_outbox outbox; /* stuck NULL: there is none */
     /* Appends why nothing can be written to data_dir at present; false: it can. May be NULL. */

@@ -1,5 +1,6 @@
 /* /ping, /health, /ready, /loglevel and other small ones. */
 #include "api/v1/resource.h"
+#include "base/activity.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
@@ -25,15 +26,17 @@ static void ping_as_influxdb(void *ctx, struct kap_request *rq)
 static void health(void *ctx, struct kap_request *rq)
 {
     const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    const char *hanging = kap_hanging_thread();
+    KAP_AUTO_FREE char *why = hanging ? kap_asprintf("%s makes no progress", hanging) : NULL;
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_key(&j, "name");
     kap_json_cstr(&j, "kapacitor");
     kap_json_key(&j, "message");
-    kap_json_cstr(&j, "the server answers");
+    kap_json_cstr(&j, why ? why : "the server answers");
     kap_json_key(&j, "status");
-    kap_json_cstr(&j, "pass");
+    kap_json_cstr(&j, why ? "fail" : "pass");
     kap_json_key(&j, "version");
     kap_json_cstr(&j, KAP_VERSION);
     if (cluster && cluster->rpc_port) { /* members are added by the RPC port, and users often type this one instead */
@@ -41,7 +44,7 @@ static void health(void *ctx, struct kap_request *rq)
         kap_json_i64(&j, cluster->rpc_port(cluster->ctx));
     }
     kap_json_object_end(&j);
-    kap_reply_body(rq, 200, NULL);
+    kap_reply_body(rq, why ? 503 : 200, NULL);
 }
 
 static void count_seeking(void *ctx, const struct kap_task_input *in)

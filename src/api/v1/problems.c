@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 #include "base/shadow.h"
 #include "base/thread.h"
 #include "stream/engine/engine.h"
@@ -294,11 +295,17 @@ static void add_damage(void *ctx, const char *text)
     add_problem(ctx, text, false);
 }
 
+static void add_crash_notice(void *ctx, const struct kap_crash_notice *notice)
+{
+    add_problem(ctx, notice->text, false);
+}
+
 /* What does not pass by itself. */
 static void look_longer(struct look *l)
 {
     if (l->api->damage)
         l->api->damage(add_damage, l);
+    kap_crash_notices_each(add_crash_notice, l);
     kap_tasks_each_failed(l->api->tasks, add_failed, l);
     if (l->api->influxdb)
         kap_influxdb_queues(l->api->influxdb, check_queue, l);

@@ -32,6 +32,8 @@ enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap
 /* The state after an event, in the format of the store. */
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
 void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
+/* Work has entered or left the quarantine (base/quarantine.h). The loop's thread. */
+void kap_alerts_quarantine_changed(struct kap_alerts *a);
 /* Hands over pending deliveries to other members, then calls done(ctx), after for_ns at most. The loop's thread. */
 void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *ctx), void *ctx);
 void kap_alerts_stay(struct kap_alerts *a); /* after a drain: the member stays in the cluster */

@@ -68,7 +68,7 @@ static size_t list_deliveries(void *ctx, const struct kap_api_history_query *q, 
 struct letter_call {
     struct kap_alerts *a;
     uint64_t id;
-    bool drop;
+    struct kap_event *ev; /* to replay; NULL: the letter is deleted */
     struct kap_json *j;
     struct kap_error *err;
     enum kap_status status;
@@ -110,8 +110,8 @@ static size_t count_letters(void *ctx)
 static void change_on_loop(void *arg)
 {
     struct letter_call *c = arg;
-    c->status = c->drop ? kap_dead_letters_delete(c->a->dead_letters, c->id, c->err)
-                        : kap_dead_letters_replay(c->a->dead_letters, c->id, c->err);
+    c->status = c->ev ? kap_dead_letters_replay(c->a->dead_letters, c->id, c->ev, c->err)
+                      : kap_dead_letters_delete(c->a->dead_letters, c->id, c->err);
 }
 
 static enum kap_status change_letter(struct letter_call *c)
@@ -123,12 +123,21 @@ static enum kap_status change_letter(struct letter_call *c)
 
 static enum kap_status replay_letter(void *ctx, uint64_t id, struct kap_error *err)
 {
-    return change_letter(&(struct letter_call){ .a = ctx, .id = id, .err = err });
+    struct letter_call c = { .a = ctx, .id = id, .err = err };
+    KAP_TRY(kap_dead_letters_read(c.a->dead_letters, id, &c.ev, err));
+    const enum kap_status st = change_letter(&c);
+    kap_event_unref(c.ev);
+    return st;
+}
+
+void kap_alerts_quarantine_changed(struct kap_alerts *a)
+{
+    kap_dead_letters_release(a->dead_letters);
 }
 
 static enum kap_status drop_letter(void *ctx, uint64_t id, struct kap_error *err)
 {
-    return change_letter(&(struct letter_call){ .a = ctx, .id = id, .drop = true, .err = err });
+    return change_letter(&(struct letter_call){ .a = ctx, .id = id, .err = err });
 }
 
 bool kap_alerts_store_fails(void *alerts)

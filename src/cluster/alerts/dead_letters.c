@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 
 struct letter {
     uint64_t id;
@@ -10,7 +11,8 @@ struct letter {
     int64_t event_ns; /* of the event's data */
     char *topic, *event, *handler, *error;
     enum kap_level level;
-    struct kap_event *replaying; /* the event that was passed to the dispatcher; NULL: none */
+    struct kap_event *replaying;   /* the event that was passed to the dispatcher; NULL: none */
+    struct kap_event *quarantined; /* its event, if it is to be replayed when a quarantine ends */
 };
 
 struct kap_dead_letters {
@@ -42,6 +44,7 @@ static void done(struct letter *l)
     kap_free(l->handler);
     kap_free(l->error);
     kap_event_unref(l->replaying);
+    kap_event_unref(l->quarantined);
 }
 
 void kap_dead_letters_free(struct kap_dead_letters *d)
@@ -60,6 +63,15 @@ static void forget(struct kap_dead_letters *d, struct letter *l)
     done(l);
     const size_t at = (size_t)(l - d->v);
     memmove(l, l + 1, (--d->n - at) * sizeof *l);
+}
+
+/* A replay is recognised by the address of its event, so the letter must not share it with other deliveries. */
+static struct kap_event *copy_of(const struct kap_event *ev)
+{
+    KAP_AUTO_BUF struct kap_buf blob = { 0 };
+    struct kap_event *copy;
+    kap_event_encode(ev, &blob);
+    return kap_event_decode(kap_buf_str(&blob), &copy, NULL) == KAP_OK ? copy : NULL;
 }
 
 static void keep(struct kap_dead_letters *d, const struct kap_event *ev, uint64_t id, int64_t time_ns,
@@ -81,6 +93,7 @@ static void keep(struct kap_dead_letters *d, const struct kap_event *ev, uint64_
         .handler = kap_strndup(handler.p, handler.n),
         .error = kap_strndup(error.p, error.n),
         .level = ev->level,
+        .quarantined = kap_str_has_prefix(error, KAP_STR(KAP_QUARANTINED)) ? copy_of(ev) : NULL,
     };
     d->last_id = KAP_MAX(d->last_id, id);
 }
@@ -130,18 +143,50 @@ static enum kap_status unknown(uint64_t id, struct kap_error *err)
     return kap_fail(err, KAP_ENOTFOUND, "unknown dead letter: %llu", (unsigned long long)id);
 }
 
-enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id, struct kap_error *err)
+enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, struct kap_event **ret,
+                                      struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf blob = { 0 };
+    const enum kap_status st = kap_alert_db_dead_blob(d->db, id, &blob, err);
+    if (st != KAP_OK)
+        return st == KAP_ENOTFOUND ? unknown(id, err) : st;
+    return kap_event_decode(kap_buf_str(&blob), ret, err);
+}
+
+static void replay(struct kap_dead_letters *d, struct letter *l, struct kap_event *ev)
+{
+    if (l->replaying)
+        return; /* the request was repeated, as the response was lost */
+    l->replaying = kap_event_ref(ev);
+    kap_dispatch_send(d->dispatch, ev, kap_str(l->handler), 0);
+}
+
+enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id, struct kap_event *ev,
+                                        struct kap_error *err)
 {
     struct letter *l = find(d, id);
     if (!l)
         return unknown(id, err);
-    if (l->replaying)
-        return KAP_OK; /* the request was repeated, as the response was lost */
-    KAP_AUTO_BUF struct kap_buf blob = { 0 };
-    KAP_TRY(kap_alert_db_dead_blob(d->db, id, &blob, err));
-    KAP_TRY(kap_event_decode(kap_buf_str(&blob), &l->replaying, err));
-    kap_dispatch_send(d->dispatch, l->replaying, kap_str(l->handler), 0);
+    replay(d, l, ev);
     return KAP_OK;
+}
+
+void kap_dead_letters_release(struct kap_dead_letters *d)
+{
+    for (size_t i = 0; i < d->n; i++) {
+        struct letter *l = &d->v[i];
+        struct kap_event *ev = l->quarantined;
+        if (!ev)
+            continue;
+        const struct kap_work work = { KAP_WORK_DELIVERY,
+                                       { ev->topic, kap_str(l->handler), ev->id },
+                                       (uint64_t)ev->time_ns };
+        if (kap_is_quarantined(&work) ||
+            kap_is_quarantined(&(struct kap_work){ KAP_WORK_HANDLER, { ev->topic, kap_str(l->handler) } }))
+            continue;
+        replay(d, l, ev);
+        kap_event_unref(KAP_STEAL(l->quarantined));
+    }
 }
 
 enum kap_status kap_dead_letters_delete(struct kap_dead_letters *d, uint64_t id, struct kap_error *err)

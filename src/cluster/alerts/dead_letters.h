@@ -21,9 +21,14 @@ void kap_dead_letters_free(struct kap_dead_letters *d); /* NULL is fine */
 void kap_dead_letters_load(struct kap_dead_letters *d, const struct kap_alert_dead *letter);
 void kap_dead_letters_add(struct kap_dead_letters *d, const struct kap_event *ev, struct kap_str handler,
                           const char *error, int64_t wall_ns);
-/* Passes it to the dispatcher once; kap_dead_letters_outcome() handles the outcome. Fails with KAP_ENOTFOUND, or
- * KAP_ESTATE if a replay is in progress. */
-enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id, struct kap_error *err);
+/* Reads its event from the disk; the caller's. Any thread but the loop's, as it waits. Fails with KAP_ENOTFOUND. */
+enum kap_status kap_dead_letters_read(struct kap_dead_letters *d, uint64_t id, struct kap_event **ret,
+                                      struct kap_error *err);
+/* Passes that event to the dispatcher once; kap_dead_letters_outcome() handles the outcome. Fails with KAP_ENOTFOUND. */
+enum kap_status kap_dead_letters_replay(struct kap_dead_letters *d, uint64_t id, struct kap_event *ev,
+                                        struct kap_error *err);
+/* Replays those that were given up because they were quarantined, and are not any more. */
+void kap_dead_letters_release(struct kap_dead_letters *d);
 enum kap_status kap_dead_letters_delete(struct kap_dead_letters *d, uint64_t id, struct kap_error *err);
 /* True: the attempt was a replay, and was handled here. */
 bool kap_dead_letters_outcome(struct kap_dead_letters *d, const struct kap_event *ev, struct kap_str handler,

@@ -1,5 +1,6 @@
 #include "cluster/alerts/heartbeat.h"
 
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/log.h"
@@ -200,6 +201,11 @@ static void look(struct kap_heartbeat *h, int64_t slot)
                                         .run = beat,
                                         .ctx = h };
     struct kap_once_result result = { 0 };
+    if (kap_hanging_thread()) {
+        h->withheld++;
+        report(h, "this member takes no part in the heartbeat", "one of its threads makes no progress");
+        return;
+    }
     if (!processes_data(h)) {
         h->withheld++;
         report(h, "this member takes no part in the heartbeat", "its tasks process no data");

@@ -1,5 +1,6 @@
 #include "cluster/alerts/posted_alerts.h"
 
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/files.h"
 #include "base/gotime.h"
@@ -168,6 +169,7 @@ static void write_ends(struct kap_posted_alerts *p)
 
 static void read_ends(struct kap_posted_alerts *p)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("posted-alerts") });
     KAP_AUTO_BUF struct kap_buf all = { 0 };
     struct kap_snap r;
     FILE *f = fopen(p->ends_path, "re");

@@ -5,6 +5,7 @@
 #include "base/gotime.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 #include "base/thread.h"
 #include "stream/engine/engine.h"
 #include "tasks/failing.h"
@@ -180,6 +181,24 @@ static void add_common(struct kap_task_alerts *a, json_t *alerts, const struct k
     a->has_common = n > 0;
 }
 
+/* A crash is one alert for each server. Quarantined work is one for the cluster. */
+struct notices {
+    const struct kap_task_alerts *a;
+    json_t *alerts;
+};
+
+static void add_notice(void *ctx, const struct kap_crash_notice *notice)
+{
+    const struct notices *all = ctx;
+    const bool is_crash = notice->work[0] == '\0';
+    const struct kap_str subject = is_crash ? all->a->api->hostname : kap_str(notice->work);
+    json_array_append_new(
+        all->alerts, json_pack("{s:{s:s, s:s, s:s, s:s%}, s:{s:s}, s:o}", "labels", "alertname",
+                               is_crash ? "ServerCrashed" : "Quarantined", "topic", KAP_TASK_ALERTS_TOPIC, "severity",
+                               is_crash ? "warning" : "critical", is_crash ? "host" : "work", subject.p, subject.n,
+                               "annotations", "summary", notice->text, "endsAt", time_of(all->a->now_ns + LASTS_NS)));
+}
+
 void kap_task_alerts_look(struct kap_task_alerts *a, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf names = { 0 };
@@ -205,6 +224,7 @@ void kap_task_alerts_look(struct kap_task_alerts *a, int64_t now_ns)
             w->is_there = false;
     }
     add_common(a, alerts, &names, more);
+    kap_crash_notices_each(add_notice, &(struct notices){ a, alerts });
     if (json_array_size(alerts))
         kap_api_post_alerts(a->api, alerts);
     json_decref(alerts);

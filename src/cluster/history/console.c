@@ -7,6 +7,7 @@
 #include "cluster/history/locator.h"
 
 #include "api/console/changes.h"
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/log.h"
@@ -107,6 +108,7 @@ static bool recall(void *ctx, const struct kap_api_change *c)
 
 void kap_console_recall(struct kap_console *c, struct kap_board *board)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("history") });
     const struct kap_board_alert nothing = { .topics = { kap_sym_empty }, .id = KAP_STR("") };
     kap_board_lock(board);
     if (kap_board_recall(board, &nothing) > 0)
@@ -589,6 +591,7 @@ static bool count_stored(void *ctx, const struct kap_api_delivery *d)
 struct kap_console *kap_console_new(const struct kap_config *config, const struct kap_clock *clock,
                                     const char *data_dir)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("history") });
     const struct kap_config_alert *alert = kap_config_section(config, "alert");
     struct kap_console *c = KAP_NEW(struct kap_console);
     struct kap_error err;

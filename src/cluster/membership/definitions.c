@@ -1,12 +1,15 @@
 #include "cluster/membership/definitions.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "base/lock.h"
+#include "base/quarantine.h"
 
 struct kap_catalog_definitions {
     struct kap_definitions api;
     struct kap_loop *loop;
     struct kap_cluster *cluster;
-    struct change *changes; /* waiting for the store; the loop's */
+    struct change *changes;                       /* waiting for the store; the loop's */
+    struct kap_map *hidden[KAP_DEFINITION_KINDS]; /* the IDs of quarantined definitions; the loop's */
     kap_mutex lock;
     pthread_cond_t durable;
     struct {
@@ -31,6 +34,27 @@ static bool definition_kind(enum kap_catalog_kind kind, enum kap_definition_kind
         }
     }
     return false;
+}
+
+/* --- quarantine --- */
+
+/* The name has a hash of the content, so a corrected definition is applied. The ID of a user may be a token, and is left out. */
+static struct kap_work work_of(enum kap_definition_kind kind, struct kap_str id, struct kap_str json)
+{
+    const char *name = kind == KAP_DEFINITION_ON_CALL ? "on-call" : kap_catalog_kind_name(catalog_kinds[kind]);
+    return (struct kap_work){ KAP_WORK_DEFINITION,
+                              { kap_str(name), kind == KAP_DEFINITION_USER ? KAP_STR("") : id },
+                              kap_str_hash(json) };
+}
+
+static bool is_hidden(struct kap_catalog_definitions *d, enum kap_definition_kind kind,
+                      const struct kap_catalog_entry *e)
+{
+    const struct kap_work work = work_of(kind, e->id, e->blob);
+    if (!kap_is_quarantined(&work))
+        return false;
+    kap_map_put(d->hidden[kind], e->id, d);
+    return true;
 }
 
 /* --- changes --- */
@@ -157,6 +181,8 @@ static enum kap_status get(void *ctx, enum kap_definition_kind kind, struct kap_
 static bool copy_item(void *ctx, const struct kap_catalog_entry *e)
 {
     struct reading *r = ctx;
+    if (is_hidden(r->d, r->kind, e))
+        return true;
     KAP_GROW(r->items, r->cap, r->n + 1);
     r->items[r->n++] = (struct item){ kap_arena_str(r->arena, e->id), kap_arena_str(r->arena, e->blob) };
     return true;
@@ -176,8 +202,13 @@ static enum kap_status each(void *ctx, enum kap_definition_kind kind, kap_defini
     struct reading r = { .d = ctx, .kind = kind, .arena = arena };
     if (!kap_loop_call(r.d->loop, each_on_loop, &r))
         return kap_fail(err, KAP_ESTATE, "the server is shutting down");
-    for (size_t i = 0; i < r.n && fn(fn_ctx, r.items[i].id, r.items[i].json); i++)
-        continue;
+    bool goes_on = true;
+    for (size_t i = 0; i < r.n && goes_on; i++) {
+        struct kap_work work = work_of(kind, r.items[i].id, r.items[i].json);
+        kap_work_begin(&work);
+        goes_on = fn(fn_ctx, r.items[i].id, r.items[i].json);
+        kap_work_end(&work);
+    }
     kap_free(r.items);
     return KAP_OK;
 }
@@ -196,14 +227,34 @@ static void watch(void *ctx, enum kap_definition_kind kind, kap_definition_watch
 void kap_catalog_definitions_changed(struct kap_catalog_definitions *d, const struct kap_catalog_entry *e, bool local)
 {
     enum kap_definition_kind kind;
-    if (!definition_kind(e->kind, &kind))
+    if (!definition_kind(e->kind, &kind) || is_hidden(d, kind, e))
         return;
+    kap_map_del(d->hidden[kind], e->id);
     kap_lock(&d->lock);
     const kap_definition_watch_fn fn = d->watchers[kind].fn;
     void *fn_ctx = d->watchers[kind].ctx;
     kap_unlock(&d->lock);
+    struct kap_work work = work_of(kind, e->id, e->blob);
+    kap_work_begin(&work);
     if (fn)
         fn(fn_ctx, kind, e->id, !local);
+    kap_work_end(&work);
+}
+
+void kap_catalog_definitions_release(struct kap_catalog_definitions *d)
+{
+    for (int kind = 0; kind < KAP_DEFINITION_KINDS; kind++) {
+        struct kap_map *ids = d->hidden[kind];
+        struct kap_str id;
+        d->hidden[kind] = kap_map_new();
+        for (size_t i = 0; kap_map_next(ids, &i, &id, NULL);) {
+            const struct kap_catalog_entry *e = kap_catalog_get(kap_cluster_catalog(d->cluster), catalog_kinds[kind],
+                                                                id);
+            if (e)
+                kap_catalog_definitions_changed(d, e, false);
+        }
+        kap_map_free(ids);
+    }
 }
 
 /* --- life --- */
@@ -212,6 +263,8 @@ struct kap_catalog_definitions *kap_catalog_definitions_new(struct kap_loop *loo
 {
     struct kap_catalog_definitions *d = KAP_NEW(struct kap_catalog_definitions);
     d->loop = loop;
+    for (int kind = 0; kind < KAP_DEFINITION_KINDS; kind++)
+        d->hidden[kind] = kap_map_new();
     d->api = (struct kap_definitions){ .ctx = d, .put = put, .get = get, .drop = drop, .each = each, .watch = watch };
     kap_mutex_init(&d->lock, "membership/definitions");
     pthread_cond_init(&d->durable, NULL);
@@ -228,6 +281,8 @@ void kap_catalog_definitions_free(struct kap_catalog_definitions *d)
 {
     if (!d)
         return;
+    for (int kind = 0; kind < KAP_DEFINITION_KINDS; kind++)
+        kap_map_free(d->hidden[kind]);
     kap_mutex_destroy(&d->lock);
     pthread_cond_destroy(&d->durable);
     kap_free(d);

@@ -14,6 +14,9 @@ void kap_catalog_definitions_free(struct kap_catalog_definitions *d);
 /* Before anything else is called: where definitions are kept. */
 void kap_catalog_definitions_connect(struct kap_catalog_definitions *d, struct kap_cluster *cluster);
 struct kap_definitions *kap_catalog_definitions_api(struct kap_catalog_definitions *d);
+/* A quarantined definition (base/quarantine.h) is hidden from watchers and from `each`. This calls the watchers of those whose
+ * quarantine has ended. The loop's thread. */
+void kap_catalog_definitions_release(struct kap_catalog_definitions *d);
 /* Forward kap_cluster_io.definition_changed. */
 void kap_catalog_definitions_changed(struct kap_catalog_definitions *d, const struct kap_catalog_entry *e, bool local);
 

@@ -1,5 +1,6 @@
 #include "cluster/transfer/input_journal.h"
 
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -67,6 +68,7 @@ static void journal_free(struct kap_input_journal *j)
 
 static enum kap_status start(struct kap_input_journal *j, const char *data_dir, struct kap_error *err)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/input", data_dir);
     const struct kap_journal_options options = { .folder = folder, .most_bytes = JOURNAL_BYTES, .age_ns = j->keep_ns };
     KAP_TRY(kap_journal_open(&options, &j->journal, err));
@@ -117,6 +119,7 @@ static bool recover_record(void *recovery, int64_t time_ns, struct kap_str recor
 static struct kap_recovery *read_last(struct kap_input_journal *j, int64_t span_ns, bool is_start)
 {
     struct kap_recovery *r = kap_recovery_new(j->engine);
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     kap_journal_read(j->journal, span_ns ? kap_input_journal_latest(j) - span_ns : 0, recover_record, r);
     const size_t points = kap_recovery_finish(r, is_start);
     if (points == 0) {

@@ -2,6 +2,7 @@
 
 #include "server/audit/caller.h"
 #include "server/audit/difference.h"
+#include "base/activity.h"
 #include "base/actor.h"
 #include "base/gotime.h"
 #include "base/log.h"
@@ -270,6 +271,7 @@ void kap_audit_read(struct kap_audit *a, int64_t from_ns, bool (*fn)(void *ctx, 
 
 struct kap_audit *kap_audit_new(const struct kap_audit_options *options)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("audit") });
     struct kap_audit *a = KAP_NEW(struct kap_audit);
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/audit", options->data_dir);
     const struct kap_journal_options journal = { .folder = folder, .most_bytes = MOST_BYTES };

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 #include "base/thread.h"
 
 #include <time.h>
@@ -191,13 +192,20 @@ static enum kap_status new_shard(struct kap_engine *e, struct kap_task *t, const
     return KAP_OK;
 }
 
+static enum kap_status load_snapshot(struct kap_task *t, const struct kap_task_options *opts, struct kap_error *err)
+{
+    KAP_WORK_ON(work, KAP_WORK_STATE, { t->id }, kap_str_hash(opts->snapshot));
+    KAP_TRY(kap_quarantine_check(&work, err));
+    return kap_shard_load(t->shard, opts->snapshot, opts->snapshot_changed, err);
+}
+
 /* What cannot be used may have been loaded in part: the task begins anew then. */
 static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
                                           struct kap_error *err)
 {
     struct kap_error damage;
     KAP_TRY(new_shard(e, t, opts, err));
-    if (opts->snapshot.n == 0 || kap_shard_load(t->shard, opts->snapshot, opts->snapshot_changed, &damage) == KAP_OK)
+    if (opts->snapshot.n == 0 || load_snapshot(t, opts, &damage) == KAP_OK)
         return KAP_OK;
     kap_log(KAP_LOG_WARN, "kapacitor", "task starts without state: its snapshot cannot be used",
             kap_kv_n("task", t->id), kap_kv_s("err", damage.msg));
@@ -614,6 +622,7 @@ static void run_with(struct kap_worker *w, void *ctx)
     struct kap_task *t = kap_worker_task(w, c->id, 0);
     if (!t)
         return;
+    KAP_WORK_ON(work, KAP_WORK_TASK, { c->id });
     c->fn(t->shard, c->ctx);
     c->done = true;
     if (atomic_load(&t->shard->failed))

@@ -1,6 +1,7 @@
 #include "stream/engine/core.h"
 #include "stream/engine/lane_workers.h"
 
+#include "base/activity.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -14,6 +15,9 @@
 #define SET_BACK_NS INT64_C(1000000000) /* what is less passes by itself */
 /* After this time without a message it is quiet. */
 #define QUIET_NS INT64_C(1000000000)
+
+/* A worker that makes no progress for so long ends the process. One step of a node may be a fit over a large window. */
+enum { FATAL_S = 60 };
 
 /* ---- the queue ---- */
 
@@ -587,6 +591,8 @@ struct kap_worker *kap_worker_self(void)
 static void *work(void *arg)
 {
     struct kap_worker *w = self = (struct kap_worker *)arg;
+    struct kap_watched watched = { .name = "a worker", .fatal_s = FATAL_S };
+    kap_watched_begin(&watched);
     for (bool quit = false; !quit;) {
         const int64_t next_ns = fire_timers(w);
         struct kap_msg *m = take(w, next_ns, &quit);
@@ -596,11 +602,13 @@ static void *work(void *arg)
             bundle_alerts(w, true);
             m->run(w, m);
             bundle_alerts(w, false);
+            kap_progress_made();
             m = next;
             if (m)
                 (void)fire_timers(w);
         }
     }
+    kap_watched_end(&watched);
     return NULL;
 }
 

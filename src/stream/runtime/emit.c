@@ -2,6 +2,7 @@
 #include "stream/runtime/timing.h"
 #include "stream/runtime/trace.h"
 
+#include "base/activity.h"
 #include "base/mem.h"
 #include "stream/runtime/lanes.h"
 #include "stream/runtime/window_ring.h"
@@ -315,6 +316,7 @@ static void leave(struct kap_shard *s)
 
 void kap_shard_relay(struct kap_shard *s, struct kap_node *to, const struct kap_point *p, int in)
 {
+    kap_progress_made();
     kap_timing_begin(s, 1);
     s->entering = p;
     deliver_point(to, p, in);
@@ -330,6 +332,7 @@ void kap_shard_relay_progress(struct kap_shard *s, struct kap_node *to, const st
 
 void kap_shard_point(struct kap_shard *s, struct kap_node *to, const struct kap_point *p)
 {
+    KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     enter(s);
     if (s->trace)
         kap_trace_enter(s->trace, to, p, NULL);
@@ -341,6 +344,7 @@ void kap_shard_point(struct kap_shard *s, struct kap_node *to, const struct kap_
 
 void kap_shard_batch(struct kap_shard *s, struct kap_node *to, const struct kap_batch *b)
 {
+    KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     enter(s);
     kap_counter_add(&s->moves, (int64_t)b->n); /* nodes may emit each point as a message */
     if (s->trace)
@@ -350,6 +354,7 @@ void kap_shard_batch(struct kap_shard *s, struct kap_node *to, const struct kap_
     for (size_t i = 0; i < b->n; i++) {
         s->entering = b->points[i];
         deliver_batch_point(to, b->points[i], 0);
+        kap_progress_made();
     }
     s->entering = NULL;
     deliver_end(to, &b->begin, 0);

@@ -1,5 +1,6 @@
 #include "stream/runtime/lanes.h"
 
+#include "base/activity.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/runtime/rows.h"
@@ -408,6 +409,7 @@ static void forget_entries(struct kap_lanes *ls)
 void kap_lanes_run(struct kap_lanes *ls, const struct kap_line_batch *b, bool always,
                    void (*spread)(struct kap_lanes *ls, void *ctx), void *ctx)
 {
+    KAP_WORK_ON(work, KAP_WORK_TASK, { ls->v[0]->task });
     ls->batch = b;
     /* A trace follows one point at a time. */
     if (!ls->v[0]->trace && (always || kap_lanes_worth(ls, ls->nwaiting))) {

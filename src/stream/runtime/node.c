@@ -1,6 +1,7 @@
 #include "stream/runtime/lanes.h"
 #include "stream/runtime/trace.h"
 
+#include "base/activity.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/small.h"
@@ -350,6 +351,7 @@ void kap_shard_clock_set_back(struct kap_shard *s, int64_t by_ns)
 
 int64_t kap_shard_fire(struct kap_shard *s, int64_t now_ns)
 {
+    KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     const uint64_t last_seq = s->timer_seq; /* one set by a timer waits for the next call */
     for (;;) {
         struct kap_timer *t = (struct kap_timer *)kap_heap_peek(&s->timers);
@@ -361,6 +363,7 @@ int64_t kap_shard_fire(struct kap_shard *s, int64_t now_ns)
         kap_map_del(n->timers, timer_key(&id));
         kap_free(t);
         kap_counter_add(&s->moves, 1);
+        kap_progress_made();
         if (n->run->timer)
             n->run->timer(n, n->state, id, now_ns);
         kap_arena_reset(s->scratch);
@@ -398,6 +401,7 @@ void kap_shard_attach(struct kap_shard *s, void (*call_in)(void *ctx), void *ctx
 
 void kap_shard_wake(struct kap_shard *s)
 {
+    KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     kap_lock(&s->outside);
     s->called_in = false;
     kap_unlock(&s->outside);

@@ -1,5 +1,6 @@
 #include "stream/runtime/rows.h"
 
+#include "base/activity.h"
 #include "base/data/line.h"
 #include "stream/runtime/lanes.h"
 #include "stream/runtime/window_ring.h"
@@ -377,6 +378,7 @@ static struct kap_lanes *lanes_of(struct kap_shard *s, const struct kap_lane_ent
 
 void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const struct kap_lane_entry *v, size_t n)
 {
+    KAP_WORK_ON(work, KAP_WORK_TASK, { s->task });
     struct way w;
     w.shard = s;
     w.batch = b;
@@ -393,5 +395,6 @@ void kap_shard_rows(struct kap_shard *s, const struct kap_line_batch *b, const s
         }
         v += some;
         n -= some;
+        kap_progress_made();
     }
 }

@@ -1,5 +1,6 @@
 #include "tasks/offline/replay/internal.h"
 
+#include "base/activity.h"
 #include "base/files.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -281,6 +282,7 @@ static enum kap_status adopt_files(struct kap_replays *r, struct kap_error *err)
 
 enum kap_status kap_meta_open(struct kap_replays *r, struct kap_error *err)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("replay.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/replay.db", r->opt.data_dir);
     KAP_TRY(kap_db_open(path, &schema, &r->db, err));
     KAP_TRY(kap_db_read(r->db, "SELECT kind, id, json FROM meta ORDER BY kind, id", NULL, 0, load_row, r, err));

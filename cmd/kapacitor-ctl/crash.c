@@ -1,0 +1,56 @@
+/* kapacitor-ctl crash: the crashes of the cluster, and what is quarantined because of them. */
+#include "ctl.h"
+
+#include "base/activity.h"
+#include "base/mem.h"
+#include "client/table.h"
+
+#include <stdio.h>
+
+static const char *text_of(const json_t *v)
+{
+    return json_is_string(v) ? json_string_value(v) : "";
+}
+
+static void format_crashes(const json_t *answer, struct kap_buf *out)
+{
+    static const struct kap_column columns[] = { { "Time" }, { "Host" }, { "Version" }, { "Work" }, { "Cause" } };
+    const json_t *crashes = json_object_get(answer, "crashes"), *quarantined = json_object_get(answer, "quarantined");
+    if (json_array_size(crashes) == 0) {
+        kap_buf_adds(out, "No member has crashed.\n");
+        return;
+    }
+    struct kap_table *table = kap_table_new(columns, KAP_COUNT(columns));
+    for (size_t i = 0; i < json_array_size(crashes); i++) {
+        const json_t *crash = json_array_get(crashes, i);
+        kap_table_row(table, (const char *[]){ text_of(json_object_get(crash, "time")),
+                                               text_of(json_object_get(crash, "host")),
+                                               text_of(json_object_get(crash, "version")),
+                                               text_of(json_array_get(json_object_get(crash, "work"), 0)),
+                                               text_of(json_object_get(crash, "cause")) });
+    }
+    kap_table_print(table, out);
+    kap_table_free(table);
+    kap_buf_adds(out, json_array_size(quarantined) ? "\nQuarantined:\n" : "\nNothing is quarantined.\n");
+    for (size_t i = 0; i < json_array_size(quarantined); i++)
+        kap_buf_addf(out, "  %s\n", text_of(json_array_get(quarantined, i)));
+}
+
+enum kap_status ctl_crash_list(struct kap_client *c, const char *argument, struct kap_error *err)
+{
+    json_t *answer = NULL;
+    KAP_TRY(kap_client_json(c, "GET", "/crashes", NULL, &answer, err));
+    return ctl_show(answer, format_crashes, err);
+}
+
+enum kap_status ctl_crash_retry(struct kap_client *c, const char *work, struct kap_error *err)
+{
+    json_t *body = json_pack("{s:s}", "work", work);
+    if (!body)
+        return kap_fail(err, KAP_EINVAL, "the name is not UTF-8; see crash list");
+    const enum kap_status st = kap_client_json(c, "POST", "/crashes/retry", body, NULL, err);
+    json_decref(body);
+    if (st == KAP_OK && kap_work_name_is(work, KAP_WORK_FILE))
+        fputs("The server uses the file again at its next start.\n", stderr);
+    return st == KAP_OK ? ctl_done(err) : st;
+}

@@ -1,0 +1,397 @@
+#include "server/crash/crashes.h"
+
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/quarantine.h"
+#include "base/version.h"
+#include "server/crash/files.h"
+#include "server/crash/list.h"
+#include "server/crash/signals.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#define REPORTED_NS KAP_HOUR /* after the next start, a crash is a problem of its server for so long */
+#define CALL_NS (5 * KAP_S)
+enum {
+    TICK_MS = 1000,
+    /* A definition on which the last process crashed is applied only after this time. Meanwhile the server learns whether
+     * another member has crashed on it too. */
+    POSTPONED_TICKS = 5,
+    MEMBERS_MAX = 128,
+    /* Reserved in the file, so that a crash can be recorded on a full disk. */
+    RESERVED_BYTES = 16384,
+};
+
+struct kap_crashes {
+    const char *data_dir, *self;
+    char *path;
+    json_t *list;
+    json_t *quarantined; /* see kap_crash_list_quarantined() */
+    json_t *postponed;   /* an object; its keys are names of work */
+    json_t *informed;    /* an object; its keys are the members that have the present list, or are being sent it */
+    unsigned ticks;
+    struct kap_loop *loop;
+    struct kap_peers *peers;
+    void (*changed)(void *ctx);
+    void *changed_ctx;
+    uv_timer_t timer;
+    uv_async_t crashed;
+    _Atomic bool has_others;
+    bool is_closed;
+};
+
+static int64_t now(void)
+{
+    return kap_clock_wall(&kap_clock_system);
+}
+
+static bool is_own(const struct kap_crashes *c, const json_t *crash)
+{
+    return strcmp(kap_crash_text(crash, "member"), c->self) == 0;
+}
+
+static const char *file_name(const char *work)
+{
+    return kap_work_name_is(work, KAP_WORK_FILE) ? strchr(work, '/') + 1 : NULL;
+}
+
+/* ---- the file ---- */
+
+static bool read_file(struct kap_crashes *c)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    char block[4096];
+    const int fd = open(c->path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    for (ssize_t n; (n = read(fd, block, sizeof block)) > 0;)
+        kap_buf_addn(&text, block, (size_t)n);
+    close(fd);
+    return kap_crash_list_merge(c->list, kap_buf_str(&text));
+}
+
+static bool write_list(const struct kap_crashes *c, const char *path, int mode)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_crash_list_text(c->list, &text);
+    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | mode, 0600);
+    const bool is_written = fd >= 0 && write(fd, kap_buf_str(&text).p, text.n) == (ssize_t)text.n;
+    if (!is_written)
+        kap_log(KAP_LOG_ERROR, "run", "cannot store the list of crashes", kap_kv_s("path", path),
+                kap_kv_s("err", strerror(errno)));
+    if (fd >= 0) {
+        (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, lseek(fd, 0, SEEK_END), RESERVED_BYTES);
+        close(fd);
+    }
+    return is_written;
+}
+
+/* Only at the start. Later the list is appended, because a signal handler may be writing to the file. */
+static void replace_file(const struct kap_crashes *c)
+{
+    KAP_AUTO_FREE char *next = kap_asprintf("%s.new", c->path);
+    if (!write_list(c, next, O_TRUNC) || rename(next, c->path) != 0)
+        (void)unlink(next);
+}
+
+/* ---- notices ---- */
+
+static json_t *time_text(int64_t ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_time_rfc3339nano(&text, ns - ns % KAP_S);
+    return json_stringn(text.p, text.n);
+}
+
+static void describe_crash(const json_t *crash, size_t n, struct kap_crash_notice *ret)
+{
+    const char *work = json_string_value(json_array_get(json_object_get(crash, "work"), 0));
+    json_t *time = time_text(kap_crash_time(crash, "time"));
+    char count[32] = "";
+    if (n > 1)
+        snprintf(count, sizeof count, " %zu times, last", n);
+    snprintf(ret->text, sizeof ret->text, "the server %s crashed%s at %s%s%s: %s; its log has the stack",
+             kap_crash_text(crash, "host"), count, json_string_value(time), work ? " on " : "", work ? work : "",
+             kap_crash_text(crash, "cause"));
+    json_decref(time);
+}
+
+static void publish(const struct kap_crashes *c)
+{
+    struct kap_crash_notice *v = KAP_ARRAY(struct kap_crash_notice,
+                                           json_object_size(c->quarantined) + json_object_size(c->postponed) + 1);
+    size_t n = 0, recent = 0, i;
+    const char *work;
+    json_t *crash, *latest = NULL;
+    json_object_foreach(c->quarantined, work, crash)
+    {
+        snprintf(v[n].work, sizeof v[n].work, "%s", work);
+        snprintf(v[n].text, sizeof v[n].text,
+                 "%s is " KAP_QUARANTINED "; to try it again: kapacitor-ctl crash retry %s", work, work);
+        n++;
+    }
+    json_object_foreach(c->postponed, work, crash) snprintf(v[n++].work, KAP_WORK_NAME_BYTES, "%s", work);
+    json_array_foreach(c->list, i, crash)
+    {
+        const int64_t since_ns = now() - KAP_MAX(kap_crash_time(crash, "restarted"), 0);
+        if (is_own(c, crash) && since_ns > -REPORTED_NS && since_ns < REPORTED_NS) {
+            latest = crash;
+            recent++;
+        }
+    }
+    if (latest)
+        describe_crash(latest, recent, &v[n++]);
+    kap_crash_notices_set(v, n);
+}
+
+static void decide(struct kap_crashes *c)
+{
+    json_t *before = c->quarantined, *crash;
+    const char *work;
+    c->quarantined = kap_crash_list_quarantined(c->list, c->self, KAP_VERSION);
+    json_object_foreach(c->quarantined, work, crash)
+    {
+        if (!json_object_get(before, work))
+            kap_log(KAP_LOG_ERROR, "run", KAP_QUARANTINED, kap_kv_s("work", work));
+    }
+    json_object_foreach(before, work, crash)
+    {
+        if (!json_object_get(c->quarantined, work))
+            kap_log(KAP_LOG_INFO, "run", "quarantined work is tried again", kap_kv_s("work", work));
+    }
+    json_decref(before);
+    publish(c);
+}
+
+/* ---- other members ---- */
+
+struct sending {
+    struct kap_crashes *c;
+    kap_uuid member;
+};
+
+static void on_sent(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *answer)
+{
+    KAP_AUTO_FREE struct sending *s = ctx;
+    if (status != KAP_OK && status != KAP_EINVAL) /* A member of an earlier release does not know the call. */
+        json_object_del(s->c->informed, s->member);
+}
+
+static void inform_others(struct kap_crashes *c)
+{
+    struct kap_peer others[MEMBERS_MAX];
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const size_t n = kap_peers_list(c->peers, others, MEMBERS_MAX);
+    c->has_others = n > 0;
+    for (size_t i = 0; i < n && json_array_size(c->list); i++) {
+        if (!others[i].linked || json_object_get(c->informed, others[i].id))
+            continue;
+        if (text.n == 0)
+            kap_crash_list_text(c->list, &text);
+        Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+        call.kind = KAP__RPC__PEER_CALL__KIND__CRASHES;
+        call.crashes = (ProtobufCBinaryData){ text.n, (uint8_t *)text.p };
+        struct sending *s = KAP_NEW(struct sending);
+        s->c = c;
+        memcpy(s->member, others[i].id, sizeof s->member);
+        json_object_set_new(c->informed, s->member, json_true());
+        kap_peers_call_later(c->peers, s->member, &call, CALL_NS, on_sent, s);
+    }
+}
+
+static void on_tick(uv_timer_t *timer)
+{
+    struct kap_crashes *c = timer->data;
+    const bool resumes = json_object_size(c->postponed) && ++c->ticks >= POSTPONED_TICKS;
+    if (resumes)
+        json_object_clear(c->postponed);
+    publish(c);
+    inform_others(c);
+    if (resumes)
+        c->changed(c->changed_ctx);
+}
+
+static void list_changed(struct kap_crashes *c)
+{
+    (void)write_list(c, c->path, O_APPEND);
+    decide(c);
+    json_object_clear(c->informed);
+    inform_others(c);
+    uv_timer_start(&c->timer, on_tick, TICK_MS, TICK_MS);
+    c->changed(c->changed_ctx);
+}
+
+static void on_call(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, uint64_t number)
+{
+    struct kap_crashes *c = ctx;
+    kap_peers_reply(c->peers, number, KAP_OK, NULL);
+    if (!c->is_closed && kap_crash_list_merge(c->list, kap_strn((const char *)call->crashes.data, call->crashes.len)))
+        list_changed(c);
+    kap__rpc__peer_call__free_unpacked(call, NULL);
+}
+
+void kap_crashes_members_changed(struct kap_crashes *c)
+{
+    if (c->is_closed)
+        return;
+    json_object_clear(c->informed); /* A member may have come back with an empty disk. */
+    inform_others(c);
+}
+
+/* Another thread has crashed, and the process is about to end. The members that take over its work have to know before they
+ * try it, so the record is sent now and not after the next start. */
+static void on_crashed(uv_async_t *async)
+{
+    struct kap_crashes *c = async->data;
+    (void)read_file(c);
+    kap_crashes_members_changed(c);
+}
+
+static bool in_signal_handler(void *ctx)
+{
+    struct kap_crashes *c = ctx;
+    return c->has_others && uv_async_send(&c->crashed) == 0;
+}
+
+/* ---- operators ---- */
+
+struct request {
+    struct kap_crashes *c;
+    const char *work;
+    json_t *answer;
+    bool is_found;
+};
+
+static void list_on_loop(void *arg)
+{
+    struct request *r = arg;
+    json_t *crashes = json_array(), *names = json_array(), *crash;
+    const char *work;
+    size_t i;
+    json_array_foreach(r->c->list, i, crash)
+    {
+        json_array_append_new(
+            crashes, json_pack("{s:o, s:s, s:s, s:s, s:s, s:o}", "time", time_text(kap_crash_time(crash, "time")),
+                               "member", kap_crash_text(crash, "member"), "host", kap_crash_text(crash, "host"),
+                               "version", kap_crash_text(crash, "version"), "cause", kap_crash_text(crash, "cause"),
+                               "work", json_deep_copy(json_object_get(crash, "work"))));
+    }
+    json_object_foreach(r->c->quarantined, work, crash) json_array_append_new(names, json_string(work));
+    r->answer = json_pack("{s:o, s:o}", "crashes", crashes, "quarantined", names);
+}
+
+json_t *kap_crashes_json(struct kap_crashes *c)
+{
+    struct request r = { .c = c };
+    (void)kap_loop_call(c->loop, list_on_loop, &r);
+    return r.answer;
+}
+
+static void retry_on_loop(void *arg)
+{
+    struct request *r = arg;
+    struct kap_crashes *c = r->c;
+    r->is_found = !c->is_closed && json_object_get(c->quarantined, r->work);
+    if (!r->is_found)
+        return;
+    if (file_name(r->work))
+        kap_quarantine_release_file(c->data_dir, file_name(r->work));
+    kap_crash_list_retry(c->list, r->work, c->self);
+    list_changed(c);
+}
+
+enum kap_status kap_crashes_retry(struct kap_crashes *c, const char *work, struct kap_error *err)
+{
+    struct request r = { .c = c, .work = work };
+    if (!kap_loop_call(c->loop, retry_on_loop, &r))
+        return kap_fail(err, KAP_ESTATE, "the server is shutting down");
+    return r.is_found ? KAP_OK
+                      : kap_fail(err, KAP_ENOTFOUND, "%s is not quarantined on this server; see crash list", work);
+}
+
+/* ---- life ---- */
+
+/* The crash has ended the last process of this server. */
+static void note_restart(struct kap_crashes *c, json_t *crash)
+{
+    const char *work = json_string_value(json_array_get(json_object_get(crash, "work"), 0));
+    struct kap_crash_notice notice;
+    json_object_set_new(crash, "restarted", json_integer(now()));
+    describe_crash(crash, 1, &notice);
+    kap_log(KAP_LOG_ERROR, "run", "the previous process has crashed", kap_kv_s("err", notice.text));
+    if (work && kap_work_name_is(work, KAP_WORK_DEFINITION))
+        json_object_set_new(c->postponed, work, json_true());
+}
+
+struct kap_crashes *kap_crashes_new(const char *data_dir, const char *server_id, struct kap_str hostname)
+{
+    struct kap_crashes *c = KAP_NEW(struct kap_crashes);
+    *c = (struct kap_crashes){ .data_dir = data_dir,
+                               .self = server_id,
+                               .path = kap_asprintf("%s/crashes", data_dir),
+                               .list = json_array(),
+                               .postponed = json_object(),
+                               .informed = json_object() };
+    size_t i;
+    const char *work;
+    json_t *crash;
+    (void)read_file(c);
+    json_array_foreach(c->list, i, crash)
+    {
+        if (is_own(c, crash) && kap_crash_time(crash, "restarted") == 0)
+            note_restart(c, crash);
+    }
+    replace_file(c);
+    kap_crash_record_in(c->path, server_id, hostname);
+    decide(c);
+    kap_quarantine_restore_files(data_dir);
+    json_object_foreach(c->quarantined, work, crash)
+    {
+        if (file_name(work))
+            kap_quarantine_file(data_dir, file_name(work));
+    }
+    return c;
+}
+
+void kap_crashes_connect(struct kap_crashes *c, struct kap_loop *loop, struct kap_peers *peers,
+                         void (*changed)(void *ctx), void *ctx)
+{
+    c->loop = loop;
+    c->peers = peers;
+    c->changed = changed;
+    c->changed_ctx = ctx;
+    uv_timer_init(kap_loop_uv(loop), &c->timer);
+    uv_async_init(kap_loop_uv(loop), &c->crashed, on_crashed);
+    c->timer.data = c->crashed.data = c;
+    if (json_array_size(c->list))
+        uv_timer_start(&c->timer, on_tick, TICK_MS, TICK_MS);
+    kap_peers_serve_on_loop(peers, KAP__RPC__PEER_CALL__KIND__CRASHES, on_call, c);
+    kap_crash_on_record(in_signal_handler, c);
+}
+
+void kap_crashes_close(struct kap_crashes *c)
+{
+    if (!c || !c->loop)
+        return;
+    c->is_closed = true;
+    kap_crash_on_record(NULL, NULL);
+    uv_close((uv_handle_t *)&c->timer, NULL);
+    uv_close((uv_handle_t *)&c->crashed, NULL);
+}
+
+void kap_crashes_free(struct kap_crashes *c)
+{
+    if (!c)
+        return;
+    kap_crash_notices_set(NULL, 0);
+    json_decref(c->list);
+    json_decref(c->quarantined);
+    json_decref(c->postponed);
+    json_decref(c->informed);
+    kap_free(c->path);
+    kap_free(c);
+}

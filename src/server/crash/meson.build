@@ -1,0 +1,8 @@
+sources += files(
+    'crashes.c',
+    'files.c',
+    'list.c',
+    'routes.c',
+    'signals.c',
+    'watchdog.c',
+)

@@ -1,0 +1,39 @@
+/* /crashes: the crashes of the cluster, and the end of a quarantine. */
+#include "server/crash/crashes.h"
+
+#include "base/mem.h"
+
+static void list_crashes(void *ctx, struct kap_request *rq)
+{
+    json_t *answer = kap_crashes_json(ctx);
+    KAP_AUTO_FREE char *text = json_dumps(answer, JSON_COMPACT);
+    json_decref(answer);
+    if (!text) {
+        kap_reply_error(rq, 503, "the server is stopping");
+        return;
+    }
+    kap_buf_adds(kap_request_out(rq), text);
+    kap_reply_body(rq, 200, NULL);
+}
+
+static void retry(void *ctx, struct kap_request *rq)
+{
+    const struct kap_str body = kap_request_body(rq);
+    json_t *json = json_loadb(body.p, body.n, 0, NULL);
+    const char *work = json_string_value(json_object_get(json, "work"));
+    struct kap_error err;
+    if (!work)
+        kap_reply_error(rq, 400, "the body must be a JSON object whose field \"work\" names what is quarantined");
+    else if (kap_crashes_retry(ctx, work, &err) != KAP_OK)
+        kap_reply_error(rq, err.status == KAP_ENOTFOUND ? 404 : 503, "%s", err.msg);
+    else
+        kap_reply(rq, 204);
+    json_decref(json);
+}
+
+/* Only admins may retry, because the work may end members again. */
+const struct kap_route kap_routes_crashes[] = {
+    { "GET", "/crashes", list_crashes, KAP_FOR_API, 0 },
+    { "POST", "/crashes/retry", retry, 0, 4096, NULL, "work" },
+    { 0 },
+};

@@ -1,0 +1,266 @@
+/* Nothing here allocates memory or takes a lock, because the thread may have crashed in malloc(). */
+#include "server/crash/signals.h"
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/log_fatal.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "base/uuid.h"
+#include "base/version.h"
+#include "server/crash/list.h"
+
+#include <backtrace.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+enum {
+    FRAMES_MAX = 48,
+    SEND_MS = 500,    /* for the record to reach the other members */
+    ANSWER_MS = 3000, /* for a thread to handle a signal; the first stack has to load the symbols */
+    REPORT_S = 20,    /* after which SIGALRM ends a process whose report does not finish */
+};
+
+static const int fatal_signals[] = { SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT };
+static struct sigaction former_actions[KAP_COUNT(fatal_signals)];
+static struct backtrace_state *symbols;
+static const char *program_version;
+
+static struct {
+    char path[PATH_MAX];
+    kap_uuid server_id;
+    char hostname[256];
+    _Atomic bool is_set;
+} records;
+static bool (*_Atomic on_record)(void *ctx);
+static void *_Atomic on_record_ctx;
+
+static _Atomic pid_t crashed_thread;
+static _Atomic pid_t logged_thread;
+static char hang[128]; /* the cause, if the watchdog ends the process */
+
+/* ---- text ---- */
+
+struct text {
+    size_t n;
+    char p[4096];
+};
+
+static void add(struct text *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void add(struct text *t, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    const int n = vsnprintf(t->p + t->n, sizeof t->p - t->n, fmt, ap);
+    va_end(ap);
+    t->n = KAP_MIN(t->n + (size_t)KAP_MAX(n, 0), sizeof t->p - 1);
+}
+
+/* Makes it fit between the quotes of a JSON string. */
+static void make_plain(char *s)
+{
+    for (; *s; s++)
+        if (*s < ' ' || *s > '~' || *s == '"' || *s == '\\')
+            *s = '?';
+}
+
+/* The names of what this thread works on, the innermost first, each between `quote`s. */
+static void add_work(struct text *t, const char *quote, const char *separator)
+{
+    char name[KAP_WORK_NAME_BYTES], before[KAP_WORK_NAME_BYTES] = "";
+    size_t n = 0;
+    for (const struct kap_work *w = kap_activity.work; w && n < KAP_CRASH_WORK_MAX; w = w->outer) {
+        kap_work_name(w, name);
+        if (strcmp(name, before) != 0)
+            add(t, "%s%s%s%s", n++ ? separator : "", quote, name, quote);
+        memcpy(before, name, sizeof name);
+    }
+}
+
+/* ---- stacks ---- */
+
+struct stack {
+    struct text text;
+    unsigned frames;
+};
+
+static void ignore_error(void *ctx, const char *msg, int number)
+{
+}
+
+static void add_symbol(void *ctx, uintptr_t pc, const char *name, uintptr_t start, uintptr_t size)
+{
+    struct stack *s = ctx;
+    if (name)
+        add(&s->text, "%s%s+0x%" PRIxPTR, s->text.n ? " < " : "", name, pc - start);
+    else
+        add(&s->text, "%s0x%" PRIxPTR, s->text.n ? " < " : "", pc);
+}
+
+static int add_frame(void *ctx, uintptr_t pc)
+{
+    struct stack *s = ctx;
+    if (pc != UINTPTR_MAX && !backtrace_syminfo(symbols, pc, add_symbol, ignore_error, s))
+        add_symbol(s, pc, NULL, 0, 0);
+    return ++s->frames >= FRAMES_MAX;
+}
+
+/* Called directly by a signal handler: the stack begins below the handler. `cause` NULL: the thread has not crashed. */
+static __attribute__((noinline)) void log_thread(const char *msg, const char *cause)
+{
+    char thread[17] = "";
+    struct text work = { 0 };
+    struct stack stack = { 0 };
+    (void)prctl(PR_GET_NAME, thread);
+    add_work(&work, "", " in ");
+    if (symbols)
+        (void)backtrace_simple(symbols, 3, add_frame, ignore_error, &stack);
+    const char *const fields[] = { "cause", cause,  "version", program_version, "thread", thread,
+                                   "work",  work.p, "stack",   stack.text.p,    NULL };
+    kap_log_fatal(msg, cause ? fields : fields + 4);
+}
+
+static void on_stack_request(int number)
+{
+    const int saved = errno;
+    log_thread("stack of a thread", NULL);
+    logged_thread = gettid();
+    errno = saved;
+}
+
+/* A thread that blocks the signal, or waits for a disk, does not respond. */
+static void request_stack(pid_t thread, int *patience_ms)
+{
+    if (thread <= 0 || thread == gettid() || tgkill(getpid(), thread, KAP_SIGNAL_STACK) != 0)
+        return;
+    int left_ms = *patience_ms;
+    for (; logged_thread != thread && left_ms > 0; left_ms--)
+        (void)poll(NULL, 0, 1);
+    *patience_ms = left_ms > 0 ? ANSWER_MS / 10 : ANSWER_MS / 50;
+}
+
+static void log_all_stacks(void)
+{
+    _Alignas(struct dirent64) char entries[4096];
+    int patience_ms = ANSWER_MS;
+    const int folder = open("/proc/self/task", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0)
+        return;
+    for (ssize_t n; (n = getdents64(folder, entries, sizeof entries)) > 0;) {
+        for (ssize_t at = 0; at < n;) {
+            const struct dirent64 *e = (const struct dirent64 *)(void *)(entries + at);
+            request_stack((pid_t)strtol(e->d_name, NULL, 10), &patience_ms);
+            at += e->d_reclen;
+        }
+    }
+    close(folder);
+}
+
+/* ---- crashes ---- */
+
+/* One write to a file in append mode, so that the line is whole beside those of the control loop. */
+static void write_record(const char *cause, bool is_own_fault)
+{
+    struct text line = { 0 };
+    add(&line,
+        "\n{\"member\":\"%s\",\"time\":%" PRId64 ",\"host\":\"%s\",\"version\":\"%s\",\"cause\":\"%s\",\"work\":[",
+        records.server_id, kap_clock_wall(&kap_clock_system), records.hostname, KAP_VERSION, cause);
+    if (is_own_fault)
+        add_work(&line, "\"", ",");
+    add(&line, "]}\n");
+    const int fd = open(records.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0 || write(fd, line.p, line.n) < 0)
+        kap_log_fatal("the crash could not be recorded", (const char *const[]){ "path", records.path, NULL });
+    if (fd >= 0)
+        close(fd);
+}
+
+static void describe(struct text *cause, int number, bool is_own_fault)
+{
+    if (hang[0])
+        add(cause, "%s", hang);
+    else if (kap_abort_reason()[0])
+        add(cause, "SIGABRT: %s", kap_abort_reason());
+    else
+        add(cause, "SIG%s%s", sigabbrev_np(number), is_own_fault ? "" : " from another process");
+    make_plain(cause->p);
+}
+
+static void restore_actions(void)
+{
+    for (size_t i = 0; i < KAP_COUNT(fatal_signals); i++)
+        sigaction(fatal_signals[i], &former_actions[i], NULL);
+}
+
+static void on_fatal_signal(int number, siginfo_t *info, void *context)
+{
+    pid_t first = 0;
+    if (atomic_compare_exchange_strong(&crashed_thread, &first, gettid())) {
+        /* A signal of another process hits any thread, whose work is then not to blame. */
+        const bool is_own_fault = info->si_code > 0 || info->si_pid == getpid();
+        struct text cause = { 0 };
+        alarm(REPORT_S);
+        describe(&cause, number, is_own_fault);
+        if (records.is_set)
+            write_record(cause.p, is_own_fault);
+        bool (*const fn)(void *ctx) = on_record;
+        const bool is_sent = fn && !kap_on_loop() && fn(on_record_ctx);
+        log_thread("the server has crashed", cause.p);
+        if (is_sent)
+            (void)poll(NULL, 0, SEND_MS);
+    } else if (first != gettid()) {
+        for (;;) /* The first thread ends the process after its report. */
+            pause();
+    }
+    restore_actions();
+    if (info->si_code <= 0) /* A fault of an instruction happens again by itself. */
+        raise(number);
+}
+
+void kap_crash_hung(const struct kap_watched *hung)
+{
+    alarm(2 * REPORT_S);
+    log_all_stacks();
+    snprintf(hang, sizeof hang, "%s made no progress for %u s", hung->name, hung->still_s);
+    pthread_kill(hung->thread, SIGABRT);
+    (void)poll(NULL, 0, ANSWER_MS);
+    abort();
+}
+
+/* ---- setup ---- */
+
+void kap_crash_signals_install(const char *version)
+{
+    program_version = version;
+    symbols = backtrace_create_state(NULL, true, ignore_error, NULL);
+    kap_thread_signal_stack();
+    const struct sigaction fatal = { .sa_sigaction = on_fatal_signal, .sa_flags = SA_SIGINFO | SA_ONSTACK };
+    for (size_t i = 0; i < KAP_COUNT(fatal_signals); i++)
+        sigaction(fatal_signals[i], &fatal, &former_actions[i]);
+    sigaction(KAP_SIGNAL_STACK, &(struct sigaction){ .sa_handler = on_stack_request, .sa_flags = SA_RESTART }, NULL);
+}
+
+void kap_crash_record_in(const char *path, const char *server_id, struct kap_str hostname)
+{
+    snprintf(records.path, sizeof records.path, "%s", path);
+    snprintf(records.server_id, sizeof records.server_id, "%s", server_id);
+    snprintf(records.hostname, sizeof records.hostname, "%.*s", KAP_STR_ARG(hostname));
+    make_plain(records.hostname);
+    records.is_set = true;
+}
+
+void kap_crash_on_record(bool (*fn)(void *ctx), void *ctx)
+{
+    if (fn)
+        on_record_ctx = ctx;
+    on_record = fn;
+}

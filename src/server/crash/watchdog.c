@@ -1,0 +1,121 @@
+#include "server/crash/watchdog.h"
+
+#include "base/activity.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/log_fatal.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "server/crash/signals.h"
+#include "server/notify.h"
+
+enum {
+    LOOP_FATAL_S = 30,
+    /* Converting large files of an earlier release takes long. The unit allows five minutes for a start. */
+    START_FATAL_S = 240,
+    TURN_MS = 1000,
+    NOTIFY_TICKS = 5,
+};
+
+struct kap_watchdog {
+    struct kap_watched main_thread;
+    bool watches_main_thread;
+    uv_timer_t turn;
+    pthread_t thread;
+    kap_mutex lock;
+    pthread_cond_t changed;
+    bool stops;
+};
+
+/* The thread that hangs may hold a lock of the log, so the line does not take the usual way. */
+static void log_change(const char *before, const char *now)
+{
+    if (now && !before)
+        kap_log_fatal("a thread makes no progress: /health and /ready fail",
+                      (const char *const[]){ "thread", now, NULL });
+    else if (before && !now)
+        kap_log(KAP_LOG_INFO, "run", "all threads make progress again");
+}
+
+static void check(unsigned tick)
+{
+    struct kap_watched hung;
+    const char *before = kap_hanging_thread();
+    if (kap_watched_tick(&hung))
+        kap_crash_hung(&hung);
+    log_change(before, kap_hanging_thread());
+    /* The service manager ends the process if this thread cannot do it. */
+    if (tick % NOTIFY_TICKS == 0 && getenv("WATCHDOG_USEC"))
+        kap_notify("WATCHDOG=1");
+}
+
+static void *run(void *arg)
+{
+    struct kap_watchdog *w = arg;
+    unsigned tick = 0;
+    kap_lock(&w->lock);
+    while (!w->stops) {
+        if (kap_cond_wait_for(&w->changed, &w->lock, KAP_S) == 0)
+            continue;
+        kap_unlock(&w->lock);
+        check(tick++);
+        kap_lock(&w->lock);
+    }
+    kap_unlock(&w->lock);
+    return NULL;
+}
+
+static void destroy(struct kap_watchdog *w)
+{
+    pthread_cond_destroy(&w->changed);
+    kap_mutex_destroy(&w->lock);
+    kap_free(w);
+}
+
+enum kap_status kap_watchdog_new(struct kap_watchdog **ret, struct kap_error *err)
+{
+    struct kap_watchdog *w = KAP_NEW(struct kap_watchdog);
+    kap_mutex_init(&w->lock, "crash/watchdog");
+    pthread_cond_init(&w->changed, NULL);
+    if (kap_thread_start(&w->thread, "watchdog", run, w) != 0) {
+        destroy(w);
+        return kap_fail(err, KAP_ELIMIT, "cannot start the thread of the watchdog");
+    }
+    w->main_thread = (struct kap_watched){ .name = "the start of the server", .fatal_s = START_FATAL_S };
+    w->watches_main_thread = true;
+    kap_watched_begin(&w->main_thread);
+    *ret = w;
+    return KAP_OK;
+}
+
+static void on_turn(uv_timer_t *timer)
+{
+    kap_progress_made();
+}
+
+void kap_watchdog_run_loop(struct kap_watchdog *w, struct kap_loop *loop)
+{
+    kap_watched_end(&w->main_thread);
+    w->main_thread = (struct kap_watched){ .name = "the control loop", .fatal_s = LOOP_FATAL_S };
+    kap_watched_begin(&w->main_thread);
+    uv_timer_init(kap_loop_uv(loop), &w->turn);
+    uv_timer_start(&w->turn, on_turn, TURN_MS, TURN_MS);
+    kap_loop_run(loop);
+    uv_close((uv_handle_t *)&w->turn, NULL);
+    kap_watched_end(&w->main_thread);
+    w->watches_main_thread = false;
+}
+
+void kap_watchdog_free(struct kap_watchdog *w)
+{
+    if (!w)
+        return;
+    if (w->watches_main_thread)
+        kap_watched_end(&w->main_thread);
+    kap_lock(&w->lock);
+    w->stops = true;
+    pthread_cond_signal(&w->changed);
+    kap_unlock(&w->lock);
+    kap_thread_join(w->thread);
+    destroy(w);
+}
