@@ -3,3 +3,5 @@ check_programs += executable('gossip_node', 'gossip_node.c', dependencies: kap_f
 # The example of docs/udf.md:
 check_programs += executable('udf_outliers', '../../docs/examples/udf/outliers.c', include_directories: include_directories('../../src/stream/udf'),
                              dependencies: kap_for_tests)
+# Faults that test_crashes.py plants in a server:
+check_programs += shared_module('faults', 'faults.c', dependencies: cc.find_library('dl'), override_options: ['b_sanitize=none', 'b_lto=false'])

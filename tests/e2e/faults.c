@@ -1,0 +1,75 @@
+/* Plants faults in a server, for test_crashes.py. Loaded by LD_PRELOAD, it takes the place of functions of the server's
+ * libraries, and crashes or hangs when it sees a marker in their arguments. It does so only while the file that
+ * KAP_FAULTS_ARMED names exists, so a test can also remove the fault. */
+#include <dlfcn.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+void *curl_slist_append(void *list, const char *header);
+double cbrt(double x);
+void *json_loadb(const char *text, size_t n, size_t flags, void *error);
+int sqlite3_open_v2(const char *path, void *db, int flags, const char *vfs);
+void planted_crash(void);
+void planted_hang(void);
+
+#define NEXT(function) ((__typeof__(&(function)))dlsym(RTLD_NEXT, #function))
+
+static bool is_armed(void)
+{
+    const char *path = getenv("KAP_FAULTS_ARMED");
+    return path && access(path, F_OK) == 0;
+}
+
+static volatile int *volatile nowhere;
+
+__attribute__((noinline)) void planted_crash(void)
+{
+    if (is_armed())
+        *nowhere = 1;
+}
+
+__attribute__((noinline)) void planted_hang(void)
+{
+    while (is_armed())
+        usleep(100000);
+}
+
+/* A handler with this header. */
+void *curl_slist_append(void *list, const char *header)
+{
+    if (strstr(header, "planted-crash"))
+        planted_crash();
+    return NEXT(curl_slist_append)(list, header);
+}
+
+/* A node whose expression gets these values. */
+double cbrt(double x)
+{
+    if (x == 666)
+        planted_crash();
+    if (x == 667)
+        planted_hang();
+    return NEXT(cbrt)(x);
+}
+
+/* A definition with this text, when the control loop reads it. */
+void *json_loadb(const char *text, size_t n, size_t flags, void *error)
+{
+    static const char marker[] = "planted-hang";
+    if (gettid() == getpid() && n && memmem(text, n, marker, sizeof marker - 1))
+        planted_hang();
+    return NEXT(json_loadb)(text, n, flags, error);
+}
+
+/* A database with this file beside it. */
+int sqlite3_open_v2(const char *path, void *db, int flags, const char *vfs)
+{
+    char beside[4096];
+    snprintf(beside, sizeof beside, "%s-planted-crash", path);
+    if (access(beside, F_OK) == 0)
+        planted_crash();
+    return NEXT(sqlite3_open_v2)(path, db, flags, vfs);
+}
