@@ -33,7 +33,7 @@ static struct {
     pthread_cond_t changed;
     bool busy;
     unsigned waiting;
-} turn = { .lock = KAP_MUTEX("v1/backtest_process"), .changed = PTHREAD_COND_INITIALIZER };
+} turn = { .lock = KAP_MUTEX("v1/backtest_process:turn"), .changed = PTHREAD_COND_INITIALIZER };
 
 static void unref(struct run *r)
 {

@@ -265,7 +265,7 @@ enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Ka
     struct asking a = { .p = p, .timeout_ns = timeout_ns };
     memcpy(a.member, member, sizeof a.member);
     kap_rpc_pack(&a.bytes, &call->base);
-    kap_mutex_init(&a.lock, "membership/peers");
+    kap_mutex_init(&a.lock, "membership/peers:call");
     pthread_cond_init(&a.finished, NULL);
     if (kap_stop_is_overdue() || !kap_loop_call(p->loop, ask_on_loop, &a)) {
         asking_done(&a);
