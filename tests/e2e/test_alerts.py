@@ -111,6 +111,9 @@ class Links(Alerts):
             status, text = self.member.request('GET', '/kapacitor/v1/alerts/topics/odd/events')
             return json.loads(text)['events'] if status == 200 else []
         wait_for('all are there', lambda: {e['id'] for e in events()} == ids)
+        for name in 'plain', 'a%2Fb':
+            self.assertEqual(self.member.request('DELETE', '/kapacitor/v1/alerts/topics/odd/events/' + name)[0], 405)
+        self.assertEqual(len(events()), len(ids))
         for event in events():
             link = event['link']['href']
             for path in (link, urllib.parse.quote(link)):

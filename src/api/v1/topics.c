@@ -300,6 +300,10 @@ static void delete_any(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     const struct target t = read_target(ctx, rq);
     struct kap_error err;
+    if (t.what != ONE_HANDLER && t.id.n) { /* Kapacitor deletes the whole topic, with all other open alerts */
+        kap_reply_error(rq, 405, "a single event cannot be deleted, only a topic or one of its handlers");
+        return;
+    }
     if (t.what != ONE_HANDLER)
         kap_topics_delete(api->topics, t.topic);
     else if (kap_topic_handlers_drop(api->handlers, t.topic, t.id, &err) != KAP_OK) {
