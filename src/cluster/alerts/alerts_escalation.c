@@ -119,6 +119,9 @@ struct due_contacts { /* of one alert */
 static void add_turn(void *ctx, struct kap_str contact, int64_t since_ns)
 {
     struct due_contacts *c = ctx;
+    for (size_t i = 0; i < c->n; i++)
+        if (kap_str_eq(c->v[i].id, contact)) /* several steps may name a person */
+            return;
     KAP_GROW(c->v, c->cap, c->n + 1);
     c->v[c->n].id = kap_arena_str(c->arena, contact);
     c->v[c->n++].since_ns = since_ns;
