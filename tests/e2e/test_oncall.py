@@ -193,6 +193,24 @@ class OnCall(unittest.TestCase):
         self.write('a', 99)
         wait_for('the person on call again', lambda: self.levels('ann') == ['CRITICAL', 'OK', 'CRITICAL'])
 
+    def test_who_was_notified_is_sent_each_change_once_and_the_end(self):
+        self.begin(('serverA',), BUILD, [{'notify': 'on-call'}, {'notify': 'everybody', 'after': '1s'}], more='.warn(lambda: "v" > 5)')
+        end = (datetime.datetime.now(datetime.UTC) + datetime.timedelta(hours=1)).strftime('%FT%TZ')
+        override = self.a.client('kapacitor', 'oncall', 'override', '-to', end, 'db', 'eva')[1].split()[-1]
+        self.write('a', 99)
+        wait_for('all are notified', lambda: all(self.levels(person) == ['CRITICAL'] for person in self.pagers))
+        self.a.client('kapacitor', 'oncall', 'remove', 'override', override)  # eva is no longer in the schedule
+        self.write('a', 7)
+        wait_for('both steps name ann', lambda: 'WARNING' in self.levels('ann') and 'WARNING' in self.levels('ben'))
+        self.a.post('/alerts/silences', {'tags': {'host': 'a'}, 'duration': '1h', 'id': 'quiet'})
+        self.write('a', 0)
+        wait_for('it has ended', lambda: not self.listed())
+        self.assertEqual(self.a.stop(), 0)
+        self.a.start()
+        self.assertEqual(self.a.request('DELETE', '/kapacitor/v1/alerts/silences/quiet')[0], 204)
+        wait_for('all are sent the end', lambda: all(self.levels(person)[-1] == 'OK' for person in self.pagers))
+        self.assertEqual((self.levels('ann'), self.levels('eva')), (['CRITICAL', 'WARNING', 'OK'], ['CRITICAL', 'OK']))
+
     def test_services_that_are_down_and_repetitions(self):
         """One test, as both take their time: 20 s until a contact has failed, and a minute until a repetition."""
         self.begin(('serverA',), BUILD, [{'notify': 'on-call'}, {'notify': 'next', 'after': '10m'}])

@@ -524,6 +524,7 @@ enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap
     a->opts = *opts;
     a->failing = kap_failing_new();
     a->notified = kap_map_new();
+    a->contacts = kap_map_new();
     a->names = kap_arena_new_small();
     kap_mutex_init(&a->lock, "alerts");
     pthread_cond_init(&a->room, NULL);

@@ -18,11 +18,41 @@ static void key_of(struct kap_str topic, struct kap_str id, struct kap_str conta
     kap_buf_addf(ret, "%.*s\n%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(id), KAP_STR_ARG(contact));
 }
 
+struct record_key {
+    struct kap_str topic, id, contact;
+};
+
+/* Of the three, only the event ID may contain a line break. */
+static bool split_key(struct kap_str key, struct record_key *ret)
+{
+    const char *first = key.n ? memchr(key.p, '\n', key.n) : NULL, *last = first ? memrchr(key.p, '\n', key.n) : NULL;
+    if (first == last)
+        return false;
+    *ret = (struct record_key){ kap_strn(key.p, (size_t)(first - key.p)),
+                                kap_strn(first + 1, (size_t)(last - first - 1)),
+                                kap_strn(last + 1, key.n - (size_t)(last + 1 - key.p)) };
+    return true;
+}
+
+/* The end of an alert is owed to those who were notified, who may have left the schedule since. */
+static void remember_contact(struct kap_alerts *a, struct kap_str topic, struct kap_str contact)
+{
+    if (kap_str_is(contact, KAP_CONTACT_BEGAN))
+        return;
+    struct kap_map *all = kap_map_get(a->contacts, topic);
+    if (!all) {
+        all = kap_map_new();
+        (void)kap_map_put(a->contacts, topic, all);
+    }
+    (void)kap_map_put(all, contact, a);
+}
+
 void alerts_notified(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str contact,
                      const struct kap_contact_known *k)
 {
     struct kap_alerts *a = ctx;
     KAP_AUTO_BUF struct kap_buf key = { 0 }, blob = { 0 };
+    remember_contact(a, topic, contact);
     key_of(topic, id, contact, &key);
     kap_free(kap_map_del(a->notified, kap_buf_str(&key)));
     if (a->db && k->level == KAP_LEVEL_OK) {
@@ -38,7 +68,8 @@ void alerts_notified(void *ctx, struct kap_str topic, struct kap_str id, struct 
 void alerts_load_notified(struct kap_alerts *a, struct kap_str key, struct kap_str blob)
 {
     struct kap_snap r;
-    if (kap_snap_reader(&r, blob, NOTIFIED_VERSION, NULL) != KAP_OK)
+    struct record_key parts;
+    if (!split_key(key, &parts) || kap_snap_reader(&r, blob, NOTIFIED_VERSION, NULL) != KAP_OK)
         return;
     struct kap_contact_known *k = KAP_NEW(struct kap_contact_known);
     *k = (struct kap_contact_known){ .any = true, .level = (enum kap_level)(kap_snap_get_byte(&r) % 4) };
@@ -48,6 +79,7 @@ void alerts_load_notified(struct kap_alerts *a, struct kap_str key, struct kap_s
         kap_free(k);
         return;
     }
+    remember_contact(a, parts.topic, parts.contact);
     kap_free(kap_map_put(a->notified, key, k));
 }
 
@@ -101,6 +133,9 @@ void alerts_escalation_done(struct kap_alerts *a)
     while (kap_map_next(a->notified, &i, NULL, &k))
         kap_free(k);
     kap_map_free(a->notified);
+    for (i = 0; kap_map_next(a->contacts, &i, NULL, &k);)
+        kap_map_free(k);
+    kap_map_free(a->contacts);
 }
 
 /* ---- notifying ---- */
@@ -127,18 +162,21 @@ static void add_turn(void *ctx, struct kap_str contact, int64_t since_ns)
     c->v[c->n++].since_ns = since_ns;
 }
 
-static void add_contact(void *ctx, struct kap_str contact)
+static void add_awaiting_end(struct due_contacts *c)
 {
-    add_turn(ctx, contact, 0);
+    const struct kap_map *all = kap_map_get(c->a->contacts, c->d->topic);
+    struct kap_str contact;
+    for (size_t i = 0; all && kap_map_next(all, &i, &contact, NULL);)
+        if (awaits_end(c->a, c->d, contact))
+            add_turn(c, contact, 0);
 }
 
-/* Keeps those that do not know the present state. Of an alert that is OK, those that were notified of a problem. */
+/* Keeps those that do not know the present state. */
 static void drop_informed(struct due_contacts *c)
 {
-    const bool is_over = c->d->level == KAP_LEVEL_OK;
     size_t n = 0;
     for (size_t i = 0; i < c->n; i++)
-        if (is_over ? awaits_end(c->a, c->d, c->v[i].id) : !knows(c->a, c->d, c->v[i].id, c->v[i].since_ns))
+        if (!knows(c->a, c->d, c->v[i].id, c->v[i].since_ns))
             c->v[n++] = c->v[i];
     c->n = n;
 }
@@ -182,19 +220,21 @@ static int64_t failing_ns(void *ctx, struct kap_str topic, struct kap_str contac
     return for_ns ? *for_ns : 0;
 }
 
-static void escalate(struct kap_alerts *a, const struct kap_topic_due *d, const struct kap_escalation *e,
-                     struct failing_contacts *failing)
+/* Returns when to look at the alert again, by the wall clock; 0: it is over. */
+static int64_t escalate(struct kap_alerts *a, const struct kap_topic_due *d, const struct kap_escalation *e,
+                        struct failing_contacts *failing)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct due_contacts c = { .a = a, .d = d, .arena = arena };
     const struct kap_escalated alert = { d->topic, d->id, d->schedule, d->level, failing_ns, failing };
     const bool is_over = d->level == KAP_LEVEL_OK;
     int64_t again_ns = 0;
-    if (is_over)
-        e->contacts(e->ctx, d->schedule, add_contact, &c);
-    else
+    if (is_over) {
+        add_awaiting_end(&c);
+    } else {
         again_ns = e->turns(e->ctx, &alert, add_turn, &c);
-    drop_informed(&c);
+        drop_informed(&c);
+    }
     if (c.n && is_held_back(a, d)) {
         c.n = 0;
         again_ns = kap_clock_wall(a->opts.clock) + HELD_BACK_NS;
@@ -208,11 +248,47 @@ static void escalate(struct kap_alerts *a, const struct kap_topic_due *d, const 
     if (again_ns == 0)
         e->over(e->ctx, &alert);
     kap_free(c.v);
+    return again_ns;
+}
+
+/* Whether the alert is OK, and its script sends recoveries. */
+static bool has_ended(struct kap_alerts *a, struct kap_str topic, struct kap_str id)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    struct kap_event *ev;
+    if (!kap_topics_pack(a->topics, topic, id, &packed) || kap_event_decode(kap_buf_str(&packed), &ev, NULL) != KAP_OK)
+        return false;
+    const bool ended = ev->level == KAP_LEVEL_OK && ev->recoverable;
+    kap_event_unref(ev);
+    return ended;
+}
+
+/* Sends the ends that contacts were still owed at the stop. Only on a single server: in a cluster another member has
+ * sent them. */
+static void send_owed_ends(struct kap_alerts *a, const struct kap_escalation *e)
+{
+    if (kap_clock_wall(a->opts.clock) < a->ends_at_ns)
+        return;
+    a->ends_at_ns = INT64_MAX;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct kap_topic_due *ended = KAP_ARENA_ARRAY(arena, struct kap_topic_due, kap_map_len(a->notified) + 1);
+    struct record_key parts;
+    struct kap_str key;
+    size_t n = 0;
+    for (size_t i = 0; a->members <= 1 && kap_map_next(a->notified, &i, &key, NULL);)
+        if (split_key(kap_arena_str(arena, key), &parts) && has_ended(a, parts.topic, parts.id))
+            ended[n++] = (struct kap_topic_due){ parts.topic, parts.id, KAP_STR(""), KAP_STR(""), KAP_LEVEL_OK };
+    for (size_t i = 0; i < n; i++) {
+        const int64_t again_ns = escalate(a, &ended[i], e, NULL);
+        a->ends_at_ns = again_ns ? again_ns : a->ends_at_ns;
+    }
 }
 
 void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *due, size_t n)
 {
     const struct kap_escalation *e = kap_topics_escalates(a->topics);
+    if (e && kap_alerts_leads(a))
+        send_owed_ends(a, e);
     if (!e || n == 0)
         return;
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -220,6 +296,6 @@ void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *due, size
     kap_dispatch_each_stats(a->dispatch, note_failing, &failing);
     for (size_t i = 0; i < n; i++)
         if (due[i].schedule.n)
-            escalate(a, &due[i], e, &failing);
+            (void)escalate(a, &due[i], e, &failing);
     kap_map_free(failing.for_ns);
 }

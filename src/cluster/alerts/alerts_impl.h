@@ -41,6 +41,8 @@ struct kap_alerts {
     uint64_t silenced;
     struct kap_str only;      /* the only handler that the latest state of an ID is sent to; "": all handlers */
     struct kap_map *notified; /* alerts_escalation.c: what contacts were sent before the start */
+    struct kap_map *contacts; /* by topic: the set of contacts that have had a record there */
+    int64_t ends_at_ns;       /* wall clock: the next check for ends that were not sent before the start */
     uint32_t looked_s;        /* monotonic: the latest check for due states, as leader; else 0 */
     uint64_t seen_silences;   /* revision of the silences at the latest check of unsent states, as leader; 0: none */
     struct kap_delivery *delivery;
