@@ -198,6 +198,23 @@ static void leader_without_endpoint(struct members *m)
     members_run(m, 10 * KAP_S);
 }
 
+/* Its stored position is before the events that it left to the others, and so before the view in which it left. */
+static void starts_alone_after_a_stop_with_pending_events(struct members *m)
+{
+    const int member = (members_leader(m) + 1) % 3;
+    members_refuse(m, true);
+    members_run(m, 2 * KAP_S);
+    members_stop(m, member);
+    members_run(m, KAP_S);
+    members_refuse(m, false);
+    members_run(m, 5 * KAP_S);
+    members_cut(m, member, true);
+    members_start(m, member);
+    members_run(m, 10 * KAP_S);
+    members_cut(m, member, false);
+    members_run(m, 10 * KAP_S);
+}
+
 /* The member that delivers for the leader is stopped in the middle of an attempt. */
 static void stopped_while_it_delivers_for_the_leader(struct members *m)
 {
@@ -589,6 +606,7 @@ static const struct scenario scenarios[] = {
     { "only one member reaches the endpoint", leader_without_endpoint, 3 * KAP_S, RULE(OTHER_ROUTE) },
     { "stopped while it delivers for the leader", stopped_while_it_delivers_for_the_leader, 8 * KAP_S,
       .options = { .endpoint_ns = 200 * KAP_MS } },
+    { "starts alone after a stop with pending events", starts_alone_after_a_stop_with_pending_events, 8 * KAP_S },
     { "all members replaced", all_replaced, KAP_S, .options = { .spares = 3 } },
     { "a single server leaves as others are added", leaves_as_others_are_added, 2 * KAP_S,
       .options = { .members = 1, .spares = 2, .endpoint_ns = 400 * KAP_MS } },

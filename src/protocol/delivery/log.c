@@ -37,6 +37,10 @@ size_t get_terms(struct reader *r, struct term *ret)
 
 void log_begin_term(struct kap_delivery *d, struct term term)
 {
+    /* After a start the log ends at the stored position, which may be before the latest terms. These have no entries
+     * here if this member continues the log by itself. */
+    for (size_t i = 0; i < d->log.nterms; i++)
+        d->log.terms[i].from = KAP_MIN(d->log.terms[i].from, term.from);
     terms_add(d->log.terms, &d->log.nterms, term);
     d->log.restarted = false;
     if (d->view.n > 1 && view_has(d, d->process))
