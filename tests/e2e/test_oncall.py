@@ -256,6 +256,17 @@ class OnCall(unittest.TestCase):
                 self.a.request('DELETE', f'/kapacitor/v1/alerts/topics/t/handlers/{host}-{kind}')
         self.assertEqual(self.a.stop(), 0)
 
+    def test_a_step_names_another_schedule(self):
+        self.begin(('serverA',), BUILD, [{'notify': 'on-call'}, {'notify': {'schedule': 'second'}}])
+        self.assertEqual(self.a.get('/oncall')['schedules'][0]['problems'], ['step 2: there is no schedule "second"'])
+        self.a.post('/oncall/schedules', {'id': 'second', 'rotations': [{'people': 'ben'}]})
+        self.a.post('/oncall/overrides', {'schedule': 'second', 'person': 'eva', 'to': '2099-01-01'})
+        self.write('a', 99)
+        wait_for('both schedules', lambda: self.levels('ann') == self.levels('eva') == ['CRITICAL'])
+        self.write('a', 1)
+        wait_for('the end', lambda: self.levels('ann') == self.levels('eva') == ['CRITICAL', 'OK'])
+        self.assertEqual(self.levels('ben'), [])
+
     def test_files_and_handlers_in_scripts(self):
         self.begin(('serverA',), BUILD, [{'notify': 'on-call'}])
         folder = self.cluster.folder / 'definitions'

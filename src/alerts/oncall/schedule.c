@@ -82,6 +82,16 @@ static enum kap_status read_rotation(const json_t *json, struct kap_arena *arena
 
 /* --- steps --- */
 
+/* {"schedule": "secondary"} */
+static enum kap_status read_other_schedule(const json_t *notify, struct kap_arena *arena, struct kap_step *ret,
+                                           struct kap_error *err)
+{
+    static const char *const known[] = { "schedule", NULL };
+    ret->who = KAP_STEP_SCHEDULE;
+    KAP_TRY(kap_on_call_members(notify, known, err));
+    return kap_on_call_read_id(json_object_get(notify, "schedule"), arena, &ret->schedule, err);
+}
+
 static enum kap_status read_step(const json_t *json, struct kap_arena *arena, struct kap_step *ret,
                                  struct kap_error *err)
 {
@@ -98,9 +108,10 @@ static enum kap_status read_step(const json_t *json, struct kap_arena *arena, st
             ret->who = i;
             return KAP_OK;
         }
-    if (read_people(notify, arena, KAP_ON_CALL_PEOPLE, &ret->people, err) != KAP_OK)
-        return kap_wrap(err, "\"notify\"");
-    return KAP_OK;
+    const enum kap_status st = json_is_object(notify)
+                                   ? read_other_schedule(notify, arena, ret, err)
+                                   : read_people(notify, arena, KAP_ON_CALL_PEOPLE, &ret->people, err);
+    return st == KAP_OK ? KAP_OK : kap_wrap(err, "\"notify\"");
 }
 
 static void usual_steps(struct kap_schedule *s)

@@ -33,9 +33,10 @@ struct kap_rotation {
 };
 
 struct kap_step {
-    enum { KAP_STEP_ON_CALL, KAP_STEP_NEXT, KAP_STEP_EVERYBODY, KAP_STEP_PEOPLE } who;
+    enum { KAP_STEP_ON_CALL, KAP_STEP_NEXT, KAP_STEP_EVERYBODY, KAP_STEP_PEOPLE, KAP_STEP_SCHEDULE } who;
     struct kap_people people;
-    int64_t after_ns; /* the beginning of the incident */
+    struct kap_str schedule; /* another one, whose people on call are notified */
+    int64_t after_ns;        /* the beginning of the incident */
 };
 
 struct kap_schedule {

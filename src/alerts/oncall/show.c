@@ -70,6 +70,18 @@ static void if_unknown(void *ctx, struct kap_str person)
     add_problem(p, kap_buf_str(&b));
 }
 
+static void add_unknown_schedules(struct problems *p)
+{
+    for (size_t i = 0; i < p->plan->schedule->nsteps; i++) {
+        const struct kap_step *step = &p->plan->schedule->steps[i];
+        KAP_AUTO_BUF struct kap_buf b = { 0 };
+        if (step->who != KAP_STEP_SCHEDULE || kap_map_get(p->o->schedules, step->schedule))
+            continue;
+        kap_buf_addf(&b, "step %zu: there is no schedule \"%.*s\"", i + 1, KAP_STR_ARG(step->schedule));
+        add_problem(p, kap_buf_str(&b));
+    }
+}
+
 static void add_calendar_problems(struct problems *p, int64_t now_ns)
 {
     const struct kap_calendar *calendar = p->plan->calendar;
@@ -96,6 +108,7 @@ static void problems_json(const struct kap_oncall *o, const struct plan *plan, s
     }
     add_calendar_problems(&p, now_ns);
     oncall_everybody(plan, if_unknown, &p);
+    add_unknown_schedules(&p);
     /* The gaps are last: they may be many, and the problems above are often their cause. */
     kap_schedule_each_shift(plan->schedule, oncall_calendar_of(plan), overrides, now_ns, now_ns + CHECKED_NS, if_gap,
                             &p);

@@ -188,11 +188,15 @@ static void notify(void *ctx, struct kap_str name)
 
 static void notify_step(struct turns *t, const struct plan *p, const struct kap_step *step, struct kap_arena *arena)
 {
+    if (step->who == KAP_STEP_SCHEDULE)
+        p = kap_map_get(t->o->schedules, step->schedule);
+    if (!p)
+        return;
     const struct kap_duties overrides = oncall_overrides_of(t->o, p->schedule->id, arena);
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     size_t n = 0;
     int64_t from_ns;
-    if (step->who == KAP_STEP_ON_CALL)
+    if (step->who == KAP_STEP_ON_CALL || step->who == KAP_STEP_SCHEDULE)
         n = kap_schedule_at(p->schedule, oncall_calendar_of(p), overrides, t->f->now_ns, people);
     else if (step->who == KAP_STEP_NEXT)
         n = oncall_next(p, overrides, t->start_ns, &from_ns, people);
@@ -257,18 +261,27 @@ static void list_contacts(void *ctx, struct kap_str name)
         l->fn(l->ctx, p->contacts[i].id);
 }
 
+static void list_schedule(struct listing *l, struct kap_str schedule)
+{
+    const struct plan *p = kap_map_get(l->o->schedules, schedule);
+    void *v;
+    if (p)
+        oncall_everybody(p, list_contacts, l);
+    for (size_t i = 0; p && kap_map_next(l->o->overrides, &i, NULL, &v);)
+        if (kap_str_eq(((const struct override *)v)->schedule, schedule))
+            list_contacts(l, ((const struct override *)v)->duty.person);
+}
+
 static void contacts(void *ctx, struct kap_str schedule, void (*fn)(void *fn_ctx, struct kap_str contact), void *fn_ctx)
 {
     struct kap_oncall *o = ctx;
     struct listing l = { o, kap_map_new(), fn, fn_ctx };
-    void *v;
     kap_lock(&o->lock);
     const struct plan *p = kap_map_get(o->schedules, schedule);
-    if (p)
-        oncall_everybody(p, list_contacts, &l);
-    for (size_t i = 0; p && kap_map_next(o->overrides, &i, NULL, &v);)
-        if (kap_str_eq(((const struct override *)v)->schedule, schedule))
-            list_contacts(&l, ((const struct override *)v)->duty.person);
+    list_schedule(&l, schedule);
+    for (size_t i = 0; p && i < p->schedule->nsteps; i++)
+        if (p->schedule->steps[i].who == KAP_STEP_SCHEDULE)
+            list_schedule(&l, p->schedule->steps[i].schedule);
     kap_unlock(&o->lock);
     kap_map_free(l.seen);
 }
