@@ -4,7 +4,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-/* A step takes about 50 ns, so no calendar keeps the thread, and a stop of the server, waiting for more than a second. */
+/* The other calendars, and a stop of the server, wait while one is read. */
 enum { STEPS = 20000000 };
 
 static int by_uid(const void *left, const void *right)

@@ -125,6 +125,8 @@ void event_read(struct reading *r, const struct kap_ical_component *source, stru
                            .uid = kap_ical_value(source, "UID"),
                            .stamp_s = stamp_of(source),
                            .is_cancelled = kap_str_is_nocase(kap_ical_value(source, "STATUS"), "CANCELLED") };
+    ret->has_rule = kap_ical_find(source->properties, "RRULE");
+    ret->has_names = kap_ical_find(source->properties, "SUMMARY") || kap_ical_find(source->properties, "ATTENDEE");
     (void)kap_str_to_i64(kap_ical_value(source, "SEQUENCE"), &ret->sequence);
     if (changed && !event_moment(r, ret, changed, changed->value, &ret->changed)) {
         ret->uid = KAP_STR(""); /* it must not replace its series */

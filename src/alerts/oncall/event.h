@@ -31,7 +31,8 @@ struct event { /* one VEVENT */
     struct kap_str uid;
     size_t position;           /* in the file */
     int64_t sequence, stamp_s; /* its version */
-    bool is_cancelled;
+    bool is_cancelled, has_rule;
+    bool has_names; /* a title or an attendee */
     bool has_times; /* false: it is left out */
     struct moment start;
     struct length length;

@@ -115,10 +115,7 @@ static void note_full(struct reading *r, struct event *e)
 /* A change without a title or an attendee only moves the repetition. */
 static struct event *naming(struct event *change, struct event *main)
 {
-    const struct kap_ical_property *properties = change->source->properties;
-    return change->label || !main || kap_ical_find(properties, "SUMMARY") || kap_ical_find(properties, "ATTENDEE")
-               ? change
-               : main;
+    return change->has_names || !main ? change : main;
 }
 
 static const struct future *future_at(const struct series *s, int64_t local_s)
@@ -286,7 +283,7 @@ static int64_t follow_rule(struct series *s, struct kap_str text)
 static void add_repetitions(struct series *s)
 {
     const struct kap_ical_property *properties = s->main->source->properties;
-    bool has_start = !kap_ical_find(properties, "RRULE");
+    bool has_start = !s->main->has_rule;
     for (const struct kap_ical_property *p = properties; (p = kap_ical_find(p, "RDATE")); p = p->next)
         for (struct kap_str list = p->value; list.n && s->steps >= 0 && s->r->steps >= 0;)
             add_rdate(s, p, kap_str_item(&list));
@@ -313,8 +310,7 @@ static void note_if_unused(struct series *s, const struct exception *x)
  * that event. */
 static bool is_outdated(const struct series *s, const struct exception *x)
 {
-    return !x->is_used && x->change->sequence < s->main->sequence &&
-           kap_ical_find(x->change->source->properties, "RRULE");
+    return !x->is_used && x->change->sequence < s->main->sequence && x->change->has_rule;
 }
 
 static void add_change(struct reading *r, struct event *e, struct event *main)
@@ -367,7 +363,7 @@ static bool may_be_current(const struct reading *r, const struct event *e)
 {
     struct kap_ical_time start;
     return !kap_ical_time(kap_ical_value(e->source, "DTSTART"), &start) ||
-           start.local_s > r->from_s - 366 * (int64_t)KAP_DAY_S || kap_ical_find(e->source->properties, "RRULE") ||
+           start.local_s > r->from_s - 366 * (int64_t)KAP_DAY_S || e->has_rule ||
            kap_ical_find(e->source->properties, "RDATE");
 }
 
