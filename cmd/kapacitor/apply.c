@@ -1,5 +1,6 @@
 /* apply, export: a directory of definitions and a server, brought to say the same. */
 #include "apply.h"
+#include "base/files.h"
 #include "base/mem.h"
 #include "commands.h"
 #include "definitions.h"
@@ -234,6 +235,7 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
     if (given.prune && !safe)
         fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
     apply_missing(c, &wanted, &had, given.prune && safe, &r);
+    apply_missing_on_call(c, dir, given.prune && safe, &r);
     definitions_done(&wanted);
     definitions_done(&had);
     return finish(&r);
@@ -248,9 +250,10 @@ static enum kap_status make_dir(const char *path, struct kap_error *err)
     return KAP_OK;
 }
 
+/* Handlers, contacts and scripts contain the keys of services. */
 static enum kap_status write_file(const char *path, struct kap_str text, struct kap_error *err)
 {
-    FILE *f = fopen(path, "we");
+    FILE *f = kap_create_private(path);
     bool ok = f != NULL && fwrite(text.p, 1, text.n, f) == text.n;
     if (f && fclose(f) != 0)
         ok = false;
@@ -269,21 +272,65 @@ static enum kap_status must_be_empty(const char *path, struct kap_error *err)
     return empty || given.force ? KAP_OK : kap_fail(err, KAP_ESTATE, "%s is not empty: -force writes into it", path);
 }
 
-static enum kap_status export_all(const char *dir, const struct definitions *all, struct kap_error *err)
+/* The folders of people and schedules are made only if there are any. */
+static enum kap_status make_folders(const char *dir, const json_t *files, struct kap_error *err)
 {
+    static const char *const folders[] = { "templates/", "tasks/", "handlers/", "people/", "schedules/" };
     KAP_TRY(make_dir(dir, err));
-    for (int kind = DEFINITION_TEMPLATE; kind <= DEFINITION_HANDLER; kind++) {
-        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%ss", dir, definition_kind_name((enum definition_kind)kind));
-        KAP_TRY(make_dir(folder, err));
+    for (size_t i = 0; i < KAP_COUNT(folders); i++) {
+        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%.*s", dir, (int)strlen(folders[i]) - 1, folders[i]);
+        bool is_needed = i <= DEFINITION_HANDLER;
+        const char *name;
+        const json_t *text;
+        json_object_foreach((json_t *)(uintptr_t)files, name, text)
+            is_needed |= kap_str_has_prefix(kap_str(name), kap_str(folders[i]));
+        if (is_needed)
+            KAP_TRY(make_dir(folder, err));
         KAP_TRY(must_be_empty(folder, err));
     }
+    return KAP_OK;
+}
+
+/* The server hides options and the addresses of calendars from a reader, and applying such files would delete them.
+ * Kapacitor 1.x has no /me and no readers. */
+static enum kap_status must_be_complete(struct kap_client *c, struct kap_error *err)
+{
+    json_t *me = NULL;
+    const enum kap_status st = kap_client_json(c, "GET", "/me", NULL, &me, err);
+    const bool is_reader = json_is_false(json_object_get(me, "may-change"));
+    json_decref(me);
+    if (is_reader)
+        return kap_fail(err, KAP_EDENIED,
+                        "the export would lack the options of handlers and contacts: it needs the permission api");
+    return st == KAP_ENOTFOUND ? KAP_OK : st;
+}
+
+/* `files` gets the text of each file under its path within the directory. */
+static enum kap_status collect_files(struct kap_client *c, const struct definitions *all, json_t *files,
+                                     struct kap_error *err)
+{
+    bool has_handlers = false;
     for (size_t i = 0; i < all->n; i++) {
         KAP_AUTO_BUF struct kap_buf name = { 0 };
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         if (definition_file(&all->v[i], &name, &text, err) != KAP_OK)
             return kap_wrap(err, "%s %s", definition_kind_name(all->v[i].kind), all->v[i].id);
-        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name.p);
-        KAP_TRY(write_file(path, kap_buf_str(&text), err));
+        json_object_set_new_nocheck(files, name.p, json_stringn_nocheck(kap_buf_str(&text).p, text.n));
+        has_handlers |= all->v[i].kind == DEFINITION_HANDLER;
+    }
+    KAP_TRY(export_on_call(c, files, err));
+    return has_handlers || json_object_size(files) > all->n ? must_be_complete(c, err) : KAP_OK;
+}
+
+static enum kap_status write_files(const char *dir, json_t *files, struct kap_error *err)
+{
+    const char *name;
+    const json_t *text;
+    KAP_TRY(make_folders(dir, files, err));
+    json_object_foreach(files, name, text)
+    {
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name);
+        KAP_TRY(write_file(path, kap_strn(json_string_value(text), json_string_length(text)), err));
     }
     return KAP_OK;
 }
@@ -298,9 +345,13 @@ static int export_definitions(struct kap_client *c, const struct kap_command *se
     struct kap_error err;
     if (definitions_fetch(c, &all, &err) != KAP_OK)
         return kap_program_failed(&err);
-    const enum kap_status st = export_all(dir, &all, &err);
+    json_t *files = json_object();
+    enum kap_status st = collect_files(c, &all, files, &err);
+    if (st == KAP_OK)
+        st = write_files(dir, files, &err);
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    kap_buf_addf(&out, "%zu definitions written to %s\n", all.n, dir);
+    kap_buf_addf(&out, "%zu definitions written to %s\n", json_object_size(files), dir);
+    json_decref(files);
     definitions_done(&all);
     return st == KAP_OK ? kap_command_print(&out) : kap_program_failed(&err);
 }
@@ -309,7 +360,7 @@ static const struct kap_flag apply_flags[] = {
     { KAP_FLAG_BOOL, "plan", &given.plan, "Show what would change and change nothing." },
     { KAP_FLAG_STRING, "note", &given.note, "The reason for the changes; `kapacitor versions` shows it." },
     { KAP_FLAG_BOOL, "prune", &given.prune,
-      "Remove tasks, templates and handlers that the server has and the directory has not." },
+      "Remove tasks, templates, handlers, people and schedules that the server has and the directory has not." },
     { KAP_FLAG_BOOL, "secrets", &given.secrets,
       "Also write passwords and other secrets that are set already: they cannot be compared." },
     KAP_JSON_FLAG,
@@ -324,7 +375,7 @@ const struct kap_command kap_apply_commands[] = {
     { "apply",
       "Make the server have what a directory of tasks, templates, handlers, users, schedules and configuration says.",
       "[options] DIR", apply_flags, apply },
-    { "export", "Write all tasks, templates and handlers to a directory, as apply reads them.", "[options] DIR",
-      export_flags, export_definitions },
+    { "export", "Write all tasks, templates, handlers, people and schedules to a directory, as apply reads them.",
+      "[options] DIR", export_flags, export_definitions },
     { 0 },
 };

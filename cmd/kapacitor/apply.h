@@ -19,12 +19,19 @@ void apply_report(struct apply_run *r, enum apply_change change, const char *kin
                   const char *difference);
 void apply_failed(struct apply_run *r, const char *kind, const char *id, const char *path, const char *message);
 
-/* Users, configuration, people and schedules, which are added and changed, and never removed:
+/* Adds and changes users, configuration, people and schedules:
  *
  *     DIR/config/SECTION.yaml, SECTION@ELEMENT.yaml    options of a section that the configuration API can change
  *     DIR/users/NAME.yaml                              type, permissions, password or password-file
  *     DIR/people/NAME.yaml, DIR/schedules/NAME.yaml    who may be on call, and who is
  */
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r);
+bool apply_is_definition(const char *file_name); /* by its extension */
+
+/* Reports or removes the people and schedules that the directory lacks. A directory without the folder `people` or
+ * `schedules` says nothing about that kind, because many teams keep only their tasks in files. */
+void apply_missing_on_call(struct kap_client *c, const char *dir, bool prune, struct apply_run *r);
+/* Adds the text of each person's and schedule's file to `files`, under its path within the directory. */
+enum kap_status export_on_call(struct kap_client *c, json_t *files, struct kap_error *err);
 
 #endif

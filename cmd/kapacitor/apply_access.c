@@ -283,6 +283,13 @@ static void apply_file(struct kap_client *c, const struct kind *k, const char *f
     kap_free(f.id);
 }
 
+bool apply_is_definition(const char *file_name)
+{
+    const struct kap_str name = kap_str(file_name);
+    return kap_str_has_extension(name, ".yaml") || kap_str_has_extension(name, ".yml") ||
+           kap_str_has_extension(name, ".json");
+}
+
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r)
 {
     static const struct kind kinds[] = { { "config", "config", apply_config },
@@ -294,9 +301,7 @@ void apply_access(struct kap_client *c, const char *dir, struct apply_run *r)
         struct dirent **entries = NULL;
         const int n = scandir(folder, &entries, NULL, alphasort); /* below 0: there is none */
         for (int k = 0; k < n; k++) {
-            const struct kap_str name = kap_str(entries[k]->d_name);
-            if (kap_str_has_extension(name, ".yaml") || kap_str_has_extension(name, ".yml") ||
-                kap_str_has_extension(name, ".json"))
+            if (apply_is_definition(entries[k]->d_name))
                 apply_file(c, &kinds[i], folder, entries[k]->d_name, r);
             free(entries[k]);
         }

@@ -351,9 +351,12 @@ static void take_list(struct definitions *all, enum definition_kind kind, const 
     }
 }
 
+static const char *const handler_members[] = { "topic",      "id",      "kind",  "match", "options", "concurrency",
+                                               "rate-limit", "deliver", "hours", "zone",  "repeat",  "ignore-silences",
+                                               "always-end", NULL };
+
 static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *all, struct kap_error *err)
 {
-    static const char *const members[] = { "kind", "match", "options", "concurrency", "rate-limit", NULL };
     json_t *topics = NULL;
     KAP_TRY(kap_client_json(c, "GET", "/alerts/topics", NULL, &topics, err));
     const json_t *list = json_object_get(topics, "topics");
@@ -368,7 +371,7 @@ static enum kap_status fetch_handlers(struct kap_client *c, struct definitions *
         kap_client_escape(&path, topic);
         kap_buf_adds(&path, "/handlers");
         st = kap_client_json(c, "GET", path.p, NULL, &handlers, err);
-        take_list(all, DEFINITION_HANDLER, json_object_get(handlers, "handlers"), topic, members);
+        take_list(all, DEFINITION_HANDLER, json_object_get(handlers, "handlers"), topic, handler_members);
         json_decref(handlers);
     }
     json_decref(topics);
@@ -739,10 +742,7 @@ static enum kap_status task_file(const struct definition *d, struct kap_buf *nam
 
 static enum kap_status handler_file(const struct definition *d, struct kap_buf *text, struct kap_error *err)
 {
-    static const char *const members[] = {
-        "topic", "id", "kind", "match", "options", "concurrency", "rate-limit", NULL
-    };
-    json_t *body = pick(d->body, members);
+    json_t *body = pick(d->body, handler_members);
     if (says_nothing(json_object_get(body, "match")))
         json_object_del(body, "match");
     if (says_nothing(json_object_get(body, "options")))

@@ -167,6 +167,25 @@ class Users(Guarded):
                                  ('DELETE', '/influxdb/queues/x')):
                 self.assertEqual(self.ask(method, path, who, None if method == 'GET' else {})[0], 403, (who, path))
 
+    def test_who_may_only_look_gets_no_secret_of_a_schedule(self):
+        self.create_admin()
+        self.create('eve', 'read_api')
+        root, eve = ('root', 'toor'), ('eve', 'pw')
+        host = f'127.0.0.1:{self.server.http}'
+        schedule = {'id': 'db', 'Calendar': f'http://cal:secret@{host}/secret/a.ics?x=secret'}
+        self.assertEqual(self.ask('POST', '/oncall/schedules', root, schedule)[0], 200)
+        self.assertEqual(self.ask('GET', '/oncall/schedules/db', root)[1]['calendar'], schedule['Calendar'])
+        self.assertEqual(self.ask('GET', '/oncall/schedules/db', eve)[1]['calendar'], f'http://{host}/xxxxx')
+        folder = self.server.folder / 'export'
+        done = subprocess.run([BUILD / 'cmd/kapacitor', '-url', f'http://eve:pw@{host}', 'export', folder], capture_output=True, text=True)
+        self.assertEqual((done.returncode, 'needs the permission api' in done.stderr, folder.exists()), (3, True, False))
+        for path, challenge in ('db.ics', 'Basic realm="Kapacitor", charset="UTF-8"'), ('db', None):
+            connection = self.server.connect(10)
+            self.addCleanup(connection.close)
+            connection.request('GET', '/kapacitor/v1/oncall/schedules/' + path)
+            response = connection.getresponse()
+            self.assertEqual((response.status, response.getheader('WWW-Authenticate')), (401, challenge))
+
     def test_users_are_made_listed_changed_and_deleted(self):
         root = ('root', 'toor')
         self.create_admin()

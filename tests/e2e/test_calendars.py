@@ -119,6 +119,23 @@ class Calendars(unittest.TestCase):
         self.assertEqual([s['people'] for s in later['shifts']], [['ben']])
         self.assertIn(f'DTSTART:{at(-1, "%Y%m%dT%H%M%SZ")}\r\n', self.a.request('GET', '/kapacitor/v1/oncall/schedules/db.ics')[1])
 
+    def test_people_and_schedules_are_exported_and_pruned(self):
+        folder = self.cluster.folder / 'export'
+        self.a.post('/oncall/schedules', {'schedule': '007', 'rotations': [{'people': ['ann'], 'from': '2020-01-06', 'change': '09:00'}]})
+        self.a.post('/alerts/topics/t/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': '007'}, 'hours': 'sat 9:00-17:00'})
+        self.assertIn('5 definitions', self.a.client('kapacitor', 'export', str(folder))[1])
+        self.assertEqual({p.stat().st_mode & 0o777 for p in folder.glob('*/*')}, {0o600})
+        self.assertIn('sat 09:00-17:00', (folder / 'handlers/page@t.yaml').read_text())
+        self.a.request('DELETE', '/kapacitor/v1/oncall/schedules/007')
+        self.assertIn('1 added, 0 changed, 0 removed, 4 unchanged', self.a.client('kapacitor', 'apply', str(folder))[1])
+        (folder / 'people/ben.yaml').unlink()
+        (folder / 'schedules/007.yaml').unlink()
+        (folder / 'schedules').rmdir()
+        self.assertIn('? person ben', self.a.client('kapacitor', 'apply', '-plan', str(folder))[1])
+        self.assertIn('- person ben', self.a.client('kapacitor', 'apply', '-prune', str(folder))[1])
+        left = self.a.get('/oncall')
+        self.assertEqual([x['id'] for x in left['people'] + left['schedules']], ['ann', 'eva', '007'])
+
     def test_the_later_override_counts_after_a_restart(self):
         for i in range(8):
             self.a.post('/oncall/schedules', {'id': f's{i}', 'rotations': [{'people': 'ann'}]})
