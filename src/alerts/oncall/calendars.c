@@ -151,6 +151,7 @@ static void begin_request(struct calendars *c, struct source *s)
     curl_easy_setopt(h, CURLOPT_WRITEDATA, &s->body);
     curl_easy_setopt(h, CURLOPT_PRIVATE, s);
     curl_easy_setopt(h, CURLOPT_FORBID_REUSE, 1L); /* the next request is minutes away */
+    curl_easy_setopt(h, CURLOPT_QUICK_EXIT, 1L);   /* its end does not wait for a name server that is silent */
     curl_multi_add_handle(c->multi, h);
     c->requests++;
 }
@@ -159,8 +160,6 @@ static void end_request(struct calendars *c, struct source *s)
 {
     if (!s->request.easy)
         return;
-    /* A stop does not wait for a name server that is silent. */
-    curl_easy_setopt(s->request.easy, CURLOPT_QUICK_EXIT, (long)atomic_load(&c->ends));
     curl_multi_remove_handle(c->multi, s->request.easy);
     kap_input_request_end(&s->request);
     kap_buf_done(&s->body);

@@ -371,8 +371,9 @@ static bool may_be_current(const struct reading *r, const struct event *e)
 static void add_one_series(struct reading *r, struct event *main, struct event *changes, size_t nchanges)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    struct event none = { .source = main ? main->source : changes->source,
-                          .start = changes ? changes->changed : main->start };
+    struct event none = { 0 }; /* stands in for the main event, so that the changes can be told apart */
+    if (nchanges)
+        none.start = changes->changed;
     const bool has_main = main && main->has_times;
     struct series s = { r,
                         arena,
