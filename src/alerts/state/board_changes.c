@@ -131,6 +131,16 @@ static bool is_latest(struct kap_board *b, const struct alert *a, const struct n
     return n->ev->time_ns >= board_look_at(b, a)->time_ns;
 }
 
+static void put_first(struct kap_board_alert *s, const struct kap_sym *topic)
+{
+    for (size_t i = 1; i < s->ntopics; i++) {
+        if (s->topics[i] != topic)
+            continue;
+        s->topics[i] = s->topics[0];
+        s->topics[0] = topic;
+    }
+}
+
 void board_take_event(struct kap_board *b, const struct note *n, const struct note *end_of_notes)
 {
     const struct kap_event *ev = n->ev;
@@ -153,6 +163,10 @@ void board_take_event(struct kap_board *b, const struct note *n, const struct no
         return;
     }
     const struct kap_board_alert *s = &board_form_of(b, a)->shown;
+    if (a->origin == PUBLISHED && origin_of(n) == RAISED) { /* a start loads the topics in any order */
+        board_add_topic(b, a, ev);
+        put_first(&a->form->shown, board_topic(b, ev));
+    }
     a->follows = board_topic(b, ev)->id;
     a->origin = (uint8_t)origin_of(n);
     const bool changes = is_new || ev->level != s->level;

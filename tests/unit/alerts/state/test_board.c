@@ -251,6 +251,25 @@ TEST(a_topic_that_lags_repeats_no_change)
     kap_buf_done(&h.text);
 }
 
+TEST(a_published_copy_is_not_the_main_topic_after_a_start)
+{
+    struct calls h = { 0 };
+    struct kap_board *b = new_board(&h);
+    struct kap_event *ev = sample_event("main:t:alert2", "x", KAP_LEVEL_CRITICAL),
+                     *copy = sample_event("d", "x", KAP_LEVEL_CRITICAL);
+    copy->published = 1;
+    kap_board_event(b, copy, KAP_LEVEL_OK, false, true);
+    assert_int_equal(size_of(b), 1);
+    kap_board_event(b, ev, KAP_LEVEL_OK, false, true);
+    kap_board_lock(b);
+    STR_EQ(kap_sym_str(kap_board_find(b, KAP_STR("d"), KAP_STR("x"))->topics[0]), "main:t:alert2");
+    kap_board_unlock(b);
+    kap_event_unref(ev);
+    kap_event_unref(copy);
+    kap_board_free(b);
+    kap_buf_done(&h.text);
+}
+
 struct settling {
     pthread_t reader;
     _Atomic int by_reader, changes, settled_changes;
@@ -476,6 +495,7 @@ int main(void)
         cmocka_unit_test(notes_that_a_reader_applies_are_settled_by_the_thread),
         cmocka_unit_test(events_count_in_the_order_of_their_topic),
         cmocka_unit_test(a_topic_that_lags_repeats_no_change),
+        cmocka_unit_test(a_published_copy_is_not_the_main_topic_after_a_start),
         cmocka_unit_test(packed_alerts_are_unchanged),
         cmocka_unit_test(ended_alerts_use_little_memory),
         cmocka_unit_test(filters),
