@@ -138,6 +138,7 @@ paths:
         '400': {$ref: '#/components/responses/WriteRefused'}
         '413': {$ref: '#/components/responses/WriteTooLarge'}
         '500': {$ref: '#/components/responses/WriteFailed'}
+        '503': {$ref: '#/components/responses/WriteLater'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /write:
@@ -162,6 +163,7 @@ paths:
         '400': {$ref: '#/components/responses/WriteRefused'}
         '413': {$ref: '#/components/responses/WriteTooLarge'}
         '500': {$ref: '#/components/responses/WriteFailed'}
+        '503': {$ref: '#/components/responses/WriteLater'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /api/v2/write:
@@ -185,6 +187,7 @@ paths:
         '400': {description: The request is invalid; no point was accepted.}
         '413': {$ref: '#/components/responses/WriteTooLarge'}
         '500': {$ref: '#/components/responses/WriteFailed'}
+        '503': {$ref: '#/components/responses/WriteLater'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /api/v3/write_lp:
@@ -208,6 +211,7 @@ paths:
         '400': {description: 'Some lines are invalid: `data` lists them. The others were accepted, unless accept_partial is false.'}
         '413': {$ref: '#/components/responses/WriteTooLarge'}
         '500': {$ref: '#/components/responses/WriteFailed'}
+        '503': {$ref: '#/components/responses/WriteLater'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /api/v1/prom/write:
@@ -230,6 +234,7 @@ paths:
         '413': {$ref: '#/components/responses/WriteTooLarge'}
         '415': {description: The format of the message is not supported.}
         '500': {$ref: '#/components/responses/WriteFailed'}
+        '503': {$ref: '#/components/responses/WriteLater'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /query:
@@ -2584,6 +2589,8 @@ paths:
                   nodes: {type: array, items: {$ref: '#/components/schemas/ExplainedNode'}}
                   filled_from: {type: string, format: date-time, description: 'The windows have data from InfluxDB, from then on.'}
                   why: {$ref: '#/components/schemas/Why'}
+                  warnings: {type: array, items: {type: string}, description: 'Points that the task misses only because of their retention
+                      policy, and options that would prevent wrong alerts. Absent when there are none.'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
@@ -3237,6 +3244,8 @@ components:
       content:
         text/plain:
           schema: {type: string}
+    WriteLater:
+      description: The tasks are behind, or the server is stopping or not ready. Send the request again.
     WriteFailed:
       description: The server failed.
       content:

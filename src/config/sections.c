@@ -22,7 +22,7 @@ static const struct kap_prop root_props[] = {
     KEY(BOOL, struct kap_config_root, skip_config_overrides, "skip-config-overrides",
         "Ignore the changes that were made through the configuration API."),
     KEY(STRING, struct kap_config_root, default_retention_policy, "default-retention-policy",
-        "Retention policy of points that are written without one."),
+        "Retention policy of points that are written without one. Default: autogen."),
     KEY(STRINGS, struct kap_config_root, disable_handlers, "disable-handlers",
         "Alert handlers that send nothing on this server, such as \"exec\" or \"log\", whoever defined them."),
     KEY(BOOL, struct kap_config_root, shadow, "shadow",

@@ -197,7 +197,11 @@ data_dir = "{self.folder}/data"
         return json.loads(answer) if answer.strip() else None
 
     def write(self, lines, db='machine', rp='autogen', precision='n'):
-        status, body = self.request('POST', f'/kapacitor/v1/write?db={db}&rp={rp}&precision={precision}', lines)
+        """As clients do, it repeats a write of which nothing was taken because the tasks are behind."""
+        for _ in range(8):
+            status, body = self.request('POST', f'/kapacitor/v1/write?db={db}&rp={rp}&precision={precision}', lines)
+            if status != 503 or 'the tasks are behind' not in str(body):
+                break
         if status != 204:
             raise Failed(f'write to {self.hostname}: {status} {body}')
 

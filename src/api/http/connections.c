@@ -46,12 +46,17 @@ static int64_t now_ns(void)
 
 /* --- what is wrong with a connection --- */
 
+bool kap_connection_is_hung_up(const struct kap_connection *c)
+{
+    struct pollfd p = { .fd = c->fd, .events = POLLRDHUP };
+    return poll(&p, 1, 0) == 1 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
+}
+
 /* The mark may be of an earlier connection with the same descriptor. */
 static bool peer_is_gone(struct kap_connection *c)
 {
-    struct pollfd p = { .fd = c->fd, .events = POLLRDHUP };
     int unread = 0;
-    c->hung_up = poll(&p, 1, 0) == 1 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
+    c->hung_up = kap_connection_is_hung_up(c);
     return c->hung_up && ioctl(c->fd, FIONREAD, &unread) == 0 && unread == 0;
 }
 

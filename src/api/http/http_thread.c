@@ -1,5 +1,7 @@
 #include "api/http/http_thread.h"
 
+#include "base/clock.h"
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -11,11 +13,15 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+enum { WATCH_MS = 200 };
+
 struct kap_http_thread {
     struct MHD_Daemon *daemon;
     pthread_t thread;
     int wake;
     _Atomic bool stopping;
+    struct kap_http_watch *watches;
+    int64_t watched_ns;
 };
 
 static _Thread_local struct kap_http_thread *current;
@@ -39,10 +45,42 @@ static void wake(struct kap_http_thread *t)
 static void wait_for_work(struct kap_http_thread *t, int ready)
 {
     struct pollfd fds[] = { { .fd = ready, .events = POLLIN }, { .fd = t->wake, .events = POLLIN } };
-    const int ms = patience_ms(t->daemon);
+    int ms = patience_ms(t->daemon);
+    if (t->watches && (ms < 0 || ms > WATCH_MS))
+        ms = WATCH_MS;
     uint64_t count;
     if (ms != 0 && poll(fds, KAP_COUNT(fds), ms) > 0 && fds[1].revents != 0)
         (void)!read(t->wake, &count, sizeof count);
+}
+
+void kap_http_watch_begin(struct kap_http_thread *t, struct kap_http_watch *w)
+{
+    w->next = t->watches;
+    if (w->next)
+        w->next->at = &w->next;
+    w->at = &t->watches;
+    t->watches = w;
+}
+
+void kap_http_watch_end(struct kap_http_watch *w)
+{
+    if (!w->at)
+        return;
+    if (w->next)
+        w->next->at = w->at;
+    *w->at = w->next;
+    w->at = NULL;
+}
+
+/* Requests end only within MHD_run(), so the list does not change meanwhile. */
+static void call_watches(struct kap_http_thread *t)
+{
+    const int64_t now_ns = kap_clock_mono(&kap_clock_system);
+    if (now_ns - t->watched_ns < WATCH_MS * KAP_MS)
+        return;
+    t->watched_ns = now_ns;
+    for (const struct kap_http_watch *w = t->watches; w; w = w->next)
+        w->fn(w->ctx);
 }
 
 static void *serve(void *arg)
@@ -51,6 +89,8 @@ static void *serve(void *arg)
     const int ready = MHD_get_daemon_info(t->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     while (!t->stopping) {
         MHD_run(t->daemon);
+        if (t->watches)
+            call_watches(t);
         wait_for_work(t, ready);
     }
     return NULL;

@@ -24,4 +24,13 @@ struct kap_http_thread *kap_http_thread_current(void);
 /* Any thread: MHD_resume_connection() for a connection of `t`. */
 void kap_http_thread_resume(struct kap_http_thread *t, struct MHD_Connection *conn);
 
+/* A function that the thread calls at intervals. Both functions are for the thread itself. */
+struct kap_http_watch {
+    void (*fn)(void *ctx);
+    void *ctx;
+    struct kap_http_watch *next, **at; /* at NULL: it is not called */
+};
+void kap_http_watch_begin(struct kap_http_thread *t, struct kap_http_watch *w);
+void kap_http_watch_end(struct kap_http_watch *w); /* one that has not begun is fine */
+
 #endif

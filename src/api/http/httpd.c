@@ -446,7 +446,10 @@ static void guessed(struct kap_guess *g, enum kap_guess_result result)
     if (result == KAP_GUESS_REFUSED) {
         const bool ends = rq->server->stopping;
         kap_reply_header(rq, "Retry-After", "5");
-        kap_reply_error(rq, ends ? 503 : 429, ends ? "the server is stopping" : "too many wrong passwords: try again");
+        /* Telegraf's output for InfluxDB 1 drops its batch at every 4xx. */
+        const bool writes = rq->route && rq->route->flags & KAP_FOR_WRITERS;
+        kap_reply_error(rq, ends || writes ? 503 : 429,
+                        ends ? "the server is stopping" : "too many wrong passwords: try again");
         rq->judged = REFUSED;
     }
     kap_request_resume(rq);

@@ -209,6 +209,12 @@ void kap_stream_wake(struct kap_request *rq);            /* any thread, between 
 /* Inline routes: the handler returns without an answer; another thread answers, then resumes. */
 void kap_request_suspend(struct kap_request *rq);
 void kap_request_resume(struct kap_request *rq);
+/* On the connection's thread: until the request has ended, that thread calls fn(ctx) several times a second, also while another thread
+ * works on the request. */
+void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx);
+int64_t kap_request_age_ns(const struct kap_request *rq);
+/* The client has closed the connection, or its sending side. */
+bool kap_request_client_left(const struct kap_request *rq);
 /* Inline routes: the handler returns; check() runs on a thread for passwords, answers, and returns whether the password of this user
  * was right. A wrong one's answer waits. */
 void kap_request_check_password(struct kap_request *rq, struct kap_str name, bool (*check)(struct kap_request *rq));

@@ -30,8 +30,26 @@ struct kap_request *kap_request_new(struct kap_httpd *h, struct MHD_Connection *
     return rq;
 }
 
+void kap_request_watch(struct kap_request *rq, void (*fn)(void *ctx), void *ctx)
+{
+    kap_http_watch_end(&rq->watch);
+    rq->watch = (struct kap_http_watch){ .fn = fn, .ctx = ctx };
+    kap_http_watch_begin(rq->thread, &rq->watch);
+}
+
+int64_t kap_request_age_ns(const struct kap_request *rq)
+{
+    return kap_clock_mono(&kap_clock_system) - rq->start_mono;
+}
+
+bool kap_request_client_left(const struct kap_request *rq)
+{
+    return rq->connection && kap_connection_is_hung_up(rq->connection);
+}
+
 void kap_request_free(struct kap_request *rq)
 {
+    kap_http_watch_end(&rq->watch);
     if (rq->has_stream && rq->stream.done)
         rq->stream.done(rq->stream.ctx);
     if (rq->packed)

@@ -1,8 +1,9 @@
 /* What is written, into the engine: line protocol at /write, and whatever else api/v1/write.h is called with. Parsed on the
- * connection's thread; when the engine has no room the connection is suspended until it has, so that no thread waits and nothing
- * is dropped. */
+ * connection's thread; when the engine has no room the connection is suspended until it has, so that no thread waits. A client
+ * that gets no answer sends its points again, so a write that waits too long, or whose client has left, is refused as a whole. */
 #include "api/v1/write.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config.h"
@@ -11,13 +12,26 @@
 
 enum { FORWARDED_BYTES = 24 << 20 }; /* what a call between members can hold, and room for its head */
 
+/* Telegraf waits 5 s for an answer. Other members may take 1.6 s more for a write that is forwarded. */
+#define WAIT_NS (4 * KAP_S)
+#define FORWARDED_WAIT_NS (3 * KAP_S)
+#define LEAST_WAIT_NS (2 * KAP_S) /* after a body that took long to arrive */
+
+#define NO_ROOM "the tasks are behind, and no point of this write was taken: try again"
+#define NOT_IN_STEP "this member does not reach the others, or has just started: try another one"
+
 struct pending {
-    struct kap_engine *engine;
+    const struct kap_api *api;
     struct kap_input *input;
     struct kap_request *rq;
+    struct kap_write write; /* while it is forwarded, with the packed points as its body */
     size_t points;
     const char *bad_lines; /* what was left out; NULL: nothing */
     struct kap_write_answers answers;
+    bool goes_to_others; /* it is still to be forwarded */
+    /* It is never refused for its wait: the client does not repeat writes, or other members have the points. */
+    _Atomic bool must_be_taken;
+    int64_t until_ns; /* the age of the request at which it is refused */
 };
 
 static void accepted(const struct pending *p)
@@ -31,6 +45,22 @@ static void accepted(const struct pending *p)
         kap_reply(p->rq, 204);
 }
 
+/* --- waiting for room, and for the members that a database is forwarded to --- */
+
+static void refuse_waiting(struct pending *p, const char *why)
+{
+    kap_input_free(p->input);
+    p->answers.refused(p->api, p->rq, &p->write, 503, why);
+    kap_request_resume(p->rq);
+}
+
+static void give_up(struct pending *p)
+{
+    kap_log_often(KAP_LOG_WARN, "http", "a write was refused with 503, as the tasks are behind",
+                  kap_kv_n("db", p->write.db), kap_kv_i("points", (int64_t)p->points));
+    refuse_waiting(p, NO_ROOM);
+}
+
 static void try_again(void *ctx, struct kap_request *rq);
 
 /* On a worker of the engine, which must not be called from here. */
@@ -40,82 +70,109 @@ static void there_is_room(void *arg)
     kap_request_later(p->rq, try_again);
 }
 
-static void try_submit(struct pending *p)
+static void refuse_not_in_step(void *ctx, struct kap_request *rq)
 {
-    if (!kap_engine_submit(p->engine, p->input, there_is_room, p))
-        return; /* another thread has it from here on */
-    accepted(p);
-    kap_request_resume(p->rq);
-}
-
-static void try_again(void *ctx, struct kap_request *rq)
-{
-    try_submit(kap_request_data(rq));
-}
-
-static void submit(const struct pending *now)
-{
-    if (kap_engine_submit(now->engine, now->input, NULL, NULL)) {
-        accepted(now);
-        return;
-    }
-    struct pending *p = KAP_ARENA_NEW(kap_request_arena(now->rq), struct pending);
-    *p = *now;
-    kap_request_set_data(p->rq, p);
-    kap_request_suspend(p->rq);
-    try_submit(p);
-}
-
-/* --- a database whose writes go to all members that need them --- */
-
-#define NOT_IN_STEP "this member does not reach the others, or has just started: try another one"
-
-struct forwarded {
-    struct pending pending;
-    struct kap_write write;
-    const struct kap_api *api;
-};
-
-static void submit_here(void *ctx, struct kap_request *rq)
-{
-    struct forwarded *f = kap_request_data(rq);
-    kap_request_set_data(rq, &f->pending);
-    try_submit(&f->pending);
-}
-
-static void refuse_here(void *ctx, struct kap_request *rq)
-{
-    struct forwarded *f = kap_request_data(rq);
-    kap_input_free(f->pending.input);
-    f->pending.answers.refused(f->api, rq, &f->write, 503, NOT_IN_STEP);
-    kap_request_resume(rq);
+    refuse_waiting(kap_request_data(rq), NOT_IN_STEP);
 }
 
 static void on_forwarded(void *ctx, bool taken)
 {
-    struct forwarded *f = ctx;
-    kap_request_later(f->pending.rq, taken ? submit_here : refuse_here);
+    struct pending *p = ctx;
+    kap_request_later(p->rq, taken ? try_again : refuse_not_in_step);
 }
 
-static void forward(const struct kap_api *api, const struct pending *now, const struct kap_write *w, size_t bytes)
+/* Once the engine has been given there_is_room(), another thread may have the request. */
+static void go_on(struct pending *p)
 {
-    struct kap_request *rq = now->rq;
-    struct kap_write packed = { .db = w->db, .rp = w->rp, .packed = true };
+    const struct kap_api *api = p->api;
+    if (!p->goes_to_others) {
+        if (!kap_engine_submit(api->engine, p->input, there_is_room, p))
+            return;
+        accepted(p);
+        kap_request_resume(p->rq);
+    } else if (kap_engine_has_room(api->engine, p->input, there_is_room, p)) {
+        p->goes_to_others = false;
+        p->must_be_taken = true;
+        api->forwarding->send(api->forwarding->ctx, &p->write, on_forwarded, p);
+    }
+}
+
+static bool is_given_up(const struct pending *p)
+{
+    return !p->must_be_taken && (kap_request_age_ns(p->rq) > p->until_ns || kap_request_client_left(p->rq));
+}
+
+static void try_again(void *ctx, struct kap_request *rq)
+{
+    struct pending *p = kap_request_data(rq);
+    const struct kap_api_forwarding *forwarding = p->api->forwarding;
+    if (!p->must_be_taken && kap_request_client_left(rq))
+        give_up(p);
+    else if (p->goes_to_others && !forwarding->ready(forwarding->ctx))
+        refuse_waiting(p, NOT_IN_STEP);
+    else
+        go_on(p);
+}
+
+/* On the connection's thread. The request is its own only once the wait is cancelled; it may have been forwarded just before. */
+static void watch(void *ctx)
+{
+    struct pending *p = ctx;
+    if (!is_given_up(p) || !kap_engine_cancel_wait(p->api->engine, p))
+        return;
+    if (p->must_be_taken)
+        there_is_room(p);
+    else
+        give_up(p);
+}
+
+/* A subscription of InfluxDB 1 never repeats a write. */
+static bool is_subscription(const struct kap_request *rq)
+{
+    const char *agent = kap_request_header(rq, "User-Agent");
+    return agent && strcmp(agent, "InfluxDBClient") == 0;
+}
+
+static void suspend(const struct pending *now)
+{
+    struct pending *p = KAP_ARENA_NEW(kap_request_arena(now->rq), struct pending);
+    *p = *now;
+    p->must_be_taken = is_subscription(p->rq);
+    p->until_ns = KAP_MAX(p->goes_to_others ? FORWARDED_WAIT_NS : WAIT_NS, kap_request_age_ns(p->rq) + LEAST_WAIT_NS);
+    kap_request_set_data(p->rq, p);
+    kap_request_watch(p->rq, watch, p);
+    kap_request_suspend(p->rq);
+    go_on(p);
+}
+
+static void submit(const struct pending *now)
+{
+    if (kap_engine_submit(now->api->engine, now->input, NULL, NULL))
+        accepted(now);
+    else
+        suspend(now);
+}
+
+static void forward(struct pending *now, size_t bytes)
+{
+    struct kap_write packed = {
+        .db = now->write.db, .rp = now->write.rp, .packed = true, .bad_line_ctx = now->write.bad_line_ctx
+    };
     if (!kap_input_pack(now->input, &packed.body)) { /* forwarding was enabled while the body was received */
         kap_input_free(now->input);
-        now->answers.refused(api, rq, w, 503, "writes to this database go to other members from now on: try again");
+        now->answers.refused(now->api, now->rq, &now->write, 503,
+                             "writes to this database go to other members from now on: try again");
         return;
     }
     if (KAP_MAX(bytes, packed.body.n) > FORWARDED_BYTES) {
         kap_input_free(now->input);
-        kap_reply_text(rq, 413, "a write to a database that is forwarded may have %d bytes at most", FORWARDED_BYTES);
+        kap_reply_text(now->rq, 413, "a write to a database that is forwarded may have %d bytes at most",
+                       FORWARDED_BYTES);
         return;
     }
-    struct forwarded *f = KAP_ARENA_NEW(kap_request_arena(rq), struct forwarded);
-    *f = (struct forwarded){ *now, packed, api };
-    kap_request_set_data(rq, f);
-    kap_request_suspend(rq);
-    api->forwarding->send(api->forwarding->ctx, &f->write, on_forwarded, f);
+    now->write = packed;
+    now->goes_to_others = true;
+    suspend(now);
 }
 
 static bool is_forwarded(const struct kap_api *api, struct kap_str db)
@@ -259,9 +316,9 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
         answers->refused(api, rq, &w, 503, NOT_IN_STEP);
     } else {
         const char *bad_lines = parsed == KAP_OK ? NULL : kap_arena_strdup(kap_request_arena(rq), err.msg);
-        const struct pending p = { api->engine, input, rq, points, bad_lines, *answers };
+        struct pending p = { api, input, rq, w, points, bad_lines, *answers };
         if (points > 0 && w.is_forwarded)
-            forward(api, &p, &w, bytes);
+            forward(&p, bytes);
         else
             submit(&p);
     }

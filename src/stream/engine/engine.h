@@ -179,6 +179,10 @@ enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error
 /* Hands parsed points to the tasks. True: taken. False: a queue is full; nothing was taken, and wake(ctx) is
  * called once, from a worker and without locks held, when it is worth to try again (wake NULL: no call). */
 bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(void *ctx), void *ctx);
+/* The same without handing them over. True: there is room now. */
+bool kap_engine_has_room(struct kap_engine *e, const struct kap_input *in, void (*wake)(void *ctx), void *ctx);
+/* True: wake(ctx) was still to be called, and will not be. */
+bool kap_engine_cancel_wait(struct kap_engine *e, const void *ctx);
 /* While `brake` is not 0, a receiver of the tasks' data cannot accept more, and the queues count as full. Set
  * before the first point arrives. The receiver calls kap_engine_room() when it has set `brake` to 0, without
  * holding locks that callers of the engine need. */

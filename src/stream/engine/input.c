@@ -323,11 +323,21 @@ static int64_t unit_of(struct kap_str precision)
     return kap_str_is(precision, kap_line_precision_name(unit_ns)) ? unit_ns : 1;
 }
 
+/* Points without a policy belong to the one that InfluxDB makes with each database. Where a task asks for the empty policy, which was
+ * the way to get such points, they remain its own. */
+static struct kap_ingress_db *ingress_db_of(struct kap_engine *e, const struct kap_write *w)
+{
+    struct kap_ingress_db *en = kap_ingress_db_get(e, w->db, w->rp, true);
+    if (!en || w->rp.n || atomic_load(&en->workers))
+        return en;
+    return kap_ingress_db_get(e, w->db, KAP_STR("autogen"), true);
+}
+
 /* NULL: there are too many databases. */
 static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, struct kap_line_options *ret_opts,
                                struct kap_error *err)
 {
-    struct kap_ingress_db *en = kap_ingress_db_get(e, w->db, w->rp, true);
+    struct kap_ingress_db *en = ingress_db_of(e, w);
     if (!en) {
         (void)kap_fail(err, KAP_ELIMIT, "too many databases and retention policies");
         return NULL;
@@ -522,6 +532,37 @@ static bool wait_for_room(const struct kap_input *in, uint64_t workers, void (*w
     return waits;
 }
 
+bool kap_engine_cancel_wait(struct kap_engine *e, const void *ctx)
+{
+    kap_lock(&e->waiters_lock);
+    struct kap_waiter **at = &e->waiters;
+    while (*at && (*at)->ctx != ctx)
+        at = &(*at)->next;
+    struct kap_waiter *found = *at;
+    if (found) {
+        *at = found->next;
+        atomic_fetch_sub(&e->nwaiters, 1);
+    }
+    kap_unlock(&e->waiters_lock);
+    const bool waited = found != NULL;
+    kap_free(found);
+    return waited;
+}
+
+static bool has_room(const struct kap_input *in, uint64_t workers, void (*wake)(void *ctx), void *ctx)
+{
+    if (!full(in, workers))
+        return true;
+    atomic_fetch_add(&in->engine->waits, 1);
+    return !wait_for_room(in, workers, wake, ctx);
+}
+
+bool kap_engine_has_room(struct kap_engine *e, const struct kap_input *in, void (*wake)(void *ctx), void *ctx)
+{
+    const uint64_t workers = in->batch.n ? atomic_load(&in->db->workers) : 0;
+    return workers == 0 || has_room(in, workers, wake, ctx);
+}
+
 static void send(struct kap_input *in, uint64_t workers)
 {
     struct kap_engine *e = in->engine;
@@ -549,11 +590,8 @@ bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(
         kap_input_free(in);
         return true;
     }
-    if (full(in, workers)) {
-        atomic_fetch_add(&e->waits, 1);
-        if (wait_for_room(in, workers, wake, ctx))
-            return false;
-    }
+    if (!has_room(in, workers, wake, ctx))
+        return false;
     send(in, workers);
     return true;
 }

@@ -92,6 +92,7 @@ static struct kap_definitions *definitions;
 static struct kap_api api;
 static struct kap_httpd *server;
 static uint16_t port;
+static atomic_uint brake;
 
 static void publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
 {
@@ -119,6 +120,7 @@ static int start(void **cmocka_state)
            &(struct kap_engine_options){ .workers = 1, .services = &services, .limits = { .queue_bytes = 16384 } },
            &api.engine, &err),
        &err);
+    kap_engine_set_brake(api.engine, &brake);
     OK(kap_tasks_new(
            &(struct kap_tasks_options){ .definitions = definitions, .engine = api.engine, .registry = &registry },
            &api.tasks, &err),
@@ -362,6 +364,100 @@ TEST(writers_wait_for_room_and_lose_nothing)
     CALLS(port, "DELETE", BASE "/tasks/full", NULL, NULL, 204, "");
 }
 
+static bool shows(const char *path, const char *text)
+{
+    struct answer a = client_call(port, "GET", path, NULL, NULL);
+    const bool found = a.body && strstr(a.body, text);
+    answer_done(&a);
+    return found;
+}
+
+static void wait_until_shown(const char *path, const char *text)
+{
+    for (int i = 0; !shows(path, text); i++) {
+        if (i == 2000)
+            fail_msg("%s does not show %s", path, text);
+        usleep(10000);
+    }
+}
+
+static void define_sum(const char *id, const char *db, const char *rp)
+{
+    KAP_AUTO_FREE char *task = kap_asprintf(
+        "{\"id\": \"%s\", \"status\": \"enabled\", \"dbrps\": [{\"db\": \"%s\", \"rp\": \"%s\"}],"
+        " \"script\": \"stream|from().measurement('m')|cumulativeSum('v').as('n')|httpOut('o')\"}",
+        id, db, rp);
+    check_json("POST", BASE "/tasks", task, 200, "executing", "true");
+}
+
+static int start_write(const char *agent, const char *line)
+{
+    struct kap_engine_stats before, now;
+    KAP_AUTO_FREE char *request = kap_asprintf(
+        "POST /write?db=held HTTP/1.1\r\nHost: x\r\nUser-Agent: %s\r\nContent-Length: %zu\r\n\r\n%s", agent,
+        strlen(line), line);
+    const int fd = client_connect(port);
+    kap_engine_stats(api.engine, &before);
+    client_send(fd, kap_str(request));
+    for (now = before; now.waits < before.waits + 2; usleep(1000)) /* before and after it is suspended */
+        kap_engine_stats(api.engine, &now);
+    return fd;
+}
+
+static void answered(int fd, int status)
+{
+    struct answer a = client_read(fd, false);
+    assert_int_equal(a.status, status);
+    answer_done(&a);
+    close(fd);
+}
+
+static void release_brake(void)
+{
+    brake = 0;
+    kap_engine_room(api.engine);
+}
+
+/* Each digit of the sum is one write. Clients repeat what is refused, except subscriptions. */
+TEST(a_write_that_waits_counts_once_or_is_refused)
+{
+    define_sum("held", "held", "autogen");
+    brake = 1;
+    const int subscription = start_write("InfluxDBClient", "m v=1i 1");
+    answered(start_write("Telegraf/1.39.3", "m v=10i 2"), 503);
+    const int leaving = start_write("Telegraf/1.39.3", "m v=100i 3"),
+              patient = start_write("Telegraf/1.39.3", "m v=1000i 4");
+    shutdown(leaving, SHUT_WR);
+    release_brake();
+    char head[16] = ""; /* the connection is closed, with or without the refusal */
+    assert_true(recv(leaving, head, sizeof head - 1, MSG_WAITALL) <= 0 || strstr(head, " 503"));
+    close(leaving);
+    answered(patient, 204);
+    answered(subscription, 204);
+    CALLS(port, "POST", "/write?db=held", NULL, "m v=10000i 5", 204, "");
+    wait_until_shown(BASE "/tasks/held/o", "11001");
+    CALLS(port, "DELETE", BASE "/tasks/held", NULL, NULL, 204, "");
+}
+
+TEST(a_write_without_a_policy_reaches_autogen)
+{
+    api.default_rp = KAP_STR("");
+    define_sum("usual", "plain", "autogen");
+    CALLS(port, "POST", "/write?db=plain&rp=week", NULL, "m v=1i 1\nm v=1i 2\nother v=1i 1", 204, "");
+    CALLS(port, "POST", "/write?db=plain", NULL, "m v=700i 3", 204, "");
+    wait_until_shown(BASE "/tasks/usual/o", "700");
+    check_json("GET", BASE "/explain/usual", NULL, 200, "warnings",
+               "[\"2 points of \\\"m\\\" were written to \\\"plain\\\".\\\"week\\\", a retention policy that the task "
+               "does not read\"]");
+    define_sum("empty", "plain", ""); /* as tasks for such writes were defined before */
+    CALLS(port, "POST", "/write?db=plain&rp=autogen", NULL, "m v=1i 4", 204, "");
+    CALLS(port, "POST", "/write?db=plain", NULL, "m v=8000i 5", 204, "");
+    wait_until_shown(BASE "/tasks/empty/o", "8000");
+    CALLS(port, "DELETE", BASE "/tasks/usual", NULL, NULL, 204, "");
+    CALLS(port, "DELETE", BASE "/tasks/empty", NULL, NULL, 204, "");
+    api.default_rp = KAP_STR("autogen");
+}
+
 TEST(tasks_and_their_parameters)
 {
     CALLS(port, "GET", BASE "/tasks/", NULL, NULL, 400, ERROR("must specify task id on path"));
@@ -569,6 +665,8 @@ int main(void)
         cmocka_unit_test(a_bad_line_costs_itself),
         cmocka_unit_test(a_task_at_which_all_points_fail_is_an_alert),
         cmocka_unit_test(writers_wait_for_room_and_lose_nothing),
+        cmocka_unit_test(a_write_that_waits_counts_once_or_is_refused),
+        cmocka_unit_test(a_write_without_a_policy_reaches_autogen),
         cmocka_unit_test(tasks_and_their_parameters),
         cmocka_unit_test(topics_and_handlers),
         cmocka_unit_test(the_log_is_followed),
