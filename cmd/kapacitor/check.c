@@ -1,12 +1,15 @@
 /* check: finds errors of a script without a server. */
+#include "alerts/handlers/handlers.h"
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "commands.h"
+#include "config/config.h"
 #include "server/registry.h"
 #include "definitions.h"
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"
 #include "lang/tick/tick.h"
+#include "stream/nodes/cautions.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +17,8 @@
 static struct {
     const char *vars;
     const char *pipeline;
+    const char *config;
+    struct kap_node_defaults defaults; /* of that configuration */
     bool strict, is_template;
 } given;
 
@@ -68,6 +73,27 @@ static void warn(void *ctx, int line, int character, const char *message)
     f->mistakes += given.strict;
 }
 
+/* The script works as it does in Kapacitor, so this is no error with -strict either. */
+static void caution(void *ctx, const struct kap_graph_node *node, const char *text)
+{
+    KAP_AUTO_FREE char *message = kap_asprintf("line %d char %d: %s", node->line, node->character, text);
+    report(ctx, "warning", message, NULL);
+}
+
+static enum kap_status read_config(struct kap_error *err)
+{
+    const struct kap_config_args args = { .path = given.config,
+                                          .handlers = kap_handler_types,
+                                          .sections = kap_daemon_sections };
+    struct kap_config *config;
+    if (!given.config)
+        return KAP_OK;
+    KAP_TRY(kap_config_load(&args, &config, err));
+    given.defaults = kap_node_defaults_of(config);
+    kap_config_free(config);
+    return KAP_OK;
+}
+
 static enum kap_status read_vars(struct kap_tick_vars *ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -101,7 +127,9 @@ static void print_pipeline(const char *path, const struct kap_graph *graph)
 static enum kap_status evaluate(struct checked *f, struct kap_tick_script *script, const struct kap_tick_vars *vars,
                                 struct kap_tick_hint *hint, struct kap_error *err)
 {
-    const struct kap_tick_options opt = { .registry = &kap_client_registry,
+    struct kap_registry registry = kap_client_registry;
+    registry.defaults = given.defaults;
+    const struct kap_tick_options opt = { .registry = &registry,
                                           .type = KAP_TASK_INVALID,
                                           .vars = vars,
                                           .is_template = given.is_template,
@@ -109,6 +137,7 @@ static enum kap_status evaluate(struct checked *f, struct kap_tick_script *scrip
                                           .warn_ctx = f };
     struct kap_graph *graph;
     KAP_TRY(kap_tick_eval(script, &opt, &graph, NULL, hint, err));
+    kap_graph_cautions(graph, given.config != NULL, caution, f);
     if (given.pipeline)
         print_pipeline(f->path, graph);
     kap_graph_unref(graph);
@@ -154,7 +183,7 @@ static int check(struct kap_client *c, const struct kap_command *self, char **ar
     if (given.pipeline && strcmp(given.pipeline, "dot") != 0 && strcmp(given.pipeline, "json") != 0)
         return kap_command_misused(self, "-pipeline is dot or json.");
     struct kap_tick_vars vars = { 0 };
-    if (read_vars(&vars, &err) != KAP_OK)
+    if (read_config(&err) != KAP_OK || read_vars(&vars, &err) != KAP_OK)
         return kap_program_failed(&err);
     size_t mistakes = 0;
     for (size_t i = used; i < n; i++) {
@@ -168,6 +197,8 @@ static int check(struct kap_client *c, const struct kap_command *self, char **ar
 }
 
 static const struct kap_flag flags[] = {
+    { KAP_FLAG_STRING, "config", &given.config,
+      "A kapacitor.conf: warn of options of [task] that the scripts lack there." },
     { KAP_FLAG_STRING, "pipeline", &given.pipeline, "Show the pipeline of each file that is right: dot or json." },
     { KAP_FLAG_BOOL, "strict", &given.strict, "Warnings are errors." },
     { KAP_FLAG_BOOL, "template", &given.is_template, "The files are templates: vars need no values." },

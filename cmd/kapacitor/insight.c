@@ -258,6 +258,8 @@ static int explain(struct kap_client *c, const struct kap_command *self, char **
     if (filled_from)
         kap_buf_addf(&out, "filled from %s on\n", filled_from);
     json_array_foreach(json_object_get(answer, "nodes"), i, node) add_node(&out, node, last);
+    json_array_foreach(json_object_get(answer, "warnings"), i, node)
+        kap_buf_addf(&out, "warning: %s\n", json_string_value(node));
     json_decref(answer);
     json_decref(last);
     return st == KAP_OK ? kap_command_print(&out) : kap_program_failed(&err);

@@ -165,7 +165,8 @@ static int test(struct kap_client *c, const struct kap_command *self, char **arg
 }
 
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "config", &config_path, "A kapacitor.conf: the scripts may use its UDFs." },
+    { KAP_FLAG_STRING, "config", &config_path,
+      "A kapacitor.conf: the scripts may use its UDFs, and get its defaults of [task]." },
     { KAP_FLAG_STRING, "run", &given.run, "Only the cases whose names fit this pattern (shell style)." },
     { KAP_FLAG_BOOL, "show", &given.show, "Print what came of each case, in the form of 'expect'." },
     { KAP_FLAG_BOOL, "update", &given.update, "Write what came into the files, as what is expected." },

@@ -191,6 +191,8 @@ struct kap_config_task { /* [task] */
     int64_t snapshot_interval_ns;
     int64_t memory_budget; /* bytes that a task may hold; 0: any */
     bool fill;             /* tasks begin with the past from InfluxDB */
+    int64_t max_point_age_ns;
+    bool keep_level_on_error, fill_absent_counts;
 };
 struct kap_config_replay {
     struct kap_str dir;

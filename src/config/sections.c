@@ -397,6 +397,15 @@ static const struct kap_prop task_props[] = {
         "Memory limit of each task, in bytes. A task that exceeds it is stopped with an error. 0: no limit."),
     SET(BOOL, struct kap_config_task, fill, "fill", "true",
         "Fill the windows of stream tasks that begin, or have missed data, with the past from InfluxDB."),
+    SET(BOOL, struct kap_config_task, keep_level_on_error, "keep-level-on-error", "true",
+        "A point for which no condition of an alert can be evaluated leaves its level as it is: the default of "
+        "keepLevelOnError()."),
+    SET(DURATION, struct kap_config_task, max_point_age_ns, "max-point-age", "\"1h0m0s\"",
+        "A point that is older by this than the newest of its series changes no alert: the default of maxAge() of from "
+        "nodes that serve only alerts. 0s: no limit."),
+    SET(BOOL, struct kap_config_task, fill_absent_counts, "fill-absent-counts", "true",
+        "A series that a query no longer returns counts as 0: the default of fillAbsent() of queries that count, and "
+        "serve only alerts."),
     END,
 };
 static const struct kap_section task_section = {

@@ -119,7 +119,9 @@ static enum kap_status run(struct work *w, struct kap_error *err)
     struct kap_backtest_request own;
     json_t *result = NULL;
     uint64_t cache_bytes = 0;
-    struct kap_backtest b = { .registry = &kap_client_registry,
+    struct kap_registry registry = kap_client_registry;
+    registry.defaults = kap_node_defaults_of(w->config);
+    struct kap_backtest b = { .registry = &registry,
                               .env = handler_env,
                               .env_ctx = w,
                               .zone = &kap_zone_local,

@@ -1,5 +1,6 @@
 #include "server/registry.h"
 
+#include "config/config.h"
 #include "server/udf.h"
 #include "inputs/listeners/collectd.h"
 #include "inputs/scraping/discovery.h"
@@ -26,3 +27,9 @@ const struct kap_section *const kap_daemon_sections[] = {
 #undef DISCOVERY
         NULL,
 };
+
+struct kap_node_defaults kap_node_defaults_of(const struct kap_config *config)
+{
+    const struct kap_config_task *task = kap_config_section(config, "task");
+    return (struct kap_node_defaults){ task->max_point_age_ns, task->keep_level_on_error, task->fill_absent_counts };
+}

@@ -121,6 +121,7 @@ enum kap_status kap_udfs_new(const struct kap_config *config, const char *data_d
     struct kap_udfs *u = KAP_NEW(struct kap_udfs);
     *ret = u;
     u->registry = kap_daemon_registry;
+    u->registry.defaults = kap_node_defaults_of(config);
     if (n == 0)
         return KAP_OK;
     u->host = host;

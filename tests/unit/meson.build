@@ -215,6 +215,7 @@ unit_tests = {
         'received',
     ],
     'stream/nodes': [
+        'absent',
         'alert',
         'allocations',
         'arrival',
@@ -228,6 +229,7 @@ unit_tests = {
         'join',
         'judged',
         'lateness',
+        'max_age',
         'odd_times',
         'odd_values',
         'out',

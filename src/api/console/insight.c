@@ -10,6 +10,7 @@
 #include "stream/engine/explain.h"
 #include "stream/engine/trace.h"
 #include "tasks/task.h"
+#include "api/console/explain_warnings.h"
 #include "api/console/routes.h"
 
 #include <jansson.h>
@@ -106,7 +107,8 @@ static void explain(void *ctx, struct kap_request *rq)
         return;
     }
     kap_json_init(&j, kap_request_out(rq), true);
-    const enum kap_status st = kap_engine_explain(api->engine, id, asks_why(rq) ? &asked : NULL, &j, &err);
+    const enum kap_status st = kap_engine_explain(api->engine, id, asks_why(rq) ? &asked : NULL, kap_explain_warnings,
+                                                  &j, &err);
     if (st == KAP_OK && asked.why.event.n)
         prefer_older_samples(api, rq, id);
     if (st == KAP_OK)

@@ -16,6 +16,7 @@ sources += files(
     'console.c',
     'console_list.c',
     'deliveries.c',
+    'explain_warnings.c',
     'figures.c',
     'handler_test.c',
     'history.c',

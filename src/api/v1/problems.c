@@ -83,7 +83,7 @@ static void add_reason(const struct look *l, struct kap_str task, const char *no
     size_t i;
     json_t *n;
     kap_json_tree_init(&j, &tree);
-    (void)kap_engine_explain(l->api->engine, task, NULL, &j, NULL);
+    (void)kap_engine_explain(l->api->engine, task, NULL, NULL, &j, NULL);
     json_t *explained = kap_json_tree_done(&j);
     json_array_foreach(json_object_get(explained, "nodes"), i, n)
     {

@@ -134,7 +134,9 @@ static void report_progress(struct kap_shard *s, void *ctx)
     const struct delivery *d = ctx;
     const struct asker *a = d->asker;
     const struct kap_progress p = { .time_ns = kap_batch_source_progress(a->source, a->anchor_ns, d->tick_ns) };
-    kap_shard_progress(s, kap_shard_node(s, kap_batch_source_node(a->source)->name), &p);
+    struct kap_node *node = kap_shard_node(s, kap_batch_source_node(a->source)->name);
+    kap_shard_answered(s, node, kap_batch_source_time(a->source, d->tick_ns));
+    kap_shard_progress(s, node, &p);
 }
 
 struct query {

@@ -210,10 +210,15 @@ enum kap_status kap_batch_source_read(const struct kap_batch_source *s, struct k
     return st;
 }
 
+int64_t kap_batch_source_time(const struct kap_batch_source *s, int64_t tick_ns)
+{
+    return s->flux ? tick_ns : tick_ns - s->offset_ns;
+}
+
 void kap_batch_source_stamp(const struct kap_batch_source *s, int64_t tick_ns, struct kap_block *block)
 {
     if (block->has_time && has_own_times(s))
         return;
-    block->time_ns = s->flux ? tick_ns : tick_ns - s->offset_ns;
+    block->time_ns = kap_batch_source_time(s, tick_ns);
     block->has_time = true;
 }

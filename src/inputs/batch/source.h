@@ -46,7 +46,9 @@ enum kap_status kap_batch_source_ask(const struct kap_batch_source *s, struct ka
 /* Reads the copy of an answer that another replica has asked for. */
 enum kap_status kap_batch_source_read(const struct kap_batch_source *s, struct kap_str answer, kap_result_fn fn,
                                       void *ctx, struct kap_error *err);
-/* The time of a batch that came for a tick: the end of its range, unless its rows have times of their own. */
+/* The time of a batch that came for a tick: the end of its range. kap_batch_source_stamp() sets it, unless the rows have times of
+ * their own. */
+int64_t kap_batch_source_time(const struct kap_batch_source *s, int64_t tick_ns);
 void kap_batch_source_stamp(const struct kap_batch_source *s, int64_t tick_ns, struct kap_block *block);
 
 #endif

@@ -6,6 +6,7 @@
 #ifndef KAP_LANG_INFLUXQL_INFLUXQL_H
 #define KAP_LANG_INFLUXQL_INFLUXQL_H
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/data/value.h"
 
@@ -42,7 +43,17 @@ struct kap_influxql_dim {
 enum kap_status kap_influxql_group_by(struct kap_influxql *q, const struct kap_influxql_dim *dims, size_t n,
                                       struct kap_error *err);
 bool kap_influxql_grouped_by_time(const struct kap_influxql *q);
-bool kap_influxql_writes(const struct kap_influxql *q); /* SELECT .. INTO */
+bool kap_influxql_writes(const struct kap_influxql *q);      /* SELECT .. INTO */
+bool kap_influxql_only_counts(const struct kap_influxql *q); /* each column is a count() */
+/* False: it reads several measurements, or names them by a regular expression. Borrowed from q. */
+bool kap_influxql_measurement(const struct kap_influxql *q, struct kap_str *ret);
+struct kap_influxql_column {
+    struct kap_str name; /* in the response; "": the text alone does not say */
+    bool is_count;
+};
+/* False: there are not so many. The name is borrowed from q, or lives in the arena. */
+bool kap_influxql_column(const struct kap_influxql *q, size_t i, struct kap_arena *arena,
+                         struct kap_influxql_column *ret);
 /* The text has a GROUP BY, and nothing was put in its place. */
 bool kap_influxql_lost_groups(const struct kap_influxql *q);
 /* Once the dimensions are set: "derivative aggregate requires a GROUP BY interval" and the like, which InfluxDB would say

@@ -39,6 +39,52 @@ enum kap_status kap_influxql_group_by(struct kap_influxql *q, const struct kap_i
     return KAP_OK;
 }
 
+static bool is_count(const struct ql_expr *e)
+{
+    return e->kind == QL_EXPR_CALL && kap_str_is_nocase(e->text, "count");
+}
+
+bool kap_influxql_only_counts(const struct kap_influxql *q)
+{
+    for (size_t i = 0; i < q->select->nfields; i++)
+        if (!is_count(q->select->fields[i].expr))
+            return false;
+    return true;
+}
+
+bool kap_influxql_measurement(const struct kap_influxql *q, struct kap_str *ret)
+{
+    if (q->select->nsources != 1 || q->select->sources[0].regex)
+        return false;
+    *ret = q->select->sources[0].name;
+    return ret->n > 0;
+}
+
+/* A wildcard stands for columns that only InfluxDB knows. */
+static struct kap_str name_of(const struct ql_field *f)
+{
+    const struct ql_expr *e = f->expr;
+    for (size_t i = 0; e->kind == QL_EXPR_CALL && i < e->nargs; i++)
+        if (e->args[i]->kind == QL_EXPR_WILDCARD || e->args[i]->kind == QL_EXPR_REGEX)
+            return KAP_STR("");
+    return f->alias.n ? f->alias : e->kind == QL_EXPR_CALL || e->kind == QL_EXPR_VAR ? e->text : KAP_STR("");
+}
+
+bool kap_influxql_column(const struct kap_influxql *q, size_t i, struct kap_arena *arena,
+                         struct kap_influxql_column *ret)
+{
+    if (i >= q->select->nfields)
+        return false;
+    const struct ql_field *fields = q->select->fields;
+    size_t same = 0; /* InfluxDB numbers repeated names: count, count_1. Aliases take their names first. */
+    *ret = (struct kap_influxql_column){ name_of(&fields[i]), is_count(fields[i].expr) };
+    for (size_t k = 0; k < q->select->nfields && ret->name.n && !fields[i].alias.n; k++)
+        same += (k < i || fields[k].alias.n) && kap_str_eq(name_of(&fields[k]), ret->name);
+    if (same)
+        ret->name = kap_str(kap_arena_printf(arena, "%.*s_%zu", KAP_STR_ARG(ret->name), same));
+    return true;
+}
+
 bool kap_influxql_lost_groups(const struct kap_influxql *q)
 {
     return q->select->ndims > 0 && q->ndims == 0;

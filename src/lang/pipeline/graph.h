@@ -13,6 +13,13 @@ struct kap_plan; /* stream/runtime/plan.h */
 
 enum kap_task_type { KAP_TASK_STREAM, KAP_TASK_BATCH, KAP_TASK_INVALID };
 
+/* What [task] of the configuration sets for nodes whose script says nothing. Zero: as Kapacitor behaves. */
+struct kap_node_defaults {
+    int64_t max_point_age_ns; /* maxAge() of from */
+    bool keep_level_on_error; /* keepLevelOnError() of alert */
+    bool fill_absent_counts;  /* fillAbsent() of query */
+};
+
 /* What scripts may use. Lists end with NULL; handlers may be NULL. */
 struct kap_registry {
     const struct kap_node_type *const *nodes;
@@ -20,6 +27,7 @@ struct kap_registry {
     /* @name(): a UDF's type, valid until the process ends; NULL: no such UDF. The function may be NULL. */
     const struct kap_node_type *(*udf)(void *ctx, struct kap_str name);
     void *ctx;
+    struct kap_node_defaults defaults;
 };
 
 struct kap_graph_handler { /* an inline handler of an alert node */
@@ -75,7 +83,8 @@ struct kap_graph {
     int next_id;
     const struct kap_registry *registry;
     struct kap_deadman deadman; /* defaults that deadman() uses */
-    struct kap_dbrp *dbrps;     /* what the task reads: of dbrp statements, else as it was defined */
+    struct kap_node_defaults defaults;
+    struct kap_dbrp *dbrps; /* what the task reads: of dbrp statements, else as it was defined */
     size_t ndbrps;
     struct kap_arena *arena;
     struct kap_arena *draft;                 /* what is of no use to a task that runs; NULL: it is settled */

@@ -245,6 +245,7 @@ enum kap_status kap_tick_eval(struct kap_tick_script *s, const struct kap_tick_o
                       .err = err ? err : &own_err };
     x.draft = x.graph->draft;
     x.graph->registry = opt->registry;
+    x.graph->defaults = opt->registry->defaults;
     x.graph->deadman = opt->deadman ? *opt->deadman : kap_deadman_default;
     const enum kap_status st = eval_script(&x, s);
     kap_map_free(x.scope);

@@ -10,13 +10,16 @@ struct kap_explain {     /* why did it alert, or not? */
     struct kap_why why;
 };
 
+typedef void (*kap_explain_fn)(struct kap_engine *e, const struct kap_graph *graph, struct kap_json *j);
+
 /* Appends {"nodes":[..]}, parents before children. Of each: "node", "kind", "parents", "emits" (points or batches), "line" and
  * "character" of its call in the script, "in" and "out" (points, or whole batches), "dropped" [{"count","why"}] where each message
  * in means one out, "holds" (what it waits for), "errors" [{"count","error"}] by kind, "groups", "bytes", "cpu_ns", "edges"
  * [{"to","processed"}].
  * `asked`, unless NULL, adds "why" as the alert node tells it, and to the nodes "values", "ranges" and "points", what they had
- * passed on by then; where nothing is known they are left out. KAP_ENOTFOUND: the task does not execute. */
+ * passed on by then; where nothing is known they are left out. add(), unless NULL, writes further members.
+ * KAP_ENOTFOUND: the task does not execute. */
 enum kap_status kap_engine_explain(struct kap_engine *e, struct kap_str id, const struct kap_explain *asked,
-                                   struct kap_json *j, struct kap_error *err);
+                                   kap_explain_fn add, struct kap_json *j, struct kap_error *err);
 
 #endif

@@ -2,7 +2,7 @@
  *
  * The new level is the highest one, not below the present level, whose expression is true. If there is none, and the
  * reset expression of the present level is false, the level does not change. Otherwise it is the highest lower level
- * whose expression is true. A level whose expression fails is skipped. The first message of a group gets its initial
+ * whose expression is true. A level whose expression fails is skipped; a point for which all fail is OK, or ignored with keepLevelOnError(). The first message of a group gets its initial
  * state from the topic, by its event ID.
  *
  * All groups share the state of the expressions (sigma, count, spread), as in the reference. */
@@ -72,6 +72,19 @@ static enum kap_status set_inhibit(void *config, struct kap_arena *arena, const 
     return KAP_OK;
 }
 
+static enum kap_status set_keep_level(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                      struct kap_error *err)
+{
+    struct config *c = config;
+    if (nargs > 1)
+        return kap_fail(err, KAP_EINVAL, "keepLevelOnError expects at most one boolean");
+    if (nargs == 1)
+        KAP_TRY(kap_arg_check(args, nargs, 0, KAP_BOOL, "keepLevelOnError", err));
+    c->has_keep_level = true;
+    c->keep_level = nargs == 0 || args[0].value.b;
+    return KAP_OK;
+}
+
 #define PROP(k, member, name, text) KAP_PROP_AT(k, struct config, member, name, NULL, text)
 
 static const struct kap_prop props[] = {
@@ -114,6 +127,13 @@ static const struct kap_prop props[] = {
              "when this time has passed since the latest event, by the time of the data. By default every point that "
              "is not OK causes an event." },
     { .kind = KAP_PROP_CALL,
+      .name = "keepLevelOnError",
+      .signature = "(keep ...bool)",
+      .set = set_keep_level,
+      .doc = "A point for which no condition can be evaluated, for example because it has other fields, leaves the "
+             "level as it is. Otherwise it counts as OK, unless it has the time of the group's previous point. The "
+             "default is [task] keep-level-on-error." },
+    { .kind = KAP_PROP_CALL,
       .name = "flapping",
       .signature = "(low float, high float)",
       .set = set_flapping,
@@ -137,6 +157,20 @@ static const struct kap_prop props[] = {
              "values of equalTags. May be given several times." },
     { .kind = KAP_PROP_END },
 };
+
+bool alert_keeps_level(const struct kap_graph_node *alert)
+{
+    const struct config *c = alert->config;
+    return c->has_keep_level ? c->keep_level : alert->graph->defaults.keep_level_on_error;
+}
+
+bool kap_alert_recovers_on_error(const struct kap_graph_node *alert)
+{
+    const struct config *c = alert->config;
+    const bool has_condition = c->levels[KAP_LEVEL_INFO] || c->levels[KAP_LEVEL_WARNING] ||
+                               c->levels[KAP_LEVEL_CRITICAL];
+    return has_condition && !c->has_keep_level && !alert_keeps_level(alert);
+}
 
 void kap_alert_only_when(struct kap_graph_node *alert, const struct kap_expr *when)
 {

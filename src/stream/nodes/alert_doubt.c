@@ -58,5 +58,5 @@ bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *
     if (level >= current || has_states(s->compiled) || !raise_bounds(n, p, g->alerted->seen_ns, &s->fields))
         return false;
     const struct kap_point longest = kap_point_with(p, &s->fields);
-    return alert_level_of(n, s, &longest, current) >= current;
+    return alert_level_of(n, s, &longest, current, &level) && level >= current;
 }

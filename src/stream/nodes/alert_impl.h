@@ -22,6 +22,7 @@ struct config {
     const struct kap_expr *levels[LEVELS], *resets[LEVELS]; /* [KAP_LEVEL_OK] unused */
     const struct kap_expr *when; /* points for which it is false are ignored; NULL: all points are used */
     bool state_changes_only, no_recoveries, all, use_flapping;
+    bool has_keep_level, keep_level;
     int64_t max_silence_ns; /* of stateChangesOnly; 0: unlimited */
     double flap_low, flap_high;
     int64_t history;
@@ -79,6 +80,7 @@ struct state {
     char *anonymous;   /* topic of the inline handlers; NULL: none */
     bool opened;       /* the anonymous topic was opened */
     bool changes_only; /* stateChangesOnly, from the script or the configuration */
+    bool keeps_level;  /* keepLevelOnError, likewise */
     bool constant_id;
     bool id_has_tags; /* the ID may differ between points of a group */
     bool looks_back;  /* groups need more than their level: a history of levels, or inhibitors */
@@ -122,6 +124,9 @@ enum { ID_BITS = (1 << 20) - 1 };
 
 enum { TRIGGERED, INHIBITED, OKS, INFOS, WARNS, CRITS }; /* counters */
 
+/* alert.c */
+bool alert_keeps_level(const struct kap_graph_node *alert);
+
 /* alert_run.c */
 extern const struct kap_node_run alert_run;
 
@@ -135,7 +140,9 @@ static inline enum kap_level alert_current_level(const struct group *g)
 {
     return g->is == ALERTED ? (enum kap_level)g->alerted->history[g->alerted->at] : KAP_LEVEL_OK;
 }
-enum kap_level alert_level_of(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current);
+/* False: no condition can be evaluated for the point, and *ret is OK. */
+bool alert_level_of(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
+                    enum kap_level *ret);
 /* Returns the state of a group that is not OK, and creates it if necessary. alert_forget_if_over() frees it when the
  * group is OK again. */
 struct alerted *alert_alerted_of(struct kap_node *n, const struct state *s, struct group *g);

@@ -12,42 +12,60 @@ enum { LATEST_SLOTS = 256 }; /* more than the events that groups with common IDs
 
 /* --- levels --- */
 
-static bool holds(struct kap_node *n, struct kap_lambda *l, struct kap_lambda_state *ls, const struct kap_point *p,
-                  enum kap_level level, const char *what, bool *ret)
+struct evaluation {
+    struct kap_node *node;
+    const struct compiled *compiled;
+    const struct kap_point *point;
+    bool has_result, has_failure; /* of any of its conditions */
+};
+
+/* False: it cannot be evaluated. */
+static bool evaluate(struct evaluation *e, struct kap_lambda *l, struct kap_lambda_state *ls, enum kap_level level,
+                     const char *what, bool *ret)
 {
     struct kap_error err;
-    if (kap_node_predicate(n, l, ls, p, ret, &err) == KAP_OK)
+    if (kap_node_predicate(e->node, l, ls, e->point, ret, &err) == KAP_OK) {
+        e->has_result = true;
         return true;
-    kap_node_error(n, p->group, "error evaluating %s for level %s: %s", what, kap_level_name(level), err.msg);
+    }
+    e->has_failure = true;
+    kap_node_error(e->node, e->point->group, "error evaluating %s for level %s: %s", what, kap_level_name(level),
+                   err.msg);
     return false;
 }
 
 /* The highest level from `from` down to above `to` whose expression holds; OK: none. */
-static enum kap_level first_match(struct kap_node *n, struct state *s, const struct kap_point *p, int from, int to)
+static enum kap_level first_match(struct evaluation *e, int from, int to)
 {
+    const struct compiled *c = e->compiled;
     for (int l = from; l > KAP_MAX(to, (int)KAP_LEVEL_OK); l--) {
         bool match;
-        if (s->compiled->levels[l] &&
-            holds(n, s->compiled->levels[l], s->compiled->level_states[l], p, (enum kap_level)l, "expression",
-                  &match) &&
+        if (c->levels[l] && evaluate(e, c->levels[l], c->level_states[l], (enum kap_level)l, "expression", &match) &&
             match)
             return (enum kap_level)l;
     }
     return KAP_LEVEL_OK;
 }
 
-enum kap_level alert_level_of(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current)
+static enum kap_level next_level(struct evaluation *e, enum kap_level current)
 {
-    const enum kap_level higher = first_match(n, s, p, KAP_LEVEL_CRITICAL, (int)current - 1);
+    const struct compiled *c = e->compiled;
+    const enum kap_level higher = first_match(e, KAP_LEVEL_CRITICAL, (int)current - 1);
     if (higher != KAP_LEVEL_OK)
         return higher;
     bool reset = true;
-    if (s->compiled->resets[current] &&
-        holds(n, s->compiled->resets[current], s->compiled->reset_states[current], p, current, "reset expression",
-              &reset) &&
-        !reset)
+    if (c->resets[current] &&
+        evaluate(e, c->resets[current], c->reset_states[current], current, "reset expression", &reset) && !reset)
         return current;
-    return first_match(n, s, p, current, KAP_LEVEL_OK);
+    return first_match(e, current, KAP_LEVEL_OK);
+}
+
+bool alert_level_of(struct kap_node *n, struct state *s, const struct kap_point *p, enum kap_level current,
+                    enum kap_level *ret)
+{
+    struct evaluation e = { n, s->compiled, p };
+    *ret = next_level(&e, current);
+    return e.has_result || !e.has_failure;
 }
 
 /* --- state of a group --- */

@@ -35,17 +35,28 @@ static bool counts(struct kap_node *n, struct state *s, const struct kap_point *
     return false;
 }
 
+/* Telegraf writes the fields of one point in several lines, which have the same time. */
+static bool continues_previous(const struct group *g, const struct kap_point *p)
+{
+    return g->is == ALERTED && g->alerted->seen_ns == p->time_ns;
+}
+
 static void judge_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                         const struct kap_point *p)
 {
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
-    v.level = alert_level_of(n, s, p, alert_current_level(g));
-    if (g->is == ALERTED && g->alerted->is_inherited && alert_is_in_doubt(n, s, g, p, v.level))
+    const bool is_ignored = !alert_level_of(n, s, p, alert_current_level(g), &v.level) &&
+                            (s->keeps_level || continues_previous(g, p));
+    if (is_ignored)
+        v.level = alert_current_level(g);
+    else if (g->is == ALERTED && g->alerted->is_inherited && alert_is_in_doubt(n, s, g, p, v.level))
+        return;
+    if (kap_judged_wants(&s->judged, p))
+        note_judged(n, s, p, v.level);
+    if (is_ignored)
         return;
     if (g->has_others)
         alert_ids_note(s, p->group, p->time_ns, v.level);
-    if (kap_judged_wants(&s->judged, p))
-        note_judged(n, s, p, v.level);
     struct kap_str id;
     const bool is_due = alert_decide(n, s, g, &v, false);
     if ((!is_due && !alert_is_owed(n, s, g, p->tags, &v)) || !alert_event_id(n, s, sub, &id))
@@ -137,16 +148,18 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
     kap_batch_add(&((struct state *)state)->batch, p);
 }
 
-/* The level of the batch, and the point whose data the event gets. */
+/* The level of the batch, and the point whose data the event gets. NULL: all points are ignored. If some are, all() cannot
+ * be true of a higher level than the present one. */
 static const struct kap_point *level_of_batch(struct kap_node *n, struct state *s, const struct group *g,
                                               enum kap_level *level)
 {
     enum kap_level lowest = KAP_LEVEL_CRITICAL, highest = KAP_LEVEL_OK;
     const struct kap_point *chosen = NULL;
     for (size_t i = 0; i < s->batch.n; i++) {
-        const enum kap_level l = alert_level_of(n, s, s->batch.points[i], alert_current_level(g));
-        lowest = KAP_MIN(lowest, l);
-        if (l > highest || !chosen) {
+        enum kap_level l;
+        const bool is_ignored = !alert_level_of(n, s, s->batch.points[i], alert_current_level(g), &l) && s->keeps_level;
+        lowest = KAP_MIN(lowest, is_ignored ? alert_current_level(g) : l);
+        if (!is_ignored && (l > highest || !chosen)) {
             highest = l;
             chosen = s->batch.points[i];
         }
@@ -163,6 +176,8 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
         return;
     struct kap_alert_verdict v;
     const struct kap_point *chosen = level_of_batch(n, s, g, &v.level);
+    if (!chosen)
+        return;
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
     if (kap_node_recovers(n) && alert_is_recorded(n, s, &sub, v.time_ns))
         return;

@@ -1,8 +1,10 @@
 #include "stream/nodes/from.h"
 
 #include "base/mem.h"
+#include "stream/nodes/cautions.h"
 #include "stream/nodes/lateness.h"
 #include "stream/runtime/rows.h"
+#include "stream/runtime/series_times.h"
 
 struct state {
     const struct kap_from *cfg;
@@ -12,8 +14,9 @@ struct state {
     struct kap_grouper grouper;
     const struct kap_sym *tag; /* of a condition "tag" == 'value' that must hold; NULL: none */
     struct kap_str tag_value;
-    bool routed;                 /* below the root: the router may have found the group */
-    struct kap_late_points late; /* with lateness() */
+    bool routed;                    /* below the root: the router may have found the group */
+    struct kap_series_times *times; /* with maxAge(); that of the first lane */
+    struct kap_late_points late;    /* with lateness() */
 };
 
 static const struct kap_sym *wanted(struct kap_str s)
@@ -44,6 +47,24 @@ static void find_tag(struct state *s, const struct kap_expr *e)
     }
 }
 
+int64_t kap_from_max_age(const struct kap_graph_node *node)
+{
+    const struct kap_from *c = node->config;
+    const int64_t usual_ns = node->graph->defaults.max_point_age_ns;
+    if (c->has_max_age)
+        return c->max_age_ns;
+    const bool applies = usual_ns > 0 && !c->lateness_ns && node->parents[0]->type == &kap_node_stream &&
+                         kap_serves_only_alerts(node);
+    return applies ? usual_ns : 0;
+}
+
+static void open_times(struct kap_node *n, struct state *s)
+{
+    const struct state *first = kap_node_first_state(n);
+    const int64_t age_ns = s == first ? kap_from_max_age(kap_node_graph(n)) : 0;
+    s->times = age_ns ? kap_series_times_new(age_ns) : first->times;
+}
+
 static enum kap_status open_from(struct kap_node *n, void *state, struct kap_error *err)
 {
     struct state *s = state;
@@ -66,12 +87,15 @@ static enum kap_status open_from(struct kap_node *n, void *state, struct kap_err
     if (s->cfg->lateness_ns < 0)
         return kap_fail(err, KAP_EINVAL, "lateness must not be negative");
     kap_late_open(&s->late, s->cfg->lateness_ns);
+    open_times(n, s);
     return KAP_OK;
 }
 
 static void close_from(struct kap_node *n, void *state)
 {
     struct state *s = state;
+    if (s == kap_node_first_state(n))
+        kap_series_times_free(s->times);
     kap_late_close(&s->late, n);
     kap_grouper_close(&s->grouper);
     kap_lambda_state_free(s->where_state);
@@ -192,6 +216,10 @@ static inline void take(struct kap_node *n, struct state *s, const struct kap_po
         leave_out(n, s, p);
         return;
     }
+    if (s->times && kap_series_times_is_old(s->times, n, p)) {
+        kap_node_error(n, p->group, "dropped a point that is older than maxAge() or [task] max-point-age allows");
+        return;
+    }
     struct kap_point q = *p;
     q.time_ns = cut(s, p->time_ns);
     if (s->routed && p->group) {
@@ -258,6 +286,19 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
         take(n, s, p);
 }
 
+/* Emits the rows that have passed among the first `done` ones, up to the first that may be too old. */
+static uint32_t emit_recent(struct kap_node *n, struct state *s, const struct kap_rows *r, struct kap_rows passed,
+                            uint32_t done)
+{
+    const uint32_t recent = kap_series_times_note_rows(s->times, n, &passed);
+    if (recent < passed.n)
+        for (done = 0; r->at[done] != passed.at[recent];)
+            done++;
+    passed.n = recent;
+    kap_emit_rows(n, &passed);
+    return done;
+}
+
 static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const struct kap_rows *r)
 {
     struct state *s = state;
@@ -267,6 +308,8 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
         !names_series(s, &series))
         return 0;
     if (!condition(s)) {
+        if (s->times)
+            return emit_recent(n, s, r, *r, r->n);
         kap_emit_rows(n, r);
         return r->n;
     }
@@ -274,10 +317,13 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
     if (kap_node_progress_wanted(n))
         return 0;
     const uint32_t done = kap_rows_where(n, s->where, NULL, r, &passed);
+    if (s->times)
+        return emit_recent(n, s, r, passed, done);
     kap_emit_rows(n, &passed);
     return done;
 }
 
+/* The times of series are saved where the node has no other state. Earlier releases, and a node without the option, skip them there. */
 static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct state *s = state;
@@ -289,6 +335,8 @@ static void save(struct kap_node *n, void *state, void *gs, struct kap_group *g,
         kap_late_save(&s->late, &w);
     } else if (s->where_state) {
         kap_lambda_state_save(s->where_state, out);
+    } else if (s->times) {
+        kap_series_times_save(s->times, n, out);
     }
 }
 
@@ -298,8 +346,10 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     struct state *s = state;
     if (g || !data.n)
         return KAP_OK;
+    if (!s->cfg->lateness_ns && s->where_state)
+        return kap_lambda_state_load(s->where_state, data, err);
     if (!s->cfg->lateness_ns)
-        return s->where_state ? kap_lambda_state_load(s->where_state, data, err) : KAP_OK;
+        return s->times ? kap_series_times_load(s->times, n, data, err) : KAP_OK;
     struct kap_snap r;
     KAP_TRY(kap_snap_reader(&r, data, 1, err));
     KAP_TRY(kap_snap_get_lambda(&r, s->where_state, err));
@@ -339,6 +389,18 @@ static enum kap_status set_group_by(void *config, struct kap_arena *arena, const
 {
     struct kap_from *c = config;
     return kap_group_by_set(&c->group_by, arena, args, nargs, err);
+}
+
+static enum kap_status set_max_age(void *config, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
+                                   struct kap_error *err)
+{
+    struct kap_from *c = config;
+    KAP_TRY(kap_arg_check(args, nargs, 0, KAP_DURATION, "maxAge", err));
+    if (nargs != 1 || args[0].value.i < 0)
+        return kap_fail(err, KAP_EINVAL, "maxAge expects one duration that is not negative");
+    c->has_max_age = true;
+    c->max_age_ns = args[0].value.i;
+    return KAP_OK;
 }
 
 static enum kap_status check(const struct kap_graph_node *node, struct kap_error *err)
@@ -384,6 +446,14 @@ static const struct kap_prop props[] = {
                 "by this duration, or until no point has arrived for as long. Points that are later than this are "
                 "dropped and counted as errors. Points that are dated more than ten minutes ahead of the clock are not "
                 "held back. 0s, the default, passes on all points as they arrive."),
+    { .kind = KAP_PROP_CALL,
+      .name = "maxAge",
+      .signature = "(age duration)",
+      .set = set_max_age,
+      .doc = "Drops points that are older by more than this than the newest point of their series, and counts them as "
+             "errors. So data "
+             "that are written again change no alert and end no deadman. 0s: no limit, the default unless [task] "
+             "max-point-age applies." },
     { 0 },
 };
 

@@ -1,4 +1,5 @@
 sources += files(
+    'absent.c',
     'alert.c',
     'alert_doubt.c',
     'alert_events.c',
@@ -13,6 +14,7 @@ sources += files(
     'barrier.c',
     'batch.c',
     'bottom.c',
+    'cautions.c',
     'change_detect.c',
     'combine.c',
     'count.c',

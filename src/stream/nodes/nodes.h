@@ -22,6 +22,8 @@ extern const struct kap_node_type kap_node_shift, kap_node_sample, kap_node_deri
 extern const struct kap_node_type kap_node_combine, kap_node_barrier, kap_node_stats, kap_node_deadman,
     kap_node_kapacitor_loopback, kap_node_influxdb_out, kap_node_k8s_autoscale, kap_node_swarm_autoscale,
     kap_node_ec2_autoscale;
+/* A point for which no condition can be evaluated counts as OK, and the script does not say that it should. */
+bool kap_alert_recovers_on_error(const struct kap_graph_node *alert);
 /* For deadman: the alert takes no notice of points for which `when` does not hold; NULL: of all. */
 void kap_alert_only_when(struct kap_graph_node *alert, const struct kap_expr *when);
 /* Made by stats and deadman only: takes the place of a child where a node has none. */

@@ -217,12 +217,13 @@ static const struct kap_prop props[] = {
       .set = set_fill,
       .doc = "The value of buckets without data: null, none, previous, linear or a number. null by default, as in "
              "InfluxDB." },
+    KAP_ABSENT_PROP(struct kap_query),
     KAP_PROP_AT(STRING, struct kap_query, cluster, "cluster", NULL,
                 "The name of an [[influxdb]] section of the configuration; by default the default section."),
     { 0 },
 };
 
-static const char *const counters[] = {
+const char *const kap_query_counters[] = {
     [KAP_QUERY_BATCHES] = "batches_queried", [KAP_QUERY_POINTS] = "points_queried", NULL
 };
 static int64_t interval_ns(const struct kap_graph_node *node)
@@ -237,7 +238,12 @@ static int64_t span_ns(const struct kap_graph_node *node)
 }
 
 static const struct kap_node_run run = {
-    .open = open_query, .interval_ns = interval_ns, .span_ns = span_ns, .counters = counters
+    .open = open_query,
+    .interval_ns = interval_ns,
+    .span_ns = span_ns,
+    .variant = kap_absent_variant,
+    .load = kap_absent_skip_state,
+    .counters = kap_query_counters,
 };
 
 const struct kap_node_type kap_node_query = {

@@ -3,6 +3,7 @@
 #define KAP_STREAM_NODES_QUERY_H
 
 #include "lang/influxql/influxql.h"
+#include "stream/nodes/absent.h"
 #include "stream/runtime/util.h"
 
 struct kap_query {
@@ -16,9 +17,11 @@ struct kap_query {
     size_t ntimes;          /* time(..) dimensions; more than one is an error when enabled */
     struct kap_value fill;  /* MISSING: not given; STRING, INT or FLOAT */
     struct kap_str cluster; /* empty: the default one */
+    struct kap_absent absent;
 };
 
 enum kap_query_counter { KAP_QUERY_BATCHES, KAP_QUERY_POINTS }; /* counted by who queries */
+extern const char *const kap_query_counters[];
 
 extern const struct kap_node_type kap_node_query;
 

@@ -39,6 +39,7 @@ static const struct kap_prop props[] = {
                 "minutes. A sixth field is the year; with seven fields the first one is the second."),
     KAP_PROP_AT(DURATION, struct kap_query_flux, offset_ns, "offset", NULL,
                 "How far in the past now() of the query is, so that late data can arrive. 0s by default."),
+    KAP_ABSENT_PROP(struct kap_query_flux),
     KAP_PROP_AT(STRING, struct kap_query_flux, cluster, "cluster", NULL,
                 "The name of an [[influxdb]] section of the configuration; by default the default section."),
     KAP_PROP_AT(STRING, struct kap_query_flux, org, "org", NULL, "The name of the organization."),
@@ -46,16 +47,19 @@ static const struct kap_prop props[] = {
     { 0 },
 };
 
-static const char *const counters[] = {
-    [KAP_QUERY_BATCHES] = "batches_queried", [KAP_QUERY_POINTS] = "points_queried", NULL
-};
 static int64_t interval_ns(const struct kap_graph_node *node)
 {
     const struct kap_query_flux *q = node->config;
     return q->cron.n ? INT64_MAX : q->every_ns;
 }
 
-static const struct kap_node_run run = { .open = open_query, .interval_ns = interval_ns, .counters = counters };
+static const struct kap_node_run run = {
+    .open = open_query,
+    .interval_ns = interval_ns,
+    .variant = kap_absent_variant,
+    .load = kap_absent_skip_state,
+    .counters = kap_query_counters,
+};
 
 const struct kap_node_type kap_node_query_flux = {
     .name = "queryFlux",

@@ -2,6 +2,7 @@
 #ifndef KAP_STREAM_NODES_QUERY_FLUX_H
 #define KAP_STREAM_NODES_QUERY_FLUX_H
 
+#include "stream/nodes/absent.h"
 #include "stream/runtime/util.h"
 
 struct kap_query_flux {
@@ -11,6 +12,7 @@ struct kap_query_flux {
     struct kap_str cron;
     bool align;
     struct kap_str cluster, org, org_id; /* empty: the default one; not sent */
+    struct kap_absent absent;
 };
 
 extern const struct kap_node_type kap_node_query_flux; /* counters: enum kap_query_counter */

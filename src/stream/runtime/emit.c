@@ -389,6 +389,15 @@ void kap_shard_barrier(struct kap_shard *s, struct kap_node *to, const struct ka
     leave(s);
 }
 
+void kap_shard_answered(struct kap_shard *s, struct kap_node *query, int64_t time_ns)
+{
+    if (!query->run->answered)
+        return;
+    enter(s);
+    query->run->answered(query, query->state, time_ns);
+    leave(s);
+}
+
 void kap_shard_progress(struct kap_shard *s, struct kap_node *from, const struct kap_progress *p)
 {
     enter(s);

@@ -11,6 +11,7 @@ sources += files(
     'rows.c',
     'run.c',
     'save.c',
+    'series_times.c',
     'shadow_services.c',
     'snapshot.c',
     'stats.c',

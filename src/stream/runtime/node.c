@@ -32,6 +32,11 @@ struct kap_str kap_node_task(const struct kap_node *n)
     return n->shard->task;
 }
 
+void *kap_node_first_state(const struct kap_node *n)
+{
+    return n->shard->first->nodes[n->gn->index].state;
+}
+
 bool kap_node_recovers(const struct kap_node *n)
 {
     return n->shard->recovery != KAP_RECOVERY_NONE;

@@ -140,6 +140,9 @@ struct kap_node_run {
     /* A finite stream (replay) has ended on parent `in`: emit what is held back. The run time passes it on when all
      * parents are done. */
     void (*finish)(struct kap_node *n, void *state, int in);
+    /* The node queries, and has been given all batches of a successful response. `time_ns` is that of batches without a time of
+     * their own. */
+    void (*answered)(struct kap_node *n, void *state, int64_t time_ns);
     /* The task is being stopped: wait for what others still make of the messages that they were given, and emit it. What the
      * node itself holds back is not emitted: the end of a task says nothing about the data. */
     void (*settle)(struct kap_node *n, void *state);
@@ -171,6 +174,10 @@ struct kap_node_run {
      * the clock, no timer set, no group looked for or made; the state that is kept is that of groups. Such a node may be
      * there several times, for different groups, on different workers (stream/runtime/lanes.h). NULL: no. */
     bool (*per_group)(struct kap_node *n, const void *state);
+
+    /* The functions that run a node whose options need more than these, so that others pay nothing for them. What is asked of the
+     * graph alone still comes from this table. NULL: always these. */
+    const struct kap_node_run *(*variant)(const struct kap_graph_node *node);
 
     /* The time between two messages that are emitted for a group, as the script defines it: every() of a window.
      * NULL: the same as between incoming ones. */
@@ -208,6 +215,7 @@ struct kap_str kap_node_task(const struct kap_node *n);     /* task ID */
 struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision or replay; identity of its events */
 bool kap_node_recovers(const struct kap_node *n);           /* the present message was processed before a restart */
 const struct kap_services *kap_node_services(const struct kap_node *n);
+void *kap_node_first_state(const struct kap_node *n); /* its state in the first lane, which outlives the others */
 struct kap_groups *kap_node_groups(const struct kap_node *n);
 int64_t kap_node_now(const struct kap_node *n); /* wall clock, ns */
 /* Reset when the message that entered the shard has been worked off: for results of one call. */

@@ -358,6 +358,11 @@ void kap_rig_barrier(struct kap_rig *rig, const char *node, const struct kap_bar
     kap_shard_barrier(rig->shard, kap_rig_node(rig, node), b);
 }
 
+void kap_rig_answered(struct kap_rig *rig, const char *node, int64_t time_ns)
+{
+    kap_shard_answered(rig->shard, kap_rig_node(rig, node), time_ns);
+}
+
 void kap_rig_progress(struct kap_rig *rig, const char *node, int64_t time_ns)
 {
     kap_shard_progress(rig->shard, kap_rig_node(rig, node), &(struct kap_progress){ .time_ns = time_ns });

@@ -58,7 +58,9 @@ void kap_rig_block(struct kap_rig *rig, const char *node, const struct kap_block
 enum kap_status kap_rig_write_batch(struct kap_rig *rig, const char *node, const char *name, int64_t time_ns,
                                     const char *dims, const char *lines, struct kap_error *err);
 void kap_rig_barrier(struct kap_rig *rig, const char *node, const struct kap_barrier *b);
-/* A node that queries has its whole answer; what it emits from now on is not older than this. */
+/* A node that queries has its whole response, whose batches have this time. */
+void kap_rig_answered(struct kap_rig *rig, const char *node, int64_t time_ns);
+/* What such a node emits from now on is not older than this. */
 void kap_rig_progress(struct kap_rig *rig, const char *node, int64_t time_ns);
 void kap_rig_delete_group(struct kap_rig *rig, const char *node, struct kap_group *g);
 /* What the task sends into its own input, for kap_services.loopback: it waits until kap_rig_feed_looped(), which also feeds what comes

@@ -43,7 +43,7 @@ static void connect(struct kap_shard *s, struct kap_node *n)
 static void init_node(struct kap_shard *s, struct kap_node *n, const struct kap_graph_node *gn)
 {
     n->gn = gn;
-    n->run = gn->type->run;
+    n->run = gn->type->run->variant ? gn->type->run->variant(gn) : gn->type->run;
     n->shard = s;
     n->state = n->run->state_size ? kap_calloc(1, n->run->state_size) : NULL;
     n->progress_wanted = kap_plan(gn)->progress_wanted;

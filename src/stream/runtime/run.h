@@ -173,6 +173,7 @@ void kap_shard_batch(struct kap_shard *s, struct kap_node *to, const struct kap_
 /* A batch without a group: it gets that of its tags, and of its name when it asks for it. */
 void kap_shard_block(struct kap_shard *s, struct kap_node *to, const struct kap_block *b);
 void kap_shard_barrier(struct kap_shard *s, struct kap_node *to, const struct kap_barrier *b);
+void kap_shard_answered(struct kap_shard *s, struct kap_node *query, int64_t time_ns); /* see kap_node_run.answered */
 void kap_shard_progress(struct kap_shard *s, struct kap_node *from, const struct kap_progress *p);
 void kap_shard_delete_group(struct kap_shard *s, struct kap_node *to, struct kap_group *g);
 void kap_shard_finish(struct kap_shard *s); /* the data has ended */

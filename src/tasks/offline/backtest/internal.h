@@ -51,7 +51,8 @@ void kap_rule_free(struct kap_rule *r); /* NULL is fine */
 enum kap_status kap_rule_point(struct kap_rule *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err);
 /* The answer for a query node, at the time of its tick. */
 enum kap_status kap_rule_block(struct kap_rule *r, const char *node, const struct kap_block *b, struct kap_error *err);
-enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t time_ns, struct kap_error *err);
+enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t time_ns, int64_t batch_ns,
+                                  struct kap_error *err);
 /* The data have ended at that time. */
 enum kap_status kap_rule_finish(struct kap_rule *r, int64_t end_ns, struct kap_error *err);
 void kap_rule_result(const struct kap_rule *r, struct kap_rule_result *ret);

@@ -108,7 +108,7 @@ static enum kap_status answer(const struct asking *a, const struct asker *k, str
 {
     for (size_t i = 0; i < a->nblocks; i++)
         KAP_TRY(kap_rule_block(k->rule, k->node, a->blocks[i], err));
-    return kap_rule_answered(k->rule, k->node, k->next_ns, err);
+    return kap_rule_answered(k->rule, k->node, k->next_ns, kap_batch_source_time(k->source, k->next_ns), err);
 }
 
 static struct asker *next_asker(const struct asking *a)

@@ -229,9 +229,11 @@ enum kap_status kap_rule_block(struct kap_rule *r, const char *node, const struc
     return check(r, err);
 }
 
-enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t time_ns, struct kap_error *err)
+enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t time_ns, int64_t batch_ns,
+                                  struct kap_error *err)
 {
     come_to(r, time_ns);
+    kap_rig_answered(r->rig, node, batch_ns);
     kap_rig_progress(r->rig, node, time_ns + 1);
     return check(r, err);
 }

@@ -180,6 +180,7 @@ static enum kap_status end_batch(struct feeding *f, struct kap_error *err)
     KAP_TRY(end_series(f, err));
     if (!f->in_batch)
         return KAP_OK;
+    kap_rig_answered(f->rig, f->node, f->batch_ns);
     kap_rig_progress(f->rig, f->node, f->batch_ns + 1);
     return check(f, err);
 }

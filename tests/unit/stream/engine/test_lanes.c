@@ -30,6 +30,8 @@ static const char *const scripts[] = {
     "|eval(lambda: count(), lambda: sigma(\"x\")).as('n', 's').keep()|gather()",
     "s|eval(lambda: 10 / \"i\", lambda: \"q\" > 3 AND \"host\" =~ /1$/).as('q', 'b')|where(lambda: \"b\" OR \"q\" < 8)"
     "|httpOut('x')|gather()",
+    "s.maxAge(20u)\ns|where(lambda: \"v\" > 1.0)|gather()",
+    "s.maxAge(20u).where(lambda: \"v\" > 3.0)\ns|where(lambda: \"i\" < 2)|gather()",
 };
 
 /* --- what comes out --- */
@@ -161,7 +163,7 @@ static void feed(struct kap_engine *e, int first, int last)
         if (i < first)
             continue;
         kap_buf_addf(&b, "m,host=h%d,dc=d%d %s=%g,i=%di %d\n", host, host % 3, odd ? "odd" : "v", v / 7.0, v % 3,
-                     1000 + i * 100);
+                     1000 + (i % 37 == 36 ? i / 2 : i) * 100); /* some are written again much later */
         if (!ends && i + 1 < last)
             continue;
         const struct kap_write w = {
@@ -328,7 +330,7 @@ static char *look_at(struct setting how, const char *script, struct kap_buf *tra
     kap_engine_untrace(e, KAP_STR("0"), trace);
     feed(e, LINES / 2, LINES);
     kap_json_init(&j, &b, false);
-    assert_int_equal(kap_engine_explain(e, KAP_STR("0"), NULL, &j, &err), KAP_OK);
+    assert_int_equal(kap_engine_explain(e, KAP_STR("0"), NULL, NULL, &j, &err), KAP_OK);
     kap_engine_free(e);
     kap_buf_reset(&gathered[0]);
     char *ret = kap_buf_take(&b);

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
-static const struct kap_registry script_registry = { .nodes = kap_node_types };
+static struct kap_registry script_registry = { .nodes = kap_node_types };
 
 static inline enum kap_status script_open(const char *text, int64_t now_ns, struct kap_rig **ret, struct kap_error *err)
 {

@@ -148,6 +148,37 @@ static void levels(void **state)
         "INFO OK 2 0\nWARNING INFO 3 1\nCRITICAL WARNING 5 3\nWARNING CRITICAL 6 4\nOK WARNING 7 5\n");
 }
 
+static void points_without_the_fields_of_the_conditions(void **state)
+{
+#define RULE "stream|from()|alert().topic('x').warn(lambda: \"a\" > 1.0).crit(lambda: \"b\" > 1.0).stateChangesOnly()"
+    one(RULE ".keepLevelOnError()", "c=1 b=2 c=1 b=\"text\" b=2 b=0", "CRITICAL OK 2 0\nOK CRITICAL 6 4\n");
+    one(RULE ".keepLevelOnError()", "b=2 a=2 c=1 a=0", "CRITICAL OK 1 0\nWARNING CRITICAL 2 1\nOK WARNING 4 3\n");
+    one(RULE ".keepLevelOnError().critReset(lambda: \"r\" > 0.0)", "b=2 r=0 c=1 r=1",
+        "CRITICAL OK 1 0\nOK CRITICAL 4 3\n");
+    one(RULE ".keepLevelOnError(FALSE)", "b=2 c=1", "CRITICAL OK 1 0\nOK CRITICAL 2 1\n");
+    struct world w; /* without the option: the lines of one collection of Telegraf */
+    world_open(&w);
+    struct kap_rig *rig = task(&w, RULE);
+    for (int second = 1; second <= 3; second++) {
+        feed(rig, "system", second, second < 3 ? "b=2" : "b=0");
+        feed(rig, "system", second, "uptime=900i");
+    }
+    expect(&w, "CRITICAL OK 1 0\nOK CRITICAL 3 2\n");
+    kap_rig_free(rig);
+    world_close(&w);
+#undef RULE
+}
+
+static void batches_without_the_fields_of_the_conditions(void **state)
+{
+#define RULE \
+    "stream|from()|window().periodCount(2).everyCount(2)|alert().topic('x').crit(lambda: \"v\" > " \
+    "1.0).stateChangesOnly().keepLevelOnError()"
+    one(RULE, "c=1 2 c=1 c=1 c=1 0", "CRITICAL OK 2 0\nOK CRITICAL 6 4\n");
+    one(RULE ".all()", "c=1 2 2 2 c=1 2 c=1 0", "CRITICAL OK 4 0\nOK CRITICAL 8 4\n");
+#undef RULE
+}
+
 static void levels_gaps(void **state)
 {
     struct world w;
@@ -704,6 +735,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(levels),
         cmocka_unit_test(levels_gaps),
+        cmocka_unit_test(points_without_the_fields_of_the_conditions),
+        cmocka_unit_test(batches_without_the_fields_of_the_conditions),
         cmocka_unit_test(resets),
         cmocka_unit_test(state_changes),
         cmocka_unit_test(odd_times),

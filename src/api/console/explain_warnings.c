@@ -1,0 +1,72 @@
+#include "api/console/explain_warnings.h"
+
+#include "base/json.h"
+#include "base/mem.h"
+#include "stream/nodes/cautions.h"
+#include "stream/nodes/from.h"
+
+enum { WARNINGS_MAX = 20 };
+
+struct warnings {
+    const struct kap_graph *graph;
+    struct kap_json *j;
+    size_t n;
+};
+
+static void warn(struct warnings *w, const char *text)
+{
+    if (w->n == 0) {
+        kap_json_key(w->j, "warnings");
+        kap_json_array(w->j);
+    }
+    if (w->n++ < WARNINGS_MAX)
+        kap_json_cstr(w->j, text);
+}
+
+static void warn_of_node(void *ctx, const struct kap_graph_node *node, const char *text)
+{
+    KAP_AUTO_FREE char *line = kap_asprintf("%s: %s", node->name, text);
+    warn(ctx, line);
+}
+
+static bool accepts(struct kap_str wanted, struct kap_str given)
+{
+    return wanted.n == 0 || kap_str_eq(wanted, given);
+}
+
+/* `rp` NULL: in any policy. */
+static bool reads(const struct kap_graph *g, struct kap_str db, const struct kap_str *rp, struct kap_str measurement)
+{
+    bool found = false;
+    for (size_t i = 0; i < g->ndbrps && !found; i++)
+        found = kap_str_eq(g->dbrps[i].db, db) && (!rp || kap_str_eq(g->dbrps[i].rp, *rp));
+    for (size_t i = 0; found && i < g->n; i++) {
+        const struct kap_from *from = g->nodes[i]->config;
+        if (g->nodes[i]->type == &kap_node_from && g->nodes[i]->parents[0]->type == &kap_node_stream &&
+            accepts(from->database, db) && accepts(from->measurement, measurement) &&
+            (!rp || accepts(from->retention_policy, *rp)))
+            return true;
+    }
+    return false;
+}
+
+static void warn_of_policy(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement, int64_t points)
+{
+    struct warnings *w = ctx;
+    if (points == 0 || !reads(w->graph, db, NULL, measurement) || reads(w->graph, db, &rp, measurement))
+        return;
+    KAP_AUTO_FREE char *line = kap_asprintf(
+        "%lld point%s of \"%.*s\" %s written to \"%.*s\".\"%.*s\", a retention policy that the task does not read",
+        (long long)points, points == 1 ? "" : "s", KAP_STR_ARG(measurement), points == 1 ? "was" : "were",
+        KAP_STR_ARG(db), KAP_STR_ARG(rp));
+    warn(w, line);
+}
+
+void kap_explain_warnings(struct kap_engine *e, const struct kap_graph *graph, struct kap_json *j)
+{
+    struct warnings w = { graph, j };
+    kap_graph_cautions(graph, true, warn_of_node, &w);
+    kap_engine_ingress(e, warn_of_policy, &w);
+    if (w.n)
+        kap_json_array_end(j);
+}

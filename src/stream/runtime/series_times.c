@@ -1,0 +1,232 @@
+#include "stream/runtime/series_times.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+#include "stream/runtime/lanes.h"
+#include "stream/runtime/snapshot.h"
+#include "stream/runtime/util.h"
+
+#define SNAPSHOT_VERSION 1
+/* A full table forgets the series that have been silent for a day. It looks for them once in an hour of the clock, and meanwhile takes
+ * no new series: none of their points is old then. */
+#define SILENT_NS (24 * KAP_HOUR)
+#define SWEEP_NS KAP_HOUR
+enum { SERIES_MAX = 1 << 18, FIRST_SLOTS = 8 };
+
+struct entry {
+    uint64_t key; /* 0: a free slot */
+    int64_t newest_ns;
+};
+
+struct table { /* open addressing, at most half full */
+    struct entry *v;
+    uint32_t slots, n;
+    int64_t swept_ns;
+};
+
+struct kap_series_times {
+    int64_t age_ns;
+    struct table lanes[KAP_LANES_MAX];
+    struct table
+        restored; /* A snapshot does not know the lanes. Its series move to their lane with their next point. */
+};
+
+/* --- tables --- */
+
+/* The slot of the key, or the free one where it belongs. */
+static inline struct entry *slot_of(const struct table *t, uint64_t key)
+{
+    uint32_t i = (uint32_t)(key >> 32) & (t->slots - 1);
+    while (t->v[i].key != key && t->v[i].key != 0)
+        i = (i + 1) & (t->slots - 1);
+    return &t->v[i];
+}
+
+static inline struct entry *find(const struct table *t, uint64_t key)
+{
+    struct entry *e = t->n ? slot_of(t, key) : NULL;
+    return e && e->key ? e : NULL;
+}
+
+static void clear(struct kap_node *n, struct table *t)
+{
+    kap_node_charge(n, -(int64_t)(t->slots * sizeof *t->v));
+    kap_free(t->v);
+    *t = (struct table){ 0 };
+}
+
+/* Keeps the series whose newest point is not before `from_ns`. */
+static void rebuild(struct kap_node *n, struct table *t, uint32_t slots, int64_t from_ns)
+{
+    struct table next = { .v = KAP_ARRAY(struct entry, slots), .slots = slots, .swept_ns = t->swept_ns };
+    for (uint32_t i = 0; i < t->slots; i++) {
+        if (t->v[i].key == 0 || t->v[i].newest_ns < from_ns)
+            continue;
+        *slot_of(&next, t->v[i].key) = t->v[i];
+        next.n++;
+    }
+    clear(n, t);
+    kap_node_charge(n, (int64_t)(slots * sizeof *t->v));
+    *t = next;
+}
+
+static struct entry *add(struct kap_node *n, struct table *t, struct entry e)
+{
+    if (t->n >= t->slots / 2)
+        rebuild(n, t, KAP_MAX(2 * t->slots, (uint32_t)FIRST_SLOTS), INT64_MIN);
+    struct entry *slot = slot_of(t, e.key);
+    *slot = e;
+    t->n++;
+    return slot;
+}
+
+static bool has_room(struct kap_node *n, struct table *t)
+{
+    if (t->n < SERIES_MAX)
+        return true;
+    const int64_t now_ns = kap_node_now(n);
+    if (now_ns < t->swept_ns || now_ns - t->swept_ns >= SWEEP_NS) {
+        t->swept_ns = now_ns;
+        rebuild(n, t, t->slots, now_ns - SILENT_NS);
+    }
+    return t->n < SERIES_MAX;
+}
+
+/* --- points --- */
+
+static inline uint64_t mix(uint64_t a, uint64_t b)
+{
+    return (a ^ a >> 29 ^ b) * UINT64_C(0x9e3779b97f4a7c15);
+}
+
+static inline uint64_t family_of(const struct kap_sym *db, const struct kap_sym *rp, const struct kap_sym *name)
+{
+    return mix(mix(mix(0, db->hash), rp->hash), name->hash);
+}
+
+static inline uint64_t key_of(uint64_t family, const struct kap_tags *tags)
+{
+    return mix(family, tags->hash) | 1;
+}
+
+static inline bool is_far_behind(const struct kap_series_times *t, const struct entry *e, int64_t time_ns)
+{
+    return time_ns < e->newest_ns && (uint64_t)e->newest_ns - (uint64_t)time_ns > (uint64_t)t->age_ns;
+}
+
+bool kap_series_times_is_old(struct kap_series_times *t, struct kap_node *n, const struct kap_point *p)
+{
+    struct table *own = &t->lanes[kap_lane_number(n->shard->first, p->group)];
+    const uint64_t key = key_of(family_of(p->db, p->rp, p->name), p->tags);
+    struct entry *e = find(own, key);
+    if (!e) {
+        const struct entry *restored = find(&t->restored, key);
+        if (!has_room(n, own))
+            return false;
+        e = add(n, own, restored ? *restored : (struct entry){ key, p->time_ns });
+    }
+    if (!is_far_behind(t, e, p->time_ns)) {
+        e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns);
+        return false;
+    }
+    if (!kap_node_ahead(n, e->newest_ns))
+        return true;
+    e->newest_ns = p->time_ns; /* the clock of the host was wrong, and must not silence it */
+    return false;
+}
+
+uint32_t kap_series_times_note_rows(struct kap_series_times *t, struct kap_node *n, const struct kap_rows *r)
+{
+    const struct kap_row_points *p = r->points;
+    const struct kap_shard *first = n->shard->first;
+    const uint64_t family = family_of(p->db, p->rp, p->name);
+    for (uint32_t k = 0; k < r->n; k++) {
+        const uint8_t at = r->at[k];
+        struct entry *e = find(&t->lanes[kap_lane_number(first, p->groups[at])], key_of(family, p->tags[at]));
+        if (!e || is_far_behind(t, e, p->time_ns[at]))
+            return k;
+        e->newest_ns = KAP_MAX(e->newest_ns, p->time_ns[at]);
+    }
+    return r->n;
+}
+
+/* --- snapshots --- */
+
+static bool is_in_a_lane(const struct kap_series_times *t, uint64_t key)
+{
+    for (size_t i = 0; i < KAP_LANES_MAX; i++)
+        if (find(&t->lanes[i], key))
+            return true;
+    return false;
+}
+
+static void drop_moved(struct kap_series_times *t, struct kap_node *n)
+{
+    struct table left = { 0 };
+    for (uint32_t i = 0; i < t->restored.slots; i++)
+        if (t->restored.v[i].key && !is_in_a_lane(t, t->restored.v[i].key))
+            (void)add(n, &left, t->restored.v[i]);
+    clear(n, &t->restored);
+    t->restored = left;
+}
+
+static void save_table(const struct table *t, struct kap_snap *w)
+{
+    for (uint32_t i = 0; i < t->slots; i++) {
+        if (t->v[i].key == 0)
+            continue;
+        kap_snap_u64(w, t->v[i].key);
+        kap_snap_i64(w, t->v[i].newest_ns);
+    }
+}
+
+void kap_series_times_save(struct kap_series_times *t, struct kap_node *n, struct kap_buf *out)
+{
+    drop_moved(t, n);
+    uint64_t count = t->restored.n;
+    for (size_t i = 0; i < KAP_LANES_MAX; i++)
+        count += t->lanes[i].n;
+    if (count == 0)
+        return;
+    struct kap_snap w = kap_snap_writer(out, SNAPSHOT_VERSION);
+    kap_snap_u64(&w, count);
+    for (size_t i = 0; i < KAP_LANES_MAX; i++)
+        save_table(&t->lanes[i], &w);
+    save_table(&t->restored, &w);
+}
+
+enum kap_status kap_series_times_load(struct kap_series_times *t, struct kap_node *n, struct kap_str data,
+                                      struct kap_error *err)
+{
+    struct kap_snap r;
+    KAP_TRY(kap_snap_reader(&r, data, SNAPSHOT_VERSION, err));
+    for (size_t left = kap_snap_get_count(&r); left && !r.bad; left--) {
+        const uint64_t key = kap_snap_get_u64(&r) | 1;
+        const int64_t newest_ns = kap_snap_get_i64(&r);
+        struct entry *known = find(&t->restored, key);
+        if (known) /* its group has been in two lanes */
+            known->newest_ns = KAP_MAX(known->newest_ns, newest_ns);
+        else if (t->restored.n < SERIES_MAX * KAP_LANES_MAX)
+            (void)add(n, &t->restored, (struct entry){ key, newest_ns });
+    }
+    return kap_snap_end(&r, err);
+}
+
+/* --- life --- */
+
+struct kap_series_times *kap_series_times_new(int64_t age_ns)
+{
+    struct kap_series_times *t = KAP_NEW(struct kap_series_times);
+    t->age_ns = age_ns;
+    return t;
+}
+
+void kap_series_times_free(struct kap_series_times *t)
+{
+    if (!t)
+        return;
+    for (size_t i = 0; i < KAP_LANES_MAX; i++)
+        kap_free(t->lanes[i].v);
+    kap_free(t->restored.v);
+    kap_free(t);
+}

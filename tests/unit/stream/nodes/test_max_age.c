@@ -1,0 +1,92 @@
+/* from().maxAge() and [task] max-point-age: points that are much older than the newest of their series. */
+#include "stream/nodes/script.h"
+
+#include "base/duration.h"
+
+#define RULE "|alert().crit(lambda: \"v\" > 1.0)"
+
+/* The number of points that leave from1. */
+static size_t passed(struct kap_rig *rig, const char *lines)
+{
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    size_t n = 0;
+    kap_rig_collect(rig, "from1", &out);
+    script_write(rig, lines);
+    for (size_t i = 0; i < out.n; i++)
+        n += out.p[i] == '\n';
+    return n;
+}
+
+static void each_series_has_its_own_time(void **state)
+{
+    script_expect(
+        "stream|from().maxAge(100u)|log()",
+        "m,h=a v=1 900000\nm,h=b v=2 1000\nm,h=a v=3 799999\nm,h=a v=4 800000\nn,h=a v=5 1000\nm,h=b v=6 2000\n",
+        "from1",
+        "point m nil {h=a} {v=1} 900000\npoint m nil {h=b} {v=2} 1000\npoint m nil {h=a} {v=4} 800000\n"
+        "point n nil {h=a} {v=5} 1000\npoint m nil {h=b} {v=6} 2000\n",
+        false);
+}
+
+static void a_point_far_ahead_of_the_clock_makes_none_old(void **state)
+{
+    struct kap_rig *rig = script_rig("stream|from().maxAge(100u)|log()");
+    assert_int_equal(passed(rig, "m v=1 900000\nm v=1 9000000000000000000\nm v=1 901000\nm v=1 902000\n"), 4);
+    assert_int_equal(passed(rig, "m v=1 -9000000000000000000\n"), 0);
+    assert_int_equal(script_errors(rig, "from1"), 1);
+    kap_rig_free(rig);
+}
+
+static void the_times_survive_restarts(void **state)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, old = { 0 }, saved = { 0 };
+    struct kap_error err;
+    for (int i = 0; i < 100; i++) {
+        kap_buf_addf(&lines, "m,h=%d v=1 900000\n", i);
+        kap_buf_addf(&old, "m,h=%d v=1 1000\n", i);
+    }
+    for (int run = 0; run < 4; run++) {
+        struct kap_rig *rig = script_rig(run < 3 ? "stream|from().maxAge(100u)|log()" : "stream|from()|log()");
+        if (run)
+            assert_int_equal(kap_rig_load(rig, kap_buf_str(&saved), &err), KAP_OK);
+        static const size_t expected[] = { 100, 1, 0, 100 };
+        assert_int_equal(passed(rig, run == 0 ? lines.p : run == 1 ? "m,h=7 v=1 901000\n" : old.p), expected[run]);
+        kap_buf_reset(&saved);
+        kap_rig_save(rig, &saved);
+        kap_rig_free(rig);
+    }
+}
+
+static void the_configuration_applies_to_what_serves_only_alerts(void **state)
+{
+    static const struct {
+        const char *script;
+        bool drops;
+    } cases[] = {
+        { "stream|from()" RULE, true },
+        { "stream|from()" RULE "|influxDBOut().database('d')", true },
+        { "stream|from()|deadman(0.0, 1m)", true },
+        { "stream|from().maxAge(0s)" RULE, false },
+        { "stream|from()|httpOut('o')", false },
+        { "var s = stream|from()\ns" RULE "\ns|influxDBOut().database('d')", false },
+    };
+    script_registry.defaults.max_point_age_ns = 100 * KAP_MS;
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_rig *rig = script_rig(cases[i].script);
+        if (passed(rig, "m v=1 900000000\nm v=1 1000\n") != (cases[i].drops ? 1U : 2U))
+            fail_msg("%s", cases[i].script);
+        kap_rig_free(rig);
+    }
+    script_registry.defaults.max_point_age_ns = 0;
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_series_has_its_own_time),
+        cmocka_unit_test(a_point_far_ahead_of_the_clock_makes_none_old),
+        cmocka_unit_test(the_times_survive_restarts),
+        cmocka_unit_test(the_configuration_applies_to_what_serves_only_alerts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
