@@ -102,7 +102,7 @@ void kap_config_unknown_section(struct kap_config *c, const struct kap_toml_pair
         for (size_t k = 0; k < pair->value->nitems; k++)
             off = (k == 0 || off) && kap_config_switched_off(pair->value->items[k]);
         if (!off)
-            kap_config_note(c, KAP_LOG_INFO, "%s:%d:%d: section [%s] is not supported yet and has no effect", c->path,
+            kap_config_note(c, KAP_LOG_WARN, "%s:%d:%d: section [%s] is not supported and has no effect", c->path,
                             pair->line, pair->column, name);
         return;
     }

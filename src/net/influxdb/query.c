@@ -88,7 +88,7 @@ static void ask(const struct kap_influxdb_settings *s, const char *url, const ch
 static enum kap_status refused(const struct reading *r)
 {
     const enum kap_status st = kap_result_refusal(r->status, kap_buf_str(&r->refusal), r->err);
-    return r->status == 502 || r->status == 503 || r->status == 504 ? KAP_ETIMEOUT : st;
+    return r->status == 429 || r->status == 502 || r->status == 503 || r->status == 504 ? KAP_ETIMEOUT : st;
 }
 
 static enum kap_status ask_any(struct kap_influxdb_settings *s, const char *path, struct reading *r)

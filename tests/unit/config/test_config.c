@@ -231,8 +231,8 @@ static void what_is_not_known_is_noted_and_refused_in_strict_mode(void **state)
     assert_non_null(
         strstr(notes[0].text.p, ":2:1: unknown key 'bind-adress' in section [http], did you mean 'bind-address'?"));
     assert_non_null(strstr(notes[1].text.p, ":3:2: unknown section [slak], did you mean [slack]?"));
-    assert_int_equal(notes[2].level, KAP_LOG_INFO);
-    assert_non_null(strstr(notes[2].text.p, ":4:2: section [kubernetes] is not supported yet and has no effect"));
+    assert_int_equal(notes[2].level, KAP_LOG_WARN);
+    assert_non_null(strstr(notes[2].text.p, ":4:2: section [kubernetes] is not supported and has no effect"));
     kap_config_free(c);
     struct kap_error err = { 0 };
     assert_int_equal(load_with(text, NULL, true, &c, &err), KAP_EINVAL);

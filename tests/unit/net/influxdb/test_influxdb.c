@@ -127,6 +127,21 @@ TEST(a_shared_secret_signs_a_token)
     server_stop(&s);
 }
 
+/* Batch tasks repeat a query that ends with KAP_ETIMEOUT. */
+TEST(a_query_that_is_rate_limited_is_worth_repeating)
+{
+    struct server s;
+    struct kap_error err;
+    size_t points;
+    const struct server_answer limited = { .status = 429, .body = "{\"error\":\"try again\"}" };
+    server_start(&s, &limited, 1);
+    const struct kap_str url = kap_str(s.url);
+    struct kap_influxdb *db = OPEN(.urls = &url, .nurls = 1);
+    assert_int_equal(query(db, &points, &err), KAP_ETIMEOUT);
+    kap_influxdb_free(db);
+    server_stop(&s);
+}
+
 TEST(what_the_server_cannot_take_now_is_repeated)
 {
     struct server s;
@@ -346,6 +361,7 @@ int main(void)
         cmocka_unit_test(packed_writes_are_gzip),
         cmocka_unit_test(redirects_are_followed_with_the_body),
         cmocka_unit_test(a_shared_secret_signs_a_token),
+        cmocka_unit_test(a_query_that_is_rate_limited_is_worth_repeating),
         cmocka_unit_test(what_the_server_cannot_take_now_is_repeated),
         cmocka_unit_test(what_the_server_refuses_is_given_up),
         cmocka_unit_test(the_next_url_answers_when_one_is_down),
