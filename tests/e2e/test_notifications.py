@@ -3,6 +3,7 @@
 
 usage: test_notifications.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import collections
 import concurrent.futures
 import pathlib
 import re
@@ -79,6 +80,7 @@ class Case:
     def __init__(self, members, number, rules):
         self.members, self.name, self.time, self.written = members, f'case{number}', START, set()
         self.sink, self.rules, self.silence, self.points = Endpoint(), dict(rules), None, 0
+        self.taken = collections.Counter()  # points by member and task
         options = self.rules.pop('script', '.stateChangesOnly()')
         self.define(self.name, f"""var points = stream|from().measurement('{self.name}').groupBy('group')
             points|alert().id('{{{{ index .Tags "id" }}}}').topic('{self.name}').category('{self.name}')
@@ -128,14 +130,15 @@ class Case:
         self.written.add((thing, group))
         self.points += 1
         task = self.name if thing != 'power' else f'power-{self.name}'
-        before = {member: self.marked(member, task) for member in members or self.members}
-        for member in before:
+        members = members or self.members
+        for member in members:
+            self.taken[member, task] += 1
             member.write(f'{task},id={thing},group={group} v={VALUES[level]},n={self.points}i {self.time}000000000\n')
-        for member, n in before.items():
-            wait_for('the point', lambda m=member, n=n: self.marked(m, task) > n)
         for member in self.members:
             wait_for('its marker', lambda m=member: m.get(f'/alerts/topics/marker-{self.name}/events/{thing}')['state']['message']
-                     == str(self.points))
+                     == str(self.points), 30)
+        for member in members:
+            wait_for('the point', lambda m=member: self.marked(m, task) >= self.taken[m, task], 30)
 
     def alerts(self):
         return [{'topic': self.name, 'id': 'a'}]
@@ -218,6 +221,8 @@ class Notifications(unittest.TestCase):
             return what, steps, want, case.got()
         finally:
             case.sink.close()
+            for task in case.name, f'power-{case.name}':  # /debug/vars stays small
+                self.cluster.members[0].request('DELETE', f'/kapacitor/v1/tasks/{task}')
 
     def test_what_is_sent(self):
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
