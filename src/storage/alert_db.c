@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "storage/db_repair.h"
 #include "storage/write_behind.h"
 #include <sqlite3.h>
 
@@ -25,6 +26,10 @@ struct kap_alert_db {
     struct kap_map *events; /* key -> struct stored */
     int64_t last_place;
 };
+
+#define EVENT_SUM "kap_sum(place, hi, lo, meta, blob, handlers)"
+#define STATE_SUM "kap_sum(topic, id, stamp, blob)"
+#define DEAD_SUM "kap_sum(id, time, handler, error, blob)"
 
 /* event.handlers: its handlers when it was stored, each followed by a zero byte; marks show which of them are done. */
 static const char *const migrations[] = {
@@ -50,7 +55,14 @@ static const char *const migrations[] = {
     /* Events that are complete are not needed any more, nor are topics that were deleted. */
     "DELETE FROM mark WHERE seq / 256 NOT IN (SELECT place FROM event);"
     "DROP TABLE topic",
+    /* A damaged row would otherwise be sent as an alert, or passed on to other members. */
+    "ALTER TABLE event ADD COLUMN sum INTEGER; UPDATE event SET sum = " EVENT_SUM ";"
+    "ALTER TABLE state ADD COLUMN sum INTEGER; UPDATE state SET sum = " STATE_SUM ";"
+    "ALTER TABLE dead ADD COLUMN sum INTEGER; UPDATE dead SET sum = " DEAD_SUM,
 };
+static const char *const damaged_rows[] = { ("event WHERE sum IS NOT " EVENT_SUM),
+                                            ("state WHERE sum IS NOT " STATE_SUM), ("dead WHERE sum IS NOT " DEAD_SUM),
+                                            NULL };
 
 enum {
     PUT_EVENT,
@@ -64,14 +76,17 @@ enum {
     DROP_DEAD,
 };
 static const char *const statements[] = {
-    [PUT_EVENT] = "INSERT OR REPLACE INTO event (place, hi, lo, meta, blob, handlers) VALUES (?,?,?,?,?,?)",
+    [PUT_EVENT] = ("INSERT OR REPLACE INTO event (place, hi, lo, meta, blob, handlers, sum)"
+                   " VALUES (?1,?2,?3,?4,?5,?6, kap_sum(?1,?2,?3,?4,?5,?6))"),
     [DROP_EVENT] = "DELETE FROM event WHERE place = ?",
     [PUT_MARK] = "INSERT OR REPLACE INTO mark (seq, hi, lo, handler, time) VALUES (?,?,?,?,?)",
     [DROP_MARKS] = "DELETE FROM mark WHERE seq BETWEEN ? AND ?",
-    [PUT_STATE] = "INSERT OR REPLACE INTO state (topic, id, stamp, blob) VALUES (?,?,?,?)",
+    [PUT_STATE] =
+        "INSERT OR REPLACE INTO state (topic, id, stamp, blob, sum) VALUES (?1,?2,?3,?4, kap_sum(?1,?2,?3,?4))",
     [DROP_STATE] = "DELETE FROM state WHERE topic = ? AND id = ?",
     [DROP_STATES] = "DELETE FROM state WHERE topic = ?",
-    [PUT_DEAD] = "INSERT OR REPLACE INTO dead (id, time, handler, error, blob) VALUES (?,?,?,?,?)",
+    [PUT_DEAD] = ("INSERT OR REPLACE INTO dead (id, time, handler, error, blob, sum)"
+                  " VALUES (?1,?2,?3,?4,?5, kap_sum(?1,?2,?3,?4,?5))"),
     [DROP_DEAD] = "DELETE FROM dead WHERE id = ?",
 };
 
@@ -82,6 +97,7 @@ static const struct kap_db_schema schema = {
     .statements = statements,
     .nstatements = KAP_COUNT(statements),
     .keeps_copy = true,
+    .damaged_rows = damaged_rows,
 };
 #define LINGER_NS KAP_MS
 #define APPLY_NS (5 * KAP_S) /* most events have ended by then */
@@ -149,6 +165,10 @@ enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **re
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/alert.db", data_dir);
     struct kap_behind *db = NULL;
+    KAP_TRY(kap_db_repair(path, &schema,
+                          "these were states of alerts, pending notifications or dead letters. A member of a cluster "
+                          "takes the first two from the others",
+                          NULL, err));
     KAP_TRY(kap_behind_open(path, &schema, (struct kap_behind_times){ LINGER_NS, APPLY_NS }, &db, err));
     struct kap_alert_db *a = KAP_NEW(struct kap_alert_db);
     a->db = db;

@@ -2,11 +2,14 @@
 
 #include "base/activity.h"
 #include "base/mem.h"
+#include "storage/db_repair.h"
 #include <sqlite3.h>
 
 struct kap_catalog_db {
     struct kap_db *db;
 };
+
+#define ENTRY_SUM "kap_sum(kind, id, blob, deleted, is_foreign, stamp, origin)"
 
 static const char *const migrations[] = {
     "CREATE TABLE entry (kind INTEGER NOT NULL, id TEXT NOT NULL, blob BLOB NOT NULL, deleted INTEGER NOT "
@@ -16,14 +19,19 @@ static const char *const migrations[] = {
     "CREATE TABLE setting (name TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID;"
     "CREATE TABLE backup (kind INTEGER NOT NULL, id TEXT NOT NULL, blob BLOB NOT NULL, origin TEXT NOT NULL,"
     " stamp INTEGER NOT NULL, time INTEGER NOT NULL)",
+    /* Members compare the versions of definitions, not their contents, so only a checksum finds a damaged one. */
+    "ALTER TABLE entry ADD COLUMN sum INTEGER; UPDATE entry SET sum = " ENTRY_SUM ";"
+    "ALTER TABLE setting ADD COLUMN sum INTEGER; UPDATE setting SET sum = kap_sum(name, value)",
 };
+static const char *const damaged_rows[] = { ("entry WHERE sum IS NOT " ENTRY_SUM),
+                                            "setting WHERE sum IS NOT kap_sum(name, value)", NULL };
 
-enum { PUT, FORGET, SET_WATERMARK, BACKUP };
+enum { PUT, FORGET, SET, BACKUP };
 static const char *const statements[] = {
-    [PUT] = ("INSERT OR REPLACE INTO entry (kind, id, blob, deleted, is_foreign, stamp, origin) VALUES "
-             "(?,?,?,?,?,?,?)"),
+    [PUT] = ("INSERT OR REPLACE INTO entry (kind, id, blob, deleted, is_foreign, stamp, origin, sum) VALUES "
+             "(?1,?2,?3,?4,?5,?6,?7, kap_sum(?1,?2,?3,?4,?5,?6,?7))"),
     [FORGET] = "DELETE FROM entry WHERE kind = ? AND id = ?",
-    [SET_WATERMARK] = "INSERT OR REPLACE INTO setting (name, value) VALUES ('watermark', ?)",
+    [SET] = "INSERT OR REPLACE INTO setting (name, value, sum) VALUES (?1, ?2, kap_sum(?1, ?2))",
     [BACKUP] = "INSERT INTO backup (kind, id, blob, origin, stamp, time) VALUES (?,?,?,?,?,?)",
 };
 
@@ -33,12 +41,26 @@ static const struct kap_db_schema schema = {
     .nmigrations = KAP_COUNT(migrations),
     .statements = statements,
     .nstatements = KAP_COUNT(statements),
+    .keeps_copy = true,
+    .damaged_rows = damaged_rows,
 };
+
+enum kap_status kap_catalog_db_repair(const char *data_dir, const char *consequence, bool *ret_repaired,
+                                      struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", data_dir);
+    return kap_db_repair(path, &schema, consequence, ret_repaired, err);
+}
 
 enum kap_status kap_catalog_db_open(const char *data_dir, struct kap_catalog_db **ret, struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("catalog.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", data_dir);
+    return kap_catalog_db_open_file(path, ret, err);
+}
+
+enum kap_status kap_catalog_db_open_file(const char *path, struct kap_catalog_db **ret, struct kap_error *err)
+{
     struct kap_db *db = NULL;
     KAP_TRY(kap_db_open(path, &schema, &db, err));
     struct kap_catalog_db *c = KAP_NEW(struct kap_catalog_db);
@@ -126,8 +148,28 @@ void kap_catalog_db_forget(struct kap_catalog_db *db, int kind, struct kap_str i
 
 void kap_catalog_db_set_watermark(struct kap_catalog_db *db, uint64_t watermark)
 {
-    const struct kap_db_value value = kap_db_int((int64_t)watermark);
-    run(db, SET_WATERMARK, &value, 1, NULL, NULL, 0);
+    const struct kap_db_value values[] = { kap_db_text(KAP_STR("watermark")), kap_db_int((int64_t)watermark) };
+    run(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
+}
+
+void kap_catalog_db_set_incomplete(struct kap_catalog_db *db, bool is_incomplete)
+{
+    const struct kap_db_value values[] = { kap_db_text(KAP_STR("incomplete")), kap_db_int(is_incomplete) };
+    run(db, SET, values, KAP_COUNT(values), NULL, NULL, 0);
+}
+
+static bool note_row(void *ctx, struct sqlite3_stmt *st)
+{
+    *(bool *)ctx = true;
+    return false;
+}
+
+bool kap_catalog_db_is_incomplete(struct kap_catalog_db *db)
+{
+    bool is = false;
+    (void)kap_db_read(db->db, "SELECT 1 FROM setting WHERE name = 'incomplete' AND value", NULL, 0, note_row, &is,
+                      NULL);
+    return is;
 }
 
 void kap_catalog_db_backup(struct kap_catalog_db *db, const struct kap_catalog_row *row, int64_t wall_ns)

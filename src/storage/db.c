@@ -6,6 +6,7 @@
 #include "base/files.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sqlite3.h>
@@ -13,14 +14,15 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 enum {
     QUEUE_BYTES = 64 << 20,
     GROUP_OPERATIONS = 1024,
-    RETRY_MS = 250,          /* while nothing can be written */
-    CHECKED_BYTES = 8 << 20, /* databases up to this size are checked at open */
-    SYNC_BEHIND_MS = 8,      /* a group is written at once, and the sync itself takes a little */
-    /* without anything to do: SQLite's pages are given back. It reads them again in milliseconds */
+    RETRY_MS = 250,     /* while nothing can be written */
+    SYNC_BEHIND_MS = 8, /* a group is written at once, and the sync itself takes a little */
+    /* without anything to do: the log is emptied, and SQLite's pages are given back. It reads them again in milliseconds */
     REST_AFTER_MS = 500,
 };
 
@@ -66,8 +68,7 @@ static enum kap_status fail_sqlite(struct kap_error *err, sqlite3 *sqlite, int c
     if (code == SQLITE_BUSY || code == SQLITE_LOCKED)
         return kap_fail(err, KAP_ESTATE, "%s is locked by another process", path);
     if (code == SQLITE_CORRUPT || code == SQLITE_NOTADB)
-        return kap_fail(err, KAP_EIO, "%s is damaged (%s): move it away or restore it from a backup", path,
-                        sqlite3_errstr(code));
+        return kap_fail(err, KAP_EIO, "%s is damaged (%s): the next start repairs it", path, sqlite3_errstr(code));
     return kap_fail(err, KAP_EIO, "%s: cannot %s: %s", path, what,
                     sqlite ? sqlite3_errmsg(sqlite) : sqlite3_errstr(code));
 }
@@ -95,23 +96,26 @@ static enum kap_status query_int(struct kap_db *db, const char *sql, int64_t *re
 
 /* ---- open ---- */
 
-static enum kap_status check_content(struct kap_db *db, struct kap_error *err)
+/* Stored checksums depend on this function, so it must not change. */
+static void sum_of_values(sqlite3_context *call, int n, sqlite3_value **values)
 {
-    struct stat st;
-    if (stat(db->path, &st) != 0 || st.st_size > CHECKED_BYTES)
-        return KAP_OK;
-    sqlite3_stmt *check = NULL;
-    int code = sqlite3_prepare_v2(db->sqlite, "PRAGMA quick_check(1)", -1, &check, NULL);
-    if (code == SQLITE_OK)
-        code = sqlite3_step(check);
-    enum kap_status status = KAP_OK;
-    if (code != SQLITE_ROW)
-        status = fail_sqlite(err, db->sqlite, code, db->path, "check");
-    else if (strcmp((const char *)sqlite3_column_text(check, 0), "ok") != 0)
-        status = kap_fail(err, KAP_EIO, "%s is damaged (%s): move it away or restore it from a backup", db->path,
-                          (const char *)sqlite3_column_text(check, 0));
-    sqlite3_finalize(check);
-    return status;
+    uint64_t sum = 0;
+    for (int i = 0; i < n; i++) {
+        if (sqlite3_value_type(values[i]) == SQLITE_INTEGER) {
+            const uint64_t number = htole64((uint64_t)sqlite3_value_int64(values[i]));
+            sum = XXH3_64bits_withSeed(&number, sizeof number, sum);
+        } else {
+            const void *bytes = sqlite3_value_blob(values[i]);
+            sum = XXH3_64bits_withSeed(bytes ? bytes : "", (size_t)sqlite3_value_bytes(values[i]), sum);
+        }
+    }
+    sqlite3_result_int(call, (int32_t)sum);
+}
+
+int kap_db_define_sum(sqlite3 *sqlite)
+{
+    return sqlite3_create_function(sqlite, "kap_sum", -1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, NULL, sum_of_values, NULL,
+                                   NULL);
 }
 
 static enum kap_status keep_copy(struct kap_db *db, int64_t version, struct kap_error *err)
@@ -171,11 +175,20 @@ static void keep_private(const char *path)
     }
 }
 
+/* Nothing shows that a log was emptied or cut between two frames, so it is kept short: such damage then costs only the
+ * latest changes. If the disk is full, the log stays. */
+static void empty_log(struct kap_db *db)
+{
+    (void)sqlite3_wal_checkpoint_v2(db->sqlite, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+}
+
 static enum kap_status open_sqlite(struct kap_db *db, struct kap_error *err)
 {
     keep_private(db->path);
-    const int code = sqlite3_open_v2(db->path, &db->sqlite,
-                                     SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX, NULL);
+    int code = sqlite3_open_v2(db->path, &db->sqlite,
+                               SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_FULLMUTEX, NULL);
+    if (code == SQLITE_OK)
+        code = kap_db_define_sum(db->sqlite);
     if (code != SQLITE_OK)
         return fail_sqlite(err, db->sqlite, code, db->path, "open");
     sqlite3_extended_result_codes(db->sqlite, 0);
@@ -185,8 +198,8 @@ static enum kap_status open_sqlite(struct kap_db *db, struct kap_error *err)
     KAP_TRY(exec(db, "PRAGMA synchronous=NORMAL;PRAGMA wal_autocheckpoint=2000;PRAGMA cache_size=-16384", "configure",
                  err));
     KAP_TRY(exec(db, "BEGIN IMMEDIATE;COMMIT", "write", err));
-    KAP_TRY(check_content(db, err));
     KAP_TRY(migrate(db, err));
+    empty_log(db);
     return prepare(db, err);
 }
 
@@ -219,6 +232,8 @@ static enum kap_status open_copy(struct kap_db *db, struct kap_error *err)
     }
     image[WRITE_VERSION] = image[READ_VERSION] = WITH_JOURNAL;
     int code = sqlite3_open_v2(":memory:", &db->sqlite, SQLITE_OPEN_READWRITE | SQLITE_OPEN_FULLMUTEX, NULL);
+    if (code == SQLITE_OK)
+        code = kap_db_define_sum(db->sqlite);
     if (code == SQLITE_OK) /* takes the image, also when it fails */
         code = sqlite3_deserialize(db->sqlite, "main", image, size, size,
                                    SQLITE_DESERIALIZE_FREEONCLOSE | SQLITE_DESERIALIZE_RESIZEABLE);
@@ -234,7 +249,7 @@ static enum kap_status open_copy(struct kap_db *db, struct kap_error *err)
 
 /* ---- the writer ---- */
 
-static int bind_values(sqlite3_stmt *st, const struct kap_db_value *values, size_t n)
+int kap_db_bind(sqlite3_stmt *st, const struct kap_db_value *values, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         const struct kap_db_value *v = &values[i];
@@ -257,7 +272,7 @@ static int bind_values(sqlite3_stmt *st, const struct kap_db_value *values, size
 static enum kap_status run_step(struct kap_db *db, const struct kap_db_step *step, struct kap_error *err)
 {
     sqlite3_stmt *st = db->statements[step->statement];
-    int code = bind_values(st, step->values, step->n);
+    int code = kap_db_bind(st, step->values, step->n);
     if (code == SQLITE_OK)
         do
             code = sqlite3_step(st);
@@ -441,6 +456,7 @@ static void give_back_pages(struct kap_db *db)
     db->holds_pages = false;
     kap_unlock(&db->lock);
     kap_lock(&db->connection);
+    empty_log(db);
     sqlite3_db_release_memory(db->sqlite);
     kap_unlock(&db->connection);
     kap_lock(&db->lock);
@@ -687,7 +703,7 @@ enum kap_status kap_db_read(struct kap_db *db, const char *sql, const struct kap
     sqlite3_stmt *st = NULL;
     int code = sqlite3_prepare_v2(db->sqlite, sql, -1, &st, NULL);
     if (code == SQLITE_OK)
-        code = bind_values(st, values, n);
+        code = kap_db_bind(st, values, n);
     if (code == SQLITE_OK) {
         while ((code = sqlite3_step(st)) == SQLITE_ROW)
             if (!row(ctx, st)) {

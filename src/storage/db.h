@@ -3,8 +3,8 @@
  * last 10 ms (the log is synced within that time after a commit). The typed stores (catalog_db.h, alert_db.h) use
  * this.
  *
- * Failure: a database that is damaged, locked by another process, or newer than this program causes an error when
- * it is opened, which names the file. A failed operation does not affect the rest of its group. When nothing can be
+ * Failure: a database that is locked by another process or newer than this program causes an error when it is opened,
+ * which names the file. So may a damaged one: see db_repair.h. A failed operation does not affect the rest of its group. When nothing can be
  * written (the disk is full), operations that want an answer fail, and all others wait until writing works again;
  * kap_db_failing() returns this state. Threads: kap_db_run() from any thread; callbacks run on the writer thread
  * and must not block. */
@@ -30,7 +30,13 @@ struct kap_db_schema {
     size_t nstatements;
     bool keeps_version; /* a file that has a schema keeps it, however old */
     bool keeps_copy;    /* before a file is migrated: PATH.version-N, for the program that wrote it */
+    /* "TABLE WHERE CONDITION" for each table with checksums, then NULL; may be NULL. See db_repair.h. The tables of a
+     * schema must differ in their number of columns or in having a rowid, and begin with their primary key. */
+    const char *const *damaged_rows;
 };
+
+/* Defines kap_sum(VALUE, ..) in SQL, the checksum of a row. Every database of kap_db_open() has it. Returns SQLite's code. */
+int kap_db_define_sum(struct sqlite3 *sqlite);
 
 enum kap_status kap_db_open(const char *path, const struct kap_db_schema *schema, struct kap_db **ret,
                             struct kap_error *err);
@@ -59,6 +65,9 @@ static inline struct kap_db_value kap_db_blob(struct kap_str s)
 {
     return (struct kap_db_value){ .kind = KAP_DB_BLOB, .s = s };
 }
+
+/* The values are borrowed until the statement is reset. Returns SQLite's code. */
+int kap_db_bind(struct sqlite3_stmt *st, const struct kap_db_value *values, size_t n);
 
 /* A statement of the schema with its values. */
 struct kap_db_step {

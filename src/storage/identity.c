@@ -3,6 +3,8 @@
 #include "base/buf.h"
 #include "base/files.h"
 #include "base/mem.h"
+#include "base/text.h"
+#include "storage/damage.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -81,17 +83,54 @@ static enum kap_status read_uuid(const char *path, kap_uuid ret, struct kap_erro
     return KAP_OK;
 }
 
-static enum kap_status adopt_or_make(const char *dir, const char *name, kap_uuid ret, struct kap_error *err)
+/* ---- the copy: "SERVER_ID CLUSTER_ID" ---- */
+
+#define COPY "ids.copy"
+
+/* Leaves the IDs empty if there is no usable copy. */
+static void read_copy(const char *dir, struct kap_identity *ret)
+{
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/" COPY, dir);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (kap_data_read_file(path, 2 * KAP_UUID_LEN + 1, &text, NULL) == KAP_ENOTFOUND)
+        return;
+    if (text.n != 2 * KAP_UUID_LEN + 1 || !kap_uuid_valid(kap_strn(text.p, KAP_UUID_LEN)) ||
+        !kap_uuid_valid(kap_strn(text.p + KAP_UUID_LEN + 1, KAP_UUID_LEN))) {
+        kap_damage_move(path, "nothing is lost: it is a copy of server.id and cluster.id");
+        return;
+    }
+    memcpy(ret->server_id, text.p, KAP_UUID_LEN);
+    memcpy(ret->cluster_id, text.p + KAP_UUID_LEN + 1, KAP_UUID_LEN);
+}
+
+/* A server works without the copy, as on a full disk, but an outdated one must not stay. */
+static void write_copy(const char *dir, const struct kap_identity *id)
+{
+    KAP_AUTO_FREE char *text = kap_asprintf("%s %s", id->server_id, id->cluster_id);
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/" COPY, dir);
+    if (replace_file(dir, COPY, text, NULL) == KAP_OK)
+        kap_make_private(path);
+    else
+        (void)unlink(path);
+}
+
+/* A missing file gets a new ID, as deleting it is the way to ask for one. */
+static enum kap_status adopt_or_make(const char *dir, const char *name, const kap_uuid copy, kap_uuid ret,
+                                     bool *is_lost, struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name);
-    kap_uuid id = "";
-    KAP_TRY(read_uuid(path, id, err));
-    if (!id[0]) {
-        kap_uuid_new(id);
-        KAP_TRY(replace_file(dir, name, id, err));
+    const enum kap_status status = read_uuid(path, ret, err);
+    if (status != KAP_EINVAL && (status != KAP_OK || ret[0]))
+        return status;
+    if (status == KAP_EINVAL) {
+        kap_damage_copy(path, "%s",
+                        copy[0] ? "nothing is lost: the ID was restored from " COPY : "the server has a new ID");
+        memcpy(ret, copy, sizeof(kap_uuid));
+        *is_lost = *is_lost || !copy[0];
     }
-    memcpy(ret, id, sizeof id);
-    return KAP_OK;
+    if (!ret[0])
+        kap_uuid_new(ret);
+    return replace_file(dir, name, ret, err);
 }
 
 static enum kap_status lock_dir(const char *dir, int *ret_fd, struct kap_error *err)
@@ -117,8 +156,13 @@ static enum kap_status lock_dir(const char *dir, int *ret_fd, struct kap_error *
 
 static enum kap_status open_locked(const char *data_dir, struct kap_identity *ret, struct kap_error *err)
 {
-    KAP_TRY(adopt_or_make(data_dir, "server.id", ret->server_id, err));
-    return adopt_or_make(data_dir, "cluster.id", ret->cluster_id, err);
+    struct kap_identity copy = { .lock_fd = -1 };
+    read_copy(data_dir, &copy);
+    KAP_TRY(adopt_or_make(data_dir, "server.id", copy.server_id, ret->server_id, &ret->is_lost, err));
+    KAP_TRY(adopt_or_make(data_dir, "cluster.id", copy.cluster_id, ret->cluster_id, &ret->is_lost, err));
+    if (strcmp(copy.server_id, ret->server_id) != 0 || strcmp(copy.cluster_id, ret->cluster_id) != 0)
+        write_copy(data_dir, ret);
+    return KAP_OK;
 }
 
 enum kap_status kap_identity_open(const char *data_dir, struct kap_identity *ret, struct kap_error *err)
@@ -152,7 +196,9 @@ enum kap_status kap_identity_renew(const char *data_dir, const char *copy, struc
     kap_uuid_new(new.cluster_id);
     KAP_TRY(replace_file(data_dir, "cluster.id", new.cluster_id, err));
     KAP_TRY(replace_file(data_dir, "server.id", new.server_id, err));
-    KAP_TRY(replace_file(data_dir, copy, new.server_id, err));
+    write_copy(data_dir, &new);
+    if (copy)
+        KAP_TRY(replace_file(data_dir, copy, new.server_id, err));
     *id = new;
     return KAP_OK;
 }
@@ -171,5 +217,6 @@ enum kap_status kap_identity_set_cluster_id(const char *data_dir, struct kap_ide
         return kap_fail(err, KAP_EINVAL, "cluster ID '%s' is not a UUID", cluster_id);
     KAP_TRY(replace_file(data_dir, "cluster.id", cluster_id, err));
     memcpy(id->cluster_id, cluster_id, sizeof id->cluster_id);
+    write_copy(data_dir, id);
     return KAP_OK;
 }

@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "storage/damage.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -10,6 +11,7 @@
 #include <xxhash.h>
 
 #define PROBE_BYTES 65536
+#define PAGE_BYTES 4096
 
 static const char magic[8] = { 'k', 'a', 'p', 'r', 'e', 'd', 'o', '1' };
 
@@ -113,7 +115,13 @@ static uint64_t hash_of(uint64_t turn, const char *bytes, size_t n)
 enum kap_status kap_redo_find_room(const struct kap_redo *r, size_t bytes, struct kap_error *err)
 {
     const int file = r->turn & 1;
-    const int error = posix_fallocate(r->fds[file], (off_t)r->at, (off_t)(bytes + PROBE_BYTES));
+    struct stat st;
+    int error = fstat(r->fds[file], &st) == 0 ? 0 : errno;
+    if (error == 0) {
+        error = posix_fallocate(r->fds[file], (off_t)r->at, (off_t)(bytes + PROBE_BYTES));
+        if (ftruncate(r->fds[file], st.st_size) != 0) /* zeros at the end would be taken for damage */
+            error = errno;
+    }
     return error ? kap_fail(err, KAP_EIO, "%s: cannot write: %s", r->paths[file], strerror(error)) : KAP_OK;
 }
 
@@ -159,6 +167,18 @@ void kap_redo_turn(struct kap_redo *r)
 
 /* ---- life ---- */
 
+/* Both files begin with an empty block, so that a reader notices if one of them was emptied. The second file is written
+ * first, and emptied last. A full disk leaves them empty. */
+static void mark_files(const struct kap_redo *r)
+{
+    for (int i = 1; i >= 0; i--) {
+        struct block head = { .turn = (uint64_t)i, .hash = hash_of((uint64_t)i, "", 0) };
+        memcpy(head.magic, magic, sizeof magic);
+        if (pwrite(r->fds[i], &head, sizeof head, 0) != (ssize_t)sizeof head || fdatasync(r->fds[i]) != 0)
+            return;
+    }
+}
+
 enum kap_status kap_redo_open(const char *path, const char *const *statements, size_t nstatements,
                               struct kap_redo **ret, struct kap_error *err)
 {
@@ -176,6 +196,7 @@ enum kap_status kap_redo_open(const char *path, const char *const *statements, s
         kap_redo_close(r, false);
         return status;
     }
+    mark_files(r);
     *ret = r;
     return KAP_OK;
 }
@@ -202,7 +223,77 @@ struct file {
     char *bytes;
     size_t n, at; /* the good blocks, without their heads */
     uint64_t turn;
+    bool is_empty, is_damaged;
 };
+
+static bool read_block(struct kap_str all, size_t at, struct block *ret)
+{
+    if (all.n - at < sizeof *ret)
+        return false;
+    memcpy(ret, all.p + at, sizeof *ret);
+    return memcmp(ret->magic, magic, sizeof magic) == 0 && ret->n <= all.n - at - sizeof *ret &&
+           ret->hash == hash_of(ret->turn, all.p + at + sizeof *ret, ret->n);
+}
+
+/* Moves *at to the next good block. */
+static bool find_block(struct kap_str all, size_t *at, struct block *ret)
+{
+    while (!read_block(all, *at, ret)) {
+        const char *next = *at < all.n ? memmem(all.p + *at + 1, all.n - *at - 1, magic, sizeof magic) : NULL;
+        if (!next)
+            return false;
+        *at = (size_t)(next - all.p);
+    }
+    return true;
+}
+
+/* The first block has the latest turn. If it is bad, its head may still have it, or else the next good block. */
+static uint64_t latest_turn(struct kap_str all)
+{
+    struct block first = { .turn = 0 }, good;
+    size_t at = 0;
+    if (all.n >= sizeof first && memcmp(all.p, magic, sizeof magic) == 0)
+        memcpy(&first, all.p, sizeof first);
+    if (!find_block(all, &at, &good))
+        return first.turn;
+    return first.turn == good.turn + 2 ? first.turn : good.turn;
+}
+
+/* What follows the last good block may be left of an earlier turn, or of a write that a crash or a full disk has
+ * interrupted. Such a write ends with a page, unless it overwrites an earlier turn. */
+static bool is_damaged_end(struct kap_str all, size_t at, uint64_t turn)
+{
+    struct block head;
+    size_t zeros = 0;
+    while (at + zeros < all.n && all.p[at + zeros] == 0)
+        zeros++;
+    if (at == all.n || at + zeros == all.n)
+        return zeros > 0 && (at == 0 || turn <= 2);
+    const bool has_head = all.n - at >= sizeof head && memcmp(all.p + at, magic, sizeof magic) == 0;
+    if (!has_head)
+        return at == 0 || (turn <= 2 && all.n % PAGE_BYTES != 0);
+    memcpy(&head, all.p + at, sizeof head);
+    if (head.n > all.n - at - sizeof head)
+        return all.n % PAGE_BYTES != 0;
+    return turn <= 2 || (head.turn == turn && at + sizeof head + head.n == all.n);
+}
+
+/* Leaves the contents of the good blocks of the latest turn at the beginning of f->bytes. */
+static void keep_good_blocks(struct file *f, size_t size)
+{
+    const struct kap_str all = kap_strn(f->bytes, size);
+    struct block head;
+    size_t end = 0;
+    f->turn = latest_turn(all);
+    for (size_t at = 0; find_block(all, &at, &head) && head.turn == f->turn; at = end) {
+        f->is_damaged |= at != end;
+        end = at + sizeof head + head.n;
+        memmove(f->bytes + f->n, f->bytes + at + sizeof head, head.n);
+        f->n += head.n;
+    }
+    f->is_damaged |= is_damaged_end(all, end, f->turn);
+    f->is_empty = size == 0;
+}
 
 static enum kap_status read_file(const char *path, struct file *f, struct kap_error *err)
 {
@@ -217,17 +308,7 @@ static enum kap_status read_file(const char *path, struct file *f, struct kap_er
     close(fd);
     if (got < size)
         return kap_fail(err, KAP_EIO, "%s: cannot be read", path);
-    struct block head;
-    for (size_t at = 0; size - at >= sizeof head; at += sizeof head + head.n) {
-        memcpy(&head, f->bytes + at, sizeof head);
-        const char *bytes = f->bytes + at + sizeof head;
-        if (memcmp(head.magic, magic, sizeof magic) != 0 || (at > 0 && head.turn != f->turn) ||
-            head.n > size - at - sizeof head || head.hash != hash_of(head.turn, bytes, head.n))
-            break;
-        f->turn = head.turn;
-        memmove(f->bytes + f->n, bytes, head.n);
-        f->n += head.n;
-    }
+    keep_good_blocks(f, size);
     return KAP_OK;
 }
 
@@ -372,17 +453,37 @@ size_t kap_redo_left(const char *path)
     return bytes;
 }
 
-enum kap_status kap_redo_replay(const char *path, kap_redo_fn fn, void *ctx, struct kap_error *err)
+static void report_damage(const char *path, const struct file files[2])
+{
+    const bool was_emptied[2] = { files[0].is_empty && files[1].turn > 1,
+                                  files[1].is_empty && files[0].bytes && !files[0].is_empty };
+    for (int i = 0; i < 2; i++) {
+        KAP_AUTO_FREE char *name = path_of(path, i);
+        if (files[i].is_damaged || was_emptied[i])
+            kap_damage_copy(name,
+                            "changes of alerts in the last seconds before the crash may be lost, so notifications "
+                            "may be missing or repeated. A member of a cluster takes them from the others");
+    }
+}
+
+enum kap_status kap_redo_replay(const char *path, const char *const *statements, size_t nstatements, kap_redo_fn fn,
+                                void *ctx, struct kap_error *err)
 {
     struct file files[2] = { { 0 }, { 0 } };
-    struct reader r = { .ctx = ctx };
+    struct reader r = { .ctx = ctx,
+                        .statements = KAP_ARRAY(struct kap_str, nstatements + 1),
+                        .nstatements = nstatements };
+    for (size_t i = 0; i < nstatements; i++)
+        r.statements[i] = kap_str(statements[i]);
     enum kap_status status = KAP_OK;
     for (int i = 0; i < 2 && status == KAP_OK; i++) {
         KAP_AUTO_FREE char *name = path_of(path, i);
         status = read_file(name, &files[i], err);
     }
-    if (status == KAP_OK)
+    if (status == KAP_OK) {
+        report_damage(path, files);
         status = replay(files, &r, fn, err);
+    }
     kap_free(files[0].bytes);
     kap_free(files[1].bytes);
     kap_free(r.gone.v);

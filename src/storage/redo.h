@@ -17,7 +17,9 @@ struct kap_redo;
  * caller makes the database durable and opens the log. No file: nothing is called. */
 typedef enum kap_status (*kap_redo_fn)(void *ctx, struct kap_str sql, const struct kap_db_value *values, size_t n,
                                        struct kap_error *err);
-enum kap_status kap_redo_replay(const char *path, kap_redo_fn fn, void *ctx, struct kap_error *err);
+/* Damaged blocks are skipped and reported (damage.h). `statements` stand in for those of a file whose first block is lost. */
+enum kap_status kap_redo_replay(const char *path, const char *const *statements, size_t nstatements, kap_redo_fn fn,
+                                void *ctx, struct kap_error *err);
 
 /* Bytes of operations that the latest process left, by the heads of the blocks. */
 size_t kap_redo_left(const char *path);

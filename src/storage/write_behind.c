@@ -260,7 +260,7 @@ static enum kap_status catch_up(const struct kap_behind *b, const char *log, str
     as_it_was.nstatements = 0;
     as_it_was.keeps_version = true;
     struct catching_up c = { .path = b->path, .schema = &as_it_was };
-    enum kap_status status = kap_redo_replay(log, do_again, &c, err);
+    enum kap_status status = kap_redo_replay(log, b->schema->statements, b->schema->nstatements, do_again, &c, err);
     if (status == KAP_OK && c.db)
         status = at_once(c.db, "COMMIT", err);
     if (status == KAP_OK && c.db)
@@ -530,7 +530,8 @@ static enum kap_status open_in_memory(struct kap_behind *b, struct kap_error *er
     KAP_TRY(kap_db_open_copy(b->path, b->schema, &b->copy, err));
     b->db = b->copy;
     b->failing = true;
-    return kap_redo_replay(log, do_again, &(struct catching_up){ .db = b->copy }, err);
+    return kap_redo_replay(log, b->schema->statements, b->schema->nstatements, do_again,
+                           &(struct catching_up){ .db = b->copy }, err);
 }
 
 static enum kap_status open_parts(struct kap_behind *b, struct kap_error *err)

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/damage.h"
 #include "base/version.h"
 
 #include <dirent.h>
@@ -259,6 +260,13 @@ static bool has_task(const json_t *header, struct kap_str task)
     return json_is_string(v) && kap_str_eq(kap_strn(json_string_value(v), json_string_length(v)), task);
 }
 
+#define LOSS "the saved state is lost. A member of a cluster takes it from the others"
+
+static bool is_newer(const json_t *header)
+{
+    return json_integer_value(json_object_get(header, "format")) > KAP_CHECKPOINT_FORMAT;
+}
+
 static enum kap_status check(const json_t *header, struct kap_str task, struct kap_str state, struct kap_error *err)
 {
     if (!json_is_object(header))
@@ -305,6 +313,8 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
     if (st == KAP_OK) {
         kap_buf_add(state, rest);
         *changed = !has_hex(header, "graph", graph);
+    } else if (!is_newer(header)) {
+        kap_damage_copy(path, LOSS);
     }
     json_decref(header);
     return st;
@@ -350,12 +360,18 @@ void kap_checkpoint_remove(const char *dir, struct kap_str task)
     unlink(path);
 }
 
-/* The task that a file says to be of; owned, NULL: it does not say. */
+/* The task of a file; owned. NULL: the file is damaged. All of it is checked here, because a member that takes its state
+ * from another one does not read it later. */
 static char *owner(const char *path)
 {
-    json_t *header = read_header(path);
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    struct kap_str state = KAP_STR("");
+    if (read_all(path, &file, NULL) != KAP_OK)
+        return NULL;
+    json_t *header = split(kap_buf_str(&file), &state);
     const char *task = json_string_value(json_object_get(header, "task"));
-    char *ret = task ? kap_strdup(task) : NULL;
+    char *ret = task && (is_newer(header) || check(header, kap_str(task), state, NULL) == KAP_OK) ? kap_strdup(task)
+                                                                                                  : NULL;
     json_decref(header);
     return ret;
 }
@@ -373,8 +389,7 @@ void kap_checkpoint_sweep(const char *dir, bool (*wanted)(void *ctx, struct kap_
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, entry->d_name);
         KAP_AUTO_FREE char *task = temporary ? NULL : owner(path);
         if (!task && !temporary)
-            kap_log(KAP_LOG_WARN, "task_store", "a checkpoint is damaged: its task starts without state",
-                    kap_kv_s("file", path));
+            kap_damage_move(path, LOSS);
         if (!task || !wanted(ctx, kap_str(task)))
             unlink(path);
     }

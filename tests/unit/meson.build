@@ -203,6 +203,7 @@ unit_tests = {
         'catalog_db',
         'damage',
         'db',
+        'db_repair',
         'identity',
         'journal',
         'write_behind',

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "storage/damage.h"
 #include "stream/runtime/snapshot.h"
 
 #include <unistd.h>
@@ -178,14 +179,16 @@ static void read_ends(struct kap_posted_alerts *p)
     for (size_t n = 1; n > 0 && all.n < ENDS_BYTES; all.n += n)
         n = fread(kap_buf_reserve(&all, 65536), 1, 65536, f);
     (void)fclose(f);
-    if (kap_snap_reader(&r, kap_buf_str(&all), ENDS_VERSION, NULL) != KAP_OK)
-        return;
-    while (r.in.n && !r.bad) {
+    const bool has_head = kap_snap_reader(&r, kap_buf_str(&all), ENDS_VERSION, NULL) == KAP_OK;
+    while (has_head && r.in.n && !r.bad) {
         const struct kap_str topic = kap_snap_get_bytes(&r), id = kap_snap_get_bytes(&r);
         const int64_t ends_ns = kap_snap_get_i64(&r);
         if (!r.bad)
             find(p, topic, id, true)->ends_ns = ends_ns;
     }
+    if (!has_head || r.bad)
+        kap_damage_move(p->ends_path, "end times of alerts that other programs have posted are lost, until these "
+                                      "programs repeat them");
 }
 
 /* The leader of the delivery ends them. All members remove them once the topic has the end. */

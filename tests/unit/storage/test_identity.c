@@ -38,7 +38,8 @@ static void test_a_new_folder_is_for_its_user_alone(void **state)
     assert_int_equal(kap_identity_open(path, &id, &err), KAP_OK);
     kap_identity_close(&id);
     assert_int_equal(mode_of("var"), 0700);
-    static const char *const names[] = { "var/server.id", "var/cluster.id", "var/kapacitord.lock", "var" };
+    static const char *const names[] = { "var/server.id", "var/cluster.id", "var/kapacitord.lock", "var/ids.copy",
+                                         "var" };
     for (size_t i = 0; i < KAP_COUNT(names); i++) {
         snprintf(path, sizeof path, "%s/%s", test_dir, names[i]);
         assert_int_equal(remove(path), 0);
@@ -57,15 +58,34 @@ static void test_adopts_existing_files(void **state)
     kap_identity_close(&id);
 }
 
-static void test_refuses_garbage_by_name(void **state)
+static void test_a_damaged_id_is_restored_from_the_copy(void **state)
+{
+    static const char *const names[] = { "server.id", "cluster.id", "ids.copy" };
+    struct kap_error err;
+    struct kap_identity first, id;
+    assert_int_equal(kap_identity_open(test_dir, &first, &err), KAP_OK);
+    assert_int_equal(kap_identity_set_cluster_id(test_dir, &first, "876ddfb4-1879-4f40-87e2-4080c04d3096", &err),
+                     KAP_OK);
+    kap_identity_close(&first);
+    for (size_t i = 0; i < 2 * KAP_COUNT(names); i++) {
+        write_test_file(names[i % KAP_COUNT(names)], i < KAP_COUNT(names) ? "not an id" : "");
+        assert_int_equal(kap_identity_open(test_dir, &id, &err), KAP_OK);
+        kap_identity_close(&id);
+        assert_string_equal(id.server_id, first.server_id);
+        assert_string_equal(id.cluster_id, first.cluster_id);
+        assert_false(id.is_lost);
+    }
+}
+
+static void test_a_damaged_id_without_a_copy_is_lost(void **state)
 {
     struct kap_error err;
     struct kap_identity id;
     write_test_file("server.id", "not an id");
-    assert_int_equal(kap_identity_open(test_dir, &id, &err), KAP_EINVAL);
-    assert_non_null(strstr(err.msg, "server.id"));
-    write_test_file("server.id", "");
-    assert_int_equal(kap_identity_open(test_dir, &id, &err), KAP_EINVAL);
+    assert_int_equal(kap_identity_open(test_dir, &id, &err), KAP_OK);
+    kap_identity_close(&id);
+    assert_true(id.is_lost);
+    assert_true(kap_uuid_valid(kap_str(id.server_id)));
 }
 
 static void test_one_process_per_directory(void **state)
@@ -100,7 +120,8 @@ int main(void)
         TEST(test_makes_ids_once),
         TEST(test_adopts_existing_files),
         TEST(test_a_new_folder_is_for_its_user_alone),
-        TEST(test_refuses_garbage_by_name),
+        TEST(test_a_damaged_id_is_restored_from_the_copy),
+        TEST(test_a_damaged_id_without_a_copy_is_lost),
         TEST(test_one_process_per_directory),
         TEST(test_new_cluster_id_is_kept),
     };

@@ -1,6 +1,8 @@
 #include "storage/write_behind.h"
 
+#include "base/log.h"
 #include "dir.h"
+#include "storage/damage.h"
 #include "storage/redo.h"
 #include <fcntl.h>
 #include <signal.h>
@@ -314,8 +316,23 @@ static void log_number(struct kap_redo *r, int64_t k)
     assert_int_equal(kap_redo_write(r, &err), KAP_OK);
 }
 
-/* Every cut and every changed byte: what is before it is read, and nothing else. */
-static void test_a_damaged_log_ends_there(void **state)
+static void count_report(void *ctx, const char *text)
+{
+    ++*(int *)ctx;
+}
+
+/* Deletes the reports. */
+static int take_reports(void)
+{
+    KAP_AUTO_FREE char *folder = test_path("damaged");
+    int n = 0;
+    kap_damage_each(count_report, &n);
+    remove_tree(folder);
+    return n;
+}
+
+/* Every cut and every changed byte costs the blocks that it hits, and is reported. */
+static void test_a_damaged_log_loses_only_the_damaged_block(void **state)
 {
     static const char *const sql[] = { "x" };
     KAP_AUTO_FREE char *path = test_path("log"), *first = test_path("log1");
@@ -323,6 +340,7 @@ static void test_a_damaged_log_ends_there(void **state)
     struct kap_redo *r;
     assert_int_equal(kap_redo_open(path, sql, 1, &r, &err), KAP_OK);
     log_number(r, 1);
+    const size_t second = kap_redo_bytes(r);
     log_number(r, 2);
     const size_t whole = kap_redo_bytes(r);
     kap_redo_turn(r);
@@ -331,8 +349,11 @@ static void test_a_damaged_log_ends_there(void **state)
     assert_int_equal(kap_redo_write(r, &err), KAP_OK);
     kap_redo_close(r, false);
     char seen[256] = "";
-    assert_int_equal(kap_redo_replay(path, note, seen, &err), KAP_OK);
+    kap_damage_begin(test_dir);
+    kap_log_set_level(KAP_LOG_OFF);
+    assert_int_equal(kap_redo_replay(path, sql, 1, note, seen, &err), KAP_OK);
     assert_string_equal(seen, "x 2;x 3;");
+    assert_int_equal(take_reports(), 0);
 
     char bytes[1024];
     const int fd = open(first, O_RDWR);
@@ -341,16 +362,19 @@ static void test_a_damaged_log_ends_there(void **state)
         const char other = (char)(bytes[i] ^ 4);
         assert_int_equal(pwrite(fd, &other, 1, (off_t)i), 1);
         seen[0] = '\0';
-        assert_int_equal(kap_redo_replay(path, note, seen, &err), KAP_OK);
-        assert_string_equal(seen, "x 3;");
+        assert_int_equal(kap_redo_replay(path, sql, 1, note, seen, &err), KAP_OK);
+        assert_string_equal(seen, i < second ? "x 2;x 3;" : "x 3;");
+        assert_int_equal(take_reports(), 1);
         assert_int_equal(pwrite(fd, &bytes[i], 1, (off_t)i), 1);
     }
     for (size_t n = whole; n-- > 0;) {
         assert_int_equal(ftruncate(fd, (off_t)n), 0);
         seen[0] = '\0';
-        assert_int_equal(kap_redo_replay(path, note, seen, &err), KAP_OK);
+        assert_int_equal(kap_redo_replay(path, sql, 1, note, seen, &err), KAP_OK);
         assert_string_equal(seen, "x 3;");
+        assert_int_equal(take_reports(), n != second); /* a cut between two blocks leaves no trace */
     }
+    kap_damage_begin(NULL);
     close(fd);
 }
 
@@ -382,7 +406,7 @@ int main(void)
         TEST(test_a_full_disk_is_reported_and_got_over),
         TEST(test_a_start_on_a_full_disk),
         TEST(test_a_start_on_a_nearly_full_disk),
-        TEST(test_a_damaged_log_ends_there),
+        TEST(test_a_damaged_log_loses_only_the_damaged_block),
         TEST(test_who_waits_for_room_gets_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

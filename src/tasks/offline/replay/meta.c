@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "storage/db_repair.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -284,6 +285,8 @@ enum kap_status kap_meta_open(struct kap_replays *r, struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("replay.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/replay.db", r->opt.data_dir);
+    KAP_TRY(
+        kap_db_repair(path, &schema, "recordings are listed again from their files, past replays are not", NULL, err));
     KAP_TRY(kap_db_open(path, &schema, &r->db, err));
     KAP_TRY(kap_db_read(r->db, "SELECT kind, id, json FROM meta ORDER BY kind, id", NULL, 0, load_row, r, err));
     return adopt_files(r, err);
