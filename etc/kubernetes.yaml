@@ -1,11 +1,19 @@
-# A cluster of three members in Kubernetes 1.25 or later. The image is built from etc/Containerfile.
+# A cluster of three members in Kubernetes 1.27 or later. Build the image, push it to a registry that your nodes can
+# pull from, and put that registry's name in place of registry.example.org, here and in `image` below:
 #
-#   kubectl create secret generic kapacitor --from-literal=shared-secret="$(openssl rand -hex 32)"
-#   kubectl apply -f kubernetes.yaml
-#   kubectl exec kapacitor-0 -- kapacitor-ctl status
+#   podman build -f etc/Containerfile -t registry.example.org/kapacitor-cluster:0.2.0 .
+#   podman push registry.example.org/kapacitor-cluster:0.2.0
+#   kubectl create secret generic kapacitor --from-literal=shared-secret="$(openssl rand -hex 32)" \
+#       --from-literal=admin-password="$(openssl rand -hex 16)"
+#   kubectl apply -f etc/kubernetes.yaml
+#   ctl() { kubectl exec kapacitor-0 -- sh -c \
+#       'kapacitor-ctl -url "http://admin:$(cat /run/secrets/kapacitor/admin-password)@localhost:9092" "$@"' sh "$@"; }
+#   ctl status
 #
-# Clients use http://kapacitor:9092. Each of their writes reaches one member, so enable write forwarding for their
-# databases: kubectl exec kapacitor-0 -- kapacitor-ctl forwarding on DATABASE. See docs/clustering.md.
+# Clients use http://kapacitor:9092, with a user. Each of their writes reaches one member, so enable write forwarding for
+# their databases: ctl forwarding on DATABASE. See docs/clustering.md.
+#
+# To scale down, lower `replicas`, then remove each member that has left: ctl member list; ctl member remove ID.
 apiVersion: v1
 kind: Service
 metadata:
@@ -51,6 +59,9 @@ spec:
   serviceName: kapacitor-members
   replicas: 3
   podManagementPolicy: Parallel # updates still replace one pod after the other
+  persistentVolumeClaimRetentionPolicy:
+    whenScaled: Delete # a removed member must return empty, or it stays out of the cluster
+    whenDeleted: Retain
   selector:
     matchLabels: {app.kubernetes.io/name: kapacitor}
   template:
@@ -58,6 +69,7 @@ spec:
       labels: {app.kubernetes.io/name: kapacitor}
     spec:
       terminationGracePeriodSeconds: 60
+      automountServiceAccountToken: false # Kubernetes discovery and k8sAutoscale need it, with a role
       enableServiceLinks: false # else the variables of the service named kapacitor look like configuration
       securityContext:
         runAsNonRoot: true
@@ -74,23 +86,34 @@ spec:
             matchLabels: {app.kubernetes.io/name: kapacitor}
       containers:
         - name: kapacitor
-          image: kapacitor
+          image: registry.example.org/kapacitor-cluster:0.2.0
+          imagePullPolicy: IfNotPresent
           args: [kapacitord]
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            # With the namespace, so that an InfluxDB in another one reaches the pod for its subscriptions.
             - name: KAPACITOR_HOSTNAME
-              value: $(POD_NAME).kapacitor-members
+              value: $(POD_NAME).kapacitor-members.$(POD_NAMESPACE).svc
             # More replicas need no more names here.
             - name: KAPACITOR_CLUSTER_JOIN_0
-              value: kapacitor-0.kapacitor-members:9091
+              value: kapacitor-0.kapacitor-members.$(POD_NAMESPACE).svc:9091
             - name: KAPACITOR_CLUSTER_JOIN_1
-              value: kapacitor-1.kapacitor-members:9091
+              value: kapacitor-1.kapacitor-members.$(POD_NAMESPACE).svc:9091
             - name: KAPACITOR_CLUSTER_JOIN_2
-              value: kapacitor-2.kapacitor-members:9091
+              value: kapacitor-2.kapacitor-members.$(POD_NAMESPACE).svc:9091
             - name: KAPACITOR_CLUSTER_SHARED_SECRET_FILE
               value: /run/secrets/kapacitor/shared-secret
+            - name: KAPACITOR_HTTP_AUTH_ENABLED
+              value: "true"
+            - name: KAPACITOR_AUTH_FIRST_ADMIN
+              value: admin
+            - name: KAPACITOR_AUTH_FIRST_ADMIN_PASSWORD_FILE
+              value: /run/secrets/kapacitor/admin-password
             - name: KAPACITOR_INFLUXDB_0_URLS_0
               value: http://influxdb:8086
           ports:
