@@ -4749,6 +4749,16 @@ components:
         definitions: {type: integer}
         definitions-unstored: {type: integer}
         events-pending: {type: integer, description: Alert events with something left to do at this member.}
+        certificates:
+          type: array
+          description: The certificates that this member uses.
+          items:
+            type: object
+            required: [key, file, expires]
+            properties:
+              key: {type: string, description: 'The configuration key, such as rpc.tls-cert.'}
+              file: {type: string}
+              expires: {type: string, format: date-time}
         warnings:
           type: array
           description: What is no fault, and may hide one.

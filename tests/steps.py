@@ -111,6 +111,8 @@ def soak(b: Builds, seed: int) -> list[Step]:
     waiting = {'golden': f'scripts/run-golden {b.release}',
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
                'e2e/failures': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
+               'kubernetes': f'{PYTHON} tests/soak/kubernetes.py',
+               'e2e/damage': e2e('damage', 'KAP_SOAK=1'),
                'e2e/oncall': e2e('oncall', 'ESCALATIONS=1000'),
                'e2e/apply': e2e('apply', f'KAP_SEED={seed}'),
                'e2e/time': e2e('time', f'KAP_SEED={seed}'),

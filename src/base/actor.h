@@ -8,6 +8,7 @@
 struct kap_actor {
     struct kap_str user;    /* "": unknown */
     struct kap_str address; /* of the client; "": none */
+    bool is_configuration;  /* it defines what the server's files say, and would do so again */
 };
 
 void kap_actor_set(const struct kap_actor *a); /* NULL: nobody any more */

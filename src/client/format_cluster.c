@@ -95,6 +95,8 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
     struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
+    json_array_foreach(list(status, "certificates"), i, v)
+        kap_buf_addf(out, "Certificate: %s expires at %s\n", text(v, "key"), text(v, "expires"));
     json_array_foreach(list(status, "members"), i, v)
     {
         KAP_AUTO_FREE char *behind = kap_asprintf(

@@ -46,6 +46,21 @@ enum kap_status kap_config_check(const struct kap_section *def, const void *elem
     return is_used && kap_config_is_on(def, element, "use-ssl") ? check_files(def, element, err) : KAP_OK;
 }
 
+void kap_config_client_certificates(const struct kap_config *c,
+                                    void (*fn)(void *ctx, const char *section, const char *file), void *ctx)
+{
+    for (size_t k = 0; k < c->nstates; k++) {
+        const struct kap_config_state *s = &c->states[k];
+        const struct kap_prop *p = kap_config_find_prop(s->def, KAP_STR("ssl-cert"));
+        for (size_t i = 0; p && i < s->n; i++) {
+            const char *element = kap_config_element_at(s, i);
+            const struct kap_str *file = (const void *)(element + p->offset);
+            if (file->n && kap_config_is_on(s->def, element, "enabled") && kap_config_is_on(s->def, element, "use-ssl"))
+                fn(ctx, s->def->name, file->p);
+        }
+    }
+}
+
 /* What is switched off is as its author left it: an example, or what a newer version writes for "not used". */
 static enum kap_status check_elements(const struct kap_config *c, struct kap_error *err)
 {

@@ -9,4 +9,8 @@
 /* Appends a GnuTLS priority string. Versions before 1.2 and unknown names are refused with the known ones. */
 enum kap_status kap_config_tls_priorities(const struct kap_config_tls *tls, struct kap_buf *out, struct kap_error *err);
 
+/* The files that ssl-cert names in enabled sections. */
+void kap_config_client_certificates(const struct kap_config *c,
+                                    void (*fn)(void *ctx, const char *section, const char *file), void *ctx);
+
 #endif

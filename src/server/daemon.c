@@ -31,21 +31,25 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->identity_open = true;
     d->crashes = kap_crashes_new(d->data_dir, d->identity.server_id, d->root->hostname);
     KAP_TRY(kap_shadow_check_folder(d->data_dir, &d->identity, err));
-    if (kap_restore_is_needed(d->data_dir))
-        kap_log(
-            KAP_LOG_ERROR, "store",
-            "catalog.db is missing or empty, though a server has run here: tasks, templates, handlers, users and the "
-            "membership are lost; members of its cluster still have them, and so has a backup: kapacitord restore");
     if (kap_restore_finish(d->data_dir))
         kap_log(KAP_LOG_WARN, "store",
                 "catalog.db was replaced by a backup; the log of the old one, which would undo that, is now "
                 "catalog.db-wal.old");
+    bool has_lost_rows;
+    KAP_TRY(kap_cluster_repair_catalog(d->data_dir, &has_lost_rows, err));
     const struct kap_config_alert *alert = kap_config_section(d->config, "alert");
     const struct kap_restored restored = { d->data_dir, d->identity.server_id, alert->persist_topics };
     KAP_TRY(kap_backup_take_up(&restored, err));
     KAP_TRY(kap_shadow_forget_members(d->data_dir, &d->identity, err));
-    KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
     d->loop = kap_loop_new();
+    struct kap_cluster_options cluster = { .loop = d->loop,
+                                           .clock = &kap_clock_system,
+                                           .config = d->config,
+                                           .identity = &d->identity,
+                                           .data_dir = d->data_dir,
+                                           .hostname = d->root->hostname };
+    KAP_TRY(kap_cluster_recover(&cluster, has_lost_rows, err));
+    KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
     d->console = kap_console_new(d->config, &kap_clock_system, d->data_dir);
     const struct kap_alerts_options options = { .loop = d->loop,
                                                 .console = d->console,
@@ -62,14 +66,9 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
                                                           .config = d->config,
                                                           .clock = &kap_clock_system,
                                                           .definitions = kap_catalog_definitions_api(d->definitions) });
-    const struct kap_cluster_options cluster = { .loop = d->loop,
-                                                 .clock = &kap_clock_system,
-                                                 .config = d->config,
-                                                 .identity = &d->identity,
-                                                 .data_dir = d->data_dir,
-                                                 .hostname = d->root->hostname };
     const struct kap_cluster_io io = kap_daemon_cluster_io(d);
     KAP_TRY(kap_cluster_new(&cluster, &io, &d->cluster, err));
+    d->is_setting_up = kap_cluster_standing(d->cluster, NULL) != KAP_CLUSTER_WORKS;
     d->peers = kap_peers_new(d->loop, d->cluster);
     kap_crashes_connect(d->crashes, d->loop, d->peers, kap_daemon_quarantine_changed, d);
     d->share = kap_console_share_new(d->loop, d->config, kap_alerts_board(d->alerts), kap_alerts_topics(d->alerts),
@@ -284,6 +283,9 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
                                                                                .ctx = d->cluster }),
     };
     d->httpd = kap_httpd_new(&options);
+    d->certificates.config = d->config;
+    for (int use = 0; use < KAP_CERTIFICATE_USES; use++)
+        kap_certificates_note(&d->certificates, (enum kap_certificate_use)use);
     if (http->auth_enabled) {
         d->auth = kap_auth_new(d->users, &http->shared_secret, &kap_clock_system);
         kap_auth_guard(d->auth, d->httpd);
@@ -326,6 +328,10 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .disk_problem = kap_disk_problem,
         .disk_ctx = d->disk,
         .damage = kap_damage_each,
+        .waits = kap_daemon_waits,
+        .waits_ctx = d,
+        .certificates = kap_certificates_each,
+        .certificates_ctx = &d->certificates,
         .posted = kap_posted_alerts_api(d->posted),
         .cluster = &d->api_cluster,
         .subscriptions = &d->api_subscriptions,
@@ -351,22 +357,6 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     kap_console_routes(d->httpd, &d->api);
     kap_proxy_attach(d->proxy, d->httpd, d->tasks);
     return KAP_OK;
-}
-
-static enum kap_status start_loader(struct kap_daemon *d, struct kap_error *err)
-{
-    const struct kap_config_load *load = kap_config_section(d->config, "load");
-    if (!load->enabled)
-        return KAP_OK;
-    d->load_memory = kap_asprintf("%s/load.json", d->data_dir);
-    const struct kap_load_options options = {
-        .tasks = d->tasks,
-        .handlers = d->handlers,
-        .others = { d->oncall, kap_oncall_load, kap_oncall_unload },
-        .dir = load->dir.p,
-        .memory = d->load_memory,
-    };
-    return kap_loader_new(&options, &d->load_errors, &d->loader, err);
 }
 
 static enum kap_status start_stats(struct kap_daemon *d, struct kap_error *err)
@@ -432,12 +422,9 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(start_stats(d, err));
     KAP_TRY(kap_task_alerts_new(&d->api, &d->task_alerts, err));
     KAP_TRY(kap_heartbeat_new(&d->api, &d->services.once, &d->heartbeat, err));
-    kap_first_admin_make(
-        &(struct kap_first_admin_options){ d->config, d->users, d->api_cluster.joins, d->api_cluster.ctx },
-        &d->first_admin);
-    KAP_TRY(start_loader(d, err));
     KAP_TRY(kap_handover_start(d->handover, err));
     KAP_TRY(start_inputs(d, err));
+    KAP_TRY(kap_daemon_set_up(d, err));
     kap_log(KAP_LOG_INFO, "run", "started", kap_kv_s("cluster_id", d->identity.cluster_id),
             kap_kv_s("server_id", d->identity.server_id), kap_kv_i("http_port", kap_httpd_port(d->httpd)));
     kap_notify("READY=1");
@@ -459,7 +446,6 @@ static void close_all(struct kap_daemon *d)
     if (d->alerts)
         kap_alerts_answers(d->alerts, NULL);
     kap_oncall_stop(d->oncall);
-    kap_first_admin_free(d->first_admin);
     kap_users_free(d->users);
     kap_stored_silences_free(d->silences);
     kap_topic_handlers_free(d->handlers);
@@ -526,7 +512,6 @@ static void close_all(struct kap_daemon *d)
     kap_loop_free(d->loop);
     if (d->identity_open)
         kap_identity_close(&d->identity);
-    kap_free(d->load_memory);
     kap_free(d->checkpoints);
     kap_free(d->data_dir);
 }

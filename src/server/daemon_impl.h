@@ -5,7 +5,6 @@
 #include "api/v1/api.h"
 #include "server/audit/audit.h"
 #include "api/http/auth.h"
-#include "api/http/first_admin.h"
 #include "api/http/origin.h"
 #include "inputs/batch/batch.h"
 #include "cluster/alerts/alerts.h"
@@ -16,6 +15,7 @@
 #include "cluster/alerts/posted_alerts.h"
 #include "server/crash/crashes.h"
 #include "server/crash/watchdog.h"
+#include "server/certificates.h"
 #include "server/daemon.h"
 #include "cluster/membership/definitions.h"
 #include "server/disk.h"
@@ -99,14 +99,14 @@ struct kap_daemon {
     struct kap_oncall *oncall;
     struct kap_users *users;
     struct kap_auth *auth;
-    struct kap_first_admin *first_admin;
     struct kap_loader *loader;
     struct kap_stats_service *stats;
     struct kap_task_alerts *task_alerts;
     struct kap_heartbeat *heartbeat;
     struct kap_trimmer *trimmer;
-    char *load_memory;
+    _Atomic bool is_setting_up; /* it has waited for its cluster, and has not applied its configuration yet */
     _Atomic size_t load_errors;
+    struct kap_certificates certificates;
     struct kap_origins *origins;
     struct kap_httpd *httpd;
     _Atomic(struct kap_inputs *) inputs;
@@ -133,6 +133,10 @@ void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
 /* For kap_crashes_connect(). */
 void kap_daemon_quarantine_changed(void *ctx);
 void kap_daemon_stats(void *ctx, struct kap_api_stats *w);
+/* daemon_setup.c; the last two are for kap_cluster_io.began_work and kap_api.waits. */
+enum kap_status kap_daemon_set_up(struct kap_daemon *d, struct kap_error *err);
+void kap_daemon_began_work(void *ctx);
+bool kap_daemon_waits(void *ctx, bool for_data, struct kap_buf *why);
 void kap_daemon_watch_signals(struct kap_daemon *d);
 /* On the loop: begins the stop. The loop ends when tasks and outbox are stored, and the other members are told. */
 void kap_daemon_stop_begin(struct kap_daemon *d);

@@ -226,6 +226,7 @@ struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d)
                                     .detached = detached,
                                     .removed = removed,
                                     .has_admin = has_admin,
+                                    .began_work = kap_daemon_began_work,
                                     .replaced = replaced };
 }
 

@@ -16,6 +16,21 @@ static void add_difference(void *ctx, const char *section, const char *key)
         kap_buf_addf(out, "%s%s%s%s", out->n ? ", " : "", section, section[0] && key[0] ? "." : "", key);
 }
 
+static void reload_certificates(struct kap_daemon *d)
+{
+    struct kap_error err;
+    if (kap_httpd_renew(d->httpd, &err) == KAP_OK)
+        kap_certificates_note(&d->certificates, KAP_CERTIFICATE_HTTPS);
+    else
+        kap_log(KAP_LOG_ERROR, "http", "keeping the previous certificate", kap_kv_s("err", err.msg));
+    if (kap_cluster_renew_certificate(d->cluster, &err) != KAP_OK) {
+        kap_log(KAP_LOG_ERROR, "rpc", "keeping the previous certificate", kap_kv_s("err", err.msg));
+        return;
+    }
+    kap_certificates_note(&d->certificates, KAP_CERTIFICATE_RPC);
+    kap_certificates_note(&d->certificates, KAP_CERTIFICATE_RPC_CA);
+}
+
 static void reload_config(struct kap_daemon *d)
 {
     struct kap_config *fresh;
@@ -30,8 +45,7 @@ static void reload_config(struct kap_daemon *d)
         kap_log(KAP_LOG_ERROR, "run", "the configuration could not be applied", kap_kv_s("err", err.msg));
     if (d->auth)
         kap_auth_secret(d->auth, &((const struct kap_config_http *)kap_config_section(fresh, "http"))->shared_secret);
-    if (kap_httpd_renew(d->httpd, &err) != KAP_OK)
-        kap_log(KAP_LOG_ERROR, "http", "keeping the previous certificate", kap_kv_s("err", err.msg));
+    reload_certificates(d);
     if (waits.n)
         kap_log(KAP_LOG_WARN, "run", "some configuration changes need a restart", kap_kv_s("keys", waits.p));
 }
@@ -44,8 +58,7 @@ static void reload(struct kap_daemon *d)
             "SIGHUP received: reading the configuration, certificates, the load directory and files of sideload again");
     reload_config(d);
     kap_sideload_reload();
-    if (d->loader)
-        kap_loader_again(d->loader);
+    kap_loader_again(d->loader, false);
 }
 
 static void on_signal(uv_signal_t *handle, int signum)

@@ -25,12 +25,13 @@ static void batch_stats(const struct kap_daemon *d, struct kap_api_stats *w)
 
 void kap_daemon_stats(void *ctx, struct kap_api_stats *w)
 {
-    const struct kap_daemon *d = ctx;
+    struct kap_daemon *d = ctx;
     kap_cluster_stats(d->cluster, w);
     kap_handover_write_stats(d->handover, w);
     kap_forwarding_stats(d->forwarding, w);
     kap_alerts_stats(d->alerts, w);
     kap_disk_stats(d->disk, w);
+    kap_certificates_stats(&d->certificates, w);
     kap_heartbeat_stats(d->heartbeat, w);
     kap_api_stat_begin(w, "load", NULL);
     kap_api_stat_value(w, "errors", (int64_t)d->load_errors);

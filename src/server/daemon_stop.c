@@ -72,7 +72,6 @@ static void stop_input(struct kap_daemon *d)
     kap_daemon_stop_step(d, "the [load] directory");
     kap_loader_free(KAP_STEAL(d->loader));
     kap_daemon_stop_step(d, "statistics and heartbeat");
-    kap_first_admin_free(KAP_STEAL(d->first_admin));
     kap_stats_service_free(KAP_STEAL(d->stats));
     kap_heartbeat_free(KAP_STEAL(d->heartbeat));
     kap_task_alerts_free(KAP_STEAL(d->task_alerts));

@@ -1,8 +1,10 @@
 sources += files(
     'backtest.c',
     'backup.c',
+    'certificates.c',
     'daemon.c',
     'daemon_links.c',
+    'daemon_setup.c',
     'daemon_signals.c',
     'daemon_stats.c',
     'daemon_stop.c',

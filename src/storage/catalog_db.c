@@ -48,6 +48,7 @@ static const struct kap_db_schema schema = {
 enum kap_status kap_catalog_db_repair(const char *data_dir, const char *consequence, bool *ret_repaired,
                                       struct kap_error *err)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("catalog.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", data_dir);
     return kap_db_repair(path, &schema, consequence, ret_repaired, err);
 }

@@ -92,6 +92,7 @@ static void read_copy(const char *dir, struct kap_identity *ret)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/" COPY, dir);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_make_private(path);
     if (kap_data_read_file(path, 2 * KAP_UUID_LEN + 1, &text, NULL) == KAP_ENOTFOUND)
         return;
     if (text.n != 2 * KAP_UUID_LEN + 1 || !kap_uuid_valid(kap_strn(text.p, KAP_UUID_LEN)) ||

@@ -102,24 +102,16 @@ enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_
     return st;
 }
 
-bool kap_restore_is_needed(const char *data_dir)
-{
-    KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir),
-                       *alerts = kap_asprintf("%s/alert.db", data_dir);
-    struct stat st;
-    return access(alerts, F_OK) == 0 && (stat(catalog, &st) != 0 || st.st_size == 0);
-}
-
 bool kap_restore_is_backup(const char *path)
 {
     /* Byte 18 of a database says whether it is written with a log. Ours always is, a backup never. */
-    enum { WRITE_VERSION = 18, WITH_LOG = 2 };
+    enum { WRITE_VERSION = 18, WITHOUT_LOG = 1 };
     char head[WRITE_VERSION + 1] = { 0 };
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     const bool whole = fd >= 0 && read(fd, head, sizeof head) == (ssize_t)sizeof head;
     if (fd >= 0)
         close(fd);
-    return whole && head[WRITE_VERSION] != WITH_LOG;
+    return whole && memcmp(head, "SQLite format 3", 16) == 0 && head[WRITE_VERSION] == WITHOUT_LOG;
 }
 
 bool kap_restore_finish(const char *data_dir)

@@ -10,8 +10,6 @@
 /* Checks the backup before anything changes. What was there is kept as catalog.db.before-restore; *ret_kept: there was
  * something. A crash leaves the one or the other in place. */
 enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_kept, struct kap_error *err);
-/* Before catalog.db is opened: is it gone or empty, although a server has run on this folder? */
-bool kap_restore_is_needed(const char *data_dir);
 /* Before catalog.db is opened: was it replaced by an operator, and would the log of the old one undo that? Then the
  * log is renamed to catalog.db-wal.old. */
 bool kap_restore_finish(const char *data_dir);

@@ -125,7 +125,9 @@ void *kap_tasks_apply_changes(void *arg)
             t->queue_end = &t->queue;
         kap_unlock(&t->queue_lock);
         kap_lock(&t->change);
-        if (c->id)
+        if (c->reached)
+            sem_post(c->reached);
+        else if (c->id)
             apply(t, c->kind, kap_str(c->id));
         else
             kap_tasks_apply_placement(t);
@@ -138,11 +140,12 @@ void *kap_tasks_apply_changes(void *arg)
     return NULL;
 }
 
-static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id)
+static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id, sem_t *reached)
 {
     struct kap_change *c = KAP_NEW(struct kap_change);
     c->kind = kind;
     c->id = id;
+    c->reached = reached;
     kap_lock(&t->queue_lock);
     *t->queue_end = c;
     t->queue_end = &c->next;
@@ -153,10 +156,19 @@ static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id
 void kap_tasks_on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
     if (remote)
-        enqueue(ctx, kind, kap_strndup(id.p, id.n));
+        enqueue(ctx, kind, kap_strndup(id.p, id.n), NULL);
 }
 
 void kap_tasks_replace(struct kap_tasks *t)
 {
-    enqueue(t, KAP_DEFINITION_TASK, NULL);
+    enqueue(t, KAP_DEFINITION_TASK, NULL, NULL);
+}
+
+void kap_tasks_catch_up(struct kap_tasks *t)
+{
+    sem_t reached;
+    sem_init(&reached, 0, 0);
+    enqueue(t, KAP_DEFINITION_TASK, NULL, &reached);
+    kap_sem_wait(&reached);
+    sem_destroy(&reached);
 }

@@ -10,6 +10,7 @@
 #include "base/lock.h"
 
 #include <jansson.h>
+#include <semaphore.h>
 
 /* A task or a template, as it is stored. Immutable once it is in the table; shared, counted. */
 struct kap_definition {
@@ -64,7 +65,8 @@ struct kap_task_entry { /* in the table; under the table's lock */
 
 struct kap_change { /* to be looked at by the applier */
     enum kap_definition_kind kind;
-    char *id; /* NULL: placement of all tasks */
+    char *id;       /* NULL: placement of all tasks */
+    sem_t *reached; /* is posted instead; NULL: nobody waits */
     struct kap_change *next;
 };
 

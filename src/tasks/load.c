@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "storage/damage.h"
 #include "tasks/files.h"
 #include "tasks/internal.h"
 
@@ -68,7 +69,7 @@ static bool same_dbrps(const struct kap_definition *def, const struct kap_task_r
 }
 
 /* Is the definition equal to the file already? */
-static bool is_defined(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition *def,
+static bool is_defined(const struct load *l, enum kap_definition_kind kind, const struct kap_definition *def,
                        const struct kap_task_request *rq)
 {
     if ((rq->script.n > 0 && !kap_str_eq(rq->script, def->script)) ||
@@ -77,8 +78,8 @@ static bool is_defined(struct kap_tasks *t, enum kap_definition_kind kind, const
         return false;
     if (kind == KAP_DEFINITION_TEMPLATE)
         return true;
-    KAP_AUTO_FREE char *failed = kap_tasks_error(t, def->id);
-    return def->enabled && failed == NULL;
+    KAP_AUTO_FREE char *failed = kap_tasks_error(l->opt->tasks, def->id);
+    return def->enabled ? failed == NULL : l->opt->keeps_disabled;
 }
 
 static enum kap_status define(struct load *l, enum kap_definition_kind kind, const struct file *f, json_t *tree,
@@ -109,7 +110,7 @@ static enum kap_status define(struct load *l, enum kap_definition_kind kind, con
     const struct kap_str text = text_of(tree, &body);
     enum kap_status st = kap_task_request_parse(text, &rq, err);
     if (st == KAP_OK) {
-        if (is_defined(t, kind, old, &rq))
+        if (is_defined(l, kind, old, &rq))
             *ret = UNCHANGED;
         else
             st = is_task ? kap_task_update_by(t, &author, id, text, &ignored, err)
@@ -332,15 +333,13 @@ static enum kap_status read_memory(struct load *l, struct kap_error *err)
     l->known = json_object();
     if (access(l->opt->memory, F_OK) != 0)
         return KAP_OK;
-    if (read_file(l->opt->memory, &text, err) != KAP_OK)
-        return kap_wrap(err, "%s", l->opt->memory);
+    if (kap_data_read_file(l->opt->memory, KAP_LOAD_FILE_BYTES, &text, err) == KAP_EIO)
+        return KAP_EIO;
     json_t *tree = json_loadb(text.p ? text.p : "", text.n, 0, NULL);
     if (!json_is_object(tree)) {
         json_decref(tree);
-        return kap_fail(
-            err, KAP_EIO,
-            "%s is damaged: it lists the definitions that were loaded earlier; remove it to continue without this list",
-            l->opt->memory);
+        kap_damage_move(l->opt->memory, "definitions whose files were removed since the last start are not deleted");
+        return KAP_OK;
     }
     json_decref(l->known);
     l->known = tree;

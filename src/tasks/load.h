@@ -33,7 +33,8 @@ struct kap_load_options {
                                struct kap_error *err);
         enum kap_status (*drop)(void *ctx, const char *folder, struct kap_str id, struct kap_error *err);
     } others;
-    const char *memory; /* file that holds what was loaded, for deletions; written anew each time */
+    const char *memory;  /* file that holds what was loaded, for deletions; written anew each time */
+    bool keeps_disabled; /* a disabled task that equals its file is not enabled */
 };
 
 struct kap_load_counts {

@@ -6,55 +6,54 @@
 #include "base/thread.h"
 
 struct kap_loader {
-    struct kap_load_options options;
+    struct kap_loader_options options;
     pthread_t thread;
     kap_mutex lock;
     pthread_cond_t wanted;
-    bool wants_run, ending;
-    _Atomic size_t *errors;
+    bool wants_run, is_start, ending;
 };
 
-static void run(struct kap_loader *l)
+size_t kap_loader_run(const struct kap_load_options *options)
 {
+    const struct kap_actor actor = { KAP_STR("(load directory)"), KAP_STR(""), .is_configuration = true };
     struct kap_load_counts counts = { 0 };
     struct kap_error err;
-    if (kap_load(&l->options, &counts, &err) != KAP_OK)
+    kap_actor_set(&actor);
+    if (kap_load(options, &counts, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "load", "the load directory cannot be used", kap_kv_s("err", err.msg));
     else
         kap_log(counts.failed ? KAP_LOG_WARN : KAP_LOG_INFO, "load", "load directory read",
-                kap_kv_s("dir", l->options.dir), kap_kv_i("loaded", (int64_t)counts.loaded),
+                kap_kv_s("dir", options->dir), kap_kv_i("loaded", (int64_t)counts.loaded),
                 kap_kv_i("unchanged", (int64_t)counts.unchanged), kap_kv_i("removed", (int64_t)counts.removed),
                 kap_kv_i("failed", (int64_t)counts.failed));
-    *l->errors = counts.failed;
+    kap_actor_set(NULL);
+    return counts.failed;
 }
 
 static void *loader_main(void *arg)
 {
-    const struct kap_actor actor = { KAP_STR("(load directory)"), KAP_STR("") };
     struct kap_loader *l = arg;
-    kap_actor_set(&actor);
     kap_lock(&l->lock);
     while (!l->ending) {
-        if (!l->wants_run) {
+        if (!l->wants_run || !l->options.may_run(l->options.ctx)) {
             kap_cond_wait(&l->wanted, &l->lock);
             continue;
         }
-        l->wants_run = false;
+        const bool is_start = l->is_start;
+        l->wants_run = l->is_start = false;
         kap_unlock(&l->lock);
-        run(l);
+        l->options.run(l->options.ctx, is_start);
         kap_lock(&l->lock);
     }
     kap_unlock(&l->lock);
     return NULL;
 }
 
-enum kap_status kap_loader_new(const struct kap_load_options *options, _Atomic size_t *errors, struct kap_loader **ret,
-                               struct kap_error *err)
+enum kap_status kap_loader_new(const struct kap_loader_options *options, struct kap_loader **ret, struct kap_error *err)
 {
     struct kap_loader *l = KAP_NEW(struct kap_loader);
     l->options = *options;
-    l->errors = errors;
-    l->wants_run = true;
+    l->wants_run = l->is_start = true;
     kap_mutex_init(&l->lock, "tasks/loader");
     pthread_cond_init(&l->wanted, NULL);
     if (kap_thread_start(&l->thread, "loader", loader_main, l) != 0) {
@@ -65,10 +64,11 @@ enum kap_status kap_loader_new(const struct kap_load_options *options, _Atomic s
     return KAP_OK;
 }
 
-void kap_loader_again(struct kap_loader *l)
+void kap_loader_again(struct kap_loader *l, bool is_start)
 {
     kap_lock(&l->lock);
     l->wants_run = true;
+    l->is_start = l->is_start || is_start;
     pthread_cond_signal(&l->wanted);
     kap_unlock(&l->lock);
 }

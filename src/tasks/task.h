@@ -80,6 +80,8 @@ void kap_tasks_stop(struct kap_tasks *t);
 void kap_tasks_rescue(struct kap_tasks *t, unsigned worker);
 /* The set of members changed: placement is looked at again. */
 void kap_tasks_replace(struct kap_tasks *t);
+/* Waits until the changes that other members have sent so far are applied. Not on the loop's thread. */
+void kap_tasks_catch_up(struct kap_tasks *t);
 
 /* What this member has of a task. */
 enum kap_task_presence {

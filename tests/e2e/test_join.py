@@ -5,6 +5,7 @@ one cluster.
 usage: test_join.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
 """
 import pathlib
+import shutil
 import sys
 import time
 import unittest
@@ -144,6 +145,113 @@ class Joining(unittest.TestCase):
                 began = time.monotonic()
                 self.well(member)
                 self.assertLess(time.monotonic() - began, 2)
+
+
+class NotWhatItSeems(unittest.TestCase):
+    """Servers with `join` that are empty, refused or removed."""
+    tests_per_part = 2
+    make, configure = Joining.make, Joining.configure
+
+    def ready(self, member):
+        wait_for(f'{member.hostname} is ready', lambda: member.request('GET', '/ready')[0] == 200, 30)
+
+    def start(self, members):
+        for member in members:
+            member.start()
+        for member in members:
+            self.ready(member)
+
+    def takes_no_data(self, member, why):
+        wait_for('/ready says why', lambda: why in member.request('GET', '/ready')[1])
+        self.assertEqual(member.request('GET', '/ready')[0], 503)
+        for path, body in (('/write?db=d&rp=r', 'm v=1'), ('/api/v2/alerts', '[{"labels": {"alertname": "a"}}]')):
+            status, answer = member.request('POST', path, body)
+            self.assertEqual(status, 503, answer)
+            self.assertIn(why, answer)
+        self.assertIn(why, member.client('kapacitor-ctl', 'status', check=False)[1])
+        wait_for('it runs no task', lambda: not member.running())
+
+    def test_a_replaced_machine_undoes_nothing(self):
+        members = a, _, c = self.make()
+        files = self.cluster.folder / 'load/tasks'
+        files.mkdir(parents=True)
+        for name in ('disabled', 'changed'):
+            (files / f'{name}.tick').write_text('dbrp "d"."r"\n' + ALERT)
+        for member in members:
+            member.config.write_text(member.config.read_text().replace(
+                '[http]\n', '[auth]\nbcrypt-cost = 4\nfirst-admin = "root"\nfirst-admin-password = "first"\n'
+                '[http]\nauth-enabled = true\n').replace(
+                '[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{files.parent}"'))
+        self.start(members)
+        first, second = basic('root', 'first'), basic('root', 'second')
+        self.assertEqual(a.request('PATCH', '/kapacitor/v1/tasks/disabled', {'status': 'disabled'}, first)[0], 200)
+        self.assertEqual(a.request('PATCH', '/kapacitor/v1/users/root', {'password': 'second'}, first)[0], 200)
+        c.stop()
+        shutil.rmtree(c.folder / 'data')
+        (files / 'changed.tick').write_text('dbrp "d"."r"\n' + ALERT + '// newer\n')
+        self.start([c])
+        for member in members:
+            def shown(name, m=member):
+                return m.request('GET', f'/kapacitor/v1/tasks/{name}', None, second)[1]
+            wait_for('the newer file is applied', lambda: 'newer' in shown('changed'))
+            self.assertRegex(shown('disabled'), '"status": *"disabled"')
+            self.assertEqual(member.request('GET', '/kapacitor/v1/tasks', None, first)[0], 401)
+
+    def test_a_refused_server_takes_no_data_and_keeps_trying(self):
+        a, b, c = self.make(join=False)
+        c.start().post('/tasks', task('differs', ALERT + '// of serverC\n'))
+        c.stop()
+        self.configure()
+        self.start([a, b])
+        a.post('/tasks', task('differs'))
+        wait_for('both have it', lambda: b.get('/tasks/differs'))
+        self.takes_no_data(c.start(), 'contradict each other (task differs)')
+        c.request('DELETE', '/kapacitor/v1/tasks/differs')
+        self.ready(c)
+        self.cluster.wait_alive()
+        wait_for('it runs the task', lambda: c.running() == {'differs'})
+
+    def test_a_removed_server_takes_no_data_until_it_is_added(self):
+        members = a, _, c = self.make(secret=None)
+        self.start(members)
+        a.post('/tasks', task('cpu'))
+        wait_for('it runs the task', c.running)
+        a.client('kapacitor-ctl', 'member', 'remove', c.member_id)
+        self.takes_no_data(c, 'was removed from its cluster')
+        c.stop()
+        self.takes_no_data(c.start(), 'was removed from its cluster')
+        a.client('kapacitor-ctl', 'member', 'add', c.rpc_address)
+        self.ready(c)
+        wait_for('it runs the task again', c.running)
+
+    def test_a_member_without_its_catalog_waits_for_the_others(self):
+        """Also without `join`, and over a restart."""
+        a, b = self.make(('serverA', 'serverB'), join=False)
+        self.cluster.start().join()
+        a.post('/tasks', task('cpu'))
+        for member in (b, a):
+            member.stop()
+        (b.folder / 'data/catalog.db').unlink()
+        b.start().stop()
+        self.takes_no_data(b.start(), 'has lost definitions with its catalog.db')
+        a.start()
+        self.ready(b)
+        wait_for('it runs the task', b.running)
+        self.cluster.wait_alive()
+
+    def test_definitions_survive_when_all_members_lose_their_keys(self):
+        members = a, *_ = self.make(secret=None)
+        self.start(members)
+        a.post('/tasks', task('cpu'))
+        for member in members:
+            wait_for('it runs the task', member.running)
+        for member in members:
+            member.stop()
+            (member.folder / 'data/member.key').unlink()
+        self.start(members)
+        self.cluster.wait_alive()
+        for member in members:
+            wait_for('it runs the task again', member.running, 30)
 
 
 class EqualFiles(Hosts):

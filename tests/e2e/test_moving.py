@@ -202,16 +202,17 @@ class Backups(unittest.TestCase):
         checkpoint, = (data / 'checkpoints').iterdir()
         checkpoint.write_bytes(b'x' + checkpoint.read_bytes()[1:])
         member.start()
-        self.assertTrue(log_of(member, 'a checkpoint is damaged'))
+        self.assertTrue(log_of(member, 'the saved state is lost'))
         member.stop()
         (data / 'catalog.db').write_bytes(b'')
         member.start()
-        self.assertTrue(log_of(member, 'catalog.db is missing or empty'))
+        self.assertTrue(log_of(member, 'a single server needs a backup'))
         member.stop()
         (data / 'member.key').write_text('nonsense')
-        member.start(wait=False)
-        self.assertNotEqual(member.process.wait(timeout=30), 0)
-        self.assertIn('member.key is damaged, or no private key', member.tail())
+        member.start()
+        self.assertTrue(log_of(member, 'the server has a new key'))
+        self.assertEqual([p.split()[0] for p in member.get('/cluster/status')['problems']],
+                         [f'checkpoints/{checkpoint.name}', 'catalog.db', 'member.key'])
 
     def test_nobody_else_may_read_what_the_server_writes(self):
         """Beginning with files that an earlier version left open to all."""

@@ -4,6 +4,7 @@ environment, the user, the volumes and the probes of the manifest. Pods get a ne
 
 usage: test_pods.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
 """
+import base64
 import contextlib
 import http.client
 import json
@@ -25,6 +26,8 @@ from netns import NET, Net, sh  # noqa: E402
 from test_doors import modules  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+NAMESPACE = 'monitoring'
+LOAD_DIR = '/run/load'
 SCRIPT = '''dbrp "telegraf"."autogen"
 stream
     |from().measurement('cpu').groupBy('host')
@@ -53,10 +56,12 @@ class Pod:
 
     def environment(self):
         env = {'PATH': f'{BUILD}/cmd:{os.environ["PATH"]}', 'ASAN_OPTIONS': 'detect_leaks=0:abort_on_error=0',
-               'KAPACITOR_CONFIG_PATH': str(ROOT / 'etc/kapacitor.conf')}  # of the package in the image
+               'KAPACITOR_CONFIG_PATH': str(ROOT / 'etc/kapacitor.conf'),  # of the package in the image
+               'KAPACITOR_LOAD_ENABLED': 'true', 'KAPACITOR_LOAD_DIR': LOAD_DIR}
+        fields = {'metadata.name': self.name, 'metadata.namespace': NAMESPACE}
         for variable in self.kube.container['env']:
             source = variable.get('valueFrom')
-            value = {'metadata.name': self.name}[source['fieldRef']['fieldPath']] if source else variable['value']
+            value = fields[source['fieldRef']['fieldPath']] if source else variable['value']
             env[variable['name']] = re.sub(r'\$\((\w+)\)', lambda m, e=env: e.get(m[1], m[0]), value)
         return env
 
@@ -74,9 +79,9 @@ class Pod:
         sh('ip', '-n', self.netns, 'addr', 'add', self.address + '/24', 'dev', 'eth0')
         sh('ip', '-n', self.netns, 'link', 'set', 'eth0', 'up')
         user = self.kube.pod['securityContext']
-        sources = {'data': self.volume, 'secret': self.kube.secret}
+        sources = {'data': self.volume, 'secret': self.kube.secret, 'load': self.kube.load}
         mounts = ''.join(f'mkdir -p {m["mountPath"]}; mount --bind {sources[m["name"]]} {m["mountPath"]}\n'
-                         for m in self.kube.container['volumeMounts'])
+                         for m in (*self.kube.container['volumeMounts'], {'name': 'load', 'mountPath': LOAD_DIR}))
         script = (f'set -e\nhostname {self.name}\nmount -t tmpfs none /var/lib\nmount -t tmpfs none /run\n{mounts}'
                   f'exec setpriv --reuid {user["runAsUser"]} --regid {user["runAsGroup"]} --groups {user["fsGroup"]} '
                   f'--no-new-privs --bounding-set -all --inh-caps -all "$@"')
@@ -100,18 +105,27 @@ class Pod:
     def probe(self, kind):
         get = self.kube.container[kind]['httpGet']
         port = next(p['containerPort'] for p in self.kube.container['ports'] if p['name'] == get['port'])
-        return self.request('GET', get['path'], port=port)[0] == 200
+        return self.request('GET', get['path'], port=port, login='')[0] == 200
 
-    def request(self, method, path, body=None, port=9092):
+    def request(self, method, path, body=None, port=9092, login=None):
+        """By default as the admin of the manifest."""
+        login = self.kube.admin if login is None else login
+        headers = {'Authorization': 'Basic ' + base64.b64encode(login.encode()).decode()} if login else {}
         connection = http.client.HTTPConnection(self.address, port, timeout=5)
         try:
-            connection.request(method, path, body)
+            connection.request(method, path, json.dumps(body) if isinstance(body, dict) else body, headers)
             answer = connection.getresponse()
             return answer.status, answer.read().decode()
         except OSError:
             return 0, ''
         finally:
             connection.close()
+
+    def api(self, method, path, body=None):
+        status, answer = self.request(method, '/kapacitor/v1' + path, body)
+        if status // 100 != 2:
+            raise Failed(f'{method} {path} on {self.name}: {status} {answer}')
+        return json.loads(answer or 'null')
 
     def is_ready(self):
         if self.process.poll() is not None:
@@ -123,7 +137,7 @@ class Pod:
         return {m['rpc-address']: m['status'] for m in json.loads(body)['members']} if status == 200 else {}
 
     def ctl(self, *args):
-        done = subprocess.run([BUILD / 'cmd/kapacitor-ctl', '-url', f'http://{self.address}:9092', *args],
+        done = subprocess.run([BUILD / 'cmd/kapacitor-ctl', '-url', f'http://{self.kube.admin}@{self.address}:9092', *args],
                               capture_output=True, text=True)
         return done.returncode, done.stdout + done.stderr
 
@@ -150,6 +164,10 @@ class Kube:
         self.secret = self.net.folder / 'secret'
         self.secret.mkdir()
         (self.secret / 'shared-secret').write_text(secrets.token_hex(32))
+        (self.secret / 'admin-password').write_text(password := secrets.token_hex(16))
+        self.admin = f'admin:{password}'
+        self.load = self.net.folder / 'load'                # as a ConfigMap that an operator adds
+        (self.load / 'tasks').mkdir(parents=True)
         self.pods = [Pod(self, i) for i in range(self.set['spec']['replicas'])]
 
     def new_address(self):
@@ -159,7 +177,8 @@ class Kube:
     def publish(self):
         """The service's names, for all pods: also of those that are not ready, if the service says so."""
         assert self.service['spec']['clusterIP'] == 'None' and self.service['spec']['publishNotReadyAddresses']
-        names = ''.join(f'{p.address} {p.name}.{self.service["metadata"]["name"]}\n' for p in self.pods if p.address)
+        names = ''.join(f'{p.address} {p.name}.{self.service["metadata"]["name"]}.{NAMESPACE}.svc\n'
+                        for p in self.pods if p.address)
         for pod in self.pods:
             if pod.etc.exists():
                 (pod.etc / 'hosts').write_text(f'127.0.0.1 localhost\n{pod.address} {pod.name}\n{names}')
@@ -185,6 +204,26 @@ class Fields(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stdout)
 
 
+class Images(unittest.TestCase):
+    def test_the_examples_name_an_image_of_this_version(self):
+        """Without a registry, `kapacitor` would be InfluxData's image on Docker Hub."""
+        version = re.search(r"project\(.*version: '([\d.]+)'", (ROOT / 'meson.build').read_text())[1]
+        for name in ('compose.yaml', 'kubernetes.yaml', 'Containerfile'):
+            images = re.findall(r'(?:image:|-t|push) (\S*kapacitor\S*)', (ROOT / 'etc' / name).read_text())
+            self.assertTrue(images)
+            for image in images:
+                self.assertRegex(image, rf'^(localhost|registry\.example\.org)/kapacitor-cluster:{version}$')
+
+    def test_compose_builds_the_image_and_publishes_no_open_api(self):
+        for service in yaml.safe_load((ROOT / 'etc/compose.yaml').read_text())['services'].values():
+            self.assertEqual(service['pull_policy'], 'build')
+            self.assertEqual(service['environment']['KAPACITOR_HTTP_AUTH_ENABLED'], 'true')
+            self.assertIn('KAPACITOR_AUTH_FIRST_ADMIN', service['environment'])
+            self.assertTrue(all(port.startswith('${KAPACITOR_PUBLISH:-127.0.0.1}:') for port in service['ports']))
+        self.assertIn('**/.env', (ROOT / '.dockerignore').read_text().splitlines())
+        self.assertIn('.env', (ROOT / '.gitignore').read_text().splitlines())
+
+
 class Pods(unittest.TestCase):
     def setUp(self):
         self.kube = Kube()
@@ -204,7 +243,7 @@ class Pods(unittest.TestCase):
             raise
 
     def are_one_cluster(self):
-        names = [f'{p.name}.kapacitor-members:9091' for p in self.pods]
+        names = [f'{p.name}.kapacitor-members.{NAMESPACE}.svc:9091' for p in self.pods]
         for pod in self.pods:
             wait_for(f'{pod.name} lists the others', lambda p=pod: p.members() == dict.fromkeys(names, 'alive'), 20)
 
@@ -216,13 +255,19 @@ class Pods(unittest.TestCase):
                  lambda: pod.request('POST', '/kapacitor/v1/write?db=telegraf&rp=autogen', line)[0] == 204)
         wait_for('the alert is sent', lambda: len(self.sink.all()) >= self.alerts)
 
-    def test_three_pods_an_update_and_a_lost_volume(self):
+    def test_three_pods_an_update_and_lost_volumes(self):
         with self.logs_of_a_failure():
             self.become_a_cluster()
             self.update()
-            self.lose_a_volume()
+            self.replace_without_volumes()
+
+    def load(self, name, limit):
+        (self.kube.load / f'tasks/{name}.tick').write_text(
+            f'dbrp "telegraf"."autogen"\nstream|from().measurement(\'mem\')|alert().crit(lambda: "used" > {limit})\n')
 
     def become_a_cluster(self):
+        self.load('changed', 90)
+        self.load('disabled', 90)
         began = time.monotonic()
         for pod in self.pods:
             pod.start()
@@ -233,6 +278,7 @@ class Pods(unittest.TestCase):
         self.are_one_cluster()
         print(f'\nthree pods are one cluster {time.monotonic() - began:.1f} s after their start')
         first = self.pods[0]
+        self.assertEqual(first.request('GET', '/kapacitor/v1/tasks', login='')[0], 401)
         self.assertEqual(first.ctl('forwarding', 'on', 'telegraf')[0], 0)
         status, answer = first.request('POST', '/kapacitor/v1/tasks', json.dumps(
             {'id': 'cpu', 'status': 'enabled', 'script': SCRIPT % self.sink.url}))
@@ -252,16 +298,31 @@ class Pods(unittest.TestCase):
         self.are_one_cluster()
         print(f'all pods were replaced one after the other in {time.monotonic() - began:.1f} s')
 
-    def lose_a_volume(self):
-        began, lost = time.monotonic(), self.pods[1]
-        lost.stop()
-        lost.new_volume()
-        lost.start()
-        self.kube.publish()
-        wait_for(f'{lost.name} is ready', lost.is_ready, 20)
+    def replace_without_volumes(self):
+        began, first = time.monotonic(), self.pods[0]
+        first.api('PATCH', '/tasks/disabled', {'status': 'disabled'})
+        first.api('POST', '/users', {'name': 'ann', 'password': 'password-of-ann', 'type': 'admin'})
+        silence = first.api('POST', '/alerts/silences', {'topic': 'other', 'duration': '1h', 'comment': 'maintenance'})['id']
+        first_admin, self.kube.admin = self.kube.admin, 'ann:password-of-ann'
+        first.api('DELETE', '/users/admin')
+        self.load('changed', 95)
+        self.load('new', 90)
+        for pod in reversed(self.pods):
+            pod.stop()
+            pod.new_volume()
+            pod.start()
+            self.kube.publish()
+            wait_for(f'{pod.name} is ready', pod.is_ready, 30)
+            self.alert(pod)
         self.are_one_cluster()                              # and the list has nobody else
-        print(f'a pod without its volume is a member again after {time.monotonic() - began:.1f} s')
-        self.alert(lost)
+        print(f'all pods were replaced without their volumes in {time.monotonic() - began:.1f} s')
+        for pod in self.pods:
+            self.assertEqual({t['id']: t['status'] for t in pod.api('GET', '/tasks')['tasks']},
+                             {'cpu': 'enabled', 'changed': 'enabled', 'new': 'enabled', 'disabled': 'disabled'})
+            self.assertIn('95', pod.api('GET', '/tasks/changed')['script'])
+            self.assertEqual([s['id'] for s in pod.api('GET', '/alerts/silences')['silences']], [silence])
+            self.assertEqual([u['name'] for u in pod.api('GET', '/users')['users']], ['ann'])
+            self.assertEqual(pod.request('GET', '/kapacitor/v1/tasks', login=first_admin)[0], 401)
         wait_for('all is well', lambda: self.pods[0].ctl('status')[0] == 0, 10)
         self.assertEqual(sorted(d.event['id'] for d in self.sink.all()), sorted(f'h{i + 1}' for i in range(self.alerts)))
 

@@ -10,6 +10,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import stat
 import subprocess
 import sys
@@ -88,6 +89,9 @@ class Keys(Members):
         status = a.get('/cluster/status')
         self.assertEqual(status['health'], 'degraded')
         self.assertFalse(status['members'][1]['linked'])
+        status, answer = b.request('GET', '/ready')
+        self.assertEqual(status, 503)
+        self.assertIn('has lost its member.key', answer)
         b.kill()
         (b.folder / 'data/member.key').write_bytes(own)
         b.start()
@@ -212,6 +216,48 @@ class OperatorsCa(Members):
         c.start(wait=False)
         self.assertNotEqual(c.process.wait(timeout=20), 0)
         self.assertIn('belong together', c.tail())
+
+    def test_certificates_are_renewed_by_sighup_and_their_expiry_is_shown(self):
+        cluster = Cluster(BUILD, ('serverA', 'serverB'))
+        self.addCleanup(cluster.__exit__, None, None, None)
+        a, b = cluster.members
+        ca = self.make(cluster.folder, 'ca')
+        for m in (a, b):
+            own = self.make(cluster.folder, m.hostname, ca)
+            m.config.write_text(m.config.read_text().replace(
+                '[rpc]', f'[rpc]\n  tls-ca = "{ca[1]}"\n  tls-cert = "{own[1]}"\n  tls-key = "{own[0]}"'))
+        cluster.start().join()
+
+        def days_left():
+            found = re.search(r'(?m)^kapacitor_certificate_expiry_time_seconds\{.*key="rpc.tls-cert".*\} (\S+)',
+                              b.request('GET', '/metrics')[1])
+            return round((float(found[1]) - time.time()) / 86400)
+
+        def renew(days):
+            request = subprocess.run(['openssl', 'req', '-new', '-key', own[0], '-subj', '/CN=serverB'],
+                                     check=True, capture_output=True).stdout
+            subprocess.run(['openssl', 'x509', '-req', '-days', str(days), '-CA', ca[1], '-CAkey', ca[0], '-out', own[1]],
+                           input=request, check=True, capture_output=True)
+            b.kill(signal.SIGHUP)
+            wait_for('it has read the certificate', lambda: days_left() == days)
+
+        def status(member):
+            return member.client('kapacitor-ctl', 'status', check=False)[1]
+
+        self.assertEqual(days_left(), 2)
+        wait_for('the other one warns', lambda: re.search(r'Warning: at .*serverB.crt \(rpc.tls-cert\) expires at 2', status(a)))
+        self.assertRegex(self.ctl(b, 'status'), r'Certificate: rpc.tls-ca expires at 2')
+        renew(-1)
+        a.kill()
+        a.start()
+        wait_for('the refusal is named', lambda: 'its certificate is refused: certificate has expired' in status(a))
+        self.assertIn('serverB.crt (rpc.tls-cert) has expired at', status(b))
+        renew(90)
+        wait_for('they are connected again', lambda: 'Health: ok' in (text := status(a)) and 'serverB.crt' not in text, 30)
+        pathlib.Path(own[1]).write_text('nonsense')
+        b.kill(signal.SIGHUP)
+        logged(b, 'keeping the previous certificate')
+        self.assertEqual(days_left(), 90)
 
 
 class Operators(Members):

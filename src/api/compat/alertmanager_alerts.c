@@ -276,7 +276,10 @@ static void post_alerts(void *ctx, struct kap_request *rq)
     const struct kap_str body = kap_request_body(rq);
     json_t *alerts = json_loadb(body.p, body.n, 0, NULL);
     KAP_AUTO_BUF struct kap_buf problem = { 0 };
-    if (json_is_array(alerts)) {
+    const struct kap_api *api = ctx;
+    if (api->waits && api->waits(api->waits_ctx, true, &problem)) {
+        kap_alertmanager_refuse_form(rq, 503, 503, problem.p);
+    } else if (json_is_array(alerts)) {
         if (has_form(rq, alerts))
             take(ctx, rq, alerts);
     } else if (alerts) {

@@ -67,9 +67,14 @@ struct kap_api_cluster {
     /* Begins a rotation; gossip_keys shows its progress. KAP_ESTATE: this cluster's keys are not its own. */
     enum kap_status (*rotate_gossip_key)(void *ctx, struct kap_error *err);
     bool (*was_removed)(void *ctx, struct kap_str member_id); /* from this cluster */
-    bool (*joins)(void *ctx); /* this server was just started and is about to join others; any thread */
     /* A new token with which another cluster may add this server. */
     void (*join_token)(void *ctx, char ret[KAP_API_JOIN_TOKEN]);
+};
+
+/* A certificate that this server uses. Borrowed for the call. */
+struct kap_api_certificate {
+    const char *key, *file; /* "rpc.tls-cert", and its value */
+    int64_t expires_s;      /* since 1970 */
 };
 
 /* The subscriptions at InfluxDB. */
@@ -276,6 +281,12 @@ struct kap_api {
     void *disk_ctx;
     /* One sentence for each damaged file that was found. May be NULL. */
     void (*damage)(void (*fn)(void *ctx, const char *text), void *ctx);
+    /* Appends why this server is not ready, as it is not part of its cluster, or with `for_data` why it refuses data.
+     * False: there is no such reason. Does not wait. May be NULL. */
+    bool (*waits)(void *ctx, bool for_data, struct kap_buf *why);
+    void *waits_ctx;
+    void (*certificates)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_certificate *c), void *fn_ctx);
+    void *certificates_ctx; /* the function may be NULL */
     struct kap_api_posted posted;
     const struct kap_api_cluster *cluster;
     const struct kap_api_subscriptions *subscriptions; /* NULL: none are made */

@@ -60,11 +60,11 @@ static void ready(void *ctx, struct kap_request *rq)
     struct kap_json j;
     KAP_AUTO_BUF struct kap_buf disk = { 0 };
     const bool full = api->disk_problem && api->disk_problem(api->disk_ctx, &disk);
+    KAP_AUTO_BUF struct kap_buf outside = { 0 };
+    const char *why = api->waits && api->waits(api->waits_ctx, false, &outside) ? outside.p : NULL;
     kap_tasks_each_enabled(api->tasks, count_seeking, &seeking);
-    const char *why = seeking ? "tasks wait for their state"
-                      : api->cluster && api->cluster->joins && api->cluster->joins(api->cluster->ctx)
-                          ? "this server joins its cluster"
-                          : NULL;
+    if (!why && seeking)
+        why = "tasks wait for their state";
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_key(&j, "status");

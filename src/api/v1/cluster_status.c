@@ -170,12 +170,14 @@ static void find_task_alerts(void *ctx, struct kap_str topic, struct kap_str id,
 }
 
 /* What is no fault, and may become one. */
-static void write_warnings(const struct kap_api *api, struct kap_json *j)
+static void write_warnings(const struct kap_api *api, const json_t *found, struct kap_json *j)
 {
     bool has_handler = false;
     kap_topics_each_handler(api->topics, find_task_alerts, &has_handler);
     kap_json_key(j, "warnings");
     kap_json_array(j);
+    for (size_t i = 0; i < json_array_size(found); i++)
+        kap_json_cstr(j, json_string_value(json_array_get(found, i)));
     if (!has_handler && kap_tasks_count(api->tasks).enabled)
         kap_json_cstr(j, "topic " KAP_TASK_ALERTS_TOPIC
                          " has no handler: nobody is notified when a task cannot run (see docs/alerts.md)");
@@ -207,7 +209,8 @@ static void show_status(void *ctx, struct kap_request *rq)
     kap_json_i64(&j, pending.events);
     write_json(&j, "handlers", json_object_get(problems, "handlers"));
     write_json(&j, "problems", texts);
-    write_warnings(api, &j);
+    write_json(&j, "certificates", json_object_get(problems, "certificates"));
+    write_warnings(api, json_object_get(problems, "warnings"), &j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
     json_decref(problems);

@@ -44,6 +44,7 @@ const char *kap_metric_help(const char *name)
         const char *begin, *text;
     } texts[] = {
         { "kapacitor_alerts_", "Alert events and their deliveries on this member." },
+        { "kapacitor_certificate_", "When a certificate of this server expires, in seconds since 1970." },
         { "kapacitor_cluster_", "The cluster as this member sees it." },
         { "kapacitor_disk_", "The file system with the data folder." },
         { "kapacitor_edges_", "Messages between two nodes of a task." },

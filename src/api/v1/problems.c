@@ -20,6 +20,7 @@ enum { MEMBERS_MAX = 128, PROBLEMS_MAX = 1000, NAMED_MAX = 3, REASONS_MAX = 20 }
 #define STUCK_NS (5 * KAP_S)    /* a handler may take that long for a delivery */
 #define BEHIND_NS (60 * KAP_S)  /* an InfluxDB may be away that long */
 #define SETTLE_NS (4 * KAP_S)   /* for what may pass */
+#define EXPIRES_SOON_S (14 * 24 * 3600)
 #define LOOK_AGAIN_NS (KAP_S / 4)
 
 /* Tasks without data: the first few names, and for how long at most. */
@@ -269,6 +270,40 @@ static void check_queue(void *ctx, const struct kap_influxdb_queue *q)
            (long long)q->points, KAP_STR_ARG(q->cluster), KAP_STR_ARG(q->db), time.p, KAP_STR_ARG(why));
 }
 
+/* --- certificates --- */
+
+struct certificates {
+    struct look *l;
+    json_t *list, *warnings;
+};
+
+static void check_certificate(void *ctx, const struct kap_api_certificate *c)
+{
+    const struct certificates *all = ctx;
+    const int64_t left_s = c->expires_s - kap_clock_wall(all->l->api->clock) / KAP_S;
+    char date[32];
+    struct tm tm;
+    strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&(time_t){ c->expires_s }, &tm));
+    json_array_append_new(all->list, json_pack("{s:s, s:s, s:s}", "key", c->key, "file", c->file, "expires", date));
+    if (left_s > EXPIRES_SOON_S)
+        return;
+    KAP_AUTO_FREE char *text = kap_asprintf("the certificate %s (%s) %s at %s: replace it, and send SIGHUP", c->file,
+                                            c->key, left_s > 0 ? "expires" : "has expired", date);
+    if (left_s > 0)
+        json_array_append_new(all->warnings, json_string(text));
+    else
+        add_problem(all->l, text, false);
+}
+
+/* One that has expired is a problem, one that expires soon is a warning. Both lists are the caller's. */
+static struct certificates check_certificates(struct look *l)
+{
+    struct certificates all = { l, json_array(), json_array() };
+    if (l->api->certificates)
+        l->api->certificates(l->api->certificates_ctx, check_certificate, &all);
+    return all;
+}
+
 /* --- all --- */
 
 /* `others`: also how this member finds them. */
@@ -316,6 +351,9 @@ json_t *kap_problems_here(const struct kap_api *api)
     struct look l = { .api = api, .problems = json_array(), .is_brief = true };
     look_once(&l, true);
     look_longer(&l);
+    const struct certificates certificates = check_certificates(&l);
+    json_decref(certificates.list);
+    json_decref(certificates.warnings);
     forget_silences(&l);
     return l.problems;
 }
@@ -325,12 +363,14 @@ json_t *kap_problems_own(const struct kap_api *api)
     struct look l = { .api = api, .problems = json_array(), .is_brief = true };
     look_once(&l, false);
     look_longer(&l);
+    const struct certificates certificates = check_certificates(&l);
+    json_decref(certificates.list);
     json_t *certain = json_copy(l.problems);
     json_array_clear(l.problems);
     report_stopped(&l, &l.missed);
     forget_silences(&l);
-    return json_pack("{s:o, s:o, s:b, s:o}", "handlers", own_handlers(api), "problems", certain, "data-comes", l.flows,
-                     "missed", l.problems);
+    return json_pack("{s:o, s:o, s:b, s:o, s:o}", "handlers", own_handlers(api), "problems", certain, "data-comes",
+                     l.flows, "missed", l.problems, "warnings", certificates.warnings);
 }
 
 /* ---- other members ---- */
@@ -413,6 +453,17 @@ static void report_theirs(struct look *l, const json_t *answers)
     json_decref(by_text);
 }
 
+static void add_their_warnings(json_t *warnings, const json_t *answers)
+{
+    for (size_t i = 0; i < json_array_size(answers); i++) {
+        const json_t *a = json_array_get(answers, i), *theirs = json_object_get(a, "warnings");
+        for (size_t k = 0; k < json_array_size(theirs); k++)
+            if (json_is_string(json_array_get(theirs, k)))
+                json_array_append_new(warnings, json_sprintf("at %s: %s", text_of(a, "member"),
+                                                             json_string_value(json_array_get(theirs, k))));
+    }
+}
+
 json_t *kap_problems(const struct kap_api *api, struct kap_request *rq)
 {
     struct look l = { .api = api, .problems = json_array() };
@@ -423,6 +474,7 @@ json_t *kap_problems(const struct kap_api *api, struct kap_request *rq)
         look_once(&l, true);
     }
     look_longer(&l);
+    const struct certificates certificates = check_certificates(&l);
     char cluster_id[37], self[37];
     struct addresses addresses = { json_object() };
     api->cluster->members(api->cluster->ctx, add_address, &addresses);
@@ -433,8 +485,10 @@ json_t *kap_problems(const struct kap_api *api, struct kap_request *rq)
     json_array_foreach(answers, i, answer) json_array_extend(handlers, json_object_get(answer, "handlers"));
     report_theirs(&l, answers);
     report_handlers(&l, handlers);
+    add_their_warnings(certificates.warnings, answers);
     forget_silences(&l);
     json_decref(answers);
     json_decref(addresses.by_id);
-    return json_pack("{s:o, s:o}", "problems", l.problems, "handlers", handlers);
+    return json_pack("{s:o, s:o, s:o, s:o}", "problems", l.problems, "handlers", handlers, "certificates",
+                     certificates.list, "warnings", certificates.warnings);
 }

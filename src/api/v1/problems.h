@@ -8,7 +8,7 @@
 
 /* Everything that is wrong, in "problems", a sentence each, and the handlers that do not get rid of their alerts in
  * "handlers". What only happens while things settle (a definition on its way, a task that fetches its state) is waited for
- * for some seconds: it counts when it stays. The caller's. */
+ * for some seconds: it counts when it stays. Also "warnings", and the "certificates" of this member. The caller's. */
 json_t *kap_problems(const struct kap_api *api, struct kap_request *rq);
 /* What is wrong with this member alone, without waiting: a sentence each. The caller's. */
 json_t *kap_problems_here(const struct kap_api *api);

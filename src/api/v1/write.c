@@ -280,6 +280,11 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
                                           KAP_STR_ARG(kap_request_user(rq)), KAP_STR_ARG(w.db)));
         return;
     }
+    KAP_AUTO_BUF struct kap_buf outside = { 0 };
+    if (api->waits && api->waits(api->waits_ctx, true, &outside)) {
+        answers->refused(api, rq, &w, 503, outside.p);
+        return;
+    }
     if (api->forwarding && api->forwarding->away(api->forwarding->ctx)) {
         answers->refused(api, rq, &w, 503, "this member was suspended and takes missed data from others: try again");
         return;

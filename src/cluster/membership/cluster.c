@@ -91,6 +91,7 @@ static void members_set_cluster_id(void *ctx, struct kap_str cluster_id)
     kap_rpc_net_set_cluster_id(c->rpc, kap_str(id));
     kap_log(KAP_LOG_INFO, "cluster", "cluster ID changed", kap_kv_s("cluster_id", id));
     c->defined = false;
+    kap_cluster_was_added(c);
     c->list_dirty = true;
     kap_cluster_touch(c);
 }
@@ -212,6 +213,7 @@ static void rpc_link(void *ctx, struct kap_str member, bool up, bool hard, const
         kap_log(KAP_LOG_INFO, "rpc", "link down", kap_kv_n("member", member), kap_kv_s("why", why ? why : ""));
     if (up)
         kap_cluster_follow_own_address(c, member);
+    snprintf(link->refusal, sizeof link->refusal, "%s", why && kap_tls_is_refusal(why) ? why : "");
     link->leaves = link->leaves && up; /* what comes back stays */
     link->hard_failures = up ? 0 : link->hard_failures + hard;
     if (link->up && !up)
@@ -259,7 +261,8 @@ static void show_lives(struct kap_cluster *c, const struct kap_member_life *live
     c->nothers = n - (n > 0);
     for (size_t i = 0; i < n; i++) {
         const struct kap_cluster_link *link = i > 0 ? kap_cluster_link_of(c, lives[i].id) : NULL;
-        const bool there = i == 0 ? !c->ends_tasks : kap_life_keeps_tasks(lives[i].life, is_starting);
+        const bool there = i == 0 ? !c->ends_tasks && c->standing != KAP_CLUSTER_EXCLUDED
+                                  : kap_life_keeps_tasks(lives[i].life, is_starting);
         places[i] = (struct kap_placement_member){ lives[i].id, there, i == 0 ? c->leaves : link && link->leaves };
         if (i == 0)
             continue;
@@ -371,24 +374,15 @@ static void on_timer(uv_timer_t *timer)
 static void arm(struct kap_cluster *c)
 {
     const int64_t silent_at_ns = kap_clock_mono(c->opts.clock) < c->silent_at_ns ? c->silent_at_ns : INT64_MAX;
-    const int64_t deadline = KAP_MIN(KAP_MIN(kap_catalog_deadline(c->catalog), silent_at_ns),
-                                     KAP_MIN(c->relist_at_ns, kap_members_deadline(c->members)));
+    const int64_t deadline = KAP_MIN(
+        KAP_MIN(kap_catalog_deadline(c->catalog), silent_at_ns),
+        KAP_MIN(KAP_MIN(c->relist_at_ns, c->all_agree_at_ns), kap_members_deadline(c->members)));
     if (deadline == INT64_MAX) {
         uv_timer_stop(&c->timer);
         return;
     }
     const int64_t wait_ms = (deadline - kap_clock_mono(c->opts.clock)) / 1000000 + 1;
     uv_timer_start(&c->timer, on_timer, (uint64_t)KAP_MAX(wait_ms, 0), 0);
-}
-
-/* Until it has joined, it has neither the definitions of the others nor their events. */
-static void follow_join(struct kap_cluster *c)
-{
-    const int64_t now_ns = kap_clock_mono(c->opts.clock);
-    kap_members_tick(c->members, now_ns);
-    const bool joins = kap_members_is_joining(c->members, now_ns);
-    c->life_dirty = c->life_dirty || joins != c->joins;
-    c->joins = joins;
 }
 
 static void settle(void *arg)
@@ -407,11 +401,13 @@ static void settle(void *arg)
         c->silent_at_ns = INT64_MIN;
         c->life_dirty = true;
     }
-    follow_join(c);
+    kap_cluster_follow_standing(c);
     if (c->list_dirty) {
         c->list_dirty = false;
         c->life_dirty = true;
-        kap_members_claim(c->members);
+        if (!c->has_lost_identity)
+            kap_members_claim(c->members);
+        kap_cluster_copy_list(c);
         kap_cluster_announce_addresses(c);
         follow_links(c);
         kap_cluster_follow_gossip(c);
@@ -453,6 +449,17 @@ static enum kap_status open_tls(struct kap_cluster *c, struct kap_error *err)
     KAP_TRY(kap_tls_own(path, c->opts.identity->server_id, &c->tls, err));
     kap_log(KAP_LOG_INFO, "rpc", "this member's key",
             kap_kv_s("fingerprint", kap_key_fingerprint(kap_tls_key(c->tls), shown)));
+    return KAP_OK;
+}
+
+enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_error *err)
+{
+    const struct kap_config_rpc *rpc = kap_config_section(c->opts.config, "rpc");
+    struct kap_tls *fresh;
+    if (rpc->tls_ca.n == 0)
+        return KAP_OK;
+    KAP_TRY(kap_tls_of_ca(rpc->tls_ca.p, rpc->tls_cert.p, rpc->tls_key.p, &fresh, err));
+    kap_tls_replace(c->tls, fresh);
     return KAP_OK;
 }
 
@@ -534,7 +541,6 @@ static void show_list(struct kap_cluster *c)
     for (size_t i = 0; i < n; i++)
         lives[i] = (struct kap_member_life){ .id = kap_str(kap_members_at(c->members, i)->id),
                                              .life = i == 0 ? KAP_LIFE_ALIVE : KAP_LIFE_UNKNOWN };
-    c->silent_at_ns = kap_clock_mono(c->opts.clock) + KAP_START_ABSENT_NS;
     show_lives(c, lives, n);
 }
 
@@ -554,11 +560,14 @@ enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const st
     const struct kap_config_http *http = kap_config_section(opts->config, "http");
     kap_config_advertise(http->advertise_address, http->bind_address, opts->hostname, &c->api_address);
     KAP_TRY(kap_cluster_open_catalog(c, err));
+    KAP_TRY(kap_cluster_read_former(c, err));
     KAP_TRY(open_tls(c, err));
     KAP_TRY(open_rpc(c, err));
     KAP_TRY(kap_cluster_open_gossip(c, err));
     open_members(c);
-    c->joins = kap_members_is_joining(c->members, kap_clock_mono(opts->clock));
+    c->silent_at_ns = kap_clock_mono(opts->clock) + KAP_START_ABSENT_NS;
+    c->has_lost_identity = opts->has_lost_identity;
+    kap_cluster_open_standing(c);
     show_list(c);
     return KAP_OK;
 }
@@ -567,7 +576,8 @@ void kap_cluster_start(struct kap_cluster *c)
 {
     c->started = true;
     c->list_dirty = true;
-    kap_members_start(c->members);
+    if (!c->has_lost_identity) /* its entry keeps the key that the others know */
+        kap_members_start(c->members);
     kap_cluster_touch(c);
 }
 
@@ -602,6 +612,7 @@ void kap_cluster_free(struct kap_cluster *c)
         return;
     if (c->db)
         kap_catalog_db_close(c->db);
+    kap_cluster_forget_former(c);
     kap_members_free(c->members);
     kap_consents_free(c->consents);
     kap_catalog_free(c->catalog);

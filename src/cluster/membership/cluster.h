@@ -31,6 +31,8 @@ struct kap_cluster_io {
     void (*removed)(void *ctx);
     /* This server has an admin, whose consent it takes to add it to another cluster. The loop's thread. */
     bool (*has_admin)(void *ctx);
+    /* Its standing has become KAP_CLUSTER_WORKS. The loop's thread. */
+    void (*began_work)(void *ctx);
     /* An older process at addr has the identity of this one: this one must end at once. */
     void (*replaced)(void *ctx, const char *addr);
 };
@@ -42,12 +44,29 @@ struct kap_cluster_options {
     struct kap_identity *identity; /* its cluster ID follows the cluster's */
     const char *data_dir;
     struct kap_str hostname;
+    bool has_lost_identity; /* set by kap_cluster_recover() */
 };
+
+/* Before anything else opens catalog.db: repairs it if it is damaged, and reports it if it is missing. */
+enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_lost_rows, struct kap_error *err);
+/* Before the identity is used, which this may change: what a member needs to return after a loss. */
+enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_lost_rows, struct kap_error *err);
+
+enum kap_cluster_standing {
+    KAP_CLUSTER_WORKS,      /* as a member, or alone */
+    KAP_CLUSTER_JOINS,      /* it has [cluster] join, and waits for the others or for their definitions */
+    KAP_CLUSTER_INCOMPLETE, /* it has lost definitions, and waits for them */
+    KAP_CLUSTER_EXCLUDED,   /* its cluster refuses it or has removed it: it runs no tasks */
+};
+/* Appends the reason unless it works; `why` may be NULL. Any thread; does not wait. */
+enum kap_cluster_standing kap_cluster_standing(struct kap_cluster *c, struct kap_buf *why);
 
 /* Opens the catalog and binds both ports; nothing is sent before kap_cluster_start(). */
 enum kap_status kap_cluster_new(const struct kap_cluster_options *opts, const struct kap_cluster_io *io,
                                 struct kap_cluster **ret, struct kap_error *err);
 void kap_cluster_start(struct kap_cluster *c);
+/* Reads the files of [rpc] tls-ca, tls-cert and tls-key again, for new connections. A failure changes nothing. */
+enum kap_status kap_cluster_renew_certificate(struct kap_cluster *c, struct kap_error *err);
 /* After io.removed(): the tasks that this member had in its cluster are disabled; what is enabled from here on runs. Any
  * thread. */
 void kap_cluster_tasks_ended(struct kap_cluster *c);
@@ -77,6 +96,7 @@ void kap_cluster_set_leaving(struct kap_cluster *c, struct kap_str member, bool 
 bool kap_cluster_places(struct kap_cluster *c, struct kap_str task);
 /* This member was added, and does not have the definitions of the others yet. The loop's thread. */
 bool kap_cluster_lacks_definitions(const struct kap_cluster *c);
+bool kap_cluster_has_join(const struct kap_cluster *c); /* [cluster] join */
 bool kap_cluster_is_self(const struct kap_cluster *c, struct kap_str member);
 /* Where all tasks run, as this member sees it now: kap_placement_rank() and _copies() for one. Any thread. */
 struct kap_placement kap_cluster_placement(struct kap_cluster *c);

@@ -175,11 +175,6 @@ static void name_port(struct kap_str address, struct kap_error *err)
     json_decref(who);
 }
 
-static bool api_joins(void *ctx)
-{
-    return ((struct kap_cluster *)ctx)->joins;
-}
-
 static int api_rpc_port(void *ctx)
 {
     return kap_rpc_net_port(((struct kap_cluster *)ctx)->rpc);
@@ -224,7 +219,6 @@ void kap_cluster_api(struct kap_cluster *c, struct kap_api_cluster *ret)
                                      .add = api_add,
                                      .join_token = api_join_token,
                                      .rpc_port = api_rpc_port,
-                                     .joins = api_joins,
                                      .remove = api_remove };
     kap_cluster_status_api(ret);
 }

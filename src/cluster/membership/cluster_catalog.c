@@ -171,6 +171,7 @@ enum kap_status kap_cluster_open_catalog(struct kap_cluster *c, struct kap_error
     uint64_t watermark = 0;
     KAP_TRY(kap_catalog_db_load(c->db, load_row, c, &watermark, err));
     kap_catalog_load_watermark(c->catalog, watermark);
+    c->is_incomplete = kap_catalog_db_is_incomplete(c->db);
     return KAP_OK;
 }
 

@@ -17,6 +17,7 @@ struct kap_cluster_link {
     int64_t down_ns; /* since when it is not up, by the monotonic clock */
     bool leaves;     /* takes no tasks any more */
     kap_uuid id;
+    char refusal[256]; /* the latest connection failed because of a certificate or a key; "": it did not */
 };
 
 struct kap_cluster_other { /* another member, for other threads */
@@ -41,6 +42,13 @@ struct kap_cluster_observed {
     int rpc_port;
 };
 
+/* The definitions that this server had under its former identity. */
+struct kap_cluster_former {
+    struct kap_arena *arena; /* NULL: there are none */
+    struct kap_catalog_entry *entries;
+    size_t n, cap;
+};
+
 struct kap_cluster {
     struct kap_cluster_options opts;
     struct kap_cluster_io io;
@@ -55,10 +63,14 @@ struct kap_cluster {
     struct kap_buf gossip_address, rpc_address, api_address;
     struct kap_cluster_link links[KAP_MEMBERS_MAX];
     size_t nlinks;
-    bool defined;       /* we had the same definitions as another member since we started or were added; or are alone */
-    bool own_ring;      /* the cluster makes its gossip keys; else they are configured, or none are wanted */
-    bool leaves;        /* this member takes no tasks any more */
-    _Atomic bool joins; /* it is alone, and will probably join the servers of [cluster] join */
+    bool defined;  /* we had the same definitions as another member since we started or were added; or are alone */
+    bool own_ring; /* the cluster makes its gossip keys; else they are configured, or none are wanted */
+    bool leaves;   /* this member takes no tasks any more */
+    bool joins;    /* it is alone, and is to join the servers of [cluster] join */
+    bool is_incomplete, has_lost_identity; /* see cluster_recovery.c */
+    struct kap_cluster_former former;
+    bool was_working;
+    int64_t all_agree_at_ns; /* until then it waits for the definitions of all members; INT64_MAX: of the first one */
     int64_t relist_at_ns; /* our entry in the list is looked at: another process may have written it; INT64_MAX: no */
     bool ends_tasks;      /* it was removed and is alone: no place for tasks until those it has are disabled */
     int64_t silent_at_ns; /* from then on, a member that was not heard counts as gone */
@@ -73,6 +85,8 @@ struct kap_cluster {
     kap_mutex lock;
     pthread_cond_t finished;
     /* For other threads, guarded by the lock. */
+    _Atomic enum kap_cluster_standing standing; /* may be read without the lock */
+    char why_waiting[1024];
     kap_uuid cluster_id;
     struct kap_placement placement;
     struct kap_cluster_other others[KAP_MEMBERS_MAX];
@@ -102,7 +116,18 @@ const char *kap_cluster_status_of(const struct kap_cluster *c, const struct kap_
  * there, or there is no reason to expect it. */
 int64_t kap_cluster_link_due(struct kap_cluster *c, const char *id);
 struct kap_member_life kap_cluster_life_of(struct kap_cluster *c, const char *member);
+/* cluster_standing.c */
+void kap_cluster_open_standing(struct kap_cluster *c);
+void kap_cluster_follow_standing(struct kap_cluster *c);
+void kap_cluster_was_added(struct kap_cluster *c);
+bool kap_cluster_has_definitions(const struct kap_cluster *c);
+/* cluster_recovery.c */
+enum kap_status kap_cluster_read_former(struct kap_cluster *c, struct kap_error *err);
+void kap_cluster_forget_former(struct kap_cluster *c);
+void kap_cluster_copy_list(struct kap_cluster *c);
+void kap_cluster_end_recovery(struct kap_cluster *c); /* the server works */
 /* cluster_join.c */
+bool kap_cluster_is_gone(void *cluster, const char *member); /* it is known not to run */
 void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_config *config, struct kap_members_io *io);
 /* Do two versions of a definition differ only in their times and history? */
 bool kap_cluster_says_the_same(const struct kap_catalog_entry *a, const struct kap_catalog_entry *b);

@@ -46,9 +46,9 @@ bool kap_cluster_says_the_same(const struct kap_catalog_entry *a, const struct k
 
 /* ---- joining ---- */
 
-static bool is_gone(void *ctx, const char *member)
+bool kap_cluster_is_gone(void *cluster, const char *member)
 {
-    struct kap_cluster *c = ctx;
+    struct kap_cluster *c = cluster;
     const struct kap_member_info *m = kap_members_find(c->members, kap_str(member));
     if (!m || kap_rpc_net_linked(c->rpc, kap_str(member)))
         return false;
@@ -68,7 +68,7 @@ void kap_cluster_join_setup(const struct kap_cluster *c, struct kap_members_conf
                                               .n = cluster->join.n,
                                               .secret = cluster->shared_secret,
                                               .has_ca = c->tls && kap_tls_key(c->tls).n == 0 };
-    io->is_gone = is_gone;
+    io->is_gone = kap_cluster_is_gone;
     io->event = event;
     io->contents = contents;
 }

@@ -245,7 +245,11 @@ static void member_problems(struct look *l, const struct kap_member_info *m)
     const struct kap_swim_member *seen = kap_cluster_seen(c, m->id);
     const bool linked = kap_rpc_net_linked(c->rpc, kap_str(m->id));
     const bool lags = linked && kap_catalog_lags_for(c->catalog, kap_str(m->id)) > SETTLE_NS;
-    if (strcmp(status, "alive") != 0)
+    const struct kap_cluster_link *link = kap_cluster_link_of(c, kap_str(m->id));
+    if (!linked && link && link->refusal[0])
+        report(l, false, "there is no RPC connection to member %s (%.*s): %s", m->id, KAP_STR_ARG(m->rpc_address),
+               link->refusal);
+    else if (strcmp(status, "alive") != 0)
         report_gone(l, m, status, linked);
     else if (!linked && report_other_protocol(l, m))
         return;
@@ -353,9 +357,11 @@ static void problems_on_loop(void *arg)
                c->gossip_address.p);
 }
 
-static void storage_on_loop(void *arg)
+static void own_problems_on_loop(void *arg)
 {
     struct look *l = arg;
+    if (l->c->standing == KAP_CLUSTER_EXCLUDED || l->c->standing == KAP_CLUSTER_INCOMPLETE)
+        report(l, l->c->standing == KAP_CLUSTER_INCOMPLETE, "not ready, and takes no data: %s", l->c->why_waiting);
     if (kap_catalog_stats(l->c->catalog).unstored)
         report(l, true, "definitions cannot be stored here: is the disk full?");
 }
@@ -363,7 +369,7 @@ static void storage_on_loop(void *arg)
 static void api_problems(void *ctx, bool own, void (*fn)(void *fn_ctx, const char *text, bool may_pass), void *fn_ctx)
 {
     struct look l = { .c = ctx, .problem = fn, .ctx = fn_ctx };
-    kap_loop_call(l.c->opts.loop, own ? storage_on_loop : problems_on_loop, &l);
+    kap_loop_call(l.c->opts.loop, own ? own_problems_on_loop : problems_on_loop, &l);
     if (!own)
         kap_cluster_observer_problems(l.c, fn, fn_ctx);
 }

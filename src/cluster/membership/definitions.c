@@ -1,5 +1,6 @@
 #include "cluster/membership/definitions.h"
 #include "base/map.h"
+#include "base/actor.h"
 #include "base/mem.h"
 #include "base/lock.h"
 #include "base/quarantine.h"
@@ -64,7 +65,7 @@ struct change {
     struct kap_catalog_definitions *d;
     enum kap_definition_kind kind;
     struct kap_str id, json;
-    bool drop;
+    bool drop, is_configuration;
     struct kap_error *err;
     enum kap_status status;
     uint64_t token;
@@ -104,9 +105,14 @@ static void change_on_loop(void *arg)
     c->token = kap_cluster_token(d->cluster);
     c->next = d->changes;
     d->changes = c;
-    const enum kap_status status = c->drop ? kap_catalog_drop(catalog, catalog_kinds[c->kind], c->id, c->token, c->err)
-                                           : kap_catalog_put(catalog, catalog_kinds[c->kind], c->id, c->json, c->token,
-                                                             c->err);
+    const enum kap_catalog_kind kind = catalog_kinds[c->kind];
+    enum kap_status status;
+    if (c->drop)
+        status = kap_catalog_drop(catalog, kind, c->id, c->token, c->err);
+    else if (c->is_configuration && kap_cluster_has_join(d->cluster))
+        status = kap_catalog_put_provisional(catalog, kind, c->id, c->json, c->token, c->err);
+    else
+        status = kap_catalog_put(catalog, kind, c->id, c->json, c->token, c->err);
     kap_cluster_settle(d->cluster);
     if (status == KAP_OK)
         return;
@@ -135,6 +141,7 @@ static enum kap_status put(void *ctx, enum kap_definition_kind kind, struct kap_
                            struct kap_error *err)
 {
     struct change c = { .d = ctx, .kind = kind, .id = id, .json = json, .err = err };
+    c.is_configuration = kap_actor() && kap_actor()->is_configuration;
     return run_change(&c);
 }
 

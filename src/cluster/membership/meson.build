@@ -5,6 +5,8 @@ sources += files(
     'cluster_catalog.c',
     'cluster_gossip.c',
     'cluster_join.c',
+    'cluster_recovery.c',
+    'cluster_standing.c',
     'cluster_status.c',
     'definitions.c',
     'http_client.c',

@@ -144,6 +144,23 @@ static enum kap_status read_key(const char *path, EVP_PKEY **ret, struct kap_err
     return KAP_OK;
 }
 
+enum kap_status kap_tls_read_public_key(const char *path, struct kap_buf *ret)
+{
+    FILE *f = fopen(path, "re");
+    if (!f)
+        return errno == ENOENT ? KAP_ENOTFOUND : KAP_EIO;
+    EVP_PKEY *key = PEM_read_PrivateKey(f, NULL, NULL, NULL);
+    fclose(f);
+    unsigned char *der = NULL;
+    const int n = key ? i2d_PUBKEY(key, &der) : 0;
+    if (n > 0)
+        kap_buf_addn(ret, der, (size_t)n);
+    OPENSSL_free(der);
+    EVP_PKEY_free(key);
+    ERR_clear_error();
+    return n > 0 ? KAP_OK : KAP_EINVAL;
+}
+
 /* Only the key in it counts; the rest is what TLS wants to see. */
 static X509 *self_signed(EVP_PKEY *key, const char *name)
 {
@@ -267,6 +284,18 @@ void kap_tls_free(struct kap_tls *tls)
     kap_free(tls);
 }
 
+void kap_tls_replace(struct kap_tls *tls, struct kap_tls *fresh)
+{
+    SSL_CTX_free(tls->ctx); /* each stream has a reference */
+    *tls = *fresh;
+    kap_free(fresh);
+}
+
+bool kap_tls_is_refusal(const char *why)
+{
+    return strstr(why, "certificate") || strstr(why, "another key") || strncmp(why, "refused: ", 9) == 0;
+}
+
 struct kap_str kap_tls_key(const struct kap_tls *tls)
 {
     return kap_strn(tls->key, tls->key_n);
@@ -353,7 +382,8 @@ static enum kap_status fail_stream(struct kap_tls_stream *s, struct kap_error *e
     }
     const int reason = ERR_GET_REASON(ERR_peek_error());
     if (reason == SSL_R_TLSV1_ALERT_UNKNOWN_CA || reason == SSL_R_SSLV3_ALERT_BAD_CERTIFICATE ||
-        reason == SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN || reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED)
+        reason == SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN || reason == SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED ||
+        reason == SSL_R_TLSV1_ALERT_DECRYPT_ERROR)
         return fail_ssl(err, KAP_EINVAL, "the peer refuses our certificate");
     return fail_ssl(err, KAP_EINVAL, "TLS");
 }

@@ -29,10 +29,16 @@ struct kap_tls;
 /* The key pair in `path`, made when there is none. KAP_EIO; KAP_EINVAL: the file holds no key of ours, or
  * others may read it. `name` goes into the certificate. */
 enum kap_status kap_tls_own(const char *path, const char *name, struct kap_tls **ret, struct kap_error *err);
+/* Appends the public key of that pair. KAP_ENOTFOUND; KAP_EIO; KAP_EINVAL: the file is damaged. */
+enum kap_status kap_tls_read_public_key(const char *path, struct kap_buf *ret);
 /* PEM files. KAP_EINVAL: cannot be read, or do not fit each other. */
 enum kap_status kap_tls_of_ca(const char *ca, const char *certificate, const char *key, struct kap_tls **ret,
                               struct kap_error *err);
 void kap_tls_free(struct kap_tls *tls); /* NULL is fine */
+/* New streams of `tls` use the credentials of `fresh`, which this takes. Open streams keep theirs. */
+void kap_tls_replace(struct kap_tls *tls, struct kap_tls *fresh);
+/* Does the reason for the end of a connection say that one side refused the certificate or the key of the other? */
+bool kap_tls_is_refusal(const char *why);
 /* Ours, as SubjectPublicKeyInfo; empty with a CA. */
 struct kap_str kap_tls_key(const struct kap_tls *tls);
 

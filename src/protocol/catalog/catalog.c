@@ -238,7 +238,6 @@ static enum kap_status check_entry(const struct kap_catalog *c, unsigned kind, s
 static void change_here(struct kap_catalog *c, struct kap_catalog_entry *to, uint64_t token)
 {
     to->stamp = kap_hlc_now(&c->hlc, catalog_wall(c));
-    to->origin = c->config.self;
     struct entry *e = catalog_find(c, to->kind, to->id);
     if (!e)
         e = entry_new(c, to->kind, to->id);
@@ -252,9 +251,24 @@ enum kap_status kap_catalog_put(struct kap_catalog *c, enum kap_catalog_kind kin
                                 struct kap_str blob, uint64_t token, struct kap_error *err)
 {
     KAP_TRY(check_entry(c, kind, id, blob, err));
-    struct kap_catalog_entry to = { .kind = kind, .id = id, .blob = blob };
+    struct kap_catalog_entry to = { .kind = kind, .id = id, .blob = blob, .origin = c->config.self };
     change_here(c, &to, token);
     return KAP_OK;
+}
+
+enum kap_status kap_catalog_put_provisional(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
+                                            struct kap_str blob, uint64_t token, struct kap_error *err)
+{
+    KAP_TRY(check_entry(c, kind, id, blob, err));
+    KAP_AUTO_FREE char *origin = kap_asprintf("%s?", c->self);
+    struct kap_catalog_entry to = { .kind = kind, .id = id, .blob = blob, .origin = kap_str(origin) };
+    change_here(c, &to, token);
+    return KAP_OK;
+}
+
+bool kap_catalog_is_provisional(const struct kap_catalog_entry *e)
+{
+    return kap_str_has_suffix(e->origin, KAP_STR("?"));
 }
 
 enum kap_status kap_catalog_drop(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id, uint64_t token,
@@ -272,7 +286,7 @@ enum kap_status kap_catalog_drop(struct kap_catalog *c, enum kap_catalog_kind ki
             c->io.done(c->io.ctx, token, KAP_OK);
         return KAP_OK;
     }
-    struct kap_catalog_entry to = { .kind = kind, .id = id, .deleted = true };
+    struct kap_catalog_entry to = { .kind = kind, .id = id, .deleted = true, .origin = c->config.self };
     change_here(c, &to, token);
     return KAP_OK;
 }
@@ -292,6 +306,13 @@ static void report_conflict(struct kap_catalog *c, struct kap_str member, const 
 static bool is_collected(const struct kap_catalog *c, const struct kap_catalog_entry *e)
 {
     return e->stamp <= c->watermark && e->kind != KAP_CATALOG_MEMBER;
+}
+
+static bool keeps(const struct kap_catalog *c, const struct kap_catalog_entry *mine,
+                  const struct kap_catalog_entry *theirs)
+{
+    return (c->prefers_own && kap_catalog_is_provisional(theirs)) ||
+           (c->config.keeps && c->config.keeps(c->io.ctx, mine, theirs));
 }
 
 void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct kap_catalog_entry *from,
@@ -314,7 +335,7 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
     const bool is_unknown = !e || e->e.stamp == FOREIGN_STAMP;
     if (is_unknown && is_collected(c, from) && (from->deleted || watermark < c->watermark))
         return;
-    if (e && c->is_new && e->e.foreign && !e->e.deleted && c->config.keeps && c->config.keeps(c->io.ctx, &e->e, from)) {
+    if (e && c->is_new && e->e.foreign && !e->e.deleted && keeps(c, &e->e, from)) {
         if (!from->deleted)
             report_conflict(c, member, from, &e->e);
         e->e.stamp = kap_hlc_now(&c->hlc, catalog_wall(c));
@@ -508,21 +529,32 @@ void kap_catalog_rebase(struct kap_catalog *c)
         void *p;
         while (kap_map_next(c->kinds[k], &i, NULL, &p)) {
             struct entry *e = p;
+            const bool is_provisional = kap_catalog_is_provisional(&e->e);
+            if (is_provisional && k == KAP_CATALOG_USER && c->is_new) {
+                entry_set(c, e, &(struct kap_catalog_entry){ .deleted = true, .origin = c->config.self });
+                c->io.changed(c->io.ctx, &e->e, false);
+            }
             if (e->e.deleted || k == KAP_CATALOG_MEMBER || k == KAP_CATALOG_KEYRING) {
                 entry_forget(c, e);
                 continue;
             }
-            e->e.foreign = true;
+            e->e.foreign = !is_provisional;
             e->e.stamp = FOREIGN_STAMP;
             set_str(&e->e.origin, c->config.self);
             entry_store(c, e, 0);
         }
     }
     c->is_new = true;
+    c->prefers_own = false;
     c->watermark = 0;
     c->io.set_watermark(c->io.ctx, 0);
     for (size_t i = 0; i < c->npeers; i++)
         c->peers[i]->equal_seq = 0;
+}
+
+void kap_catalog_prefer_own(struct kap_catalog *c)
+{
+    c->prefers_own = true;
 }
 
 void kap_catalog_seed(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id, struct kap_str blob)

@@ -48,7 +48,7 @@ struct kap_catalog_entry {
     bool deleted;          /* a tombstone; blob is empty */
     bool foreign;          /* from before this member was added to its cluster */
     uint64_t stamp;        /* see hlc.h */
-    struct kap_str origin; /* ID of the member that wrote it */
+    struct kap_str origin; /* ID of the member that wrote it; '?' follows if the entry is provisional */
 };
 
 enum kap_catalog_notice_kind {
@@ -107,6 +107,12 @@ void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark);
  */
 enum kap_status kap_catalog_put(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
                                 struct kap_str blob, uint64_t token, struct kap_error *err);
+/* What a server with [cluster] join defines from its configuration, and can define again. When servers join, such an
+ * entry contradicts no other one (outline.h), and yields to it. A provisional user of a server that was never in a
+ * cluster is deleted when the server is added, as the cluster may have deleted it before. */
+enum kap_status kap_catalog_put_provisional(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,
+                                            struct kap_str blob, uint64_t token, struct kap_error *err);
+bool kap_catalog_is_provisional(const struct kap_catalog_entry *e);
 enum kap_status kap_catalog_drop(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id, uint64_t token,
                                  struct kap_error *err);
 /* NULL: not there. Tombstones are not there. */
@@ -139,6 +145,8 @@ int64_t kap_catalog_deadline(const struct kap_catalog *c); /* mono_ns; INT64_MAX
  * (the adder's wins unless config.keeps() says no; the loser is reported as CONFLICT), and its tombstones and members go. Everything is
  * stored again. A key ring goes as well. */
 void kap_catalog_rebase(struct kap_catalog *c);
+/* After rebase, if this member has asked to be added: provisional entries of the adder yield to its own. */
+void kap_catalog_prefer_own(struct kap_catalog *c);
 /* An entry that this member received while it is being added; any other version replaces it. After rebase. */
 void kap_catalog_seed(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id, struct kap_str blob);
 /* This member was removed: definitions stay, tombstones, the key ring and all members but `self` go. */

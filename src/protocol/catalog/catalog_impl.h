@@ -57,6 +57,7 @@ struct kap_catalog {
     size_t nstoring, storing_cap;
     size_t failed_stores; /* entries with store_again_at, and those that are being stored again */
     bool is_new;          /* was added, and has not agreed with another member since */
+    bool prefers_own;     /* see kap_catalog_prefer_own() */
     struct peer **peers;
     size_t npeers, peers_cap, round;
     int64_t full_at, round_at;

@@ -66,7 +66,7 @@ static uint64_t get_number(const char *p)
 static bool write_one(void *ctx, const struct kap_catalog_entry *e)
 {
     struct walk *w = ctx;
-    const uint64_t contents = contents_of(w, e);
+    const uint64_t contents = kap_catalog_is_provisional(e) ? 0 : contents_of(w, e);
     if (contents && w->n++ < KAP_OUTLINE_MAX) {
         put_number(w->out, name_of(e));
         put_number(w->out, contents);
@@ -104,9 +104,18 @@ static bool compare_one(void *ctx, const struct kap_catalog_entry *e)
     return true;
 }
 
+static bool count_final(void *ctx, const struct kap_catalog_entry *e)
+{
+    return kap_catalog_is_provisional(e) || count_one(ctx, e);
+}
+
 size_t kap_outline_compare(struct kap_catalog *c, const struct kap_outline_form *form, struct kap_str other,
                            struct kap_buf *names)
 {
+    struct walk final = { .form = form };
+    each(c, count_final, &final);
+    if (final.n == 0)
+        return 0; /* nobody has defined anything here, as in a cluster that empty servers have just formed */
     const size_t n = KAP_MIN(other.n / sizeof(struct line), (size_t)KAP_OUTLINE_MAX);
     struct line *lines = KAP_ARRAY(struct line, n + 1);
     for (size_t i = 0; i < n; i++)

@@ -142,6 +142,8 @@ int64_t kap_members_deadline(const struct kap_members *m);
 void kap_members_stop_joining(struct kap_members *m); /* this process ends: no more calls */
 /* This server is alone, was started just now, and will probably join others. */
 bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns);
+/* Why this server must not work alone: a cluster of `join` refuses it, or has removed it. NULL: it may. */
+const char *kap_members_exclusion(const struct kap_members *m);
 /* Why the servers that `join` names are not one cluster. `may_pass`: it may be so by itself, soon. */
 void kap_members_join_problems(const struct kap_members *m, int64_t now_ns,
                                void (*fn)(void *ctx, const char *text, bool may_pass), void *ctx);

@@ -205,6 +205,7 @@ static void list_and_adopt(struct kap_members *m, const struct asked *a, const s
         members_put(m, info, members_next_stamp(m));
     else if (!members_info_same(known, info))
         members_put(m, info, members_added(m, kap_str(info->id)));
+    members_join_added(m);
     if (!members_is_adopting(m, info->id) && m->n_adopting < KAP_MEMBERS_MAX)
         memcpy(m->adopting[m->n_adopting++], info->id, sizeof info->id);
     const struct target to = { .address = kap_str(a->address), .key = info->key, .operator_token = a->operator_token };
@@ -316,6 +317,7 @@ static void become_alone(struct kap_members *m, struct kap_str by)
     m->n_adopting = 0;
     members_put(m, &m->self, 1);
     members_load(m);
+    members_join_removed(m);
     m->io.removed(m->io.ctx, kap_str(remover));
     m->io.list_changed(m->io.ctx);
 }
@@ -610,7 +612,10 @@ static enum kap_status adopt(struct kap_members *m, const Kap__Rpc__MemberCall *
     memcpy(m->cluster_id, call->cluster_id.data, KAP_UUID_LEN);
     m->io.set_cluster_id(m->io.ctx, kap_str(m->cluster_id));
     m->n_adopting = 0;
+    members_join_added(m);
     kap_catalog_rebase(m->catalog);
+    if (members_join_asks(m))
+        kap_catalog_prefer_own(m->catalog);
     seed_members(m, call);
     if (call->keyring.len)
         kap_catalog_seed(m->catalog, KAP_CATALOG_KEYRING, KAP_STR(KAP_KEYRING_ID), kap_pb_str(call->keyring));

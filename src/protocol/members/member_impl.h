@@ -125,6 +125,10 @@ bool members_join_consents(const struct kap_members *m, struct kap_str from, con
 void members_join_standing(const struct kap_members *m, struct kap_str caller, Kap__Rpc__Standing *ret);
 /* Where `join` has this server; empty: nowhere. */
 struct kap_str members_join_address(const struct kap_members *m, struct kap_str id);
+/* This server was removed from its cluster, or added to one. */
+void members_join_removed(struct kap_members *m);
+void members_join_added(struct kap_members *m);
+bool members_join_asks(const struct kap_members *m); /* to be added, and has no answer yet */
 /* An answer, or a failure, of an address of `join`. */
 void members_join_heard(struct kap_members *m, const struct asked *a, const Kap__Rpc__MemberAnswer *ans,
                         struct kap_str key, const struct kap_error *err);

@@ -14,6 +14,9 @@
  * Nothing is lost. A server whose definitions contradict those of the cluster is refused, and an operator decides
  * with `member add`. A server that was removed from the cluster joins again only in that way, too.
  *
+ * No alert twice. A server that a cluster refuses or has removed is excluded: it must not work alone, and keeps asking.
+ * A refused one may work alone again when no cluster has answered for as long as a server waits at its start.
+ *
  * A new server at the address of a member that does not run any more takes its place in the list: its data were lost.
  *
  * Trust. With a shared secret both sides prove that they have it, for their keys. With a CA the certificates do.
@@ -24,6 +27,8 @@
 
 #define SLOW_ROUND_NS (10 * KAP_S) /* in a cluster */
 #define ASKED_NS (60 * KAP_S)      /* a server that was asked may add us in this time */
+/* A server that works alone already stops only after several refusals, as one may have a passing cause. */
+enum { REFUSALS = 3 };
 
 /* ---- life ---- */
 
@@ -59,6 +64,7 @@ void members_join_free(struct join *j)
         join_joiner_free(w);
     }
     OPENSSL_cleanse(j->secret, sizeof j->secret);
+    kap_free(j->exclusion);
     kap_free(j->places);
     kap_free(j);
 }
@@ -77,6 +83,54 @@ void join_event(const struct kap_members *m, const char *member, const char *fmt
     va_end(ap);
     if (m->io.event)
         m->io.event(m->io.ctx, b.p ? b.p : "", kap_str(member));
+}
+
+/* ---- exclusion ---- */
+
+const char *kap_members_exclusion(const struct kap_members *m)
+{
+    return m->n == 1 ? m->join->exclusion : NULL;
+}
+
+void members_join_removed(struct kap_members *m)
+{
+    struct join *j = m->join;
+    if (!join_names_others(m))
+        return;
+    j->was_removed = true;
+    kap_free(j->exclusion);
+    j->exclusion = kap_asprintf("this server was removed from its cluster: add it again there ('kapacitor-ctl member "
+                                "add %.*s'), or delete its data folder; to use it alone, remove [cluster] join",
+                                KAP_STR_ARG(m->self.rpc_address));
+}
+
+void members_join_added(struct kap_members *m)
+{
+    m->join->was_removed = false;
+    m->join->refusals = 0;
+    join_set_text(&m->join->exclusion, NULL);
+}
+
+static void note_refusal(struct kap_members *m, struct place *p, const char *why)
+{
+    struct join *j = m->join;
+    join_set_text(&p->refusal, why);
+    if (!why || p->members < 2 || j->was_removed)
+        return;
+    if (++j->refusals < REFUSALS && !j->exclusion && !kap_members_is_joining(m, j->now_ns))
+        return;
+    kap_free(j->exclusion);
+    j->exclusion = kap_asprintf("this server cannot join the cluster of %s: %s", p->address, why);
+}
+
+static void note_answer(struct kap_members *m, bool of_cluster)
+{
+    struct join *j = m->join;
+    j->silent_ns = of_cluster ? 0 : j->silent_ns ? j->silent_ns : j->now_ns;
+    if (of_cluster || j->was_removed || j->now_ns - j->silent_ns < JOIN_SETTLE_NS)
+        return;
+    j->refusals = 0;
+    join_set_text(&j->exclusion, NULL);
 }
 
 /* ---- asking to be added ---- */
@@ -98,11 +152,11 @@ static void ask(struct kap_members *m, struct place *p, const char *why)
     KAP_AUTO_BUF struct kap_buf definitions = { 0 };
     struct kap_error err;
     if (!join_may_ask(m)) {
-        join_set_text(&p->refusal, "this server has an admin, so it joins only with a [cluster] shared-secret");
+        note_refusal(m, p, "this server has an admin, so it joins only with a [cluster] shared-secret");
         return;
     }
     if (kap_outline_write(m->catalog, &form, &definitions, &err) != KAP_OK) {
-        join_set_text(&p->refusal, err.msg);
+        note_refusal(m, p, err.msg);
         return;
     }
     if (j->secret[0])
@@ -118,11 +172,16 @@ static void ask(struct kap_members *m, struct place *p, const char *why)
     members_call(m, &to, KAP__RPC__MEMBER_CALL__KIND__JOIN, "")->at = (size_t)(p - j->places);
 }
 
+bool members_join_asks(const struct kap_members *m)
+{
+    return m->join->asks;
+}
+
 void members_join_answered(struct kap_members *m, const struct asked *a, enum kap_status status,
                            const struct kap_error *err)
 {
     m->join->asks = false;
-    join_set_text(&m->join->places[a->at].refusal, status == KAP_OK || m->n > 1 ? NULL : err->msg);
+    note_refusal(m, &m->join->places[a->at], status == KAP_OK || m->n > 1 ? NULL : err->msg);
 }
 
 static const char *why_leads(const struct place *a, const struct place *b)
@@ -142,11 +201,14 @@ static void choose(struct kap_members *m)
         struct place *p = &j->places[i];
         if (!join_is_other(m, p) || p->is_old)
             continue;
-        if (p->removed_us)
+        if (p->removed_us) {
+            members_join_removed(m);
             return;
+        }
         if (!best || join_leads(p, best))
             best = p;
     }
+    note_answer(m, best && best->members > 1);
     if (best && join_leads(best, &own) && !j->asks)
         ask(m, best, why_leads(best, &own));
 }
@@ -183,8 +245,10 @@ static void look_around(struct kap_members *m)
 /* Two servers must not refuse each other again and again: it differs each time. */
 static int64_t next_pause(struct kap_members *m)
 {
-    const bool is_new = m->join->now_ns - m->join->started_ns < KAP_MINUTE;
-    const int64_t pause_ns = m->n == 1 && is_new ? JOIN_ROUND_NS : SLOW_ROUND_NS;
+    const struct join *j = m->join;
+    const bool is_new = j->now_ns - j->started_ns < KAP_MINUTE;
+    const bool is_undecided = j->refusals > 0 && (!j->exclusion || j->silent_ns);
+    const int64_t pause_ns = m->n == 1 && (is_new || is_undecided) ? JOIN_ROUND_NS : SLOW_ROUND_NS;
     uint64_t random;
     if (m->random)
         random = kap_random_u64(m->random);

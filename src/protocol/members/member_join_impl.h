@@ -44,6 +44,10 @@ struct join {
     bool asks;      /* a request of ours is not answered yet */
     kap_uuid asked; /* whom we have asked last */
     int64_t asked_until_ns;
+    char *exclusion;   /* see kap_members_exclusion() */
+    bool was_removed;  /* and has not been added since */
+    unsigned refusals; /* by a cluster, in a row */
+    int64_t silent_ns; /* since when no cluster answers; 0: one does */
     uint64_t last_token;
     struct joiner *joiners;
 };
@@ -51,6 +55,7 @@ struct join {
 /* --- member_places.c --- */
 
 struct kap_outline_form join_outline_form(const struct kap_members *m);
+bool join_names_others(const struct kap_members *m);
 bool join_is_own(const struct kap_members *m, const struct place *p);
 /* Another server that is not in our cluster, and was not removed from it. */
 bool join_is_other(const struct kap_members *m, const struct place *p);

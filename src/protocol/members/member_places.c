@@ -158,13 +158,18 @@ void members_join_heard(struct kap_members *m, const struct asked *a, const Kap_
 
 /* ---- looking ---- */
 
+bool join_names_others(const struct kap_members *m)
+{
+    for (size_t i = 0; i < m->join->n; i++)
+        if (!join_is_own(m, &m->join->places[i]))
+            return true;
+    return false;
+}
+
 bool kap_members_is_joining(const struct kap_members *m, int64_t now_ns)
 {
     const struct join *j = m->join;
-    bool others = false;
-    for (size_t i = 0; i < j->n && !others; i++)
-        others = !join_is_own(m, &j->places[i]);
-    return others && m->n == 1 && (!j->started_ns || now_ns - j->started_ns < JOIN_SETTLE_NS);
+    return m->n == 1 && (!j->started_ns || now_ns - j->started_ns < JOIN_SETTLE_NS) && join_names_others(m);
 }
 
 static void describe_apart(const struct kap_members *m, const struct place *p, struct kap_buf *out)

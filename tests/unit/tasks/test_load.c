@@ -229,17 +229,15 @@ TEST(a_missing_directory_deletes_nothing)
     assert_int_equal(rename(away, s->dir), 0);
 }
 
-TEST(a_damaged_memory_is_reported)
+TEST(a_damaged_memory_does_not_stop_the_loading)
 {
     struct server *s = *cmocka_state;
-    struct kap_load_counts n;
-    struct kap_error err;
     FILE *f = fopen(s->memory, "w");
     assert_non_null(f);
     fputs("{\"tasks\"", f);
     fclose(f);
-    assert_int_equal(try_load(s, &n, &err), KAP_EIO);
-    assert_non_null(strstr(err.msg, "is damaged"));
+    file(s, "tasks/a.tick", TASK);
+    load(s, "1 0 0 0");
 }
 
 TEST(members_may_have_any_capitals)
@@ -303,11 +301,16 @@ TEST(a_file_may_hold_several_handlers)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(loads_changes_and_deletes),        T(names_in_yaml_may_look_like_numbers),
-        T(forgets_what_it_deleted),          T(a_bad_file_stops_nothing_and_deletes_nothing),
-        T(a_disabled_task_is_enabled_again), T(a_missing_directory_deletes_nothing),
-        T(a_damaged_memory_is_reported),     T(durations_may_be_texts),
-        T(members_may_have_any_capitals),    T(a_file_may_hold_several_handlers),
+        T(loads_changes_and_deletes),
+        T(names_in_yaml_may_look_like_numbers),
+        T(forgets_what_it_deleted),
+        T(a_bad_file_stops_nothing_and_deletes_nothing),
+        T(a_disabled_task_is_enabled_again),
+        T(a_missing_directory_deletes_nothing),
+        T(a_damaged_memory_does_not_stop_the_loading),
+        T(durations_may_be_texts),
+        T(members_may_have_any_capitals),
+        T(a_file_may_hold_several_handlers),
     };
     return RUN_TESTS(tests);
 }

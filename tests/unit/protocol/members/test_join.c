@@ -308,10 +308,17 @@ TEST(a_removed_member_stays_out_until_it_is_added)
         assert_int_equal(kap_members_count(r->m[by].members), 2);
         expect_problem(r, out, "this server was removed from its cluster; 'kapacitor-ctl member add m");
         assert_string_equal(problems(r, by).text, "");
+        assert_null(kap_members_exclusion(r->m[by].members));
+        assert_non_null(strstr(kap_members_exclusion(r->m[out].members), "was removed"));
+        rig_kill(r, out);
+        rig_start(r, out);
+        rig_run(r, 2 * KAP_S);
+        assert_non_null(strstr(kap_members_exclusion(r->m[out].members), "was removed"));
         kap_members_add(r->m[by].members, kap_str(r->m[out].address), KAP_STR(""), 8);
         rig_run(r, 5 * KAP_S);
         assert_true(is_one(r));
         assert_string_equal(problems(r, out).text, "");
+        assert_null(kap_members_exclusion(r->m[out].members));
         rig_free(r);
     }
 }
@@ -407,6 +414,95 @@ TEST(with_a_secret_the_list_may_have_one_address)
     rig_free(r);
 }
 
+static void set_cut(struct rig *r, int member, bool is_cut)
+{
+    for (int i = 0; i < r->n; i++)
+        r->cut[member][i] = r->cut[i][member] = is_cut && i != member;
+}
+
+/* Two members with the task cpu, and a third server that does not reach them. */
+static struct rig *cluster_and_a_lone_server(void)
+{
+    struct rig *r = equal_files(3, 0);
+    set_cut(r, 2, true);
+    start_all(r);
+    rig_put(r, 0, "cpu", "of the cluster");
+    rig_run(r, 20 * KAP_S);
+    assert_int_equal(kap_members_count(r->m[0].members), 2);
+    assert_null(kap_members_exclusion(r->m[2].members));
+    return r;
+}
+
+static void configure(struct rig *r, int member, enum kap_catalog_kind kind, const char *id, const char *blob)
+{
+    struct kap_error err;
+    OK(kap_catalog_put_provisional(r->m[member].catalog, kind, kap_str(id), kap_str(blob), 0, &err), &err);
+}
+
+TEST(a_refused_server_is_excluded_while_its_cluster_answers)
+{
+    struct rig *r = cluster_and_a_lone_server();
+    rig_put(r, 2, "cpu", "other");
+    for (int round = 0; round < 3; round++) {
+        set_cut(r, 2, false);
+        rig_run(r, 20 * KAP_S);
+        assert_non_null(strstr(kap_members_exclusion(r->m[2].members), "contradict each other (task cpu)"));
+        set_cut(r, 2, true);
+        rig_run(r, 8 * KAP_S);
+        assert_non_null(kap_members_exclusion(r->m[2].members));
+        rig_run(r, 22 * KAP_S);
+        assert_null(kap_members_exclusion(r->m[2].members));
+    }
+    set_cut(r, 2, false);
+    rig_run(r, 20 * KAP_S);
+    rig_drop(r, 2, "cpu");
+    must_be_one(r, 0, 15);
+    assert_null(kap_members_exclusion(r->m[2].members));
+    rig_free(r);
+}
+
+TEST(what_a_lone_server_has_configured_yields_to_its_cluster)
+{
+    struct rig *r = cluster_and_a_lone_server();
+    configure(r, 2, KAP_CATALOG_TASK, "cpu", "run as the file says");
+    configure(r, 2, KAP_CATALOG_TASK, "mem", "new");
+    configure(r, 2, KAP_CATALOG_USER, "root", "deleted in the cluster");
+    rig_pump(r);
+    rig_kill(r, 2);
+    rig_start(r, 2);
+    set_cut(r, 2, false);
+    must_be_one(r, 0, 15);
+    for (int i = 0; i < r->n; i++) {
+        STR_EQ(rig_get(r, i, "cpu"), "of the cluster");
+        STR_EQ(rig_get(r, i, "mem"), "new");
+        assert_null(kap_catalog_get(r->m[i].catalog, KAP_CATALOG_USER, KAP_STR("root")));
+    }
+    rig_free(r);
+}
+
+/* Two empty servers have formed a cluster and loaded their files while the only one with data was away. */
+TEST(what_a_new_cluster_has_configured_yields_to_the_survivor)
+{
+    struct rig *r = equal_files(3, 0);
+    start_all(r);
+    must_be_one(r, 0, 8);
+    rig_put(r, 2, "cpu", "changed by the API");
+    rig_pump(r);
+    rig_kill(r, 2);
+    for (int i = 0; i < 2; i++)
+        wipe(r, i);
+    for (int i = 0; i < 2; i++)
+        rig_start(r, i);
+    rig_run(r, 15 * KAP_S);
+    assert_int_equal(kap_members_count(r->m[0].members), 2);
+    configure(r, 0, KAP_CATALOG_TASK, "cpu", "of the file");
+    rig_start(r, 2);
+    must_be_one(r, 0, 60);
+    for (int i = 0; i < r->n; i++)
+        STR_EQ(rig_get(r, i, "cpu"), "changed by the API");
+    rig_free(r);
+}
+
 TEST(one_that_reaches_nobody_says_so)
 {
     struct rig *r = equal_files(2, 0);
@@ -444,6 +540,9 @@ int main(void)
         cmocka_unit_test(without_a_secret_an_admin_and_strangers_are_asked_for_one),
         cmocka_unit_test(a_ca_vouches_for_servers_with_an_admin),
         cmocka_unit_test(with_a_secret_the_list_may_have_one_address),
+        cmocka_unit_test(a_refused_server_is_excluded_while_its_cluster_answers),
+        cmocka_unit_test(what_a_lone_server_has_configured_yields_to_its_cluster),
+        cmocka_unit_test(what_a_new_cluster_has_configured_yields_to_the_survivor),
         cmocka_unit_test(one_that_reaches_nobody_says_so),
     };
     return RUN_TESTS(tests);

@@ -1,0 +1,281 @@
+/* A member that has lost its catalog, its key or its ID.
+ *
+ * The catalog lists the members, so the file `members` has a copy of that list. With it a member that has lost its
+ * catalog still reaches the others, and receives the definitions from them.
+ *
+ * The others accept a member only with its ID and its key. Without them, a server with [cluster] join takes a new
+ * identity and joins like an empty one. Its definitions wait in catalog.db.former, and are used only if no other server
+ * has any. */
+#include "cluster/membership/cluster_impl.h"
+
+#include "base/files.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "base/shadow.h"
+#include "base/text.h"
+#include "net/rpc/rpc.pb-c.h"
+#include "net/rpc/wire.h"
+#include "storage/damage.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+enum { LIST_BYTES = 1 << 20 };
+
+static char *path_of(const char *data_dir, const char *name)
+{
+    return kap_asprintf("%s/%s", data_dir, name);
+}
+
+static bool exists(const char *data_dir, const char *name)
+{
+    KAP_AUTO_FREE char *path = path_of(data_dir, name);
+    return access(path, F_OK) == 0;
+}
+
+/* ---- the copy of the list: a CatalogMessage, whose digest is the checksum of its entries ---- */
+
+static uint64_t sum_of(const Kap__Rpc__CatalogMessage *m)
+{
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    Kap__Rpc__CatalogMessage plain = *m;
+    plain.digest = 0;
+    kap_rpc_pack(&bytes, &plain.base);
+    return kap_str_hash(kap_buf_str(&bytes)) | 1;
+}
+
+struct list {
+    Kap__Rpc__CatalogEntry entries[KAP_MEMBERS_MAX], *refs[KAP_MEMBERS_MAX];
+    size_t n;
+};
+
+static bool add_entry(void *ctx, const struct kap_catalog_entry *e)
+{
+    struct list *l = ctx;
+    Kap__Rpc__CatalogEntry *to = l->refs[l->n] = &l->entries[l->n];
+    *to = (Kap__Rpc__CatalogEntry)KAP__RPC__CATALOG_ENTRY__INIT;
+    to->id = kap_pb(e->id);
+    to->blob = kap_pb(e->blob);
+    to->origin = kap_pb(e->origin);
+    to->stamp = e->stamp;
+    return ++l->n < KAP_MEMBERS_MAX;
+}
+
+void kap_cluster_copy_list(struct kap_cluster *c)
+{
+    KAP_AUTO_FREE char *path = path_of(c->opts.data_dir, "members"), *fresh = kap_asprintf("%s.new", path);
+    KAP_AUTO_FREE struct list *l = KAP_NEW(struct list);
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 }, stored = { 0 };
+    Kap__Rpc__CatalogMessage m = KAP__RPC__CATALOG_MESSAGE__INIT;
+    if (kap_members_count(c->members) == 1) {
+        (void)unlink(path);
+        return;
+    }
+    kap_catalog_each(c->catalog, KAP_CATALOG_MEMBER, add_entry, l);
+    m.entries = l->refs;
+    m.n_entries = l->n;
+    m.digest = sum_of(&m);
+    kap_rpc_pack(&bytes, &m.base);
+    if (kap_data_read_file(path, LIST_BYTES, &stored, NULL) == KAP_OK &&
+        kap_str_eq(kap_buf_str(&stored), kap_buf_str(&bytes)))
+        return;
+    FILE *f = kap_create_private(fresh);
+    const bool is_written = f && fwrite(bytes.p, 1, bytes.n, f) == bytes.n && fflush(f) == 0 && fsync(fileno(f)) == 0;
+    if (f)
+        fclose(f);
+    if (!is_written || rename(fresh, path) != 0)
+        (void)unlink(fresh);
+}
+
+/* NULL: there is none. */
+static Kap__Rpc__CatalogMessage *read_list(const char *data_dir)
+{
+    KAP_AUTO_FREE char *path = path_of(data_dir, "members");
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
+    if (kap_data_read_file(path, LIST_BYTES, &bytes, NULL) == KAP_ENOTFOUND)
+        return NULL;
+    Kap__Rpc__CatalogMessage *m = kap__rpc__catalog_message__unpack(NULL, bytes.n, (const uint8_t *)bytes.p);
+    if (m && m->digest == sum_of(m))
+        return m;
+    if (m)
+        kap__rpc__catalog_message__free_unpacked(m, NULL);
+    kap_damage_move(path, "nothing is lost: it is a copy of the list of members in catalog.db");
+    return NULL;
+}
+
+/* ---- before the start ---- */
+
+struct found {
+    const char *self;
+    struct kap_map *listed; /* IDs of members, also of removed ones */
+    size_t members;
+    kap_uuid last;
+    struct kap_buf key; /* that the list has of this member */
+};
+
+static void note_member(void *ctx, const struct kap_catalog_row *row)
+{
+    struct found *f = ctx;
+    if (row->kind != KAP_CATALOG_MEMBER || !kap_uuid_valid(row->id))
+        return;
+    kap_map_put(f->listed, row->id, f);
+    if (row->deleted)
+        return;
+    f->members++;
+    memcpy(f->last, row->id.p, KAP_UUID_LEN);
+    Kap__Rpc__MemberInfo *own = kap_str_is(row->id, f->self)
+                                    ? kap__rpc__member_info__unpack(NULL, row->blob.n, (const uint8_t *)row->blob.p)
+                                    : NULL;
+    if (!own)
+        return;
+    kap_buf_add(&f->key, kap_pb_str(own->public_key));
+    kap__rpc__member_info__free_unpacked(own, NULL);
+}
+
+static void restore_list(struct kap_catalog_db *db, const Kap__Rpc__CatalogMessage *copy, struct found *f)
+{
+    for (size_t i = 0; copy && i < copy->n_entries; i++) {
+        const Kap__Rpc__CatalogEntry *e = copy->entries[i];
+        const struct kap_catalog_row row = { .kind = KAP_CATALOG_MEMBER,
+                                             .id = kap_pb_str(e->id),
+                                             .blob = kap_pb_str(e->blob),
+                                             .origin = kap_pb_str(e->origin),
+                                             .stamp = e->stamp };
+        if (kap_map_get(f->listed, row.id))
+            continue;
+        kap_catalog_db_put(db, &row, NULL, NULL, 0);
+        note_member(f, &row);
+    }
+}
+
+static enum kap_status mend_list(const struct kap_cluster_options *opts, bool has_lost_rows, struct found *f,
+                                 struct kap_error *err)
+{
+    struct kap_catalog_db *db;
+    uint64_t watermark;
+    KAP_TRY(kap_catalog_db_open(opts->data_dir, &db, err));
+    enum kap_status st = kap_catalog_db_load(db, note_member, f, &watermark, err);
+    Kap__Rpc__CatalogMessage *copy = read_list(opts->data_dir);
+    if (st == KAP_OK && has_lost_rows && !kap_is_shadow()) {
+        restore_list(db, copy, f);
+        kap_catalog_db_set_incomplete(db, true);
+    }
+    if (st == KAP_OK && opts->identity->is_lost && f->members == 1 && strcmp(f->last, f->self) != 0)
+        kap_catalog_db_forget(db, KAP_CATALOG_MEMBER, kap_str(f->last)); /* its own entry, under the lost ID */
+    if (copy)
+        kap__rpc__catalog_message__free_unpacked(copy, NULL);
+    kap_catalog_db_close(db);
+    return st;
+}
+
+/* A damaged key is reported and set aside, so that a new one is made. */
+static bool has_lost_key(const struct kap_cluster_options *opts, const struct found *f)
+{
+    const struct kap_config_rpc *rpc = kap_config_section(opts->config, "rpc");
+    KAP_AUTO_FREE char *path = path_of(opts->data_dir, "member.key");
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    if (rpc->plain_text || rpc->tls_ca.n)
+        return false;
+    const enum kap_status st = kap_tls_read_public_key(path, &key);
+    if (st == KAP_EINVAL)
+        kap_damage_move(path, "the server has a new key%s",
+                        f->members > 1 ? ", with which it must join its cluster again" : "");
+    return st != KAP_EIO && f->key.n && !kap_str_eq(kap_buf_str(&key), kap_buf_str(&f->key));
+}
+
+static enum kap_status start_anew(const struct kap_cluster_options *opts, const char *why, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *catalog = path_of(opts->data_dir, "catalog.db"), *former = kap_asprintf("%s.former", catalog);
+    KAP_AUTO_FREE char *list = path_of(opts->data_dir, "members");
+    kap_log(KAP_LOG_WARN, "cluster", "this server takes a new identity, and joins its cluster like an empty one",
+            kap_kv_s("why", why), kap_kv_s("former_server_id", opts->identity->server_id));
+    if (rename(catalog, former) != 0)
+        return kap_fail(err, KAP_EIO, "cannot rename %s: %s", catalog, strerror(errno));
+    (void)unlink(list);
+    return kap_identity_renew(opts->data_dir, NULL, opts->identity, err);
+}
+
+enum kap_status kap_cluster_repair_catalog(const char *data_dir, bool *ret_has_lost_rows, struct kap_error *err)
+{
+    static const char *const consequence = "these were definitions, such as tasks, handlers and users. A member of a "
+                                           "cluster takes them from the others; a "
+                                           "single server needs a backup (kapacitord restore)";
+    KAP_AUTO_FREE char *path = path_of(data_dir, "catalog.db");
+    if (exists(data_dir, "catalog.db"))
+        return kap_catalog_db_repair(data_dir, consequence, ret_has_lost_rows, err);
+    *ret_has_lost_rows = exists(data_dir, "alert.db") && !exists(data_dir, "catalog.db.former");
+    if (*ret_has_lost_rows)
+        kap_damage_move(path, "it is missing, so all its rows are lost: %s", consequence);
+    return KAP_OK;
+}
+
+enum kap_status kap_cluster_recover(struct kap_cluster_options *opts, bool has_lost_rows, struct kap_error *err)
+{
+    const struct kap_config_cluster *config = kap_config_section(opts->config, "cluster");
+    struct found f = { .self = opts->identity->server_id, .listed = kap_map_new() };
+    const enum kap_status st = mend_list(opts, has_lost_rows, &f, err);
+    const bool is_unknown = st == KAP_OK && (has_lost_key(opts, &f) || opts->identity->is_lost) && f.members > 1;
+    kap_map_free(f.listed);
+    kap_buf_done(&f.key);
+    if (st != KAP_OK || kap_is_shadow())
+        return st;
+    if (config->join.n && is_unknown)
+        return start_anew(opts, "it has lost its member.key or its ID", err);
+    if (config->join.n && has_lost_rows && f.members == 0)
+        return start_anew(opts, "it has lost its list of members", err);
+    opts->has_lost_identity = is_unknown;
+    return KAP_OK;
+}
+
+/* ---- former definitions ---- */
+
+static void note_former(void *ctx, const struct kap_catalog_row *row)
+{
+    struct kap_cluster_former *f = ctx;
+    if (row->deleted || row->kind >= KAP_CATALOG_KINDS || row->kind == KAP_CATALOG_MEMBER ||
+        row->kind == KAP_CATALOG_KEYRING)
+        return;
+    KAP_GROW(f->entries, f->cap, f->n + 1);
+    f->entries[f->n++] = (struct kap_catalog_entry){ .kind = (enum kap_catalog_kind)row->kind,
+                                                     .id = kap_arena_str(f->arena, row->id),
+                                                     .blob = kap_arena_str(f->arena, row->blob) };
+}
+
+enum kap_status kap_cluster_read_former(struct kap_cluster *c, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *path = path_of(c->opts.data_dir, "catalog.db.former");
+    struct kap_catalog_db *db;
+    uint64_t watermark;
+    if (access(path, F_OK) != 0)
+        return KAP_OK;
+    KAP_TRY(kap_catalog_db_open_file(path, &db, err));
+    c->former.arena = kap_arena_new();
+    const enum kap_status st = kap_catalog_db_load(db, note_former, &c->former, &watermark, err);
+    kap_catalog_db_close(db);
+    return st;
+}
+
+void kap_cluster_forget_former(struct kap_cluster *c)
+{
+    kap_arena_free(c->former.arena);
+    kap_free(c->former.entries);
+    c->former = (struct kap_cluster_former){ 0 };
+}
+
+void kap_cluster_end_recovery(struct kap_cluster *c)
+{
+    if (c->is_incomplete)
+        kap_catalog_db_set_incomplete(c->db, false);
+    c->is_incomplete = false;
+    if (!c->former.arena)
+        return;
+    KAP_AUTO_FREE char *former = path_of(c->opts.data_dir, "catalog.db.former");
+    KAP_AUTO_FREE char *kept = path_of(c->opts.data_dir, "catalog.db.before-join");
+    if (c->former.n && !kap_cluster_has_definitions(c)) {
+        kap_log(KAP_LOG_INFO, "cluster", "no other server has definitions: this one uses its former ones");
+        for (const struct kap_catalog_entry *e = c->former.entries; e < c->former.entries + c->former.n; e++)
+            kap_catalog_seed(c->catalog, e->kind, e->id, e->blob);
+    }
+    kap_cluster_forget_former(c);
+    (void)rename(former, kept);
+}

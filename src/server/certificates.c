@@ -1,0 +1,86 @@
+#include "server/certificates.h"
+
+#include "base/mem.h"
+#include "config/tls.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <time.h>
+
+/* A chain ends with the first of its certificates. A file of CAs has the old and the new one during a renewal, and ends
+ * with the last. 0: the file has no certificate. */
+static int64_t read_expiry(const char *path, bool is_chain)
+{
+    int64_t expires_s = 0;
+    FILE *f = fopen(path, "re");
+    for (X509 *cert; f && (cert = PEM_read_X509(f, NULL, NULL, NULL)); X509_free(cert)) {
+        struct tm tm;
+        const int64_t at_s = ASN1_TIME_to_tm(X509_get0_notAfter(cert), &tm) ? timegm(&tm) : 0;
+        if (at_s && (!expires_s || (at_s < expires_s) == is_chain))
+            expires_s = at_s;
+    }
+    if (f)
+        fclose(f);
+    ERR_clear_error();
+    return expires_s;
+}
+
+static struct kap_api_certificate describe(const struct kap_certificates *c, enum kap_certificate_use use)
+{
+    const struct kap_config_http *http = kap_config_section(c->config, "http");
+    const struct kap_config_rpc *rpc = kap_config_section(c->config, "rpc");
+    const struct kap_api_certificate all[KAP_CERTIFICATE_USES] = {
+        [KAP_CERTIFICATE_HTTPS] = { "http.https-certificate", http->https_enabled ? http->https_certificate.p : NULL },
+        [KAP_CERTIFICATE_RPC] = { "rpc.tls-cert", rpc->tls_cert.n ? rpc->tls_cert.p : NULL },
+        [KAP_CERTIFICATE_RPC_CA] = { "rpc.tls-ca", rpc->tls_ca.n ? rpc->tls_ca.p : NULL },
+    };
+    return (struct kap_api_certificate){ all[use].key, all[use].file, c->expires_s[use] };
+}
+
+void kap_certificates_note(struct kap_certificates *c, enum kap_certificate_use use)
+{
+    const char *file = describe(c, use).file;
+    c->expires_s[use] = file ? read_expiry(file, use != KAP_CERTIFICATE_RPC_CA) : 0;
+}
+
+struct walk {
+    void (*fn)(void *ctx, const struct kap_api_certificate *c);
+    void *ctx;
+    struct kap_buf seen; /* "KEY FILE\n", as elements of a section may share a file */
+};
+
+static void add_client(void *ctx, const char *section, const char *file)
+{
+    struct walk *w = ctx;
+    KAP_AUTO_FREE char *key = kap_asprintf("%s.ssl-cert", section), *line = kap_asprintf("\n%s %s\n", key, file);
+    const struct kap_api_certificate c = { key, file, read_expiry(file, true) };
+    if (!c.expires_s || (w->seen.n && strstr(w->seen.p, line)))
+        return;
+    kap_buf_adds(&w->seen, line);
+    w->fn(w->ctx, &c);
+}
+
+void kap_certificates_each(void *certificates, void (*fn)(void *ctx, const struct kap_api_certificate *c), void *ctx)
+{
+    const struct kap_certificates *all = certificates;
+    struct walk w = { .fn = fn, .ctx = ctx };
+    for (int use = 0; use < KAP_CERTIFICATE_USES; use++) {
+        const struct kap_api_certificate c = describe(all, (enum kap_certificate_use)use);
+        if (c.expires_s)
+            fn(ctx, &c);
+    }
+    kap_config_client_certificates(all->config, add_client, &w);
+    kap_buf_done(&w.seen);
+}
+
+static void write_stat(void *ctx, const struct kap_api_certificate *c)
+{
+    kap_api_stat_begin(ctx, "kapacitor_certificate", (const char *const[]){ "key", c->key, "file", c->file, NULL });
+    kap_api_stat_value(ctx, "expiry_time_seconds", c->expires_s);
+    kap_api_stat_end(ctx);
+}
+
+void kap_certificates_stats(struct kap_certificates *c, struct kap_api_stats *w)
+{
+    kap_certificates_each(c, write_stat, w);
+}
