@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "storage/damage.h"
 #include "storage/db_repair.h"
 #include "storage/write_behind.h"
 #include <sqlite3.h>
@@ -165,6 +166,7 @@ enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **re
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("alert.db") });
     KAP_AUTO_FREE char *path = kap_asprintf("%s/alert.db", data_dir);
     struct kap_behind *db = NULL;
+    const unsigned reports = kap_damage_count();
     KAP_TRY(kap_db_repair(path, &schema,
                           "these were states of alerts, pending notifications or dead letters. A member of a cluster "
                           "takes the first two from the others",
@@ -173,6 +175,10 @@ enum kap_status kap_alert_db_open(const char *data_dir, struct kap_alert_db **re
     struct kap_alert_db *a = KAP_NEW(struct kap_alert_db);
     a->db = db;
     a->events = kap_map_new();
+    /* The state without a topic is the position in the cluster's log. With it, the others would send only later changes,
+     * and not the rows that were lost. */
+    if (kap_damage_count() != reports)
+        kap_alert_db_drop_topic(a, KAP_STR(""));
     const enum kap_status status = load_places(a, err);
     if (status != KAP_OK) {
         kap_alert_db_close(a);

@@ -26,6 +26,12 @@ static struct {
     _Atomic bool is_set;
 } unstored[UNSTORED_MAX];
 static _Atomic size_t nunstored;
+static _Atomic unsigned nreports;
+
+unsigned kap_damage_count(void)
+{
+    return nreports;
+}
 
 void kap_damage_begin(const char *folder)
 {
@@ -194,6 +200,7 @@ static bool report(const char *path, bool moves, const char *loss)
     struct tm tm;
     KAP_AUTO_FREE char *folder = damaged_folder(), *copy = copy_path(folder, path);
     bool is_kept = false;
+    nreports++;
     if (data_dir[0] && kap_make_folder(folder, 0700, NULL) == KAP_OK) {
         delete_oldest(folder);
         is_kept = (moves && rename(path, copy) == 0) || copy_file(path, copy);

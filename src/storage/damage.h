@@ -20,6 +20,8 @@ void kap_damage_copy(const char *path, const char *fmt, ...) __attribute__((form
 /* The same for a file that is of no more use, or is missing: it is moved. False: it could not be, and is still there. */
 bool kap_damage_move(const char *path, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
+/* The number of reports that this process has made. */
+unsigned kap_damage_count(void);
 /* One sentence for each report, the oldest first. */
 void kap_damage_each(void (*fn)(void *ctx, const char *text), void *ctx);
 
