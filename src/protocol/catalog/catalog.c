@@ -514,6 +514,25 @@ static uint64_t acknowledged_stamp(const struct kap_catalog *c)
     return KAP_MIN(acknowledged, open - 1);
 }
 
+/* The member entries count too: at a start they are known before kap_catalog_members() is called. */
+bool catalog_collects_alone(const struct kap_catalog *c)
+{
+    size_t i = 0, staying = 0;
+    void *p;
+    if (c->stats.tombstones == 0)
+        return false;
+    for (size_t k = 0; k < c->npeers; k++)
+        if (c->peers[k]->listed)
+            return false;
+    while (kap_map_next(c->kinds[KAP_CATALOG_MEMBER], &i, NULL, &p)) {
+        const struct entry *e = p;
+        if (!e->e.deleted && !kap_str_eq(e->e.id, c->config.self))
+            return false;
+        staying += e->e.deleted;
+    }
+    return c->stats.tombstones > staying;
+}
+
 void catalog_collect(struct kap_catalog *c)
 {
     if (c->stats.tombstones)
@@ -625,6 +644,8 @@ int64_t kap_catalog_deadline(const struct kap_catalog *c)
 {
     int64_t at = c->failed_stores ? next_store(c) : INT64_MAX;
     bool any = false;
+    if (catalog_collects_alone(c))
+        return KAP_MIN(at, c->round_at);
     for (size_t i = 0; i < c->npeers; i++) {
         const struct peer *p = c->peers[i];
         if (!p->listed || !p->linked)

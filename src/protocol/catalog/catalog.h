@@ -6,8 +6,9 @@
  * change is not acknowledged, and at every full-sync interval. Digests and acknowledgements contain only durable
  * entries.
  *
- * A tombstone is removed when every listed member was seen with the same durable content (never by age); tombstones
- * of members stay. The watermark is the stamp up to which tombstones were removed. Changes always get stamps above
+ * A tombstone is removed when every listed member was seen with the same durable content (never by age), so on a
+ * single server within seconds; tombstones of members stay.
+ * The watermark is the stamp up to which tombstones were removed. Changes always get stamps above
  * it. An entry below it is ignored if its sender does not know the watermark.
  *
  * Inputs: kap_catalog_put/drop (this member's changes), _message (from peers), _stored (from the store), _members,

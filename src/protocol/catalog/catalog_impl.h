@@ -90,5 +90,7 @@ void catalog_push(struct kap_catalog *c, const struct entry *e);
 void catalog_sync_tick(struct kap_catalog *c, int64_t now);
 void catalog_all_durable(struct kap_catalog *c); /* nothing is being stored: sends the digests that are due */
 void catalog_collect(struct kap_catalog *c);
+/* There are tombstones to remove, and no other member whose digest would cause that. */
+bool catalog_collects_alone(const struct kap_catalog *c);
 
 #endif

@@ -431,5 +431,7 @@ void catalog_sync_tick(struct kap_catalog *c, int64_t now)
     if (c->round_at <= now) {
         c->round_at = now + ROUND_NS;
         compare_in_turn(c);
+        if (catalog_collects_alone(c))
+            catalog_collect(c);
     }
 }

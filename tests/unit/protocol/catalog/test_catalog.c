@@ -109,6 +109,31 @@ TEST(a_deletion_wins_over_who_missed_it)
     rig_free(r);
 }
 
+TEST(a_single_server_removes_its_tombstones)
+{
+    struct rig *r = rig_new(2, false);
+    rig_put(r, 0, "cpu", "v1");
+    rig_put(r, 0, "mem", "v1");
+    rig_pump(r);
+    rig_drop(r, 0, "cpu");
+    rig_run(r, 11 * KAP_S);
+    assert_int_equal(kap_catalog_stats(r->m[0].catalog).tombstones, 0);
+    assert_int_equal(kap_catalog_deadline(r->m[0].catalog), INT64_MAX);
+    rig_kill(r, 0);
+    rig_start(r, 0);
+    assert_int_equal(kap_catalog_stats(r->m[0].catalog).tombstones, 0);
+    rig_put(r, 1, "disk", "v1");
+    rig_pump(r);
+    kap_catalog_rebase(r->m[1].catalog); /* A member that is added later gets the rest, and keeps its own. */
+    rig_list_all(r);
+    rig_run(r, 60 * KAP_S);
+    assert_true(agree(r));
+    STR_EQ(rig_get(r, 1, "cpu"), "-");
+    STR_EQ(rig_get(r, 1, "mem"), "v1");
+    STR_EQ(rig_get(r, 0, "disk"), "v1");
+    rig_free(r);
+}
+
 TEST(a_tombstone_goes_when_all_have_seen_it)
 {
     struct rig *r = three();
@@ -449,6 +474,7 @@ int main(void)
         cmocka_unit_test(lost_pushes_are_repaired),
         cmocka_unit_test(for_how_long_one_lacks_changes),
         cmocka_unit_test(a_deletion_wins_over_who_missed_it),
+        cmocka_unit_test(a_single_server_removes_its_tombstones),
         cmocka_unit_test(a_tombstone_goes_when_all_have_seen_it),
         cmocka_unit_test(a_deletion_counts_whose_clock_went_back_over_a_restart),
         cmocka_unit_test(what_is_not_stored_is_not_reported),
