@@ -575,6 +575,17 @@ void kap_topics_finish(struct kap_topics *ts)
     run_due(ts, &d);
 }
 
+/* A topic without handlers goes with its last state, as it would at a restart. Its next event creates it again. */
+static void drop_emptied(struct kap_topics *ts, const struct kap_forgotten *gone)
+{
+    for (size_t i = 0; i < gone->n; i++) {
+        const struct kap_str name = kap_str(gone->v[i].topic);
+        const struct kap_topic *t = kap_topics_find(ts, name);
+        if (t && t->states.n == 0 && t->ndefined == 0 && t->ninlines == 0)
+            free_topic(kap_map_del(ts->topics, name));
+    }
+}
+
 int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns)
 {
     struct due d = { .now_ns = now_ns };
@@ -584,6 +595,7 @@ int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns)
     each_waiting(ts, take_due, &d);
     kap_retired_tick(&ts->retired, now_ns, all_delivered, note_removed, &handlers);
     kap_quiet_tick(ts, now_ns, &gone);
+    drop_emptied(ts, &gone);
     kap_unlock(&ts->lock);
     report_forgotten(ts, &gone);
     report_removed_handlers(ts, &handlers);

@@ -726,6 +726,14 @@ static void old_ok_states_are_deleted(void **state)
     struct kap_event_state st;
     assert_false(kap_topics_state(ts, KAP_STR("t"), KAP_STR("pod-1"), &st, NULL));
     assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("pod-2"), &st, NULL));
+    take(ts, 2, KAP_LEVEL_OK, "a");
+    assert_true(kap_topics_knows(ts, KAP_STR("t")));
+    while (now < 200 * KAP_S)
+        now = kap_topics_tick(ts, now);
+    assert_int_equal(gone, 2);
+    assert_false(kap_topics_knows(ts, KAP_STR("t"))); /* The topic goes with its last state. */
+    take(ts, 3, KAP_LEVEL_CRITICAL, "a");
+    assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("pod-3"), &st, NULL));
     kap_topics_free(ts);
 }
 
