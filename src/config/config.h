@@ -193,6 +193,7 @@ struct kap_config_task { /* [task] */
     bool fill;             /* tasks begin with the past from InfluxDB */
     int64_t max_point_age_ns;
     bool keep_level_on_error, fill_absent_counts;
+    int64_t forget_groups_after_ns; /* 0: never */
 };
 struct kap_config_replay {
     struct kap_str dir;

@@ -395,6 +395,9 @@ static const struct kap_prop task_props[] = {
         "Time between two checkpoints of the state of a task."),
     KEY(INT, struct kap_config_task, memory_budget, "memory-budget",
         "Memory limit of each task, in bytes. A task that exceeds it is stopped with an error. 0: no limit."),
+    KEY(DURATION, struct kap_config_task, forget_groups_after_ns, "forget-groups-after",
+        "Tasks delete the state of groups that have had no data for this long, such as those of removed hosts. 0: "
+        "never."),
     SET(BOOL, struct kap_config_task, fill, "fill", "true",
         "Fill the windows of stream tasks that begin, or have missed data, with the past from InfluxDB."),
     SET(BOOL, struct kap_config_task, keep_level_on_error, "keep-level-on-error", "true",

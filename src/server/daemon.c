@@ -107,7 +107,8 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     const struct kap_config_task *limits = kap_config_section(d->config, "task");
     const struct kap_engine_options engine = { .clock = &kap_clock_system,
                                                .services = &d->services.api,
-                                               .limits.task_bytes = (size_t)KAP_MAX(limits->memory_budget, 0) };
+                                               .limits = { .task_bytes = (size_t)KAP_MAX(limits->memory_budget, 0),
+                                                           .forget_groups_ns = limits->forget_groups_after_ns } };
     KAP_TRY(kap_engine_new(&engine, &d->engine, err));
     kap_engine_set_brake(d->engine, kap_influxdb_brake(d->influxdb));
     kap_influxdb_on_room(d->influxdb, room_at_influxdb, d->engine);

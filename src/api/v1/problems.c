@@ -129,6 +129,11 @@ static void check_input(struct look *l, const struct kap_task_input *in)
     else if (graph->type == KAP_TASK_STREAM && st.latest_ns && silent_ns > patience(&st, true))
         add_silent(&l->missed, in->id, silent_ns);
     check_nodes(l, in->id, &st);
+    if (st.silent_groups)
+        report(l, false,
+               "the groups of task %.*s only grow: %lld have had no data for %d hours; [task] forget-groups-after or "
+               "barrier().idle().delete(TRUE) deletes them",
+               KAP_STR_ARG(in->id), (long long)st.silent_groups, KAP_SILENT_GROUPS_HOURS);
     kap_task_stats_done(&st);
     kap_graph_unref(graph);
 }

@@ -95,6 +95,7 @@ struct kap_task { /* a running task, or a tap */
     struct kap_str run;
     enum kap_task_state state; /* under tasks_lock */
     bool opening;              /* as well */
+    bool is_added;             /* its worker has it; the worker's own */
     struct kap_shard *shard;   /* NULL: failed, or a tap */
     char *error;               /* once it failed */
     struct kap_worker *worker;
@@ -176,6 +177,7 @@ struct kap_worker {
     struct kap_index *index;
     bool quiet; /* no message has come for a while */
     int64_t last_message_ns;
+    int64_t aged_ns; /* monotonic: when the groups of its tasks were aged last */
     uint32_t version;
     struct kap_route *routes;
     uint32_t nroutes;
@@ -301,6 +303,9 @@ void kap_already_read_end(struct kap_worker *w, struct kap_task *t);
 void kap_already_read_expire(struct kap_worker *w, int64_t now_ns);
 /* Whether the state of the branch's task has the i-th point of the worker's batch from InfluxDB. */
 bool kap_already_read(const struct kap_worker *w, const struct kap_branch *b, size_t i);
+
+/* aging.c: on the worker, between two messages. Returns the time until the next call. */
+int64_t kap_worker_age_groups(struct kap_worker *w);
 
 /* index.c: all on the worker */
 struct kap_index *kap_index_new(void);

@@ -22,6 +22,7 @@ static struct kap_engine_limits limits_of(const struct kap_engine_limits *l)
         .max_series = l->max_series ? l->max_series : default_limits.max_series,
         .max_measurements = l->max_measurements ? l->max_measurements : default_limits.max_measurements,
         .task_bytes = l->task_bytes,
+        .forget_groups_ns = l->forget_groups_ns,
         .max_names = l->max_names ? l->max_names : default_limits.max_names,
     };
 }

@@ -36,6 +36,7 @@ struct kap_engine_limits {   /* 0: the default */
     size_t max_measurements; /* ingress counters; further measurements share one, named "" (100,000) */
     size_t task_bytes;       /* that a task may hold before it is ended (no limit) */
     size_t max_names;        /* distinct measurement, tag and field names in the process (4,194,304) */
+    int64_t forget_groups_ns; /* groups without data for so long are deleted (never) */
 };
 
 struct kap_engine_options {
@@ -51,6 +52,9 @@ enum kap_status kap_engine_new(const struct kap_engine_options *opts, struct kap
 /* Stops all tasks (without settle) and the workers. NULL is fine. No call may be under way. */
 void kap_engine_free(struct kap_engine *e);
 
+/* Where no groups are deleted, those without data for so long count in kap_task_stats.silent_groups. */
+enum { KAP_SILENT_GROUPS_HOURS = 48 };
+
 /* ---- tasks ---- */
 
 /* Points that came before a task starts: it gets those that were held since a mark, then all later ones, without those
@@ -58,6 +62,9 @@ void kap_engine_free(struct kap_engine *e);
 struct kap_held {
     const struct kap_hold *hold; /* stays the caller's; NULL: none */
     uint32_t since;
+    /* Replicas on other members have processed the first held points before they were replaced too. Alert nodes skip those
+     * for which their topic has an event. */
+    bool overlaps;
     struct kap_contains contains;
     /* Points that the state has from InfluxDB. They may still arrive here, and do not count again: NULL: there are none. */
     struct kap_point_set *read;

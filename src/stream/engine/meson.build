@@ -1,4 +1,5 @@
 sources += files(
+    'aging.c',
     'already_read.c',
     'by_task.c',
     'each_series.c',

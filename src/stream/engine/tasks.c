@@ -239,7 +239,10 @@ static void run_add(struct kap_worker *w, struct kap_msg *m)
         a->t->contains.from = w->upto + 1;
     kap_worker_add_task(w, a->t);
     if (a->held) {
+        a->t->shard->overlaps = a->held->overlaps;
         kap_hold_feed(w, a->t, a->held);
+        if (a->t->shard) /* else it has failed */
+            a->t->shard->overlaps = false;
         if (a->held->read && a->t->shard)
             kap_already_read_begin(w, a->t, a->held->read);
         sem_post(a->fed);

@@ -44,10 +44,11 @@ static struct timespec in_future(int64_t wait_ns)
     return ts;
 }
 
-/* With the lock held: sleeps until there is a message, or the timer's time, or it is quiet. */
-static void sleep_until(struct kap_worker *w, int64_t next_timer_ns)
+/* With the lock held: sleeps until there is a message, or the timer's time, or it is quiet; `wait_ns` at most. */
+static void sleep_until(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns)
 {
-    int64_t wait_ns = w->quiet ? INT64_MAX : QUIET_NS;
+    if (!w->quiet)
+        wait_ns = KAP_MIN(wait_ns, QUIET_NS);
     if (next_timer_ns) {
         const int64_t timer_ns = next_timer_ns - kap_clock_wall(w->engine->clock);
         wait_ns = KAP_MIN(wait_ns, KAP_MIN(timer_ns, SLEEP_MAX_NS));
@@ -55,21 +56,17 @@ static void sleep_until(struct kap_worker *w, int64_t next_timer_ns)
     if (wait_ns <= 0)
         return;
     w->sleeping = true;
-    if (wait_ns == INT64_MAX) {
-        kap_cond_wait(&w->ready, &w->lock);
-    } else {
-        const struct timespec until = in_future(wait_ns);
-        kap_cond_wait_until(&w->ready, &w->lock, &until);
-    }
+    const struct timespec until = in_future(wait_ns);
+    kap_cond_wait_until(&w->ready, &w->lock, &until);
     w->sleeping = false;
 }
 
 /* All messages that wait; NULL when the time for a timer may have come, or the end, or when it is quiet. */
-static struct kap_msg *take(struct kap_worker *w, int64_t next_timer_ns, bool *quit)
+static struct kap_msg *take(struct kap_worker *w, int64_t next_timer_ns, int64_t wait_ns, bool *quit)
 {
     kap_lock(&w->lock);
     if (!w->head && !w->quit)
-        sleep_until(w, next_timer_ns);
+        sleep_until(w, next_timer_ns, wait_ns);
     struct kap_msg *m = w->head;
     w->head = NULL;
     w->tail = &w->head;
@@ -536,6 +533,7 @@ void kap_worker_add_task(struct kap_worker *w, struct kap_task *t)
         kap_shard_attach(t->shard, call_in, t);
     }
     into_timers(w, t);
+    t->is_added = true;
     w->version++;
 }
 
@@ -594,8 +592,9 @@ static void *work(void *arg)
     struct kap_watched watched = { .name = "a worker", .fatal_s = FATAL_S };
     kap_watched_begin(&watched);
     for (bool quit = false; !quit;) {
+        const int64_t aging_in_ns = kap_worker_age_groups(w);
         const int64_t next_ns = fire_timers(w);
-        struct kap_msg *m = take(w, next_ns, &quit);
+        struct kap_msg *m = take(w, next_ns, aging_in_ns, &quit);
         look_for_quiet(w, m != NULL);
         while (m) {
             struct kap_msg *next = m->next;
@@ -626,6 +625,7 @@ enum kap_status kap_worker_start(struct kap_worker *w, struct kap_engine *e, uns
     w->number = number;
     w->tail = &w->head;
     w->version = 1;
+    w->aged_ns = kap_clock_mono(e->clock);
     w->index = kap_index_new();
     kap_by_task_init(&w->by_task);
     kap_heap_init(&w->timers, timer_cmp, timer_moved);

@@ -15,7 +15,9 @@ static inline void *state_of(struct kap_node *n, struct kap_group *g)
         return NULL;
     if (g->index >= n->nby_index || !n->by_index[g->index] || n->shard->saving)
         return kap_node_group_state(n, g);
-    return n->run->group_size ? n->by_index[g->index]->data : NULL;
+    struct kap_group_state *gs = n->by_index[g->index];
+    gs->silence = 0;
+    return n->run->group_size ? gs->data : NULL;
 }
 
 void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase)
@@ -410,6 +412,16 @@ void kap_shard_delete_group(struct kap_shard *s, struct kap_node *to, struct kap
     enter(s);
     kap_group_ref(g); /* the last node that closes the group must not free it while others use it */
     deliver_delete_group(to, g, 0);
+    kap_group_unref(s->groups, g);
+    leave(s);
+}
+
+void kap_shard_end_group(struct kap_shard *s, struct kap_node *to, struct kap_group *g)
+{
+    enter(s);
+    kap_group_ref(g);
+    for (size_t in = 0; in < KAP_MAX(to->gn->nparents, 1) && kap_node_has_group(to, g); in++)
+        deliver_delete_group(to, g, (int)in);
     kap_group_unref(s->groups, g);
     leave(s);
 }

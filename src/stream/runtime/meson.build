@@ -13,6 +13,7 @@ sources += files(
     'save.c',
     'series_times.c',
     'shadow_services.c',
+    'silent_groups.c',
     'snapshot.c',
     'stats.c',
     'surge.c',

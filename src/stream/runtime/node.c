@@ -39,7 +39,7 @@ void *kap_node_first_state(const struct kap_node *n)
 
 bool kap_node_recovers(const struct kap_node *n)
 {
-    return n->shard->recovery != KAP_RECOVERY_NONE;
+    return n->shard->recovery != KAP_RECOVERY_NONE || n->shard->first->overlaps;
 }
 
 struct kap_str kap_node_task_run(const struct kap_node *n)
@@ -152,6 +152,7 @@ void *kap_node_group_state(struct kap_node *n, struct kap_group *g)
     }
     if (n->shard->saving)
         kap_saving_touch(n, gs);
+    gs->silence = 0;
     return n->run->group_size ? gs->data : NULL;
 }
 

@@ -90,7 +90,10 @@ static void deliver_one(struct kap_node *to, int in, const struct kap_rows *r, u
 static void *state_in(const struct kap_node *n, const struct kap_group *g)
 {
     struct kap_group_state *gs = g->index < n->nby_index ? n->by_index[g->index] : NULL;
-    return gs ? gs->data : NULL;
+    if (!gs)
+        return NULL;
+    gs->silence = 0;
+    return gs->data;
 }
 
 /* States of the points' groups, up to the first that the node has none for yet. */

@@ -238,7 +238,7 @@ void kap_shard_stats(const struct kap_shard *s, struct kap_task_stats *ret)
                                                      nedges * sizeof(struct kap_edge_stats));
     struct kap_edge_stats *edges = (struct kap_edge_stats *)(nodes + s->n);
     int64_t *collected = (int64_t *)(edges + nedges), *counters = collected + s->n;
-    *ret = (struct kap_task_stats){ .n = s->n, .nodes = nodes };
+    *ret = (struct kap_task_stats){ .n = s->n, .nodes = nodes, .silent_groups = kap_counter_get(&s->silent_groups) };
     for (size_t i = 0; i < s->n; i++)
         begin_stats(&s->nodes[i], &counters, &edges, &nodes[i]);
     const struct kap_shard *lane;

@@ -38,8 +38,9 @@ struct kap_out { /* one edge */
 
 struct kap_group_state {
     struct kap_group *group;
-    uint32_t order; /* place in kap_node.order */
-    uint32_t saved; /* number of the last save that has it, or that it came after */
+    uint32_t order : 28;  /* place in kap_node.order */
+    uint32_t silence : 4; /* 0 after each message: see stream/runtime/silent_groups.h */
+    uint32_t saved;       /* number of the last save that has it, or that it came after */
     _Alignas(8) char data[];
 };
 
@@ -102,6 +103,7 @@ struct kap_shard {
     bool follows; /* a node wants to know the steps of messages */
     bool watched; /* the present message is timed, followed or recovered */
     enum kap_recovery_phase recovery;
+    bool overlaps;                            /* see kap_held.overlaps; of the first */
     bool silent;                              /* errors are counted, and not logged */
     const struct kap_step *steps;             /* of the present message, while it is watched */
     struct kap_shard *first;                  /* the task's own shard: this one, or the one that this is a lane of */
@@ -132,6 +134,8 @@ struct kap_shard {
     /* Points that came for the stream node, where an index keeps them from it; NULL: they pass it. */
     int64_t (*entered)(void *ctx);
     void *entered_ctx;
+    uint32_t first_groups;     /* their number when silent ones were first looked for */
+    kap_counter silent_groups; /* see struct kap_task_stats */
     struct kap_error *failure; /* the first of kap_node_fail(); NULL until then */
     int64_t filled_from_ns;    /* its state has points that were read from InfluxDB, from then on; 0: none */
     /* Calls from outside. While a worker runs the shard, `call_in` asks it to call kap_shard_wake(), once. */
@@ -176,6 +180,8 @@ void kap_shard_barrier(struct kap_shard *s, struct kap_node *to, const struct ka
 void kap_shard_answered(struct kap_shard *s, struct kap_node *query, int64_t time_ns); /* see kap_node_run.answered */
 void kap_shard_progress(struct kap_shard *s, struct kap_node *from, const struct kap_progress *p);
 void kap_shard_delete_group(struct kap_shard *s, struct kap_node *to, struct kap_group *g);
+/* The same from all parents of the node. */
+void kap_shard_end_group(struct kap_shard *s, struct kap_node *to, struct kap_group *g);
 void kap_shard_finish(struct kap_shard *s); /* the data has ended */
 void kap_shard_settle(struct kap_shard *s); /* the task is being stopped, but its data continue */
 

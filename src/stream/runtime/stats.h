@@ -32,6 +32,7 @@ struct kap_task_stats {
     int64_t pause_ns;             /* the longest one in it; when steady but one, as that may have been an outage */
     bool is_steady;               /* it came often enough to know its rhythm */
     int64_t bytes, cpu_ns;        /* sums over the nodes */
+    int64_t silent_groups;        /* if its groups only grow: those that get no data any more; else 0 */
     struct kap_node_stats *nodes; /* in the order of the graph */
     size_t n;
 };

@@ -2,6 +2,7 @@
  * is the same, in the same order, as one by one on a single worker. */
 #include "stream/nodes/script.h"
 
+#include "base/duration.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/explain.h"
 #include "stream/engine/trace.h"
@@ -397,6 +398,108 @@ static void a_memory_budget_ends_the_task_alone(void **state)
     }
 }
 
+/* --- groups without data --- */
+
+static _Atomic int64_t hours;
+
+static int64_t read_hours(void *ctx)
+{
+    return (atomic_load(&hours) + 1) * KAP_HOUR;
+}
+
+static struct kap_engine *make_aging(unsigned workers, int64_t forget_ns)
+{
+    static const struct kap_clock clock = { read_hours, read_hours, NULL };
+    static struct kap_services services;
+    struct kap_engine *e;
+    services = kap_services_none;
+    services.clock = &clock;
+    const struct kap_engine_options options = {
+        .workers = workers, .clock = &clock, .services = &services, .limits.forget_groups_ns = forget_ns
+    };
+    assert_int_equal(kap_engine_new(&options, &e, NULL), KAP_OK);
+    return e;
+}
+
+/* Hosts first .. last - 1 send two points every six hours. */
+static void live(struct kap_engine *e, int first, int last, int for_hours)
+{
+    for (int passed = 0; passed < for_hours; passed += 6) {
+        KAP_AUTO_BUF struct kap_buf b = { 0 };
+        for (int i = 0; i < 2 * (last - first); i++)
+            kap_buf_addf(&b, "m,host=h%d v=1 %lld\n", first + i / 2, (long long)read_hours(NULL) + i % 2);
+        const struct kap_write w = { .db = KAP_STR("db"), .rp = KAP_STR("rp"), .body = kap_buf_str(&b) };
+        assert_int_equal(kap_engine_write(e, &w, NULL, NULL), KAP_OK);
+        for (int round = 0; round < 4; round++) { /* The first two process the points, the others the time. */
+            atomic_fetch_add(&hours, round == 2 ? 6 : 0);
+            kap_engine_drain(e);
+        }
+    }
+}
+
+/* The most groups that a node has. */
+static int64_t groups_of(struct kap_engine *e, size_t task, int64_t *ret_silent)
+{
+    struct kap_task_stats st;
+    struct kap_graph *graph;
+    char id[8];
+    int64_t most = 0;
+    assert_int_equal(kap_engine_task_stats(e, id_of(task, id), &st, &graph, NULL), KAP_OK);
+    for (size_t i = 0; i < st.n; i++)
+        most = KAP_MAX(most, st.nodes[i].working_cardinality);
+    *ret_silent = st.silent_groups;
+    kap_task_stats_done(&st);
+    kap_graph_unref(graph);
+    return most;
+}
+
+static void silent_groups_are_deleted(void **state)
+{
+    static const char *const keeping[] = {
+        "s|window().period(1h).every(1h)|mean('v')|httpOut('x')",
+        "s|derivative('v')|stateCount(lambda: TRUE)",
+        "stream|from().measurement('m')|groupBy('host')|window().periodCount(100).everyCount(100)",
+        "s|join(s|where(lambda: FALSE)).as('a', 'b')|cumulativeSum('a.v')",
+        "s|max('v')|join(s|min('v')).as('a', 'b')|httpOut('x')",
+        "s|union(s|difference('v'))|cumulativeSum('v')",
+    };
+    for (unsigned workers = 1; workers <= 4; workers += 3) {
+        struct kap_engine *e = make_aging(workers, 48 * KAP_HOUR);
+        int64_t silent;
+        for (size_t i = 0; i < KAP_COUNT(keeping); i++)
+            start(e, i, keeping[i], KAP_STR(""));
+        live(e, 0, HOSTS, 12);
+        live(e, 0, 20, 42);
+        for (size_t i = 0; i < KAP_COUNT(keeping); i++)
+            assert_int_equal(groups_of(e, i, &silent), HOSTS);
+        live(e, 0, 20, 12);
+        for (size_t i = 0; i < KAP_COUNT(keeping); i++)
+            assert_int_equal(groups_of(e, i, &silent), 20);
+        live(e, 0, HOSTS, 12);
+        for (size_t i = 0; i < KAP_COUNT(keeping); i++)
+            assert_int_equal(groups_of(e, i, &silent), HOSTS);
+        kap_engine_free(e);
+    }
+}
+
+static void a_task_whose_groups_only_grow_is_reported(void **state)
+{
+    struct kap_engine *e = make_aging(2, 0);
+    int64_t silent;
+    start(e, 0, "s|window().period(1h).every(1h)", KAP_STR(""));
+    live(e, 0, 1100, 6);
+    live(e, 0, 10, 60); /* The others may return. */
+    assert_int_equal(groups_of(e, 0, &silent), 1100);
+    assert_int_equal(silent, 0);
+    live(e, 2000, 2200, 6);
+    assert_int_equal(groups_of(e, 0, &silent), 1300);
+    assert_int_equal(silent, 1090);
+    live(e, 0, 1100, 6);
+    assert_int_equal(groups_of(e, 0, &silent), 1300);
+    assert_int_equal(silent, 0);
+    kap_engine_free(e);
+}
+
 int main(void)
 {
     size_t n = 0;
@@ -410,6 +513,8 @@ int main(void)
         cmocka_unit_test(traces_and_explanations_are_those_of_one_worker),
         cmocka_unit_test(a_failing_task_stops_at_the_same_point),
         cmocka_unit_test(a_memory_budget_ends_the_task_alone),
+        cmocka_unit_test(silent_groups_are_deleted),
+        cmocka_unit_test(a_task_whose_groups_only_grow_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

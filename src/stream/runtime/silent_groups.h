@@ -1,0 +1,15 @@
+/* Groups that get no data any more, such as those of hosts that were replaced. Nodes keep their state for ever unless
+ * a barrier deletes it. Each state of a group counts the steps of time since its last message. A group is silent when no node
+ * of the task has had a message of it for KAP_SILENCE_STEPS. Threads: the task's worker, between two messages. */
+#ifndef KAP_STREAM_RUNTIME_SILENT_GROUPS_H
+#define KAP_STREAM_RUNTIME_SILENT_GROUPS_H
+
+#include "stream/runtime/run.h"
+
+enum { KAP_SILENCE_STEPS = 8 };
+
+/* `steps` have passed since the last call. `forget`: silent groups are deleted, as by barrier().delete(TRUE). Otherwise
+ * they are counted in kap_task_stats.silent_groups. */
+void kap_shard_age_groups(struct kap_shard *s, int64_t steps, bool forget);
+
+#endif
