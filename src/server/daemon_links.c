@@ -197,9 +197,12 @@ static void deleted(void *ctx, struct kap_str id, int64_t run_ns)
     kap_alerts_forget_task(d->alerts, id, run_ns);
 }
 
-static void reloads(void *ctx)
+static bool reloads(void *ctx, struct kap_str id, int64_t run_ns)
 {
-    kap_alerts_catch_up(((const struct kap_daemon *)ctx)->alerts);
+    const struct kap_daemon *d = ctx;
+    const bool has_others = run_ns && kap_handover_await_end(d->handover, id, run_ns);
+    kap_alerts_catch_up(d->alerts);
+    return has_others;
 }
 
 static enum kap_status source_start(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,

@@ -288,7 +288,7 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
             def->run_ns = def->modified_ns;
         st = put_update(t, old, def, err);
         if (st == KAP_OK && def->enabled && (def->reloading || tries_again))
-            st = kap_tasks_reload(t, def, err);
+            st = kap_tasks_reload(t, def, true, err);
         else if (st == KAP_OK && starts)
             st = kap_tasks_run(t, def, err);
         else if (st == KAP_OK && def->reloading)

@@ -60,6 +60,7 @@ struct kap_task_entry { /* in the table; under the table's lock */
     struct kap_restart restart;
     char *error; /* why it does not execute; NULL: nothing is wrong. Of this member only */
     struct kap_running running;
+    int64_t next_run_ns;       /* that a reload is about to start; 0: none is */
     struct kap_parked *parked; /* NULL: there is none */
 };
 
@@ -157,13 +158,17 @@ void kap_tasks_drop(struct kap_tasks *t, enum kap_definition_kind kind, struct k
 void kap_tasks_free_tables(struct kap_tasks *t);
 struct kap_running kap_tasks_running(struct kap_tasks *t, struct kap_str id); /* zeros: no such task */
 void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph, bool empty);
+void kap_tasks_set_next_run(struct kap_tasks *t, struct kap_str id, int64_t run_ns);
+int64_t kap_tasks_next_run(struct kap_tasks *t, struct kap_str id);
 void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving);
 
 /* run.c; under the change lock. Starting is a no-op where the task is not placed. */
 bool kap_tasks_is_placed(const struct kap_tasks *t, struct kap_str id);
 enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err);
-/* Stops a task and starts it with `def`. Unchanged nodes keep their state, and no point is lost in between. */
-enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err);
+/* Stops a task and starts it with `def`. Unchanged nodes keep their state, and no point is lost in between.
+ * `awaits_replicas`: it first waits a moment for the other members to stop it, so that no alert is raised twice. */
+enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def, bool awaits_replicas,
+                                 struct kap_error *err);
 /* What it held is given up. */
 void kap_tasks_halt(struct kap_tasks *t, struct kap_str id, bool settle);
 void kap_tasks_halted(struct kap_tasks *t, struct kap_str id); /* it has been stopped otherwise */

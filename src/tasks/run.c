@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/engine/held_input.h"
+#include "tasks/checkpoint.h"
 
 #include <stdatomic.h>
 
@@ -62,23 +63,31 @@ static void reload_unref(void *ctx)
     kap_free(r);
 }
 
-enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err)
+enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def, bool awaits_replicas,
+                                 struct kap_error *err)
 {
+    const int64_t old_run_ns = kap_tasks_running(t, def->id).run_ns;
     const bool holds = t->opt.engine && t->started && def->type == KAP_TASK_STREAM && kap_tasks_is_placed(t, def->id);
     struct kap_hold *hold = holds ? kap_engine_hold_after(t->opt.engine, def->id, def->dbrps, def->ndbrps,
                                                           RELOAD_HELD_BYTES)
                                   : NULL;
+    if (hold) /* Other members wait for this state. Their own would lack the points since they stopped the task. */
+        kap_tasks_set_next_run(t, def->id, def->run_ns);
     kap_tasks_pause(t, def->id);
-    if (t->opt.reloads)
-        t->opt.reloads(t->opt.placed_ctx);
+    const bool overlaps = t->opt.reloads &&
+                          t->opt.reloads(t->opt.placed_ctx, def->id, hold && awaits_replicas ? old_run_ns : 0);
     if (!hold)
         return kap_tasks_run(t, def, err);
     struct reload *r = KAP_NEW(struct reload);
     *r = (struct reload){ .hold = hold, .refs = 2 };
-    const struct kap_task_begin from = { .held = { .hold = hold, .since = 1 },
-                                         .release = reload_unref,
-                                         .release_ctx = r };
+    const struct kap_task_begin from = {
+        .held = { .hold = hold, .since = 1, .overlaps = overlaps },
+        .is_last = t->opt.checkpoints && kap_checkpoint_time(t->opt.checkpoints, def->id), /* It lacks no point. */
+        .release = reload_unref,
+        .release_ctx = r,
+    };
     const enum kap_status st = begin(t, def, &from, err);
+    kap_tasks_set_next_run(t, def->id, 0);
     kap_hold_release_brake(hold); /* A start that was set aside must not delay the input of other tasks. */
     reload_unref(r);
     return st;
@@ -154,6 +163,9 @@ static bool has_failed(struct kap_tasks *t, struct kap_str id)
 
 struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id)
 {
+    const int64_t next_run_ns = kap_tasks_next_run(t, id);
+    if (next_run_ns)
+        return (struct kap_task_here){ .presence = KAP_TASK_ABSENT, .run_ns = next_run_ns, .starts = true };
     const struct kap_running r = kap_tasks_running(t, id);
     struct kap_task_here here = { .presence = presence_of(t, id, &r), .run_ns = r.run_ns, .graph = r.graph };
     here.fills = here.presence == KAP_TASK_SEEKING && kap_fills_has(t->fills, id);

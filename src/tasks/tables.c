@@ -150,6 +150,24 @@ struct kap_running kap_tasks_running(struct kap_tasks *t, struct kap_str id)
     return r;
 }
 
+void kap_tasks_set_next_run(struct kap_tasks *t, struct kap_str id, int64_t run_ns)
+{
+    kap_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    if (e)
+        e->next_run_ns = run_ns;
+    kap_unlock(&t->lock);
+}
+
+int64_t kap_tasks_next_run(struct kap_tasks *t, struct kap_str id)
+{
+    kap_lock(&t->lock);
+    const struct kap_task_entry *e = kap_map_get(t->tasks, id);
+    const int64_t run_ns = e ? e->next_run_ns : 0;
+    kap_unlock(&t->lock);
+    return run_ns;
+}
+
 void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving)
 {
     kap_lock(&t->lock);

@@ -55,8 +55,9 @@ struct kap_tasks_options {
      * not call back. May be NULL. */
     void (*deleted)(void *ctx, struct kap_str id, int64_t run_ns);
     /* A task has stopped and starts again at once. Returns when the topics have its last alert events, as changed alert
-     * nodes take their levels from there. May be NULL. */
-    void (*reloads)(void *ctx);
+     * nodes take their levels from there. Unless `run_ns` is 0, also those of that run on other members; true: there are
+     * other members. May be NULL. */
+    bool (*reloads)(void *ctx, struct kap_str id, int64_t run_ns);
     void *placed_ctx; /* of these six */
     /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
      * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */

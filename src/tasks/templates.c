@@ -53,7 +53,7 @@ static enum kap_status reload_from(struct kap_tasks *t, const struct kap_definit
         def->run_ns = kap_clock_wall(t->opt.clock);
     enum kap_status st = kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), err);
     if (st == KAP_OK && def->enabled)
-        st = kap_tasks_reload(t, def, err);
+        st = kap_tasks_reload(t, def, false, err); /* A template may have thousands of tasks. */
     kap_definition_unref(def);
     return st;
 }

@@ -116,5 +116,40 @@ class Reload(unittest.TestCase):
         self.assertEqual([(d.event['level'], d.event['duration'] // 60e9) for d in sink.all()], [('CRITICAL', 0), ('OK', 10)])
 
 
+class InACluster(unittest.TestCase):
+    def test_every_point_counts_once_on_all_members(self):
+        with Cluster(BUILD, ('a', 'b')) as cluster:
+            members = cluster.start().join().members
+
+            def await_version(version):
+                for member in members:
+                    wait_for('the new task runs', lambda m=member: m.running() == {'t'} and any(
+                        s['tags']['version'] == str(version) for s in m.get('/tasks/t/out')['series'] or ()), 30)
+
+            members[0].post('/tasks', {'id': 't', 'dbrps': DBRPS, 'status': 'enabled', 'script': counter(0)})
+            wait_for('both run it', lambda: all(m.running() == {'t'} for m in members), 30)
+            done = threading.Event()
+
+            def write():
+                written = 0
+                while not done.wait(0.01):
+                    written += 1
+                    for member in members:
+                        member.write(f'm v=1i {START + written}', precision='s')
+                return written
+
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                writer = pool.submit(write)
+                try:
+                    for version in range(1, 4):
+                        await_version(version - 1)
+                        members[version % 2].request('PATCH', '/kapacitor/v1/tasks/t', {'script': counter(version), 'reload': True})
+                    await_version(3)
+                finally:
+                    done.set()
+            for member in members:
+                wait_for('all points count', lambda m=member: m.get('/tasks/t/out')['series'][0]['values'][0][1] == writer.result())
+
+
 if __name__ == '__main__':
     unittest.main(argv=[sys.argv[0], '-v'])

@@ -9,6 +9,8 @@
 #define ROUND_NS (250 * HANDOVER_MS)
 #define KEEP_POINTS_NS (60000 * HANDOVER_MS)
 #define LEAVE_AGAIN_NS (30000 * HANDOVER_MS) /* a member whose removal failed takes tasks again */
+#define ENDS_NS (1000 * HANDOVER_MS)         /* for other members to stop a task that was changed here */
+#define ACCEPTED_NS (150 * HANDOVER_MS)      /* for their last events to be offered to the leader, and accepted */
 
 /* --- tasks that leave --- */
 
@@ -257,6 +259,19 @@ bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t 
     }
     kap_free(s.id);
     return found;
+}
+
+bool kap_handover_await_end(struct kap_handover *h, struct kap_str task, int64_t run_ns)
+{
+    char member[KAP_UUID_LEN + 1];
+    const int64_t until_ns = handover_now(h) + ENDS_NS;
+    if (!handover_somebody_stays(h))
+        return false;
+    while (kap_handover_who_runs(h, task, run_ns, member) && handover_now(h) < until_ns &&
+           handover_pass(h, 10 * HANDOVER_MS))
+        continue;
+    (void)handover_pass(h, ACCEPTED_NS);
+    return true;
 }
 
 struct not_here {

@@ -100,6 +100,9 @@ void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member);
 
 /* Another member on which a task runs. Any thread but the loop's. */
 bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, char ret_member[37]);
+/* Waits until no other member has this run of the task, for a second at most, and then for their last alert events. False:
+ * no other member is reached. */
+bool kap_handover_await_end(struct kap_handover *h, struct kap_str task, int64_t run_ns);
 /* The IDs of enabled tasks that do not run here and run elsewhere, in byte order. Any thread but the loop's. */
 size_t kap_handover_elsewhere(struct kap_handover *h, struct kap_arena *arena, struct kap_str **ret);
 
