@@ -85,7 +85,8 @@ const char *kap_abort_reason(void)
 
 void kap_wait_begin(const char *what)
 {
-    kap_assert_may_wait(what);
+    if (kap_on_loop())
+        kap_abort("the control loop must not wait, but waits for %s", what);
     atomic_store_explicit(&kap_activity.waits, true, memory_order_relaxed);
 }
 

@@ -42,7 +42,7 @@ void kap_lock_read(kap_rwlock *l);
 void kap_lock_write(kap_rwlock *l);
 void kap_unlock_rw(kap_rwlock *l);
 
-/* The control loop must not call these: see kap_assert_may_wait(). The timed ones return 0 or ETIMEDOUT. */
+/* The control loop must not call these: see kap_wait_begin(). The timed ones return 0 or ETIMEDOUT. */
 void kap_cond_wait(pthread_cond_t *cond, kap_mutex *m);
 /* Waits for so long at most, also when the wall clock is set meanwhile. */
 int kap_cond_wait_for(pthread_cond_t *cond, kap_mutex *m, int64_t ns);

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 
 #include <errno.h>
-#include <execinfo.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mman.h>
@@ -85,18 +84,6 @@ void kap_set_on_loop(bool on)
 bool kap_on_loop(void)
 {
     return on_loop;
-}
-
-void kap_assert_may_wait(const char *what)
-{
-    FILE *f = on_loop ? fopen("/tmp/kapacitor-loop-waits", "ae") : NULL;
-    if (f) {
-        void *stack[12];
-        fprintf(f, "%s\n", what);
-        fflush(f);
-        backtrace_symbols_fd(stack, backtrace(stack, KAP_COUNT(stack)), fileno(f));
-        fclose(f);
-    }
 }
 
 void kap_thread_join(pthread_t thread)

@@ -21,10 +21,7 @@ void kap_thread_signal_stack(void);
 bool kap_on_loop(void);
 void kap_set_on_loop(bool on);
 
-/* The control loop never waits: the other threads wait for it, and so do the other members. Every function that waits calls
- * this first. On the loop it aborts, also in release builds, so that the fault shows as a stack and not as a silent hang. */
-void kap_assert_may_wait(const char *what);
-
+/* The control loop must not call these: see kap_wait_begin() in base/activity.h. */
 void kap_thread_join(pthread_t thread);
 void kap_sem_wait(sem_t *sem);
 void kap_sleep(int64_t ns);
