@@ -60,6 +60,7 @@ docs: debug
 	@$(DEBUG)/tests/docs/docs_lambda docs/lambda.md
 	@$(DEBUG)/tests/docs/docs_nodes docs --run
 	@$(DEBUG)/tests/docs/docs_handlers docs
+	@$(DEBUG)/tests/docs/docs_permissions docs/permissions.md
 	@$(DEBUG)/tests/docs/docs_config docs/configuration.md etc/kapacitor.conf
 format: setup-check
 	git ls-files '*.c' '*.h' | xargs clang-format-14 -i

@@ -4449,7 +4449,7 @@ components:
         may-read: {type: boolean}
         rights:
           type: array
-          items: {type: string, enum: [api, read_api, config_api, write_points, exec_api]}
+          items: {type: string, enum: [api, read_api, config_api, write_points, exec_api, file_api]}
         server:
           type: object
           required: [id, name, version]
@@ -4626,7 +4626,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, read_api, config_api, write_points, all]
     UserChange:
       type: object
       properties:
@@ -4638,7 +4638,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, read_api, config_api, write_points, all]
     User:
       type: object
       required: [link, name]
@@ -4652,7 +4652,7 @@ components:
           type: array
           items:
             type: string
-            enum: [none, api, exec_api, read_api, config_api, write_points, all]
+            enum: [none, api, exec_api, file_api, read_api, config_api, write_points, all]
     Vars:
       type: object
       required: [cluster_id, server_id, host, product, version, num_tasks, num_enabled_tasks, num_subscriptions, kapacitor,

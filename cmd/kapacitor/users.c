@@ -17,7 +17,8 @@ static struct {
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "type", &given.type, "normal or admin. An admin may do everything." },
     { KAP_FLAG_LIST, "permission", &given.permissions,
-      "api, exec_api, read_api, config_api, write_points, all or none; may be given several times. What was there is "
+      "api, exec_api, file_api, read_api, config_api, write_points, all or none; may be given several times. What was "
+      "there is "
       "replaced." },
     { KAP_FLAG_BOOL, "password", &given.password, "change: ask for a new password." },
     KAP_JSON_FLAG,

@@ -19,9 +19,9 @@ void kap_input_tls_init(struct kap_input_tls *tls);
 
 /* For a configuration with a member `tls`. */
 #define KAP_INPUT_TLS_PROPS(type) \
-    KAP_PROP_AT(STRING, type, tls.ca, NULL, "ssl-ca", "PEM file of the certificate authorities to trust."), \
-        KAP_PROP_AT(STRING, type, tls.cert, NULL, "ssl-cert", "PEM file of the client certificate."), \
-        KAP_PROP_AT(STRING, type, tls.key, NULL, "ssl-key", "PEM file of the private key of that certificate."), \
+    KAP_PROP_PATH(STRING, type, tls.ca, "ssl-ca", "PEM file of the certificate authorities to trust."), \
+        KAP_PROP_PATH(STRING, type, tls.cert, "ssl-cert", "PEM file of the client certificate."), \
+        KAP_PROP_PATH(STRING, type, tls.key, "ssl-key", "PEM file of the private key of that certificate."), \
         KAP_PROP_AT(STRING, type, tls.server_name, NULL, "ssl-server-name", \
                     "Host name in the certificate, if it differs from the address."), \
         KAP_PROP_AT(BOOL, type, tls.insecure_skip_verify, NULL, "insecure-skip-verify", \

@@ -88,7 +88,7 @@ static enum kap_status define(struct load *l, enum kap_definition_kind kind, con
     struct kap_tasks *t = l->opt->tasks;
     const struct kap_str id = f->id;
     KAP_AUTO_FREE char *program = kap_asprintf("file %s", f->path);
-    const struct kap_task_author author = { .may_exec = true, .program = kap_str(program) };
+    const struct kap_task_author author = { .host_right = KAP_HOST_EXEC, .program = kap_str(program) };
     KAP_AUTO_BUF struct kap_buf body = { 0 };
     KAP_AUTO_BUF struct kap_buf ignored = { 0 };
     struct kap_task_request rq;

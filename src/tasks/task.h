@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "lang/pipeline/host.h"
 #include "stream/engine/engine.h"
 #include "config/definitions/definitions.h"
 
@@ -163,7 +164,7 @@ struct kap_task_view {
 
 /* Who makes a change. The task's versions tell it. */
 struct kap_task_author {
-    bool may_exec;       /* run programs and write files of this machine */
+    enum kap_host_right host_right;
     struct kap_str user; /* who is logged in; empty: nobody */
     struct kap_str program;
 };
@@ -176,12 +177,14 @@ enum kap_status kap_task_update_by(struct kap_tasks *t, const struct kap_task_au
 static inline enum kap_status kap_task_create(struct kap_tasks *t, struct kap_str body, bool may_exec,
                                               struct kap_buf *out, struct kap_error *err)
 {
-    return kap_task_create_by(t, &(struct kap_task_author){ .may_exec = may_exec }, body, out, err);
+    return kap_task_create_by(t, &(struct kap_task_author){ .host_right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING },
+                              body, out, err);
 }
 static inline enum kap_status kap_task_update(struct kap_tasks *t, struct kap_str id, struct kap_str body,
                                               bool may_exec, struct kap_buf *out, struct kap_error *err)
 {
-    return kap_task_update_by(t, &(struct kap_task_author){ .may_exec = may_exec }, id, body, out, err);
+    return kap_task_update_by(t, &(struct kap_task_author){ .host_right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING },
+                              id, body, out, err);
 }
 enum { KAP_VERSIONS_MAX = 50 }; /* stored of a task; fewer when they are large */
 /* All versions, the latest first; number > 0: one, with its script. */
@@ -194,14 +197,15 @@ enum kap_status kap_task_list(struct kap_tasks *t, const struct kap_task_view *v
                               struct kap_error *err);
 bool kap_task_exists(struct kap_tasks *t, struct kap_str id);
 
-enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, bool may_exec, struct kap_buf *out,
-                                    struct kap_error *err);
+enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, enum kap_host_right right,
+                                    struct kap_buf *out, struct kap_error *err);
 enum kap_status kap_template_update_by(struct kap_tasks *t, const struct kap_task_author *author, struct kap_str id,
                                        struct kap_str body, struct kap_buf *out, struct kap_error *err);
 static inline enum kap_status kap_template_update(struct kap_tasks *t, struct kap_str id, struct kap_str body,
                                                   bool may_exec, struct kap_buf *out, struct kap_error *err)
 {
-    return kap_template_update_by(t, &(struct kap_task_author){ .may_exec = may_exec }, id, body, out, err);
+    return kap_template_update_by(
+        t, &(struct kap_task_author){ .host_right = may_exec ? KAP_HOST_EXEC : KAP_HOST_NOTHING }, id, body, out, err);
 }
 enum kap_status kap_template_delete(struct kap_tasks *t, struct kap_str id, struct kap_error *err);
 enum kap_status kap_template_show(struct kap_tasks *t, struct kap_str id, const struct kap_task_view *view,

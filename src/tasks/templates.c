@@ -13,7 +13,7 @@ static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, 
     struct kap_tick_script *script;
     enum kap_status st = kap_script_parse(def->script, &script, err);
     if (st == KAP_OK) {
-        st = kap_definition_check_script(t, def, script, true, rq->may_exec, err);
+        st = kap_definition_check_script(t, def, script, true, rq->host_right, err);
         kap_tick_script_free(script);
     }
     if (st == KAP_OK) {
@@ -26,10 +26,10 @@ static enum kap_status create(struct kap_tasks *t, struct kap_definition *none, 
     return st;
 }
 
-enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, bool may_exec, struct kap_buf *out,
-                                    struct kap_error *err)
+enum kap_status kap_template_create(struct kap_tasks *t, struct kap_str body, enum kap_host_right right,
+                                    struct kap_buf *out, struct kap_error *err)
 {
-    const struct kap_task_author author = { .may_exec = may_exec };
+    const struct kap_task_author author = { .host_right = right };
     return kap_tasks_request(t, KAP_DEFINITION_TEMPLATE, NULL, body, &author, create, out, err);
 }
 
@@ -106,6 +106,33 @@ static enum kap_status check_dbrps(struct kap_tasks *t, const struct kap_definit
     return st;
 }
 
+/* The tasks of the template are checked too, because the new script may use one of their vars as a path. */
+static enum kap_status check_host(struct kap_tasks *t, const struct kap_definition *old,
+                                  const struct kap_definition *tmpl, const struct kap_graph *graph,
+                                  enum kap_host_right right, struct kap_error *err)
+{
+    size_t n;
+    enum kap_status st = kap_host_check_graph(right, graph, err);
+    struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
+    for (size_t i = 0; i < n; i++) {
+        if (st == KAP_OK && kap_str_eq(v[i]->template_id, old->id)) {
+            struct kap_definition *def = kap_definition_copy(v[i]);
+            struct kap_graph *of_task = NULL;
+            struct kap_error unusable; /* such a task cannot run, and its next change is checked */
+            def->script = kap_arena_str(def->arena, tmpl->script);
+            def->type = tmpl->type;
+            if (kap_definition_graph(t, def, false, &of_task, NULL, NULL, &unusable) == KAP_OK &&
+                kap_host_check_graph(right, of_task, err) != KAP_OK)
+                st = kap_wrap(err, "task %.*s", KAP_STR_ARG(def->id));
+            kap_graph_unref(of_task);
+            kap_definition_unref(def);
+        }
+        kap_definition_unref(v[i]);
+    }
+    kap_free(v);
+    return st;
+}
+
 static enum kap_status put_template(struct kap_tasks *t, const struct kap_definition *old, struct kap_definition *def,
                                     struct kap_error *err)
 {
@@ -135,8 +162,8 @@ static enum kap_status update(struct kap_tasks *t, struct kap_definition *old, s
         kap_wrap(err, "invalid TICKscript");
         st = KAP_EINVAL;
     }
-    if (st == KAP_OK && !rq->may_exec && !kap_str_eq(old->script, def->script))
-        st = kap_graph_check_harmless(graph, err);
+    if (st == KAP_OK && rq->host_right != KAP_HOST_EXEC && !kap_str_eq(old->script, def->script))
+        st = check_host(t, old, def, graph, rq->host_right, err);
     kap_graph_unref(graph);
     if (st == KAP_OK)
         st = check_dbrps(t, old, rq, err);

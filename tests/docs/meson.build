@@ -11,3 +11,5 @@ test('docs/tested', docs_tested, args: [meson.project_source_root() / 'docs/test
 test('docs/testing', kapacitor_client, args: ['test', meson.project_source_root() / 'docs/examples'], suite: 'unit')
 docs_config = executable('docs_config', 'docs_config.c', dependencies: kap)
 test('docs/config', docs_config, args: [meson.project_source_root() / 'docs/configuration.md', meson.project_source_root() / 'etc/kapacitor.conf', '--check'], suite: 'unit')
+docs_permissions = executable('docs_permissions', 'docs_permissions.c', dependencies: kap)
+test('docs/permissions', docs_permissions, args: [meson.project_source_root() / 'docs/permissions.md', '--check'], suite: 'unit')

@@ -91,7 +91,8 @@ static void update(struct kap_overrides *o, struct kap_str line)
     json_t *json = json_loadb(blank + 1, line.n - target.n - 1, JSON_DISABLE_EOF_CHECK | JSON_DECODE_ANY, NULL);
     struct kap_error err = { 0 };
     if ((json_is_object(json) || json_is_null(json)) &&
-        kap_overrides_update(o, section, element, slash != NULL, json, &err) != KAP_OK && err.msg[0] == '\0')
+        kap_overrides_update(o, section, element, slash != NULL, json, KAP_HOST_EXEC, &err) != KAP_OK &&
+        err.msg[0] == '\0')
         abort();
     json_decref(json);
 }

@@ -19,7 +19,7 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, token, "token", "token", "API key. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(token, "token", "token", "API key. Default: that of the configuration."),
     KAP_OPTION(STRING, token_prefix, "tokenPrefix", "token-prefix", "Word before the token. Default: Bearer."),
     KAP_TEMPLATE(STRING, resource, "resource", "resource", "Resource; a template. Default: the measurement."),
     KAP_TEMPLATE(STRING, event, "event", "event", "Event; a template. Default: the event ID."),

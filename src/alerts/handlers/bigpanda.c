@@ -15,7 +15,7 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, app_key, "appKey", "app-key", "Key of the integration. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(app_key, "appKey", "app-key", "Key of the integration. Default: that of the configuration."),
     KAP_OPTION(STRING, url, NULL, "url", "URL. Default: that of the configuration."),
     KAP_TEMPLATE(STRING, host, "host", "host", "Host; a template."),
     KAP_OPTION(STRING, primary_property, "primaryProperty", "primary-property", "Main property of the incident."),

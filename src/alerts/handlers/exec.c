@@ -199,7 +199,11 @@ static enum kap_verdict send(const void *options, const struct kap_handler_env *
 
 static const struct kap_prop props[] = {
     KAP_PROP_AT(STRING, struct options, prog, NULL, "prog", "Path of the program."),
-    KAP_PROP_AT(STRINGS, struct options, args, NULL, "args", "Its arguments."),
+    { .kind = KAP_PROP_STRINGS,
+      .sensitive = true,
+      .option = "args",
+      .offset = offsetof(struct options, args),
+      .doc = "Its arguments." },
     { .kind = KAP_PROP_END },
 };
 
@@ -212,6 +216,7 @@ const struct kap_handler_type kap_handler_exec = {
     .literal = true,
     .init = init,
     .args = args,
+    .first_sensitive_arg = 2,
     .props = props,
     .options_shown = "alert.ExecHandlerConfig",
     .send = send,

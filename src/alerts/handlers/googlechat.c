@@ -16,7 +16,7 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, url, "url", "url", "URL of the space's webhook. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(url, "url", "url", "URL of the space's webhook. Default: that of the configuration."),
     KAP_OPTION(STRING, thread, "thread", "thread", "Key of the thread. Default: the event ID."),
     KAP_PROPS_END,
 };

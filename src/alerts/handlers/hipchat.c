@@ -17,7 +17,7 @@ struct config {
 
 static const struct kap_prop props[] = {
     KAP_OPTION(STRING, room, "room", "room", "Room to post to. Default: that of the configuration."),
-    KAP_OPTION(STRING, token, "token", "token", "Token of the room. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(token, "token", "token", "Token of the room. Default: that of the configuration."),
     KAP_PROPS_END,
 };
 

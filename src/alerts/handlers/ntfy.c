@@ -20,7 +20,7 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, topic, "topic", "topic", "Topic to publish to. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(topic, "topic", "topic", "Topic to publish to. Default: that of the configuration."),
     KAP_OPTION(STRING, title, "title", "title", "Title of the notification. Default: the event ID."),
     KAP_OPTION(STRING, click, "click", "click",
                "URL that is opened when the notification is tapped. Default: the alert on the web page."),
@@ -32,7 +32,7 @@ static const struct kap_prop props[] = {
 static const struct kap_prop config_props[] = {
     KAP_CONFIG(BOOL, enabled, "enabled", "Use ntfy."),
     KAP_CONFIG(STRING, url, "url", "URL of the server."),
-    KAP_CONFIG(STRING, topic, "topic", "Default topic."),
+    KAP_SENSITIVE_CONFIG(topic, "topic", "Default topic."),
     KAP_SECRET(token, "token", "Access token."),
     KAP_CONFIG(STRING, username, "username", "User, instead of a token."),
     KAP_SECRET(password, "password", "Password."),

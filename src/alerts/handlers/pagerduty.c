@@ -16,7 +16,7 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, service_key, "serviceKey", "service-key", "Service key. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(service_key, "serviceKey", "service-key", "Service key. Default: that of the configuration."),
     KAP_PROPS_END,
 };
 

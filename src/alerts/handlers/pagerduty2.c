@@ -58,8 +58,8 @@ static enum kap_status option(void *options, struct kap_arena *arena, const char
 }
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, routing_key, "routingKey", "routing-key", "Routing key. Default: that of the configuration."),
-    KAP_OPTION(STRING, routing_key, "serviceKey", NULL, "The same, by its older name."),
+    KAP_SENSITIVE_OPTION(routing_key, "routingKey", "routing-key", "Routing key. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(routing_key, "serviceKey", NULL, "The same, by its older name."),
     { .kind = KAP_PROP_CALL,
       .name = "link",
       .set = set_link,

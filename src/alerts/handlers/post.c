@@ -143,6 +143,7 @@ static const struct kap_prop props[] = {
     KAP_TEMPLATE(STRING, url, NULL, "url", "URL to post to; a template."),
     KAP_PROP_AT(STRING, struct options, endpoint, "endpoint", "endpoint", "Name of an [[httppost]] endpoint."),
     { .kind = KAP_PROP_CALL,
+      .sensitive = true,
       .name = "header",
       .option = "headers",
       .offset = offsetof(struct options, headers),

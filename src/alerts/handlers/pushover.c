@@ -20,7 +20,7 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, user_key, "userKey", "user-key", "User or group. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(user_key, "userKey", "user-key", "User or group. Default: that of the configuration."),
     KAP_OPTION(STRING, device, "device", "device", "Devices, separated by commas. Default: all."),
     KAP_OPTION(STRING, title, "title", "title", "Title of the message."),
     KAP_OPTION(STRING, url, "URL", "url", "A link shown with the message. Default: the alert on the web page."),

@@ -15,7 +15,7 @@ struct config {
 static const struct kap_prop props[] = {
     KAP_OPTION(STRING, url, "URL", "url", "URL. Default: that of the configuration."),
     KAP_OPTION(STRING, username, "username", "username", "User. Default: that of the configuration."),
-    KAP_OPTION(STRING, password, "password", "password", "Password. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(password, "password", "password", "Password. Default: that of the configuration."),
     KAP_OPTION(STRING, source, "source", "source", "Source. Default: that of the configuration."),
     KAP_TEMPLATE(STRING, node, "node", "node", "Node; a template."),
     KAP_TEMPLATE(STRING, type, "type", "type", "Type of the metric; a template."),

@@ -18,8 +18,8 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, channel_url, "channelURL", "channel-url",
-               "URL of the webhook. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(channel_url, "channelURL", "channel-url",
+                         "URL of the webhook. Default: that of the configuration."),
     KAP_PROPS_END,
 };
 

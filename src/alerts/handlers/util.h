@@ -77,9 +77,9 @@ struct kap_str kap_url_join(struct kap_arena *arena, struct kap_str url, struct 
 #define KAP_CONFIG_INSECURE \
     KAP_CONFIG(BOOL, insecure_skip_verify, "insecure-skip-verify", "Do not verify the certificate of the server.")
 #define KAP_CONFIG_TLS \
-    KAP_CONFIG(STRING, ssl_ca, "ssl-ca", "PEM file of the certificate authorities to trust."), \
-        KAP_CONFIG(STRING, ssl_cert, "ssl-cert", "PEM file of the client certificate."), \
-        KAP_CONFIG(STRING, ssl_key, "ssl-key", "PEM file of the private key of that certificate."), \
+    KAP_PROP_PATH(STRING, struct config, ssl_ca, "ssl-ca", "PEM file of the certificate authorities to trust."), \
+        KAP_PROP_PATH(STRING, struct config, ssl_cert, "ssl-cert", "PEM file of the client certificate."), \
+        KAP_PROP_PATH(STRING, struct config, ssl_key, "ssl-key", "PEM file of the private key of that certificate."), \
         KAP_CONFIG_INSECURE
 #define KAP_TEMPLATE(k, member, tick, opt, text) \
     { \
@@ -90,6 +90,17 @@ struct kap_str kap_url_join(struct kap_arena *arena, struct kap_str url, struct 
     { \
         .kind = KAP_PROP_STRING, .option = (opt), .offset = offsetof(struct config, member), .doc = (text), \
         .secret = true \
+    }
+/* A string option, and a string of the section, that may hold credentials. */
+#define KAP_SENSITIVE_OPTION(member, tick, opt, text) \
+    { \
+        .kind = KAP_PROP_STRING, .sensitive = true, .name = (tick), .option = (opt), \
+        .offset = offsetof(struct options, member), .doc = (text) \
+    }
+#define KAP_SENSITIVE_CONFIG(member, opt, text) \
+    { \
+        .kind = KAP_PROP_STRING, .sensitive = true, .option = (opt), .offset = offsetof(struct config, member), \
+        .doc = (text) \
     }
 #define KAP_PROPS_END \
     { \

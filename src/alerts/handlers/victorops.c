@@ -12,14 +12,14 @@ struct config {
 };
 
 static const struct kap_prop props[] = {
-    KAP_OPTION(STRING, routing_key, "routingKey", "routing-key", "Routing key. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(routing_key, "routingKey", "routing-key", "Routing key. Default: that of the configuration."),
     KAP_PROPS_END,
 };
 
 static const struct kap_prop config_props[] = {
     KAP_CONFIG(BOOL, enabled, "enabled", "Use VictorOps (Splunk On-Call)."),
     KAP_SECRET(api_key, "api-key", "API key."),
-    KAP_CONFIG(STRING, routing_key, "routing-key", "Default routing key."),
+    KAP_SENSITIVE_CONFIG(routing_key, "routing-key", "Default routing key."),
     KAP_CONFIG(STRING, url, "url", "URL of the REST endpoint."),
     KAP_CONFIG(BOOL, global, "global", "All alerts use this handler."),
     KAP_CONFIG(BOOL, json_data, "json-data", "Send the data as a JSON object instead of a string."),

@@ -38,7 +38,7 @@ static enum kap_status config_severity(void *config, struct kap_arena *arena, co
 static const struct kap_prop props[] = {
     KAP_OPTION(STRING, url, "URL", "url", "URL. Default: that of the configuration."),
     KAP_OPTION(STRING, username, "username", "username", "User. Default: that of the configuration."),
-    KAP_OPTION(STRING, password, "password", "password", "Password. Default: that of the configuration."),
+    KAP_SENSITIVE_OPTION(password, "password", "password", "Password. Default: that of the configuration."),
     KAP_OPTION(STRING, action, "action", "action", "Router. Default: that of the configuration."),
     KAP_OPTION(STRING, method, "method", "method", "Method of the router. Default: that of the configuration."),
     KAP_OPTION(STRING, type, "type", "type", "Type of the call. Default: that of the configuration."),

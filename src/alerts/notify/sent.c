@@ -16,8 +16,7 @@ enum {
 
 /* --- detection of secrets --- */
 
-/* Options of handlers are not marked as secret in their tables, as lists of handlers have always shown them. They are
- * recognized by name. */
+/* For text that no descriptor describes, such as messages and comments. */
 static bool is_secret_name(struct kap_str name)
 {
     static const char *const ends[] = { "token",      "password",    "passwd",       "passphrase", "secret",
@@ -40,7 +39,7 @@ static bool is_secret_name(struct kap_str name)
 static void add_secrets(struct kap_strings *all, size_t cap, const struct kap_prop *props, const void *object)
 {
     for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
-        if (p->kind != KAP_PROP_STRING || (!p->secret && !(p->option && is_secret_name(kap_str(p->option)))))
+        if (p->kind != KAP_PROP_STRING || !kap_prop_is_hidden(p))
             continue;
         const struct kap_str *value = (const void *)((const char *)object + p->offset);
         if (value->n && all->n < cap)

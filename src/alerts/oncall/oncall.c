@@ -390,19 +390,16 @@ static void drop_old_overrides(struct kap_oncall *o)
 }
 
 /* It looks at what was parsed, because the JSON has several spellings for the same handler. */
-static enum kap_status check_harmless(const struct parsed *p, struct kap_error *err)
+static enum kap_status check_host(const struct parsed *p, enum kap_host_right right, struct kap_error *err)
 {
-    bool uses = p->schedule && p->schedule->calendar.n && !oncall_is_url(p->schedule->calendar);
     for (size_t i = 0; p->person && i < p->person->n; i++)
-        uses |= p->person->contacts[i].handler->type->uses_host;
-    return uses
-               ? kap_fail(err, KAP_EDENIED,
-                          "this uses programs or files of the server, for which the user lacks the permission exec_api")
-               : KAP_OK;
+        KAP_TRY(kap_host_check_handler(right, p->person->contacts[i].handler->type, err));
+    const bool reads_file = p->schedule && p->schedule->calendar.n && !oncall_is_url(p->schedule->calendar);
+    return reads_file ? kap_host_check(right, KAP_HOST_READ, "the calendar", err) : KAP_OK;
 }
 
-static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kind kind, json_t *json, bool may_exec,
-                                       struct kap_buf *ret_id, struct kap_error *err)
+static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kind kind, json_t *json,
+                                       enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err)
 {
     struct parsed p;
     enum kap_status st = KAP_OK;
@@ -412,8 +409,8 @@ static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kin
     KAP_TRY(parse(o, kind, json, &p, err));
     if (p.schedule && kap_calendar_source_check(p.schedule->calendar, err) != KAP_OK)
         st = kap_wrap(err, "schedule: \"calendar\"");
-    if (st == KAP_OK && !may_exec)
-        st = check_harmless(&p, err);
+    if (st == KAP_OK)
+        st = check_host(&p, right, err);
     if (st == KAP_OK)
         st = store(o, kind, id_of(&p), json, err);
     if (st == KAP_OK && ret_id)
@@ -422,11 +419,11 @@ static enum kap_status check_and_store(struct kap_oncall *o, enum kap_oncall_kin
     return st;
 }
 
-enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *given, bool may_exec,
-                               struct kap_buf *ret_id, struct kap_error *err)
+enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *given,
+                               enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err)
 {
     json_t *json = json_deep_copy(given);
-    const enum kap_status st = check_and_store(o, kind, json, may_exec, ret_id, err);
+    const enum kap_status st = check_and_store(o, kind, json, right, ret_id, err);
     json_decref(json);
     if (st == KAP_OK && kind == KAP_ONCALL_OVERRIDE)
         drop_old_overrides(o);
@@ -476,7 +473,7 @@ enum kap_status kap_oncall_load(void *ctx, const char *folder, struct kap_str na
     KAP_TRY(kap_on_call_read_file(text, name, &json, err));
     json_t *had = kap_oncall_get(o, kind, name);
     *ret_same = had && json_equal(had, json);
-    const enum kap_status st = *ret_same ? KAP_OK : kap_oncall_put(o, kind, json, true, NULL, err);
+    const enum kap_status st = *ret_same ? KAP_OK : kap_oncall_put(o, kind, json, KAP_HOST_EXEC, NULL, err);
     json_decref(had);
     json_decref(json);
     return st;

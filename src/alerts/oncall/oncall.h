@@ -10,6 +10,7 @@
 #include "alerts/state/topics.h"
 #include "config/definitions/silences.h"
 #include "alerts/incidents/incidents.h"
+#include "lang/pipeline/host.h"
 
 struct kap_oncall;
 
@@ -29,9 +30,9 @@ void kap_oncall_free(struct kap_oncall *o); /* when no alert is sent any more */
 
 enum kap_oncall_kind { KAP_ONCALL_PERSON, KAP_ONCALL_SCHEDULE, KAP_ONCALL_OVERRIDE, KAP_ONCALL_KINDS };
 /* Defines one, or replaces that of the same ID. An override gets an ID if it has none; `ret_id` may be NULL.
- * KAP_EDENIED without `may_exec`: it uses programs or files of the server. */
-enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json, bool may_exec,
-                               struct kap_buf *ret_id, struct kap_error *err);
+ * KAP_EDENIED: it uses programs or files of the server beyond `right`. */
+enum kap_status kap_oncall_put(struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
+                               enum kap_host_right right, struct kap_buf *ret_id, struct kap_error *err);
 /* KAP_ENOTFOUND: there is none. */
 enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id,
                                 struct kap_error *err);

@@ -137,7 +137,7 @@ static void put(const struct kap_api *api, struct kap_request *rq, enum kap_onca
     kap_on_call_name_members(json); /* add_maker() looks for "by" */
     if (kind == KAP_ONCALL_OVERRIDE)
         add_maker(rq, json);
-    if (kap_oncall_put(api->oncall, kind, json, !kap_request_is_bounded(rq), &id, &err) != KAP_OK) {
+    if (kap_oncall_put(api->oncall, kind, json, kap_request_host_right(rq), &id, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
     }

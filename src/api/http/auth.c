@@ -271,8 +271,8 @@ static enum kap_gate check(void *ctx, struct kap_request *rq, bool may_wait)
     kap_request_set_user(rq, c.name, c.user.admin);
     if (!c.user.admin && !(c.user.permissions & KAP_PERMIT_API))
         kap_request_set_reader(rq);
-    if (!c.user.admin && !(c.user.permissions & KAP_PERMIT_EXEC))
-        kap_request_set_bounded(rq);
+    if (c.user.permissions & (KAP_PERMIT_EXEC | KAP_PERMIT_FILES))
+        kap_request_set_host_right(rq, c.user.permissions & KAP_PERMIT_EXEC ? KAP_HOST_EXEC : KAP_HOST_READ);
     return authorize(rq, &c);
 }
 

@@ -15,6 +15,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/error.h"
+#include "lang/pipeline/host.h"
 #include <stdatomic.h>
 
 struct kap_httpd;
@@ -68,6 +69,8 @@ enum kap_route_flags {
     KAP_FOR_LINKS = 1 << 15,
     /* For a pattern "//": also browsers that ask for a page at an address outside of the API that no route has. */
     KAP_ROUTE_NO_PAGE = 1 << 16,
+    /* The audit has no record of the request itself: it changes nothing, or only definitions, or it brings data. */
+    KAP_ROUTE_NO_AUDIT = 1 << 17,
 };
 
 /* What the answer to a request that may change something says beside it, as X-Kapacitor-Warning. False: nothing. */
@@ -90,6 +93,9 @@ struct kap_route {
     const char *query;     /* names of the parameters that fn reads, separated by blanks; "*": any; NULL: none */
     const char *body;      /* likewise the members of its JSON body; NULL: fn checks them itself, or there is none */
     const struct kap_intake *intake; /* NULL: the body is kept */
+    /* The members of the body that the audit shows, which must hold no secrets. With it, even if it is "", a GET is
+     * recorded too. NULL: none. */
+    const char *audit;
 };
 
 /* Owned. Routes must be added before kap_httpd_start(). */
@@ -162,9 +168,9 @@ void kap_request_set_user(struct kap_request *rq, struct kap_str name, bool admi
 struct kap_str kap_request_user(const struct kap_request *rq); /* "": no user is logged in */
 bool kap_request_is_admin(const struct kap_request *rq);       /* true where there is no gate */
 void kap_request_set_reader(struct kap_request *rq);
-/* it may define nothing that runs programs or writes files here */
-void kap_request_set_bounded(struct kap_request *rq);
-bool kap_request_is_bounded(const struct kap_request *rq);
+/* What its definitions may do with the programs and files of this machine; everything where there is no gate. */
+void kap_request_set_host_right(struct kap_request *rq, enum kap_host_right right);
+enum kap_host_right kap_request_host_right(const struct kap_request *rq);
 void kap_request_restrict(struct kap_request *rq, struct kap_str db); /* it may write there only */
 bool kap_request_may_write(const struct kap_request *rq, struct kap_str db);
 /* By the gate: whose password is to be checked, and that it was wrong (api/http/guesses.h). */

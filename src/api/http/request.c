@@ -272,14 +272,14 @@ const char *kap_request_refusal(const struct kap_request *rq)
     return rq->refusal;
 }
 
-void kap_request_set_bounded(struct kap_request *rq)
+void kap_request_set_host_right(struct kap_request *rq, enum kap_host_right right)
 {
-    rq->bounded = true;
+    rq->host_right = right;
 }
 
-bool kap_request_is_bounded(const struct kap_request *rq)
+enum kap_host_right kap_request_host_right(const struct kap_request *rq)
 {
-    return rq->bounded;
+    return kap_request_is_admin(rq) ? KAP_HOST_EXEC : rq->host_right;
 }
 
 void kap_request_restrict(struct kap_request *rq, struct kap_str db)

@@ -40,7 +40,8 @@ struct kap_request {
     bool (*check_password)(struct kap_request *rq); /* see kap_request_check_password() */
     struct kap_str tried_name;                      /* see kap_request_try_password() */
     bool wrong_password;
-    bool admin, reader, bounded;
+    bool admin, reader;
+    enum kap_host_right host_right;
     struct kap_str only_db; /* see kap_request_restrict() */
     /* body */
     struct kap_buf body;

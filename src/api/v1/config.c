@@ -162,7 +162,8 @@ static void update(void *ctx, struct kap_request *rq)
         kap_reply_error(rq, 400, "failed to decode JSON:%s", problem.p);
         return;
     }
-    const enum kap_status st = kap_overrides_update(api->overrides, t.section, t.element, t.has_element, json, &err);
+    const enum kap_status st = kap_overrides_update(api->overrides, t.section, t.element, t.has_element, json,
+                                                    kap_request_host_right(rq), &err);
     json_decref(json);
     if (st == KAP_OK)
         kap_reply(rq, 204);

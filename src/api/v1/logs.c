@@ -19,6 +19,7 @@ struct session {
     struct kap_request *rq;
     int handle;
     bool json;
+    bool sees_audit; /* the audit is for admins */
     bool has_level, and_above;
     enum kap_log_level level;
     struct filter *filters; /* in the request's arena */
@@ -57,6 +58,8 @@ static bool has_field(const struct filter *f, const char *service, const char *m
 static bool wanted(const struct session *s, enum kap_log_level level, const char *service, const char *msg,
                    const struct kap_kv *kvs)
 {
+    if (!s->sees_audit && strcmp(service, "audit") == 0)
+        return false;
     if (s->has_level && (s->and_above ? level < s->level : level != s->level))
         return false;
     for (size_t i = 0; i < s->nfilters; i++) {
@@ -228,6 +231,7 @@ static void follow(void *ctx, struct kap_request *rq)
         return;
     struct session *s = KAP_ARENA_NEW(kap_request_arena(rq), struct session);
     s->rq = rq;
+    s->sees_audit = kap_request_is_admin(rq);
     s->json = accept && strstr(accept, "application/json");
     s->filters = KAP_ARENA_ARRAY(kap_request_arena(rq), struct filter, count_query(rq) + 1);
     if (!read_filters(s, rq))

@@ -82,7 +82,7 @@ static struct kap_task_author author_of(const struct kap_request *rq)
 {
     const char *agent = kap_request_header(rq, "User-Agent");
     const struct kap_str program = kap_strn(agent ? agent : "", agent ? strcspn(agent, "/ ") : 0);
-    return (struct kap_task_author){ .may_exec = !kap_request_is_bounded(rq),
+    return (struct kap_task_author){ .host_right = kap_request_host_right(rq),
                                      .user = kap_actor() ? kap_actor()->user : kap_request_user(rq),
                                      .program = kap_str_is(program, "Mozilla")           ? KAP_STR("console")
                                                 : kap_str_is(program, "KapacitorClient") ? KAP_STR("kapacitor")
@@ -238,10 +238,9 @@ static void create_template(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
     struct kap_error err;
-    answer(
-        rq,
-        kap_template_create(api->tasks, kap_request_body(rq), !kap_request_is_bounded(rq), kap_request_out(rq), &err),
-        &err);
+    answer(rq,
+           kap_template_create(api->tasks, kap_request_body(rq), kap_request_host_right(rq), kap_request_out(rq), &err),
+           &err);
 }
 
 static void show_template(void *ctx, struct kap_request *rq)

@@ -163,23 +163,21 @@ static bool read_spec(struct kap_request *rq, struct kap_str topic, const char *
     return true;
 }
 
-static bool uses_host(const struct kap_api *api, const char *kind)
+static enum kap_status check_host(const struct kap_api *api, const struct kap_request *rq, const char *kind,
+                                  struct kap_error *err)
 {
     const struct kap_handler_type *const *t = api->handler_types;
     while (t && *t && strcmp((*t)->kind, kind) != 0)
         t++;
-    return t && *t && (*t)->uses_host;
+    return t && *t ? kap_host_check_handler(kap_request_host_right(rq), *t, err) : KAP_OK;
 }
 
 static void put_spec(const struct kap_api *api, struct kap_request *rq, struct kap_handler_spec *spec,
                      const char *old_id)
 {
     struct kap_error err;
-    if (kap_request_is_bounded(rq) && uses_host(api, spec->kind)) {
-        kap_reply_error(rq, 403,
-                        "a handler of the kind %s runs programs or writes files of the server: this user lacks the "
-                        "permission exec_api",
-                        spec->kind);
+    if (check_host(api, rq, spec->kind, &err) != KAP_OK) {
+        kap_reply_failure(rq, err.status, &err);
         kap_handler_spec_done(spec);
         return;
     }

@@ -198,6 +198,7 @@ const struct kap_config *kap_overrides_config(const struct kap_overrides *o)
 struct action {
     struct kap_str section, element;
     bool has_element;
+    enum kap_host_right right;
     const json_t *set, *del, *add, *remove;
 };
 
@@ -301,20 +302,54 @@ static struct item *find(const struct list *l, const char *id)
     return NULL;
 }
 
-/* Would the section still be sound? Overrides of other sections are not looked at. */
-static enum kap_status try_section(const struct kap_overrides *o, const struct list *l, struct kap_str section,
+/* The struct of the element with this name; NULL: there is none. */
+static const void *find_element(const struct kap_config *c, const struct kap_section *def, struct kap_str wanted)
+{
+    struct kap_str name;
+    size_t n, element;
+    const char *all = kap_config_elements(c, def->name, &n);
+    for (size_t i = 0; kap_config_element_name(c, def->name, i, &name, &element); i++)
+        if (kap_str_eq(name, wanted))
+            return all + element * def->size;
+    return NULL;
+}
+
+/* An element may keep the paths that it has, and return to those of the configuration file. */
+static enum kap_status check_host(const struct kap_overrides *o, const struct kap_config *wanted,
+                                  const struct action *a, struct kap_error *err)
+{
+    const struct kap_section *def;
+    struct kap_str name;
+    size_t n, element;
+    if (a->right >= KAP_HOST_READ)
+        return KAP_OK;
+    for (size_t i = 0; (def = kap_config_overridable(wanted, i)) && !kap_str_is(a->section, def->name); i++)
+        continue;
+    const char *all = def ? kap_config_elements(wanted, def->name, &n) : NULL;
+    for (size_t i = 0; all && kap_config_element_name(wanted, def->name, i, &name, &element); i++) {
+        const void *const granted[] = { find_element(kap_overrides_config(o), def, name),
+                                        find_element(base_of(o), def, name) };
+        KAP_TRY(
+            kap_host_check_paths(a->right, def->props, all + element * def->size, granted, KAP_COUNT(granted), err));
+    }
+    return KAP_OK;
+}
+
+/* Would the section still be sound, and allowed? Overrides of other sections are not looked at. */
+static enum kap_status try_section(const struct kap_overrides *o, const struct list *l, const struct action *a,
                                    struct kap_error *err)
 {
     struct kap_config *c;
     size_t n, used = 0;
     KAP_AUTO_FREE struct kap_config_change *v = changes_of(l, &n);
     for (size_t i = 0; i < n; i++) {
-        if (kap_str_eq(v[i].section, section))
+        if (kap_str_eq(v[i].section, a->section))
             v[used++] = v[i];
     }
     KAP_TRY(kap_config_override(base_of(o), v, used, &c, err));
+    const enum kap_status st = check_host(o, c, a, err);
     kap_config_free(c);
-    return KAP_OK;
+    return st;
 }
 
 static enum kap_status wrap_invalid(enum kap_status st, struct kap_error *err)
@@ -432,16 +467,18 @@ static enum kap_status change_element(struct kap_overrides *o, struct list *l, c
     } else {
         list_add(l, kap_str(id), json);
     }
-    KAP_TRY(try_section(o, l, a->section, err));
+    KAP_TRY(try_section(o, l, a, err));
     return store(o, id, json, err);
 }
 
 enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str section, struct kap_str element,
-                                     bool has_element, const struct json_t *json, struct kap_error *err)
+                                     bool has_element, const struct json_t *json, enum kap_host_right right,
+                                     struct kap_error *err)
 {
     const struct action a = { .section = section,
                               .element = element,
                               .has_element = has_element,
+                              .right = right,
                               .set = json_object_get(json, "set"),
                               .del = json_object_get(json, "delete"),
                               .add = json_object_get(json, "add"),

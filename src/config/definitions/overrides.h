@@ -8,6 +8,7 @@
 
 #include "config/config.h"
 #include "config/definitions/definitions.h"
+#include "lang/pipeline/host.h"
 
 #include <stdbool.h>
 
@@ -39,6 +40,7 @@ struct json_t;
  * section. `has_element`: the path named one, be it "" as in "talk/". KAP_EINVAL with the reference's texts.
  */
 enum kap_status kap_overrides_update(struct kap_overrides *o, struct kap_str section, struct kap_str element,
-                                     bool has_element, const struct json_t *action, struct kap_error *err);
+                                     bool has_element, const struct json_t *action, enum kap_host_right right,
+                                     struct kap_error *err);
 
 #endif

@@ -18,9 +18,9 @@ static const struct {
     const char *name;
     unsigned bits;
 } permissions[] = {
-    { "none", KAP_PERMIT_NONE },          { "api", KAP_PERMIT_API }, { "config_api", KAP_PERMIT_CONFIG },
-    { "write_points", KAP_PERMIT_WRITE }, { "all", KAP_PERMIT_ALL }, { "read_api", KAP_PERMIT_READ },
-    { "exec_api", KAP_PERMIT_EXEC },
+    { "none", KAP_PERMIT_NONE },          { "api", KAP_PERMIT_API },        { "config_api", KAP_PERMIT_CONFIG },
+    { "write_points", KAP_PERMIT_WRITE }, { "all", KAP_PERMIT_ALL },        { "read_api", KAP_PERMIT_READ },
+    { "exec_api", KAP_PERMIT_EXEC },      { "file_api", KAP_PERMIT_FILES },
 };
 
 bool kap_permission_parse(struct kap_str name, unsigned *ret)
@@ -95,6 +95,11 @@ static struct entry *entry_read(struct kap_str id, struct kap_str text)
     const json_t *exec = json_object_get(json, "exec"); /* not there: an earlier version wrote it */
     if (exec ? json_is_true(exec) : (e->permissions & KAP_PERMIT_API) != 0)
         e->permissions |= KAP_PERMIT_EXEC;
+    /* Up to version 0.2.0, `api` and `config_api` allowed paths of files that are read. `exec_api` still does. */
+    const json_t *files = json_object_get(json, "files");
+    if (files ? json_is_true(files)
+              : (e->permissions & (KAP_PERMIT_API | KAP_PERMIT_CONFIG)) && !(e->permissions & KAP_PERMIT_EXEC))
+        e->permissions |= KAP_PERMIT_FILES;
     json_decref(json);
     if (e->hash || e->db)
         return e;
@@ -111,10 +116,12 @@ static void entry_write(const struct entry *e, struct kap_buf *out)
     kap_json_key(&j, "admin");
     kap_json_bool(&j, e->admin);
     kap_json_key(&j, "permissions");
-    kap_json_i64(&j, e->permissions & (unsigned)~KAP_PERMIT_EXEC);
+    kap_json_i64(&j, e->permissions & (unsigned)~(KAP_PERMIT_EXEC | KAP_PERMIT_FILES));
     kap_json_key(&j, "exec");
     kap_json_bool(&j, (e->permissions & KAP_PERMIT_EXEC) != 0);
     if (e->hash) {
+        kap_json_key(&j, "files");
+        kap_json_bool(&j, (e->permissions & KAP_PERMIT_FILES) != 0);
         kap_json_key(&j, "hash");
         kap_json_cstr(&j, e->hash);
     }

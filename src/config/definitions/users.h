@@ -4,8 +4,9 @@
  *
  * Permissions are those of the reference: `api` is all but writing points and the configuration, `config_api` the
  * configuration, `write_points` writing; an admin may do everything, and only an admin may see and change users. Ours is
- * `read_api`: to see what `api` may see, and to change nothing; and `exec_api`, without which `api` defines nothing that runs programs
- * or writes files of the server. Users of before had it with `api`, and keep it.
+ * `read_api`: to see what `api` may see, and to change nothing; `file_api`, to define what reads files of the server;
+ * and `exec_api`, to define that and what runs programs or writes files. Users that an earlier version has stored keep what they
+ * could do in it.
  * A token may write to one database and ping.
  * Ownership: the definitions are borrowed; what is handed out is a copy in the caller's arena. Threads: all. */
 #ifndef KAP_CONFIG_DEFINITIONS_USERS_H
@@ -24,8 +25,9 @@ enum kap_permissions {
     KAP_PERMIT_ALL = 7,
     KAP_PERMIT_READ = 8, /* part of KAP_PERMIT_API, and never beside it */
     KAP_PERMIT_EXEC = 16,
+    KAP_PERMIT_FILES = 32,
 };
-enum { KAP_PERMISSIONS = 5 }; /* that have a name of their own */
+enum { KAP_PERMISSIONS = 6 }; /* that have a name of their own */
 
 struct kap_user {
     struct kap_str name;

@@ -129,8 +129,7 @@ static enum kap_status check(const void *config, struct kap_error *err)
 
 static const struct kap_prop props[] = {
     KAP_DISCOVERY_PROPS(struct discovery),
-    KAP_PROP_AT(STRINGS, struct discovery, files, NULL, "files",
-                "JSON or YAML files with targets. Patterns are allowed."),
+    KAP_PROP_PATH(STRINGS, struct discovery, files, "files", "JSON or YAML files with targets. Patterns are allowed."),
     KAP_REFRESH_PROP(struct discovery),
     { .kind = KAP_PROP_END },
 };

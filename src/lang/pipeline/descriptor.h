@@ -58,6 +58,7 @@ enum kap_prop_kind {
 struct kap_prop {
     enum kap_prop_kind kind;
     bool secret;        /* redacted when shown */
+    bool sensitive;     /* may hold credentials: the API returns it, but the audit and the history hide it */
     bool from_file;     /* of a configuration's table: its entries may stand in a file of their own, as secrets do */
     bool is_template;   /* its texts are templates, checked when the object is */
     bool keeps_end;     /* a text of many lines: the line end after the last one is part of it */
@@ -66,6 +67,9 @@ struct kap_prop {
     size_t offset;      /* of the member in the config struct */
     const char *doc;    /* one sentence */
     const char *sample; /* of a configuration's key: the sample sets it to this TOML; NULL: it shows the default */
+    /* Of a string or a list of strings: values that begin with this name files that the server reads
+     * (lang/pipeline/host.h). "": all values do. NULL: none does. */
+    const char *path_prefix;
     /* KAP_PROP_CALL: e.g. "(key string, value string)" for messages and docs; KAP_PROP_STRINGS_ADD: each call takes one */
     const char *signature;
     const enum kap_type *types; /* KAP_PROP_VALUES: of the arguments */
@@ -92,9 +96,21 @@ static inline bool kap_prop_is_call(const struct kap_prop *p)
     return p->kind == KAP_PROP_CALL || p->kind == KAP_PROP_VALUES;
 }
 
+/* Its values must be in no record. Of a table, such as headers, the keys may be. */
+static inline bool kap_prop_is_hidden(const struct kap_prop *p)
+{
+    return p->secret || p->sensitive;
+}
+
 #define KAP_PROP_AT(k, type, member, tick, opt, text) \
     { \
         .kind = KAP_PROP_##k, .name = (tick), .option = (opt), .offset = offsetof(type, member), .doc = (text) \
+    }
+
+/* An option that names files of the server. */
+#define KAP_PROP_PATH(k, type, member, opt, text) \
+    { \
+        .kind = KAP_PROP_##k, .option = (opt), .offset = offsetof(type, member), .doc = (text), .path_prefix = "" \
     }
 
 enum kap_edge {

@@ -282,16 +282,3 @@ const struct kap_node_type *kap_registry_kind(const struct kap_registry *r, cons
     }
     return NULL;
 }
-
-const char *kap_graph_uses_host(const struct kap_graph *g)
-{
-    for (size_t i = 0; i < g->n; i++) {
-        const struct kap_graph_node *node = g->nodes[i];
-        if (node->type->uses_host)
-            return node->type->name;
-        for (size_t k = 0; k < node->nhandlers; k++)
-            if (node->handlers[k].type->uses_host)
-                return node->handlers[k].type->method;
-    }
-    return NULL;
-}

@@ -105,8 +105,6 @@ void kap_graph_own_draft(struct kap_graph *g, void *p, void (*free_fn)(void *p))
 /* Its JSON is not needed any more: records the lineage of each node and frees the draft. There may be thousands of
  * tasks. */
 void kap_graph_settle(struct kap_graph *g);
-/* What in it runs programs or writes files of this machine, as a script names it: "exec". NULL: nothing. */
-const char *kap_graph_uses_host(const struct kap_graph *g);
 /* More nodes than any task has; keeps a script within its size limit from making millions. */
 #define KAP_GRAPH_NODES 10000
 enum kap_status kap_graph_check_size(size_t nodes, struct kap_error *err);

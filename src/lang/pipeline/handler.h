@@ -128,6 +128,8 @@ struct kap_handler_type {
     /* the method's own arguments; NULL: none */
     enum kap_status (*args)(void *options, struct kap_arena *arena, const struct kap_arg *args, size_t nargs,
                             struct kap_error *err);
+    /* The method's arguments from this one on may hold credentials, counted from 1. 0: none does. */
+    size_t first_sensitive_arg;
     const struct kap_prop *props; /* TICKscript and file options */
     /* "{{" in an option means nothing: those of programs and of handlers that stay inside. In all others each text option
      * may be a template; it is rendered before build() or send(), or by the handler where its table says is_template. */

@@ -10,6 +10,7 @@ sources += files(
     'literal.c',
     'parse.c',
     'parser.c',
+    'secrets.c',
     'values.c',
     'vars.c',
     'vars_json.c',

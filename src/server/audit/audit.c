@@ -3,6 +3,7 @@
 #include "server/audit/caller.h"
 #include "server/audit/difference.h"
 #include "base/activity.h"
+#include "server/audit/hide.h"
 #include "base/actor.h"
 #include "base/gotime.h"
 #include "base/log.h"

@@ -1,70 +1,27 @@
 #include "server/audit/difference.h"
 
-#include "alerts/notify/sent.h"
 #include "base/diff.h"
 #include "base/mem.h"
 #include "config/definitions/users.h"
+#include "server/audit/hide.h"
 
 #include <jansson.h>
 
-#define HIDDEN "***"
-
-/* --- secrets --- */
-
-static size_t url_end(struct kap_str text, size_t i)
-{
-    while (i < text.n && (unsigned char)text.p[i] > ' ' && !strchr("'\"`<>)]}\\,", text.p[i]))
-        i++;
-    return i;
-}
-
-/* Leaves the host and the harmless parts of the path. */
-static void hide_urls(struct kap_str text, struct kap_buf *out)
-{
-    size_t from = 0;
-    for (size_t i = 0; i + 3 < text.n; i++) {
-        if (memcmp(text.p + i, "://", 3) != 0)
-            continue;
-        size_t begin = i;
-        while (begin > from && text.p[begin - 1] >= 'a' && text.p[begin - 1] <= 'z')
-            begin--;
-        const size_t end = url_end(text, i + 3);
-        kap_buf_addn(out, text.p + from, begin - from);
-        kap_sent_url(out, kap_strn(text.p + begin, end - begin), (struct kap_strings){ 0 });
-        from = end;
-        i = end - 1;
-    }
-    kap_buf_addn(out, text.p + from, text.n - from);
-}
-
-void kap_audit_redact(struct kap_str text, struct kap_buf *out)
-{
-    KAP_AUTO_BUF struct kap_buf plain = { 0 };
-    hide_urls(text, &plain);
-    kap_sent_hide_named(out, kap_buf_str(&plain), ":=(");
-}
-
-/* Is it marked as a secret in the table of its section? */
-static bool is_secret_option(const struct kap_config *config, struct kap_str id, const char *option)
-{
-    const char *slash = id.n ? memchr(id.p, '/', id.n) : NULL;
-    const struct kap_str name = slash ? kap_strn(id.p, (size_t)(slash - id.p)) : id;
-    const struct kap_section *s;
-    for (size_t i = 0; (s = kap_config_overridable(config, i)); i++)
-        for (const struct kap_prop *p = s->props; kap_str_is(name, s->name) && p->kind != KAP_PROP_END; p++)
-            if (p->option && strcasecmp(p->option, option) == 0)
-                return p->secret;
-    return false;
-}
-
-/* --- members --- */
-
 struct changes {
-    const struct kap_config *config;
     enum kap_definition_kind kind;
-    struct kap_str id;
     struct kap_buf *out;
 };
+
+/* A value before and after the change. The real values are compared, so that the change of a secret is noticed. */
+struct pair {
+    const json_t *real[2], *shown[2];
+};
+
+static struct pair member_of(const struct pair *p, const char *key)
+{
+    return (struct pair){ { json_object_get(p->real[0], key), json_object_get(p->real[1], key) },
+                          { json_object_get(p->shown[0], key), json_object_get(p->shown[1], key) } };
+}
 
 /* What the server keeps beside a definition. */
 static bool is_bookkeeping(const char *key)
@@ -100,23 +57,37 @@ static void write_value(const struct changes *c, const char *key, const json_t *
     }
 }
 
-static void write_lines(const struct changes *c, const char *key, struct kap_str before, struct kap_str after)
+/* `shown` has the lines of `real` without their secrets. */
+static void write_lines(const struct changes *c, const char *key, const struct kap_buf real[2],
+                        const struct kap_buf shown[2])
 {
-    struct kap_lines a = kap_lines_of(before), b = kap_lines_of(after);
-    struct kap_diff d = kap_diff(&a, &b, 1);
+    struct kap_lines lines[2], safe[2];
+    for (int i = 0; i < 2; i++) {
+        lines[i] = kap_lines_of(kap_buf_str(&real[i]));
+        safe[i] = kap_lines_of(kap_buf_str(&shown[i]));
+    }
+    struct kap_diff d = kap_diff(&lines[0], &lines[1], 1);
+    size_t at[2] = { 0, 0 };
     kap_buf_addf(c->out, "%s:\n", key);
     for (size_t i = 0; i < d.n; i++) {
         if (d.v[i].sign == '@') {
             kap_buf_adds(c->out, i > 0 && i + 1 < d.n ? "  ..\n" : "");
             continue;
         }
+        const char *line = d.v[i].text.p;
+        const int side = real[1].n && (uintptr_t)line - (uintptr_t)real[1].p < real[1].n;
+        while (at[side] < lines[side].n && lines[side].v[at[side]].p != line)
+            at[side]++;
         kap_buf_addf(c->out, "  %c ", d.v[i].sign);
-        kap_audit_redact(d.v[i].text, c->out);
+        if (at[side] < safe[side].n)
+            kap_audit_redact(safe[side].v[at[side]], c->out);
         kap_buf_addc(c->out, '\n');
     }
     kap_free(d.v);
-    kap_free(a.v);
-    kap_free(b.v);
+    for (int i = 0; i < 2; i++) {
+        kap_free(lines[i].v);
+        kap_free(safe[i].v);
+    }
 }
 
 /* As a pair, since a secret is recognized by the name in front of it. */
@@ -139,40 +110,50 @@ static void write_short(const struct changes *c, const char *key, struct kap_str
     kap_buf_addc(c->out, '\n');
 }
 
-static void compare(const struct changes *c, const char *key, const json_t *before, const json_t *after)
+static bool has_lines(const struct kap_buf *text)
 {
-    KAP_AUTO_BUF struct kap_buf a = { 0 }, b = { 0 };
-    if (json_equal(before, after))
-        return;
-    write_value(c, key, before, &a);
-    write_value(c, key, after, &b);
-    if (kap_str_eq(kap_buf_str(&a), kap_buf_str(&b)))
-        return;
-    if (c->kind == KAP_DEFINITION_USER && strcmp(key, "hash") == 0)
-        kap_buf_adds(c->out, "password: " HIDDEN "\n");
-    else if (c->kind == KAP_DEFINITION_CONFIG && is_secret_option(c->config, c->id, key))
-        kap_buf_addf(c->out, "%s: " HIDDEN "\n", key);
-    else if ((a.n && memchr(a.p, '\n', a.n)) || (b.n && memchr(b.p, '\n', b.n)))
-        write_lines(c, key, kap_buf_str(&a), kap_buf_str(&b));
-    else
-        write_short(c, key, kap_buf_str(&a), kap_buf_str(&b));
+    return text->n && memchr(text->p, '\n', text->n);
 }
 
-/* Options of handlers and of the configuration are compared one by one. */
-static void compare_members(const struct changes *c, const json_t *before, const json_t *after)
+static void compare(const struct changes *c, const char *key, const struct pair *p)
+{
+    struct kap_buf real[2] = { 0 }, shown[2] = { 0 };
+    for (int i = 0; i < 2; i++) {
+        write_value(c, key, p->real[i], &real[i]);
+        write_value(c, key, p->shown[i], &shown[i]);
+    }
+    if (!kap_str_eq(kap_buf_str(&real[0]), kap_buf_str(&real[1]))) {
+        if (c->kind == KAP_DEFINITION_USER && strcmp(key, "hash") == 0)
+            kap_buf_adds(c->out, "password: " KAP_AUDIT_HIDDEN "\n");
+        else if (c->kind == KAP_DEFINITION_CONFIG && kap_str_is(kap_buf_str(&shown[1]), KAP_AUDIT_HIDDEN))
+            kap_buf_addf(c->out, "%s: " KAP_AUDIT_HIDDEN "\n", key);
+        else if (has_lines(&shown[0]) || has_lines(&shown[1]))
+            write_lines(c, key, real, shown);
+        else
+            write_short(c, key, kap_buf_str(&shown[0]), kap_buf_str(&shown[1]));
+    }
+    for (int i = 0; i < 2; i++) {
+        kap_buf_done(&real[i]);
+        kap_buf_done(&shown[i]);
+    }
+}
+
+/* Options of handlers and of the configuration are compared one by one. They have no bookkeeping. */
+static void compare_members(const struct changes *c, const struct pair *p, bool are_options)
 {
     const char *key;
     json_t *v;
     json_t *all = json_object();
-    json_object_update(all, (json_t *)(uintptr_t)before);
-    json_object_update(all, (json_t *)(uintptr_t)after);
+    for (int i = 0; i < 2; i++)
+        json_object_update(all, (json_t *)(uintptr_t)p->real[i]);
     json_object_foreach(all, key, v)
     {
-        const json_t *a = json_object_get(before, key), *b = json_object_get(after, key);
-        if (strcmp(key, "options") == 0 && json_is_object(v))
-            compare_members(c, a, b);
-        else if (!is_bookkeeping(key))
-            compare(c, key, a, b);
+        const struct pair member = member_of(p, key);
+        if (!are_options && strcmp(key, "options") == 0 &&
+            (json_is_object(member.real[0]) || json_is_object(member.real[1])))
+            compare_members(c, &member, true);
+        else if (are_options || !is_bookkeeping(key))
+            compare(c, key, &member);
     }
     json_decref(all);
 }
@@ -180,9 +161,14 @@ static void compare_members(const struct changes *c, const json_t *before, const
 void kap_audit_difference(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
                           struct kap_str before, struct kap_str after, struct kap_buf *out)
 {
-    json_t *a = before.n ? json_loadb(before.p, before.n, 0, NULL) : NULL;
-    json_t *b = after.n ? json_loadb(after.p, after.n, 0, NULL) : NULL;
-    compare_members(&(struct changes){ config, kind, id, out }, a, b);
-    json_decref(a);
-    json_decref(b);
+    json_t *real[2] = { before.n ? json_loadb(before.p, before.n, 0, NULL) : NULL,
+                        after.n ? json_loadb(after.p, after.n, 0, NULL) : NULL };
+    json_t *shown[2] = { json_deep_copy(real[0]), json_deep_copy(real[1]) };
+    kap_audit_hide(config, kind, id, shown);
+    compare_members(&(struct changes){ kind, out }, &(struct pair){ { real[0], real[1] }, { shown[0], shown[1] } },
+                    false);
+    for (int i = 0; i < 2; i++) {
+        json_decref(real[i]);
+        json_decref(shown[i]);
+    }
 }

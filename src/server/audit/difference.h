@@ -9,7 +9,5 @@
 /* `before` and `after` are JSON as it is stored; empty: there was, or is, none. Nothing is appended if only times differ. */
 void kap_audit_difference(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
                           struct kap_str before, struct kap_str after, struct kap_buf *out);
-/* Appends a text without the keys in its URLs and without values after names such as "token" and "password". */
-void kap_audit_redact(struct kap_str text, struct kap_buf *out);
 
 #endif

@@ -2,5 +2,6 @@ sources += files(
     'audit.c',
     'caller.c',
     'difference.c',
+    'hide.c',
     'routes.c',
 )

@@ -280,6 +280,7 @@ static const struct kap_prop props[] = {
                 "The name of a [[httppost]] section of the configuration. Its URL, headers and templates are used "
                 "instead of the URL in the call."),
     { .kind = KAP_PROP_CALL,
+      .sensitive = true,
       .name = "header",
       .signature = "(name string, value string)",
       .set = set_header,

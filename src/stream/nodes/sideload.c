@@ -231,10 +231,13 @@ static enum kap_status check(const struct kap_graph_node *node, struct kap_error
 }
 
 static const struct kap_prop props[] = {
-    KAP_PROP_AT(STRING, struct config, source, "source", NULL,
-                "The source of the values: file:// and the absolute path of a folder with YAML or JSON files, a URL "
-                "that returns JSON, or the name of a [[httppost]] endpoint. Required. Files and answers are read once, "
-                "and again after POST /kapacitor/v1/sideload/reload."),
+    { .kind = KAP_PROP_STRING,
+      .name = "source",
+      .offset = offsetof(struct config, source),
+      .path_prefix = "file://",
+      .doc = "The source of the values: file:// and the absolute path of a folder with YAML or JSON files, a URL "
+             "that returns JSON, or the name of a [[httppost]] endpoint. Required. Files and answers are read once, "
+             "and again after POST /kapacitor/v1/sideload/reload." },
     KAP_PROP_AT(
         STRINGS, struct config, order, "order", NULL,
         "Paths below the source, each a template with the point's tags ('host/{{ .host }}.yml'), the most specific one "

@@ -62,7 +62,7 @@ static enum kap_status update(struct server *s, const char *section, const char 
     json_t *json = json_loads(action, 0, NULL);
     assert_non_null(json);
     const enum kap_status st = kap_overrides_update(s->overrides, kap_str(section), kap_str(element ? element : ""),
-                                                    element != NULL, json, err);
+                                                    element != NULL, json, KAP_HOST_EXEC, err);
     json_decref(json);
     return st;
 }

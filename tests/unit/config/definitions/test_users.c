@@ -87,6 +87,29 @@ TEST(users_of_before_may_run_programs_with_api_and_new_ones_may_not)
     }
 }
 
+TEST(users_of_0_2_0_may_read_files_and_still_run_no_programs)
+{
+    static const unsigned before[] = { KAP_PERMIT_API, KAP_PERMIT_CONFIG, KAP_PERMIT_ALL, KAP_PERMIT_READ,
+                                       KAP_PERMIT_WRITE };
+    for (size_t i = 0; i < KAP_COUNT(before); i++) {
+        struct kap_user u;
+        KAP_AUTO_BUF struct kap_buf json = { 0 };
+        kap_buf_addf(&json, "{\"admin\":false,\"permissions\":%u,\"exec\":false,\"hash\":\"$2b$04$x\"}", before[i]);
+        OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("old"), kap_buf_str(&json), &err), &err);
+        for (int again = 0; again < 2; again++) {
+            reopen();
+            OK(kap_users_get(users, KAP_STR("old"), arena, &u, &err), &err);
+            assert_int_equal(u.permissions, before[i] | (i < 3 ? KAP_PERMIT_FILES : 0));
+            OK(kap_users_update(users, KAP_STR("old"), &(struct kap_user_change){ .password = KAP_STR("x") }, &err),
+               &err);
+        }
+        OK(kap_users_update(users, KAP_STR("old"), &(struct kap_user_change){ .permissions = &before[i] }, &err), &err);
+        reopen();
+        OK(kap_users_get(users, KAP_STR("old"), arena, &u, &err), &err);
+        assert_int_equal(u.permissions, before[i]);
+    }
+}
+
 TEST(changes_take_effect_at_once)
 {
     struct kap_user u;
@@ -177,6 +200,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_password_is_checked_once_and_then_remembered, start, stop),
         cmocka_unit_test_setup_teardown(what_is_stored_is_no_password, start, stop),
         cmocka_unit_test_setup_teardown(users_of_before_may_run_programs_with_api_and_new_ones_may_not, start, stop),
+        cmocka_unit_test_setup_teardown(users_of_0_2_0_may_read_files_and_still_run_no_programs, start, stop),
         cmocka_unit_test_setup_teardown(changes_take_effect_at_once, start, stop),
         cmocka_unit_test_setup_teardown(a_name_is_given_once_and_has_no_colon, start, stop),
         cmocka_unit_test_setup_teardown(lists_are_sorted_and_cut, start, stop),

@@ -1,0 +1,166 @@
+#include "server/audit/hide.h"
+
+#include "alerts/handlers/handlers.h"
+#include "alerts/notify/sent.h"
+#include "alerts/oncall/source.h"
+#include "base/mem.h"
+#include "lang/pipeline/bind.h"
+#include "lang/tick/secrets.h"
+#include "stream/nodes/nodes.h"
+
+#include <strings.h>
+
+/* --- free text --- */
+
+static size_t url_end(struct kap_str text, size_t i)
+{
+    while (i < text.n && (unsigned char)text.p[i] > ' ' && !strchr("'\"`<>)]}\\,", text.p[i]))
+        i++;
+    return i;
+}
+
+/* Leaves the host and the harmless parts of the path. */
+static void hide_urls(struct kap_str text, struct kap_buf *out)
+{
+    size_t from = 0;
+    for (size_t i = 0; i + 3 < text.n; i++) {
+        if (memcmp(text.p + i, "://", 3) != 0)
+            continue;
+        size_t begin = i;
+        while (begin > from && text.p[begin - 1] >= 'a' && text.p[begin - 1] <= 'z')
+            begin--;
+        const size_t end = url_end(text, i + 3);
+        kap_buf_addn(out, text.p + from, begin - from);
+        kap_sent_url(out, kap_strn(text.p + begin, end - begin), (struct kap_strings){ 0 });
+        from = end;
+        i = end - 1;
+    }
+    kap_buf_addn(out, text.p + from, text.n - from);
+}
+
+void kap_audit_redact(struct kap_str text, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf plain = { 0 };
+    hide_urls(text, &plain);
+    kap_sent_hide_named(out, kap_buf_str(&plain), ":=(");
+}
+
+/* --- options --- */
+
+static struct kap_str text_of(const json_t *v)
+{
+    return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
+}
+
+/* A table keeps its keys. */
+static void hide_member(json_t *object, const char *key)
+{
+    json_t *v = json_object_get(object, key);
+    if (json_is_object(v)) {
+        for (void *it = json_object_iter(v); it; it = json_object_iter_next(v, it))
+            json_object_iter_set_new(v, it, json_string(KAP_AUDIT_HIDDEN));
+    } else if (v && !json_is_null(v) && !(json_is_string(v) && json_string_length(v) == 0)) {
+        json_object_set_new(object, key, json_string(KAP_AUDIT_HIDDEN));
+    }
+}
+
+static void hide_options(const struct kap_prop *props, json_t *options)
+{
+    for (void *it = json_object_iter(options); it; it = json_object_iter_next(options, it))
+        for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++)
+            if (p->option && kap_prop_is_hidden(p) && kap_bind_key_is(kap_str(json_object_iter_key(it)), p->option))
+                hide_member(options, json_object_iter_key(it));
+}
+
+/* The reader of handlers takes the names of members in any letter case, and a contact is stored as it was given. */
+static void hide_handler(json_t *handler)
+{
+    const char *key;
+    json_t *v;
+    const struct kap_handler_type *type = NULL;
+    json_object_foreach(handler, key, v)
+    {
+        for (const struct kap_handler_type *const *t = kap_handler_types; *t && strcasecmp(key, "kind") == 0; t++)
+            type = kap_str_is(text_of(v), (*t)->kind) ? *t : type;
+    }
+    json_object_foreach(handler, key, v)
+    {
+        if (strcasecmp(key, "options") == 0 && type)
+            hide_options(type->props, v);
+        else if (strcasecmp(key, "options") == 0)
+            hide_member(handler, key);
+    }
+}
+
+/* `id`: "SECTION/ELEMENT". */
+static void hide_section(const struct kap_config *config, struct kap_str id, json_t *override)
+{
+    const char *slash = id.n ? memchr(id.p, '/', id.n) : NULL;
+    const struct kap_str name = slash ? kap_strn(id.p, (size_t)(slash - id.p)) : id;
+    const struct kap_section *s;
+    for (size_t i = 0; (s = kap_config_overridable(config, i)); i++)
+        if (kap_str_is(name, s->name))
+            hide_options(s->props, json_object_get(override, "options"));
+}
+
+static void hide_calendar(json_t *schedule)
+{
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    const struct kap_str calendar = text_of(json_object_get(schedule, "calendar"));
+    if (!oncall_is_url(calendar))
+        return;
+    kap_calendar_source_hide(calendar, &shown);
+    json_object_set_new(schedule, "calendar", json_stringn(shown.p, shown.n));
+}
+
+static void hide_contacts(const json_t *person)
+{
+    const json_t *contacts = json_object_get(person, "contacts");
+    for (size_t i = 0; i < json_array_size(contacts); i++)
+        hide_handler(json_array_get(contacts, i));
+}
+
+/* --- scripts --- */
+
+static void hide_scripts(json_t *versions[2])
+{
+    const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
+    struct kap_map *secret_vars = kap_map_new();
+    KAP_AUTO_BUF struct kap_buf shown = { 0 };
+    kap_tick_hide_secrets(text_of(json_object_get(versions[1], "script")), &registry, secret_vars, &shown);
+    for (int i = 0; i < 2; i++) {
+        kap_buf_reset(&shown);
+        kap_tick_hide_secrets(text_of(json_object_get(versions[i], "script")), &registry, secret_vars, &shown);
+        if (shown.n)
+            json_object_set_new(versions[i], "script", json_stringn_nocheck(shown.p, shown.n));
+    }
+    for (int i = 0; i < 2; i++) {
+        const char *name;
+        json_t *var;
+        json_object_foreach(json_object_get(versions[i], "vars"), name, var)
+        {
+            if (kap_map_get(secret_vars, kap_str(name)))
+                hide_member(var, "value");
+        }
+    }
+    kap_map_free(secret_vars);
+}
+
+void kap_audit_hide(const struct kap_config *config, enum kap_definition_kind kind, struct kap_str id,
+                    json_t *versions[2])
+{
+    if (kind == KAP_DEFINITION_TASK || kind == KAP_DEFINITION_TEMPLATE)
+        hide_scripts(versions);
+    for (int i = 0; i < 2; i++) {
+        if (kind == KAP_DEFINITION_HANDLER) {
+            hide_handler(versions[i]);
+        } else if (kind == KAP_DEFINITION_CONFIG) {
+            hide_section(config, id, versions[i]);
+        } else if (kind == KAP_DEFINITION_USER) {
+            hide_member(versions[i], "hash");
+        } else if (kind == KAP_DEFINITION_ON_CALL) {
+            hide_contacts(versions[i]);
+            hide_calendar(versions[i]);
+        }
+    }
+}
