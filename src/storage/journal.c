@@ -1,110 +1,73 @@
 #include "storage/journal.h"
 
+#include "base/duration.h"
 #include "base/files.h"
 #include "base/lock.h"
 #include "base/mem.h"
+#include "storage/journal_file.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#define FORM "kapacitor journal 1\n"
+#define JUMP_NS (10 * KAP_MINUTE) /* after which a clock that has jumped forward is believed */
 enum {
-    FORM_BYTES = sizeof FORM - 1,
-    HEAD_BYTES = 16, /* of a record: length, hash, time */
-    FILES = 16,      /* that share the size limit */
+    FILES = 16, /* that share the limits of size and age */
     LEAST_FILE = 64 << 10,
     WAITING_MAX = 8 << 20, /* bytes that are not written yet */
-    RECORD_MAX = 1 << 20,
     NUMBER_DIGITS = 8,
 };
 
 struct file {
     unsigned number;
     uint64_t bytes;
-    int64_t first_ns, last_ns;
-};
-
-struct batch {
-    struct kap_buf records;
-    int64_t first_ns, last_ns;
+    int64_t oldest_ns, newest_ns; /* if it has records */
 };
 
 struct kap_journal {
     char *folder;
     uint64_t most_bytes, file_bytes;
     int64_t age_ns;
+    const struct kap_clock *clock;
     kap_mutex files_lock; /* of the files and what is being written; taken before the other */
-    struct file *files;   /* the oldest first; the last one is written to */
+    struct file *files;   /* by number; the last one is written to */
     size_t n, cap;
     unsigned last_number; /* of all files in the folder, also of those that are not read */
     int fd;
-    bool is_torn;         /* the last file may end in half a record: nothing may follow it */
-    struct batch writing; /* stays until the disk has taken it */
-    kap_mutex lock;       /* protects what waits to be written: adding to it does not wait for a disk */
-    struct batch waiting;
-    int64_t latest_ns; /* times never go back here, whatever clocks do */
+    bool is_torn;                         /* the last file must not be continued */
+    struct kap_buf writing;               /* stays until the disk has taken it */
+    int64_t clock_offset_ns, believed_ns; /* the wall clock less the monotonic one, and when that was last true */
+    kap_mutex lock;                       /* protects what waits to be written: adding to it does not wait for a disk */
+    struct kap_buf waiting;
+    int64_t latest_ns;
 };
-
-struct head {
-    uint32_t n, hash;
-    int64_t time_ns;
-};
-_Static_assert(sizeof(struct head) == HEAD_BYTES, "it is written as it stands in memory");
 
 static char *path_of(const struct kap_journal *j, unsigned number)
 {
     return kap_asprintf("%s/%08u.journal", j->folder, number);
 }
 
-static uint32_t hash_of(int64_t time_ns, struct kap_str record)
+static bool is_empty(const struct file *f)
 {
-    return (uint32_t)(kap_str_hash(record) ^ (uint64_t)time_ns);
+    return f->bytes <= JOURNAL_FORM_BYTES;
 }
 
-/* --- reading files --- */
-
-/* Calls fn for each good record, in order; returns where the last one ends. */
-static size_t walk(struct kap_str bytes, void (*fn)(void *ctx, size_t at, const struct head *h), void *ctx)
+static void count_record(struct file *f, const struct journal_record *r)
 {
-    size_t at = FORM_BYTES;
-    if (bytes.n < FORM_BYTES || memcmp(bytes.p, FORM, FORM_BYTES) != 0)
-        return 0;
-    while (bytes.n - at >= HEAD_BYTES) {
-        struct head h;
-        memcpy(&h, bytes.p + at, sizeof h);
-        if (h.n > RECORD_MAX || h.n > bytes.n - at - HEAD_BYTES ||
-            h.hash != hash_of(h.time_ns, kap_strn(bytes.p + at + HEAD_BYTES, h.n)))
-            break;
-        if (fn)
-            fn(ctx, at, &h);
-        at += HEAD_BYTES + h.n;
-    }
-    return at;
+    f->oldest_ns = is_empty(f) ? r->time_ns : KAP_MIN(f->oldest_ns, r->time_ns);
+    f->newest_ns = is_empty(f) ? r->time_ns : KAP_MAX(f->newest_ns, r->time_ns);
+    f->bytes += JOURNAL_HEAD_BYTES + r->bytes.n;
 }
 
-/* The first `most` bytes; false: it cannot be read. */
-static bool read_file(const char *path, uint64_t most, struct kap_buf *ret)
+/* Records before this time are too old. */
+static int64_t age_limit(const struct kap_journal *j)
 {
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    char *to = fd < 0 ? NULL : kap_buf_reserve(ret, (size_t)most);
-    ssize_t n = 0;
-    while (to && ret->n < most && (n = read(fd, to + ret->n, (size_t)most - ret->n)) > 0)
-        ret->n += (size_t)n;
-    if (fd >= 0)
-        close(fd);
-    return to && n >= 0;
+    return j->clock && j->age_ns ? kap_clock_wall(j->clock) - j->age_ns : INT64_MIN;
 }
 
-static void note_times(void *ctx, size_t at, const struct head *h)
-{
-    struct file *f = ctx;
-    f->first_ns = f->first_ns ? f->first_ns : h->time_ns;
-    f->last_ns = h->time_ns;
-}
+/* --- opening files --- */
 
 static int by_number(const void *a, const void *b)
 {
@@ -112,32 +75,22 @@ static int by_number(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* Has not even the whole first line: the disk was full, or the server was killed, when the file began. */
-static bool is_unfinished(struct kap_str bytes)
-{
-    return bytes.n < FORM_BYTES && memcmp(FORM, bytes.n ? bytes.p : "", bytes.n) == 0;
-}
-
 static void add_file(struct kap_journal *j, const char *name)
 {
-    struct stat st;
     char *end;
-    struct file f = { .number = (unsigned)strtoul(name, &end, 10) };
+    struct file f = { .number = (unsigned)strtoul(name, &end, 10), .bytes = JOURNAL_FORM_BYTES };
     if (end != name + NUMBER_DIGITS || strcmp(end, ".journal") != 0)
         return;
     j->last_number = KAP_MAX(j->last_number, f.number);
     KAP_AUTO_FREE char *path = path_of(j, f.number);
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-    if (stat(path, &st) != 0 || !read_file(path, (uint64_t)st.st_size, &bytes))
+    struct journal_record r;
+    if (!journal_file_load(path, j->clock != NULL, &bytes))
         return;
-    f.bytes = walk(kap_buf_str(&bytes), note_times, &f);
-    kap_make_private(path);
-    if (is_unfinished(kap_buf_str(&bytes)))
-        (void)unlink(path);
-    if (f.bytes == 0)
-        return; /* of another form: it stays as it is */
-    if (f.bytes < (uint64_t)st.st_size && truncate(path, (off_t)f.bytes) != 0)
-        return;
+    for (size_t at = 0; journal_file_next(kap_buf_str(&bytes), &at, &r);)
+        count_record(&f, &r);
+    j->is_torn = j->is_torn || f.bytes != bytes.n; /* it could not be repaired */
+    f.bytes = bytes.n;
     KAP_GROW(j->files, j->cap, j->n + 1);
     j->files[j->n++] = f;
 }
@@ -153,8 +106,8 @@ static enum kap_status begin_file(struct kap_journal *j, struct kap_error *err)
     j->fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (j->fd < 0)
         return kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
-    const ssize_t written = write(j->fd, FORM, FORM_BYTES);
-    if (written != FORM_BYTES) {
+    const ssize_t written = write(j->fd, JOURNAL_FORM, JOURNAL_FORM_BYTES);
+    if (written != JOURNAL_FORM_BYTES) {
         (void)kap_fail(err, KAP_EIO, "%s: %s", path, strerror(written < 0 ? errno : ENOSPC));
         close(j->fd);
         j->fd = -1;
@@ -164,14 +117,23 @@ static enum kap_status begin_file(struct kap_journal *j, struct kap_error *err)
     j->last_number = number;
     j->is_torn = false;
     KAP_GROW(j->files, j->cap, j->n + 1);
-    j->files[j->n++] = (struct file){ .number = number, .bytes = FORM_BYTES };
+    j->files[j->n++] = (struct file){ .number = number, .bytes = JOURNAL_FORM_BYTES };
     return KAP_OK;
 }
 
-/* After a start the last file is gone on with, as long as it has room. */
-static enum kap_status open_file(struct kap_journal *j, struct kap_error *err)
+/* Records of very different times get different files, so that each is deleted near its own time. */
+static bool has_room(const struct kap_journal *j, const struct file *f, int64_t time_ns)
 {
-    if (j->n == 0 || j->is_torn || j->files[j->n - 1].bytes > j->file_bytes)
+    if (!j->clock || !j->age_ns || is_empty(f))
+        return f->bytes <= j->file_bytes;
+    const uint64_t span_ns = (uint64_t)KAP_MAX(f->newest_ns, time_ns) - (uint64_t)KAP_MIN(f->oldest_ns, time_ns);
+    return f->bytes <= j->file_bytes && span_ns <= (uint64_t)KAP_MAX(j->age_ns / FILES, KAP_S);
+}
+
+/* After a start the last file is continued, as long as it has room for a record of this time. */
+static enum kap_status open_file(struct kap_journal *j, int64_t time_ns, struct kap_error *err)
+{
+    if (j->n == 0 || j->is_torn || !has_room(j, &j->files[j->n - 1], time_ns))
         return begin_file(j, err);
     if (j->fd >= 0)
         return KAP_OK;
@@ -180,69 +142,129 @@ static enum kap_status open_file(struct kap_journal *j, struct kap_error *err)
     return j->fd >= 0 ? KAP_OK : begin_file(j, err);
 }
 
-/* All but the one that is written to may go. */
-static void drop_old(struct kap_journal *j, int64_t now_ns)
+static uint64_t total_bytes(const struct kap_journal *j)
 {
     uint64_t bytes = 0;
-    size_t gone = 0;
     for (size_t i = 0; i < j->n; i++)
         bytes += j->files[i].bytes;
-    while (gone + 1 < j->n && (bytes > j->most_bytes || (j->age_ns && j->files[gone].last_ns < now_ns - j->age_ns))) {
-        KAP_AUTO_FREE char *path = path_of(j, j->files[gone].number);
-        (void)unlink(path);
-        bytes -= j->files[gone++].bytes;
+    return bytes;
+}
+
+static void drop_file(struct kap_journal *j, size_t i)
+{
+    KAP_AUTO_FREE char *path = path_of(j, j->files[i].number);
+    (void)unlink(path);
+    memmove(j->files + i, j->files + i + 1, (--j->n - i) * sizeof *j->files);
+    if (i < j->n)
+        return;
+    /* Readers may have a position behind the file that is the last one now, so it is not continued. */
+    j->is_torn = true;
+    if (j->fd >= 0)
+        close(j->fd);
+    j->fd = -1;
+}
+
+/* The file that is written to stays. */
+static void drop_surplus(struct kap_journal *j)
+{
+    while (j->n > 1) {
+        size_t oldest = 0;
+        for (size_t i = 1; i + 1 < j->n; i++)
+            oldest = j->files[i].newest_ns < j->files[oldest].newest_ns ? i : oldest;
+        const bool is_old = !j->clock && j->age_ns &&
+                            j->files[oldest].newest_ns < j->files[j->n - 1].newest_ns - j->age_ns;
+        if (!is_old && total_bytes(j) <= j->most_bytes)
+            return;
+        drop_file(j, oldest);
     }
-    memmove(j->files, j->files + gone, (j->n -= gone) * sizeof *j->files);
+}
+
+/* The wall clock without a recent jump forward. With the files' lock held. */
+static int64_t believed_time(struct kap_journal *j)
+{
+    const int64_t mono_ns = kap_clock_mono(j->clock), offset_ns = kap_clock_wall(j->clock) - mono_ns;
+    if (offset_ns < j->clock_offset_ns + KAP_S || mono_ns - j->believed_ns >= JUMP_NS) {
+        j->clock_offset_ns = offset_ns;
+        j->believed_ns = mono_ns;
+    }
+    return mono_ns + j->clock_offset_ns;
+}
+
+void kap_journal_expire(struct kap_journal *j)
+{
+    if (!j->clock || !j->age_ns)
+        return;
+    kap_lock(&j->files_lock);
+    const int64_t limit_ns = believed_time(j) - j->age_ns;
+    for (size_t i = j->n; i-- > 0;)
+        if (!is_empty(&j->files[i]) && j->files[i].newest_ns < limit_ns)
+            drop_file(j, i);
+    kap_unlock(&j->files_lock);
 }
 
 int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str record)
 {
-    if (j->most_bytes == 0 || record.n > RECORD_MAX)
+    if (j->most_bytes == 0 || record.n > JOURNAL_RECORD_MAX)
         return time_ns;
     kap_lock(&j->lock);
-    time_ns = j->latest_ns = KAP_MAX(time_ns, j->latest_ns);
-    const struct head h = { (uint32_t)record.n, hash_of(time_ns, record), time_ns };
-    struct batch *b = &j->waiting;
-    if (b->records.n < WAITING_MAX) {
-        if (b->records.n == 0)
-            b->first_ns = time_ns;
-        b->last_ns = time_ns;
-        kap_buf_addn(&b->records, &h, sizeof h);
-        kap_buf_add(&b->records, record);
-    }
+    j->latest_ns = KAP_MAX(time_ns, j->latest_ns);
+    if (!j->clock)
+        time_ns = j->latest_ns;
+    if (j->waiting.n < WAITING_MAX)
+        journal_file_add(&j->waiting, time_ns, record);
     kap_unlock(&j->lock);
     return time_ns;
 }
 
-/* With the files' lock held. */
-static enum kap_status write_batch(struct kap_journal *j, const struct batch *b, struct kap_error *err)
+/* Writes the first records, as many as one file has room for, and removes them from `records`. With the files' lock
+ * held. */
+static enum kap_status write_some(struct kap_journal *j, struct kap_str *records, struct kap_error *err)
 {
-    KAP_TRY(open_file(j, err));
-    struct file *f = &j->files[j->n - 1];
-    size_t done = 0;
-    while (done < b->records.n) {
-        const ssize_t n = write(j->fd, b->records.p + done, b->records.n - done);
+    KAP_TRY(open_file(j, journal_file_first(*records).time_ns, err));
+    struct file *f = &j->files[j->n - 1], after = *f;
+    size_t size = 0, done = 0;
+    while (size < records->n) {
+        const struct journal_record r = journal_file_first(kap_strn(records->p + size, records->n - size));
+        if (size && !has_room(j, &after, r.time_ns))
+            break;
+        count_record(&after, &r);
+        size += JOURNAL_HEAD_BYTES + r.bytes.n;
+    }
+    while (done < size) {
+        const ssize_t n = write(j->fd, records->p + done, size - done);
         if (n < 0 && errno == EINTR)
             continue;
-        if (n <= 0) { /* half a record would hide what comes after it */
+        if (n <= 0) {
             const int why = n < 0 ? errno : ENOSPC;
             j->is_torn = ftruncate(j->fd, (off_t)f->bytes) != 0;
             return kap_fail(err, KAP_EIO, "%s: %s", j->folder, strerror(why));
         }
         done += (size_t)n;
     }
-    f->bytes += done;
-    f->first_ns = f->first_ns ? f->first_ns : b->first_ns;
-    f->last_ns = b->last_ns;
-    drop_old(j, f->last_ns);
+    *f = after;
+    *records = kap_strn(records->p + size, records->n - size);
+    drop_surplus(j);
     return KAP_OK;
+}
+
+/* With the files' lock held. */
+static enum kap_status write_batch(struct kap_journal *j, struct kap_error *err)
+{
+    enum kap_status st = KAP_OK;
+    struct kap_str left = kap_buf_str(&j->writing);
+    while (left.n && st == KAP_OK)
+        st = write_some(j, &left, err);
+    if (left.n)
+        memmove(j->writing.p, left.p, left.n);
+    j->writing.n = left.n;
+    return st;
 }
 
 /* With the files' lock held. */
 static void take_waiting(struct kap_journal *j)
 {
     kap_lock(&j->lock);
-    const struct batch b = j->waiting;
+    const struct kap_buf b = j->waiting;
     j->waiting = j->writing;
     j->writing = b;
     kap_unlock(&j->lock);
@@ -253,12 +275,9 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
     enum kap_status st = KAP_OK;
     kap_lock(&j->files_lock);
     for (int i = 0; i < 2 && st == KAP_OK; i++) { /* first what the disk did not take the last time */
-        if (j->writing.records.n == 0)
+        if (j->writing.n == 0)
             take_waiting(j);
-        if (j->writing.records.n)
-            st = write_batch(j, &j->writing, err);
-        if (st == KAP_OK)
-            kap_buf_reset(&j->writing.records);
+        st = write_batch(j, err);
     }
     kap_unlock(&j->files_lock);
     return st;
@@ -266,53 +285,193 @@ enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err)
 
 /* --- reading back --- */
 
-struct places {
-    size_t *v;
+struct listed {
+    const struct kap_journal *journal;
+    struct file file;
+    int64_t from_ns;
+    struct kap_buf bytes; /* while it is read */
+    size_t unread;        /* records */
+};
+
+struct listing {
+    struct listed *v;
     size_t n, cap;
 };
 
-static void note_place(void *ctx, size_t at, const struct head *h)
-{
-    struct places *p = ctx;
-    KAP_GROW(p->v, p->cap, p->n + 1);
-    p->v[p->n++] = at;
-}
-
-void kap_journal_read(struct kap_journal *j, int64_t from_ns,
-                      bool (*fn)(void *ctx, int64_t time_ns, struct kap_str record), void *ctx)
+/* Adds the files that have records from `from_ns` on, as they are now. */
+static void list_files(struct kap_journal *j, int64_t from_ns, struct listing *l)
 {
     (void)kap_journal_flush(j, NULL);
     kap_lock(&j->files_lock);
-    size_t n = j->n;
-    KAP_AUTO_FREE struct file *files = KAP_ARRAY(struct file, n + 1);
-    if (n)
-        memcpy(files, j->files, n * sizeof *files);
+    for (size_t i = 0; i < j->n; i++) {
+        if (is_empty(&j->files[i]) || j->files[i].newest_ns < from_ns)
+            continue;
+        KAP_GROW(l->v, l->cap, l->n + 1);
+        l->v[l->n++] = (struct listed){ .journal = j, .file = j->files[i], .from_ns = from_ns };
+    }
     kap_unlock(&j->files_lock);
-    struct places places = { 0 };
+}
+
+/* A file that is gone since it was listed is empty. */
+static struct kap_str read_listed(struct listed *f, uint64_t offset)
+{
+    KAP_AUTO_FREE char *path = path_of(f->journal, f->file.number);
+    if (offset >= f->file.bytes || !journal_file_read(path, offset, f->file.bytes - offset, &f->bytes))
+        return KAP_STR("");
+    return kap_buf_str(&f->bytes);
+}
+
+struct unread {
+    struct unread_record {
+        struct journal_record r;
+        struct listed *file;
+    } * v;
+    size_t n, cap;
+};
+
+static void load_records(struct listed *f, struct unread *all)
+{
+    struct journal_record r;
+    const struct kap_str bytes = read_listed(f, 0);
+    for (size_t at = 0; journal_file_next(bytes, &at, &r);) {
+        if (r.time_ns < f->from_ns)
+            continue;
+        KAP_GROW(all->v, all->cap, all->n + 1);
+        all->v[all->n++] = (struct unread_record){ r, f };
+        f->unread++;
+    }
+}
+
+static bool give_last(struct unread *all, kap_journal_fn fn, void *ctx)
+{
+    const struct unread_record *last = &all->v[--all->n];
+    const bool more = fn(ctx, last->r.time_ns, last->r.bytes);
+    if (--last->file->unread == 0)
+        kap_buf_done(&last->file->bytes);
+    return more;
+}
+
+static void listing_done(struct listing *l)
+{
+    for (size_t i = 0; i < l->n; i++)
+        kap_buf_done(&l->v[i].bytes);
+    kap_free(l->v);
+}
+
+void kap_journal_read(struct kap_journal *j, int64_t from_ns, kap_journal_fn fn, void *ctx)
+{
+    struct listing files = { 0 };
+    struct unread records = { 0 };
     bool more = true;
-    while (more && n-- > 0 && (files[n].last_ns >= from_ns || files[n].last_ns == 0)) {
-        KAP_AUTO_FREE char *path = path_of(j, files[n].number);
-        KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-        places.n = 0;
-        if (read_file(path, files[n].bytes, &bytes)) /* else it is gone since */
-            (void)walk(kap_buf_str(&bytes), note_place, &places);
-        for (size_t i = places.n; more && i-- > 0;) {
-            struct head h;
-            memcpy(&h, bytes.p + places.v[i], sizeof h);
-            more = h.time_ns >= from_ns && fn(ctx, h.time_ns, kap_strn(bytes.p + places.v[i] + HEAD_BYTES, h.n));
+    list_files(j, from_ns, &files);
+    for (size_t i = files.n; more && i-- > 0;) {
+        load_records(&files.v[i], &records);
+        while (more && records.n)
+            more = give_last(&records, fn, ctx);
+    }
+    kap_free(records.v);
+    listing_done(&files);
+}
+
+static int by_newest(const void *a, const void *b)
+{
+    const struct file *x = &((const struct listed *)a)->file, *y = &((const struct listed *)b)->file;
+    return x->newest_ns != y->newest_ns ? (x->newest_ns > y->newest_ns ? 1 : -1) : by_number(x, y);
+}
+
+/* Records of equal times stay in the order in which they were added. */
+static int by_time(const void *a, const void *b)
+{
+    const struct unread_record *x = a, *y = b;
+    if (x->r.time_ns != y->r.time_ns)
+        return x->r.time_ns > y->r.time_ns ? 1 : -1;
+    if (x->file != y->file)
+        return by_number(&x->file->file, &y->file->file);
+    return (x->r.bytes.p > y->r.bytes.p) - (x->r.bytes.p < y->r.bytes.p);
+}
+
+/* A file is read when its newest record is due, so only files whose times overlap are in memory together. */
+void kap_journal_read_newest(struct kap_journal *const *journals, size_t n, int64_t from_ns, kap_journal_fn fn,
+                             void *ctx)
+{
+    struct listing files = { 0 };
+    struct unread records = { 0 };
+    for (size_t i = 0; i < n; i++)
+        list_files(journals[i], KAP_MAX(from_ns, age_limit(journals[i])), &files);
+    if (files.n)
+        qsort(files.v, files.n, sizeof *files.v, by_newest);
+    bool more = true;
+    for (size_t left = files.n; more && (left || records.n);) {
+        if (left && (records.n == 0 || files.v[left - 1].file.newest_ns >= records.v[records.n - 1].r.time_ns)) {
+            load_records(&files.v[--left], &records);
+            if (records.n)
+                qsort(records.v, records.n, sizeof *records.v, by_time);
+        } else {
+            more = give_last(&records, fn, ctx);
         }
     }
-    kap_free(places.v);
+    kap_free(records.v);
+    listing_done(&files);
+}
+
+struct kap_journal_position kap_journal_end(struct kap_journal *j)
+{
+    kap_lock(&j->files_lock);
+    const struct kap_journal_position end = { j->n ? j->files[j->n - 1].number : 0,
+                                              j->n ? j->files[j->n - 1].bytes : 0 };
+    kap_unlock(&j->files_lock);
+    return end;
+}
+
+bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *position, int64_t from_ns,
+                            int64_t to_ns, kap_journal_fn fn, void *ctx)
+{
+    struct listing files = { 0 };
+    bool more = true;
+    list_files(j, from_ns, &files);
+    for (size_t i = 0; more && i < files.n; i++) {
+        struct listed *f = &files.v[i];
+        struct journal_record r;
+        size_t at = 0;
+        if (f->file.number < position->file || f->file.oldest_ns > to_ns)
+            continue;
+        const uint64_t offset = f->file.number == position->file ? position->offset : 0;
+        const struct kap_str bytes = read_listed(f, offset);
+        while (more && journal_file_next(bytes, &at, &r))
+            more = r.time_ns < from_ns || r.time_ns > to_ns || fn(ctx, r.time_ns, r.bytes);
+        *position = (struct kap_journal_position){ f->file.number, more ? f->file.bytes : offset + at };
+        kap_buf_done(&f->bytes);
+    }
+    listing_done(&files);
+    return more;
+}
+
+/* With the files' lock held. INT64_MAX: there is no record from `from_ns` on. */
+static int64_t oldest_time(const struct kap_journal *j, int64_t from_ns)
+{
+    int64_t oldest_ns = INT64_MAX;
+    for (size_t i = 0; i < j->n; i++)
+        if (!is_empty(&j->files[i]) && j->files[i].newest_ns >= from_ns)
+            oldest_ns = KAP_MIN(oldest_ns, KAP_MAX(j->files[i].oldest_ns, from_ns));
+    return oldest_ns;
 }
 
 int64_t kap_journal_oldest(struct kap_journal *j)
 {
-    int64_t oldest = 0;
     kap_lock(&j->files_lock);
-    for (size_t i = 0; i < j->n && !oldest; i++)
-        oldest = j->files[i].first_ns;
+    const int64_t oldest_ns = oldest_time(j, age_limit(j));
     kap_unlock(&j->files_lock);
-    return oldest;
+    return oldest_ns == INT64_MAX ? 0 : oldest_ns;
+}
+
+int64_t kap_journal_horizon(struct kap_journal *j)
+{
+    const int64_t limit_ns = age_limit(j);
+    kap_lock(&j->files_lock);
+    const bool is_full = total_bytes(j) + j->most_bytes / FILES * 2 >= j->most_bytes;
+    const int64_t oldest_ns = is_full ? oldest_time(j, limit_ns) : INT64_MAX;
+    kap_unlock(&j->files_lock);
+    return oldest_ns == INT64_MAX ? limit_ns : oldest_ns;
 }
 
 int64_t kap_journal_latest(struct kap_journal *j)
@@ -338,6 +497,11 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
     j->most_bytes = opts->most_bytes;
     j->file_bytes = KAP_MAX(opts->most_bytes / FILES, (uint64_t)LEAST_FILE);
     j->age_ns = opts->age_ns;
+    j->clock = opts->clock;
+    if (j->clock) {
+        j->believed_ns = kap_clock_mono(j->clock);
+        j->clock_offset_ns = kap_clock_wall(j->clock) - j->believed_ns;
+    }
     j->fd = -1;
     kap_mutex_init(&j->files_lock, "storage/journal:files");
     kap_mutex_init(&j->lock, "storage/journal");
@@ -347,7 +511,7 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
     if (j->n)
         qsort(j->files, j->n, sizeof *j->files, by_number);
     for (size_t i = 0; i < j->n; i++) /* the last file may be empty */
-        j->latest_ns = KAP_MAX(j->latest_ns, j->files[i].last_ns);
+        j->latest_ns = KAP_MAX(j->latest_ns, j->files[i].newest_ns);
     *ret = j;
     return KAP_OK;
 }
@@ -361,8 +525,8 @@ void kap_journal_close(struct kap_journal *j)
         close(j->fd);
     kap_mutex_destroy(&j->lock);
     kap_mutex_destroy(&j->files_lock);
-    kap_buf_done(&j->waiting.records);
-    kap_buf_done(&j->writing.records);
+    kap_buf_done(&j->waiting);
+    kap_buf_done(&j->writing);
     kap_free(j->files);
     kap_free(j->folder);
     kap_free(j);

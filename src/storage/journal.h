@@ -1,5 +1,5 @@
-/* A journal: records in the files of a folder, within limits of size and age; the oldest file is deleted first. A
- * failure of the machine loses about the latest second: the data are a history, which the server does not need to
+/* A journal: records in the files of a folder, within limits of size and age; the file with the oldest records is deleted
+ * first. A failure of the machine loses about the latest second: the data are a history, which the server does not need to
  * continue.
  *
  * A file begins with a line that names the format. A record has its length, a hash of its bytes, its time and the
@@ -8,6 +8,7 @@
 #define KAP_STORAGE_JOURNAL_H
 
 #include "base/buf.h"
+#include "base/clock.h"
 #include "base/error.h"
 
 struct kap_journal;
@@ -16,24 +17,48 @@ struct kap_journal_options {
     const char *folder;  /* made if need be */
     uint64_t most_bytes; /* of all files; 0: nothing is kept */
     int64_t age_ns;      /* 0: any */
+    /* With a clock, records keep their times and may be added in any order, and kap_journal_expire() applies the age.
+     * Without one, times never decrease and the age counts from the latest record. */
+    const struct kap_clock *clock;
 };
 
-/* What a crash has left half written is cut off. */
+/* A damaged part of a file costs only its records, and is reported (storage/damage.h). So is an incomplete end of a file,
+ * except in a journal without a clock: it is written all the time, and a crash is likely to leave one. */
 enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct kap_journal **ret,
                                  struct kap_error *err);
 void kap_journal_close(struct kap_journal *j); /* NULL is fine */
 
-/* Adds a record; it is in the file after kap_journal_flush(). `time_ns`: wall clock; one that is before that of
- * the record before becomes that. Returns the time that it has. */
+/* Adds a record; it is in the file after kap_journal_flush(). `time_ns`: wall clock. Returns the time that it has. */
 int64_t kap_journal_add(struct kap_journal *j, int64_t time_ns, struct kap_str record);
 /* KAP_EIO: the disk is full or fails. What was added waits in memory, up to 16 MiB, and is written by the first flush that
  * finds room; what comes beyond that is dropped. */
 enum kap_status kap_journal_flush(struct kap_journal *j, struct kap_error *err);
+/* Deletes the files whose records are all too old. A file spans at most a sixteenth of the age. A clock that jumps
+ * forward deletes nothing until it has stayed there for ten minutes. */
+void kap_journal_expire(struct kap_journal *j);
 
-/* Gives the records from `from_ns` on, the newest first, until fn returns false. They are borrowed for the call. */
-void kap_journal_read(struct kap_journal *j, int64_t from_ns,
-                      bool (*fn)(void *ctx, int64_t time_ns, struct kap_str record), void *ctx);
-int64_t kap_journal_oldest(struct kap_journal *j); /* time of the first record; 0: there is none */
-int64_t kap_journal_latest(struct kap_journal *j); /* of the last one */
+/* Gets a record, which is borrowed for the call. Returns false to stop. */
+typedef bool (*kap_journal_fn)(void *ctx, int64_t time_ns, struct kap_str record);
+
+/* Gives the records from `from_ns` on, the one that was added last first. Also those that are too old. */
+void kap_journal_read(struct kap_journal *j, int64_t from_ns, kap_journal_fn fn, void *ctx);
+/* Gives the records of `n` journals from `from_ns` on by time, the newest first, without those that are too old. */
+void kap_journal_read_newest(struct kap_journal *const *journals, size_t n, int64_t from_ns, kap_journal_fn fn,
+                             void *ctx);
+
+struct kap_journal_position { /* valid while the journal is open; zero: its beginning */
+    uint64_t file, offset;
+};
+struct kap_journal_position kap_journal_end(struct kap_journal *j);
+/* Gives the records behind the position with times from `from_ns` to `to_ns`, in the order in which they were added,
+ * and moves the position behind each. Returns true at the end of the journal, false if fn has stopped. */
+bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *position, int64_t from_ns,
+                            int64_t to_ns, kap_journal_fn fn, void *ctx);
+
+int64_t
+kap_journal_oldest(struct kap_journal *j); /* from when on it has records that are not too old; 0: it has none */
+int64_t kap_journal_latest(struct kap_journal *j); /* the time of the newest record */
+/* A record before this time is not worth adding: it is too old, or the journal is full of newer ones. */
+int64_t kap_journal_horizon(struct kap_journal *j);
 
 #endif

@@ -7,6 +7,7 @@ sources += files(
     'db_repair.c',
     'identity.c',
     'journal.c',
+    'journal_file.c',
     'redo.c',
     'restore.c',
     'salvage.c',

@@ -2,7 +2,9 @@
 #include "test.h"
 #include "dir.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
+#include "storage/damage.h"
 #include "storage/journal.h"
 
 #include <glob.h>
@@ -124,7 +126,7 @@ static size_t count_files(void)
 
 static void clear(void)
 {
-    KAP_AUTO_FREE char *command = kap_asprintf("rm -f %s/*", test_dir);
+    KAP_AUTO_FREE char *command = kap_asprintf("rm -rf %s/*", test_dir);
     assert_int_equal(system(command), 0);
 }
 
@@ -168,6 +170,196 @@ TEST(files_that_only_began_are_no_obstacle)
     assert_int_equal(count_files(), 2);
 }
 
+/* --- with a clock --- */
+
+static int64_t wall_ns, mono_ns;
+
+static int64_t read_wall(void *ctx)
+{
+    return wall_ns;
+}
+
+static int64_t read_mono(void *ctx)
+{
+    return mono_ns;
+}
+
+static const struct kap_clock test_clock = { read_wall, read_mono, NULL };
+
+static struct kap_journal *open_with_clock(int64_t age_ns)
+{
+    struct kap_journal *j;
+    struct kap_error err;
+    const struct kap_journal_options opts = { test_dir, 1 << 20, age_ns, &test_clock };
+    OK(kap_journal_open(&opts, &j, &err), &err);
+    return j;
+}
+
+struct times {
+    int64_t v[4096];
+    size_t n, stop;
+};
+
+static bool note_time(void *ctx, int64_t time_ns, struct kap_str record)
+{
+    struct times *t = ctx;
+    t->v[t->n++] = time_ns;
+    return t->n != t->stop;
+}
+
+static const struct times *newest_first(struct kap_journal *j)
+{
+    static struct times t;
+    t.n = 0;
+    kap_journal_read_newest(&j, 1, INT64_MIN, note_time, &t);
+    return &t;
+}
+
+static void count_report(void *ctx, const char *text)
+{
+    ++*(size_t *)ctx;
+}
+
+enum { RECORDS = 8, RECORD_BYTES = 16 + 102, FIRST_LINE = 20, FILE_BYTES = FIRST_LINE + RECORDS * RECORD_BYTES };
+
+/* Returns the path of a new file of RECORDS records. */
+static char *fill_file(void)
+{
+    clear();
+    kap_damage_begin(test_dir);
+    struct kap_journal *j = open_with_clock(0);
+    add(j, 1, RECORDS + 1);
+    kap_journal_close(j);
+    return only_file();
+}
+
+/* The damage is reported once, and the journal is continued. */
+static void check_repair(size_t kept)
+{
+    for (size_t again = 0; again < 2; again++) {
+        size_t reports = 0;
+        struct kap_journal *j = open_with_clock(0);
+        assert_int_equal(newest_first(j)->n, kept + again);
+        add(j, 100, 101);
+        kap_journal_close(j);
+        kap_damage_each(count_report, &reports);
+        assert_int_equal(reports, 1);
+    }
+    kap_damage_begin(NULL);
+}
+
+TEST(damage_costs_only_the_records_that_it_touches)
+{
+    for (long at = 0; at + 16 <= FILE_BYTES; at += 53) {
+        KAP_AUTO_FREE char *path = fill_file();
+        FILE *f = fopen(path, "r+e");
+        assert_int_equal(fseek(f, at, SEEK_SET), 0);
+        for (int i = 0; i < 16; i++)
+            fputc(at % 2 ? 0 : 0xa5, f);
+        fclose(f);
+        size_t touched = 0;
+        for (long begin = FIRST_LINE; begin < FILE_BYTES; begin += RECORD_BYTES)
+            touched += at + 16 > begin && at < begin + RECORD_BYTES;
+        check_repair(RECORDS - touched);
+    }
+}
+
+TEST(a_file_that_was_cut_or_extended_is_reported)
+{
+    static const struct {
+        off_t bytes;
+        size_t kept;
+    } cases[] = { { 0, 0 }, { FIRST_LINE + 3 * RECORD_BYTES + 40, 3 }, { FILE_BYTES + 4096, RECORDS } };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_FREE char *path = fill_file();
+        assert_int_equal(truncate(path, cases[i].bytes), 0);
+        check_repair(cases[i].kept);
+    }
+}
+
+static void pass(struct kap_journal *j, int64_t ns)
+{
+    wall_ns += ns;
+    mono_ns += ns;
+    assert_int_equal(kap_journal_flush(j, NULL), KAP_OK);
+    kap_journal_expire(j);
+}
+
+TEST(records_end_by_age)
+{
+    clear();
+    wall_ns = 1000 * KAP_HOUR;
+    struct kap_journal *j = open_with_clock(16 * KAP_HOUR);
+    for (int i = 0; i < 100; i++) {
+        kap_journal_add(j, wall_ns, KAP_STR("x"));
+        pass(j, KAP_HOUR);
+    }
+    struct times stored = { .n = 0 };
+    kap_journal_read(j, 0, note_time, &stored);
+    assert_int_equal(newest_first(j)->n, 16);
+    assert_in_range(stored.n, 16, 17);
+    assert_int_equal(kap_journal_oldest(j), wall_ns - 16 * KAP_HOUR);
+    pass(j, 16 * KAP_HOUR);
+    assert_int_equal(count_files(), 0);
+    assert_int_equal(kap_journal_oldest(j), 0);
+    kap_journal_add(j, wall_ns, KAP_STR("x"));
+    assert_int_equal(newest_first(j)->n, 1);
+    kap_journal_close(j);
+}
+
+TEST(a_wrong_time_affects_only_its_own_record)
+{
+    const int64_t year_ns = 365 * 24 * KAP_HOUR, start_ns = 50 * year_ns;
+    clear();
+    wall_ns = start_ns;
+    struct kap_journal *j = open_with_clock(30 * 24 * KAP_HOUR);
+    kap_journal_add(j, wall_ns, KAP_STR("before"));
+    wall_ns += year_ns;
+    kap_journal_add(j, wall_ns, KAP_STR("wrong"));
+    pass(j, 3 * KAP_S);
+    wall_ns -= year_ns;
+    for (int again = 0; again < 2; again++) {
+        assert_int_equal(kap_journal_add(j, wall_ns, KAP_STR("after")), wall_ns);
+        pass(j, KAP_S);
+        kap_journal_close(j);
+        j = open_with_clock(30 * 24 * KAP_HOUR);
+    }
+    const int64_t wanted[] = { start_ns + year_ns, start_ns + 4 * KAP_S, start_ns + 3 * KAP_S, start_ns };
+    assert_int_equal(newest_first(j)->n, KAP_COUNT(wanted));
+    assert_memory_equal(newest_first(j)->v, wanted, sizeof wanted);
+    wall_ns += 2 * year_ns; /* this time it stays */
+    pass(j, 10 * KAP_MINUTE);
+    assert_int_equal(count_files(), 0);
+    kap_journal_close(j);
+}
+
+TEST(records_of_any_order_are_read_by_time_and_by_position)
+{
+    enum { N = 3001 };
+    static struct times added, read;
+    struct kap_journal_position position = { 0 };
+    clear();
+    struct kap_journal *j = open_with_clock(0);
+    for (int i = 0; i < N; i++) {
+        const int time = i * 1237 % N;
+        added.v[i] = time;
+        add(j, time, time + 1);
+        read.stop = read.n + 7;
+        if (i % 100 == 0)
+            (void)kap_journal_read_after(j, &position, 0, INT64_MAX, note_time, &read);
+    }
+    read.stop = 0;
+    assert_true(kap_journal_read_after(j, &position, 0, INT64_MAX, note_time, &read));
+    assert_true(count_files() > 3);
+    assert_int_equal(read.n, N);
+    assert_memory_equal(read.v, added.v, N * sizeof *read.v);
+    const struct times *sorted = newest_first(j);
+    assert_int_equal(sorted->n, N);
+    for (int i = 0; i < N; i++)
+        assert_int_equal(sorted->v[i], N - 1 - i);
+    kap_journal_close(j);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +368,11 @@ int main(void)
         cmocka_unit_test(the_oldest_go_when_there_is_too_much),
         cmocka_unit_test(a_disk_that_is_full_when_a_file_begins_ends_nothing),
         cmocka_unit_test(files_that_only_began_are_no_obstacle),
+        cmocka_unit_test(damage_costs_only_the_records_that_it_touches),
+        cmocka_unit_test(a_file_that_was_cut_or_extended_is_reported),
+        cmocka_unit_test(records_end_by_age),
+        cmocka_unit_test(a_wrong_time_affects_only_its_own_record),
+        cmocka_unit_test(records_of_any_order_are_read_by_time_and_by_position),
     };
     return cmocka_run_group_tests(tests, make_test_dir, drop_test_dir);
 }
