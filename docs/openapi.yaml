@@ -2491,13 +2491,13 @@ paths:
     get:
       operationId: listAudit
       tags: [server]
-      summary: List who changed which definition, the newest first. Admins only.
-      description: Definitions are tasks, templates, handlers, silences, configuration, users, databases and the cluster.
-        Secrets are removed. Each member keeps up to 64 MiB.
+      summary: List who changed what, the newest first. Admins only.
+      description: Changes of definitions, other requests that change something, and backups.
+        Secrets are removed. Each member keeps up to 64 MiB, for [audit] age.
       parameters:
       - {name: from, in: query, schema: {type: string, format: date-time}, description: 'Default: 7 days ago.'}
       - {name: user, in: query, schema: {type: string}}
-      - {name: kind, in: query, schema: {type: string, enum: [task, template, handler, silence, config, user, database, cluster]}}
+      - {name: kind, in: query, schema: {type: string}, description: 'task, template, handler, silence, config, user, database, on-call, or the first part of the path of a request.'}
       - {name: id, in: query, schema: {type: string}, description: 'Of a handler: TOPIC/ID. Of a configuration: SECTION/ELEMENT.'}
       - {name: offset, in: query, schema: {type: integer, default: 0}}
       - {name: limit, in: query, schema: {type: integer, default: 100}}
@@ -2520,9 +2520,10 @@ paths:
                         user: {type: string, description: 'Empty: authentication is disabled.'}
                         address: {type: string, description: Of the client.}
                         host: {type: string, description: The member that made the change.}
+                        member: {type: string, description: Its ID. Records of version 0.2.0 lack it.}
                         kind: {type: string}
                         id: {type: string}
-                        change: {type: string, description: 'created, changed or deleted; of the cluster, the method of the request.'}
+                        change: {type: string, description: 'created, changed, deleted or restored; else the method of the request.'}
                         difference: {type: string}
                   total: {type: integer}
                   missing: {$ref: '#/components/schemas/Missing'}
@@ -2532,7 +2533,7 @@ paths:
     post:
       operationId: addAudit
       tags: [server]
-      summary: Add a record of another member. For members of the cluster only.
+      summary: Add a record of a member of version 0.2.0. For members of the cluster only.
       requestBody:
         required: true
         content:
@@ -2541,6 +2542,24 @@ paths:
       responses:
         '204': {description: Added.}
         '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/cluster/records:
+    post:
+      operationId: exchangeRecords
+      tags: [cluster]
+      summary: Exchange records of the audit and the history. For members of the cluster only.
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        '200':
+          description: The response to the message.
+          content:
+            application/octet-stream:
+              schema: {type: string, format: binary}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/loglevel:

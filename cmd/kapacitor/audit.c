@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "commands.h"
 
+#include <stdio.h>
+
 #define LAST_NS (7 * 24 * KAP_HOUR)
 
 static const char *last, *user, *kind, *id, *limit;
@@ -12,7 +14,8 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "last", &last, "How far back changes are listed: 7d without it." },
     { KAP_FLAG_STRING, "user", &user, "Only changes by this user." },
     { KAP_FLAG_STRING, "kind", &kind,
-      "Only changes of this kind: task, template, handler, silence, config, user, database or cluster." },
+      "Only changes of this kind: task, template, handler, silence, config, user, database, on-call, or the first part "
+      "of a request's path, such as cluster or storage." },
     { KAP_FLAG_STRING, "id", &id, "Only changes of this ID." },
     { KAP_FLAG_STRING, "limit", &limit, "How many changes are listed, the newest first: 100 without it." },
     KAP_JSON_FLAG,
@@ -37,8 +40,9 @@ static const char *text(const json_t *o, const char *key)
 static void write_change(const json_t *o, struct kap_buf *out)
 {
     const char *who = text(o, "user"), *from = text(o, "address");
-    kap_buf_addf(out, "%s %s %s %s by %s%s%s at %s\n", text(o, "time"), text(o, "kind"), text(o, "id"),
-                 text(o, "change"), *who ? who : "(unknown)", *from ? " from " : "", from, text(o, "host"));
+    kap_buf_addf(out, "%s %s%s%s %s by %s%s%s at %s\n", text(o, "time"), text(o, "kind"), *text(o, "id") ? " " : "",
+                 text(o, "id"), text(o, "change"), *who ? who : "(unknown)", *from ? " from " : "", from,
+                 text(o, "host"));
     for (const char *line = text(o, "difference"); *line;) {
         const size_t n = strcspn(line, "\n");
         kap_buf_addf(out, "    %.*s\n", (int)n, line);
@@ -67,6 +71,11 @@ static int audit(struct kap_client *c, const struct kap_command *self, char **ar
     add_parameter(&path, "limit", limit);
     if (kap_client_json(c, "GET", path.p, NULL, &answer, &err) != KAP_OK)
         return kap_program_failed(&err);
+    json_array_foreach(json_object_get(answer, "missing"), i, change)
+    {
+        fprintf(stderr, "warning: the latest records of member %s may be missing: %s\n", text(change, "member"),
+                text(change, "error"));
+    }
     if (kap_command_json) {
         json_t *all = json_incref(json_object_get(answer, "changes"));
         json_decref(answer);

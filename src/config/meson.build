@@ -8,6 +8,7 @@ sources += files(
     'print.c',
     'read.c',
     'secrets.c',
+    'section_audit.c',
     'section_backtest.c',
     'section_heartbeat.c',
     'section_influxdb.c',

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/url.h"
 #include "config/section.h"
+#include "config/section_audit.h"
 
 /* --- top level --- */
 
@@ -354,7 +355,8 @@ static const struct kap_prop alert_props[] = {
         "With console-url: mail, chats and push messages have links by which their alert is acknowledged or silenced "
         "without a login."),
     KEY(INT, struct kap_config_alert, history_size, "history-size",
-        "Disk space for the history of alerts and notifications, in bytes. 0: no history."),
+        "Disk space for the history of alerts and notifications, in bytes. Texts and copies of other members need up "
+        "to 7/8 of it in addition. 0: no history."),
     KEY(DURATION, struct kap_config_alert, history_age_ns, "history-age",
         "Older entries of the history are deleted. 0: never."),
     END,
@@ -685,6 +687,7 @@ const struct kap_section *const kap_config_sections[] = {
     &kap_influxdb_queue_section,
     &kap_backtest_section,
     &kap_heartbeat_section,
+    &kap_audit_section,
     &udp_section,
     NULL,
 };

@@ -9,6 +9,7 @@
 #include "cluster/membership/cluster.h"
 #include "storage/alert_db.h"
 #include "storage/backup_alerts.h"
+#include "storage/backup_audit.h"
 #include "storage/catalog_db.h"
 #include "storage/restore.h"
 
@@ -84,14 +85,16 @@ static enum kap_status copy(struct kap_cluster *c, struct kap_alerts *a, const c
 }
 
 /* In a folder that only this user can read: definitions contain secrets. */
-enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, const char *data_dir, int *ret_fd,
-                                uint64_t *ret_bytes, struct kap_error *err)
+enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
+                                const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/backup-XXXXXX", data_dir);
     if (mkdtemp(folder) == NULL)
         return kap_fail(err, KAP_EIO, "cannot make a folder in %s: %s", data_dir, strerror(errno));
     KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", folder), *journal = kap_asprintf("%s-journal", path);
     enum kap_status st = copy(c, a, path, err);
+    if (st == KAP_OK && kap_audit_journal(audit))
+        st = kap_backup_audit_write(path, kap_audit_journal(audit), err);
     if (st == KAP_OK)
         st = open_copy(path, ret_fd, ret_bytes, err);
     unlink(journal);
@@ -227,6 +230,19 @@ static enum kap_status leave_old_machine(const struct kap_restored *r, struct ka
     return st;
 }
 
+static enum kap_status take_audit(const struct kap_restored *r, const char *catalog, struct kap_error *err)
+{
+    struct kap_audit *audit = kap_audit_new(&(struct kap_audit_options){
+        .data_dir = r->data_dir, .server_id = r->server_id, .config = r->config, .clock = &kap_clock_system });
+    const enum kap_status st = kap_audit_journal(audit)
+                                   ? kap_backup_audit_restore(catalog, kap_audit_journal(audit), err)
+                                   : KAP_OK;
+    if (st == KAP_OK)
+        kap_audit_note(audit, "storage", "backup", "restored");
+    kap_audit_free(audit);
+    return st;
+}
+
 enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_error *err)
 {
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", r->data_dir);
@@ -235,5 +251,6 @@ enum kap_status kap_backup_take_up(const struct kap_restored *r, struct kap_erro
     if (r->takes_alerts)
         KAP_TRY(take_alerts(r->data_dir, err));
     kap_backup_alerts_drop(r->data_dir);
+    KAP_TRY(take_audit(r, catalog, err));
     return leave_old_machine(r, err); /* opens the database: from here on it is this server's */
 }

@@ -3,6 +3,7 @@
 #define KAP_SERVER_BACKUP_H
 
 #include "base/error.h"
+#include "server/audit/audit.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -11,11 +12,12 @@ struct kap_alerts;
 struct kap_cluster;
 
 /* A file that is open for reading and has no name any more; the caller closes it. Any thread but the loop's. */
-enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, const char *data_dir, int *ret_fd,
-                                uint64_t *ret_bytes, struct kap_error *err);
+enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
+                                const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err);
 struct kap_restored {
     const char *data_dir, *server_id;
     bool takes_alerts; /* [alert] persist-topics */
+    const struct kap_config *config;
 };
 /* Before the stores are opened: if catalog.db is a backup that no server has opened yet, its open alerts are copied
  * to alert.db, except those with a later event there. A server that was alone, on another machine, does not become

@@ -38,7 +38,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     bool has_lost_rows;
     KAP_TRY(kap_cluster_repair_catalog(d->data_dir, &has_lost_rows, err));
     const struct kap_config_alert *alert = kap_config_section(d->config, "alert");
-    const struct kap_restored restored = { d->data_dir, d->identity.server_id, alert->persist_topics };
+    const struct kap_restored restored = { d->data_dir, d->identity.server_id, alert->persist_topics, d->config };
     KAP_TRY(kap_backup_take_up(&restored, err));
     KAP_TRY(kap_shadow_forget_members(d->data_dir, &d->identity, err));
     d->loop = kap_loop_new();
@@ -50,7 +50,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
                                            .hostname = d->root->hostname };
     KAP_TRY(kap_cluster_recover(&cluster, has_lost_rows, err));
     KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
-    d->console = kap_console_new(d->config, &kap_clock_system, d->data_dir);
+    d->console = kap_console_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id);
     const struct kap_alerts_options options = { .loop = d->loop,
                                                 .console = d->console,
                                                 .clock = &kap_clock_system,
@@ -62,7 +62,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     kap_console_recall(d->console, kap_alerts_board(d->alerts));
     d->definitions = kap_catalog_definitions_new(d->loop);
     d->audit = kap_audit_new(&(struct kap_audit_options){ .data_dir = d->data_dir,
-                                                          .hostname = d->root->hostname,
+                                                          .server_id = d->identity.server_id,
                                                           .config = d->config,
                                                           .clock = &kap_clock_system,
                                                           .definitions = kap_catalog_definitions_api(d->definitions) });
@@ -228,7 +228,7 @@ static enum kap_status subscriptions_link(void *ctx, struct kap_error *err)
 static enum kap_status backup(void *ctx, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
     const struct kap_daemon *d = ctx;
-    return kap_backup_make(d->cluster, d->alerts, d->data_dir, ret_fd, ret_bytes, err);
+    return kap_backup_make(d->cluster, d->alerts, d->audit, d->data_dir, ret_fd, ret_bytes, err);
 }
 
 /* Connections need descriptors: all that the system grants, less what databases, members and handlers use. */
@@ -260,6 +260,15 @@ static enum kap_status add_no_member(void *ctx, struct kap_str rpc_address, stru
                                      struct kap_str join_token, char ret_id[37], struct kap_error *err)
 {
     return kap_fail(err, KAP_ESTATE, "a server in shadow mode has no cluster");
+}
+
+static struct kap_records *open_records(struct kap_daemon *d)
+{
+    struct kap_records_options options = { d->identity.server_id, &kap_clock_system, &d->api_peers };
+    struct kap_journal *audit = kap_audit_journal(d->audit);
+    options.sets[KAP_RECORDS_AUDIT] = (struct kap_record_set){ .own = audit, .copies = audit };
+    kap_console_records(d->console, options.sets);
+    return kap_records_new(&options);
 }
 
 static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
@@ -306,6 +315,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     d->api_subscriptions = (struct kap_api_subscriptions){ d, subscription_count, subscriptions_link };
     d->curve = kap_curve_new(d->loop, d->engine);
     d->posted = kap_posted_alerts_new(d->loop, &kap_clock_system, d->alerts, d->data_dir);
+    d->records = open_records(d);
     d->api = (struct kap_api){
         .tasks = d->tasks,
         .engine = d->engine,
@@ -323,6 +333,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .curve_ctx = d->curve,
         .users = d->users,
         .audit = d->audit,
+        .records = d->records,
         .dead_letters = &d->api_dead_letters,
         .outbox = kap_alerts_outbox(d->alerts),
         .crashes = d->crashes,
@@ -353,7 +364,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .more_stats = kap_daemon_stats,
         .more_stats_ctx = d,
     };
-    kap_audit_connect(d->audit, &d->api, d->httpd);
+    kap_audit_connect(d->audit, d->records, d->httpd);
     kap_api_routes(d->httpd, &d->api);
     kap_console_routes(d->httpd, &d->api);
     kap_proxy_attach(d->proxy, d->httpd, d->tasks);
@@ -420,6 +431,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
         return kap_wrap(err, "[http] bind-address");
     kap_cluster_start(d->cluster);
     kap_alerts_start(d->alerts, d->cluster);
+    KAP_TRY(kap_records_start(d->records, err));
     KAP_TRY(start_stats(d, err));
     KAP_TRY(kap_task_alerts_new(&d->api, &d->task_alerts, err));
     KAP_TRY(kap_heartbeat_new(&d->api, &d->services.once, &d->heartbeat, err));
@@ -436,6 +448,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
 static void close_all(struct kap_daemon *d)
 {
     kap_daemon_stop_step(d, "inputs and calendars");
+    kap_records_stop(d->records);
     kap_heartbeat_free(d->heartbeat);
     kap_task_alerts_free(d->task_alerts);
     if (d->console)
@@ -497,6 +510,7 @@ static void close_all(struct kap_daemon *d)
     kap_oncall_free(d->oncall);
     kap_alerts_free(d->alerts);
     kap_trimmer_free(d->trimmer);
+    kap_records_free(d->records);
     kap_console_free(d->console);
     kap_console_share_free(d->share);
     kap_curve_free(d->curve);

@@ -79,6 +79,7 @@ struct kap_daemon {
     struct kap_disk *disk;
     struct kap_catalog_definitions *definitions;
     struct kap_audit *audit;
+    struct kap_records *records;
     struct kap_overrides *overrides;
     struct kap_cluster *cluster;
     struct kap_peers *peers;

@@ -42,6 +42,7 @@ static void members_changed(void *ctx, const struct kap_member_life *members, si
     kap_forwarding_members(d->forwarding, members, n);
     kap_standby_service_members_changed(d->services.standby);
     kap_proxy_members_changed(d->proxy);
+    kap_records_wake(d->records);
     kap_changes_add(kap_console_changes(d->console), KAP_CHANGE_MEMBERS, KAP_STR(""));
     kap_console_share_members(d->share);
 }

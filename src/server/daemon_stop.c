@@ -94,7 +94,7 @@ static void *stop_in_order(void *arg)
     kap_handover_keep(d->handover);
     atomic_store(&d->stop.stage, KAP_STOP_TASKS_STORED);
     kap_daemon_stop_step(d, "the audit and calls of other members");
-    kap_audit_stop(d->audit);
+    kap_records_stop(d->records);
     kap_peers_stop(d->peers);
     kap_daemon_stop_step(d, "deliveries in progress");
     kap_loop_post(d->loop, drain, d);

@@ -4,6 +4,7 @@
 #include "server/audit/audit.h"
 #include "server/crash/crashes.h"
 #include "base/mem.h"
+#include "cluster/history/records.h"
 #include "api/compat/routes.h"
 #include "api/console/routes.h"
 
@@ -55,6 +56,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_databases,
                                             kap_routes_users,
                                             kap_routes_audit,
+                                            kap_routes_records,
                                             kap_routes_metrics,
                                             kap_routes_insight,
                                             kap_routes_pprof };

@@ -1,6 +1,7 @@
 sources += files(
     'alert_db.c',
     'backup_alerts.c',
+    'backup_audit.c',
     'catalog_db.c',
     'damage.c',
     'db.c',

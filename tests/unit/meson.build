@@ -93,6 +93,7 @@ unit_tests = {
     'cluster/history': [
         'history',
         'past',
+        'record_pages',
     ],
     'config': [
         'config',

@@ -295,6 +295,6 @@ static void post_alerts(void *ctx, struct kap_request *rq)
 }
 
 const struct kap_route kap_routes_alertmanager_alerts[] = {
-    { "POST", "//api/v2/alerts", post_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0 },
+    { "POST", "//api/v2/alerts", post_alerts, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_WAITS, 0 },
     { 0 },
 };

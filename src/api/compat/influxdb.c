@@ -198,7 +198,7 @@ const struct kap_route kap_routes_influxdb[] = {
     { "GET", "/influxdb/queues/", export_lines, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 0,
       "database retention-policy refused" },
     { "POST", "/influxdb/queues/", act, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 65536, "database retention-policy",
-      "action" },
+      "action", .audit = "action" },
     { "DELETE", "/influxdb/queues/", drop, KAP_ROUTE_STRICT | KAP_ROUTE_WAITS, 0,
       "database retention-policy refused before" },
     { 0 },

@@ -77,16 +77,15 @@ static bool add_notification(void *ctx, const struct kap_api_delivery *d)
     return true;
 }
 
-static json_t *notifications_of(const struct kap_api *api, struct past *p)
+static json_t *notifications_of(const struct kap_api *api, struct kap_request *rq, struct past *p)
 {
-    const struct kap_api_history_query q = { .from_ns = p->since_ns - CLOCKS_NS,
-                                             .to_ns = INT64_MAX,
-                                             .event = p->alert.id };
+    struct kap_api_history_query q = { .from_ns = p->since_ns - CLOCKS_NS, .to_ns = INT64_MAX, .event = p->alert.id };
     struct kap_json_tree tree;
     kap_json_tree_init(&p->notifications, &tree);
     kap_json_object(&p->notifications);
     kap_json_key(&p->notifications, "notifications");
     kap_json_array(&p->notifications);
+    kap_gather_absent(api, rq, &q);
     api->history.read(api->history.ctx, &q, p, NULL, add_notification);
     kap_json_array_end(&p->notifications);
     kap_json_key(&p->notifications, "total");
@@ -184,7 +183,9 @@ void kap_alert_why_past(const struct kap_api *api, struct kap_request *rq, struc
                         int64_t at_ns)
 {
     const struct kap_api_history_query q = { .to_ns = INT64_MAX, .event = id, .topic = topic };
-    const struct kap_gather g = { .list = "notifications", .time = "time", .limit = NOTIFICATIONS_MAX };
+    const struct kap_gather g = {
+        .list = "notifications", .time = "time", .limit = NOTIFICATIONS_MAX, .may_be_unknown = true
+    };
     struct past p = { .at_ns = at_ns, .arena = kap_request_arena(rq), .next_ns = INT64_MAX };
     if (api->history.read)
         api->history.read(api->history.ctx, &q, &p, find_state, NULL);
@@ -194,7 +195,7 @@ void kap_alert_why_past(const struct kap_api *api, struct kap_request *rq, struc
                         KAP_STR_ARG(id), KAP_STR_ARG(topic));
         return;
     }
-    json_t *answer = notifications_of(api, &p);
+    json_t *answer = notifications_of(api, rq, &p);
     if (kap_request_is_inner(rq)) {
         kap_reply_tree(rq, answer);
     } else {

@@ -113,7 +113,7 @@ static bool take(void *ctx, const struct kap_api_delivery *d)
     const struct kap_str state = d->sent ? KAP_STR("sent") : KAP_STR("given-up");
     if ((l->result.n && !kap_str_eq(l->result, state)) || l->n++ >= l->most)
         return true;
-    const json_int_t letter = d->sent ? 0 : take_letter(l, d);
+    const json_int_t letter = d->sent || d->member.n ? 0 : take_letter(l, d);
     kap_json_object(j);
     text(j, "topic", d->topic);
     text(j, "handler", d->handler);
@@ -128,7 +128,7 @@ static bool take(void *ctx, const struct kap_api_delivery *d)
     kap_json_u64(j, d->attempts);
     time_member(j, "ended", d->last.at_ns);
     write_last(j, &d->last);
-    text(j, "member", kap_str(l->self));
+    text(j, "member", d->member.n ? d->member : kap_str(l->self));
     if (letter) {
         kap_json_key(j, "dead-letter");
         kap_json_i64(j, letter);
@@ -192,6 +192,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
         return;
     if (api->cluster)
         api->cluster->ids(api->cluster->ctx, cluster, l.self);
+    kap_gather_absent(api, rq, &q);
     struct kap_json_tree tree;
     l.most = g.offset + g.limit;
     l.letters = dead_letters(api);
@@ -306,7 +307,7 @@ static void add_others(struct handlers *h, const json_t *answer)
                      (uint64_t)json_integer_value(json_array_get(hour, 1)));
         if (!json_object_get(e, "kind") && json_object_get(v, "kind"))
             json_object_set(e, "kind", json_object_get(v, "kind"));
-        if (last && kap_str_cmp(member(last, "time"), member(json_object_get(e, "last"), "time")) > 0)
+        if (last && time_of(last, "time") > time_of(json_object_get(e, "last"), "time"))
             json_object_set(e, "last", last);
     }
 }

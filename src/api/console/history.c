@@ -25,15 +25,7 @@ static bool read_time(struct kap_request *rq, const char *name, int64_t *ret)
 
 bool kap_query_page(struct kap_request *rq, size_t *offset, size_t *limit)
 {
-    int64_t from = 0, n = USUAL_ROWS;
-    if (!kap_query_int(rq, "offset", &from) || !kap_query_int(rq, "limit", &n))
-        return false;
-    *offset = (size_t)from;
-    *limit = (size_t)n;
-    if (from >= 0 && from <= MOST_BACK && n >= 0 && n <= (kap_request_is_inner(rq) ? MOST_BACK + MOST_ROWS : MOST_ROWS))
-        return true;
-    kap_reply_error(rq, 400, "offset must be from 0 to %d, limit from 0 to %d", MOST_BACK, MOST_ROWS);
-    return false;
+    return kap_query_page_within(rq, (struct kap_page_limits){ USUAL_ROWS, MOST_ROWS, MOST_BACK }, offset, limit);
 }
 
 bool kap_query_range(const struct kap_api *api, struct kap_request *rq, int64_t *from_ns, int64_t *to_ns)

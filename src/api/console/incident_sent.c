@@ -1,5 +1,6 @@
 #include "api/console/incident_sent.h"
 
+#include "api/v1/gather.h"
 #include "alerts/state/topics.h"
 #include "base/json.h"
 #include "base/map.h"
@@ -110,20 +111,21 @@ static void write_entry(struct kap_json *j, const struct kap_api *api, const str
     kap_json_object_end(j);
 }
 
-json_t *kap_incident_sent(const struct kap_api *api, int64_t from_ns, struct kap_str only)
+json_t *kap_incident_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only)
 {
-    const struct kap_api_history_query q = { .from_ns = from_ns,
-                                             .to_ns = INT64_MAX,
-                                             .event = KAP_STR(""),
-                                             .topic = KAP_STR(""),
-                                             .task = KAP_STR(""),
-                                             .handler = KAP_STR("") };
+    struct kap_api_history_query q = { .from_ns = from_ns,
+                                       .to_ns = INT64_MAX,
+                                       .event = KAP_STR(""),
+                                       .topic = KAP_STR(""),
+                                       .task = KAP_STR(""),
+                                       .handler = KAP_STR("") };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct reading r = { .arena = arena };
     struct kap_map *all = kap_map_new();
     struct kap_json_tree tree;
     struct kap_json j;
     void *e;
+    kap_gather_absent(api, rq, &q);
     if (api->history.read)
         api->history.read(api->history.ctx, &q, &r, NULL, take);
     kap_incidents_lock(api->incidents); /* not while the history is read, which may take long */

@@ -92,7 +92,7 @@ static void add_number(json_t *object, const char *key, json_int_t n)
 static void reply_own(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only)
 {
     json_t *answer = json_object();
-    json_object_set_new(answer, "sent", kap_incident_sent(api, from_ns, only));
+    json_object_set_new(answer, "sent", kap_incident_sent(api, rq, from_ns, only));
     kap_reply_tree(rq, answer);
     json_decref(answer);
 }
@@ -101,8 +101,8 @@ static void reply_own(const struct kap_api *api, struct kap_request *rq, int64_t
 static void gather_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only,
                         json_t *answer)
 {
-    const struct kap_gather g = { .list = "sent", .time = "last", .limit = SENT_MAX };
-    json_t *sent = kap_incident_sent(api, from_ns, only);
+    const struct kap_gather g = { .list = "sent", .time = "last", .limit = SENT_MAX, .may_be_unknown = only.n > 0 };
+    json_t *sent = kap_incident_sent(api, rq, from_ns, only);
     json_object_set_new(answer, "total", json_integer((json_int_t)json_array_size(sent)));
     json_object_set_new(answer, "sent", sent);
     kap_gather(api, rq, &g, answer);

@@ -1,5 +1,6 @@
 #include "api/console/silence_preview.h"
 
+#include "api/v1/gather.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -237,7 +238,8 @@ static void write_kept_back(const struct kap_api *api, struct kap_request *rq, c
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
     struct kept_back k = { .s = s, .from_ns = now_ns - 24 * KAP_HOUR, .alerts = json_object() };
-    const struct kap_api_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
+    struct kap_api_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
+    kap_gather_absent(api, rq, &q);
     api->history.read(api->history.ctx, &q, &k, note_alert, NULL);
     api->history.read(api->history.ctx, &q, &k, NULL, add_kept);
     ask_others(api, rq, &k);

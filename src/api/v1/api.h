@@ -23,6 +23,7 @@ struct kap_influxdb;        /* net/influxdb/influxdb.h */
 struct kap_topic_handlers;  /* config/definitions/handlers.h */
 struct kap_users;           /* config/definitions/users.h */
 struct kap_audit;           /* server/audit/audit.h */
+struct kap_records;         /* cluster/history/records.h */
 struct kap_stored_silences; /* config/definitions/silences.h */
 
 struct kap_api_member {
@@ -188,6 +189,7 @@ struct kap_api_delivery {
     uint64_t attempts;
     bool sent; /* false: it was given up */
     struct kap_api_last last;
+    struct kap_str member; /* that has made it; "": this one */
 };
 
 /* What a notification said, without secrets. */
@@ -229,6 +231,10 @@ struct kap_api_note { /* a line of the log about the cluster */
 struct kap_api_history_query {
     int64_t from_ns, to_ns;
     struct kap_str event, topic, task, handler; /* "": any; a change has a task, a delivery a handler */
+    /* Deliveries are this member's own. With `with_absent` also those of all members that are not in `present`. */
+    bool with_absent;
+    char (*present)[37];
+    size_t npresent;
 };
 
 /* What this member has seen. */
@@ -274,6 +280,7 @@ struct kap_api {
     struct kap_users *users;
     struct kap_audit *audit; /* NULL: there is none */
     struct kap_crashes *crashes;
+    struct kap_records *records; /* NULL: there are none */
     const struct kap_api_dead_letters *dead_letters;
     struct kap_api_outbox outbox; /* stuck NULL: there is none */
     /* Appends why nothing can be written to data_dir at present; false: it can. May be NULL. */

@@ -168,7 +168,7 @@ const struct kap_route kap_routes_basic[] = {
     { "HEAD", "//health", health, KAP_ROUTE_INLINE | KAP_FOR_ANYBODY, 0 },
     { "GET", "//ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
     { "HEAD", "//ready", ready, KAP_FOR_ANYBODY | KAP_ROUTE_PROBE, 0 },
-    { "POST", "/loglevel", set_log_level, KAP_FOR_API | KAP_ROUTE_INLINE, 65536, NULL, "level" },
+    { "POST", "/loglevel", set_log_level, KAP_FOR_API, 65536, NULL, "level", .audit = "level" },
     { "POST", "/sideload/reload", reload_sideload, KAP_FOR_API | KAP_ROUTE_WAITS, 65536 },
     { "GET", "/:routes", list_routes, KAP_FOR_API, 0 },
     { 0 },

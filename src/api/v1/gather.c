@@ -1,9 +1,35 @@
 #include "api/v1/gather.h"
 
+#include "api/v1/resource.h"
 #include "base/escape.h"
+#include "base/gotime.h"
 #include "base/mem.h"
 
 enum { MEMBERS = 128 };
+
+/* Another member asks for the first offset + limit entries. */
+bool kap_query_page_within(struct kap_request *rq, struct kap_page_limits limits, size_t *ret_offset, size_t *ret_limit)
+{
+    int64_t offset = 0, limit = limits.usual_limit;
+    if (!kap_query_int(rq, "offset", &offset) || !kap_query_int(rq, "limit", &limit))
+        return false;
+    *ret_offset = (size_t)offset;
+    *ret_limit = (size_t)limit;
+    if (offset >= 0 && offset <= limits.most_offset && limit >= 0 &&
+        limit <= limits.most_limit + (kap_request_is_inner(rq) ? limits.most_offset : 0))
+        return true;
+    kap_reply_error(rq, 400, "offset must be from 0 to %d, limit from 0 to %d", limits.most_offset, limits.most_limit);
+    return false;
+}
+
+void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_api_history_query *q)
+{
+    q->with_absent = api->peers && !kap_request_is_inner(rq);
+    if (!q->with_absent)
+        return;
+    q->present = kap_arena_alloc(kap_request_arena(rq), MEMBERS * sizeof *q->present);
+    q->npresent = api->peers->others(api->peers->ctx, q->present, MEMBERS);
+}
 
 /* The request's path and parameters, for the first offset + limit entries. */
 static void write_target(const struct kap_request *rq, size_t n, struct kap_buf *out)
@@ -55,7 +81,7 @@ static void note_absent(void *ctx, const struct kap_api_member *m)
 /* --- putting lists together --- */
 
 struct entry {
-    const char *time;
+    int64_t time_ns;
     json_t *v;
     size_t i; /* equal times stay in the order in which they came */
 };
@@ -63,13 +89,7 @@ struct entry {
 static int newest_first(const void *x, const void *y)
 {
     const struct entry *a = x, *b = y;
-    /* As texts, of which one may be without a fraction: "..01Z" goes before "..01.5Z" */
-    const size_t n = strcspn(a->time, ".Z"), m = strcspn(b->time, ".Z");
-    int c = strncmp(b->time, a->time, KAP_MIN(n, m));
-    if (c == 0 && a->time[n] != b->time[m])
-        c = a->time[n] == '.' ? -1 : 1;
-    if (c == 0)
-        c = strcmp(b->time + m, a->time + n);
+    const int c = (a->time_ns < b->time_ns) - (a->time_ns > b->time_ns);
     return c ? c : (a->i > b->i) - (a->i < b->i);
 }
 
@@ -90,13 +110,15 @@ static json_t *page_of(const struct kap_gather *g, json_t *all, size_t *ret_n)
     for (size_t i = 0; i < n; i++) {
         json_t *entry = json_array_get(all, i);
         const char *time = json_string_value(json_object_get(entry, g->time));
-        v[i] = (struct entry){ time ? time : "9", entry, i }; /* what has not ended comes first */
+        v[i] = (struct entry){ .v = entry, .i = i };
+        if (!time || kap_time_parse_rfc3339(kap_str(time), &v[i].time_ns, NULL) != KAP_OK)
+            v[i].time_ns = INT64_MAX; /* what has not ended comes first */
     }
     qsort(v, n, sizeof *v, newest_first);
     size_t kept = 0;
     for (size_t i = 0; i < n; i++) {
         bool known = false;
-        for (size_t k = kept; g->same && k-- > 0 && strcmp(v[k].time, v[i].time) == 0 && !known;)
+        for (size_t k = kept; g->same && k-- > 0 && v[k].time_ns == v[i].time_ns && !known;)
             known = is_same(g, v[k].v, v[i].v);
         if (!known)
             v[kept++] = v[i];
@@ -108,13 +130,23 @@ static json_t *page_of(const struct kap_gather *g, json_t *all, size_t *ret_n)
 }
 
 /* What each has of its own adds up; of what all have the longest list counts. */
-static void add_answer(const struct kap_gather *g, const struct kap_api_answer *from, json_t *all, json_int_t *total)
+static enum kap_status add_answer(const struct kap_gather *g, const struct kap_api_answer *from, json_t *all,
+                                  json_int_t *total, struct kap_error *err)
 {
-    json_t *theirs = from->status == 200 ? json_loadb(from->body.p, from->body.n, 0, NULL) : NULL;
+    if (from->status == 404 && g->may_be_unknown)
+        return KAP_OK;
+    json_t *theirs = json_loadb(from->body.n ? from->body.p : "", from->body.n, 0, NULL);
+    if (from->status != 200 || !json_is_array(json_object_get(theirs, g->list))) {
+        const char *why = json_string_value(json_object_get(theirs, "error"));
+        (void)kap_fail(err, KAP_EIO, "it has answered with status %d: %s", from->status, why ? why : "no list");
+        json_decref(theirs);
+        return KAP_EIO;
+    }
     const json_int_t n = json_integer_value(json_object_get(theirs, "total"));
     json_array_extend(all, json_object_get(theirs, g->list));
     *total = g->same ? KAP_MAX(*total, n) : *total + n;
     json_decref(theirs);
+    return KAP_OK;
 }
 
 void kap_gather(const struct kap_api *api, struct kap_request *rq, const struct kap_gather *g, json_t *answer)
@@ -129,9 +161,8 @@ void kap_gather(const struct kap_api *api, struct kap_request *rq, const struct 
     for (size_t i = 0; i < n; i++) {
         struct kap_api_answer a = { 0 };
         struct kap_error err;
-        if (api->peers->ask(api->peers->ctx, members[i], kap_buf_str(&target), KAP_STR(""), &a, &err) == KAP_OK)
-            add_answer(g, &a, all, &total);
-        else
+        if (api->peers->ask(api->peers->ctx, members[i], kap_buf_str(&target), KAP_STR(""), &a, &err) != KAP_OK ||
+            add_answer(g, &a, all, &total, &err) != KAP_OK)
             add_missing(answer, kap_str(members[i]), err.msg);
         kap_buf_done(&a.body);
     }

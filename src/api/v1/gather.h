@@ -15,7 +15,18 @@ struct kap_gather {
      * its own entries. */
     const char *const *same;
     size_t offset, limit;
+    bool may_be_unknown; /* the request is about one object: a member that answers 404 has no entries for it */
 };
+
+/* Reads the parameters offset and limit. False: answered. */
+struct kap_page_limits {
+    int usual_limit, most_limit, most_offset;
+};
+bool kap_query_page_within(struct kap_request *rq, struct kap_page_limits limits, size_t *ret_offset,
+                           size_t *ret_limit);
+
+/* The member that a client asks also answers for the members that cannot be asked, from its copies of their deliveries. */
+void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_api_history_query *q);
 
 /* `answer` has the first offset + limit entries of this member, and "total", how many it has. It becomes the page that was asked for, with a
  * "missing" for members that did not answer. */

@@ -107,6 +107,6 @@ static void backup(void *ctx, struct kap_request *rq)
 const struct kap_route kap_routes_storage[] = {
     { "GET", "/storage/stores", list, KAP_FOR_API, 0 },
     { "POST", "/storage/stores/", act, KAP_FOR_API, 0, NULL, "action" },
-    { "GET", "/storage/backup", backup, KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0 },
+    { "GET", "/storage/backup", backup, KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0, .audit = "" },
     { NULL, NULL, NULL, 0, 0 },
 };

@@ -43,10 +43,11 @@ struct handler_stats { /* statistics of a handler on this member */
 
 struct kap_console {
     const struct kap_clock *clock;
-    struct kap_journal *journal;   /* NULL: no history */
-    bool journal_fails;            /* its last flush failed, which was logged */
-    struct kap_history *history;   /* in the journal; NULL: no history */
-    struct kap_console_sent *sent; /* NULL: texts are not stored */
+    struct kap_journal *journal;                                  /* NULL: no history */
+    struct kap_journal *texts, *copied_deliveries, *copied_texts; /* each may be NULL */
+    bool journal_fails;                                           /* its last flush failed, which was logged */
+    struct kap_history *history;                                  /* in the journal; NULL: no history */
+    struct kap_console_sent *sent;                                /* NULL: texts are not stored */
     struct kap_console_past *past;
     struct kap_changes *changes;
     struct kap_incidents *incidents;
@@ -196,7 +197,7 @@ static void recall_problems(struct kap_console *c)
 {
     struct recalling r = { .incidents = c->incidents };
     if (c->journal)
-        kap_journal_read(c->journal, kap_clock_wall(c->clock) - PROBLEMS_NS, recall_problem, &r);
+        kap_journal_read_newest(&c->journal, 1, kap_clock_wall(c->clock) - PROBLEMS_NS, recall_problem, &r);
 }
 
 /* Called on the locator's thread. */
@@ -313,7 +314,7 @@ static void read_notes(void *ctx, bool (*fn)(void *fn_ctx, const struct kap_api_
     struct kap_console *c = ctx;
     keep_notes(c);
     if (c->journal)
-        kap_journal_read(c->journal, 0, read_note, &(struct reading){ fn_ctx, fn });
+        kap_journal_read_newest(&c->journal, 1, 0, read_note, &(struct reading){ fn_ctx, fn });
 }
 
 /* --- the feed --- */
@@ -511,11 +512,10 @@ static void take_outcome(struct kap_console *c, const struct kap_dispatch_try *t
     f->failing_ns = d.sent ? 0 : f->failing_ns ? f->failing_ns : at_ns;
     if (o->verdict != KAP_RETRY)
         count(f, at_ns, d.sent);
-    int64_t ended_ns = at_ns;
     if (o->verdict != KAP_RETRY && c->history)
-        ended_ns = kap_history_delivery(c->history, &d);
+        kap_history_delivery(c->history, &d);
     if (o->verdict != KAP_RETRY || o->attempts == 1) /* retries have the same text */
-        kap_console_sent_add(c->sent, t, o, ended_ns);
+        kap_console_sent_add(c->sent, t, o, at_ns);
 }
 
 /* A message may be about thousands of alerts, most of them of few tasks. */
@@ -588,31 +588,43 @@ static bool count_stored(void *ctx, const struct kap_api_delivery *d)
     return true;
 }
 
+/* NULL: it cannot be used, which is logged. `part`: it gets this fraction of [alert] history-size. */
+static struct kap_journal *open_journal(const struct kap_console *c, const struct kap_config_alert *alert,
+                                        const char *data_dir, const char *name, unsigned part)
+{
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", data_dir, name);
+    const struct kap_journal_options options = { folder, (uint64_t)alert->history_size / part, alert->history_age_ns,
+                                                 c->clock };
+    struct kap_journal *journal = NULL;
+    struct kap_error err;
+    if (alert->history_size > 0 && kap_journal_open(&options, &journal, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "alert", "cannot open the history of alerts", kap_kv_s("err", err.msg));
+    return journal;
+}
+
 struct kap_console *kap_console_new(const struct kap_config *config, const struct kap_clock *clock,
-                                    const char *data_dir)
+                                    const char *data_dir, const char *self)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("history") });
     const struct kap_config_alert *alert = kap_config_section(config, "alert");
     struct kap_console *c = KAP_NEW(struct kap_console);
-    struct kap_error err;
     c->clock = clock;
     c->handlers = kap_map_new();
     c->changes = kap_changes_new();
     kap_mutex_init(&c->lock, "history/console");
-    KAP_AUTO_FREE char *folder = kap_asprintf("%s/history", data_dir);
-    const struct kap_journal_options journal = { .folder = folder,
-                                                 .most_bytes = (uint64_t)KAP_MAX(alert->history_size, 0),
-                                                 .age_ns = alert->history_age_ns };
-    if (alert->history_size > 0 && kap_journal_open(&journal, &c->journal, &err) != KAP_OK)
-        kap_log(KAP_LOG_ERROR, "alert", "cannot open the history of alerts", kap_kv_s("err", err.msg));
-    KAP_AUTO_FREE char *texts = kap_asprintf("%s/sent", folder);
-    if (c->journal)
-        c->sent = kap_console_sent_new(texts, (uint64_t)alert->history_size / 4, alert->history_age_ns);
+    c->journal = open_journal(c, alert, data_dir, "history", 1);
+    if (c->journal) {
+        c->texts = open_journal(c, alert, data_dir, "history/sent", 4);
+        c->copied_deliveries = open_journal(c, alert, data_dir, "history/copies", 2);
+        c->copied_texts = open_journal(c, alert, data_dir, "history/sent-copies", 8);
+    }
+    if (c->texts)
+        c->sent = kap_console_sent_new(c->texts, c->copied_texts);
     c->past = kap_console_past_new();
     c->incidents = kap_incidents_new();
     kap_mutex_init(&c->locator_lock, "history/console:locator");
     if (c->journal) {
-        c->history = kap_history_new(c->journal);
+        c->history = kap_history_new(c->journal, c->copied_deliveries, self);
         kap_journal_read(c->journal, 0, recall_past, c);
     }
     kap_mutex_init(&c->notes.lock, "history/console:notes");
@@ -645,6 +657,9 @@ void kap_console_free(struct kap_console *c)
     kap_incidents_free(c->incidents);
     kap_mutex_destroy(&c->locator_lock);
     kap_journal_close(c->journal);
+    kap_journal_close(c->texts);
+    kap_journal_close(c->copied_deliveries);
+    kap_journal_close(c->copied_texts);
     kap_buf_done(&c->scratch);
     kap_mutex_destroy(&c->lock);
     kap_free(c);
@@ -655,6 +670,16 @@ void kap_console_set_share(struct kap_console *c, struct kap_console_share *shar
     if (share)
         kap_console_share_incidents(share, c->incidents);
     atomic_store(&c->share, share);
+}
+
+void kap_console_records(struct kap_console *c, struct kap_record_set sets[KAP_RECORD_KINDS])
+{
+    if (!c->history)
+        return;
+    sets[KAP_RECORDS_CHANGES] = kap_history_changes(c->history);
+    sets[KAP_RECORDS_DELIVERIES] = kap_history_deliveries(c->history);
+    if (c->texts && c->copied_texts)
+        sets[KAP_RECORDS_TEXTS] = (struct kap_record_set){ .own = c->texts, .copies = c->copied_texts };
 }
 
 struct kap_changes *kap_console_changes(struct kap_console *c)

@@ -7,14 +7,15 @@
 #include "alerts/state/board.h"
 #include "alerts/notify/dispatch.h"
 #include "api/v1/api.h"
+#include "cluster/history/records.h"
 #include "config/config.h"
 
 struct kap_console;
 struct kap_incidents; /* alerts/incidents/incidents.h */
 
-/* If the history cannot be opened, this is logged, and there is no history. */
+/* If the history cannot be opened, this is logged, and there is no history. `self`: the server's ID. */
 struct kap_console *kap_console_new(const struct kap_config *config, const struct kap_clock *clock,
-                                    const char *data_dir);
+                                    const char *data_dir, const char *self);
 void kap_console_free(struct kap_console *c); /* NULL is fine */
 /* At the start, after the board has loaded the stored states: sets since when alerts have their levels. */
 void kap_console_recall(struct kap_console *c, struct kap_board *board);
@@ -40,6 +41,9 @@ void kap_console_set_share(struct kap_console *c, struct kap_console_share *shar
 /* From now on the places of alerts are looked for in the engine's data; NULL: not any more. */
 void kap_console_locate(struct kap_console *c, struct kap_engine *engine);
 struct kap_incidents *kap_console_incidents(struct kap_console *c);
+
+/* Fills in the kinds of records that the history has. */
+void kap_console_records(struct kap_console *c, struct kap_record_set sets[KAP_RECORD_KINDS]);
 
 struct kap_changes *kap_console_changes(struct kap_console *c);
 struct kap_api_history kap_console_history(struct kap_console *c);

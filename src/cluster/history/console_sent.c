@@ -5,14 +5,13 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "storage/journal.h"
 
 enum { RECORD_VERSION = 1 };
 enum { MOST_A_SECOND = 100 }; /* if there are more, their texts are mostly similar */
 enum form { TEXT, EVENT };    /* the binary form of an event takes a quarter of its JSON */
 
 struct kap_console_sent {
-    struct kap_journal *journal;
+    struct kap_journal *journal, *copies;
     bool fails;            /* the last flush failed, which was logged */
     struct kap_buf record; /* scratch */
     int64_t second;
@@ -148,24 +147,19 @@ void kap_console_sent_read(struct kap_console_sent *s, const struct kap_api_hist
                            bool (*fn)(void *ctx, const struct kap_api_sent *t), void *ctx)
 {
     struct reading rd = { q, fn, ctx };
-    if (s)
-        kap_journal_read(s->journal, q->from_ns, read_record, &rd);
+    if (!s)
+        return;
+    struct kap_journal *const journals[] = { s->journal, s->copies };
+    kap_journal_read_newest(journals, s->copies ? 2 : 1, q->from_ns, read_record, &rd);
 }
 
 /* --- life --- */
 
-struct kap_console_sent *kap_console_sent_new(const char *folder, uint64_t most_bytes, int64_t age_ns)
+struct kap_console_sent *kap_console_sent_new(struct kap_journal *journal, struct kap_journal *copies)
 {
-    const struct kap_journal_options options = { .folder = folder, .most_bytes = most_bytes, .age_ns = age_ns };
-    struct kap_journal *journal;
-    struct kap_error err;
-    if (kap_journal_open(&options, &journal, &err) != KAP_OK) {
-        kap_log(KAP_LOG_ERROR, "alert", "cannot open the texts of notifications, they are not stored",
-                kap_kv_s("err", err.msg));
-        return NULL;
-    }
     struct kap_console_sent *s = KAP_NEW(struct kap_console_sent);
     s->journal = journal;
+    s->copies = copies;
     return s;
 }
 
@@ -173,7 +167,6 @@ void kap_console_sent_free(struct kap_console_sent *s)
 {
     if (!s)
         return;
-    kap_journal_close(s->journal);
     kap_buf_done(&s->record);
     kap_free(s);
 }

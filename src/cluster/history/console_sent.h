@@ -5,11 +5,12 @@
 
 #include "alerts/notify/dispatch.h"
 #include "api/v1/api.h"
+#include "storage/journal.h"
 
 struct kap_console_sent;
 
-/* NULL: the folder cannot be used; the error is logged. */
-struct kap_console_sent *kap_console_sent_new(const char *folder, uint64_t most_bytes, int64_t age_ns);
+/* The journals are borrowed. `copies` has the texts of other members, and may be NULL. */
+struct kap_console_sent *kap_console_sent_new(struct kap_journal *journal, struct kap_journal *copies);
 void kap_console_sent_free(struct kap_console_sent *s); /* NULL is fine, here and below */
 /* Adds the text of an attempt. It is found by `ended_ns`, the time at which the attempt ended. */
 void kap_console_sent_add(struct kap_console_sent *s, const struct kap_dispatch_try *t,

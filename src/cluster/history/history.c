@@ -7,8 +7,11 @@
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/mem.h"
+#include "base/uuid.h"
 
-enum { CHAPTER_VERSION = 3 };
+#include <stdio.h>
+
+enum { CHAPTER_VERSION = 3, COPY = 128 /* in place of a version */ };
 #define CHAPTER_NS (250 * KAP_MS)
 enum { CHAPTER_BYTES = 256 << 10, KEPT_BYTES = 64 << 10 /* of its memory are kept for the next one */ };
 enum kind { NODE = 1, HANDLER, CHANGE, DELIVERY }; /* of an entry */
@@ -21,7 +24,8 @@ struct known {
 };
 
 struct kap_history {
-    struct kap_journal *journal;
+    struct kap_journal *journal, *copies;
+    kap_uuid self;
     kap_mutex lock; /* all below */
     struct kap_buf chapter;
     size_t entry;                /* position of the latest entry */
@@ -63,20 +67,20 @@ static void end_chapter(struct kap_history *h)
     h->nnames = 0;
 }
 
-/* Begins a new chapter if necessary. Returns the time of the next entry. */
-static int64_t prepare_chapter(struct kap_history *h, int64_t at_ns, int64_t data_ns)
+/* Begins a new chapter if necessary. An entry of a very different time, as after a jump of the clock, begins one too: a
+ * chapter is found and deleted by the time of its newest entry. */
+static void prepare_chapter(struct kap_history *h, int64_t at_ns, int64_t data_ns)
 {
-    if (h->chapter.n > CHAPTER_BYTES)
+    if (h->chapter.n > CHAPTER_BYTES || at_ns > h->first_ns + CHAPTER_NS || at_ns < h->first_ns - CHAPTER_NS)
         end_chapter(h);
-    at_ns = h->latest_ns = KAP_MAX(at_ns, h->latest_ns);
+    h->latest_ns = h->chapter.n ? KAP_MAX(at_ns, h->latest_ns) : at_ns;
     if (h->chapter.n > 0)
-        return at_ns;
+        return;
     h->first_ns = at_ns;
     h->data_ns = data_ns;
     char *to = kap_buf_reserve(&h->chapter, 1 + 2 * KAP_U64_BYTES);
     *to++ = CHAPTER_VERSION;
     h->chapter.n = (size_t)(kap_put_i64(kap_put_i64(to, at_ns), data_ns) - h->chapter.p);
-    return at_ns;
 }
 
 /* Whether the chapter contains the names of h->mark. If not, the caller writes them. */
@@ -170,7 +174,7 @@ static int64_t get_time(struct kap_reader *r, int64_t from_ns)
 enum { LEVEL_BITS = 2, LEVEL_MASK = 3, SILENCED = 1 << 6, IS_TAKEN = 1 << 7 }; /* flags after three levels */
 enum { SENT = 1 << 2, SAYS_MORE = 1 << 3 };                                    /* flags after one level */
 
-int64_t kap_history_change(struct kap_history *h, const struct kap_board_alert *a, bool silenced, int64_t at_ns)
+void kap_history_change(struct kap_history *h, const struct kap_board_alert *a, bool silenced, int64_t at_ns)
 {
     size_t room = (8 + (a->tags ? a->tags->n : 0)) * KAP_U64_BYTES + a->id.n + a->message.n + a->by.n + a->note.n;
     for (uint32_t i = 0; a->tags && i < a->tags->n; i++)
@@ -178,7 +182,7 @@ int64_t kap_history_change(struct kap_history *h, const struct kap_board_alert *
     for (size_t i = 0; i < a->nfields; i++)
         room += kap_value_room(&a->fields[i].v);
     kap_lock(&h->lock);
-    at_ns = prepare_chapter(h, at_ns, a->time_ns);
+    prepare_chapter(h, at_ns, a->time_ns);
     const uint32_t node = number_of_node(h, a);
     char *to = kap_put_str(kap_put_u64(begin_entry(h, CHANGE, room), node), a->id);
     *to++ = (char)(a->level | a->previous << LEVEL_BITS | a->worst << 2 * LEVEL_BITS | (silenced ? SILENCED : 0) |
@@ -193,16 +197,16 @@ int64_t kap_history_change(struct kap_history *h, const struct kap_board_alert *
         to = kap_put_str(kap_put_str(kap_put_i64(to, a->by_ns), a->by), a->note);
     end_entry(h, to);
     kap_unlock(&h->lock);
-    return at_ns;
 }
 
-int64_t kap_history_delivery(struct kap_history *h, const struct kap_api_delivery *d)
+void kap_history_delivery(struct kap_history *h, const struct kap_api_delivery *d)
 {
     const struct kap_api_last *last = &d->last;
     const bool says_more = d->attempts != 1 || last->status || last->answer.n || last->error.n;
     const size_t room = 12 * KAP_U64_BYTES + d->event.n + d->message.n + last->answer.n + last->error.n;
     kap_lock(&h->lock);
-    const int64_t at_ns = prepare_chapter(h, last->at_ns, d->time_ns);
+    const int64_t at_ns = last->at_ns;
+    prepare_chapter(h, at_ns, d->time_ns);
     const uint32_t handler = number_of_handler(h, d);
     char *to = kap_put_str(kap_put_u64(begin_entry(h, DELIVERY, room), handler), d->event);
     *to++ = (char)(d->level | (d->sent ? SENT : 0) | (says_more ? SAYS_MORE : 0));
@@ -214,7 +218,6 @@ int64_t kap_history_delivery(struct kap_history *h, const struct kap_api_deliver
     }
     end_entry(h, to);
     kap_unlock(&h->lock);
-    return at_ns;
 }
 
 void kap_history_end_chapter(struct kap_history *h)
@@ -403,24 +406,190 @@ bool kap_history_read_record(const struct kap_history_reader *rd, int64_t time_n
     return more;
 }
 
+/* False: it is no copy. */
+static bool open_copy(struct kap_str record, struct kap_str *ret_member, struct kap_str *ret_record)
+{
+    if (record.n <= KAP_UUID_LEN || (uint8_t)record.p[0] != COPY)
+        return false;
+    *ret_member = kap_strn(record.p + 1, KAP_UUID_LEN);
+    *ret_record = kap_strn(record.p + 1 + KAP_UUID_LEN, record.n - 1 - KAP_UUID_LEN);
+    return true;
+}
+
+struct reading {
+    const struct kap_history *h;
+    const struct kap_history_reader *rd;
+    struct kap_str member; /* of the copy that is being read */
+};
+
+static bool give_copied(void *ctx, const struct kap_api_delivery *d)
+{
+    const struct reading *r = ctx;
+    struct kap_api_delivery copied = *d;
+    copied.member = r->member;
+    return r->rd->delivery(r->rd->ctx, &copied);
+}
+
+/* A member that has lost its history gets its own deliveries back as copies. */
+static bool is_wanted_member(const struct reading *r)
+{
+    const struct kap_api_history_query *q = r->rd->q;
+    bool is_absent = q->with_absent;
+    for (size_t i = 0; i < q->npresent && is_absent; i++)
+        is_absent = !kap_str_is(r->member, q->present[i]);
+    return is_absent || kap_str_is(r->member, r->h->self);
+}
+
 static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
 {
-    return kap_history_read_record(ctx, time_ns, record);
+    struct reading *r = ctx;
+    if (!open_copy(record, &r->member, &record))
+        return kap_history_read_record(r->rd, time_ns, record);
+    return !is_wanted_member(r) ||
+           kap_history_read_record(&(struct kap_history_reader){ r->rd->q, r, NULL, give_copied }, time_ns, record);
 }
 
 void kap_history_read(struct kap_history *h, const struct kap_history_reader *rd)
 {
-    struct kap_history_reader same = *rd;
+    struct kap_journal *const journals[] = { h->journal, h->copies };
     kap_history_end_chapter(h);
-    kap_journal_read(h->journal, rd->q->from_ns, read_record, &same);
+    kap_journal_read_newest(journals, h->copies && rd->delivery ? 2 : 1, rd->q->from_ns, read_record,
+                            &(struct reading){ h, rd });
+}
+
+/* --- for other members --- */
+
+struct selection {
+    enum kind kind;         /* CHANGE or DELIVERY */
+    kap_record_key_fn keep; /* of changes; NULL: all */
+    void *ctx;
+    bool has_any;
+};
+
+/* Members record a change at different moments, so it is known by the time of its data. */
+static bool keeps_change(const struct selection *s, uint64_t topic, struct kap_str id, unsigned level, int64_t time_ns)
+{
+    const uint64_t parts[] = { topic, kap_str_hash(id), level, (uint64_t)time_ns };
+    return !s->keep || s->keep(s->ctx, kap_str_hash(kap_strn((const char *)parts, sizeof parts)));
+}
+
+static bool select_single_change(void *ctx, const struct kap_api_change *c)
+{
+    struct selection *s = ctx;
+    s->has_any = s->kind == CHANGE && keeps_change(s, kap_str_hash(kap_sym_str(c->alert.topics[0])), c->alert.id,
+                                                   c->alert.level, c->alert.time_ns);
+    return true;
+}
+
+static bool select_single_delivery(void *ctx, const struct kap_api_delivery *d)
+{
+    struct selection *s = ctx;
+    s->has_any = s->kind == DELIVERY;
+    return true;
+}
+
+static bool selects_change(const struct selection *s, struct kap_reader *e, const uint64_t *topics, size_t ntopics,
+                           int64_t data_ns)
+{
+    const uint64_t number = kap_get_u64(e, "number");
+    const struct kap_str id = kap_get_bytes(e, "ID");
+    const uint8_t levels = kap_get_byte(e, "levels");
+    (void)get_time(e, 0);
+    const int64_t time_ns = get_time(e, data_ns);
+    return !e->bad && number > 0 && number <= ntopics &&
+           keeps_change(s, topics[number - 1], id, levels & LEVEL_MASK, time_ns);
+}
+
+/* Entries refer to names by number, so the names of the other kind remain as empty entries. */
+static void select_of_chapter(struct selection *s, struct kap_str record, struct kap_buf *out)
+{
+    struct kap_reader r = { .in = record }, e;
+    KAP_AUTO_FREE uint64_t *topics = NULL; /* hashes, by the number of the names */
+    size_t ntopics = 0, cap = 0;
+    (void)kap_get_byte(&r, "version");
+    (void)kap_get_i64(&r, "time");
+    const int64_t data_ns = kap_get_i64(&r, "time");
+    kap_buf_addn(out, record.p, record.n - r.in.n);
+    while (!r.bad && next_entry(&r, &e) && e.in.n) {
+        struct kap_str entry = e.in;
+        const enum kind kind = (enum kind)kap_get_byte(&e, "kind");
+        if (kind == NODE || kind == HANDLER) {
+            KAP_GROW(topics, cap, ntopics + 1);
+            topics[ntopics++] = kap_str_hash(kap_get_bytes(&e, "topic"));
+            entry.n = (kind == NODE) == (s->kind == CHANGE) ? entry.n : 1;
+        } else if (kind == s->kind && (kind == DELIVERY || selects_change(s, &e, topics, ntopics, data_ns))) {
+            s->has_any = true;
+        } else {
+            continue;
+        }
+        const uint32_t n = (uint32_t)entry.n;
+        kap_buf_addn(out, &n, sizeof n);
+        kap_buf_add(out, entry);
+    }
+}
+
+/* Appends a record of the selected entries. False: there are none. */
+static bool select_entries(struct selection *s, struct kap_str record, struct kap_buf *out)
+{
+    static const struct kap_api_history_query all = { .to_ns = INT64_MAX };
+    if (record.n && record.p[0] == CHAPTER_VERSION) {
+        select_of_chapter(s, record, out);
+        return s->has_any;
+    }
+    (void)kap_history_read_single(&(struct kap_history_reader){ &all, s, select_single_change, select_single_delivery },
+                                  0, record);
+    kap_buf_add(out, record);
+    return s->has_any;
+}
+
+static void settle(void *ctx)
+{
+    kap_history_end_chapter(ctx);
+}
+
+static bool share_changes(void *ctx, struct kap_str record, struct kap_buf *out)
+{
+    return select_entries(&(struct selection){ CHANGE }, record, out);
+}
+
+static bool filter_changes(struct kap_str shared, kap_record_key_fn keep, void *keep_ctx, struct kap_buf *out)
+{
+    return select_entries(&(struct selection){ CHANGE, keep, keep_ctx }, shared, out);
+}
+
+static bool share_deliveries(void *ctx, struct kap_str record, struct kap_buf *out)
+{
+    kap_buf_addc(out, (char)COPY);
+    kap_buf_addn(out, ((const struct kap_history *)ctx)->self, KAP_UUID_LEN);
+    return select_entries(&(struct selection){ DELIVERY }, record, out);
+}
+
+struct kap_record_set kap_history_changes(struct kap_history *h)
+{
+    return (struct kap_record_set){ .own = h->journal,
+                                    .copies = h->journal,
+                                    .recorded_by_all = true,
+                                    .ctx = h,
+                                    .settle = settle,
+                                    .share = share_changes,
+                                    .filter = filter_changes };
+}
+
+struct kap_record_set kap_history_deliveries(struct kap_history *h)
+{
+    return (struct kap_record_set){
+        .own = h->copies ? h->journal : NULL, .copies = h->copies, .ctx = h, .settle = settle, .share = share_deliveries
+    };
 }
 
 /* --- life --- */
 
-struct kap_history *kap_history_new(struct kap_journal *journal)
+struct kap_history *kap_history_new(struct kap_journal *journal, struct kap_journal *copies, const char *self)
 {
     struct kap_history *h = KAP_NEW(struct kap_history);
     h->journal = journal;
+    h->copies = copies;
+    snprintf(h->self, sizeof h->self, "%s", self);
     kap_mutex_init(&h->lock, "history");
     return h;
 }

@@ -1,22 +1,23 @@
 /* The history of alerts: changes of levels, and ended deliveries. They are written in chapters. A chapter is one record
  * of a journal, with the entries of a quarter of a second. Names that several entries have in common are stored once in
- * a chapter.
+ * a chapter. The deliveries of other members are *copies*: their chapters, with the member's ID in front.
  * Ownership: the journal is borrowed; arguments are copied. Threads: all. */
 #ifndef KAP_CLUSTER_HISTORY_HISTORY_H
 #define KAP_CLUSTER_HISTORY_HISTORY_H
 
 #include "api/v1/api.h"
 #include "stream/runtime/snapshot.h"
-#include "storage/journal.h"
+#include "cluster/history/record_pages.h"
 
 struct kap_history;
 
-struct kap_history *kap_history_new(struct kap_journal *journal);
+/* `self`: the ID of this member, copied. `copies` may be NULL. */
+struct kap_history *kap_history_new(struct kap_journal *journal, struct kap_journal *copies, const char *self);
 void kap_history_free(struct kap_history *h); /* writes the last chapter to the journal; NULL is fine */
 
-/* `at_ns`: wall clock. Returns the time of the entry. Times of entries never decrease, even if the clock does. */
-int64_t kap_history_change(struct kap_history *h, const struct kap_board_alert *a, bool silenced, int64_t at_ns);
-int64_t kap_history_delivery(struct kap_history *h, const struct kap_api_delivery *d);
+/* `at_ns`: wall clock. */
+void kap_history_change(struct kap_history *h, const struct kap_board_alert *a, bool silenced, int64_t at_ns);
+void kap_history_delivery(struct kap_history *h, const struct kap_api_delivery *d);
 /* Writes the present chapter to the journal. */
 void kap_history_end_chapter(struct kap_history *h);
 /* The same if it is due. Returns the milliseconds until it is due; 0: the chapter is empty. */
@@ -34,6 +35,10 @@ void kap_history_read(struct kap_history *h, const struct kap_history_reader *rd
 /* Reads one record of the journal in the same way. Other kinds of records are skipped. False: the reader has
  * stopped. */
 bool kap_history_read_record(const struct kap_history_reader *rd, int64_t time_ns, struct kap_str record);
+
+/* The changes, and the deliveries, as members copy them from each other. */
+struct kap_record_set kap_history_changes(struct kap_history *h);
+struct kap_record_set kap_history_deliveries(struct kap_history *h);
 
 /* history_single.c: reads records of versions 1 and 2, which have one entry each, and strings in such records. */
 struct kap_str kap_history_text(struct kap_snap *r);

@@ -7,4 +7,6 @@ sources += files(
     'history.c',
     'history_single.c',
     'locator.c',
+    'record_pages.c',
+    'records.c',
 )

@@ -8,23 +8,19 @@
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "cluster/history/records.h"
+#include "config/section_audit.h"
 #include "config/definitions/users.h"
 #include "api/http/request.h"
 #include "storage/journal.h"
 
 #include <jansson.h>
+#include <unistd.h>
 
 #define MOST_BYTES (UINT64_C(64) << 20) /* of the journal */
 enum {
     DIFFERENCE_BYTES = 16 << 10, /* of a record; longer ones are cut */
     LOGGED_BYTES = 1 << 10,
-    MEMBERS_MAX = 128,
-};
-
-struct record {
-    char *json;
-    struct record *next;
 };
 
 struct kap_audit {
@@ -32,13 +28,11 @@ struct kap_audit {
     struct kap_definitions definitions;
     struct kap_journal *journal; /* NULL: it cannot be used */
     struct kap_caller_options caller;
-    _Atomic(const struct kap_api *) api;
-    pthread_t thread;
-    kap_mutex lock; /* all below */
-    pthread_cond_t changed;
-    struct record *first, **last; /* to be sent */
-    bool runs, stops;
+    char *host;
+    _Atomic(struct kap_records *) records;
 };
+
+static _Thread_local bool has_recorded; /* during the request that this thread runs */
 
 static const char *const kind_names[KAP_DEFINITION_KINDS] = {
     [KAP_DEFINITION_TASK] = "task",         [KAP_DEFINITION_TEMPLATE] = "template",
@@ -51,23 +45,15 @@ static const char *const kind_names[KAP_DEFINITION_KINDS] = {
 
 static void keep(struct kap_audit *a, int64_t time_ns, struct kap_str json)
 {
-    if (a->journal)
-        kap_journal_add(a->journal, time_ns, json);
-}
-
-static void queue(struct kap_audit *a, char *json)
-{
-    if (!a->runs) {
-        free(json);
+    struct kap_error err;
+    static struct kap_log_limit limit;
+    if (!a->journal)
         return;
-    }
-    struct record *r = KAP_NEW(struct record);
-    r->json = json;
-    kap_lock(&a->lock);
-    *a->last = r;
-    a->last = &r->next;
-    pthread_cond_signal(&a->changed);
-    kap_unlock(&a->lock);
+    kap_journal_add(a->journal, time_ns, json);
+    if (kap_journal_flush(a->journal, &err) != KAP_OK)
+        kap_log_limited(&limit, KAP_LOG_ERROR, "audit", "the audit cannot be written, it is kept in memory",
+                        kap_kv_s("err", err.msg));
+    kap_records_wake(atomic_load(&a->records));
 }
 
 static json_t *to_json(struct kap_str s)
@@ -85,16 +71,23 @@ static void record(struct kap_audit *a, const char *kind, struct kap_str id, con
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     kap_time_rfc3339nano(&time, now_ns);
     const struct kap_str kept = kap_utf8_cut(difference, DIFFERENCE_BYTES);
-    json_t *o = json_pack("{s:s, s:o, s:o, s:o, s:s, s:o, s:s, s:o}", "time", time.p, "user", to_json(who->user),
-                          "address", to_json(who->address), "host", to_json(a->opts.hostname), "kind", kind, "id",
-                          to_json(id), "change", change, "difference", to_json(kept));
+    json_t *o = json_pack("{s:s, s:o, s:o, s:o, s:s, s:o, s:o, s:s, s:o}", "time", time.p, "user", to_json(who->user),
+                          "address", to_json(who->address), "host", to_json(kap_str(a->host)), "member",
+                          a->opts.server_id, "kind", to_json(kap_str(kind)), "id", to_json(id), "change", change,
+                          "difference", to_json(kept));
     char *json = json_dumps(o, JSON_COMPACT);
     json_decref(o);
     kap_log(KAP_LOG_INFO, "audit", "definition changed", kap_kv_n("user", who->user), kap_kv_n("address", who->address),
             kap_kv_s("kind", kind), kap_kv_n("id", id), kap_kv_s("change", change),
             kap_kv_n("difference", kap_utf8_cut(kept, LOGGED_BYTES)));
     keep(a, now_ns, kap_str(json));
-    queue(a, json);
+    free(json);
+    has_recorded = true;
+}
+
+void kap_audit_note(struct kap_audit *a, const char *kind, const char *id, const char *change)
+{
+    record(a, kind, kap_str(id), change, KAP_STR(""));
 }
 
 /* Tokens of subscriptions and logins are among the users, under names that no user can have. */
@@ -169,168 +162,122 @@ struct kap_definitions *kap_audit_definitions(struct kap_audit *a)
     return &a->definitions;
 }
 
-/* --- calls that change the cluster: members and keys are no definitions --- */
+/* --- other requests --- */
 
+/* Links contain a secret. What they change is a definition. */
+static bool is_recorded(const struct kap_request *rq)
+{
+    const unsigned never = KAP_ROUTE_NO_AUDIT | KAP_FOR_READERS | KAP_FOR_WRITERS | KAP_FOR_LOGIN | KAP_FOR_LINKS;
+    const bool reads = strcmp(rq->method, "GET") == 0 || strcmp(rq->method, "HEAD") == 0;
+    return rq->route && rq->status / 100 == 2 && !(rq->route->flags & never) && (!reads || rq->route->audit);
+}
+
+/* A line for each of the names, which are separated by blanks, that the parameters have, or else `body`. */
+static void write_values(const struct kap_request *rq, const char *names, const json_t *body, struct kap_buf *out)
+{
+    while (names && *names) {
+        const size_t n = strcspn(names, " ");
+        KAP_AUTO_FREE char *name = kap_strndup(names, n);
+        const json_t *member = json_object_get(body, name);
+        char *text = member && !json_is_string(member) ? json_dumps(member, JSON_ENCODE_ANY | JSON_COMPACT) : NULL;
+        const struct kap_str value = body ? kap_str(text ? text : json_string_value(member))
+                                          : kap_request_query(rq, name);
+        if (value.n) {
+            kap_buf_addf(out, "%s: ", name);
+            kap_audit_redact(value, out);
+            kap_buf_addc(out, '\n');
+        }
+        free(text);
+        names += n + (names[n] == ' ');
+    }
+}
+
+/* The kind is the first part of the path, the ID the rest. */
 static void note_call(struct kap_audit *a, const struct kap_request *rq)
 {
-    const struct kap_str prefix = KAP_STR(KAP_HTTP_BASE "/cluster/");
-    const struct kap_str path = kap_request_path(rq);
-    KAP_AUTO_BUF struct kap_buf body = { 0 };
-    if (strcmp(rq->method, "GET") == 0 || rq->status / 100 != 2 || !kap_str_has_prefix(path, prefix))
-        return;
-    kap_audit_redact(kap_buf_str(&rq->body), &body);
-    record(a, "cluster", kap_strn(path.p + prefix.n, path.n - prefix.n), rq->method, kap_buf_str(&body));
+    struct kap_str path = kap_request_path(rq);
+    const size_t skipped = kap_str_has_prefix(path, KAP_STR(KAP_HTTP_BASE "/")) ? sizeof KAP_HTTP_BASE : 1;
+    KAP_AUTO_FREE char *kind = kap_strndup(path.p + skipped, path.n - skipped);
+    KAP_AUTO_BUF struct kap_buf values = { 0 };
+    char *slash = strchr(kind, '/');
+    if (slash)
+        *slash = '\0';
+    if (rq->route->query && strcmp(rq->route->query, "*") != 0)
+        write_values(rq, rq->route->query, NULL, &values);
+    json_t *body = rq->route->audit && rq->body.n ? json_loadb(rq->body.p, rq->body.n, JSON_DISABLE_EOF_CHECK, NULL)
+                                                  : NULL;
+    if (body)
+        write_values(rq, rq->route->audit, body, &values);
+    json_decref(body);
+    record(a, kind, kap_str(slash ? slash + 1 : ""), rq->method, kap_buf_str(&values));
 }
 
 static void before_call(void *ctx, const struct kap_request *rq)
 {
+    has_recorded = false;
     kap_caller_set(&((const struct kap_audit *)ctx)->caller, rq);
 }
 
+/* A request with `audit` in its route is recorded also if it has changed definitions on its way. */
 static void after_call(void *ctx, const struct kap_request *rq)
 {
-    if (rq)
+    if (rq && is_recorded(rq) && (!has_recorded || rq->route->audit))
         note_call(ctx, rq);
     kap_actor_set(NULL);
 }
 
-/* --- to the others --- */
-
-static void send_record(struct kap_audit *a, struct kap_str json)
-{
-    const struct kap_api *api = atomic_load(&a->api);
-    char members[MEMBERS_MAX][37];
-    const size_t n = api && api->peers ? api->peers->others(api->peers->ctx, members, MEMBERS_MAX) : 0;
-    for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer answer = { 0 };
-        struct kap_error err;
-        if (api->peers->ask(api->peers->ctx, members[i], KAP_STR(KAP_HTTP_BASE "/audit"), json, &answer, &err) !=
-            KAP_OK)
-            kap_log(KAP_LOG_DEBUG, "audit", "a member did not get a record of the audit",
-                    kap_kv_s("member", members[i]), kap_kv_s("err", err.msg));
-        kap_buf_done(&answer.body);
-    }
-}
-
-static void flush(struct kap_audit *a)
-{
-    struct kap_error err;
-    static struct kap_log_limit limit;
-    if (a->journal && kap_journal_flush(a->journal, &err) != KAP_OK)
-        kap_log_limited(&limit, KAP_LOG_ERROR, "audit", "the audit cannot be written, it is kept in memory",
-                        kap_kv_s("err", err.msg));
-}
-
-static void *run(void *arg)
-{
-    struct kap_audit *a = arg;
-    kap_lock(&a->lock);
-    while (a->first || !a->stops) {
-        struct record *r = a->first;
-        if (!r) {
-            kap_cond_wait(&a->changed, &a->lock);
-            continue;
-        }
-        a->first = r->next;
-        if (!a->first)
-            a->last = &a->first;
-        kap_unlock(&a->lock);
-        flush(a);
-        if (r->json)
-            send_record(a, kap_str(r->json));
-        free(r->json);
-        kap_free(r);
-        kap_lock(&a->lock);
-    }
-    kap_unlock(&a->lock);
-    return NULL;
-}
-
-enum kap_status kap_audit_take(struct kap_audit *a, struct kap_str json, struct kap_error *err)
-{
-    int64_t time_ns;
-    json_t *o = json_loadb(json.p, json.n, 0, NULL);
-    const char *time = json_string_value(json_object_get(o, "time"));
-    const enum kap_status st = time ? kap_time_parse_rfc3339(kap_str(time), &time_ns, err)
-                                    : kap_fail(err, KAP_EINVAL, "a record of the audit has a time");
-    json_decref(o);
-    if (st != KAP_OK)
-        return st;
-    keep(a, time_ns, json);
-    queue(a, NULL); /* to be flushed */
-    return KAP_OK;
-}
-
-void kap_audit_read(struct kap_audit *a, int64_t from_ns, bool (*fn)(void *ctx, int64_t time_ns, struct kap_str json),
-                    void *ctx)
-{
-    if (a->journal)
-        kap_journal_read(a->journal, from_ns, fn, ctx);
-}
-
 /* --- life --- */
+
+/* Members with equal configurations have the same `hostname`, by default localhost, which names none of them. */
+static char *name_of_member(const struct kap_audit_options *options)
+{
+    const struct kap_str name = ((const struct kap_config_root *)kap_config_section(options->config, ""))->hostname;
+    char machine[256] = "";
+    if (!kap_str_is(name, "localhost") && !kap_str_is(name, "::1") && !kap_str_has_prefix(name, KAP_STR("127.")))
+        return kap_strndup(name.p, name.n);
+    (void)gethostname(machine, sizeof machine - 1);
+    return kap_asprintf("%s (%.8s)", machine, options->server_id);
+}
 
 struct kap_audit *kap_audit_new(const struct kap_audit_options *options)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("audit") });
     struct kap_audit *a = KAP_NEW(struct kap_audit);
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/audit", options->data_dir);
-    const struct kap_journal_options journal = { .folder = folder, .most_bytes = MOST_BYTES };
+    const struct kap_config_audit *settings = kap_config_section(options->config, "audit");
+    const struct kap_journal_options journal = { folder, MOST_BYTES, settings->age_ns, options->clock };
     struct kap_error err;
     a->opts = *options;
-    a->last = &a->first;
+    a->host = name_of_member(options);
     a->definitions = (struct kap_definitions){
         .ctx = a, .put = put, .get = get, .drop = drop, .each = each, .watch = watch
     };
-    kap_mutex_init(&a->lock, "audit");
-    pthread_cond_init(&a->changed, NULL);
     const struct kap_config_http *http = kap_config_section(options->config, "http");
     a->caller.header = http->user_header.p;
     for (size_t i = 0; i < http->trusted_proxies.n; i++)
         (void)kap_cidrs_add(&a->caller.proxies, http->trusted_proxies.v[i], NULL); /* they were checked */
     if (kap_journal_open(&journal, &a->journal, &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "audit", "the audit is in the log only", kap_kv_s("err", err.msg));
-    a->runs = kap_thread_start(&a->thread, "audit", run, a) == 0;
-    if (!a->runs)
-        kap_log(KAP_LOG_ERROR, "audit", "cannot start the thread of the audit: it is in the log only");
     return a;
 }
 
-void kap_audit_connect(struct kap_audit *a, const struct kap_api *api, struct kap_httpd *httpd)
+void kap_audit_connect(struct kap_audit *a, struct kap_records *records, struct kap_httpd *httpd)
 {
-    atomic_store(&a->api, api);
+    atomic_store(&a->records, records);
     kap_httpd_watch(httpd, &(struct kap_httpd_watcher){ a, before_call, after_call });
 }
 
-void kap_audit_stop(struct kap_audit *a)
+struct kap_journal *kap_audit_journal(struct kap_audit *a)
 {
-    if (!a)
-        return;
-    kap_lock(&a->lock);
-    a->stops = true;
-    pthread_cond_signal(&a->changed);
-    kap_unlock(&a->lock);
-    if (a->runs)
-        kap_thread_join(a->thread);
-    a->runs = false;
-    atomic_store(&a->api, NULL);
+    return a->journal;
 }
 
 void kap_audit_free(struct kap_audit *a)
 {
     if (!a)
         return;
-    kap_audit_stop(a);
-    flush(a);
-    while (a->first) {
-        struct record *r = a->first;
-        a->first = r->next;
-        free(r->json);
-        kap_free(r);
-    }
     kap_journal_close(a->journal);
     kap_cidrs_done(&a->caller.proxies);
-    pthread_cond_destroy(&a->changed);
-    kap_mutex_destroy(&a->lock);
+    kap_free(a->host);
     kap_free(a);
 }

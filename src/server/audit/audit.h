@@ -1,8 +1,10 @@
-/* The audit: who changed which definition, when, and how. Each member records its own changes, in a journal of limited size
- * below data_dir and in the log, and sends them to the others, which keep them as well.
+/* The audit: who changed what, when, and how. Each member records its own changes, in a journal below data_dir and in the
+ * log; cluster/history/records.h copies the journal to the others.
  *
- * Who makes a change is found by base/actor.h. Logins and tokens of subscriptions are no changes.
- * Ownership: options are borrowed. Threads: all functions from any; one of its own writes and sends. */
+ * A change of a definition is recorded with its difference. Any other request that may have changed something is recorded
+ * with its path, unless its route has KAP_ROUTE_NO_AUDIT. Who makes a change is found by base/actor.h. Logins and tokens of
+ * subscriptions are no changes.
+ * Ownership: options are borrowed. Threads: all but the loop's; a record is written before its change returns. */
 #ifndef KAP_SERVER_AUDIT_AUDIT_H
 #define KAP_SERVER_AUDIT_AUDIT_H
 
@@ -10,10 +12,11 @@
 #include "config/definitions/definitions.h"
 
 struct kap_audit;
+struct kap_journal; /* storage/journal.h */
 
 struct kap_audit_options {
     const char *data_dir;
-    struct kap_str hostname;
+    const char *server_id;
     const struct kap_config *config;
     const struct kap_clock *clock;
     struct kap_definitions *definitions;
@@ -22,16 +25,14 @@ struct kap_audit_options {
 struct kap_audit *kap_audit_new(const struct kap_audit_options *options);
 /* The definitions of the options; changes through this interface are recorded. */
 struct kap_definitions *kap_audit_definitions(struct kap_audit *a);
-/* Changes are sent to the other members from now on, and API calls that change the cluster are recorded. */
-void kap_audit_connect(struct kap_audit *a, const struct kap_api *api, struct kap_httpd *httpd);
-void kap_audit_stop(struct kap_audit *a); /* writes and sends what waits; NULL is fine */
-void kap_audit_free(struct kap_audit *a); /* the same */
+/* From now on requests are recorded, and `records` is told of each record. */
+void kap_audit_connect(struct kap_audit *a, struct kap_records *records, struct kap_httpd *httpd);
+void kap_audit_free(struct kap_audit *a); /* NULL is fine */
 
-/* A record of another member. KAP_EINVAL: it is none. */
-enum kap_status kap_audit_take(struct kap_audit *a, struct kap_str json, struct kap_error *err);
-/* Calls fn with each record as JSON, the newest first, until it returns false. */
-void kap_audit_read(struct kap_audit *a, int64_t from_ns, bool (*fn)(void *ctx, int64_t time_ns, struct kap_str json),
-                    void *ctx);
+/* Records what is neither a definition nor a request. */
+void kap_audit_note(struct kap_audit *a, const char *kind, const char *id, const char *change);
+/* Its records are JSON. NULL: it could not be opened. */
+struct kap_journal *kap_audit_journal(struct kap_audit *a);
 
 extern const struct kap_route kap_routes_audit[];
 

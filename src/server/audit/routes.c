@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
+#include "cluster/history/records.h"
 
 enum { USUAL_ROWS = 100, MOST_ROWS = 10000 };
 #define USUAL_NS (7 * 24 * KAP_HOUR)
@@ -37,44 +38,46 @@ static void list_records(void *ctx, struct kap_request *rq)
     static const char *const same[] = { "host", "kind", "id", "change", NULL };
     const struct kap_api *api = ctx;
     const struct kap_str from = kap_request_query(rq, "from");
-    int64_t from_ns = kap_clock_wall(api->clock) - USUAL_NS, offset = 0, limit = USUAL_ROWS;
+    int64_t from_ns = kap_clock_wall(api->clock) - USUAL_NS;
+    struct kap_gather g = { .list = "changes", .time = "time", .same = same };
     struct kap_error err;
-    if (!kap_query_int(rq, "offset", &offset) || !kap_query_int(rq, "limit", &limit))
+    if (!kap_query_page_within(rq, (struct kap_page_limits){ USUAL_ROWS, MOST_ROWS, MOST_ROWS }, &g.offset, &g.limit))
         return;
     if (from.n && kap_time_parse_rfc3339(from, &from_ns, &err) != KAP_OK) {
         kap_reply_error(rq, 400, "from: %s", err.msg);
         return;
     }
-    if (offset < 0 || limit < 0 || offset + limit > MOST_ROWS) {
-        kap_reply_error(rq, 400, "offset and limit must be from 0 to %d together", MOST_ROWS);
-        return;
-    }
-    const struct kap_gather g = {
-        .list = "changes", .time = "time", .same = same, .offset = (size_t)offset, .limit = (size_t)limit
-    };
     struct listing l = { .user = kap_request_query(rq, "user"),
                          .kind = kap_request_query(rq, "kind"),
                          .id = kap_request_query(rq, "id"),
                          .list = json_array(),
                          .most = g.offset + g.limit };
-    if (api->audit)
-        kap_audit_read(api->audit, from_ns, take, &l);
+    struct kap_journal *journal = api->audit ? kap_audit_journal(api->audit) : NULL;
+    if (journal)
+        kap_journal_read_newest(&journal, 1, from_ns, take, &l);
     json_t *answer = json_pack("{s:o, s:I}", "changes", l.list, "total", (json_int_t)l.n);
     kap_gather(api, rq, &g, answer);
     kap_reply_tree(rq, answer);
     json_decref(answer);
 }
 
+/* Members of version 0.2.0 send each of their records this way. */
 static void take_record(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    struct kap_error err;
-    if (!kap_request_is_inner(rq))
+    const struct kap_str body = kap_request_body(rq);
+    int64_t time_ns;
+    json_t *o = json_loadb(body.n ? body.p : "", body.n, 0, NULL);
+    if (!kap_request_is_inner(rq)) {
         kap_reply_error(rq, 403, "only members of the cluster add to the audit");
-    else if (api->audit && kap_audit_take(api->audit, kap_request_body(rq), &err) != KAP_OK)
-        kap_reply_error(rq, 400, "%s", err.msg);
-    else
+    } else if (kap_time_parse_rfc3339(kap_str(json_string_value(json_object_get(o, "time"))), &time_ns, NULL) !=
+               KAP_OK) {
+        kap_reply_error(rq, 400, "a record of the audit has a time");
+    } else {
+        kap_records_take(api->records, KAP_RECORDS_AUDIT, time_ns, body);
         kap_reply(rq, 204);
+    }
+    json_decref(o);
 }
 
 /* For admins, as a difference may show what only they may see. */

@@ -142,13 +142,13 @@ static struct seen look(struct kap_history *h, struct kap_api_history_query q, i
 TEST(all_of_it_comes_back_the_newest_first)
 {
     struct kap_journal *j = open_journal();
-    struct kap_history *h = kap_history_new(j);
+    struct kap_history *h = kap_history_new(j, NULL, "");
     struct sample s;
     for (int i = 0; i < ALERTS; i++) {
         make(&s, i);
         const struct kap_api_delivery d = delivery(&s, i);
-        assert_int_equal(kap_history_change(h, &s.alert, i % 3 == 0, d.last.at_ns), d.last.at_ns);
-        assert_int_equal(kap_history_delivery(h, &d), d.last.at_ns);
+        kap_history_change(h, &s.alert, i % 3 == 0, d.last.at_ns);
+        kap_history_delivery(h, &d);
         (void)kap_history_tick(h, d.last.at_ns); /* several chapters */
         kap_tags_unref(s.tags);
     }
@@ -166,7 +166,7 @@ TEST(all_of_it_comes_back_the_newest_first)
         kap_history_free(h);
         kap_journal_close(j);
         j = open_journal();
-        h = kap_history_new(j);
+        h = kap_history_new(j, NULL, "");
     }
     kap_history_free(h);
     kap_journal_close(j);
@@ -252,7 +252,7 @@ TEST(records_of_earlier_versions_are_read)
         old_change(j, i < 10 ? 1 : 2, i);
         old_delivery(j, i < 10 ? 1 : 2, i);
     }
-    struct kap_history *h = kap_history_new(j);
+    struct kap_history *h = kap_history_new(j, NULL, "");
     struct sample s;
     make(&s, 20);
     kap_history_change(h, &s.alert, false, NOW + 20 * KAP_MS);
@@ -267,7 +267,7 @@ TEST(records_of_earlier_versions_are_read)
 TEST(damaged_records_end_nothing)
 {
     struct kap_journal *j = open_journal();
-    struct kap_history *h = kap_history_new(j);
+    struct kap_history *h = kap_history_new(j, NULL, "");
     struct sample s;
     make(&s, 1);
     kap_history_change(h, &s.alert, false, NOW + KAP_MS);

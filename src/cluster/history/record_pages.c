@@ -1,0 +1,249 @@
+#include "cluster/history/record_pages.h"
+
+#include "base/data/binary.h"
+#include "base/duration.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+#include <stdlib.h>
+
+#define BUCKET_NS (10 * KAP_MINUTE)
+enum {
+    PAGE_BYTES = 256 << 10,
+    RECORD_BYTES = 640 << 10, /* a larger record might not fit into a message, and is not copied */
+    BUCKETS_MAX = 30000,      /* of a digest; older ones are left out */
+};
+
+/* --- keys --- */
+
+void record_keys_done(struct record_keys *k)
+{
+    kap_free(k->v);
+    *k = (struct record_keys){ 0 };
+}
+
+/* Keys are hashes, so they are their own places. 0 marks a free place. */
+static bool put_key(struct record_keys *k, uint64_t key)
+{
+    size_t i = key & (k->cap - 1);
+    while (k->v[i] && k->v[i] != key)
+        i = (i + 1) & (k->cap - 1);
+    const bool is_new = k->v[i] == 0;
+    k->v[i] = key;
+    k->n += is_new;
+    return is_new;
+}
+
+/* False: the set has it already. */
+static bool add_key(void *ctx, uint64_t key)
+{
+    struct record_keys *k = ctx;
+    if (4 * (k->n + 1) > 3 * k->cap) {
+        struct record_keys more = { .cap = KAP_MAX(2 * k->cap, (size_t)64) };
+        more.v = KAP_ARRAY(uint64_t, more.cap);
+        for (size_t i = 0; i < k->cap; i++)
+            if (k->v[i])
+                (void)put_key(&more, k->v[i]);
+        kap_free(k->v);
+        *k = more;
+    }
+    return put_key(k, key ? key : 1);
+}
+
+static bool filter(const struct kap_record_set *s, struct kap_str shared, kap_record_key_fn keep, void *ctx,
+                   struct kap_buf *out)
+{
+    kap_buf_reset(out);
+    if (s->filter)
+        return s->filter(shared, keep, ctx, out);
+    if (!keep(ctx, kap_str_hash(shared)))
+        return false;
+    kap_buf_add(out, shared);
+    return true;
+}
+
+/* --- reading records as the others get them --- */
+
+struct reading {
+    const struct kap_record_set *set;
+    bool own;
+    kap_journal_fn fn;
+    void *ctx;
+    struct kap_buf shared;
+};
+
+static bool read_shared(void *ctx, int64_t time_ns, struct kap_str record)
+{
+    struct reading *r = ctx;
+    if (r->own && r->set->share) {
+        kap_buf_reset(&r->shared);
+        if (!r->set->share(r->set->ctx, record, &r->shared))
+            return true;
+        record = kap_buf_str(&r->shared);
+    }
+    return record.n > RECORD_BYTES || r->fn(r->ctx, time_ns, record);
+}
+
+static bool read_journal(const struct kap_record_set *s, bool own, struct record_range range,
+                         struct kap_journal_position *position, kap_journal_fn fn, void *ctx)
+{
+    struct reading r = { s, own, fn, ctx };
+    if (!own && s->copies == s->own)
+        return true;
+    const bool is_end = kap_journal_read_after(own ? s->own : s->copies, position, range.from_ns, range.to_ns,
+                                               read_shared, &r);
+    kap_buf_done(&r.shared);
+    return is_end;
+}
+
+/* --- digests --- */
+
+struct bucket {
+    int64_t number; /* since the epoch */
+    uint64_t sum;   /* of its keys */
+};
+
+struct digesting {
+    const struct kap_record_set *set;
+    struct record_keys *keys;
+    struct kap_map *places; /* number -> index + 1 */
+    struct bucket *v;
+    size_t n, cap;
+    uint64_t sum;
+    struct kap_buf unused;
+};
+
+static bool count_key(void *ctx, uint64_t key)
+{
+    struct digesting *d = ctx;
+    d->sum += key;
+    if (d->keys)
+        (void)add_key(d->keys, key);
+    return false;
+}
+
+static bool count_record(void *ctx, int64_t time_ns, struct kap_str shared)
+{
+    struct digesting *d = ctx;
+    const int64_t number = time_ns / BUCKET_NS;
+    const struct kap_str name = kap_strn((const char *)&number, sizeof number);
+    size_t place = (uintptr_t)kap_map_get(d->places, name);
+    if (!place) {
+        KAP_GROW(d->v, d->cap, d->n + 1);
+        d->v[d->n] = (struct bucket){ number, 0 };
+        place = ++d->n;
+        (void)kap_map_put(d->places, name, (void *)(uintptr_t)place);
+    }
+    d->sum = 0;
+    (void)filter(d->set, shared, count_key, d, &d->unused);
+    d->v[place - 1].sum += d->sum;
+    return true;
+}
+
+static int newest_first(const void *a, const void *b)
+{
+    const int64_t x = ((const struct bucket *)a)->number, y = ((const struct bucket *)b)->number;
+    return (x < y) - (x > y);
+}
+
+/* The last bucket of a digest that had too many stands for all earlier times: see record_differences(). */
+void record_digest(const struct kap_record_set *s, struct record_range range, struct kap_buf *digest,
+                   struct record_keys *keys)
+{
+    struct digesting d = { .set = s, .keys = keys, .places = kap_map_new() };
+    for (int own = 0; own < 2; own++)
+        (void)read_journal(s, own, range, &(struct kap_journal_position){ 0 }, count_record, &d);
+    if (d.n)
+        qsort(d.v, d.n, sizeof *d.v, newest_first);
+    for (size_t i = 0; digest && i < KAP_MIN(d.n, (size_t)BUCKETS_MAX); i++) {
+        char *to = kap_buf_reserve(digest, 2 * KAP_U64_BYTES);
+        digest->n = (size_t)(kap_put_u64(kap_put_i64(to, d.v[i].number), d.v[i].sum) - digest->p);
+    }
+    kap_buf_done(&d.unused);
+    kap_map_free(d.places);
+    kap_free(d.v);
+}
+
+static bool next_bucket(struct kap_reader *r, struct bucket *ret)
+{
+    ret->number = kap_get_i64(r, "bucket");
+    ret->sum = kap_get_u64(r, "sum");
+    return !r->bad && ret->number >= 0 && ret->number < INT64_MAX / BUCKET_NS;
+}
+
+size_t record_differences(struct kap_str ours, struct kap_str theirs, struct record_range **ret)
+{
+    struct kap_reader own = { .in = ours }, other = { .in = theirs };
+    struct bucket mine, bucket;
+    size_t n = 0, cap = 0, buckets = 0;
+    bool has_mine = next_bucket(&own, &mine), continues = false;
+    *ret = NULL;
+    while (next_bucket(&other, &bucket)) {
+        while (has_mine && mine.number > bucket.number)
+            has_mine = next_bucket(&own, &mine);
+        const bool is_rest = ++buckets == BUCKETS_MAX;
+        const bool differs = is_rest || !has_mine || mine.number != bucket.number || mine.sum != bucket.sum;
+        if (differs && !continues) {
+            KAP_GROW(*ret, cap, n + 1);
+            (*ret)[n++].to_ns = (bucket.number + 1) * BUCKET_NS - 1;
+        }
+        if (differs)
+            (*ret)[n - 1].from_ns = is_rest ? 0 : bucket.number * BUCKET_NS;
+        continues = differs;
+    }
+    return n;
+}
+
+/* --- pages --- */
+
+void record_page_add(struct kap_buf *page, int64_t time_ns, struct kap_str record)
+{
+    char *to = kap_buf_reserve(page, 2 * KAP_U64_BYTES + record.n);
+    page->n = (size_t)(kap_put_str(kap_put_i64(to, time_ns), record) - page->p);
+}
+
+static bool fill_page(void *ctx, int64_t time_ns, struct kap_str shared)
+{
+    struct kap_buf *page = ctx;
+    record_page_add(page, time_ns, shared);
+    return page->n < PAGE_BYTES;
+}
+
+bool record_page_read(const struct kap_record_set *s, bool own, struct record_range range,
+                      struct kap_journal_position *position, struct kap_buf *page)
+{
+    return read_journal(s, own, range, position, fill_page, page);
+}
+
+static bool next_record(struct kap_reader *r, int64_t *ret_time_ns, struct kap_str *ret)
+{
+    *ret_time_ns = kap_get_i64(r, "time");
+    *ret = kap_get_bytes(r, "record");
+    return !r->bad;
+}
+
+static struct record_range times_of(struct kap_str page)
+{
+    struct record_range range = { INT64_MAX, INT64_MIN };
+    struct kap_str record;
+    int64_t time_ns;
+    for (struct kap_reader r = { .in = page }; next_record(&r, &time_ns, &record);)
+        range = (struct record_range){ KAP_MIN(range.from_ns, time_ns), KAP_MAX(range.to_ns, time_ns) };
+    return range;
+}
+
+void record_page_store(const struct kap_record_set *s, struct kap_str page, struct record_keys *known)
+{
+    KAP_AUTO(record_keys_done) struct record_keys nearby = { 0 };
+    KAP_AUTO_BUF struct kap_buf fresh = { 0 };
+    struct kap_str record;
+    int64_t time_ns;
+    if (!known)
+        record_digest(s, times_of(page), NULL, known = &nearby);
+    const int64_t horizon_ns = kap_journal_horizon(s->copies);
+    for (struct kap_reader r = { .in = page }; next_record(&r, &time_ns, &record);) {
+        if (time_ns >= horizon_ns && filter(s, record, add_key, known, &fresh))
+            (void)kap_journal_add(s->copies, time_ns, kap_buf_str(&fresh));
+    }
+    (void)kap_journal_flush(s->copies, NULL); /* what the disk does not take waits in memory */
+}

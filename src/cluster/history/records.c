@@ -1,0 +1,475 @@
+/* A message is the body of a request: its type, the kind of records, and then
+ *
+ *     PAGE      a page
+ *     DIGEST    the sender, the number of its run, the beginning of a range  ->  the end of the range, a digest
+ *     FETCH     a range, which journal, a position                           ->  whether it is the last page, a position, a page
+ */
+#include "cluster/history/records.h"
+
+#include "base/data/binary.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/random.h"
+#include "base/thread.h"
+#include "base/uuid.h"
+
+#define PATH "/cluster/records"
+#define ROUND_NS KAP_S
+#define ALONE_NS (5 * KAP_S) /* between the rounds of a server without others, which only delete old files */
+#define RETRY_NS (3 * KAP_S)
+#define STOP_NS (3 * KAP_S)         /* after which a server that stops begins no further call */
+#define SETTLE_NS (500 * KAP_MS)    /* in which all members have recorded an event that each of them records */
+#define RECENT_NS (20 * KAP_MINUTE) /* a member that has left may have sent records of this time to some members only */
+#define NOTHING INT64_MAX
+enum { MEMBERS_MAX = 128, PAGES_A_ROUND = 16, INBOX_BYTES = 32 << 20 };
+enum message { PAGE = 1, DIGEST, FETCH };
+
+struct exchange {                     /* of one kind with one member */
+    struct kap_journal_position sent; /* it has the own records before this */
+    int64_t compare_from_ns;          /* the records from this time on are to be compared; NOTHING: none */
+    int64_t compare_at_ns;            /* monotonic */
+};
+
+struct member {
+    kap_uuid id;
+    uint64_t run; /* of its process; 0: not known */
+    bool is_there;
+    int64_t retry_ns; /* monotonic; no call before, as the latest one has failed */
+    struct exchange kinds[KAP_RECORD_KINDS];
+};
+
+struct arrival { /* a page, or else the run of a member */
+    struct arrival *next;
+    enum kap_record_kind kind;
+    struct kap_buf page;
+    kap_uuid member;
+    uint64_t run;
+};
+
+struct kap_records {
+    struct kap_records_options opts;
+    uint64_t run;
+    struct kap_journal_position first[KAP_RECORD_KINDS]; /* the ends of the journals at the start */
+    struct member *members;                              /* all that were seen; the thread's */
+    size_t n, cap;
+    bool runs;
+    _Atomic int64_t stop_ns; /* monotonic; 0: it does not stop */
+    pthread_t thread;
+    kap_mutex lock; /* of what follows */
+    pthread_cond_t changed;
+    struct arrival *inbox, **inbox_end;
+    size_t inbox_bytes;
+    bool is_woken;
+};
+
+static int64_t now(const struct kap_records *r)
+{
+    return kap_clock_mono(r->opts.clock);
+}
+
+static void add_number(struct kap_buf *b, int64_t v)
+{
+    char *to = kap_buf_reserve(b, KAP_U64_BYTES);
+    b->n = (size_t)(kap_put_i64(to, v) - b->p);
+}
+
+static void add_position(struct kap_buf *b, struct kap_journal_position p)
+{
+    add_number(b, (int64_t)p.file);
+    add_number(b, (int64_t)p.offset);
+}
+
+static struct kap_journal_position get_position(struct kap_reader *in)
+{
+    const uint64_t file = (uint64_t)kap_get_i64(in, "file");
+    return (struct kap_journal_position){ file, (uint64_t)kap_get_i64(in, "offset") };
+}
+
+/* --- members --- */
+
+static void plan_comparison(const struct kap_records *r, struct member *m, enum kap_record_kind kind, int64_t from_ns)
+{
+    m->kinds[kind].compare_from_ns = KAP_MIN(m->kinds[kind].compare_from_ns, from_ns);
+    m->kinds[kind].compare_at_ns = now(r) + (r->opts.sets[kind].recorded_by_all ? 2 * SETTLE_NS : 0);
+}
+
+static void plan_whole_comparison(const struct kap_records *r, struct member *m)
+{
+    m->retry_ns = 0;
+    for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
+        plan_comparison(r, m, kind, 0);
+}
+
+static struct member *member_of(struct kap_records *r, const char *id)
+{
+    for (size_t i = 0; i < r->n; i++)
+        if (strcmp(r->members[i].id, id) == 0)
+            return &r->members[i];
+    KAP_GROW(r->members, r->cap, r->n + 1);
+    struct member *m = &r->members[r->n++];
+    *m = (struct member){ .run = 0 };
+    memcpy(m->id, id, sizeof m->id);
+    for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
+        m->kinds[kind] = (struct exchange){ .sent = r->first[kind], .compare_from_ns = NOTHING };
+    return m;
+}
+
+/* Returns the number of members that can be called. */
+static size_t find_members(struct kap_records *r)
+{
+    char ids[MEMBERS_MAX][37];
+    const size_t n = r->opts.peers->others(r->opts.peers->ctx, ids, MEMBERS_MAX);
+    bool one_has_left = false;
+    for (size_t i = 0; i < n; i++)
+        (void)member_of(r, ids[i]);
+    for (struct member *m = r->members; r->n && m < r->members + r->n; m++) {
+        bool is_there = false;
+        for (size_t i = 0; i < n; i++)
+            is_there = is_there || strcmp(ids[i], m->id) == 0;
+        if (is_there && !m->is_there)
+            plan_whole_comparison(r, m);
+        one_has_left = one_has_left || (m->is_there && !is_there);
+        m->is_there = is_there;
+    }
+    for (size_t i = 0; one_has_left && i < r->n; i++)
+        for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
+            if (!r->opts.sets[kind].recorded_by_all)
+                plan_comparison(r, &r->members[i], kind, kap_clock_wall(r->opts.clock) - RECENT_NS);
+    return n;
+}
+
+/* --- calls --- */
+
+static void begin_message(struct kap_buf *b, enum message type, enum kap_record_kind kind)
+{
+    kap_buf_addc(b, (char)type);
+    kap_buf_addc(b, (char)kind);
+}
+
+/* False: it has failed, or was not made. A member of an earlier version answers 404. */
+static bool call(struct kap_records *r, struct member *m, const struct kap_buf *message, struct kap_buf *ret)
+{
+    struct kap_api_answer answer = { 0 };
+    struct kap_error err = { 0 };
+    if (now(r) < m->retry_ns || (r->stop_ns && now(r) > r->stop_ns + STOP_NS))
+        return false;
+    const enum kap_status st = r->opts.peers->ask(r->opts.peers->ctx, m->id, KAP_STR(KAP_HTTP_BASE PATH),
+                                                  kap_buf_str(message), &answer, &err);
+    *ret = answer.body;
+    if (st == KAP_OK && answer.status == 200)
+        return true;
+    kap_log(KAP_LOG_DEBUG, "records", "cannot exchange the audit and the history with a member",
+            kap_kv_s("member", m->id), kap_kv_i("status", answer.status), kap_kv_s("err", err.msg));
+    m->retry_ns = now(r) + (st == KAP_OK && answer.status != 404 ? ROUND_NS : RETRY_NS);
+    return false;
+}
+
+/* True: more records wait. */
+static bool send_new(struct kap_records *r, struct member *m, enum kap_record_kind kind)
+{
+    for (int i = 0; i < PAGES_A_ROUND && now(r) >= m->retry_ns; i++) {
+        KAP_AUTO_BUF struct kap_buf message = { 0 }, answer = { 0 };
+        struct kap_journal_position position = m->kinds[kind].sent;
+        begin_message(&message, PAGE, kind);
+        const size_t head = message.n;
+        const bool is_last = record_page_read(&r->opts.sets[kind], true, (struct record_range){ 0, INT64_MAX },
+                                              &position, &message);
+        if (message.n > head && !call(r, m, &message, &answer))
+            return false;
+        m->kinds[kind].sent = position;
+        if (is_last)
+            return false;
+    }
+    return now(r) >= m->retry_ns;
+}
+
+static bool fetch(struct kap_records *r, struct member *m, enum kap_record_kind kind, struct record_range range,
+                  bool own, struct record_keys *known)
+{
+    struct kap_journal_position position = { 0 };
+    for (bool is_last = false; !is_last;) {
+        KAP_AUTO_BUF struct kap_buf message = { 0 }, answer = { 0 };
+        begin_message(&message, FETCH, kind);
+        add_number(&message, range.from_ns);
+        add_number(&message, range.to_ns);
+        add_number(&message, own);
+        add_position(&message, position);
+        if (r->stop_ns || !call(r, m, &message, &answer))
+            return false;
+        struct kap_reader in = { .in = kap_buf_str(&answer) };
+        is_last = kap_get_i64(&in, "last") != 0;
+        position = get_position(&in);
+        if (in.bad)
+            return false;
+        record_page_store(&r->opts.sets[kind], in.in, known);
+    }
+    return true;
+}
+
+/* The own keys are collected after the other member has fixed the end of the range, so that none of it is recorded later. */
+static bool compare(struct kap_records *r, struct member *m, enum kap_record_kind kind)
+{
+    const struct kap_record_set *set = &r->opts.sets[kind];
+    KAP_AUTO_BUF struct kap_buf message = { 0 }, answer = { 0 }, ours = { 0 };
+    KAP_AUTO(record_keys_done) struct record_keys known = { 0 };
+    KAP_AUTO_FREE struct record_range *ranges = NULL;
+    const int64_t from_ns = KAP_MAX(m->kinds[kind].compare_from_ns, kap_journal_horizon(set->copies));
+    begin_message(&message, DIGEST, kind);
+    kap_buf_addn(&message, r->opts.self, KAP_UUID_LEN);
+    add_number(&message, (int64_t)r->run);
+    add_number(&message, from_ns);
+    if (!call(r, m, &message, &answer))
+        return false;
+    struct kap_reader in = { .in = kap_buf_str(&answer) };
+    const int64_t to_ns = kap_get_i64(&in, "end");
+    if (in.bad || in.in.n == 0)
+        return !in.bad;
+    if (set->settle)
+        set->settle(set->ctx);
+    record_digest(set, (struct record_range){ from_ns, INT64_MAX }, &ours, &known);
+    const size_t n = record_differences(kap_buf_str(&ours), in.in, &ranges);
+    for (size_t i = 0; i < n; i++) {
+        const struct record_range range = { KAP_MAX(ranges[i].from_ns, from_ns), KAP_MIN(ranges[i].to_ns, to_ns) };
+        if (!fetch(r, m, kind, range, true, &known) || !fetch(r, m, kind, range, false, &known))
+            return false;
+    }
+    return true;
+}
+
+/* --- the thread --- */
+
+static void take_arrivals(struct kap_records *r)
+{
+    kap_lock(&r->lock);
+    struct arrival *a = KAP_STEAL(r->inbox);
+    r->inbox_end = &r->inbox;
+    r->inbox_bytes = 0;
+    kap_unlock(&r->lock);
+    while (a) {
+        struct arrival *next = a->next;
+        if (a->page.n) {
+            record_page_store(&r->opts.sets[a->kind], kap_buf_str(&a->page), NULL);
+        } else if (member_of(r, a->member)->run != a->run) { /* it may have started too fast to be missed */
+            member_of(r, a->member)->run = a->run;
+            plan_whole_comparison(r, member_of(r, a->member));
+        }
+        kap_buf_done(&a->page);
+        kap_free(a);
+        a = next;
+    }
+}
+
+static void expire(const struct kap_records *r)
+{
+    for (const struct kap_record_set *s = r->opts.sets; s < r->opts.sets + KAP_RECORD_KINDS; s++) {
+        struct kap_journal *const both[] = { s->own, s->copies };
+        for (size_t i = 0; s->own && i < KAP_COUNT(both); i++) {
+            (void)kap_journal_flush(both[i], NULL); /* what a full disk has not taken */
+            kap_journal_expire(both[i]);
+        }
+    }
+}
+
+/* True: more records wait. */
+static bool send_to_all(struct kap_records *r)
+{
+    bool more = false;
+    for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
+        for (size_t i = 0; r->opts.sets[kind].own && !r->opts.sets[kind].recorded_by_all && i < r->n; i++)
+            more |= r->members[i].is_there && send_new(r, &r->members[i], kind);
+    return more;
+}
+
+static void compare_with_all(struct kap_records *r)
+{
+    for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++) {
+        for (size_t i = 0; r->opts.sets[kind].own && i < r->n && !r->stop_ns; i++) {
+            struct exchange *e = &r->members[i].kinds[kind];
+            if (r->members[i].is_there && e->compare_from_ns != NOTHING && now(r) >= e->compare_at_ns &&
+                compare(r, &r->members[i], kind))
+                e->compare_from_ns = NOTHING;
+        }
+    }
+}
+
+static void *run(void *arg)
+{
+    struct kap_records *r = arg;
+    while (!r->stop_ns) {
+        const size_t others = find_members(r);
+        take_arrivals(r);
+        const bool more = send_to_all(r);
+        compare_with_all(r);
+        expire(r);
+        kap_lock(&r->lock);
+        if (!more && !r->is_woken)
+            (void)kap_cond_wait_for(&r->changed, &r->lock, others ? ROUND_NS : ALONE_NS);
+        r->is_woken = false;
+        kap_unlock(&r->lock);
+    }
+    take_arrivals(r);
+    for (const struct kap_record_set *s = r->opts.sets; s < r->opts.sets + KAP_RECORD_KINDS; s++)
+        if (s->own && s->settle)
+            s->settle(s->ctx);
+    (void)find_members(r);
+    while (send_to_all(r))
+        continue;
+    return NULL;
+}
+
+void kap_records_wake(struct kap_records *r)
+{
+    if (!r)
+        return;
+    kap_lock(&r->lock);
+    r->is_woken = true;
+    pthread_cond_signal(&r->changed);
+    kap_unlock(&r->lock);
+}
+
+/* --- the side that answers --- */
+
+/* Takes `a`. False: too much waits, or the server stops. */
+static bool arrive(struct kap_records *r, struct arrival *a)
+{
+    kap_lock(&r->lock);
+    const bool has_room = r->inbox_bytes < INBOX_BYTES && !r->stop_ns;
+    if (has_room) {
+        r->inbox_bytes += sizeof *a + a->page.n;
+        *r->inbox_end = a;
+        r->inbox_end = &a->next;
+    }
+    kap_unlock(&r->lock);
+    if (has_room) {
+        kap_records_wake(r);
+        return true;
+    }
+    kap_buf_done(&a->page);
+    kap_free(a);
+    return false;
+}
+
+static bool take_page(struct kap_records *r, enum kap_record_kind kind, struct kap_str page)
+{
+    if (page.n == 0 || !r->opts.sets[kind].own)
+        return true;
+    struct arrival *a = KAP_NEW(struct arrival);
+    a->kind = kind;
+    kap_buf_add(&a->page, page);
+    return arrive(r, a);
+}
+
+void kap_records_take(struct kap_records *r, enum kap_record_kind kind, int64_t time_ns, struct kap_str record)
+{
+    KAP_AUTO_BUF struct kap_buf page = { 0 };
+    record_page_add(&page, time_ns, record);
+    if (r)
+        (void)take_page(r, kind, kap_buf_str(&page));
+}
+
+static int answer_digest(struct kap_records *r, const struct kap_record_set *set, struct kap_reader *in,
+                         struct kap_buf *out)
+{
+    const struct kap_str member = kap_strn(in->in.p, KAP_MIN(in->in.n, (size_t)KAP_UUID_LEN));
+    in->in = kap_strn(in->in.p + member.n, in->in.n - member.n);
+    const uint64_t run = (uint64_t)kap_get_i64(in, "run");
+    const struct record_range range = { kap_get_i64(in, "from"),
+                                        set->recorded_by_all ? kap_clock_wall(r->opts.clock) - SETTLE_NS : INT64_MAX };
+    if (in->bad || !kap_uuid_valid(member))
+        return 400;
+    struct arrival *a = KAP_NEW(struct arrival);
+    memcpy(a->member, member.p, member.n);
+    a->run = run;
+    if (!arrive(r, a))
+        return 503;
+    add_number(out, range.to_ns);
+    if (set->own && set->settle)
+        set->settle(set->ctx);
+    if (set->own)
+        record_digest(set, range, out, NULL);
+    return 200;
+}
+
+static int answer_fetch(const struct kap_record_set *set, struct kap_reader *in, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf page = { 0 };
+    struct record_range range = { .from_ns = kap_get_i64(in, "from") };
+    range.to_ns = kap_get_i64(in, "to");
+    const bool own = kap_get_i64(in, "journal") != 0;
+    struct kap_journal_position position = get_position(in);
+    if (in->bad)
+        return 400;
+    add_number(out, !set->own || record_page_read(set, own, range, &position, &page));
+    add_position(out, position);
+    kap_buf_add(out, kap_buf_str(&page));
+    return 200;
+}
+
+static void answer(void *ctx, struct kap_request *rq)
+{
+    struct kap_records *r = ((const struct kap_api *)ctx)->records;
+    struct kap_reader in = { .in = kap_request_body(rq) };
+    if (!kap_request_is_inner(rq) || !r) {
+        kap_reply_error(rq, 403, "only members of the cluster exchange records");
+        return;
+    }
+    const uint8_t type = kap_get_byte(&in, "type"), kind = kap_get_byte(&in, "kind");
+    int status = 400;
+    if (kind < KAP_RECORD_KINDS && type == PAGE)
+        status = take_page(r, kind, in.in) ? 200 : 503;
+    else if (kind < KAP_RECORD_KINDS && type == DIGEST)
+        status = answer_digest(r, &r->opts.sets[kind], &in, kap_request_out(rq));
+    else if (kind < KAP_RECORD_KINDS && type == FETCH)
+        status = answer_fetch(&r->opts.sets[kind], &in, kap_request_out(rq));
+    kap_reply_body(rq, status, "application/octet-stream");
+}
+
+const struct kap_route kap_routes_records[] = {
+    { "POST", PATH, answer, 0, 1 << 20 },
+    { 0 },
+};
+
+/* --- life --- */
+
+struct kap_records *kap_records_new(const struct kap_records_options *options)
+{
+    struct kap_records *r = KAP_NEW(struct kap_records);
+    r->opts = *options;
+    r->run = kap_random_system_seed() | 1;
+    r->inbox_end = &r->inbox;
+    for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
+        if (options->sets[kind].own)
+            r->first[kind] = kap_journal_end(options->sets[kind].own);
+    kap_mutex_init(&r->lock, "records");
+    pthread_cond_init(&r->changed, NULL);
+    return r;
+}
+
+enum kap_status kap_records_start(struct kap_records *r, struct kap_error *err)
+{
+    r->runs = kap_thread_start(&r->thread, "records", run, r) == 0;
+    return r->runs ? KAP_OK : kap_fail(err, KAP_ELIMIT, "cannot start the thread of the audit and the history");
+}
+
+void kap_records_stop(struct kap_records *r)
+{
+    if (!r || !r->runs)
+        return;
+    r->stop_ns = KAP_MAX(now(r), (int64_t)1);
+    kap_records_wake(r);
+    kap_thread_join(r->thread);
+    r->runs = false;
+}
+
+void kap_records_free(struct kap_records *r)
+{
+    if (!r)
+        return;
+    kap_records_stop(r);
+    take_arrivals(r);
+    pthread_cond_destroy(&r->changed);
+    kap_mutex_destroy(&r->lock);
+    kap_free(r->members);
+    kap_free(r);
+}

@@ -1,0 +1,42 @@
+/* Keeps the audit and the history on every member, and deletes their old files.
+ *
+ * A member sends its new records to each other one, from a position that advances when that one has confirmed them. When a
+ * member appears, starts or leaves, the others compare digests with it or with each other, and fetch what they lack. So a
+ * record lasts as long as one member has it. Writing a record to the member's own disk never waits for this.
+ * Ownership: the options are borrowed. Threads: all functions from any; one of its own makes the calls and stores copies. */
+#ifndef KAP_CLUSTER_HISTORY_RECORDS_H
+#define KAP_CLUSTER_HISTORY_RECORDS_H
+
+#include "api/v1/api.h"
+#include "cluster/history/record_pages.h"
+
+/* The numbers are part of the messages. */
+enum kap_record_kind {
+    KAP_RECORDS_AUDIT,
+    KAP_RECORDS_DELIVERIES,
+    KAP_RECORDS_TEXTS,
+    KAP_RECORDS_CHANGES,
+    KAP_RECORD_KINDS
+};
+
+struct kap_records_options {
+    const char *self; /* the server's ID */
+    const struct kap_clock *clock;
+    const struct kap_api_peers *peers;
+    struct kap_record_set sets[KAP_RECORD_KINDS];
+};
+
+struct kap_records *kap_records_new(const struct kap_records_options *options);
+enum kap_status kap_records_start(struct kap_records *r, struct kap_error *err);
+/* Sends the remaining records to the members that answer. NULL is fine, here and below. */
+void kap_records_stop(struct kap_records *r);
+void kap_records_free(struct kap_records *r);
+
+/* The members have changed, or a record should be sent at once. Others are sent within a second. */
+void kap_records_wake(struct kap_records *r);
+/* Stores a record of another member, unless it is known. */
+void kap_records_take(struct kap_records *r, enum kap_record_kind kind, int64_t time_ns, struct kap_str record);
+
+extern const struct kap_route kap_routes_records[];
+
+#endif
