@@ -109,8 +109,8 @@ void kap_disk_stats(const struct kap_disk *d, struct kap_api_stats *w)
 {
     const struct room r = look(d);
     kap_api_stat_begin(w, "kapacitor_disk", NULL);
-    kap_api_stat_value(w, "failing", r.is_full);
-    kap_api_stat_value(w, "bytes", (int64_t)r.bytes);
-    kap_api_stat_value(w, "free_bytes", r.bytes ? (int64_t)r.left : 0);
+    kap_api_stat(w, KAP_STAT_GAUGE, "failing", r.is_full);
+    kap_api_stat(w, KAP_STAT_GAUGE, "bytes", (int64_t)r.bytes);
+    kap_api_stat(w, KAP_STAT_GAUGE, "free_bytes", r.bytes ? (int64_t)r.left : 0);
     kap_api_stat_end(w);
 }

@@ -323,12 +323,12 @@ static void show_udp(void *ctx, const struct kap_udp_stats *s)
     struct kap_api_stats *w = ctx;
     const char *const tags[] = { "bind", s->bind, NULL };
     kap_api_stat_begin(w, s->service, tags);
-    kap_api_stat_value(w, "bytes_rx", s->bytes_rx);
-    kap_api_stat_value(w, "points_parse_fail", s->points_parse_fail);
-    kap_api_stat_value(w, "points_rx", s->points_rx);
-    kap_api_stat_value(w, "points_tx", s->points_tx);
-    kap_api_stat_value(w, "read_fail", s->read_fail);
-    kap_api_stat_value(w, "tx_fail", s->tx_fail);
+    kap_api_stat(w, KAP_STAT_COUNTER, "bytes_rx", s->bytes_rx);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_parse_fail", s->points_parse_fail);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_rx", s->points_rx);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_tx", s->points_tx);
+    kap_api_stat(w, KAP_STAT_COUNTER, "read_fail", s->read_fail);
+    kap_api_stat(w, KAP_STAT_COUNTER, "tx_fail", s->tx_fail);
     kap_api_stat_end(w);
 }
 
@@ -337,10 +337,10 @@ static void show_tcp(void *ctx, const struct kap_tcp_stats *s)
     struct kap_api_stats *w = ctx;
     const char *const tags[] = { "bind", s->bind, NULL };
     kap_api_stat_begin(w, s->service, tags);
-    kap_api_stat_value(w, "bytes_rx", s->bytes_rx);
-    kap_api_stat_value(w, "connections", s->connections);
-    kap_api_stat_value(w, "points_parse_fail", s->points_parse_fail);
-    kap_api_stat_value(w, "points_rx", s->points_rx);
+    kap_api_stat(w, KAP_STAT_COUNTER, "bytes_rx", s->bytes_rx);
+    kap_api_stat(w, KAP_STAT_GAUGE, "connections", s->connections);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_parse_fail", s->points_parse_fail);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_rx", s->points_rx);
     kap_api_stat_end(w);
 }
 

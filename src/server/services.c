@@ -316,12 +316,12 @@ static void queue_stats(void *ctx, const struct kap_influxdb_queue *q)
     const int64_t now_ns = kap_clock_wall(&kap_clock_system);
     kap_api_stat_begin(w, "kapacitor_influxdb_queue",
                        (const char *const[]){ "cluster", cluster, "database", db, "retention_policy", rp, NULL });
-    kap_api_stat_value(w, "points_written", q->written);
-    kap_api_stat_value(w, "points_refused", q->refused);
-    kap_api_stat_value(w, "points_dropped", q->dropped);
-    kap_api_stat_value(w, "points_waiting", q->points);
-    kap_api_stat_value(w, "bytes_on_disk", (int64_t)q->disk_bytes);
-    kap_api_stat_value(w, "oldest_seconds", q->came_ns ? KAP_MAX(now_ns - q->came_ns, 0) / 1000000000 : 0);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_written", q->written);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_refused", q->refused);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_dropped", q->dropped);
+    kap_api_stat(w, KAP_STAT_GAUGE, "points_waiting", q->points);
+    kap_api_stat(w, KAP_STAT_GAUGE, "bytes_on_disk", (int64_t)q->disk_bytes);
+    kap_api_stat(w, KAP_STAT_GAUGE, "oldest_seconds", q->came_ns ? KAP_MAX(now_ns - q->came_ns, 0) / 1000000000 : 0);
     kap_api_stat_end(w);
 }
 

@@ -111,9 +111,10 @@ class Rules(unittest.TestCase):
                 return dict(line.split()[2:] for line in text.splitlines() if line.startswith('# TYPE'))
             wait_for('all metrics', lambda: not wanted - types().keys())
             kinds = types()
-            for name in ('members_alive', 'members_linked', 'observers', 'gossip_health'):
-                self.assertEqual(kinds[f'kapacitor_cluster_{name}'], 'gauge')
-                self.assertIn(f'kapacitor_cluster_{name}_total', kinds)  # its name in 0.1.0
+            for name in ('cluster_members_alive', 'cluster_members_linked', 'cluster_observers', 'cluster_gossip_health', 'alerts_event_ids',
+                         'alerts_held', 'alerts_leads', 'alerts_view', 'batch_queries_scheduled', 'handover_leaving', 'handover_seeking'):
+                self.assertEqual((kinds[f'kapacitor_{name}'], kinds[f'kapacitor_{name}_total']), ('gauge', 'gauge'))  # and its former name
+            self.assertEqual(kinds['kapacitor_httpd_write_req_bytes_total'], 'counter')
             self.assertEqual(kinds['kapacitor_disk_free_bytes'], 'gauge')
         if shutil.which('promtool'):
             run('promtool', 'check', 'rules', ROOT / 'etc/prometheus-alerts.yml')

@@ -257,8 +257,10 @@ struct kap_api_history {
  * turn, NULL at the end; host and IDs are added. */
 struct kap_api_stats;
 void kap_api_stat_begin(struct kap_api_stats *w, const char *name, const char *const *tags);
-void kap_api_stat_value(struct kap_api_stats *w, const char *name, int64_t v);
-void kap_api_stat_real(struct kap_api_stats *w, const char *name, double v);
+/* A counter only grows while the server runs; a gauge may go down. */
+enum kap_stat_type { KAP_STAT_COUNTER, KAP_STAT_GAUGE };
+void kap_api_stat(struct kap_api_stats *w, enum kap_stat_type type, const char *name, int64_t v);
+void kap_api_stat_real(struct kap_api_stats *w, const char *name, double v); /* a gauge */
 void kap_api_stat_end(struct kap_api_stats *w);
 
 struct kap_api {

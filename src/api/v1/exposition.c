@@ -9,10 +9,11 @@
 struct family {         /* a metric */
     char *name, *shown; /* as it was given: without "kapacitor_"; whole */
     bool plain;         /* without labels */
-    bool in_seconds;    /* given in nanoseconds */
-    size_t n, bytes;    /* its samples; of all their labels and values */
-    uint32_t uses;      /* the first one of it; 0: none */
-    size_t odd, nodd;   /* more samples */
+    bool is_counter;
+    bool in_seconds;  /* given in nanoseconds */
+    size_t n, bytes;  /* its samples; of all their labels and values */
+    uint32_t uses;    /* the first one of it; 0: none */
+    size_t odd, nodd; /* more samples */
 };
 
 struct figure {
@@ -224,7 +225,7 @@ static uint32_t last_labels(struct kap_exposition *x, const char *const *labels,
 }
 
 /* STATISTIC_NAME; without a statistic it is a plain one. */
-static uint32_t family_of(struct kap_exposition *x, const char *statistic, const char *name)
+static uint32_t family_of(struct kap_exposition *x, const char *statistic, const char *name, bool is_counter)
 {
     const bool plain = *statistic == '\0';
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
@@ -236,7 +237,8 @@ static uint32_t family_of(struct kap_exposition *x, const char *statistic, const
     KAP_GROW(x->families, x->cap_families, x->nfamilies + 1);
     x->families[x->nfamilies] = (struct family){
         .name = kap_strndup(key.p, key.n),
-        .shown = kap_metric_name(key, plain, x->renamed),
+        .shown = kap_metric_name(key, plain, is_counter, x->renamed),
+        .is_counter = is_counter,
         .plain = plain,
         .in_seconds = x->renamed && !plain && kap_str_has_suffix(key, KAP_STR("_ns")),
     };
@@ -244,7 +246,7 @@ static uint32_t family_of(struct kap_exposition *x, const char *statistic, const
     return x->nfamilies++;
 }
 
-static uint32_t add_column(struct kap_exposition *x, const char *name, bool real)
+static uint32_t add_column(struct kap_exposition *x, const char *name, bool real, bool is_counter)
 {
     const uint32_t before = x->column;
     struct column c = { .name = kap_strdup(name), .real = real, .before = before, .beside = x->columns[before].after };
@@ -253,7 +255,7 @@ static uint32_t add_column(struct kap_exposition *x, const char *name, bool real
         while (x->columns[statistic].before)
             statistic = x->columns[statistic].before;
         c.place = before == statistic ? 0 : x->columns[before].place + 1;
-        c.family = family_of(x, x->columns[statistic].name, name);
+        c.family = family_of(x, x->columns[statistic].name, name, is_counter);
     }
     KAP_GROW(x->columns, x->cap_columns, x->ncolumns + 1);
     x->columns[x->ncolumns] = c;
@@ -262,12 +264,12 @@ static uint32_t add_column(struct kap_exposition *x, const char *name, bool real
 }
 
 /* Continues with the next column of this name. */
-static void step(struct kap_exposition *x, const char *name, bool real)
+static void step(struct kap_exposition *x, const char *name, bool real, bool is_counter)
 {
     uint32_t i = x->columns[x->column].after;
     while (i && (x->columns[i].real != real || strcmp(x->columns[i].name, name) != 0))
         i = x->columns[i].beside;
-    x->column = i ? i : add_column(x, name, real);
+    x->column = i ? i : add_column(x, name, real, is_counter);
 }
 
 static void end_row(struct kap_exposition *x)
@@ -290,7 +292,7 @@ static void begin_row(struct kap_exposition *x, const char *statistic, const cha
     x->row.last = last_labels(x, labels + 2 * (n - nlast), nlast);
     x->row.figures = x->nfigures;
     x->column = 0;
-    step(x, statistic, false);
+    step(x, statistic, false, false);
 }
 
 void kap_exposition_begin(struct kap_exposition *x, const char *statistic, const char *const *labels)
@@ -330,9 +332,9 @@ static size_t length_of(struct kap_exposition *x, const struct family *f, struct
     return x->part.n;
 }
 
-static void add_figure(struct kap_exposition *x, const char *name, struct figure v)
+static void add_figure(struct kap_exposition *x, const char *name, bool is_counter, struct figure v)
 {
-    step(x, name, v.real);
+    step(x, name, v.real, is_counter);
     const uint32_t family = x->columns[x->column].family;
     if (x->is_odd) {
         KAP_GROW(x->odd, x->cap_odd, x->nodd + 1);
@@ -348,19 +350,25 @@ static void add_figure(struct kap_exposition *x, const char *name, struct figure
 
 void kap_exposition_int(struct kap_exposition *x, const char *name, int64_t v)
 {
-    add_figure(x, name, (struct figure){ .i = v });
+    add_figure(x, name, false, (struct figure){ .i = v });
+}
+
+void kap_exposition_counter(struct kap_exposition *x, const char *name, int64_t v)
+{
+    add_figure(x, name, true, (struct figure){ .i = v });
 }
 
 void kap_exposition_real(struct kap_exposition *x, const char *name, double v)
 {
-    add_figure(x, name, (struct figure){ .real = true, .f = v });
+    add_figure(x, name, false, (struct figure){ .real = true, .f = v });
 }
 
 void kap_exposition_plain(struct kap_exposition *x, const char *metric, double v)
 {
     static const char *const no_labels[] = { NULL };
     begin_row(x, "", no_labels, 0);
-    kap_exposition_real(x, metric, v);
+    add_figure(x, metric, kap_str_has_suffix(kap_str(metric), KAP_STR("_total")),
+               (struct figure){ .real = true, .f = v });
 }
 
 /* --- the end --- */
@@ -434,9 +442,9 @@ static int by_shown_name(const void *a, const void *b)
     return strcmp(f->shown, g->shown);
 }
 
-static void add_head(const struct kap_exposition *x, const struct family *f, struct kap_buf *out)
+static void add_head(const struct family *f, struct kap_buf *out)
 {
-    const char *type = kap_metric_is_gauge(f->shown, x->renamed) ? "gauge" : "counter";
+    const char *type = f->is_counter ? "counter" : "gauge";
     kap_buf_addf(out, "# HELP %s %s\n# TYPE %s %s\n", f->shown, kap_metric_help(f->shown), f->shown, type);
 }
 
@@ -463,7 +471,7 @@ size_t kap_exposition_end(struct kap_exposition *x)
     for (uint32_t i = 0; i < x->nfamilies; i++) {
         const struct family *f = &x->families[i];
         kap_buf_reset(&x->part);
-        add_head(x, f, &x->part);
+        add_head(f, &x->part);
         bytes += x->part.n + f->bytes +
                  (f->n + f->nodd) * (strlen(f->shown) + (f->plain ? 0 : x->own.n) + strlen(" \n"));
     }
@@ -523,7 +531,7 @@ struct kap_str kap_exposition_next(struct kap_exposition *x)
     while (x->family < x->nfamilies) {
         const struct family *f = &x->families[x->family];
         if (!x->has_head)
-            add_head(x, f, &x->part);
+            add_head(f, &x->part);
         x->has_head = add_samples(x, f);
         if (x->has_head)
             break;

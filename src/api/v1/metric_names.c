@@ -3,39 +3,26 @@
 #include "base/buf.h"
 #include "base/mem.h"
 
-/* Gauges that were counters in Kapacitor 0.1.0, whose names ended with _total then. */
-static const char *const once_counters[] = {
-    "_members_alive", "_members_linked", "_observers", "_gossip_health", "_event_ids",
-    "_held",          "_leads",          "_leaving",   "_seeking",
-};
-
-static bool ends_with_any(struct kap_str name, const char *const *ends, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (kap_str_has_suffix(name, kap_str(ends[i])))
-            return true;
-    return false;
-}
-
-/* What goes up and down; everything else only grows. */
-static bool is_gauge(struct kap_str name)
-{
-    static const char *const ends[] = {
-        "_avg_exec_time_ns", "_bytes",         "_circuit_open", "_connections",     "_dead_letters",
-        "_definitions",      "_busy",          "_max_ns",       "_members",         "_members_behind",
-        "_pending",          "_rpc_links",     "_running",      "_series",          "_tasks",
-        "_tasks_enabled",    "_throughput",    "_tombstones",   "_tasks_executing", "_unstored",
-        "_uptime",           "_workers",       "_cardinality",  "_failing",         "_fds",
-        "_time_seconds",     "_subscriptions", "_waiting",      "_on_disk",         "_oldest_seconds",
-    };
-    return !kap_str_has_suffix(name, KAP_STR("_req_bytes")) &&
-           (ends_with_any(name, ends, KAP_COUNT(ends)) || ends_with_any(name, once_counters, KAP_COUNT(once_counters)));
-}
-
 char *kap_metric_former_name(const char *name)
 {
-    return ends_with_any(kap_str(name), once_counters, KAP_COUNT(once_counters)) ? kap_asprintf("%s_total", name)
-                                                                                 : NULL;
+    /* Gauges that earlier versions took for counters, so that their names ended with _total. */
+    static const char *const names[] = {
+        "kapacitor_alerts_event_ids",
+        "kapacitor_alerts_held",
+        "kapacitor_alerts_leads",
+        "kapacitor_alerts_view",
+        "kapacitor_batch_queries_scheduled",
+        "kapacitor_cluster_gossip_health",
+        "kapacitor_cluster_members_alive",
+        "kapacitor_cluster_members_linked",
+        "kapacitor_cluster_observers",
+        "kapacitor_handover_leaving",
+        "kapacitor_handover_seeking",
+    };
+    for (size_t i = 0; i < KAP_COUNT(names); i++)
+        if (strcmp(name, names[i]) == 0)
+            return kap_asprintf("%s_total", name);
+    return NULL;
 }
 
 const char *kap_metric_help(const char *name)
@@ -68,24 +55,17 @@ const char *kap_metric_help(const char *name)
     return "";
 }
 
-char *kap_metric_name(struct kap_str name, bool plain, bool renamed)
+char *kap_metric_name(struct kap_str name, bool plain, bool is_counter, bool renamed)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const bool is_ns = kap_str_has_suffix(name, KAP_STR("_ns")), is_time = kap_str_has_suffix(name, KAP_STR("_uptime"));
-    const bool is_counter = !is_gauge(name) && !kap_str_has_suffix(name, KAP_STR("_total"));
     if (!plain)
         kap_buf_adds(&b, "kapacitor_");
     kap_buf_add(&b, name);
     if (renamed && strncmp(b.p, "process_", 8) != 0) {
         b.n -= is_ns ? 3 : 0;
         kap_buf_adds(&b, is_ns || is_time ? "_seconds" : "");
-        kap_buf_adds(&b, is_counter ? "_total" : "");
+        kap_buf_adds(&b, is_counter && !kap_str_has_suffix(name, KAP_STR("_total")) ? "_total" : "");
     }
     return kap_buf_take(&b);
-}
-
-bool kap_metric_is_gauge(const char *name, bool renamed)
-{
-    const struct kap_str s = kap_str(name);
-    return is_gauge(s) || (renamed && !kap_str_has_suffix(s, KAP_STR("_total")));
 }

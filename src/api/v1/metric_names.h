@@ -6,10 +6,9 @@
 
 /* The name of a value of a statistic (STATISTIC_NAME); `plain`: the name is complete. `renamed`: by Prometheus'
  * conventions, in seconds, and counters end in _total. Owned. */
-char *kap_metric_name(struct kap_str name, bool plain, bool renamed);
-/* Of a metric that has got another name since Kapacitor 0.1.0, where it was asked for with `renamed`; or NULL. Owned. */
+char *kap_metric_name(struct kap_str name, bool plain, bool is_counter, bool renamed);
+/* Of a metric that has got another name since an earlier version, where it was asked for with `renamed`; or NULL. Owned. */
 char *kap_metric_former_name(const char *name);
-bool kap_metric_is_gauge(const char *name, bool renamed);
 const char *kap_metric_help(const char *name); /* a sentence, by the beginning of the name */
 
 #endif

@@ -17,6 +17,11 @@ static void value(void *ctx, const char *name, int64_t v)
     kap_exposition_int(ctx, name, v);
 }
 
+static void counter(void *ctx, const char *name, int64_t v)
+{
+    kap_exposition_counter(ctx, name, v);
+}
+
 static void real_value(void *ctx, const char *name, double v)
 {
     kap_exposition_real(ctx, name, v);
@@ -94,7 +99,7 @@ static void reply_packed(struct kap_request *rq, struct kap_exposition *x)
 
 static void show_metrics(void *ctx, struct kap_request *rq)
 {
-    static const struct kap_stats_form form = { begin, value, end, real_value };
+    static const struct kap_stats_form form = { begin, value, end, real_value, NULL, counter };
     const struct kap_api *api = ctx;
     const char *accepted = kap_request_header(rq, "Accept-Encoding");
     struct kap_exposition *x = kap_exposition_new(kap_str_is(kap_request_query(rq, "names"), "2"));

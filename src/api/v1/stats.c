@@ -30,9 +30,9 @@ void kap_api_stat_begin(struct kap_api_stats *w, const char *name, const char *c
     w->form->begin(w->ctx, name, all);
 }
 
-void kap_api_stat_value(struct kap_api_stats *w, const char *name, int64_t v)
+void kap_api_stat(struct kap_api_stats *w, enum kap_stat_type type, const char *name, int64_t v)
 {
-    w->form->value(w->ctx, name, v);
+    (type == KAP_STAT_COUNTER && w->form->counter ? w->form->counter : w->form->value)(w->ctx, name, v);
 }
 
 void kap_api_stat_real(struct kap_api_stats *w, const char *name, double v)
@@ -59,7 +59,7 @@ static void write_ingress(void *ctx, struct kap_str db, struct kap_str rp, struc
     KAP_AUTO_FREE char *m = kap_strndup(measurement.p, measurement.n);
     const char *const tags[] = { "database", d, "measurement", m, "retention_policy", r, "task_master", "main", NULL };
     kap_api_stat_begin(w, "ingress", tags);
-    kap_api_stat_value(w, "points_received", points);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_received", points);
     kap_api_stat_end(w);
 }
 
@@ -70,22 +70,22 @@ static void write_node(struct kap_api_stats *w, const char *task, const char *ty
     };
     kap_api_stat_begin(w, "nodes", tags);
     stat_time(w, "avg_exec_time_ns", st->avg_exec_time_ns);
-    kap_api_stat_value(w, "collected", st->collected);
-    kap_api_stat_value(w, "emitted", st->emitted);
-    kap_api_stat_value(w, "errors", st->errors);
-    kap_api_stat_value(w, "working_cardinality", st->working_cardinality);
-    kap_api_stat_value(w, "bytes", st->bytes);
-    kap_api_stat_value(w, "cpu_ns", st->cpu_ns);
+    kap_api_stat(w, KAP_STAT_COUNTER, "collected", st->collected);
+    kap_api_stat(w, KAP_STAT_COUNTER, "emitted", st->emitted);
+    kap_api_stat(w, KAP_STAT_COUNTER, "errors", st->errors);
+    kap_api_stat(w, KAP_STAT_GAUGE, "working_cardinality", st->working_cardinality);
+    kap_api_stat(w, KAP_STAT_GAUGE, "bytes", st->bytes);
+    kap_api_stat(w, KAP_STAT_COUNTER, "cpu_ns", st->cpu_ns);
     for (size_t i = 0; i < st->ncounters; i++)
-        kap_api_stat_value(w, st->counter_names[i], st->counters[i]);
+        kap_api_stat(w, KAP_STAT_COUNTER, st->counter_names[i], st->counters[i]);
     kap_api_stat_end(w);
     for (size_t i = 0; i < st->nedges; i++) {
         const char *const edge[] = {
             "child", st->edges[i].to->name, "parent", st->node->name, "task", task, "type", type, NULL
         };
         kap_api_stat_begin(w, "edges", edge);
-        kap_api_stat_value(w, "collected", st->edges[i].processed);
-        kap_api_stat_value(w, "emitted", st->edges[i].processed);
+        kap_api_stat(w, KAP_STAT_COUNTER, "collected", st->edges[i].processed);
+        kap_api_stat(w, KAP_STAT_COUNTER, "emitted", st->edges[i].processed);
         kap_api_stat_end(w);
     }
 }
@@ -101,8 +101,8 @@ static void write_task(void *ctx, struct kap_str id)
     const char *type = graph->type == KAP_TASK_BATCH ? "batch" : "stream";
     const char *const tags[] = { "task", task, "type", type, NULL };
     kap_api_stat_begin(w, "tasks", tags);
-    kap_api_stat_value(w, "bytes", st.bytes);
-    kap_api_stat_value(w, "cpu_ns", st.cpu_ns);
+    kap_api_stat(w, KAP_STAT_GAUGE, "bytes", st.bytes);
+    kap_api_stat(w, KAP_STAT_COUNTER, "cpu_ns", st.cpu_ns);
     kap_api_stat_real(w, "throughput", st.throughput);
     kap_api_stat_end(w);
     for (size_t i = 0; i < st.n; i++)
@@ -117,7 +117,7 @@ static void write_topic(void *ctx, const struct kap_topic_stats *st)
     KAP_AUTO_FREE char *id = kap_strndup(st->topic.p, st->topic.n);
     const char *const tags[] = { "id", id, NULL };
     kap_api_stat_begin(w, "topics", tags);
-    kap_api_stat_value(w, "collected", (int64_t)st->collected);
+    kap_api_stat(w, KAP_STAT_COUNTER, "collected", (int64_t)st->collected);
     kap_api_stat_end(w);
 }
 
@@ -125,16 +125,16 @@ static void write_http(struct kap_api_stats *w, struct kap_httpd *h)
 {
     struct kap_httpd_stats *st = kap_httpd_stats(h);
     kap_api_stat_begin(w, "httpd", NULL);
-    kap_api_stat_value(w, "req", (int64_t)st->requests);
-    kap_api_stat_value(w, "ping_req", (int64_t)st->ping_requests);
-    kap_api_stat_value(w, "write_req", (int64_t)st->write_requests);
-    kap_api_stat_value(w, "write_req_bytes", (int64_t)st->write_bytes);
-    kap_api_stat_value(w, "points_written_ok", (int64_t)st->points_ok);
-    kap_api_stat_value(w, "points_written_fail", (int64_t)st->points_failed);
-    kap_api_stat_value(w, "auth_fail", (int64_t)st->auth_failed);
-    kap_api_stat_value(w, "client_errors", (int64_t)st->client_errors);
-    kap_api_stat_value(w, "server_errors", (int64_t)st->server_errors);
-    kap_api_stat_value(w, "connections", (int64_t)kap_httpd_connections(h));
+    kap_api_stat(w, KAP_STAT_COUNTER, "req", (int64_t)st->requests);
+    kap_api_stat(w, KAP_STAT_COUNTER, "ping_req", (int64_t)st->ping_requests);
+    kap_api_stat(w, KAP_STAT_COUNTER, "write_req", (int64_t)st->write_requests);
+    kap_api_stat(w, KAP_STAT_COUNTER, "write_req_bytes", (int64_t)st->write_bytes);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_written_ok", (int64_t)st->points_ok);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_written_fail", (int64_t)st->points_failed);
+    kap_api_stat(w, KAP_STAT_COUNTER, "auth_fail", (int64_t)st->auth_failed);
+    kap_api_stat(w, KAP_STAT_COUNTER, "client_errors", (int64_t)st->client_errors);
+    kap_api_stat(w, KAP_STAT_COUNTER, "server_errors", (int64_t)st->server_errors);
+    kap_api_stat(w, KAP_STAT_GAUGE, "connections", (int64_t)kap_httpd_connections(h));
     kap_api_stat_end(w);
 }
 
@@ -143,15 +143,15 @@ static void write_engine(struct kap_api_stats *w)
     struct kap_engine_stats st;
     kap_engine_stats(w->api->engine, &st);
     kap_api_stat_begin(w, "engine", NULL);
-    kap_api_stat_value(w, "points_received", st.points);
-    kap_api_stat_value(w, "parse_errors", st.parse_errors);
-    kap_api_stat_value(w, "queue_waits", st.waits);
-    kap_api_stat_value(w, "checkpoint_pause_max_ns", st.save_pause_max_ns);
-    kap_api_stat_value(w, "checkpoint_work_max_ns", st.save_cpu_max_ns);
-    kap_api_stat_value(w, "queued_bytes", (int64_t)st.queued_bytes);
-    kap_api_stat_value(w, "series", (int64_t)st.series);
-    kap_api_stat_value(w, "series_bytes", (int64_t)st.series_bytes);
-    kap_api_stat_value(w, "workers", st.workers);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_received", st.points);
+    kap_api_stat(w, KAP_STAT_COUNTER, "parse_errors", st.parse_errors);
+    kap_api_stat(w, KAP_STAT_COUNTER, "queue_waits", st.waits);
+    kap_api_stat(w, KAP_STAT_GAUGE, "checkpoint_pause_max_ns", st.save_pause_max_ns);
+    kap_api_stat(w, KAP_STAT_GAUGE, "checkpoint_work_max_ns", st.save_cpu_max_ns);
+    kap_api_stat(w, KAP_STAT_GAUGE, "queued_bytes", (int64_t)st.queued_bytes);
+    kap_api_stat(w, KAP_STAT_GAUGE, "series", (int64_t)st.series);
+    kap_api_stat(w, KAP_STAT_GAUGE, "series_bytes", (int64_t)st.series_bytes);
+    kap_api_stat(w, KAP_STAT_GAUGE, "workers", st.workers);
     kap_api_stat_end(w);
 }
 
@@ -257,7 +257,7 @@ static void write_runtime(struct kap_api_stats *w)
     kap_process_figures(&p);
     kap_api_stat_begin(w, "runtime", NULL);
     kap_api_each_memory(&p, "HeapInUse", w->form->value, w->ctx);
-    kap_api_stat_value(w, "NumGoroutine", p.threads);
+    kap_api_stat(w, KAP_STAT_GAUGE, "NumGoroutine", p.threads);
     kap_api_stat_end(w);
 }
 
@@ -271,9 +271,9 @@ void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t
     if (api->cluster)
         api->cluster->ids(api->cluster->ctx, w.cluster_id, w.server_id);
     kap_api_stat_begin(&w, "kapacitor", NULL);
-    kap_api_stat_value(&w, "num_enabled_tasks", (int64_t)counts.enabled);
-    kap_api_stat_value(&w, "num_subscriptions", (int64_t)kap_api_subscription_count(api));
-    kap_api_stat_value(&w, "num_tasks", (int64_t)counts.tasks);
+    kap_api_stat(&w, KAP_STAT_GAUGE, "num_enabled_tasks", (int64_t)counts.enabled);
+    kap_api_stat(&w, KAP_STAT_GAUGE, "num_subscriptions", (int64_t)kap_api_subscription_count(api));
+    kap_api_stat(&w, KAP_STAT_GAUGE, "num_tasks", (int64_t)counts.tasks);
     kap_api_stat_real(&w, "uptime", kap_api_uptime_s(api));
     kap_api_stat_end(&w);
     kap_api_each_stat(api, h, &form, w.ctx);

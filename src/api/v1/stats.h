@@ -16,6 +16,7 @@ struct kap_stats_form {
     void (*end)(void *ctx);
     void (*real)(void *ctx, const char *name, double v); /* not a whole number; NULL: they are left out */
     kap_stat_value_fn time_ns;                           /* a time span; NULL: as any other value */
+    kap_stat_value_fn counter;                           /* one that only grows; NULL: as any other value */
 };
 
 void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const struct kap_stats_form *form, void *ctx);

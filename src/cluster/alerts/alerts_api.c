@@ -214,12 +214,12 @@ static void write_handler(void *ctx, const struct kap_dispatch_stats *s)
     KAP_AUTO_FREE char *handler = kap_strndup(s->handler.p, s->handler.n);
     const char *const tags[] = { "topic", topic, "handler", handler, NULL };
     kap_api_stat_begin(w, "handlers", tags);
-    kap_api_stat_value(w, "pending", (int64_t)s->pending);
-    kap_api_stat_value(w, "running", (int64_t)s->running);
-    kap_api_stat_value(w, "sent", (int64_t)s->sent);
-    kap_api_stat_value(w, "retries", (int64_t)s->failed);
-    kap_api_stat_value(w, "given_up", (int64_t)s->given_up);
-    kap_api_stat_value(w, "circuit_open", s->open);
+    kap_api_stat(w, KAP_STAT_GAUGE, "pending", (int64_t)s->pending);
+    kap_api_stat(w, KAP_STAT_GAUGE, "running", (int64_t)s->running);
+    kap_api_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)s->sent);
+    kap_api_stat(w, KAP_STAT_COUNTER, "retries", (int64_t)s->failed);
+    kap_api_stat(w, KAP_STAT_COUNTER, "given_up", (int64_t)s->given_up);
+    kap_api_stat(w, KAP_STAT_GAUGE, "circuit_open", s->open);
     kap_api_stat_end(w);
 }
 
@@ -229,36 +229,37 @@ void kap_alerts_stats(struct kap_alerts *a, struct kap_api_stats *w)
     if (!kap_loop_call(a->opts.loop, stats_on_loop, &s))
         return;
     const struct {
+        enum kap_stat_type type;
         const char *name;
         uint64_t value;
     } figures[] = {
-        { "pending", s.core.pending },
-        { "pending_bytes", s.core.pending_bytes },
-        { "busy", s.core.busy },
-        { "submitted", s.core.submitted },
-        { "received", s.core.received },
-        { "accepted", s.core.counted },
-        { "merged", s.core.old },
-        { "delivered", s.core.delivered },
-        { "retries", s.core.failed },
-        { "gave_up", s.core.gave_up },
-        { "superseded", s.core.settled },
-        { "take_overs", s.core.take_overs },
-        { "hand_overs", s.core.hand_overs },
-        { "refused", s.core.refused },
-        { "held", s.core.proposals },
-        { "repeated", s.core.repeated },
-        { "leads", s.core.leads },
-        { "event_ids", s.core.states },
-        { "link_bytes", s.core.link_bytes },
-        { "view", s.core.view },
-        { "outbox_failing", kap_alert_db_failing(a->db) },
-        { "silenced", s.silenced },
-        { "dead_letters", s.dead_letters },
+        { KAP_STAT_GAUGE, "pending", s.core.pending },
+        { KAP_STAT_GAUGE, "pending_bytes", s.core.pending_bytes },
+        { KAP_STAT_GAUGE, "busy", s.core.busy },
+        { KAP_STAT_COUNTER, "submitted", s.core.submitted },
+        { KAP_STAT_COUNTER, "received", s.core.received },
+        { KAP_STAT_COUNTER, "accepted", s.core.counted },
+        { KAP_STAT_COUNTER, "merged", s.core.old },
+        { KAP_STAT_COUNTER, "delivered", s.core.delivered },
+        { KAP_STAT_COUNTER, "retries", s.core.failed },
+        { KAP_STAT_COUNTER, "gave_up", s.core.gave_up },
+        { KAP_STAT_COUNTER, "superseded", s.core.settled },
+        { KAP_STAT_COUNTER, "take_overs", s.core.take_overs },
+        { KAP_STAT_COUNTER, "hand_overs", s.core.hand_overs },
+        { KAP_STAT_COUNTER, "refused", s.core.refused },
+        { KAP_STAT_GAUGE, "held", s.core.proposals },
+        { KAP_STAT_COUNTER, "repeated", s.core.repeated },
+        { KAP_STAT_GAUGE, "leads", s.core.leads },
+        { KAP_STAT_GAUGE, "event_ids", s.core.states },
+        { KAP_STAT_GAUGE, "link_bytes", s.core.link_bytes },
+        { KAP_STAT_GAUGE, "view", s.core.view },
+        { KAP_STAT_GAUGE, "outbox_failing", kap_alert_db_failing(a->db) },
+        { KAP_STAT_COUNTER, "silenced", s.silenced },
+        { KAP_STAT_GAUGE, "dead_letters", s.dead_letters },
     };
     kap_api_stat_begin(w, "kapacitor_alerts", NULL);
     for (size_t i = 0; i < KAP_COUNT(figures); i++)
-        kap_api_stat_value(w, figures[i].name, (int64_t)figures[i].value);
+        kap_api_stat(w, figures[i].type, figures[i].name, (int64_t)figures[i].value);
     kap_api_stat_end(w);
     kap_dispatch_each_stats(a->dispatch, write_handler, w);
 }

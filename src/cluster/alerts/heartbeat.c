@@ -291,8 +291,8 @@ void kap_heartbeat_stats(struct kap_heartbeat *h, struct kap_api_stats *w)
     if (!h)
         return;
     kap_api_stat_begin(w, "kapacitor_heartbeat", NULL);
-    kap_api_stat_value(w, "sent", h->sent);
-    kap_api_stat_value(w, "failed", h->failed);
-    kap_api_stat_value(w, "withheld", h->withheld);
+    kap_api_stat(w, KAP_STAT_COUNTER, "sent", h->sent);
+    kap_api_stat(w, KAP_STAT_COUNTER, "failed", h->failed);
+    kap_api_stat(w, KAP_STAT_COUNTER, "withheld", h->withheld);
     kap_api_stat_end(w);
 }

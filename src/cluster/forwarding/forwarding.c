@@ -423,12 +423,12 @@ void kap_forwarding_stats(struct kap_forwarding *f, struct kap_api_stats *w)
     const struct kap_forwarder_stats stats = f->stats;
     kap_unlock(&f->lock);
     kap_api_stat_begin(w, "kapacitor_forwarding", NULL);
-    kap_api_stat_value(w, "sent", (int64_t)stats.sent);
-    kap_api_stat_value(w, "received", (int64_t)atomic_load(&f->received));
-    kap_api_stat_value(w, "repeated", (int64_t)stats.repeated);
-    kap_api_stat_value(w, "gaps", (int64_t)stats.gaps);
-    kap_api_stat_value(w, "not_answered", (int64_t)stats.gone_without);
-    kap_api_stat_value(w, "fell_behind", (int64_t)stats.fell_behind);
-    kap_api_stat_value(w, "refused", (int64_t)stats.refused);
+    kap_api_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)stats.sent);
+    kap_api_stat(w, KAP_STAT_COUNTER, "received", (int64_t)atomic_load(&f->received));
+    kap_api_stat(w, KAP_STAT_COUNTER, "repeated", (int64_t)stats.repeated);
+    kap_api_stat(w, KAP_STAT_COUNTER, "gaps", (int64_t)stats.gaps);
+    kap_api_stat(w, KAP_STAT_COUNTER, "not_answered", (int64_t)stats.gone_without);
+    kap_api_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)stats.fell_behind);
+    kap_api_stat(w, KAP_STAT_COUNTER, "refused", (int64_t)stats.refused);
     kap_api_stat_end(w);
 }

@@ -445,15 +445,15 @@ void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w)
     struct kap_engine_stats engine;
     kap_engine_stats(h->opts.engine, &engine);
     kap_api_stat_begin(w, "kapacitor_handover", NULL);
-    kap_api_stat_value(w, "seeking", (int64_t)s.seeking);
-    kap_api_stat_value(w, "leaving", (int64_t)s.leaving);
-    kap_api_stat_value(w, "taken", (int64_t)s.taken);
-    kap_api_stat_value(w, "given", (int64_t)s.given);
-    kap_api_stat_value(w, "from_checkpoint", (int64_t)s.from_checkpoint);
-    kap_api_stat_value(w, "checkpoints_sent", (int64_t)s.copies_sent);
-    kap_api_stat_value(w, "checkpoints_kept", (int64_t)s.copies_kept);
-    kap_api_stat_value(w, "failed", (int64_t)s.failed);
-    kap_api_stat_value(w, "points_not_journaled", engine.not_journaled);
+    kap_api_stat(w, KAP_STAT_GAUGE, "seeking", (int64_t)s.seeking);
+    kap_api_stat(w, KAP_STAT_GAUGE, "leaving", (int64_t)s.leaving);
+    kap_api_stat(w, KAP_STAT_COUNTER, "taken", (int64_t)s.taken);
+    kap_api_stat(w, KAP_STAT_COUNTER, "given", (int64_t)s.given);
+    kap_api_stat(w, KAP_STAT_COUNTER, "from_checkpoint", (int64_t)s.from_checkpoint);
+    kap_api_stat(w, KAP_STAT_COUNTER, "checkpoints_sent", (int64_t)s.copies_sent);
+    kap_api_stat(w, KAP_STAT_COUNTER, "checkpoints_kept", (int64_t)s.copies_kept);
+    kap_api_stat(w, KAP_STAT_COUNTER, "failed", (int64_t)s.failed);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_not_journaled", engine.not_journaled);
     kap_api_stat_end(w);
 }
 

@@ -18,7 +18,7 @@ static void add_figures(struct kap_exposition *x, const int64_t *v, const char *
         kap_exposition_begin(x, "tasks", labels);
         kap_exposition_int(x, "bytes", v[i]);
         kap_exposition_real(x, "throughput", (double)v[i] / 2);
-        kap_exposition_int(x, "cpu_ns", v[i]);
+        kap_exposition_counter(x, "cpu_ns", v[i]);
     }
     kap_exposition_plain(x, "process_open_fds", (double)v[0]);
 }
