@@ -248,6 +248,24 @@ class Shadow(unittest.TestCase):
         wait_for('it goes on while one member lives', goes_on)
         wait_for('no heartbeat without data', lambda: time.monotonic() - beats[-1][0] > 1.8)
 
+    def test_no_heartbeat_while_a_handler_refuses_its_alerts(self):
+        service = Sink()
+        self.addCleanup(service.close)
+        config = f'[heartbeat]\nurl = "{service.url}"\nmethod = "POST"\nbody = "{{}}"\ninterval = "1s"\ndata-timeout = "0s"\ndelivery-timeout = "1s"\n'
+        member = self.member('one', config).start()
+        self.define(member, 'cpu', alert(self.sink))
+
+        def next_is(name):
+            before = member.stats('kapacitor_heartbeat')[name]
+            wait_for(f'a heartbeat is {name}', lambda: member.stats('kapacitor_heartbeat')[name] > before)
+        self.sink.status = 401
+        member.write('cpu,host=a v=20', 'd')
+        next_is('withheld')
+        self.assertIn('has accepted no alerts', member.log.read_text())
+        self.sink.status = 200
+        member.post(f'/alerts/dead-letters/{member.get("/alerts/dead-letters")["dead-letters"][0]["id"]}/replay', None)
+        next_is('sent')
+
 
 if __name__ == '__main__':
     unittest.main(argv=sys.argv[:1], verbosity=2)

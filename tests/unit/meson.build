@@ -90,6 +90,9 @@ unit_tests = {
         'format',
         'http',
     ],
+    'cluster/alerts': [
+        'heartbeat_data',
+    ],
     'cluster/history': [
         'history',
         'past',

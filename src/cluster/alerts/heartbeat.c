@@ -7,9 +7,9 @@
 #include "base/mem.h"
 #include "base/shadow.h"
 #include "base/thread.h"
-#include "stream/engine/engine.h"
+#include "base/json.h"
+#include "cluster/alerts/heartbeat_data.h"
 #include "cluster/membership/http_client.h"
-#include "tasks/task.h"
 
 #include <jansson.h>
 
@@ -23,9 +23,9 @@ struct kap_heartbeat {
     struct kap_once once;
     const char **headers; /* "Name: value", NULL at the end */
     int64_t moved_ns;     /* when the tasks here had last processed something; monotonic */
-    int64_t total;        /* messages that their nodes have seen */
-    bool was_quiet;       /* the latest heartbeat was withheld, or failed, and that was logged */
-    _Atomic bool cancel;  /* ends the wait for another member */
+    struct kap_heartbeat_data *data;
+    bool was_quiet;      /* the latest heartbeat was withheld, or failed, and that was logged */
+    _Atomic bool cancel; /* ends the wait for another member */
     _Atomic int64_t sent, failed, withheld;
     pthread_t thread;
     kap_mutex lock;
@@ -35,51 +35,13 @@ struct kap_heartbeat {
 
 /* --- do tasks process data? --- */
 
-static bool is_internal(const struct kap_task_input *in)
-{
-    for (size_t i = 0; i < in->ndbrps; i++)
-        if (!kap_str_is(in->dbrps[i].db, "_kapacitor"))
-            return false;
-    return in->ndbrps > 0;
-}
-
-static void nothing(struct kap_shard *s, void *ctx)
-{
-}
-
-struct sum {
-    const struct kap_heartbeat *h;
-    int64_t total;
-};
-
-static void add_task(void *ctx, const struct kap_task_input *in)
-{
-    struct sum *sum = ctx;
-    struct kap_task_stats st;
-    struct kap_graph *graph;
-    struct kap_engine *engine = sum->h->api->engine;
-    if (in->presence != KAP_TASK_PRESENT || is_internal(in))
-        return;
-    /* waits until the task's worker has processed its input: one that hangs ends the heartbeat */
-    if (kap_engine_with_task(engine, in->id, nothing, NULL, NULL) != KAP_OK ||
-        kap_engine_task_stats(engine, in->id, &st, &graph, NULL) != KAP_OK)
-        return;
-    for (size_t i = 0; i < st.n; i++)
-        sum->total += st.nodes[i].collected + st.nodes[i].emitted;
-    kap_task_stats_done(&st);
-    kap_graph_unref(graph);
-}
-
 static bool processes_data(struct kap_heartbeat *h)
 {
-    struct sum sum = { h, 0 };
     const int64_t now_ns = kap_clock_mono(h->api->clock);
     if (h->config->data_timeout_ns == 0)
         return true;
-    kap_tasks_each_enabled(h->api->tasks, add_task, &sum);
-    if (sum.total != h->total)
+    if (kap_heartbeat_data_moved(h->data))
         h->moved_ns = now_ns;
-    h->total = sum.total;
     return h->moved_ns && now_ns - h->moved_ns < h->config->data_timeout_ns;
 }
 
@@ -109,8 +71,9 @@ static struct kap_str member(const json_t *object, const char *key)
 }
 
 /* {"handlers": [{"topic", "handler", "since"}]}: api/v1/problems.h */
-static void note_theirs(struct stuck *all, const json_t *answer)
+static void note_theirs(void *ctx, const json_t *answer)
 {
+    struct stuck *all = ctx;
     size_t i;
     json_t *one;
     int64_t since_ns;
@@ -122,7 +85,8 @@ static void note_theirs(struct stuck *all, const json_t *answer)
 }
 
 /* Members that do not answer are left out: the others live. */
-static void ask_others(struct stuck *all)
+static void ask_others(const struct stuck *all, const char *path, void (*fn)(void *ctx, const json_t *answer),
+                       void *ctx)
 {
     const struct kap_api_peers *peers = all->h->api->peers;
     char members[MEMBERS_MAX][37];
@@ -130,15 +94,87 @@ static void ask_others(struct stuck *all)
     for (size_t i = 0; i < n && all->why.n == 0; i++) {
         struct kap_api_answer a = { 0 };
         struct kap_error err;
-        if (peers->ask(peers->ctx, members[i], KAP_STR(KAP_HTTP_BASE "/cluster/status"), KAP_STR(""), &a, &err) ==
-                KAP_OK &&
-            a.status == 200) {
+        if (peers->ask(peers->ctx, members[i], kap_str(path), KAP_STR(""), &a, &err) == KAP_OK && a.status == 200) {
             json_t *answer = json_loadb(a.body.n ? a.body.p : "", a.body.n, 0, NULL);
-            note_theirs(all, answer);
+            fn(ctx, answer);
             json_decref(answer);
         }
         kap_buf_done(&a.body);
     }
+}
+
+/* --- do handlers refuse alerts? Then nothing waits for them. --- */
+
+struct refusing {
+    struct stuck *all;
+    json_t
+        *latest; /* by topic and handler: the time of the latest attempt of any member, and since when it fails or 0 */
+    bool has_any;
+};
+
+static char *key_of(struct kap_str topic, struct kap_str handler)
+{
+    return kap_asprintf("%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(handler));
+}
+
+static void note_attempt(void *ctx, const struct kap_api_fare *f)
+{
+    struct refusing *r = ctx;
+    KAP_AUTO_FREE char *key = key_of(f->topic, f->handler);
+    if (f->last.at_ns > json_integer_value(json_array_get(json_object_get(r->latest, key), 0)))
+        json_object_set_new(r->latest, key, json_pack("[I, I]", (json_int_t)f->last.at_ns, (json_int_t)f->failing_ns));
+    r->has_any = r->has_any || f->failing_ns;
+}
+
+static void note_their_attempts(void *ctx, const json_t *answer)
+{
+    size_t i;
+    json_t *one;
+    json_array_foreach(json_object_get(answer, "handlers"), i, one)
+    {
+        const json_t *last = json_object_get(one, "last");
+        struct kap_api_fare f = { .topic = member(one, "topic"), .handler = member(one, "handler") };
+        (void)kap_time_parse_rfc3339(member(last, "time"), &f.last.at_ns, NULL);
+        (void)kap_time_parse_rfc3339(member(last, "failing-since"), &f.failing_ns, NULL);
+        note_attempt(ctx, &f);
+    }
+}
+
+static void note_letters(void *ctx, const json_t *answer)
+{
+    const struct refusing *r = ctx;
+    size_t i;
+    json_t *one;
+    json_array_foreach(json_object_get(answer, "dead-letters"), i, one)
+    {
+        KAP_AUTO_FREE char *key = key_of(member(one, "topic"), member(one, "handler"));
+        const int64_t since_ns = json_integer_value(json_array_get(json_object_get(r->latest, key), 1));
+        if (since_ns)
+            note(r->all, member(one, "topic"), member(one, "handler"),
+                 kap_clock_wall(r->all->h->api->clock) - since_ns);
+    }
+}
+
+/* A handler refuses its alerts while it has dead letters and has accepted nothing since. So an operator who has mended it
+ * gets the heartbeat back by replaying or deleting them. */
+static void find_refusing(struct stuck *all)
+{
+    const struct kap_api *api = all->h->api;
+    struct refusing r = { all, json_object() };
+    if (api->history.read)
+        api->history.handlers(api->history.ctx, note_attempt, &r);
+    ask_others(all, KAP_HTTP_BASE "/alerts/handlers", note_their_attempts, &r);
+    if (r.has_any && api->dead_letters) {
+        struct kap_json_tree tree;
+        struct kap_json j;
+        kap_json_tree_init(&j, &tree);
+        api->dead_letters->list(api->dead_letters->ctx, &j);
+        json_t *own = json_pack("{s:o}", "dead-letters", kap_json_tree_done(&j));
+        note_letters(&r, own);
+        json_decref(own);
+        ask_others(all, KAP_HTTP_BASE "/alerts/dead-letters", note_letters, &r);
+    }
+    json_decref(r.latest);
 }
 
 /* --- the call --- */
@@ -181,7 +217,9 @@ static bool beat(void *ctx, struct kap_once_result *ret)
     if (h->api->outbox.stuck)
         h->api->outbox.stuck(h->api->outbox.ctx, note_own, &all);
     if (all.why.n == 0)
-        ask_others(&all);
+        ask_others(&all, KAP_HTTP_BASE "/cluster/status", note_theirs, &all);
+    if (all.why.n == 0 && h->config->delivery_timeout_ns)
+        find_refusing(&all);
     const bool works = all.why.n == 0;
     if (!works) {
         h->withheld++;
@@ -255,6 +293,7 @@ enum kap_status kap_heartbeat_new(const struct kap_api *api, const struct kap_on
     h->api = api;
     h->config = config;
     h->once = *once;
+    h->data = kap_heartbeat_data_new(api);
     h->headers = header_lines(&config->headers);
     kap_mutex_init(&h->lock, "alerts/heartbeat");
     pthread_cond_init(&h->changed, NULL);
@@ -281,6 +320,7 @@ void kap_heartbeat_free(struct kap_heartbeat *h)
     for (size_t i = 0; h->headers[i]; i++)
         kap_free((void *)(uintptr_t)h->headers[i]);
     kap_free((void *)h->headers);
+    kap_heartbeat_data_free(h->data);
     pthread_cond_destroy(&h->changed);
     kap_mutex_destroy(&h->lock);
     kap_free(h);

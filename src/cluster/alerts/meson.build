@@ -11,6 +11,7 @@ sources += files(
     'alerts_removed.c',
     'dead_letters.c',
     'heartbeat.c',
+    'heartbeat_data.c',
     'posted_alerts.c',
     'task_alerts.c',
 )
