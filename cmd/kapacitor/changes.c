@@ -32,7 +32,7 @@ static bool add(struct changes *all, const json_t *o)
     if (!kap_level_parse(kap_str(text(o, "level")), &c.level) ||
         kap_time_parse_rfc3339(kap_str(text(o, "time")), &c.time_ns, NULL) != KAP_OK || !json_object_get(o, "id"))
         return false;
-    (void)kap_level_parse(kap_str(text(o, "previousLevel")), &c.previous); /* OK without it */
+    c.has_previous = kap_level_parse(kap_str(text(o, "previousLevel")), &c.previous);
     c.topic = kap_strdup(text(o, "topic"));
     c.id = kap_strdup(text(o, "id"));
     c.task = *text(o, "task") ? kap_strdup(text(o, "task")) : task_of_topic(c.topic);
@@ -122,7 +122,8 @@ static void read_head(struct changes *all, const json_t *head)
     all->has_tasks = all->has_topics = true;
 }
 
-/* A handler writes every event, of which most do not change the level. */
+/* A handler writes every event, of which most do not change the level. It writes no topic, and several tasks may use the
+ * same ID, so only the event itself knows its previous level. */
 static void drop_repeated(struct changes *all)
 {
     struct kap_map *levels = kap_map_new(); /* the latest change of each alert */
@@ -131,7 +132,8 @@ static void drop_repeated(struct changes *all)
         KAP_AUTO_BUF struct kap_buf key = { 0 };
         kap_buf_addf(&key, "%s%c%s", all->v[i].topic, 0, all->v[i].id);
         const char *before = kap_map_get(levels, kap_buf_str(&key)), *now = kap_level_name(all->v[i].level);
-        if (before ? before == now : all->v[i].level == all->v[i].previous) {
+        const bool knows_best = !*all->v[i].topic && all->v[i].has_previous;
+        if (before && !knows_best ? before == now : all->v[i].level == all->v[i].previous) {
             free_change(&all->v[i]);
             continue;
         }

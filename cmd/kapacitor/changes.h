@@ -11,7 +11,8 @@
 struct change {
     char *topic, *id, *task; /* topic and task "": unknown */
     enum kap_level level, previous;
-    int64_t time_ns; /* of the event's data */
+    bool has_previous; /* else it is OK */
+    int64_t time_ns;   /* of the event's data */
 };
 
 struct changes { /* in the order of time */

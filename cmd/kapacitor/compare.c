@@ -7,6 +7,9 @@
 #include "changes.h"
 #include "client/table.h"
 #include "commands.h"
+#include "lang/pipeline/bind.h"
+#include "lang/tick/tick.h"
+#include "server/registry.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -38,6 +41,7 @@ struct side {
     struct changes all;
     bool *used;           /* for each change: the other side has it */
     struct kap_map *seen; /* IDs, levels and times of those */
+    json_t *publishers;   /* {TOPIC: [TASK, ..]}; NULL: not needed yet */
 };
 
 struct difference {
@@ -88,6 +92,7 @@ static void close_side(struct side *s)
     changes_done(&s->all);
     kap_client_free(s->client);
     kap_map_free(s->seen);
+    json_decref(s->publishers);
     kap_free(s->used);
     kap_free(s->shown);
 }
@@ -124,6 +129,56 @@ static char *blame_task(struct comparison *c, const char *id)
         return NULL;
     why.p[strcspn(why.p, ":")] = '\0'; /* the first member that differs */
     return kap_asprintf("task %s has another %s", id, strcmp(why.p, "dbrps") == 0 ? "database" : why.p);
+}
+
+static void add_publisher(json_t *publishers, const struct definition *task)
+{
+    struct kap_tick_vars vars = { 0 };
+    struct kap_tick_script *script = NULL;
+    struct kap_graph *graph = NULL;
+    struct kap_error err;
+    const struct kap_tick_options options = { .registry = &kap_client_registry,
+                                              .type = KAP_TASK_INVALID,
+                                              .vars = &vars };
+    const bool is_valid = kap_tick_vars_from_json(json_object_get(task->body, "vars"), &vars, &err) == KAP_OK &&
+                          kap_tick_parse(kap_str(member(task, "script")), &script, &err) == KAP_OK &&
+                          kap_tick_eval(script, &options, &graph, NULL, NULL, &err) == KAP_OK;
+    for (size_t i = 0; is_valid && i < graph->n; i++) {
+        const struct kap_graph_node *n = graph->nodes[i];
+        const struct kap_prop *p = n->type->has_handlers ? kap_bind_find(n->type->props, KAP_STR("topic")) : NULL;
+        const struct kap_str *topic = p ? (const void *)((const char *)n->config + p->offset) : NULL;
+        if (!topic || topic->n == 0)
+            continue;
+        if (!json_object_getn(publishers, topic->p, topic->n))
+            json_object_setn_new(publishers, topic->p, topic->n, json_array());
+        json_array_append_new(json_object_getn(publishers, topic->p, topic->n), json_string(task->id));
+    }
+    kap_graph_unref(graph);
+    kap_tick_script_free(script);
+    kap_tick_vars_done(&vars);
+}
+
+/* A collected change of a named topic does not say which task has raised it, so each task of that topic is a candidate.
+ * Sets the task of the change if one is to blame. */
+static char *blame_publishers(struct comparison *c, struct side *s, struct change *one)
+{
+    if (!s->publishers) {
+        s->publishers = json_object();
+        for (size_t i = 0; i < s->all.tasks.n; i++)
+            if (s->all.tasks.v[i].kind == DEFINITION_TASK)
+                add_publisher(s->publishers, &s->all.tasks.v[i]);
+    }
+    const json_t *tasks = json_object_get(s->publishers, one->topic);
+    for (size_t i = 0; i < json_array_size(tasks); i++) {
+        const char *id = json_string_value(json_array_get(tasks, i));
+        char *reason = blame_task(c, id);
+        if (!reason)
+            continue;
+        kap_free(one->task);
+        one->task = kap_strdup(id);
+        return reason;
+    }
+    return NULL;
 }
 
 static void add_difference(struct comparison *c, const struct change *a, const struct change *b, char *reason)
@@ -221,6 +276,15 @@ static struct row *row_of(struct kap_map *rows, const struct change *c, bool by_
     return r;
 }
 
+/* Tasks that use the same ID may change it at the same time, in another order on each side. */
+static int by_time_and_level(const void *a, const void *b)
+{
+    const struct change *x = *(const struct change *const *)a, *y = *(const struct change *const *)b;
+    if (x->time_ns != y->time_ns)
+        return x->time_ns > y->time_ns ? 1 : -1;
+    return (x->level > y->level) - (x->level < y->level);
+}
+
 static void pair_all(struct comparison *c)
 {
     struct kap_map *rows = kap_map_new();
@@ -239,6 +303,9 @@ static void pair_all(struct comparison *c)
     void *value;
     while (kap_map_next(rows, &i, NULL, &value)) {
         struct row *r = value;
+        for (int side = 0; side < 2; side++)
+            if (r[side].n)
+                qsort((void *)r[side].v, r[side].n, sizeof *r[side].v, by_time_and_level);
         pair_rows(c, &r[0], &r[1]);
         kap_free((void *)r[0].v);
         kap_free((void *)r[1].v);
@@ -275,11 +342,11 @@ static void report_single(struct comparison *c, int side)
     struct side *s = &c->sides[side];
     const int64_t every_ns = c->sides[!side].all.every_ns;
     for (size_t i = 0; i < s->all.n; i++) {
-        const struct change *one = &s->all.v[i];
+        struct change *one = &s->all.v[i];
         if (s->used[i] || one->time_ns < c->from_ns || one->time_ns > c->to_ns || is_seen(s, one) ||
             (every_ns && is_brief(&s->all, i, every_ns)))
             continue;
-        char *reason = blame_task(c, one->task);
+        char *reason = *one->task ? blame_task(c, one->task) : blame_publishers(c, s, one);
         if (!reason)
             reason = kap_asprintf("only at %s", s->shown);
         add_difference(c, side ? NULL : one, side ? one : NULL, reason);

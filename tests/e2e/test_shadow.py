@@ -199,6 +199,30 @@ class Shadow(unittest.TestCase):
         self.assertEqual([(d['levels'], d['reason']) for d in answer['differences']],
                          [(['WARNING', 'CRITICAL'], f'127.0.0.1:{one.http} has no task cpu')])
 
+    def test_a_log_of_tasks_with_the_same_ids_is_equal(self):
+        one, logged = self.member('one').start(), self.folder / 'one.log'
+        for task in ('cpu', 'mem'):
+            self.define(one, task, alert(self.sink).replace("'cpu'", f"'{task}'").replace('.stateChangesOnly()', f".log('{logged}')"))
+        now = time.time_ns() - 3600 * 10**9
+        values = ((20, 0), (20, 20), (0, 20), (20, 0), (0, 20), (0, 0))
+        for minute, pair in enumerate(values):
+            one.write('\n'.join(f'{task},host=a v={v} {now + minute * 60 * 10**9}' for task, v in zip(('cpu', 'mem'), pair)), 'd')
+        wait_for('all is recorded', lambda: one.get('/alerts/history?limit=0')['total'] == 8 and logged.exists() and logged.read_text().count('\n') == 10)
+        self.assertIn('8 changes of alerts are equal, 0 differ', self.compare(logged, one.url))
+
+    def test_a_collected_topic_is_blamed_on_its_task(self):
+        one, two, collected = self.member('one').start(), self.member('two').start(), self.folder / 'one.alerts'
+        for member in (one, two):
+            self.define(member, 'disk', "var t = 'disks'\nstream|from()|alert().crit(lambda: TRUE).topic(t)")
+        two.request('PATCH', '/kapacitor/v1/tasks/disk', {'status': 'disabled'})
+        self.compare('-collect', collected, '-every', '100ms', '-for', '100ms', one.url)
+        one.write('disk v=1', 'd')
+        wait_for('the alert', lambda: one.get('/alerts/history')['total'])
+        self.compare('-collect', collected, '-every', '100ms', '-for', '100ms', one.url)
+        for first in (collected, one.url):
+            self.assertEqual([(d['task'], d['reason']) for d in json.loads(self.compare('-json', first, two.url, code=3))['differences']],
+                             [('disk', f'task disk is disabled at 127.0.0.1:{two.http}')])
+
     def test_the_heartbeat_of_a_cluster(self):
         beats = []
 
