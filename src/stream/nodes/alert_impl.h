@@ -29,6 +29,7 @@ struct config {
     struct kap_str level_tag, level_field, message_field, duration_field, id_tag, id_field;
     struct inhibit *inhibits;
     size_t ninhibits;
+    const struct kap_columns *event_columns; /* see kap_alert_only_fields() */
 };
 
 /* Cache of the latest event ID of a group, for its next event. Usually few groups have events at the same time. */
@@ -129,6 +130,10 @@ bool alert_keeps_level(const struct kap_graph_node *alert);
 
 /* alert_run.c */
 extern const struct kap_node_run alert_run;
+
+/* alert_needs.c: for kap_node_run */
+void alert_needs(const struct kap_graph_node *node, struct kap_columns *c);
+void alert_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx);
 
 /* alert_open.c */
 enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *err);

@@ -217,6 +217,21 @@ static bool why(struct kap_node *n, const void *state, const struct kap_why *q, 
     return s->compiled && kap_judged_why(&s->judged, q, values, j);
 }
 
+/* Functions such as sigma() in the conditions see the points of the past. */
+static void learn(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in)
+{
+    struct state *s = state;
+    if (!s->compiled)
+        alert_make_ready(n, s);
+    for (int l = KAP_LEVEL_INFO; l < LEVELS; l++) {
+        if (s->compiled->level_states[l]) {
+            enum kap_level ignored;
+            (void)alert_level_of(n, s, p, KAP_LEVEL_OK, &ignored);
+            return;
+        }
+    }
+}
+
 const struct kap_node_run alert_run = {
     .on_past = KAP_PAST_STOPS,
     .recovers = true,
@@ -237,4 +252,7 @@ const struct kap_node_run alert_run = {
     .load = alert_load,
     .counters = counters,
     .why = why,
+    .learn = learn,
+    .needs = alert_needs,
+    .expressions = alert_expressions,
 };

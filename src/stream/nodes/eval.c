@@ -456,6 +456,13 @@ static void batch_point(struct kap_node *n, void *state, void *gs, const struct 
     kap_tags_unref(made);
 }
 
+static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+{
+    const struct config *cfg = node->config;
+    for (size_t i = 0; i < cfg->nlambdas; i++)
+        fn(ctx, cfg->lambdas[i]);
+}
+
 static void needs(const struct kap_graph_node *node, struct kap_columns *c)
 {
     const struct config *cfg = node->config;
@@ -588,6 +595,7 @@ static const struct kap_node_run run = {
     .load = load,
     .per_group = per_group,
     .needs = needs,
+    .expressions = expressions,
 };
 
 const struct kap_node_type kap_node_eval = {

@@ -464,6 +464,13 @@ static bool per_group(struct kap_node *n, const void *state)
     return s->routed && !s->where_state && !s->cfg->lateness_ns;
 }
 
+static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+{
+    const struct kap_from *cfg = node->config;
+    if (cfg->where)
+        fn(ctx, cfg->where);
+}
+
 static const struct kap_node_run run = {
     .progress = kap_stop_progress,
     .drops = "another database, policy or measurement, or the where() condition was false",
@@ -479,6 +486,7 @@ static const struct kap_node_run run = {
     .per_group = per_group,
     .route_key = route_key,
     .route = route,
+    .expressions = expressions,
 };
 
 const struct kap_node_type kap_node_from = {

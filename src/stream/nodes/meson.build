@@ -5,6 +5,7 @@ sources += files(
     'alert_events.c',
     'alert_ids.c',
     'alert_levels.c',
+    'alert_needs.c',
     'alert_open.c',
     'alert_pass.c',
     'alert_run.c',

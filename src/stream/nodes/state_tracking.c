@@ -2,6 +2,7 @@
 #include "stream/nodes/state_tracking.h"
 #include "stream/runtime/columns.h"
 #include "stream/nodes/query.h"
+#include "stream/runtime/reach.h"
 #include "stream/runtime/snapshot.h"
 
 enum { SNAPSHOT_VERSION = 3 }; /* 1 did not know which points were seen, 2 not those that came late */
@@ -187,13 +188,26 @@ static void needs(const struct kap_graph_node *node, struct kap_columns *c)
     kap_columns_expr(c, cfg->expression);
 }
 
-/* States may last longer; this is enough for most rules. */
-#define TRACKED_NS (3600 * INT64_C(1000000000))
+static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+{
+    fn(ctx, ((const struct kap_tracking_config *)node->config)->expression);
+}
 
+#define TRACKED_NS (3600 * INT64_C(1000000000))
+#define COMPARED_MAX 1e18
+
+/* A state may have lasted for any time. What matters is whether it has reached the values that conditions ask for. The margin
+ * contains the first point of such a state. */
 static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
 {
-    if (kap_state_goes_on(node, ((const struct kap_tracking_config *)node->config)->across_batches))
-        ret->ns = TRACKED_NS;
+    const struct kap_tracking_config *cfg = node->config;
+    if (!kap_state_goes_on(node, cfg->across_batches))
+        return;
+    const double compared = kap_reach_compared(node, cfg->as);
+    const int64_t needed = (int64_t)KAP_MIN(cfg->counts_points ? compared : compared * (double)cfg->unit_ns,
+                                            COMPARED_MAX);
+    ret->ns = cfg->counts_points ? TRACKED_NS : KAP_MAX(needed + KAP_MIN(needed, TRACKED_NS), TRACKED_NS);
+    ret->points = cfg->counts_points && needed > 0 ? needed + 1 : 0;
 }
 
 static int64_t latest_ns(const void *state, const void *gs)
@@ -235,4 +249,5 @@ const struct kap_node_run kap_tracking_run = {
     .reach = reach,
     .latest_ns = latest_ns,
     .needs = needs,
+    .expressions = expressions,
 };

@@ -155,6 +155,11 @@ int64_t kap_stats_interval(const struct kap_graph_node *node)
     return node->type == &kap_node_stats ? ((const struct config *)node->config)->interval_ns : 0;
 }
 
+const struct kap_graph_node *kap_stats_source(const struct kap_graph_node *node)
+{
+    return node->type == &kap_node_stats ? ((const struct config *)node->config)->source : NULL;
+}
+
 enum kap_status kap_stats_add(struct kap_graph_node *node, int64_t interval_ns, bool align, struct kap_graph_node **ret,
                               struct kap_error *err)
 {
@@ -190,6 +195,17 @@ static int64_t interval_ns(const struct kap_graph_node *node)
     return ((const struct config *)node->config)->interval_ns;
 }
 
+/* The node learns the groups from the past, so that a deadman reports one that stopped just before. The points of the whole
+ * stream are in one group. */
+static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
+{
+    const struct config *c = node->config;
+    if (c->source->nparents == 0)
+        return;
+    ret->ns = c->interval_ns > INT64_MAX / 2 ? INT64_MAX : 2 * c->interval_ns;
+    ret->after = c->source;
+}
+
 static const struct kap_node_run run = {
     .on_past = KAP_PAST_STOPS,
     .progress = kap_stop_progress,
@@ -198,6 +214,7 @@ static const struct kap_node_run run = {
     .open = open_stats,
     .timer = timer,
     .interval_ns = interval_ns,
+    .reach = reach,
     .emitted = emitted,
     .prepare = prepare,
     .save = save,

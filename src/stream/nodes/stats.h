@@ -11,6 +11,9 @@ enum kap_status kap_stats_add(struct kap_graph_node *node, int64_t interval_ns, 
 /* The interval of a stats node; 0: it is another kind. */
 int64_t kap_stats_interval(const struct kap_graph_node *node);
 
+/* The node that a stats node counts; NULL: it is another kind. */
+const struct kap_graph_node *kap_stats_source(const struct kap_graph_node *node);
+
 /* Whether an interval can be judged though the state of its beginning was saved and loaded meanwhile: the task was away for
  * a hundredth of it at most, as when it is defined anew. Otherwise points may have been missed. */
 bool kap_stats_go_on(int64_t interval_ns, int64_t saved_ns, int64_t now_ns);

@@ -106,6 +106,11 @@ static enum kap_status args(void *config, struct kap_graph_node *node, struct ka
     return KAP_OK;
 }
 
+static void expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
+{
+    fn(ctx, ((const struct config *)node->config)->expression);
+}
+
 static void needs(const struct kap_graph_node *node, struct kap_columns *c)
 {
     kap_columns_expr(c, ((const struct config *)node->config)->expression);
@@ -128,6 +133,7 @@ static const struct kap_node_run run = {
     .load = load,
     .per_group = kap_node_is_per_group,
     .needs = needs,
+    .expressions = expressions,
 };
 
 const struct kap_node_type kap_node_where = {

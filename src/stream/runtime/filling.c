@@ -58,6 +58,10 @@ static void ignore_barrier(struct kap_node *n, void *state, void *gs, const stru
 {
 }
 
+static void ignore_count(struct kap_node *n, void *state, void *gs, int64_t points)
+{
+}
+
 static struct closed *closed_of(const struct kap_node *n)
 {
     return (struct closed *)(uintptr_t)n->run; /* its first member */
@@ -79,6 +83,8 @@ static void drop_state(struct closed *c, struct kap_group *g)
 static enum kap_status keep_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_str data,
                                   struct kap_error *err)
 {
+    if (!g && closed_of(n)->own->learn)
+        return closed_of(n)->own->load(n, state, gs, g, data, err);
     struct kap_buf *kept = KAP_NEW(struct kap_buf);
     drop_state(closed_of(n), g);
     kap_buf_add(kept, data);
@@ -86,11 +92,15 @@ static enum kap_status keep_state(struct kap_node *n, void *state, void *gs, str
     return KAP_OK;
 }
 
+/* A node that watches another one has learnt groups, without counting their points. */
 static void pass_state(struct kap_node *n, void *state, void *gs, struct kap_group *g, struct kap_buf *out)
 {
     const struct kap_buf *kept = kap_map_get(closed_of(n)->states, address_of(&g));
+    const struct kap_node_run *own = closed_of(n)->own;
     if (kept)
         kap_buf_add(out, kap_buf_str(kept));
+    else if (g ? own->emitted != NULL : own->learn != NULL)
+        own->save(n, state, gs, g, out);
 }
 
 static void close_group(struct kap_node *n, void *state, void *gs, struct kap_group *g)
@@ -105,18 +115,21 @@ static void close_node(struct kap_node *n, struct closed *ret)
 {
     const struct kap_node_run *own = n->run;
     const bool stops = own->on_past == KAP_PAST_STOPS;
+    void (*const point)(struct kap_node *, void *, void *, const struct kap_point *, int) = own->learn ? own->learn
+                                                                                                       : ignore_point;
     *ret = (struct closed){ .own = own, .states = kap_map_new() };
     ret->run = (struct kap_node_run){ .state_size = own->state_size,
                                       .group_size = own->group_size,
                                       .close = own->close,
                                       .group_open = own->group_open,
                                       .group_close = close_group,
-                                      .point = stops ? ignore_point : NULL,
+                                      .point = stops ? point : NULL,
                                       .begin = stops ? ignore_batch : NULL,
-                                      .batch_point = stops ? ignore_point : NULL,
+                                      .batch_point = stops ? point : NULL,
                                       .end = stops ? ignore_batch : NULL,
                                       .barrier = stops ? ignore_barrier : NULL,
                                       .progress = stops ? kap_stop_progress : NULL,
+                                      .emitted = ignore_count,
                                       .save = own->save ? pass_state : NULL,
                                       .load = own->load ? keep_state : NULL };
     n->run = &ret->run;
@@ -127,7 +140,8 @@ static void close_outputs(struct kap_filling *f, struct kap_shard *s)
 {
     f->closed = KAP_ARRAY(struct closed, s->n + 1);
     for (size_t i = 0; i < s->n; i++) {
-        kap_watch_free(&s->nodes[i]);
+        if (s->nodes[i].gn->nparents == 0) /* points of the stream have no group yet */
+            kap_watch_free(&s->nodes[i]);
         if (s->nodes[i].run->on_past != KAP_PAST_RUNS)
             close_node(&s->nodes[i], &f->closed[i]);
     }

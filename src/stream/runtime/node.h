@@ -79,9 +79,10 @@ struct kap_ring_value {
 
 /* What the state of a node needs of the past. */
 struct kap_node_reach {
-    int64_t ns;     /* so much time */
-    int64_t points; /* and so many points of each group */
-    bool unlimited; /* all points that ever came: it cannot be filled */
+    int64_t ns;                         /* so much time */
+    int64_t points;                     /* and so many points of each group */
+    bool unlimited;                     /* all points that ever came: it cannot be filled */
+    const struct kap_graph_node *after; /* a node that is no parent, and whose needs come first; NULL: none */
 };
 
 /* What a node does while the state of its task is filled with points of the past: see stream/runtime/filling.h. */
@@ -188,6 +189,10 @@ struct kap_node_run {
     void (*reach)(const struct kap_graph_node *node, struct kap_node_reach *ret);
     /* The time of the latest point that a group's state has, by the clock of incoming ones; INT64_MIN: none. NULL: unknown. */
     int64_t (*latest_ns)(const void *state, const void *gs);
+    /* Calls fn for each lambda expression of the node. NULL: it has none. */
+    void (*expressions)(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx);
+    /* With KAP_PAST_STOPS: updates the node-wide state from a point of the past, without any output. May be NULL. */
+    void (*learn)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
     bool moves_times; /* messages leave with other times than they had */
     enum kap_on_past on_past;
     bool recovers; /* it runs in KAP_RECOVERY_RECENT, and repeats no output there */

@@ -1,9 +1,16 @@
 #include "stream/runtime/reach.h"
 
 #include "base/mem.h"
+#include "lang/lambda/expr.h"
 #include "stream/runtime/plan.h"
 
+#include <math.h>
+
 #define NOT_FILLED (-1) /* points of the past do not come to the node */
+
+/* sigma() depends on all values that came before. So many give it a usable mean and deviation. */
+#define SIGMA_NS (3600 * INT64_C(1000000000))
+#define SIGMA_POINTS 100
 
 static int64_t add_ns(int64_t a, int64_t b)
 {
@@ -18,29 +25,59 @@ static int64_t times_ns(int64_t n, int64_t ns)
 }
 
 /* The longest reach of the nodes above, and the time between two messages that come from them. */
-static int64_t from_parents(const struct kap_graph_node *node, const int64_t *reaches, int64_t *interval_ns)
+static int64_t from_parents(const struct kap_graph_node *node, const int64_t *reaches, bool all_run,
+                            int64_t *interval_ns)
 {
     int64_t ns = node->nparents ? NOT_FILLED : 0;
     for (size_t i = 0; i < node->nparents; i++) {
         const struct kap_graph_node *parent = node->parents[i];
         const enum kap_on_past does = parent->type->run ? parent->type->run->on_past : KAP_PAST_STOPS;
-        if (does != KAP_PAST_STOPS)
+        if (all_run || does != KAP_PAST_STOPS)
             ns = KAP_MAX(ns, reaches[parent->index]);
         *interval_ns = KAP_MAX(*interval_ns, kap_plan(parent)->interval_ns);
     }
     return ns;
 }
 
-static void add_node(const struct kap_graph_node *node, int64_t interval_ns, int64_t *reaches,
-                     struct kap_graph_reach *all)
+static void find_sigma(void *ctx, const struct kap_expr *e)
+{
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return;
+    *(bool *)ctx |= e->kind == KAP_EXPR_CALL && kap_str_is(e->name, "sigma");
+    find_sigma(ctx, e->left);
+    find_sigma(ctx, e->right);
+    for (size_t i = 0; i < e->nargs; i++)
+        find_sigma(ctx, e->args[i]);
+}
+
+/* Most nodes reset their expressions at each batch; those that learn do not. */
+static struct kap_node_reach own_reach(const struct kap_graph_node *node)
 {
     const struct kap_node_run *run = node->type->run;
-    int64_t *ns = &reaches[node->index], between_ns = 0;
     struct kap_node_reach own = { 0 };
-    *ns = from_parents(node, reaches, &between_ns);
-    if (*ns == NOT_FILLED || !run || !run->reach)
+    bool has_sigma = false;
+    if (run->reach)
+        run->reach(node, &own);
+    if (run->expressions && (run->learn || node->parents[0]->edge == KAP_EDGE_STREAM))
+        run->expressions(node, find_sigma, &has_sigma);
+    if (has_sigma) {
+        own.ns = KAP_MAX(own.ns, SIGMA_NS);
+        own.points = KAP_MAX(own.points, SIGMA_POINTS);
+    }
+    return own;
+}
+
+static void add_node(const struct kap_graph_node *node, int64_t interval_ns, bool all_run, int64_t *reaches,
+                     struct kap_graph_reach *all)
+{
+    int64_t *ns = &reaches[node->index], between_ns = 0;
+    *ns = from_parents(node, reaches, all_run, &between_ns);
+    all->interval_ns = KAP_MAX(all->interval_ns, kap_plan(node)->interval_ns);
+    if (*ns == NOT_FILLED || !node->type->run)
         return;
-    run->reach(node, &own);
+    const struct kap_node_reach own = own_reach(node);
+    if (own.after)
+        *ns = KAP_MAX(*ns, reaches[own.after->index]);
     all->counts_points |= own.points > 0 && between_ns < interval_ns;
     if (own.unlimited && !all->unlimited)
         all->unlimited = node;
@@ -48,13 +85,96 @@ static void add_node(const struct kap_graph_node *node, int64_t interval_ns, int
     all->ns = KAP_MAX(all->ns, *ns);
 }
 
-struct kap_graph_reach kap_graph_reach(struct kap_graph *g, int64_t interval_ns)
+/* Two passes, as kap_node_reach.after may be sorted behind the node that names it. */
+static struct kap_graph_reach reach_of(struct kap_graph *g, int64_t interval_ns, bool all_run)
 {
     struct kap_graph_reach all = { 0 };
     kap_plan_make(g);
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
     KAP_AUTO_FREE int64_t *reaches = KAP_ARRAY(int64_t, g->n + 1);
-    for (size_t i = 0; i < g->n; i++)
-        add_node(sorted[i], interval_ns, reaches, &all);
+    for (size_t i = 0; i < 2 * g->n; i++)
+        add_node(sorted[i % g->n], interval_ns, all_run, reaches, &all);
     return all;
+}
+
+struct kap_graph_reach kap_graph_reach(struct kap_graph *g, int64_t interval_ns)
+{
+    return reach_of(g, interval_ns, false);
+}
+
+struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval_ns)
+{
+    return reach_of(g, interval_ns, true);
+}
+
+/* --- constants in conditions --- */
+
+struct comparing {
+    struct kap_str field;
+    double most;
+};
+
+/* NAN: it is no constant. */
+static double constant(const struct kap_expr *e)
+{
+    if (e->kind == KAP_EXPR_LITERAL && e->value.type == KAP_FLOAT)
+        return e->value.f;
+    if (e->kind == KAP_EXPR_LITERAL)
+        return e->value.type == KAP_INT || e->value.type == KAP_DURATION ? (double)e->value.i : NAN;
+    if (e->kind == KAP_EXPR_CALL && e->nargs == 1 && (kap_str_is(e->name, "float") || kap_str_is(e->name, "int")))
+        return constant(e->args[0]);
+    if (e->kind != KAP_EXPR_BINARY)
+        return NAN;
+    const double a = constant(e->left), b = isnan(a) ? NAN : constant(e->right);
+    switch (e->op) {
+    case KAP_OP_ADD: return a + b;
+    case KAP_OP_SUB: return a - b;
+    case KAP_OP_MUL: return a * b;
+    case KAP_OP_DIV: return b == 0 ? NAN : a / b;
+    default: return NAN;
+    }
+}
+
+/* What the field is multiplied with in the expression; NAN: that is something else. A join puts a prefix before names. */
+static double factor(const struct kap_expr *e, struct kap_str field)
+{
+    if (e->kind == KAP_EXPR_REFERENCE)
+        return kap_str_has_suffix(e->name, field) ? 1 : NAN;
+    if (e->kind == KAP_EXPR_CALL && e->nargs == 1 && (kap_str_is(e->name, "float") || kap_str_is(e->name, "int")))
+        return factor(e->args[0], field);
+    if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_MUL && e->op != KAP_OP_DIV))
+        return NAN;
+    const double by = constant(e->right);
+    return by > 0 ? factor(e->left, field) * (e->op == KAP_OP_MUL ? by : 1 / by) : NAN;
+}
+
+static void find_compared(void *ctx, const struct kap_expr *e)
+{
+    struct comparing *c = ctx;
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return;
+    if (e->kind == KAP_EXPR_BINARY && e->op >= KAP_OP_EQ && e->op <= KAP_OP_GE) {
+        c->most = fmax(c->most, constant(e->right) / factor(e->left, c->field));
+        c->most = fmax(c->most, constant(e->left) / factor(e->right, c->field));
+    }
+    find_compared(c, e->left);
+    find_compared(c, e->right);
+    for (size_t i = 0; i < e->nargs; i++)
+        find_compared(c, e->args[i]);
+}
+
+double kap_reach_compared(const struct kap_graph_node *node, struct kap_str field)
+{
+    const struct kap_graph *g = node->graph;
+    struct comparing c = { field, 0 };
+    KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
+    KAP_AUTO_FREE bool *is_below = KAP_ARRAY(bool, g->n + 1);
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_graph_node *n = sorted[i];
+        for (size_t k = 0; k < n->nparents; k++)
+            is_below[n->index] |= n->parents[k] == node || is_below[n->parents[k]->index];
+        if (is_below[n->index] && n->type->run && n->type->run->expressions)
+            n->type->run->expressions(n, find_compared, &c);
+    }
+    return c.most;
 }

@@ -9,11 +9,17 @@
 
 struct kap_graph_reach {
     int64_t ns;                             /* 0: nothing of the past is needed */
+    int64_t interval_ns;                    /* the longest time between two messages of a node */
     bool counts_points;                     /* it depends on the time between two points */
     const struct kap_graph_node *unlimited; /* a node whose state depends on all points that ever came; NULL: none */
 };
 
 /* `interval_ns`: the time between two points of a series. */
 struct kap_graph_reach kap_graph_reach(struct kap_graph *g, int64_t interval_ns);
+/* The same for a run in which all nodes work, as in a backtest: also those below alert and stats nodes. */
+struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval_ns);
+
+/* The largest constant with which nodes below compare the field; 0: there is none. */
+double kap_reach_compared(const struct kap_graph_node *node, struct kap_str field);
 
 #endif

@@ -51,7 +51,17 @@ TEST(needs_add_up_along_a_path)
         { "a|stateCount(lambda: \"v\" > 1)", 3600 },
         { "a|elapsed('v', 1s)", 3600 },
         { "a|window().period(1m).every(1m)|derivative('v')", 60 }, /* each batch begins anew */
-        { "a|deadman(1.0, 10m)", 0 },                              /* it counts what comes live */
+        { "a|deadman(1.0, 10m)", 1200 },                           /* it learns the groups */
+        { "a|window().period(1h).every(1m)|mean('v')|deadman(1.0, 10m)", 4800 },
+        { "stream|deadman(1.0, 10m)", 0 },
+        { "a|stateDuration(lambda: \"v\" > 1).unit(1m)|alert().crit(lambda: \"state_duration\" >= 10)", 3600 },
+        { "a|stateDuration(lambda: \"v\" > 1).unit(1m)|alert().warn(lambda: \"state_duration\" >= 120)"
+          ".crit(lambda: \"v\" > 900 AND 5 * 60 < \"state_duration\")",
+          6 * 3600 },
+        { "a|stateDuration(lambda: \"v\" > 1).as('d')|where(lambda: \"d\" / 3600.0 > 2.0)", 3 * 3600 },
+        { "a|stateCount(lambda: \"v\" > 1)|alert().crit(lambda: \"state_count\" >= 1000)", 3600 + 10010 },
+        { "a|eval(lambda: sigma(\"v\")).as('s')", 3600 + 1000 },
+        { "a|alert().crit(lambda: sigma(\"v\") > 3.0)", 3600 + 1000 },
     };
     for (size_t i = 0; i < KAP_COUNT(cases); i++) {
         const struct kap_graph_reach reach = reach_of(cases[i].nodes);
