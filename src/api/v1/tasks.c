@@ -3,6 +3,7 @@
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 #include "base/actor.h"
+#include "base/mem.h"
 #include "stream/engine/outputs.h"
 #include "stream/runtime/stats.h"
 #include "tasks/offline/replay/replay.h"
@@ -97,6 +98,18 @@ static void create_task(void *ctx, struct kap_request *rq)
     answer(rq, kap_task_create_by(api->tasks, &author, kap_request_body(rq), kap_request_out(rq), &err), &err);
 }
 
+/* While the task does not run, a replay of it has the endpoints. False: none runs. */
+static bool show_replayed_output(const struct kap_api *api, struct kap_request *rq, struct kap_str id,
+                                 struct kap_str endpoint)
+{
+    KAP_AUTO_FREE char *owner = kap_replay_output_owner(id);
+    struct kap_error err;
+    const enum kap_status st = kap_outputs_get(api->outputs, kap_str(owner), endpoint, kap_request_out(rq), &err);
+    if (st != KAP_ENOTFOUND)
+        answer(rq, st, &err);
+    return st != KAP_ENOTFOUND;
+}
+
 /* tasks/ID/ENDPOINT */
 static void show_output(const struct kap_api *api, struct kap_request *rq, size_t slash)
 {
@@ -108,10 +121,10 @@ static void show_output(const struct kap_api *api, struct kap_request *rq, size_
     const enum kap_status st = kap_outputs_get(api->outputs, kap_strn(tail.p, slash),
                                                kap_strn(tail.p + slash + 1, tail.n - slash - 1), kap_request_out(rq),
                                                &err);
-    if (st == KAP_ENOTFOUND)
-        kap_reply_error(rq, 404, "no task exists");
-    else
+    if (st != KAP_ENOTFOUND)
         answer(rq, st, &err);
+    else if (!show_replayed_output(api, rq, kap_strn(tail.p, slash), kap_strn(tail.p + slash + 1, tail.n - slash - 1)))
+        kap_reply_error(rq, 404, "no task exists");
 }
 
 /* An httpOut node of the task has this endpoint. */

@@ -45,6 +45,9 @@ enum kap_status kap_replays_new(const struct kap_replays_options *options, struc
 /* Ends what is running. NULL is fine. */
 void kap_replays_free(struct kap_replays *r);
 
+/* The name under which the httpOut nodes of a running replay publish (stream/engine/outputs.h). Owned. */
+char *kap_replay_output_owner(struct kap_str task);
+
 #define KAP_NO_TIME INT64_MIN /* of a range: not given; the end is then now */
 
 enum kap_run_status { KAP_RUN_RUNNING, KAP_RUN_FINISHED, KAP_RUN_FAILED };

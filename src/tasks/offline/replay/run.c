@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "stream/runtime/rig.h"
+#include "stream/runtime/run.h"
 #include "inputs/batch/source.h"
 
 #include <time.h>
@@ -31,7 +32,8 @@ struct run {
     struct text *topics;  /* to be closed when their events are delivered */
     const char **queries; /* names of the query nodes, in the order of recordings */
     size_t nqueries;
-    int64_t batch_ns; /* of the batch before */
+    int64_t batch_ns;     /* of the batch before */
+    int64_t published_ns; /* when httpOut nodes were last asked for their results; monotonic */
 };
 
 /* --- services: what must not meet the live task's --- */
@@ -64,13 +66,27 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
     r->topics = t;
 }
 
-/* The output under tasks/ID/ENDPOINT is the live task's. */
+/* Apart from the outputs of the live task, which are shown first. */
 static void publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)
 {
+    const struct run *r = ctx;
+    KAP_AUTO_FREE char *owner = kap_replay_output_owner(task);
+    if (r->real->publish)
+        r->real->publish(r->real->ctx, kap_str(owner), endpoint, json, ok);
 }
 
 static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
 {
+    const struct run *r = ctx;
+    KAP_AUTO_FREE char *owner = kap_replay_output_owner(task);
+    if (r->real->unpublish)
+        r->real->unpublish(r->real->ctx, kap_str(owner), endpoint);
+}
+
+/* No ID has a space. */
+char *kap_replay_output_owner(struct kap_str task)
+{
+    return kap_asprintf("replay of %.*s", KAP_STR_ARG(task));
 }
 
 /* What the task sends into the server's input comes back to this run only. */
@@ -180,17 +196,32 @@ static enum kap_status stopped(const struct run *r, struct kap_error *err)
     return atomic_load(&r->job->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
+/* Not after each point, as a result has all groups. */
+static void publish_outputs(struct run *r)
+{
+    const int64_t now_ns = kap_clock_mono(r->job->owner->opt.clock);
+    struct kap_shard *s = kap_rig_shard(r->rig);
+    if (now_ns - r->published_ns < SLEEP_NS)
+        return;
+    r->published_ns = now_ns;
+    for (size_t i = 0; i < s->n; i++)
+        if (strcmp(s->nodes[i].gn->type->kind, "http_out") == 0)
+            (void)s->nodes[i].run->wake(&s->nodes[i], s->nodes[i].state);
+}
+
 /* Brings the run's clock to the time of what comes next; a real clock is waited for. */
 static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns, struct kap_error *err)
 {
     if (!r->real_clock) {
         kap_rig_advance(r->rig, shown_ns);
+        publish_outputs(r);
         return stopped(r, err);
     }
     const struct kap_clock *clock = r->job->owner->opt.clock;
     for (;;) {
         const int64_t now_ns = kap_clock_wall(clock), left_ns = data_ns + r->shift_ns - now_ns;
         kap_rig_advance(r->rig, now_ns);
+        publish_outputs(r);
         KAP_TRY(stopped(r, err));
         if (left_ns <= 0)
             return KAP_OK;
