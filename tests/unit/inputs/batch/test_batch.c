@@ -8,7 +8,7 @@
 #include "stream/nodes/query.h"
 #include "lang/tick/tick.h"
 #include "test.h"
-#include "influxdb/server.h"
+#include "net/influxdb/server.h"
 
 #include <stdatomic.h>
 
