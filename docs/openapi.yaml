@@ -3834,9 +3834,9 @@ components:
       description: A script or a task is required. A script with a task has the databases of the task.
       properties:
         script: {type: string}
-        name: {type: string, description: Of the script in the result.}
+        name: {type: string, description: 'Of the script in the result. Without a task, here or in compare, the rule runs under this name, less .tick.'}
         task: {type: string}
-        vars: {type: object, description: 'As in the definition of a task; they replace those of the task.'}
+        vars: {type: object, description: 'As in the definition of a task; they replace those of the task. A script without them has those of the task in compare.'}
         dbrps:
           type: array
           items: {$ref: '#/components/schemas/Dbrp'}
@@ -3847,6 +3847,7 @@ components:
         from: {type: string, format: date-time, description: A day before the end without it.}
         to: {type: string, format: date-time, description: Now without it.}
         influxdb: {type: string, description: The name of the InfluxDB; the default one without it.}
+        refresh: {type: boolean, description: 'Read the data from InfluxDB again, not from the cache.'}
     BacktestLine:
       type: object
       properties:
@@ -3862,6 +3863,7 @@ components:
       required: [from, to, points, source, long, rules, alerts, left-out]
       properties:
         from: {type: string, format: date-time}
+        shortened-from: {type: string, format: date-time, description: 'The beginning that was asked for, if the range was too long.'}
         to: {type: string, format: date-time}
         points: {type: integer}
         source: {type: string}
@@ -3871,11 +3873,12 @@ components:
           description: 'The rule, then the one that it is compared with.'
           items:
             type: object
-            required: [name, notifications, handlers, alerts, long, errors]
+            required: [name, notifications, handlers, events, alerts, long, errors]
             properties:
               name: {type: string}
               notifications: {type: integer}
-              handlers: {type: object, description: Notifications by handler.}
+              handlers: {type: object, description: 'Notifications by handler, also of those that get none.'}
+              events: {type: integer}
               alerts: {type: integer}
               long: {type: integer}
               errors: {type: integer}
@@ -3884,7 +3887,7 @@ components:
           type: array
           description: 'How many of the alerts that the server raised in that time the saved rule has in the backtest, and how many it raised.'
           items: {type: integer}
-        lost: {type: integer, description: Alerts of the other rule without their like in this one.}
+        lost: {type: integer, description: 'Alerts of the other rule that this one does not raise, or at a lower level.'}
         long-lost: {type: integer}
         longest-lost: {type: string}
         new: {type: integer}
@@ -3927,8 +3930,8 @@ components:
             type: object
             required: [line, node, why]
             properties:
-              line: {type: integer}
-              node: {type: string}
+              line: {type: integer, description: 'Of the script; 0 if the remark is about something else.'}
+              node: {type: string, description: 'The node, or the subject: range, from, oncall, silences.'}
               why: {type: string}
     ReplayQuery:
       type: object

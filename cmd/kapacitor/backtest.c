@@ -17,7 +17,8 @@
 enum { EXIT_FAILURE_OF_RULE = 1, EXIT_TOO_MANY = 2 };
 
 static struct {
-    const char *last, *from, *to, *compare, *values, *show, *longer, *data, *influxdb, *at_most;
+    const char *last, *from, *to, *compare, *values, *show, *longer, *data, *influxdb, *at_most, *vars;
+    bool refresh;
     struct kap_flag_list dbrps;
 } opt;
 
@@ -70,7 +71,9 @@ static enum kap_status read_range(struct kap_backtest *b, struct kap_error *err)
 struct rules {
     struct kap_backtest_script v[2];
     struct kap_buf texts[2];
-    json_t *task; /* that it is compared with */
+    json_t *tasks[2]; /* NULL: the rule is a file */
+    json_t *given;    /* {"vars": ..} of the flag */
+    json_t *vars;     /* of the first rule */
     struct kap_dbrp *dbrps;
     size_t ndbrps;
 };
@@ -79,7 +82,10 @@ static void free_rules(struct rules *r)
 {
     kap_buf_done(&r->texts[0]);
     kap_buf_done(&r->texts[1]);
-    json_decref(r->task);
+    json_decref(r->tasks[0]);
+    json_decref(r->tasks[1]);
+    json_decref(r->given);
+    json_decref(r->vars);
     kap_free(r->dbrps);
 }
 
@@ -98,17 +104,18 @@ static struct kap_str member(const json_t *object, const char *key)
     return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
 }
 
-static enum kap_status fetch_task(struct kap_client *c, struct rules *r, const char *id, struct kap_error *err)
+static enum kap_status fetch_task(struct kap_client *c, struct rules *r, size_t i, const char *id,
+                                  struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "/tasks/");
     kap_client_escape(&path, id);
     kap_buf_adds(&path, "?script-format=raw&dot-view=labels");
-    if (kap_client_json(c, "GET", path.p, NULL, &r->task, err) != KAP_OK)
+    if (kap_client_json(c, "GET", path.p, NULL, &r->tasks[i], err) != KAP_OK)
         return kap_wrap(err, "task %s", id);
-    r->v[1] = (struct kap_backtest_script){ .name = member(r->task, "id"),
-                                            .text = member(r->task, "script"),
-                                            .vars = json_object_get(r->task, "vars") };
+    r->v[i] = (struct kap_backtest_script){ .name = member(r->tasks[i], "id"),
+                                            .text = member(r->tasks[i], "script"),
+                                            .vars = json_object_get(r->tasks[i], "vars") };
     return KAP_OK;
 }
 
@@ -118,7 +125,7 @@ static enum kap_status fetch_namesake(struct kap_client *c, struct rules *r, str
     const struct kap_str file = r->v[0].name;
     const char *dot = memrchr(file.p, '.', file.n);
     KAP_AUTO_FREE char *id = kap_strndup(file.p, dot ? (size_t)(dot - file.p) : file.n);
-    const enum kap_status st = kap_id_valid(kap_str(id)) ? fetch_task(c, r, id, err) : KAP_ENOTFOUND;
+    const enum kap_status st = kap_id_valid(kap_str(id)) ? fetch_task(c, r, 1, id, err) : KAP_ENOTFOUND;
     return st == KAP_ENOTFOUND ? KAP_OK : st;
 }
 
@@ -136,10 +143,10 @@ static enum kap_status read_dbrp(const char *given, struct kap_dbrp *ret, struct
     return KAP_OK;
 }
 
-/* Those of the flag, else of the task that it is compared with. */
+/* Those of the flag, else of the task, else of the one that it is compared with. */
 static enum kap_status find_dbrps(struct rules *r, struct kap_error *err)
 {
-    const json_t *of_task = json_object_get(r->task, "dbrps");
+    const json_t *of_task = json_object_get(r->tasks[0] ? r->tasks[0] : r->tasks[1], "dbrps");
     r->ndbrps = opt.dbrps.n ? opt.dbrps.n : json_array_size(of_task);
     r->dbrps = KAP_ARRAY(struct kap_dbrp, r->ndbrps + 1);
     for (size_t i = 0; i < opt.dbrps.n; i++)
@@ -151,23 +158,54 @@ static enum kap_status find_dbrps(struct rules *r, struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status read_rules(struct kap_client *c, const char *path, struct rules *r, struct kap_backtest *b,
+/* The rule has the vars of its task, or of the task that it replaces, and over them those of the flag. */
+static enum kap_status find_vars(struct rules *r, struct kap_error *err)
+{
+    r->given = json_object();
+    if (opt.vars)
+        KAP_TRY(kap_command_put_vars(r->given, opt.vars, err));
+    r->vars = json_object();
+    json_object_update(r->vars, json_object_get(r->tasks[0] ? r->tasks[0] : r->tasks[1], "vars"));
+    json_object_update(r->vars, json_object_get(r->given, "vars"));
+    r->v[0].vars = r->vars;
+    if (!r->tasks[1])
+        r->v[1].vars = json_object_get(r->given, "vars");
+    return KAP_OK;
+}
+
+static bool is_task(const char *name)
+{
+    return access(name, F_OK) != 0 && kap_id_valid(kap_str(name)) && !kap_str_has_extension(kap_str(name), ".tick");
+}
+
+/* Without the flag: the task that a file would replace, or the task as it is beside itself with other vars. */
+static enum kap_status read_other(struct kap_client *c, const char *first, struct rules *r, struct kap_error *err)
+{
+    if (opt.compare)
+        return access(opt.compare, R_OK) == 0 ? read_script(r, 1, opt.compare, err)
+                                              : fetch_task(c, r, 1, opt.compare, err);
+    if (r->tasks[0])
+        return opt.vars ? fetch_task(c, r, 1, first, err) : KAP_OK;
+    return opt.data ? KAP_OK : fetch_namesake(c, r, err);
+}
+
+static enum kap_status read_rules(struct kap_client *c, const char *first, struct rules *r, struct kap_backtest *b,
                                   struct kap_error *err)
 {
-    KAP_TRY(read_script(r, 0, path, err));
-    if (opt.compare && access(opt.compare, R_OK) == 0)
-        KAP_TRY(read_script(r, 1, opt.compare, err));
-    else if (opt.compare)
-        KAP_TRY(fetch_task(c, r, opt.compare, err));
-    else if (!b->data)
-        KAP_TRY(fetch_namesake(c, r, err));
+    KAP_TRY(is_task(first) ? fetch_task(c, r, 0, first, err) : read_script(r, 0, first, err));
+    KAP_TRY(read_other(c, first, r, err));
+    for (size_t i = 0; i < KAP_COUNT(b->tasks); i++)
+        b->tasks[i] = member(r->tasks[i], "id");
+    if (r->tasks[0] && opt.vars)
+        r->v[0].name = kap_str(opt.vars);
     if (opt.compare && kap_str_eq(r->v[0].name, r->v[1].name)) { /* of two folders */
-        r->v[0].name = kap_str(path);
+        r->v[0].name = kap_str(first);
         r->v[1].name = kap_str(opt.compare);
     }
+    KAP_TRY(find_vars(r, err));
     KAP_TRY(find_dbrps(r, err));
     b->scripts = r->v;
-    b->nscripts = opt.compare || r->task ? 2 : 1;
+    b->nscripts = opt.compare || r->tasks[1] ? 2 : 1;
     b->dbrps = r->dbrps;
     b->ndbrps = r->ndbrps;
     return KAP_OK;
@@ -221,7 +259,10 @@ static void put_time(json_t *to, const char *key, int64_t time_ns)
 
 static json_t *script_json(const struct kap_backtest_script *s)
 {
-    return json_pack("{s:s%,s:s%}", "name", s->name.p, s->name.n, "script", s->text.p, s->text.n);
+    json_t *script = json_pack("{s:s%,s:s%}", "name", s->name.p, s->name.n, "script", s->text.p, s->text.n);
+    if (json_object_size(s->vars))
+        json_object_set_new(script, "vars", json_deep_copy(s->vars));
+    return script;
 }
 
 static json_t *request_json(const struct kap_backtest *b, const struct rules *r)
@@ -229,8 +270,16 @@ static json_t *request_json(const struct kap_backtest *b, const struct rules *r)
     json_t *body = script_json(&b->scripts[0]), *dbrps = json_array();
     if (!body)
         return NULL;
-    if (r->task)
-        json_object_set_new(body, "compare", json_stringn(r->v[1].name.p, r->v[1].name.n));
+    if (r->tasks[0]) {
+        json_object_set(body, "task", json_object_get(r->tasks[0], "id"));
+        json_object_del(body, "script");
+        if (!opt.vars) /* the server then looks for the alerts that the task has raised */
+            json_object_del(body, "vars");
+    }
+    if (opt.refresh)
+        json_object_set_new(body, "refresh", json_true());
+    if (r->tasks[1])
+        json_object_set(body, "compare", json_object_get(r->tasks[1], "id"));
     else if (b->nscripts > 1)
         json_object_set_new(body, "compare", script_json(&b->scripts[1]));
     for (size_t i = 0; i < b->ndbrps; i++)
@@ -270,12 +319,14 @@ static enum kap_status run_on_server(struct kap_client *c, const struct kap_back
 
 /* --- the result --- */
 
-/* The exit code: there may be fewer notifications than in the one before, and still too many. */
+/* The exit code: there may be fewer notifications than in the one before, and still too many. Where no handler is known, as
+ * for a topic with -data, each event may become one. */
 static int show_result(json_t *result, int64_t at_most)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     const json_t *rule = json_array_get(json_object_get(result, "rules"), 0);
-    const int64_t n = json_integer_value(json_object_get(rule, "notifications"));
+    const char *counted = json_object_size(json_object_get(rule, "handlers")) ? "notifications" : "events";
+    const int64_t n = json_integer_value(json_object_get(rule, counted));
     if (kap_command_json) {
         if (kap_command_print_json(result) != 0)
             return EXIT_FAILURE_OF_RULE;
@@ -288,7 +339,7 @@ static int show_result(json_t *result, int64_t at_most)
     }
     if (n <= at_most)
         return 0;
-    fprintf(stderr, "%" PRId64 " notifications are more than %" PRId64 "\n", n, at_most);
+    fprintf(stderr, "%" PRId64 " %s are more than %" PRId64 "\n", n, counted, at_most);
     return EXIT_TOO_MANY;
 }
 
@@ -315,7 +366,7 @@ static int backtest(struct kap_client *c, const struct kap_command *self, char *
     if (kap_flags_take(self->flags, args, &n, &err) != KAP_OK)
         return misused(self, err.msg);
     if (n != 1)
-        return misused(self, "Must provide one script.");
+        return misused(self, "Must provide one script or task.");
     const char *wrong = check_flags(&at_most, &b.long_ns);
     if (wrong)
         return misused(self, wrong);
@@ -339,13 +390,16 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "to", &opt.to, "Only data before this time." },
     { KAP_FLAG_STRING, "last", &opt.last, "Only data of this time before now, or before -to: 7d." },
     { KAP_FLAG_STRING, "compare", &opt.compare, "A file or a task whose rule runs on the same data." },
+    { KAP_FLAG_STRING, "vars", &opt.vars, "File with values for the variables of the rule, JSON or YAML." },
     { KAP_FLAG_STRING, "values", &opt.values,
       "Other values of a var, in the same run: warn=78,80,82; none. Without it some around the first limit." },
     { KAP_FLAG_LIST, "dbrp", &opt.dbrps, "What the rule reads when its script does not say so: DATABASE.POLICY." },
     { KAP_FLAG_STRING, "influxdb", &opt.influxdb, "The name of the InfluxDB that has the data; the default one." },
+    { KAP_FLAG_BOOL, "refresh", &opt.refresh, "Read the data from InfluxDB again, not from the cache." },
     { KAP_FLAG_STRING, "long", &opt.longer, "From which duration on alerts are counted as long ones; 5m." },
     { KAP_FLAG_STRING, "show", &opt.show, "List single alerts: lost, new or all." },
-    { KAP_FLAG_STRING, "at-most", &opt.at_most, "The exit code is 2 when there would be more notifications." },
+    { KAP_FLAG_STRING, "at-most", &opt.at_most,
+      "The exit code is 2 when there would be more notifications; without handlers, more events." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -353,8 +407,7 @@ static const struct kap_flag flags[] = {
 const struct kap_command kap_backtest_commands[] = {
     { "backtest",
       "Show what a rule would have sent on past data. Nothing is sent or written. The exit code is 1 when the rule or "
-      "the data "
-      "cannot be read.",
-      "SCRIPT [options]", flags, backtest, "<files>" },
+      "the data cannot be read, or the rule fails for each point.",
+      "SCRIPT|TASK [options]", flags, backtest, "<files>" },
     { 0 },
 };

@@ -56,4 +56,7 @@ enum kap_status kap_command_list(struct kap_client *c, const char *path, const c
  * of tasks: there the task is disabled and enabled. */
 enum kap_status kap_command_finish_reload(struct kap_client *c, const char *path, struct kap_error *err);
 
+/* Sets "vars" of the body from a file of vars or a task file, JSON or YAML. */
+enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_error *err);
+
 #endif

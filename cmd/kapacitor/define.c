@@ -56,7 +56,7 @@ static bool has_extension(const char *path, const char *extension)
 }
 
 /* A file of vars is the vars themselves, or a task file that has them under "vars". */
-static enum kap_status put_vars(json_t *body, const char *path, struct kap_error *err)
+enum kap_status kap_command_put_vars(json_t *body, const char *path, struct kap_error *err)
 {
     json_t *tree = NULL;
     KAP_TRY(read_file(path, read_values, &tree, err));
@@ -100,7 +100,7 @@ static enum kap_status collect(const char *id, json_t *body, struct kap_error *e
     json_object_set_new(body, "dbrps", dbrps);
     for (size_t i = 0; i < given.dbrps.n; i++)
         KAP_TRY(kap_dbrp_parse(given.dbrps.v[i], dbrps, err));
-    return given.vars ? put_vars(body, given.vars, err) : KAP_OK;
+    return given.vars ? kap_command_put_vars(body, given.vars, err) : KAP_OK;
 }
 
 /* --- creating and changing --- */

@@ -132,6 +132,8 @@ static void add_rules(struct kap_buf *out, const json_t *r)
     KAP_AUTO_FREE char *remark = difference(&s);
     add_count(&s, "notifications", "notifications", remark);
     add_handlers(&s);
+    if (json_object_size(json_object_get(s.rules[0], "handlers")) == 0)
+        add_count(&s, "events", "events", "");
     add_count(&s, "alerts", "alerts", "");
     KAP_AUTO_FREE char *name = kap_asprintf("  %s or longer", text(r, "long"));
     KAP_AUTO_FREE char *lost = kap_asprintf("  %" PRId64 " lost", number(r, "long-lost"));
@@ -151,7 +153,11 @@ static void add_errors(struct kap_buf *out, const json_t *r)
                          number(rule, "errors"), text(rule, "error"));
     }
     json_array_foreach(json_object_get(r, "left-out"), i, left)
-        kap_buf_addf(out, "line %" PRId64 ", %s: %s\n", number(left, "line"), text(left, "node"), text(left, "why"));
+    {
+        if (number(left, "line"))
+            kap_buf_addf(out, "line %" PRId64 ", ", number(left, "line"));
+        kap_buf_addf(out, "%s: %s\n", text(left, "node"), text(left, "why"));
+    }
 }
 
 /* Whether the backtest can be trusted. */
@@ -240,8 +246,8 @@ void kap_format_backtest(const json_t *result, const char *show, struct kap_buf 
     add_head(out, result);
     kap_buf_addc(out, '\n');
     add_rules(out, result);
-    add_change(out, result, "lost", "not come");
-    add_change(out, result, "new", "come in addition");
+    add_change(out, result, "lost", "not come or not reach the same level");
+    add_change(out, result, "new", "come in addition or reach a higher level");
     add_found(out, result);
     add_errors(out, result);
     add_values(out, result);

@@ -131,6 +131,11 @@ static enum kap_status run(struct work *w, struct kap_error *err)
     (void)kap_size_parse(w->settings->cache_size, &cache_bytes);
     const char *folder = json_string_value(json_object_get(w->tree, "folder"));
     b.folder = cache_bytes ? folder : NULL;
+    const struct kap_config_root *root = kap_config_section(w->config, "");
+    const struct kap_config_alert *alert = kap_config_section(w->config, "alert");
+    b.cache_bytes = cache_bytes;
+    b.hostname = root->hostname;
+    b.single_messages = (unsigned)KAP_MIN(KAP_MAX(alert->single_messages, 0), INT32_MAX);
     b.influxdb = w->influxdb;
     enum kap_status st = kap_backtest_read(w->tree, &own, &b, err);
     if (st == KAP_OK)

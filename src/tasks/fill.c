@@ -92,7 +92,7 @@ void kap_fill_drop(struct kap_fill *f)
 
 /* --- tasks that wait --- */
 
-static char *name_sources(const struct kap_graph *g)
+static char *name_sources(struct kap_graph *g)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     struct kap_past_sources s = { .cluster = KAP_STR("") };

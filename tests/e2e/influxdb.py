@@ -1,5 +1,7 @@
 """A real InfluxDB 1.x with its own folder and ports, for tests: the `influxd` of Debian's package. And a mock of InfluxDB 2 and 3, which
 Debian does not have."""
+import collections
+import functools
 import gzip
 import http.server
 import json
@@ -82,8 +84,8 @@ bind-address = "127.0.0.1:{self.rpc}"
             raise OSError(result['error'])
         return result.get('series', [])
 
-    def write(self, lines, db='d', precision='s'):
-        urllib.request.urlopen(f'{self.url}/write?{self.parameters(db=db, precision=precision)}',
+    def write(self, lines, db='d', precision='s', rp=''):
+        urllib.request.urlopen(f'{self.url}/write?{self.parameters(db=db, rp=rp, precision=precision)}',
                                data='\n'.join(lines).encode(), timeout=10, context=self.context)
 
     def subscriptions(self):
@@ -129,17 +131,42 @@ def packed(value):
     return b'\xdd' + struct.pack('>I', len(value)) + b''.join(map(packed, value))
 
 
+@functools.cache
+def holds(condition, tags):
+    """Comparisons of "NAME"::tag, joined by AND and OR in parentheses. A missing tag is ''."""
+    def compare(found):
+        value, literal = dict(tags).get(found[1], ''), re.sub(r"\\(['/])", r'\1', found[3][1:-1])
+        return 'FT'[bool(re.search(literal, value) if '~' in found[2] else value == literal) != found[2].startswith('!')]
+    text = re.sub(r""" "([^"]+)"::tag\ (=|!=|=~|!~)\ ('(?:\\.|[^'\\])*'|/(?:\\.|[^/\\])*/) """, compare, condition, flags=re.VERBOSE)
+    while '(' in text:
+        text = re.sub(r'\(([^()]*)\)', lambda found: 'FT'[(all if 'AND' in found[1] else any)(v == 'T' for v in found[1].split()[::2])], text)
+    return text == 'T'
+
+
+class Refused(Exception):
+    """The status of InfluxDB 3.0 to 3.6, and the message."""
+
+
 class InfluxDBMock:
-    """What InfluxDB 2 (https://github.com/influxdata/influxdb/tree/main-2.x, http/) and InfluxDB 3 Core (main, influxdb3_server/src/http)
-    answer to Kapacitor, at the addresses of 1.x and to Flux, as of the version that it is given:
+    """What InfluxDB 2 and InfluxDB 3 Core answer to Kapacitor, at the addresses of 1.x and to Flux, as of the version that it is given. It
+    follows https://github.com/influxdata/influxdb at v2.7.12, at v3.6.0 for 3.0 to 3.6 (influxdb3_server/src/http/v1.rs), and at v3.10.1
+    for 3.7 to 3.10 (core/iox_v1_query_api, core/iox_query_influxql). RELEASES has one version of each kind.
 
     - 3.0 to 3.6 decode the first gzip member of a request only, and answer as if it had been all. 3.7 and 2 decode all.
-    - 2 answers in MessagePack to who accepts it, and writes 5.0 as 5 in JSON, as 1.x does. 3 refuses MessagePack, and writes 5.0.
-    - 3 sends long results in chunks without "partial"; 2 marks them, as 1.x does.
+    - 2 answers in MessagePack to who accepts it, and writes 5.0 as 5 in JSON, as 1.x does.
+    - 3.0 to 3.6 refuse MessagePack, and any query that cannot be planned, with 500 and plain text. They write 5.0.
+    - 3.7 writes MessagePack with arrays in place of maps, and 5.0 as 5 in both formats. Errors of a statement come with 200. A chunked
+      response without rows is empty.
+    - 3 has a database for each policy, and refuses a policy in the FROM clause of SHOW FIELD KEYS.
+    - 3.0 to 3.6 send long results in chunks without "partial"; 2 and 3.7 mark them, as 1.x does.
     - 3 makes databases with their first point, keeps the good lines of a request and names the others; 2 has the buckets that it was given,
       and takes all lines or none.
 
-    buckets: {'database/policy': [(measurement, tags, fields, time)]}; without a policy it is `autogen`."""
+    buckets: {'database/policy': [(measurement, tags, fields, time)]}; without a policy it is `autogen`.
+    max_hours: 3 refuses a query whose points are in more hours, as it does one that would read too many files."""
+
+    RELEASES = ('2.7.12', '3.6.0', '3.10.1')
+    max_hours = None
 
     def __init__(self, version='3.2.1', token='', buckets=()):
         self.version, self.token, self.requests, self.statements = version, token, [], []
@@ -195,7 +222,7 @@ class InfluxDBMock:
     # --- writing ---
 
     def unpack(self, body):
-        if self.major > 2 and self.minor < 7:
+        if self.is_early_3:
             return zlib.decompressobj(31).decompress(body)      # the first member
         return gzip.decompress(body)
 
@@ -233,61 +260,92 @@ class InfluxDBMock:
         seconds, rest = divmod(ns, 10**9)
         return time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime(seconds)) + (f'.{rest:09d}'.rstrip('0') if rest else '') + 'Z'
 
+    @property
+    def is_early_3(self):
+        return self.major > 2 and self.minor < 7
+
     def query(self, asked, headers, body):
-        """All points of the measurement between the times, with all fields unless "NAME"::field selects some; by tags when the statement
-        groups."""
+        """SHOW FIELD KEYS, and SELECT of all fields, of some "NAME"::field or of count(*): between two times in nanoseconds, with
+        conditions on "NAME"::tag, by tags when the statement groups, with ORDER BY time and LIMIT."""
+        accept = headers.get('Accept', '*/*')
         if headers.get('Content-Type', 'application/x-www-form-urlencoded') != 'application/x-www-form-urlencoded':
             return 400, 'invalid mime type'
-        if self.major > 2 and headers.get('Accept', '*/*') not in ('*/*', 'application/json', 'application/csv', 'text/csv'):
-            return 400, f'invalid mime type ({headers["Accept"]})'
-        text = asked['q']
+        if self.is_early_3 and accept not in ('*/*', 'application/json', 'application/csv', 'text/csv'):
+            return 500, f'invalid mime type ({accept})'
+        text, is_packed = asked['q'], accept == 'application/x-msgpack'
         self.statements.append(text)
-        if show := re.match(r'SHOW FIELD KEYS ON "(\w+)" FROM "(\w+)"', text):
-            return 200, self.field_keys(*show.groups())
-        found = re.search(r'FROM "?(\w+)"?\."?(\w+)"?\."?(\w+)"? ?', text)
+        try:
+            parts = self.field_keys(text) if text.startswith('SHOW FIELD KEYS') else self.select(text, asked, is_packed)
+        except Refused as refusal:
+            status, message = refusal.args
+            if self.is_early_3:
+                return status, message if status == 500 else {'error': message}
+            return 200, self.document({'statement_id': 0, 'error': message}, is_packed)
+        if asked.get('chunked') != 'true':
+            return 200, self.document({'statement_id': 0, **({'series': parts} if parts else {})}, is_packed)
+        if not parts and (self.major == 2 or self.is_early_3):
+            return 200, self.document({'statement_id': 0}, is_packed)
+        return 200, b''.join(self.document({'statement_id': 0, 'series': [part]}, is_packed) for part in parts)
+
+    def document(self, result, is_packed):
+        if not is_packed:
+            return json.dumps({'results': [result]}).encode() + (b'\r\n' if self.is_early_3 else b'\n' if self.major == 2 else b'')
+        if self.major == 2:
+            return packed({'results': [result]})
+        return packed([[[[list(part.values()) for part in v] if key == 'series' else v for key, v in result.items()]]])
+
+    def field_keys(self, text):
+        db, rp, measurement = re.fullmatch(r'SHOW FIELD KEYS ON "([^"]+)" FROM (?:"([^"]+)"\.)?(?:"([^"]+)"|/\.\*/)', text).groups()
+        name = db if self.major > 2 else self.bucket(db, rp or '')
+        if name not in self.buckets:
+            raise Refused(404, f'Database {db} not found' if self.major > 2 and not self.is_early_3 else f'database not found: {db}')
+        if self.major > 2 and rp:
+            raise Refused(500, 'error while planning query: This feature is not implemented: retention policy in from clause')
+        kinds, keys = {float: 'float', int: 'integer', str: 'string', bool: 'boolean'}, {}
+        for found, _, fields, _ in self.buckets[name]:
+            if measurement in (None, found):
+                keys.setdefault(found, set()).update((field, kinds[type(v)]) for field, v in fields.items())
+        return [{'name': found, 'columns': ['fieldKey', 'fieldType'], 'values': sorted(map(list, rows))} for found, rows in sorted(keys.items())]
+
+    def points_of(self, text, asked):
+        found = re.search(r'FROM "?(\w+)"?\."?(\w+)"?\.(?:"?(\w+)"?|/\.\*/)', text)
         if not found:
-            return 400, self.refusal('invalid', "must specify a 'db' parameter, or provide the database in the InfluxQL query")
+            raise Refused(400, "must specify a 'db' parameter, or provide the database in the InfluxQL query")
         name = self.bucket(found[1], found[2])
-        if asked.get('db', name) != name:
-            return 400, self.refusal('invalid', f'provided a database in both the parameters ({asked["db"]}) and query string ({name}) that do not match')
-        series, selected = {}, re.findall(r'"((?:\\.|[^"\\])*)"::field', text)
+        if self.is_early_3 and asked.get('db', name) != name:
+            raise Refused(400, f'provided a database in both the parameters ({asked["db"]}) and query string ({name}) that do not match')
         begin, end = (int(at[1]) if (at := re.search(rf'time {sign} (-?\d+)', text)) else None for sign in ('>=', '<'))
-        for measurement, tags, fields, at in sorted(self.buckets.get(name, []), key=lambda p: (sorted(p[1].items()), p[3])):
+        points = [p for p in self.buckets.get(name, []) if found[3] in (None, p[0]) and (begin is None or p[3] >= begin) and (end is None or p[3] < end)]
+        hours = len({p[3] // (3600 * 10**9) for p in points})
+        if self.major > 2 and self.max_hours and hours > self.max_hours:
+            raise Refused(500, f'error while planning query: External error: Query would scan {hours} Parquet files, exceeding the file limit.')
+        condition = re.search(r'time < -?\d+ AND (\(.*\))', text)
+        return [p for p in points if not condition or holds(condition[1], tuple(p[1].items()))]
+
+    def select(self, text, asked, is_packed):
+        series, selected = {}, re.findall(r'"((?:\\.|[^"\\])*)"::field', text)
+        for measurement, tags, fields, at in sorted(self.points_of(text, asked), key=lambda p: p[3], reverse='time DESC' in text):
             fields = {key: value for key, value in fields.items() if not selected or key in selected}
-            if measurement == found[3] and fields and (begin is None or at >= begin) and (end is None or at < end):
-                series.setdefault(tuple(sorted(tags.items())) if 'GROUP BY' in text else (), []).append((at, fields))
-        return 200, self.results(found[3], series, asked, self.major == 2 and headers.get('Accept') == 'application/x-msgpack')
+            if fields:
+                series.setdefault((measurement, tuple(sorted(tags.items())) if 'GROUP BY' in text else ()), []).append((at, fields))
+        limit, parts = re.search(r'LIMIT (\d+)', text), []
+        for (measurement, tags), rows in sorted(series.items()):
+            if text.startswith('SELECT count(*)'):
+                rows = [(0, collections.Counter(f'count_{name}' for _, fields in rows for name in fields))]
+            parts += self.chunks(measurement, dict(tags), rows[:int(limit[1])] if limit else rows, asked, is_packed)
+        return parts
 
-    def field_keys(self, db, measurement):
-        kinds = {float: 'float', int: 'integer', str: 'string', bool: 'boolean'}
-        rows = sorted({(name, kinds[type(v)]) for found, _, fields, _ in self.buckets.get(db, []) if found == measurement
-                       for name, v in fields.items()})
-        series = [{'name': measurement, 'columns': ['fieldKey', 'fieldType'], 'values': rows}]
-        return {'results': [{'statement_id': 0, **({'series': series} if rows else {})}]}
-
-    def results(self, measurement, series, asked, is_packed):
-        parts, chunked = [], asked.get('chunked') == 'true'
-        for tags, rows in series.items():
-            columns = sorted({name for _, fields in rows for name in fields})
-            values = [[at if asked.get('epoch') == 'ns' else self.time(at), *(self.number(fields.get(name), is_packed) for name in columns)]
-                      for at, fields in rows]
-            size = CHUNK if chunked else len(values)
-            for begin in range(0, len(values), size):
-                part = {'name': measurement, 'columns': ['time', *columns], 'values': values[begin:begin + size]}
-                if tags:
-                    part['tags'] = dict(tags)
-                if self.major == 2 and begin + size < len(values):
-                    part['partial'] = True
-                parts.append(part)
-        if not chunked or not parts:
-            answer = {'results': [{'statement_id': 0, **({'series': parts} if parts else {})}]}
-            return packed(answer) if is_packed else answer
-        if is_packed:
-            return b''.join(packed({'results': [{'statement_id': 0, 'series': [part]}]}) for part in parts)
-        return ''.join(json.dumps({'results': [{'statement_id': 0, 'series': [part]}]}) + '\n' for part in parts)
+    def chunks(self, measurement, tags, rows, asked, is_packed):
+        columns = sorted({name for _, fields in rows for name in fields})
+        values = [[at if asked.get('epoch') == 'ns' else self.time(at), *(self.number(fields.get(name), is_packed) for name in columns)]
+                  for at, fields in rows]
+        size = CHUNK if asked.get('chunked') == 'true' else len(values)
+        return [{'name': measurement, **({'tags': tags} if tags else {}), 'columns': ['time', *columns], 'values': values[begin:begin + size],
+                 **({'partial': True} if not self.is_early_3 and begin + size < len(values) else {})} for begin in range(0, len(values), size)]
 
     def number(self, value, is_packed):
-        return int(value) if self.major == 2 and not is_packed and isinstance(value, float) and value.is_integer() else value
+        has_types = self.is_early_3 or (self.major == 2 and is_packed)
+        return int(value) if not has_types and isinstance(value, float) and value.is_integer() else value
 
     def flux(self, asked, headers, body):
         """All fields of the bucket in annotated CSV. 3 has no Flux."""

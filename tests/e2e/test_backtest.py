@@ -72,7 +72,7 @@ class Test:
 
 
 def sources(t):
-    """The same points give the same, whoever has them. Only the fields that the rule reads are asked for."""
+    """The same points give the same, whoever has them."""
     script = t.file('rule.tick', RULE)
     lines = [f'cpu,host={tags["host"]} busy={fields["busy"]}i,other=1.0 {at}' for tags, fields, at in points()]
     t.influx.query('CREATE DATABASE telegraf')
@@ -86,30 +86,52 @@ def sources(t):
     compare('InfluxDB 1.6')
     t.influx.write([line.replace('busy=162i', 'busy=1i') for line in lines], 'telegraf')
     compare('hours that were read are not asked for again')
+    expect('unless that is asked for', t.backtest(script, '-json', '-from', FROM, '-to', TO, '-refresh')['alerts'], [])
     t.influx.write(lines, 'telegraf')
-    for version in '2.7.12', '3.2.1':
+    compare('and then they are replaced', '-refresh')
+    for version in InfluxDBMock.RELEASES:
         mock = InfluxDBMock(version, buckets=['telegraf'])
         mock.buckets['telegraf'] = [('cpu', tags, fields, at * 10**9) for tags, fields, at in points()]
-        if version[0] == '3':
-            refuse_long_ranges(mock)
-        name = 'v' + version[0]
-        t.member.post('/config/influxdb', {'add': {'name': name, 'enabled': True, 'urls': [mock.url], 'disable-subscriptions': True}})
-        compare(f'InfluxDB {version}', '-influxdb', name)
-        expect('only the field that is read', [s for s in mock.statements if 'SELECT' in s and 'SELECT "busy"::field FROM' not in s], [])
-        t.member.post('/config/influxdb', {'remove': [name]})
+        mock.max_hours = 1
+        t.member.post('/config/influxdb', {'add': {'name': 'mock', 'enabled': True, 'urls': [mock.url], 'disable-subscriptions': True}})
+        compare(f'InfluxDB {version}', '-influxdb', 'mock')
+        expect('the cache of another URL is not used', any('SELECT' in s for s in mock.statements), True)
+        mock.buckets['telegraf'].append(('cpu', {'host': 'a'}, {'busy': 1}, 10**9))
+        before = len(mock.statements)
+        found = t.backtest(script, '-json', '-from', '1970-01-01', '-to', '2020-06-01', '-influxdb', 'mock')
+        expect('a point of 1970 costs few queries', (found['points'], len(mock.statements) - before < 100), (1201, True))
+        text = t.backtest(t.file('nodb.tick', RULE.replace('telegraf', 'nodb')), '-influxdb', 'mock', code=1)
+        expect('its reason', bool(re.search('InfluxDB mock: nodb.autogen.cpu from .* not found', text)), True)
+        t.member.post('/config/influxdb', {'remove': ['mock']})
         mock.stop()
 
 
-def refuse_long_ranges(mock):
-    """As InfluxDB 3 Core does with more than 432 files."""
-    answer = mock.query
+def many_points(t):
+    """After 100,000 points only the needed field is asked for. A later point without it is still found, and ends the alert."""
+    t.influx.query('CREATE DATABASE many')
+    lines = [f'cpu,host=h{host} busy=2i,other=1 {START + second}' for second in range(3600) for host in range(28)]
+    lines += [f'cpu,host=h0 busy=200i,other=1 {START + 60 * minute}' for minute in range(60, 300)]
+    t.influx.write(lines + [f'cpu,host=h0 other=1 {START + 250 * 60 + 30}'], 'many')
+    script = t.file('many.tick', 'dbrp "many"."autogen"\nstream|from().measurement(\'cpu\').groupBy(\'host\')|alert().crit(lambda: "busy" > 100)')
+    found = t.backtest(script, '-json', '-from', FROM, '-to', TO)
+    expect('a point without the field', (found['points'], [a['duration'] for a in found['alerts']]), (len(lines) + 1, ['3h10m30s', '5h49m0s']))
 
-    def query(asked, headers, body):
-        bounds = [int(at) for at in re.findall(r'time [<>]=? (\d+)', asked['q'])]
-        if bounds and bounds[1] - bounds[0] > 3600 * 10**9 and headers.get('Accept', '*/*') == '*/*':
-            return 500, {'error': 'Query would scan 500 Parquet files, exceeding the file limit.'}
-        return answer(asked, headers, body)
-    mock.query = query
+
+def tasks(t):
+    """A task of a template: by its name, with other vars, and as the rule that a changed template is compared with."""
+    template = t.file('template.tick', RULE.replace('var limit = 80', 'var limit int').replace('{{ .Group }}', '{{ .TaskName }}:{{ .Group }}'))
+    t.member.post('/templates', {'id': 'template', 'type': 'stream', 'script': template.read_text()})
+    t.member.post('/tasks', {'id': 'made', 'template-id': 'template', 'vars': {'limit': {'type': 'int', 'value': 80}}})
+    higher = t.file('higher.yaml', 'limit: {type: int, value: 90}')
+
+    def alerts(*args):
+        found = t.backtest(*args, '-json', '-from', FROM, '-to', TO, '-values', 'none')
+        return [rule['alerts'] for rule in found['rules']], sorted({a['id'] for a in found['alerts']})
+    ids = ['made:host=a', 'made:host=b']
+    expect('a task', alerts('made'), ([2], ids))
+    expect('a task with other vars', alerts('made', '-vars', higher), ([0, 2], ids))
+    expect('a script has the vars of the task', alerts(template, '-compare', 'made'), ([2, 2], ids))
+    expect('a script with vars, on a file', alerts(template, '-vars', higher, '-data', t.folder / 'cpu.lines'), ([0], []))
 
 
 def batches(t):
@@ -129,7 +151,12 @@ batch
     found = t.backtest(script, '-json', '-from', FROM, '-to', TO)
     expect('a batch rule', [found['source'], found['rules'][0]['notifications'], [a['duration'] for a in found['alerts']]],
            ['119 queries', 4, ['20m0s', '20m0s']])
-    expect('too many queries', 'asks more than 1500 times' in t.backtest(script, '-last', '52w', code=1), True)
+    recent = t.file('recent.tick', script.read_text().replace('"cpu"', '"cpu" WHERE time > now() - 10m'))
+    expect('now() is the time of the query', t.backtest(recent, '-json', '-from', FROM, '-to', TO)['rules'][0]['notifications'], 4)
+    found = t.backtest(script, '-json', '-last', '52w', '-to', TO)
+    expect('a range with too many queries is shortened', [found['source'], found['shortened-from'], found['rules'][0]['alerts'],
+                                                          [left['node'] for left in found['left-out']]],
+           ['1500 queries', '2019-01-02T10:00:00Z', 2, ['range']])
 
 
 def mistakes(t):
@@ -146,6 +173,13 @@ def mistakes(t):
     data = t.folder / 'cpu.lines'
     expect('-at-most', '4 notifications are more than 3' in t.backtest(script, '-data', data, '-at-most', '3', code=2), True)
     t.backtest(script, '-data', data, '-at-most', '4')
+    topic = t.file('topic.tick', RULE[:RULE.index('.slack()')] + ".topic('ops')")
+    expect('-at-most without handlers', '4 events are more than 3' in t.backtest(topic, '-data', data, '-at-most', '3', code=2), True)
+    text = t.backtest(t.file('typo.tick', RULE.replace('"busy"', '"bussy"')), '-from', FROM, '-to', TO, code=1)
+    expect('a misspelt field', 'typo.tick: line 7: eval fails for each point' in text, True)
+    rare = t.file('rare.tick', RULE.replace('.groupBy(', '.where(lambda: "host" == \'c\').groupBy('))
+    found = t.backtest(rare, '-json', '-from', FROM, '-to', TO)
+    expect('a condition that no series meets', (found['points'], [left['node'] for left in found['left-out']]), (0, ['from']))
 
 
 def nothing_leaves(t):
@@ -281,7 +315,7 @@ def main():
                                                                    f'  urls = ["{influx.url}"]\n  disable-subscriptions = true\n  default = true\n'))
         member.start()
         t = Test(influx, member)
-        for part in sources, batches, mistakes, nothing_leaves, only_reads, what_was_raised, ends:
+        for part in sources, many_points, tasks, batches, mistakes, nothing_leaves, only_reads, what_was_raised, ends:
             part(t)
     except Failed as failure:
         print(f'FAILED: {failure}')

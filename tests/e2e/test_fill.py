@@ -215,6 +215,46 @@ data|window().period(5m)|count('v').as('n')|alert().crit(lambda: "n" > 10).post(
     sink.close()
 
 
+def learnt(t):
+    """Rules that need more than a window: their first live point alerts as if they had always run."""
+    now, sink = int(time.time()), Sink()
+    t.influx.write([f'learnt,host=a high=95,usual={50 + k % 3} {now - 60 * k}' for k in range(1, 300)] + [f'beat,host=gone v=1 {now - 1}'])
+    rules = {'long': '|stateDuration(lambda: "high" > 90).as(\'d\')|alert().crit(lambda: "d" >= int(2h / 1s))',
+             'often': '|stateCount(lambda: "high" > 90).as(\'n\')|alert().crit(lambda: "n" >= 200)',
+             'eval': '|eval(lambda: sigma("usual")).as(\'s\')|alert().crit(lambda: "s" > 3.0)',
+             'sigma': '|alert().crit(lambda: sigma("usual") > 3.0)'}
+    ending = f""".id('{{{{ .TaskName }}}} {{{{ index .Tags "host" }}}}').stateChangesOnly().post('{sink.url}')"""
+    for name, nodes in rules.items():
+        define(t.member, name, f"stream|from().measurement('learnt').groupBy('host'){nodes}{ending}")
+    define(t.member, 'beat', f"stream|from().measurement('beat').groupBy('host')|deadman(0.0, 1s){ending}")
+    t.feed([f'learnt,host=a high=95,usual=99 {now}'])
+    wanted = {f'{name} a' for name in rules} | {'beat gone'}
+    wait_for(f'alerts of {wanted}', lambda: {d.event['id'] for d in sink.all()} == wanted)
+    print('ok: state nodes, sigma and deadman know the past', flush=True)
+    for name in [*rules, 'beat']:
+        t.member.request('DELETE', f'/kapacitor/v1/tasks/{name}')
+    sink.close()
+
+
+def releases(t):
+    """With each InfluxDB, a window has the points that lack its field, and a whole float is a float."""
+    now = int(time.time())
+    points = [('jobs', {'host': 'a'}, {'runs': 1, **({'errors': 3.0} if k % 20 == 0 else {})}, (now - 60 * k) * 10**9) for k in range(1, 100)]
+    t.influx.write([f'jobs,host=a runs=1i{",errors=3" * ("errors" in fields)} {at}' for _, _, fields, at in points], precision='ns')
+    mocks = [InfluxDBMock(version) for version in InfluxDBMock.RELEASES]
+    for k, source in enumerate([*mocks, t.influx]):
+        source.buckets = {'d': points}
+        t.member.post('/config/influxdb/main', {'set': {'urls': [source.url]}})
+        define(t.member, f'jobs{k}', """stream|from().measurement('jobs').groupBy('host')|default().field('errors', 0.0)
+            |eval(lambda: "errors" * 100.0).as('e')|window().period(2h)|mean('e')|httpOut('out')""")
+        t.member.write(f'jobs,host=a runs=1i {now}', 'd', precision='s')
+        wait_for(f'the mean of 100 points from {getattr(source, "version", "1.6")}', lambda k=k: output(t.member, f'jobs{k}') == {'a': 12})
+        t.member.request('DELETE', f'/kapacitor/v1/tasks/jobs{k}')
+    for mock in mocks:
+        mock.stop()
+    print('ok: each InfluxDB fills a window', flush=True)
+
+
 def not_filled(t):
     """Nodes that need all points there ever were."""
     define(t.member, 'sums', "stream|from().measurement('m')|cumulativeSum('v')|window().period(1m)|log()")
@@ -310,7 +350,7 @@ def main():
         unavailable = Unavailable(folder)
         member.start()
         t = Test(influx, member)
-        for part in counted, subscribed, hourly, meanwhile, closed, not_filled, replicas:
+        for part in counted, subscribed, hourly, meanwhile, closed, learnt, releases, not_filled, replicas:
             part(t)
         unavailable.check()
     except Failed as failure:

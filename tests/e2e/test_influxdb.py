@@ -234,8 +234,8 @@ def version_3(member):
 
 
 def long_results(member):
-    """Results in several chunks, which InfluxDB 2 marks and InfluxDB 3 does not: each series is one batch."""
-    for version in ('2.7.12', '3.2.1'):
+    """Results in several chunks, which InfluxDB 3.0 to 3.6 do not mark: each series is one batch."""
+    for version in InfluxDBMock.RELEASES:
         long = InfluxDBMock(version, buckets=['d'])
         long.buckets['d'] = [('m', {'host': host}, {'v': 1.0}, START * 10**9 + i) for host, n in (('a', 25000), ('b', 10000), ('c', 3)) for i in range(n)]
         override(member, '', {'add': {'name': 'long', 'enabled': True, 'urls': [long.url], 'disable-subscriptions': True}})

@@ -141,6 +141,23 @@ def clocks(t):
     expect('a deleted replay is gone', t.member.request('GET', '/kapacitor/v1/replays/real')[0], 404)
 
 
+def replayed_output(t):
+    """The endpoint of a disabled task has the values of a running replay."""
+    t.file('pause.srpl').write_text(''.join(f'd\nautogen\nm,host=a v={v} {at * 10**9}\n' for v, at in ((7, START), (8, START + 3600))))
+    t.member.stop()
+    t.member.start()
+    t.member.post('/tasks', {'id': 'shown', 'script': 'dbrp "d"."autogen"\nstream|from()|httpOut(\'last\')'})
+    t.client('replay', '-task', 'shown', '-recording', 'pause', '-real-clock', '-replay-id', 'shown', '-no-wait')
+
+    def value():
+        status, text = t.member.request('GET', '/kapacitor/v1/tasks/shown/last')
+        return [s['values'][0][1] for s in json.loads(text)['series'] or []] if status == 200 else status
+    wait_for('the value of the replay', lambda: value() == [7])
+    t.client('delete', 'replays', 'shown')
+    wait_for('it goes with the replay', lambda: value() == 404)
+    print('ok: httpOut of a running replay', flush=True)
+
+
 def batches(t):
     t.influx.write([f'm,host={h} v={i} {START + i}' for i in range(600) for h in 'ab'])
     want = [['2020-01-01T00:05:00Z', 'a', sum(range(300))], ['2020-01-01T00:05:00Z', 'b', sum(range(300))],
@@ -209,12 +226,12 @@ def types(t):
     t.influx.query('CREATE DATABASE typed')
     t.influx.write([f'm,host=a f=5,i=9007199254740993i {START}', f'm,host=b f=0.5,i=2i {START + 1}'], 'typed')
     expect('types of InfluxDB 1', recorded('typed1'), want)
-    for version in '2.7.12', '3.2.1':
+    for version in InfluxDBMock.RELEASES:
         mock = InfluxDBMock(version, buckets=['typed'])
         mock.buckets['typed'] = [('m', {'host': 'a'}, {'f': 5.0, 'i': 9007199254740993}, START * 10**9),
                                  ('m', {'host': 'b'}, {'f': .5, 'i': 2}, (START + 1) * 10**9)]
         t.member.post('/config/influxdb', {'add': {'name': 'mock', 'enabled': True, 'urls': [mock.url], 'disable-subscriptions': True}})
-        expect(f'types of InfluxDB {version}', recorded('typed' + version[0], '-cluster', 'mock'), want)
+        expect(f'types of InfluxDB {version}', recorded('typed' + version, '-cluster', 'mock'), want)
         t.member.post('/config/influxdb', {'remove': ['mock']})
         mock.stop()
 
@@ -262,7 +279,7 @@ def main():
                                    ('quiet', 'stream', STREAM[:STREAM.index('    |influxDBOut')])):
             member.post('/tasks', {'id': name, 'type': kind, 'script': script, 'dbrps': [{'db': 'd', 'rp': 'autogen'}]})
         t = Test(influx, member)
-        for part in streams, clocks, batches, several_queries, queries, types, reference_files:
+        for part in streams, clocks, replayed_output, batches, several_queries, queries, types, reference_files:
             part(t)
     except Failed as failure:
         print(f'FAILED: {failure}')

@@ -149,6 +149,13 @@ enum kap_status kap_match_new(struct kap_str text, struct kap_match **ret, struc
     return KAP_OK;
 }
 
+const struct kap_sym *kap_match_name(const struct kap_match *m, size_t i)
+{
+    if (i >= m->n)
+        return NULL;
+    return m->names[i].asked ? m->names[i].asked : m->names[i].key;
+}
+
 void kap_match_free(struct kap_match *m)
 {
     if (!m)

@@ -12,6 +12,8 @@ struct kap_match;
 /* Fails with "invalid match expression: ..". */
 enum kap_status kap_match_new(struct kap_str text, struct kap_match **ret, struct kap_error *err);
 void kap_match_free(struct kap_match *m); /* NULL is fine */
+/* The i-th name of a tag or field that it reads; NULL: there are no more. */
+const struct kap_sym *kap_match_name(const struct kap_match *m, size_t i);
 /* *ret is false if it fails. */
 enum kap_status kap_match_eval(struct kap_match *m, const struct kap_event *ev, bool *ret, struct kap_error *err);
 

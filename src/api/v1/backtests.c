@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "config/definitions/handlers.h"
 #include "config/definitions/overrides.h"
+#include "config/definitions/silences.h"
 #include "lang/tick/tick.h"
 #include "tasks/task.h"
 
@@ -72,10 +73,12 @@ static json_t *find_task(const struct making *m, struct kap_str id)
     return NULL;
 }
 
-static void add_script(const struct making *m, struct kap_str name, const json_t *from, json_t *vars)
+static void add_script(const struct making *m, struct kap_str name, struct kap_str task, const json_t *from,
+                       json_t *vars)
 {
     json_t *script = json_object(), *list = json_object_get(m->to, "scripts");
     json_object_set_new(script, "name", json_stringn(name.p, name.n));
+    json_object_set_new(script, "task", json_stringn(task.n ? task.p : "", task.n));
     json_object_set(script, "script", json_object_get(from, "script"));
     if (json_is_object(vars))
         json_object_set(script, "vars", vars);
@@ -109,25 +112,28 @@ static bool add_rule(const struct making *m)
     json_t *vars = merged_vars(has_script ? NULL : task, m->body);
     const bool is_stored = !has_script && json_object_size(json_object_get(m->body, "vars")) == 0;
     const bool allowed = is_stored || check_host(m, has_script ? m->body : task, vars);
-    add_script(m, name.n ? name : id.n ? id : KAP_STR("script"), has_script ? m->body : task, vars);
+    add_script(m, name.n ? name : id.n ? id : KAP_STR("script"), id, has_script ? m->body : task, vars);
     json_decref(vars);
     json_object_set(m->to, "dbrps", json_object_get(task, "dbrps"));
     json_decref(task);
     return allowed;
 }
 
-/* "compare": the ID of a task, or {"name", "script", "vars"}. */
+/* "compare": the ID of a task, or {"name", "script", "vars"}. A script without vars gets those of the task that it replaces. */
 static bool add_other(const struct making *m)
 {
     const json_t *other = json_object_get(m->body, "compare");
     if (json_is_object(other) && kap_body_str(other, "script").n) {
-        add_script(m, kap_body_str(other, "name"), other, json_object_get(other, "vars"));
+        add_script(m, kap_body_str(other, "name"), KAP_STR(""), other, json_object_get(other, "vars"));
         return check_host(m, other, json_object_get(other, "vars"));
     }
     const struct kap_str id = kap_body_str(m->body, "compare");
     json_t *task = id.n ? find_task(m, id) : NULL;
     if (task) {
-        add_script(m, id, task, json_object_get(task, "vars"));
+        add_script(m, id, id, task, json_object_get(task, "vars"));
+        if (kap_body_str(m->body, "script").n && !json_object_get(m->body, "vars"))
+            json_object_set(json_array_get(json_object_get(m->to, "scripts"), 0), "vars",
+                            json_object_get(task, "vars"));
         if (json_array_size(json_object_get(m->to, "dbrps")) == 0)
             json_object_set(m->to, "dbrps", json_object_get(task, "dbrps"));
     }
@@ -244,7 +250,7 @@ static void add_config(const struct making *m)
 
 static void copy_texts(const struct making *m)
 {
-    static const char *const keys[] = { "values", "influxdb" };
+    static const char *const keys[] = { "values", "influxdb", "refresh" };
     const json_t *dbrps = json_object_get(m->body, "dbrps"), *longer = json_object_get(m->body, "long");
     for (size_t i = 0; i < KAP_COUNT(keys); i++)
         json_object_set(m->to, keys[i], json_object_get(m->body, keys[i]));
@@ -261,6 +267,8 @@ static void answer(struct making *m)
     add_handlers(m);
     add_raised(m);
     add_config(m);
+    if (m->api->silences && kap_silences_any(kap_stored_silences_registry(m->api->silences)))
+        json_object_set_new(m->to, "silences", json_true());
     char *text = json_dumps(m->to, JSON_COMPACT);
     if (text)
         kap_backtest_answer(m->rq, kap_str(text));
@@ -285,6 +293,6 @@ static void run_backtest(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_backtests[] = {
     { "POST", "/backtests", run_backtest, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0,
-      NULL, "script name task vars dbrps compare values long from to influxdb" },
+      NULL, "script name task vars dbrps compare values long from to influxdb refresh" },
     { 0 },
 };

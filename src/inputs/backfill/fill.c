@@ -1,12 +1,10 @@
 #include "inputs/backfill/fill.h"
 
 #include "base/mem.h"
-#include "stream/nodes/from.h"
 #include "inputs/backfill/sources.h"
-#include "stream/runtime/columns.h"
 #include "stream/runtime/filling.h"
-#include "stream/runtime/plan.h"
 #include "stream/runtime/reach.h"
+#include "stream/runtime/util.h"
 
 #include <stdatomic.h>
 
@@ -29,31 +27,9 @@ struct filling {
 
 /* --- what is read --- */
 
-static void add_sources(struct kap_past_sources *s, const struct kap_graph *g)
+static void add_sources(struct kap_past_sources *s, struct kap_graph *g)
 {
     kap_past_sources_add(s, g, g->dbrps, g->ndbrps);
-}
-
-/* Fields that the nodes below from() read. */
-static void add_columns(struct kap_columns *c, struct kap_graph *g)
-{
-    kap_plan_make(g);
-    for (size_t i = 0; i < g->n; i++) {
-        const struct kap_graph_node *n = g->nodes[i];
-        if (n->type != &kap_node_from)
-            continue;
-        kap_columns_below(n, c);
-        kap_columns_expr(c, ((const struct kap_from *)n->config)->where);
-    }
-}
-
-/* Without a name all fields are read: a point needs one. */
-static void choose_fields(struct kap_past_sources *s, const struct kap_columns *c)
-{
-    for (size_t i = 0; i < s->n && !c->all; i++) {
-        s->v[i].fields = c->names;
-        s->v[i].nfields = c->n;
-    }
 }
 
 static struct kap_past_query query_of(const struct kap_past_fill *f, const struct kap_past_sources *s, int64_t from_ns)
@@ -69,7 +45,7 @@ static struct kap_past_query query_of(const struct kap_past_fill *f, const struc
 
 /* --- how far back --- */
 
-static enum kap_status find_interval(const struct kap_past_fill *f, const struct kap_graph *g, int64_t *ret,
+static enum kap_status find_interval(const struct kap_past_fill *f, struct kap_graph *g, int64_t *ret,
                                      struct kap_error *err)
 {
     struct kap_past_sources s = { .cluster = KAP_STR("") };
@@ -147,18 +123,14 @@ static void begin_task(const struct kap_past_fill *f, struct kap_past_task *aske
 static enum kap_status read_all(struct filling *f, struct kap_error *err)
 {
     struct kap_past_sources s = { .cluster = KAP_STR("") };
-    struct kap_columns columns = { 0 };
     int64_t from_ns = INT64_MAX;
     for (size_t i = 0; i < f->n; i++) {
         struct kap_past_task *t = f->tasks[i].asked;
         from_ns = KAP_MIN(from_ns, t->from_ns);
         add_sources(&s, t->graph);
-        add_columns(&columns, t->graph);
     }
-    choose_fields(&s, &columns);
     const struct kap_past_query q = query_of(f->f, &s, from_ns);
     const enum kap_status st = kap_past_read(&q, take_point, f, err);
-    kap_columns_done(&columns);
     kap_past_sources_done(&s);
     return st;
 }

@@ -9,20 +9,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FORM "kapacitor past 1\n"
+#define FORM "kapacitor past 2\n"
 #define FILE_BYTES ((size_t)1 << 30) /* unpacked */
+#define BLOCK_BYTES 4096
 #define HOUR_NS (3600 * INT64_C(1000000000))
 
-/* What was asked for, as text; it stands in the file, too. */
-static void write_key(const struct kap_past_source *s, struct kap_buf *b)
+/* The key stands in the file, too. */
+static void write_key(struct kap_str key, struct kap_buf *b)
 {
-    const struct kap_str parts[] = { s->cluster, s->db, s->rp, s->measurement };
-    kap_buf_adds(b, FORM);
-    for (size_t i = 0; i < KAP_COUNT(parts); i++)
-        kap_buf_addf(b, "%zu %.*s\n", parts[i].n, KAP_STR_ARG(parts[i]));
-    for (size_t i = 0; i < s->nfields; i++)
-        kap_buf_addf(b, "%u %s\n", s->fields[i]->n, s->fields[i]->s);
-    kap_buf_addc(b, '\n');
+    kap_buf_addf(b, FORM "%zu\n", key.n);
+    kap_buf_add(b, key);
 }
 
 static char *path_of(const char *folder, const struct kap_buf *key, int64_t hour_ns)
@@ -54,19 +50,19 @@ static size_t unpacked_size(const struct kap_buf *packed)
     return KAP_MIN((size_t)n, FILE_BYTES);
 }
 
-bool kap_kept_load(const char *folder, const struct kap_past_source *s, int64_t hour_ns, struct kap_past_points *to)
+bool kap_kept_load(const char *folder, struct kap_str key, int64_t hour_ns, const struct kap_sym *db,
+                   const struct kap_sym *rp, struct kap_past_points *to)
 {
-    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    KAP_AUTO_BUF struct kap_buf head = { 0 };
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    write_key(s, &key);
-    KAP_AUTO_FREE char *path = path_of(folder, &key, hour_ns);
+    write_key(key, &head);
+    KAP_AUTO_FREE char *path = path_of(folder, &head, hour_ns);
     if (!read_all(path, &packed) || !kap_gunzip(kap_buf_str(&packed), unpacked_size(&packed), &text) ||
-        !kap_str_has_prefix(kap_buf_str(&text), kap_buf_str(&key)))
+        !kap_str_has_prefix(kap_buf_str(&text), kap_buf_str(&head)))
         return false;
     struct kap_past_points *points = kap_past_points_new();
-    const bool ok = kap_past_points_read(points, kap_strn(text.p + key.n, text.n - key.n), kap_sym(s->db),
-                                         kap_sym(s->rp), NULL) == KAP_OK;
+    const bool ok = kap_past_points_read(points, kap_strn(text.p + head.n, text.n - head.n), db, rp, NULL) == KAP_OK;
     if (ok)
         kap_past_points_move(to, points);
     kap_past_points_free(points);
@@ -86,18 +82,20 @@ static bool write_all(const char *path, const struct kap_buf *text)
     return ok;
 }
 
-void kap_kept_save(const char *folder, const struct kap_past_source *s, int64_t hour_ns,
-                   const struct kap_past_points *points)
+uint64_t kap_kept_save(const char *folder, struct kap_str key, int64_t hour_ns, const struct kap_past_points *points)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
-    write_key(s, &text);
+    write_key(key, &text);
     KAP_AUTO_FREE char *path = path_of(folder, &text, hour_ns);
+    if (kap_past_points_count(points) == 0) {
+        (void)unlink(path); /* it had points when it was read before */
+        return 0;
+    }
     KAP_AUTO_FREE char *parent = kap_strndup(path, (size_t)(strrchr(path, '/') - path));
     kap_past_points_write(points, &text);
     kap_gzip(kap_buf_str(&text), &packed);
-    if (kap_make_folder(parent, 0700, NULL) == KAP_OK)
-        (void)write_all(path, &packed);
+    return kap_make_folder(parent, 0700, NULL) == KAP_OK && write_all(path, &packed) ? packed.n + BLOCK_BYTES : 0;
 }
 
 /* --- the limit --- */

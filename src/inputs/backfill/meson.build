@@ -1,9 +1,11 @@
 sources += files(
-    'fields.c',
+    'condition.c',
     'fill.c',
     'kept.c',
     'pack.c',
     'points.c',
     'reader.c',
+    'schema.c',
+    'select.c',
     'sources.c',
 )

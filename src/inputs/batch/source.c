@@ -9,7 +9,7 @@ struct kap_batch_source {
     const struct kap_query *query;     /* NULL: Flux */
     const struct kap_query_flux *flux; /* NULL: InfluxQL */
     int64_t every_ns, offset_ns;
-    bool align;
+    bool align, is_past;
     const struct kap_zone *zone;
     struct kap_influxql *influxql;
     struct kap_cron *cron; /* NULL: every */
@@ -81,6 +81,11 @@ void kap_batch_source_free(struct kap_batch_source *s)
     kap_influxql_free(s->influxql);
     kap_cron_free(s->cron);
     kap_free(s);
+}
+
+void kap_batch_source_in_past(struct kap_batch_source *s)
+{
+    s->is_past = true;
 }
 
 const struct kap_graph_node *kap_batch_source_node(const struct kap_batch_source *s)
@@ -155,7 +160,9 @@ int64_t kap_batch_source_progress(const struct kap_batch_source *s, int64_t anch
 int64_t kap_batch_source_text(const struct kap_batch_source *s, int64_t tick_ns, struct kap_buf *out)
 {
     const int64_t stop_ns = tick_ns - s->offset_ns;
-    if (s->query)
+    if (s->query && s->is_past)
+        kap_influxql_print_at(s->influxql, stop_ns - s->query->period_ns, stop_ns, tick_ns, out);
+    else if (s->query)
         kap_influxql_print(s->influxql, stop_ns - s->query->period_ns, stop_ns, out);
     else
         kap_buf_add(out, s->flux->text);

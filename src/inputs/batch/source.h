@@ -18,6 +18,8 @@ const struct kap_graph_node **kap_batch_source_nodes(const struct kap_graph *g, 
 enum kap_status kap_batch_source_new(const struct kap_graph_node *node, const struct kap_zone *zone,
                                      struct kap_batch_source **ret, struct kap_error *err);
 void kap_batch_source_free(struct kap_batch_source *s); /* NULL is fine */
+/* Its ticks are in the past: now() in its InfluxQL is the time of the tick. */
+void kap_batch_source_in_past(struct kap_batch_source *s);
 
 const struct kap_graph_node *kap_batch_source_node(const struct kap_batch_source *s);
 int64_t kap_batch_source_offset(const struct kap_batch_source *s);

@@ -67,5 +67,8 @@ enum kap_status kap_influxql_fill(struct kap_influxql *q, struct kap_value fill,
 
 /* The text with "time >= START AND time < STOP" added to its condition. */
 void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, struct kap_buf *out);
+/* The same for a query of the past: now() in its condition is replaced by a time. */
+void kap_influxql_print_at(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, int64_t now_ns,
+                           struct kap_buf *out);
 
 #endif

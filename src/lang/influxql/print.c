@@ -217,13 +217,34 @@ static void add_tail(struct kap_buf *b, const struct ql_select *s)
     }
 }
 
-void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, struct kap_buf *out)
+/* `now_ns`: the time that stands in place of now(); NULL: none does. */
+static void add_condition(struct kap_buf *b, const struct ql_expr *e, const int64_t *now_ns)
+{
+    if (now_ns && e->kind == QL_EXPR_CALL && e->nargs == 0 && kap_str_is_nocase(e->text, "now")) {
+        kap_buf_addc(b, '\'');
+        kap_time_rfc3339nano(b, *now_ns);
+        kap_buf_addc(b, '\'');
+    } else if (now_ns && e->kind == QL_EXPR_PAREN) {
+        kap_buf_addc(b, '(');
+        add_condition(b, e->right, now_ns);
+        kap_buf_addc(b, ')');
+    } else if (now_ns && e->kind == QL_EXPR_BINARY) {
+        add_condition(b, e->left, now_ns);
+        kap_buf_addf(b, " %s ", ql_op_text(e->op));
+        add_condition(b, e->right, now_ns);
+    } else {
+        ql_expr_print(b, e);
+    }
+}
+
+static void print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, const int64_t *now_ns,
+                  struct kap_buf *out)
 {
     const struct ql_select *s = q->select;
     add_fields(out, s);
     kap_buf_adds(out, " WHERE ");
     if (s->condition) {
-        ql_expr_print(out, s->condition);
+        add_condition(out, s->condition, now_ns);
         kap_buf_adds(out, " AND ");
     }
     add_bounds(out, start_ns, stop_ns);
@@ -232,4 +253,15 @@ void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t 
         add_dim(out, q, &q->dims[i], start_ns);
     }
     add_tail(out, s);
+}
+
+void kap_influxql_print(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, struct kap_buf *out)
+{
+    print(q, start_ns, stop_ns, NULL, out);
+}
+
+void kap_influxql_print_at(const struct kap_influxql *q, int64_t start_ns, int64_t stop_ns, int64_t now_ns,
+                           struct kap_buf *out)
+{
+    print(q, start_ns, stop_ns, &now_ns, out);
 }

@@ -260,6 +260,20 @@ bool kap_influxdb_name(struct kap_influxdb *db, struct kap_str cluster, struct k
     return s;
 }
 
+/* A token of InfluxDB 2 selects the organization. Only its hash is shown. */
+void kap_influxdb_identity(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret)
+{
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
+    if (!s)
+        return;
+    for (size_t i = 0; i < s->nurls; i++) {
+        const char *at = strrchr(s->urls[i], '@'); /* a password stands before it */
+        kap_buf_addf(ret, "%s ", at ? at + 1 : s->urls[i]);
+    }
+    kap_buf_addf(ret, "%s %08x", s->username, (unsigned)kap_str_hash(kap_str(s->token)));
+    kap_influxdb_settings_unref(s);
+}
+
 enum kap_status kap_influxdb_check(struct kap_influxdb *db, struct kap_str cluster, struct kap_error *err)
 {
     struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, err);

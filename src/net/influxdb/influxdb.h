@@ -47,6 +47,8 @@ struct kap_influxdb *kap_influxdb_new(const struct kap_influxdb_cluster *cluster
 void kap_influxdb_configure(struct kap_influxdb *db, const struct kap_influxdb_cluster *clusters, size_t n);
 /* For the process of a backtest: queries that write or send data are refused. Called before the first query. */
 void kap_influxdb_only_read(struct kap_influxdb *db);
+/* A query fails when nothing has arrived for this time, unless its cluster has a timeout. Called before the first query. */
+void kap_influxdb_limit_silence(struct kap_influxdb *db, int64_t ns);
 /* Commands and pings under way, and later ones, fail at once: before an end that must not wait for a network. */
 void kap_influxdb_cancel(struct kap_influxdb *db);
 /* From now on what waits is kept in a folder, and what is there is sent. Called once, before the first write. KAP_ESTATE:
@@ -76,6 +78,8 @@ void kap_influxdb_on_end(struct kap_influxdb *db,
                          void (*end)(void *ctx, const struct kap_influxdb_write *w, int64_t ready_ns), void *ctx);
 /* The name of an InfluxDB, "" being the default one; false: there is none. */
 bool kap_influxdb_name(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret);
+/* Appends its URLs and its user, which determine the data that it returns; nothing if there is no such InfluxDB. */
+void kap_influxdb_identity(struct kap_influxdb *db, struct kap_str cluster, struct kap_buf *ret);
 /* Waits until what was written before this call is accepted or given up, but no longer than timeout_ns. */
 void kap_influxdb_settle(struct kap_influxdb *db, int64_t timeout_ns);
 /* Not 0: more is waiting than an InfluxDB that works can take at once, so nothing new should come. room(ctx) is called when

@@ -22,7 +22,7 @@ struct kap_influxdb_settings {
     char **urls;
     size_t nurls;
     atomic_size_t url;     /* the one that answered last */
-    atomic_bool json_only; /* it has refused MessagePack */
+    atomic_bool json_only; /* it sends no MessagePack that can be read */
     bool is_default, insecure_skip_verify, gzip;
     struct kap_influxdb_keeping keeping;
     int64_t timeout_ns; /* as configured */
@@ -96,7 +96,8 @@ struct kap_influxdb_sender { /* of one cluster */
 struct kap_influxdb {
     kap_mutex lock;
     bool stopping;
-    bool only_reads; /* see kap_influxdb_only_read() */
+    int64_t silence_ns; /* see kap_influxdb_limit_silence() */
+    bool only_reads;    /* see kap_influxdb_only_read() */
     _Atomic bool cancelled;
     uint64_t requests;                    /* to write, ever: each has a number */
     struct kap_influxdb_sender **senders; /* those that are gone last */

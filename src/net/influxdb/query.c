@@ -3,6 +3,7 @@
 
 #include "base/gotime.h"
 #include "base/blocked.h"
+#include "base/duration.h"
 #include "base/http.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -29,6 +30,7 @@ struct reading {
     struct kap_buf *copy; /* NULL: none */
     long status;
     bool began, stopped;
+    long silence_s; /* after which the query fails; 0: never */
     struct kap_error *err;
     enum kap_status outcome;
     struct kap_buf refusal; /* what a status other than 200 came with */
@@ -75,9 +77,13 @@ static void ask(const struct kap_influxdb_settings *s, const char *url, const ch
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, r->why);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, take_answer);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, r);
+    curl_easy_setopt(h, CURLOPT_LOW_SPEED_LIMIT, r->silence_s ? 1L : 0L);
+    curl_easy_setopt(h, CURLOPT_LOW_SPEED_TIME, r->silence_s);
     const CURLcode code = kap_http_perform(h, r->cancel);
     curl_easy_getinfo(h, CURLINFO_RESPONSE_CODE, &r->status);
-    if (code != CURLE_OK && !r->stopped) {
+    if (code == CURLE_OPERATION_TIMEDOUT && r->silence_s) {
+        r->outcome = kap_fail(r->err, KAP_ETIMEOUT, "no response for %ld s", r->silence_s);
+    } else if (code != CURLE_OK && !r->stopped) {
         r->outcome = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ? KAP_ETIMEOUT : KAP_EIO;
         (void)kap_fail(r->err, KAP_EIO, "%s", kap_blocked_problem(code, r->why));
     }
@@ -121,6 +127,7 @@ static enum kap_status run(struct kap_influxdb *db, struct kap_str cluster, cons
     if (!s)
         return KAP_ENOTFOUND;
     r->err = err ? err : &local;
+    r->silence_s = s->timeout_ns ? 0 : (long)(db->silence_ns / KAP_S);
     r->handle = kap_influxdb_take_handle(db);
     const enum kap_status st = r->handle ? ask_any(s, path, r)
                                          : kap_fail(err, KAP_EINTERNAL, "the HTTP client could not be set up");
@@ -128,6 +135,11 @@ static enum kap_status run(struct kap_influxdb *db, struct kap_str cluster, cons
     kap_buf_done(&r->refusal);
     kap_influxdb_settings_unref(s);
     return st;
+}
+
+void kap_influxdb_limit_silence(struct kap_influxdb *db, int64_t ns)
+{
+    db->silence_ns = ns;
 }
 
 /* --- queries that write --- */
@@ -162,8 +174,13 @@ static enum kap_status end_result(void *ctx, struct kap_error *err)
 
 enum types { TYPES_NONE, TYPES_PACKED, TYPES_JSON }; /* whether the answer has them, and in which form */
 
+struct response { /* what it shows about the formats of the server */
+    long status;
+    bool is_unpacked, lacks_keys;
+};
+
 static enum kap_status ask_influxql(struct kap_influxdb *db, const struct kap_influxdb_query *q, enum types types,
-                                    kap_result_fn fn, void *ctx, long *status, struct kap_error *err)
+                                    kap_result_fn fn, void *ctx, struct response *ret, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf path = { 0 };
     kap_buf_adds(&path, "query?"); /* without a `db`: InfluxDB 3 compares even an empty one with that of the text */
@@ -173,48 +190,57 @@ static enum kap_status ask_influxql(struct kap_influxdb *db, const struct kap_in
     kap_influxdb_parameter(&path, "q", q->text);
     struct kap_result *result = kap_result_new(q->by_name, fn, ctx);
     if (types != TYPES_NONE)
-        kap_result_keep_types(result, types == TYPES_JSON);
+        kap_result_keep_types(result);
     struct reading r = { .reader = { result, feed_result, end_result },
                          .cancel = q->cancel,
                          .copy = q->copy,
                          .accept = types == TYPES_PACKED ? "Accept: application/x-msgpack" : NULL };
     const enum kap_status st = run(db, q->cluster, path.p, &r, err);
-    *status = r.status;
+    *ret = (struct response){ r.status, kap_result_is_unpacked(result), kap_result_lacks_keys(result) };
     kap_result_free(result);
     return st;
 }
 
-static bool refuses_form(long status)
+/* InfluxDB 3.0 to 3.6 respond with 500 and "invalid mime type (..)". Any other 500 says nothing about formats. */
+static bool refuses_format(const struct response *r, const struct kap_error *why)
 {
-    return status == 400 || status == 406 || status == 415;
+    return r->lacks_keys || r->status == 400 || r->status == 406 || r->status == 415 ||
+           (r->status == 500 && strstr(why->msg, "mime type"));
 }
 
-/* InfluxDB 3 has no MessagePack. What it refuses for another reason is refused a second time. */
+/* MessagePack first, as it is faster and has types. What is refused for another reason is refused a second time. */
 static enum kap_status ask_typed(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
                                  void *ctx, struct kap_error *err)
 {
-    long status = 0;
+    struct response r;
+    struct kap_error why = { 0 };
     struct kap_influxdb_settings *s = kap_influxdb_find(db, q->cluster, err);
     if (!s)
         return KAP_ENOTFOUND;
-    enum kap_status st = KAP_EINVAL;
-    if (!atomic_load(&s->json_only))
-        st = ask_influxql(db, q, TYPES_PACKED, fn, ctx, &status, err);
-    if (atomic_load(&s->json_only) || (st != KAP_OK && refuses_form(status))) {
-        st = ask_influxql(db, q, TYPES_JSON, fn, ctx, &status, err);
-        if (!refuses_form(status))
-            atomic_store(&s->json_only, true);
-    }
+    const bool packs = !atomic_load(&s->json_only);
+    enum kap_status st = ask_influxql(db, q, packs ? TYPES_PACKED : TYPES_JSON, fn, ctx, &r, &why);
+    if (packs && st != KAP_OK && refuses_format(&r, &why))
+        st = ask_influxql(db, q, TYPES_JSON, fn, ctx, &r, &why);
+    if (st == KAP_OK && r.is_unpacked)
+        atomic_store(&s->json_only, true);
     kap_influxdb_settings_unref(s);
-    return st;
+    return st == KAP_OK ? KAP_OK : kap_fail(err, st, "%s", why.msg);
+}
+
+bool kap_influxdb_sends_types(struct kap_influxdb *db, struct kap_str cluster)
+{
+    struct kap_influxdb_settings *s = kap_influxdb_find(db, cluster, NULL);
+    const bool sends = s && !atomic_load(&s->json_only);
+    kap_influxdb_settings_unref(s);
+    return sends;
 }
 
 enum kap_status kap_influxdb_query(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
                                    void *ctx, struct kap_error *err)
 {
-    long status;
+    struct response r;
     KAP_TRY(guard(db, q->text, kap_influxql_check_read_only, err));
-    return q->keep_types ? ask_typed(db, q, fn, ctx, err) : ask_influxql(db, q, TYPES_NONE, fn, ctx, &status, err);
+    return q->keep_types ? ask_typed(db, q, fn, ctx, err) : ask_influxql(db, q, TYPES_NONE, fn, ctx, &r, err);
 }
 
 /* --- Flux --- */

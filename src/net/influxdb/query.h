@@ -2,10 +2,11 @@
  * {"results":[{"series":[{"name":..,"tags":{..},"columns":["time",..],"values":[[..],..]}]}]}
  *
  * Each series is a block: all consecutive rows with the same name and tags, in however many chunks they arrive.
- * Numbers are floats, as the reference reads them, unless types are requested. JSON of InfluxDB 1 and 2 writes 5.0
- * as 5, so MessagePack is requested then; InfluxDB 3 refuses that, but its JSON writes 5.0. Nulls are missing
- * fields, and rows of nulls are left out. The block's time is that of its latest point. Memory: one series and one
- * chunk. Threads: kap_influxdb_query() from any; a kap_result belongs to one at a time. */
+ * Numbers are floats, as the reference reads them, unless types are requested. Only the MessagePack of InfluxDB 1 and
+ * 2 has types. InfluxDB 3 is asked for JSON, where since 3.7 the float 5.0 is written as 5: see
+ * kap_influxdb_sends_types(). Nulls are missing fields, and rows of nulls are left out. The block's time is that of its
+ * latest point. Memory: one series and one chunk.
+ * Threads: kap_influxdb_query() from any; a kap_result belongs to one at a time. */
 #ifndef KAP_NET_INFLUXDB_QUERY_H
 #define KAP_NET_INFLUXDB_QUERY_H
 
@@ -32,6 +33,9 @@ struct kap_influxdb_query {
 enum kap_status kap_influxdb_query(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
                                    void *ctx, struct kap_error *err);
 
+/* False: a query with keep_types was answered in JSON, where an integer may stand for a float. */
+bool kap_influxdb_sends_types(struct kap_influxdb *db, struct kap_str cluster);
+
 /* --- Flux, by POST /api/v2/query of InfluxDB 2 (and 1.8), answered with annotated CSV; see flux.h --- */
 
 struct kap_influxdb_flux {
@@ -51,13 +55,17 @@ struct kap_result;
 
 struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx);
 void kap_result_free(struct kap_result *r); /* NULL is fine */
-/* Before the first piece: integers stay integers in MessagePack, and in JSON if it distinguishes them from floats. */
-void kap_result_keep_types(struct kap_result *r, bool json_has_them);
+/* Before the first piece: what is written as an integer stays one, and MessagePack is accepted. */
+void kap_result_keep_types(struct kap_result *r);
+/* With types: the response has begun, and is not the MessagePack of InfluxDB 1 and 2. */
+bool kap_result_is_unpacked(const struct kap_result *r);
+/* It is the MessagePack of InfluxDB 3.7 and later, which has arrays in place of maps. That is not read. */
+bool kap_result_lacks_keys(const struct kap_result *r);
 enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, struct kap_error *err);
 enum kap_status kap_result_end(struct kap_result *r, struct kap_error *err);
 /* An answer that is there as a whole: does it hold an error? */
 enum kap_status kap_result_check(struct kap_str answer, struct kap_error *err);
-/* The error of an answer with a status other than 200: its own text, else "invalid response: code 502". */
+/* The error of an answer with a status other than 200: its own text, from JSON, MessagePack or plain text; else "invalid response: code 502". */
 enum kap_status kap_result_refusal(long status, struct kap_str body, struct kap_error *err);
 
 #endif

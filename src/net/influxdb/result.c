@@ -3,6 +3,8 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 
+#define REASON_BYTES 500
+
 struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx)
 {
     struct kap_result *r = KAP_NEW(struct kap_result);
@@ -13,10 +15,19 @@ struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx)
     return r;
 }
 
-void kap_result_keep_types(struct kap_result *r, bool json_has_them)
+void kap_result_keep_types(struct kap_result *r)
 {
     r->typed = true;
-    r->json_typed = json_has_them;
+}
+
+bool kap_result_is_unpacked(const struct kap_result *r)
+{
+    return r->began && (!r->is_packed || r->lacks_keys);
+}
+
+bool kap_result_lacks_keys(const struct kap_result *r)
+{
+    return r->lacks_keys;
 }
 
 void kap_result_free(struct kap_result *r)
@@ -187,7 +198,7 @@ static enum kap_status read_root(struct kap_result *r, const json_t *root, struc
         json_array_foreach(json_object_get(result, "series"), k, series)
         {
             KAP_TRY(open_series(r, statement, series, err));
-            KAP_TRY(add_rows(r->open, series, r->json_typed, err));
+            KAP_TRY(add_rows(r->open, series, r->typed, err));
         }
     }
     return KAP_OK;
@@ -216,8 +227,10 @@ static enum kap_status read_document(void *ctx, struct kap_str text, struct kap_
 static bool is_packed(struct kap_result *r, struct kap_str piece)
 {
     if (r->typed && !r->began && piece.n) {
+        const unsigned char first = (unsigned char)piece.p[0];
         r->began = true;
-        r->is_packed = (unsigned char)piece.p[0] >= 0x80;
+        r->is_packed = first >= 0x80;
+        r->lacks_keys = (first & 0xf0) == 0x90 || first == 0xdc || first == 0xdd;
     }
     return r->is_packed;
 }
@@ -225,7 +238,8 @@ static bool is_packed(struct kap_result *r, struct kap_str piece)
 enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, struct kap_error *err)
 {
     if (is_packed(r, piece))
-        return kap_result_feed_packed(r, piece, err);
+        return r->lacks_keys ? kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the response has no keys")
+                             : kap_result_feed_packed(r, piece, err);
     if (kap_json_split_feed(&r->split, piece, read_document, r, err) == KAP_OK)
         return KAP_OK;
     return err ? err->status : KAP_EINVAL;
@@ -263,16 +277,32 @@ enum kap_status kap_result_check(struct kap_str answer, struct kap_error *err)
     return st;
 }
 
-/* InfluxDB 1.x says {"error":".."}, InfluxDB 2 {"code":"..","message":".."}. */
+/* The first line of a body in plain text; "": it is a page of a proxy, or no text. */
+static struct kap_str plain_reason(struct kap_str body)
+{
+    struct kap_str line = kap_str_trim(body);
+    size_t n = 0;
+    while (n < line.n && (unsigned char)line.p[n] >= ' ')
+        n++;
+    const bool is_line = n == line.n || line.p[n] == '\n' || line.p[n] == '\r';
+    if (n == 0 || !is_line || strchr("<{", line.p[0]) || (unsigned char)line.p[0] >= 0x80)
+        return KAP_STR("");
+    return kap_utf8_cut(kap_strn(line.p, n), REASON_BYTES);
+}
+
+/* InfluxDB 1.x says {"error":".."} in the format that was asked for, InfluxDB 2 {"code":"..","message":".."}, and
+ * InfluxDB 3.0 to 3.6 mostly use plain text. */
 enum kap_status kap_result_refusal(long status, struct kap_str body, struct kap_error *err)
 {
     json_t *root = json_loadb(body.p, body.n, JSON_ALLOW_NUL, NULL);
     enum kap_status st = own_error(root, err);
-    const struct kap_str message = text_of(json_object_get(root, "message"));
+    const struct kap_str message = root ? text_of(json_object_get(root, "message")) : kap_result_packed_error(body);
     if (st == KAP_OK && message.n)
         st = kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(message));
     json_decref(root);
+    const struct kap_str reason = plain_reason(body);
     if (st == KAP_OK)
-        st = kap_fail(err, KAP_EIO, "invalid response: code %ld", status);
+        st = kap_fail(err, KAP_EIO, "invalid response: code %ld%s%.*s", status, reason.n ? ": " : "",
+                      KAP_STR_ARG(reason));
     return st;
 }

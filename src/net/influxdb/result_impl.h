@@ -9,8 +9,9 @@
 
 struct kap_result {
     bool by_name;
-    bool typed, json_typed; /* see kap_result_keep_types() */
-    bool began, is_packed;  /* is_packed: the answer is MessagePack */
+    bool typed;            /* see kap_result_keep_types() */
+    bool began, is_packed; /* is_packed: the answer is MessagePack */
+    bool lacks_keys;       /* it is MessagePack with arrays in place of maps */
     kap_result_fn fn;
     void *ctx;
     struct kap_json_split split;
@@ -37,5 +38,7 @@ void kap_result_row(struct kap_block *b, int64_t time_ns, const struct kap_field
 
 enum kap_status kap_result_feed_packed(struct kap_result *r, struct kap_str piece, struct kap_error *err);
 enum kap_status kap_result_end_packed(struct kap_result *r, struct kap_error *err);
+/* The text of {"error":".."}; "": the body is something else. */
+struct kap_str kap_result_packed_error(struct kap_str body);
 
 #endif

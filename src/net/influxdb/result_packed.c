@@ -110,6 +110,17 @@ static enum kap_status own_error(struct kap_msgpack_reader *m, struct kap_error 
     return kap_fail(err, KAP_EIO, "%.*s", KAP_STR_ARG(text));
 }
 
+struct kap_str kap_result_packed_error(struct kap_str body)
+{
+    struct kap_msgpack_reader m = kap_msgpack_reader(body);
+    for (uint32_t k = kap_msgpack_map(&m); k > 0 && m.state == KAP_MSGPACK_OK; k--) {
+        if (kap_str_is(kap_msgpack_raw(&m), "error"))
+            return kap_msgpack_raw(&m);
+        (void)kap_msgpack_skip(&m);
+    }
+    return KAP_STR("");
+}
+
 /* {"statement_id":0,"series":[..]} or {"error":".."} */
 static enum kap_status read_result(struct kap_result *r, struct kap_msgpack_reader *m, struct kap_error *err)
 {

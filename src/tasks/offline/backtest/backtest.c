@@ -1,17 +1,23 @@
 #include "tasks/offline/backtest/internal.h"
 
+#include "alerts/notify/match.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "net/influxdb/influxdb.h"
+#include "stream/nodes/alert_needs.h"
+#include "stream/nodes/nodes.h"
+
+#define SILENCE_NS (30 * KAP_S) /* of InfluxDB; other backtests wait meanwhile */
 
 struct test {
     struct kap_backtest b; /* with the databases of the first script */
     struct kap_quiet_registry quiet;
     struct kap_script_graph *scripts; /* those given, then one for each value */
-    struct kap_rule **rules;
     struct kap_graph **graphs;
     size_t n;
     struct kap_values values;
+    struct kap_columns of_handlers; /* the fields that their conditions read */
     struct kap_arena *arena;
 };
 
@@ -31,9 +37,6 @@ static void make_room(struct test *t, size_t n)
 {
     t->scripts = kap_realloc(t->scripts, n * sizeof *t->scripts);
     t->graphs = kap_realloc((void *)t->graphs, n * sizeof *t->graphs);
-    t->rules = kap_realloc((void *)t->rules, n * sizeof *t->rules);
-    for (size_t i = t->n; i < n; i++)
-        t->rules[i] = NULL;
 }
 
 static enum kap_status make_scripts(struct test *t, struct kap_error *err)
@@ -59,30 +62,59 @@ static enum kap_status make_scripts(struct test *t, struct kap_error *err)
     return KAP_OK;
 }
 
-static enum kap_status run(struct test *t, struct kap_feed *f, struct kap_error *err)
+/* Events are only counted, so they need no other fields than those that the conditions of handlers read. */
+static void limit_fields(struct test *t)
 {
+    for (size_t i = 0; i < json_array_size(t->b.handlers); i++) {
+        const char *text = json_string_value(json_object_get(json_array_get(t->b.handlers, i), "match"));
+        struct kap_match *match = NULL;
+        struct kap_error ignored; /* it is reported when the rules start */
+        const struct kap_sym *name;
+        if (!text || !*text || kap_match_new(kap_str(text), &match, &ignored) != KAP_OK)
+            continue;
+        for (size_t k = 0; (name = kap_match_name(match, k)) != NULL; k++)
+            kap_columns_add(&t->of_handlers, name);
+        kap_match_free(match);
+    }
     for (size_t i = 0; i < t->n; i++)
-        KAP_TRY(kap_rule_new(&t->b, &t->quiet, t->graphs[i], f->start_ns, &t->rules[i], err));
-    f->rules = t->rules;
-    f->graphs = t->graphs;
-    f->n = t->n;
-    KAP_TRY(kap_feed_run(f, err));
-    if (f->points == 0)
-        return kap_fail(err, KAP_ENOTFOUND, "there are no points in that range: %s", kap_buf_str(&f->source).p);
-    for (size_t i = 0; i < t->n; i++)
-        KAP_TRY(kap_rule_finish(t->rules[i], t->b.to_ns == NO_TIME ? f->last_ns : t->b.to_ns, err));
-    return KAP_OK;
+        for (size_t k = 0; k < t->graphs[i]->n; k++)
+            if (strcmp(t->graphs[i]->nodes[k]->type->kind, kap_node_alert.kind) == 0)
+                kap_alert_only_fields(t->graphs[i]->nodes[k], &t->of_handlers);
+}
+
+/* "No alerts" would be a wrong verdict on a rule that cannot be evaluated. */
+static enum kap_status check_evaluated(const struct kap_feed *f, struct kap_error *err)
+{
+    struct kap_rule_result r;
+    kap_rule_result(f->rules[0], &r);
+    if (!r.failed || r.events)
+        return KAP_OK;
+    return kap_fail(err, KAP_EINVAL, "%.*s: line %d: %s fails for each point%s%.*s", KAP_STR_ARG(f->b->scripts[0].name),
+                    r.failed->line, r.failed->type->name, r.error.n ? ": " : "", KAP_STR_ARG(r.error));
+}
+
+static enum kap_status run(struct test *t, json_t **ret, struct kap_error *err)
+{
+    struct kap_feed feed;
+    const int64_t asked_from_ns = t->b.from_ns;
+    limit_fields(t);
+    kap_feed_init(&feed, &t->b, &t->quiet, t->graphs, t->n);
+    enum kap_status st = kap_feed_run(&feed, err);
+    if (st == KAP_OK)
+        st = check_evaluated(&feed, err);
+    if (st == KAP_OK)
+        *ret = kap_outcome_json(&(struct kap_outcome){ &t->b, &feed, &t->values, feed.rules, asked_from_ns });
+    kap_feed_close(&feed);
+    return st;
 }
 
 static void free_test(struct test *t)
 {
-    for (size_t i = 0; i < t->n; i++) {
-        kap_rule_free(t->rules[i]);
+    for (size_t i = 0; i < t->n; i++)
         kap_script_graph_done(&t->scripts[i]);
-    }
-    kap_free((void *)t->rules);
     kap_free((void *)t->graphs);
     kap_free(t->scripts);
+    kap_columns_done(&t->of_handlers);
     kap_quiet_registry_done(&t->quiet);
     kap_arena_free(t->arena);
 }
@@ -90,20 +122,16 @@ static void free_test(struct test *t)
 enum kap_status kap_backtest_run(const struct kap_backtest *b, json_t **ret, struct kap_error *err)
 {
     struct test t = { .b = *b, .arena = kap_arena_new() };
-    struct kap_feed feed = { 0 };
     const enum kap_log_level level = kap_log_get_level();
     kap_log_set_level(KAP_LOG_OFF); /* what nodes log is listened to instead */
-    if (b->influxdb)
+    if (b->influxdb) {
         kap_influxdb_only_read(b->influxdb);
+        kap_influxdb_limit_silence(b->influxdb, SILENCE_NS);
+    }
     kap_quiet_registry_init(&t.quiet, b->registry);
     enum kap_status st = make_scripts(&t, err);
     if (st == KAP_OK)
-        st = kap_feed_open(&feed, &t.b, err);
-    if (st == KAP_OK)
-        st = run(&t, &feed, err);
-    if (st == KAP_OK)
-        *ret = kap_outcome_json(&(struct kap_outcome){ &t.b, &feed, &t.values, t.rules, t.graphs[0] });
-    kap_feed_close(&feed);
+        st = run(&t, ret, err);
     free_test(&t);
     kap_log_set_level(level);
     return st;

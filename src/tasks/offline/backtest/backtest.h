@@ -15,7 +15,7 @@ struct kap_influxdb;    /* net/influxdb/influxdb.h */
 struct kap_handler_env; /* lang/pipeline/handler.h */
 struct kap_zone;        /* base/cron.h */
 
-#define KAP_BACKTEST_POINTS 50000000 /* read at most */
+#define KAP_BACKTEST_POINTS 50000000 /* read at most: a longer range is shortened */
 
 struct kap_backtest_script {
     struct kap_str name, text;
@@ -32,6 +32,9 @@ struct kap_backtest {
     const struct kap_backtest_script
         *scripts; /* the rule; behind it, if there is one, the rule that it is compared with */
     size_t nscripts;
+    /* The names under which they run. Without one: that of the other, else the name of the first script without ".tick". */
+    struct kap_str tasks[2];
+    struct kap_str hostname;      /* of the server; "": "localhost" */
     const struct kap_dbrp *dbrps; /* of scripts that name none */
     size_t ndbrps;
     struct kap_str values; /* "warn=78,80": others of a var; "": some around the first limit; "none" */
@@ -41,6 +44,8 @@ struct kap_backtest {
     /* The configuration of handlers, for those that are `global`; NULL: there is none. */
     void (*env)(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret);
     void *env_ctx;
+    unsigned single_messages; /* [alert] single-messages */
+    bool has_silences;        /* the server has some; they are not applied */
 
     /* What the server has raised in that time by one of the scripts, to see how much of it is found again. */
     const struct kap_backtest_raised *raised;
@@ -50,6 +55,9 @@ struct kap_backtest {
     struct kap_influxdb *influxdb; /* NULL with `data`. It only reads from then on */
     struct kap_str cluster;        /* which one; "": the default. Queries of batch rules name their own */
     const char *folder;            /* see inputs/backfill/reader.h; NULL: nothing is kept */
+    uint64_t cache_bytes;          /* that the folder may take */
+    bool refresh;                  /* what it has is read again */
+    uint64_t max_points;           /* 0: KAP_BACKTEST_POINTS */
     const struct kap_zone *zone;   /* of cron schedules */
     int64_t from_ns, to_ns;        /* INT64_MIN: with `data` all that there is */
     int64_t now_ns;
@@ -59,7 +67,8 @@ struct kap_backtest {
     void *ctx;
 };
 
-/* *ret: the result, as `POST /backtests` answers it; the caller's. Failures name the script and its line. */
+/* *ret: the result, as `POST /backtests` answers it; the caller's. Failures name the script and its line.
+ * A rule that fails for each point is a failure. */
 enum kap_status kap_backtest_run(const struct kap_backtest *b, json_t **ret, struct kap_error *err);
 
 #endif

@@ -25,11 +25,15 @@ static struct kap_map *by_id(const struct kap_rule_result *r)
     return ids;
 }
 
+/* An alert that stays a warning does not reach those who are sent only critical ones. */
 static bool has_like(struct chain *c, const struct kap_rule_alert *a)
 {
     while (c && c->at < c->n && c->v[c->at]->end_ns < a->begin_ns)
         c->at++;
-    return c && c->at < c->n && c->v[c->at]->begin_ns <= a->end_ns;
+    for (size_t i = c ? c->at : 0; c && i < c->n && c->v[i]->begin_ns <= a->end_ns; i++)
+        if (c->v[i]->level >= a->level)
+            return true;
+    return false;
 }
 
 void kap_compare_alerts(const struct kap_rule_result *a, const struct kap_rule_result *b, bool *missing)

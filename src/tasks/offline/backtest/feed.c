@@ -8,10 +8,84 @@
 
 #define PROGRESS_POINTS 200000
 
+/* --- the rules --- */
+
+void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_quiet_registry *quiet,
+                   struct kap_graph **graphs, size_t n)
+{
+    *f = (struct kap_feed){ .b = b, .quiet = quiet, .graphs = graphs, .n = n, .start_ns = NO_TIME };
+    f->left_out = json_array();
+    f->reads = KAP_ARRAY(bool, n + 1);
+    kap_feed_reset(f);
+}
+
+void kap_feed_reset(struct kap_feed *f)
+{
+    for (size_t i = 0; f->rules && i < f->n; i++)
+        kap_rule_free(f->rules[i]);
+    kap_free((void *)KAP_STEAL(f->rules));
+    f->counts = false;
+    f->points = 0;
+    f->first_ns = f->last_ns = NO_TIME;
+}
+
+void kap_feed_close(struct kap_feed *f)
+{
+    kap_feed_reset(f);
+    kap_past_points_free(f->lines);
+    kap_buf_done(&f->source);
+    kap_free(f->reads);
+    json_decref(f->left_out);
+}
+
+/* Event IDs often contain the name, so a rule runs under that of the task which it is to replace. */
+static struct kap_str task_of(const struct kap_backtest *b, size_t rule)
+{
+    const size_t own = rule < b->nscripts ? rule : 0;
+    if (b->tasks[own].n || b->tasks[1 - own].n)
+        return b->tasks[own].n ? b->tasks[own] : b->tasks[1 - own];
+    struct kap_str name = b->scripts[0].name;
+    const char *slash = name.n ? memrchr(name.p, '/', name.n) : NULL;
+    if (slash)
+        name = kap_strn(slash + 1, name.n - (size_t)(slash + 1 - name.p));
+    if (kap_str_has_extension(name, ".tick"))
+        name.n -= strlen(".tick");
+    return name;
+}
+
+enum kap_status kap_feed_start_rules(struct kap_feed *f, int64_t start_ns, struct kap_error *err)
+{
+    if (f->rules)
+        return KAP_OK;
+    f->rules = KAP_ARRAY(struct kap_rule *, f->n + 1);
+    for (size_t i = 0; i < f->n; i++)
+        KAP_TRY(kap_rule_new(f->b, f->quiet, f->graphs[i], task_of(f->b, i), start_ns, &f->rules[i], err));
+    return KAP_OK;
+}
+
+enum kap_status kap_feed_enter(struct kap_feed *f, struct kap_error *err)
+{
+    for (size_t i = 0; !f->counts && f->b->from_ns != NO_TIME && i < f->n; i++)
+        KAP_TRY(kap_rule_count_from(f->rules[i], f->b->from_ns, err));
+    f->counts = true;
+    return KAP_OK;
+}
+
+void kap_feed_note(const struct kap_feed *f, int line, const char *subject, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    json_t *why = json_vsprintf(fmt, ap);
+    va_end(ap);
+    json_array_append_new(f->left_out, json_pack("{s:i,s:s,s:o}", "line", line, "node", subject, "why", why));
+}
+
 /* --- counting, and handing out --- */
 
 void kap_feed_count(struct kap_feed *f, int64_t time_ns, uint64_t points)
 {
+    if (!f->counts)
+        return;
     f->first_ns = f->first_ns == NO_TIME ? time_ns : KAP_MIN(f->first_ns, time_ns);
     f->last_ns = KAP_MAX(f->last_ns, time_ns);
     const bool report = f->b->progress && (f->points + points) / PROGRESS_POINTS != f->points / PROGRESS_POINTS;
@@ -20,18 +94,36 @@ void kap_feed_count(struct kap_feed *f, int64_t time_ns, uint64_t points)
         f->b->progress(f->b->ctx, time_ns, f->points);
 }
 
-static bool is_wanted(const struct kap_backtest *b, int64_t time_ns)
+static bool is_too_late(const struct kap_backtest *b, int64_t time_ns)
 {
-    return (b->from_ns == NO_TIME || time_ns >= b->from_ns) && (b->to_ns == NO_TIME || time_ns < b->to_ns);
+    return b->to_ns != NO_TIME && time_ns >= b->to_ns;
+}
+
+/* Two rules may read different databases. The points of a file are for each rule, as in a replay. */
+static void find_readers(struct kap_feed *f, const struct kap_point *p)
+{
+    f->db = p->db;
+    f->rp = p->rp;
+    for (size_t i = 0; i < f->n; i++) {
+        const struct kap_graph *g = f->graphs[i];
+        f->reads[i] = f->b->data != NULL;
+        for (size_t k = 0; k < g->ndbrps; k++)
+            f->reads[i] |= kap_sym(g->dbrps[k].db) == p->db && kap_sym(g->dbrps[k].rp) == p->rp;
+    }
 }
 
 enum kap_status kap_feed_point(struct kap_feed *f, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
-    if (!is_wanted(f->b, p->time_ns))
+    if (is_too_late(f->b, p->time_ns))
         return KAP_OK;
+    if (!f->counts && clock_ns >= f->b->from_ns)
+        KAP_TRY(kap_feed_enter(f, err));
+    if (p->db != f->db || p->rp != f->rp)
+        find_readers(f, p);
     kap_feed_count(f, p->time_ns, 1);
     for (size_t i = 0; i < f->n; i++)
-        KAP_TRY(kap_rule_point(f->rules[i], p, clock_ns, err));
+        if (f->reads[i])
+            KAP_TRY(kap_rule_point(f->rules[i], p, clock_ns, err));
     return f->b->cancel && atomic_load(f->b->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
@@ -68,8 +160,10 @@ static enum kap_status start_of_stream(const char *path, int64_t *ret, struct ka
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
     struct kap_feed *f = ctx;
-    if (!is_wanted(f->b, b->time_ns))
+    if (is_too_late(f->b, b->time_ns))
         return KAP_OK;
+    if (b->time_ns >= f->b->from_ns)
+        KAP_TRY(kap_feed_enter(f, err));
     kap_feed_count(f, b->time_ns, b->n);
     for (size_t i = 0; i < f->n; i++) {
         size_t n;
@@ -133,27 +227,20 @@ static enum kap_status feed_line_point(void *ctx, const struct kap_point *p, str
     return kap_feed_point(ctx, p, p->time_ns, err);
 }
 
-enum kap_status kap_feed_open(struct kap_feed *f, const struct kap_backtest *b, struct kap_error *err)
+static enum kap_status open_file(struct kap_feed *f, struct kap_error *err)
 {
-    *f = (struct kap_feed){ .b = b, .first_ns = NO_TIME, .last_ns = NO_TIME, .start_ns = b->from_ns };
-    enum kap_status st = KAP_OK;
-    if (ends_with(b->data, ".srpl"))
-        st = start_of_stream(b->data, &f->start_ns, err);
-    else if (ends_with(b->data, ".brpl"))
-        st = start_of_batches(b->data, &f->start_ns, err);
-    else if (b->data)
+    const char *path = f->b->data;
+    enum kap_status st;
+    if (ends_with(path, ".srpl"))
+        st = start_of_stream(path, &f->start_ns, err);
+    else if (ends_with(path, ".brpl"))
+        st = start_of_batches(path, &f->start_ns, err);
+    else
         st = kap_feed_read_lines(f, err);
-    if (b->from_ns != NO_TIME && f->start_ns != NO_TIME)
-        f->start_ns = KAP_MAX(f->start_ns, b->from_ns);
     if (st != KAP_OK)
-        return kap_wrap(err, "%s", b->data);
-    return f->start_ns == NO_TIME ? kap_fail(err, KAP_ENOTFOUND, "%s has no points", b->data) : KAP_OK;
-}
-
-void kap_feed_close(struct kap_feed *f)
-{
-    kap_past_points_free(f->lines);
-    kap_buf_done(&f->source);
+        return kap_wrap(err, "%s", path);
+    return f->start_ns == NO_TIME ? kap_fail(err, KAP_ENOTFOUND, "%s has no points", path)
+                                  : kap_feed_start_rules(f, f->start_ns, err);
 }
 
 static enum kap_status feed_file(struct kap_feed *f, struct kap_error *err)
@@ -168,9 +255,22 @@ static enum kap_status feed_file(struct kap_feed *f, struct kap_error *err)
     return is_batch ? feed_batches(f, err) : feed_stream(f, err);
 }
 
+static enum kap_status feed_all(struct kap_feed *f, struct kap_error *err)
+{
+    if (!f->b->data)
+        return f->graphs[0]->type == KAP_TASK_BATCH ? kap_feed_queries(f, err) : kap_feed_measurements(f, err);
+    KAP_TRY(open_file(f, err));
+    return feed_file(f, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", f->b->data);
+}
+
 enum kap_status kap_feed_run(struct kap_feed *f, struct kap_error *err)
 {
-    if (f->b->data)
-        return feed_file(f, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", f->b->data);
-    return f->graphs[0]->type == KAP_TASK_BATCH ? kap_feed_queries(f, err) : kap_feed_measurements(f, err);
+    KAP_TRY(feed_all(f, err));
+    KAP_TRY(kap_feed_start_rules(f, f->b->from_ns, err));
+    if (f->points == 0 && !f->has_data)
+        return kap_fail(err, KAP_ENOTFOUND, "there are no points in that range: %s", kap_buf_str(&f->source).p);
+    KAP_TRY(kap_feed_enter(f, err));
+    for (size_t i = 0; i < f->n; i++)
+        KAP_TRY(kap_rule_finish(f->rules[i], f->b->to_ns == NO_TIME ? f->last_ns : f->b->to_ns, err));
+    return KAP_OK;
 }

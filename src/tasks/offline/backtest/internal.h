@@ -31,13 +31,15 @@ struct kap_rule_alert {         /* from the first event that is not OK to the ne
 
 struct kap_rule_handler {
     struct kap_str name;
-    uint64_t notifications;
+    uint64_t notifications; /* messages */
+    bool escalates;         /* it notifies the people of a schedule */
 };
 
 struct kap_rule;
 struct kap_rule_result {
-    uint64_t notifications, errors;
-    struct kap_str error; /* the first one; "": none */
+    uint64_t notifications, events, errors;
+    struct kap_str error;                /* the first one; "": none */
+    const struct kap_graph_node *failed; /* a node that had an error for each of its messages; NULL: none */
     const struct kap_rule_alert *alerts;
     size_t nalerts;
     const struct kap_rule_handler *handlers;
@@ -46,13 +48,15 @@ struct kap_rule_result {
 
 /* Takes a reference of the graph. */
 enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quiet_registry *q, struct kap_graph *graph,
-                             int64_t start_ns, struct kap_rule **ret, struct kap_error *err);
+                             struct kap_str task, int64_t start_ns, struct kap_rule **ret, struct kap_error *err);
 void kap_rule_free(struct kap_rule *r); /* NULL is fine */
 enum kap_status kap_rule_point(struct kap_rule *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err);
 /* The answer for a query node, at the time of its tick. */
 enum kap_status kap_rule_block(struct kap_rule *r, const char *node, const struct kap_block *b, struct kap_error *err);
 enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t time_ns, int64_t batch_ns,
                                   struct kap_error *err);
+/* The range begins at that time. What came before has only filled the nodes, and is not counted; alerts that are open stay. */
+enum kap_status kap_rule_count_from(struct kap_rule *r, int64_t time_ns, struct kap_error *err);
 /* The data have ended at that time. */
 enum kap_status kap_rule_finish(struct kap_rule *r, int64_t end_ns, struct kap_error *err);
 void kap_rule_result(const struct kap_rule *r, struct kap_rule_result *ret);
@@ -62,24 +66,41 @@ void kap_rule_result(const struct kap_rule *r, struct kap_rule_result *ret);
 struct kap_past_points; /* inputs/backfill/points.h */
 
 struct kap_feed {
-    const struct kap_backtest *b;
-    struct kap_rule **rules;
-    struct kap_graph **graphs; /* of the rules */
+    struct kap_backtest *b; /* its range may be shortened */
+    const struct kap_quiet_registry *quiet;
+    struct kap_graph **graphs;
     size_t n;
-    int64_t start_ns;              /* where the clocks of the rules start */
-    struct kap_past_points *lines; /* of line protocol, read by kap_feed_open() */
-    /* What came: */
+    struct kap_rule **rules;       /* one for each graph; NULL before kap_feed_start_rules() */
+    bool counts;                   /* the range has begun */
+    struct kap_past_points *lines; /* of line protocol */
+    int64_t start_ns;              /* of the first point of a file */
+    const struct kap_sym *db, *rp; /* of the latest point, */
+    bool *reads;                   /* and for each rule whether it reads them */
+    /* What came within the range: */
     uint64_t points, bad_lines;
+    bool has_data;             /* though conditions may have left no point */
     int64_t first_ns, last_ns; /* NO_TIME: nothing did */
     struct kap_buf source;     /* "telegraf.autogen.cpu from InfluxDB" */
+    json_t *left_out;          /* see kap_feed_note() */
 };
-/* feed.c: rules and graphs are put in between. */
-enum kap_status kap_feed_open(struct kap_feed *f, const struct kap_backtest *b, struct kap_error *err);
+/* feed.c */
+void kap_feed_init(struct kap_feed *f, struct kap_backtest *b, const struct kap_quiet_registry *quiet,
+                   struct kap_graph **graphs, size_t n);
+/* Runs the rules on all data, to the end of the range. */
 enum kap_status kap_feed_run(struct kap_feed *f, struct kap_error *err);
 void kap_feed_close(struct kap_feed *f);
-/* For those who bring data: counts them, and hands a point to all rules. */
+/* For those who bring data. Starts the rules with their clocks at that time, unless they run. */
+enum kap_status kap_feed_start_rules(struct kap_feed *f, int64_t start_ns, struct kap_error *err);
+/* Discards the rules and what was counted, for another attempt. */
+void kap_feed_reset(struct kap_feed *f);
+/* What follows is within the range. Further calls do nothing. */
+enum kap_status kap_feed_enter(struct kap_feed *f, struct kap_error *err);
+/* Hands a point to the rules. One before the range only fills them. */
 enum kap_status kap_feed_point(struct kap_feed *f, const struct kap_point *p, int64_t clock_ns, struct kap_error *err);
 void kap_feed_count(struct kap_feed *f, int64_t time_ns, uint64_t points);
+/* Adds a remark on what the result leaves out. `line`: of the script; 0: none. */
+void kap_feed_note(const struct kap_feed *f, int line, const char *subject, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
 /* lines.c: line protocol, plain or in gzip, of the database that the first rule reads. */
 enum kap_status kap_feed_read_lines(struct kap_feed *f, struct kap_error *err);
 /* queries.c: what query nodes ask, at each of their times. */
@@ -120,13 +141,13 @@ struct kap_outcome {
     const struct kap_feed *feed;
     const struct kap_values *values;
     struct kap_rule **rules; /* of the scripts, then of other values */
-    const struct kap_graph *graph;
+    int64_t asked_from_ns;   /* before the range was shortened */
 };
 json_t *kap_outcome_json(const struct kap_outcome *o);
 
 /* --- comparing (compare.c) --- */
 
-/* missing[i]: the i-th alert of `a` has none in `b` with the same ID at any moment of it. */
+/* missing[i]: the i-th alert of `a` has none in `b` with the same ID at any moment of it that reaches its level. */
 void kap_compare_alerts(const struct kap_rule_result *a, const struct kap_rule_result *b, bool *missing);
 
 #endif

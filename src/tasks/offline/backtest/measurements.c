@@ -1,145 +1,149 @@
-/* What stream rules read, from InfluxDB: of each measurement the fields that a script names. */
+/* What stream rules read, from InfluxDB: the range, and before it the past that their nodes need. */
 #include "tasks/offline/backtest/internal.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
-#include "inputs/backfill/fields.h"
 #include "inputs/backfill/sources.h"
-#include "stream/runtime/util.h"
+#include "stream/runtime/reach.h"
 
-#include <ctype.h>
+#define LEAD_NS \
+    (10 * KAP_MINUTE)        /* with full nodes before the range, so that alerts have their levels when it begins */
+#define INTERVAL_NS KAP_HOUR /* longer ones between two points are not looked for */
+#define ATTEMPTS 8           /* to find a range that is short enough */
 
-struct sources {
-    struct kap_feed *feed;
-    struct kap_past_sources all;
-    struct kap_arena *arena;
-};
-
-/* --- fields --- */
-
-struct choice {
-    const struct kap_backtest *b;
-    const struct kap_sym **names;
-    size_t n, cap, total;
-    bool all;
-};
-
-static bool is_part_of_name(char c)
+static int64_t earlier(int64_t time_ns, int64_t by_ns)
 {
-    return isalnum((unsigned char)c) || c == '_';
+    int64_t ret;
+    return __builtin_sub_overflow(time_ns, by_ns, &ret) ? INT64_MIN : ret;
 }
 
-static bool names(struct kap_str text, struct kap_str field)
+static struct kap_past_query query_of(const struct kap_backtest *b, const struct kap_past_sources *s, int64_t from_ns,
+                                      int64_t to_ns)
 {
-    const char *at;
-    for (struct kap_str rest = text; (at = memmem(rest.p, rest.n, field.p, field.n)) != NULL;
-         rest = kap_strn(at + 1, rest.n - (size_t)(at + 1 - rest.p)))
-        if ((at == text.p || !is_part_of_name(at[-1])) &&
-            (at + field.n == text.p + text.n || !is_part_of_name(at[field.n])))
-            return true;
-    return false;
-}
-
-/* Scripts name each field that they read, in quotes or with the name of a join in front. One with quotes in it may be written in
- * several ways. */
-static bool is_read(const struct kap_backtest *b, struct kap_str field)
-{
-    if (memchr(field.p, '\'', field.n) || memchr(field.p, '"', field.n) || memchr(field.p, '\\', field.n))
-        return true;
-    for (size_t i = 0; i < b->nscripts; i++) {
-        KAP_AUTO_FREE char *vars = b->scripts[i].vars ? json_dumps(b->scripts[i].vars, 0) : NULL;
-        if (names(b->scripts[i].text, field) || (vars && names(kap_str(vars), field)))
-            return true;
-    }
-    return false;
-}
-
-static void consider_field(void *ctx, struct kap_str field)
-{
-    struct choice *c = ctx;
-    c->total++;
-    if (field.n == 0 || !is_read(c->b, field))
-        return;
-    KAP_GROW(c->names, c->cap, c->n + 1);
-    c->names[c->n++] = kap_sym(field);
-}
-
-/* Nodes that count points see those without the fields as well. */
-static bool counts_points(const struct kap_feed *f)
-{
-    for (size_t i = 0; i < f->n; i++)
-        for (size_t k = 0; k < f->graphs[i]->n; k++)
-            if (strcmp(f->graphs[i]->nodes[k]->type->kind, "stats") == 0)
-                return true;
-    return false;
-}
-
-static enum kap_status choose_fields(struct sources *s, struct kap_past_source *one, struct kap_error *err)
-{
-    struct choice c = { .b = s->feed->b };
-    if (one->measurement.n == 0)
-        return KAP_OK;
-    const enum kap_status st = kap_past_fields(s->feed->b->influxdb, one->cluster, one->db, one->measurement,
-                                               consider_field, &c, err);
-    if (st == KAP_OK && c.n && c.n < c.total && !counts_points(s->feed)) {
-        const struct kap_sym **own = KAP_ARENA_ARRAY(s->arena, const struct kap_sym *, c.n);
-        memcpy((void *)own, (const void *)c.names, c.n * sizeof *own);
-        one->fields = own;
-        one->nfields = c.n;
-    }
-    kap_free((void *)c.names);
-    return st;
-}
-
-/* --- reading --- */
-
-static enum kap_status take_point(void *ctx, const struct kap_point *p, struct kap_error *err)
-{
-    return kap_feed_point(ctx, p, p->time_ns, err);
-}
-
-static void name_sources(const struct sources *s, struct kap_buf *to)
-{
-    const struct kap_backtest *b = s->feed->b;
-    for (size_t i = 0; i < s->all.n; i++)
-        kap_buf_addf(to, "%s%.*s.%.*s.%.*s", i ? ", " : "", KAP_STR_ARG(s->all.v[i].db), KAP_STR_ARG(s->all.v[i].rp),
-                     KAP_STR_ARG(s->all.v[i].measurement.n ? s->all.v[i].measurement : KAP_STR("*")));
-    kap_buf_adds(to, " from InfluxDB ");
-    (void)kap_influxdb_name(b->influxdb, b->cluster, to);
-}
-
-static enum kap_status read_all(struct sources *s, struct kap_error *err)
-{
-    const struct kap_backtest *b = s->feed->b;
-    const struct kap_past_query q = {
+    return (struct kap_past_query){
         .influxdb = b->influxdb,
-        .sources = s->all.v,
-        .nsources = s->all.n,
-        .from_ns = b->from_ns,
-        .to_ns = b->to_ns,
+        .sources = s->v,
+        .nsources = s->n,
+        .from_ns = from_ns,
+        .to_ns = to_ns,
         .now_ns = b->now_ns,
-        .max_points = KAP_BACKTEST_POINTS,
+        .max_points = b->max_points ? b->max_points : KAP_BACKTEST_POINTS,
         .folder = b->folder,
+        .cache_bytes = b->cache_bytes,
+        .refresh = b->refresh,
         .cancel = b->cancel,
         .progress = b->progress,
         .ctx = b->ctx,
     };
-    for (size_t i = 0; i < s->all.n; i++)
-        KAP_TRY(choose_fields(s, &s->all.v[i], err));
-    return kap_past_read(&q, take_point, s->feed, err);
+}
+
+/* --- how far back --- */
+
+/* At the beginning of the range, else at its end. */
+static enum kap_status find_interval(const struct kap_backtest *b, const struct kap_past_sources *s, int64_t *ret,
+                                     struct kap_error *err)
+{
+    const int64_t ends_ns[] = { b->from_ns, b->to_ns };
+    *ret = 0;
+    for (size_t i = 0; i < KAP_COUNT(ends_ns) && *ret == 0; i++) {
+        const struct kap_past_query q = query_of(b, s, earlier(ends_ns[i], INTERVAL_NS), ends_ns[i]);
+        if (q.from_ns > INT64_MIN)
+            KAP_TRY(kap_past_interval(&q, ret, err));
+    }
+    *ret = *ret ? *ret : INTERVAL_NS;
+    return KAP_OK;
+}
+
+/* *ret: how much is read before the range, for the rule that needs most. */
+static enum kap_status find_lead(const struct kap_feed *f, const struct kap_past_sources *s, int64_t *ret,
+                                 struct kap_error *err)
+{
+    int64_t interval_ns = 1;
+    *ret = 0;
+    for (size_t i = 0; i < f->n; i++) {
+        if (interval_ns == 1 && kap_graph_reach_all(f->graphs[i], 1).counts_points)
+            KAP_TRY(find_interval(f->b, s, &interval_ns, err));
+        const struct kap_graph_reach reach = kap_graph_reach_all(f->graphs[i], interval_ns);
+        const int64_t most_ns = INT64_MAX / 4;
+        *ret = KAP_MAX(*ret, KAP_MIN(reach.ns, most_ns) + 2 * KAP_MIN(reach.interval_ns, most_ns) + LEAD_NS);
+        if (i == 0 && reach.unlimited)
+            kap_feed_note(f, reach.unlimited->line, reach.unlimited->type->name,
+                          "it depends on all points that ever came, and begins shortly before the range");
+    }
+    return KAP_OK;
+}
+
+/* --- reading --- */
+
+/* The rules start with the first point: a deadman would take the time before it for silence. */
+static enum kap_status take_point(void *ctx, const struct kap_point *p, struct kap_error *err)
+{
+    struct kap_feed *f = ctx;
+    if (!f->rules)
+        KAP_TRY(kap_feed_start_rules(f, KAP_MIN(p->time_ns, f->b->from_ns), err));
+    return kap_feed_point(f, p, p->time_ns, err);
+}
+
+/* A range with too many points is shortened at its beginning. */
+static enum kap_status read_range(struct kap_feed *f, const struct kap_past_sources *s, int64_t lead_ns,
+                                  struct kap_error *err)
+{
+    struct kap_backtest *b = f->b;
+    for (int attempt = 1;; attempt++) {
+        int64_t fitting_ns = NO_TIME;
+        struct kap_past_query q = query_of(b, s, earlier(b->from_ns, lead_ns), b->to_ns);
+        q.fitting_from_ns = &fitting_ns;
+        const enum kap_status st = kap_past_read(&q, take_point, f, err);
+        if (st == KAP_OK && attempt > 1)
+            kap_feed_note(f, 0, "range", "it was shortened, as a backtest reads %g million points at most",
+                          (double)q.max_points / 1e6);
+        if (fitting_ns == NO_TIME)
+            return st;
+        const int64_t from_ns = earlier(fitting_ns, -lead_ns);
+        if (attempt == ATTEMPTS || from_ns <= b->from_ns || from_ns >= b->to_ns - KAP_MINUTE)
+            return kap_wrap(err, "no range is short enough, with the past that the nodes need before it");
+        b->from_ns = from_ns - from_ns % KAP_MINUTE + KAP_MINUTE;
+        kap_feed_reset(f);
+    }
+}
+
+/* A rule about rare events may get no point. That is a result, if the measurements have any. */
+static enum kap_status look_without_conditions(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
+{
+    if (f->points || !kap_past_sources_unfilter(s))
+        return KAP_OK;
+    const struct kap_past_query q = query_of(f->b, s, f->b->from_ns, f->b->to_ns);
+    KAP_TRY(kap_past_any(&q, &f->has_data, err));
+    kap_feed_note(f, 0, "from", "no series with points in the range has the tags that its condition asks for");
+    return KAP_OK;
+}
+
+static void name_sources(const struct kap_backtest *b, const struct kap_past_sources *s, struct kap_buf *to)
+{
+    for (size_t i = 0; i < s->n; i++)
+        kap_buf_addf(to, "%s%.*s.%.*s.%.*s", i ? ", " : "", KAP_STR_ARG(s->v[i].db), KAP_STR_ARG(s->v[i].rp),
+                     KAP_STR_ARG(s->v[i].measurement.n ? s->v[i].measurement : KAP_STR("*")));
+    kap_buf_adds(to, " from InfluxDB ");
+    (void)kap_influxdb_name(b->influxdb, b->cluster, to);
+}
+
+static enum kap_status read_all(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
+{
+    int64_t lead_ns;
+    if (s->n == 0)
+        return kap_fail(err, KAP_EINVAL, "the rule reads none of its databases: from() names others");
+    name_sources(f->b, s, &f->source);
+    KAP_TRY(find_lead(f, s, &lead_ns, err));
+    KAP_TRY(read_range(f, s, lead_ns, err));
+    return look_without_conditions(f, s, err);
 }
 
 enum kap_status kap_feed_measurements(struct kap_feed *f, struct kap_error *err)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct sources s = { .feed = f, .all.cluster = f->b->cluster, .arena = arena };
-    for (size_t i = 0; i < f->n; i++) {
-        const struct kap_graph *g = f->graphs[i];
-        kap_past_sources_add(&s.all, g, g->ndbrps ? g->dbrps : f->b->dbrps, g->ndbrps ? g->ndbrps : f->b->ndbrps);
-    }
-    name_sources(&s, &f->source);
-    const enum kap_status st = s.all.n ? read_all(&s, err)
-                                       : kap_fail(err, KAP_EINVAL,
-                                                  "the rule reads none of its databases: from() names others");
-    kap_past_sources_done(&s.all);
+    struct kap_past_sources s = { .cluster = f->b->cluster };
+    for (size_t i = 0; i < f->n; i++)
+        kap_past_sources_add(&s, f->graphs[i], f->graphs[i]->dbrps, f->graphs[i]->ndbrps);
+    const enum kap_status st = read_all(f, &s, err);
+    kap_past_sources_done(&s);
     return st;
 }

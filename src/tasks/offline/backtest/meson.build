@@ -4,6 +4,7 @@ sources += files(
     'feed.c',
     'lines.c',
     'measurements.c',
+    'messages.c',
     'muted_handlers.c',
     'queries.c',
     'request.c',

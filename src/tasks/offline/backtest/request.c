@@ -25,6 +25,7 @@ static enum kap_status read_scripts(const json_t *list, struct kap_backtest_requ
         const json_t *s = json_array_get(list, i);
         own->scripts[i] = (struct kap_backtest_script){ text(s, "name"), text(s, "script"),
                                                         json_object_get(s, "vars") };
+        ret->tasks[i] = text(s, "task");
     }
     ret->scripts = own->scripts;
     return KAP_OK;
@@ -68,6 +69,8 @@ enum kap_status kap_backtest_read(const json_t *tree, struct kap_backtest_reques
     KAP_TRY(read_raised(json_object_get(tree, "raised"), own, ret, err));
     ret->cluster = text(tree, "influxdb");
     ret->values = text(tree, "values");
+    ret->refresh = json_is_true(json_object_get(tree, "refresh"));
+    ret->has_silences = json_is_true(json_object_get(tree, "silences"));
     ret->handlers = json_object_get(tree, "handlers");
     return KAP_OK;
 }

@@ -1,7 +1,8 @@
 /* A backtest as JSON, for the process that runs it:
  *
- *     {"scripts": [{"name", "script", "vars"}, ..], "dbrps": [{"db", "rp"}, ..], "influxdb": "", "values": "warn=78,80",
- *      "from", "to": RFC 3339, "long": "5m", "handlers": [..], "raised": {"script": 1, "alerts": [{"id", "time"}, ..]}}
+ *     {"scripts": [{"name", "task", "script", "vars"}, ..], "dbrps": [{"db", "rp"}, ..], "influxdb": "", "values": "warn=78,80",
+ *      "from", "to": RFC 3339, "long": "5m", "refresh": false, "silences": false,
+ *      "handlers": [..], "raised": {"script": 1, "alerts": [{"id", "time"}, ..]}}
  *
  * Ownership: texts are borrowed from the tree. Threads: one at a time. */
 #ifndef KAP_TASKS_OFFLINE_BACKTEST_REQUEST_H

@@ -3,6 +3,7 @@
 #include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
+#include "stream/nodes/alert_needs.h"
 
 #define ALERTS_MAX 5000 /* listed one by one */
 
@@ -56,6 +57,7 @@ static json_t *rule_json(const struct kap_backtest *b, struct kap_str name, cons
         put_count(handlers, handler, r->handlers[i].notifications);
     }
     json_object_set_new(rule, "handlers", handlers);
+    put_count(rule, "events", r->events);
     put_count(rule, "alerts", r->nalerts);
     put_count(rule, "long", count_long(b, r, NULL));
     put_count(rule, "errors", r->errors);
@@ -196,19 +198,26 @@ static const char *why_left_out(const struct kap_graph_node *n)
     for (size_t i = 0; i < KAP_COUNT(kinds); i++)
         if (strcmp(n->type->kind, kinds[i][0]) == 0)
             return kinds[i][1];
+    if (strcmp(n->type->kind, "alert") == 0 && kap_alert_category(n).n)
+        return "alerts of other tasks that inhibit its category were not applied";
     return NULL;
 }
 
-static void put_left_out(json_t *to, const struct kap_graph *g)
+static void put_left_out(json_t *to, const struct kap_feed *f, const struct kap_rule_result *r)
 {
-    json_t *list = json_array();
+    const struct kap_graph *g = f->graphs[0];
     for (size_t i = 0; i < g->n; i++) {
         const char *why = why_left_out(g->nodes[i]);
         if (why)
-            json_array_append_new(list, json_pack("{s:i,s:s,s:s}", "line", g->nodes[i]->line, "node",
-                                                  g->nodes[i]->type->name, "why", why));
+            kap_feed_note(f, g->nodes[i]->line, g->nodes[i]->type->name, "%s", why);
     }
-    json_object_set_new(to, "left-out", list);
+    for (size_t i = 0; i < r->nhandlers; i++)
+        if (r->handlers[i].escalates)
+            kap_feed_note(f, 0, "oncall", "%.*s counts as one person with one contact; escalation was not applied",
+                          KAP_STR_ARG(r->handlers[i].name));
+    if (f->b->has_silences)
+        kap_feed_note(f, 0, "silences", "they and acknowledgements were not applied");
+    json_object_set(to, "left-out", f->left_out);
 }
 
 json_t *kap_outcome_json(const struct kap_outcome *o)
@@ -218,6 +227,8 @@ json_t *kap_outcome_json(const struct kap_outcome *o)
     struct kap_rule_result r[2] = { 0 };
     json_t *result = json_object(), *rules = json_array();
     put_time(result, "from", b->from_ns == NO_TIME ? f->first_ns : b->from_ns);
+    if (b->from_ns != o->asked_from_ns)
+        put_time(result, "shortened-from", o->asked_from_ns);
     put_time(result, "to", b->to_ns == NO_TIME ? f->last_ns : b->to_ns);
     put_count(result, "points", f->points);
     if (f->bad_lines)
@@ -234,6 +245,6 @@ json_t *kap_outcome_json(const struct kap_outcome *o)
     put_found(result, b, r);
     put_alerts(result, o, r);
     put_values(result, o, &r[b->nscripts - 1]);
-    put_left_out(result, o->graph);
+    put_left_out(result, f, &r[0]);
     return result;
 }

@@ -2,13 +2,27 @@
 #include "tasks/offline/backtest/internal.h"
 
 #include "alerts/silences/inhibit.h"
+#include "tasks/offline/backtest/messages.h"
 #include "tasks/offline/backtest/topics.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "stream/runtime/rig.h"
+#include "stream/runtime/run.h"
+
+struct lane { /* of a handler that combines alerts */
+    struct kap_messages *messages;
+    size_t handler; /* in kap_rule.handlers */
+};
+
+struct suspect { /* a node that has not processed a message without an error yet */
+    const struct kap_node *node;
+    int64_t received, errors;
+    bool has_failed;
+};
 
 struct kap_rule {
+    const struct kap_backtest *b;
     struct kap_graph *graph;
     struct kap_services services;
     struct kap_inhibitors *inhibitors;
@@ -18,8 +32,14 @@ struct kap_rule {
     struct kap_rule_alert *alerts;
     size_t nalerts, alerts_cap;
     struct kap_map *open; /* ID: number of its alert, from 1 */
+    size_t ended;         /* the number of the alert that has ended last; 0: none */
     struct kap_rule_handler *handlers;
     size_t nhandlers, handlers_cap;
+    struct kap_map *lanes; /* by topic and ID of the handler */
+    struct suspect *suspects;
+    size_t nsuspects;
+    uint64_t errors_before; /* the range */
+    bool is_error_old;      /* result.error is from before the range */
     struct kap_rule_result result;
     int log;
 };
@@ -58,24 +78,70 @@ static void note_alert(struct kap_rule *r, const struct kap_event *ev)
     if (ev->level != KAP_LEVEL_OK)
         return;
     a->open = false;
+    r->ended = (size_t)(a - r->alerts) + 1;
     kap_map_del(r->open, ev->id);
 }
 
-static void on_notification(void *ctx, const struct kap_event *ev, struct kap_str handler)
+static size_t handler_of(struct kap_rule *r, const struct kap_rule_receiver *to)
 {
-    struct kap_rule *r = ctx;
     size_t i = 0;
-    while (i < r->nhandlers && !kap_str_eq(r->handlers[i].name, handler))
+    while (i < r->nhandlers && !kap_str_eq(r->handlers[i].name, to->name))
         i++;
     if (i == r->nhandlers) {
         KAP_GROW(r->handlers, r->handlers_cap, i + 1);
-        r->handlers[r->nhandlers++] = (struct kap_rule_handler){ .name = kap_arena_str(r->arena, handler) };
+        r->handlers[r->nhandlers++] = (struct kap_rule_handler){ .name = kap_arena_str(r->arena, to->name),
+                                                                 .escalates = to->escalates };
     }
-    r->handlers[i].notifications++;
-    r->result.notifications++;
+    return i;
+}
+
+static void count_messages(struct kap_rule *r, size_t handler, uint64_t n)
+{
+    r->handlers[handler].notifications += n;
+    r->result.notifications += n;
+}
+
+static struct lane *lane_of(struct kap_rule *r, const struct kap_rule_receiver *to, size_t handler)
+{
+    KAP_AUTO_FREE char *key = kap_asprintf("%.*s/%.*s", KAP_STR_ARG(to->topic), KAP_STR_ARG(to->id));
+    struct lane *l = kap_map_get(r->lanes, kap_str(key));
+    if (!l) {
+        l = KAP_NEW(struct lane);
+        *l = (struct lane){ kap_messages_new(r->b->single_messages), handler };
+        kap_map_put(r->lanes, kap_str(key), l);
+    }
+    return l;
+}
+
+static void send_messages(struct kap_rule *r, int64_t until_ns)
+{
+    void *lane;
+    for (size_t i = 0; kap_map_next(r->lanes, &i, NULL, &lane);) {
+        const struct lane *l = lane;
+        count_messages(r, l->handler, kap_messages_send(l->messages, until_ns));
+    }
+}
+
+/* Without an event the handler is only listed. */
+static void on_notification(void *ctx, const struct kap_event *ev, const struct kap_rule_receiver *to)
+{
+    struct kap_rule *r = ctx;
+    const size_t handler = handler_of(r, to);
+    if (!ev)
+        return;
     struct kap_rule_alert *a = open_alert(r, ev->id);
+    if (!a && r->ended &&
+        kap_str_eq(r->alerts[r->ended - 1].id, ev->id)) /* its end reaches the named topic afterwards */
+        a = &r->alerts[r->ended - 1];
     if (a)
         a->notifications++;
+    if (!to->combines) {
+        count_messages(r, handler, 1);
+        return;
+    }
+    const struct lane *l = lane_of(r, to, handler);
+    count_messages(r, handler, kap_messages_send(l->messages, kap_rig_now(r->rig)));
+    kap_messages_add(l->messages, ev->id, kap_rig_now(r->rig));
 }
 
 /* For a node with .topic() the same event comes again, for that topic. */
@@ -83,6 +149,7 @@ static void on_alert(void *ctx, struct kap_event *ev)
 {
     struct kap_rule *r = ctx;
     const bool ends = ev->level == KAP_LEVEL_OK;
+    r->result.events += !ev->origin;
     if (!ev->origin && !ends)
         note_alert(r, ev);
     kap_rule_topics_collect(r->topics, ev, kap_rig_now(r->rig));
@@ -128,7 +195,7 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
 {
     struct kap_rule *r = ctx;
     struct kap_str node = KAP_STR(""), why = kap_str(msg);
-    if (level != KAP_LOG_ERROR || running != r || r->result.error.n)
+    if (level != KAP_LOG_ERROR || running != r || (r->result.error.n && !r->is_error_old))
         return;
     for (; kvs->key; kvs++) {
         if (strcmp(kvs->key, "node") == 0)
@@ -136,8 +203,48 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
         else if (strcmp(kvs->key, "err") == 0)
             why = kvs->s;
     }
+    r->is_error_old = false;
     r->result.error = kap_str(
         kap_arena_printf(r->arena, "%.*s%s%.*s", KAP_STR_ARG(node), node.n ? ": " : "", KAP_STR_ARG(why)));
+}
+
+/* --- nodes that always fail --- */
+
+static int64_t received(const struct kap_node *n)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < n->gn->nparents; i++) {
+        const struct kap_node *parent = &n->shard->nodes[n->gn->parents[i]->index];
+        for (size_t k = 0; k < parent->nout; k++)
+            sum += parent->out[k].to == n ? kap_counter_get(&parent->out[k].count) : 0;
+    }
+    return sum;
+}
+
+static void suspect_all(struct kap_rule *r)
+{
+    const struct kap_shard *s = kap_rig_shard(r->rig);
+    r->suspects = kap_realloc(r->suspects, (s->n + 1) * sizeof *r->suspects);
+    r->nsuspects = 0;
+    for (size_t i = 0; i < s->n; i++) {
+        const struct kap_node *n = &s->nodes[i];
+        if (n->gn->nparents)
+            r->suspects[r->nsuspects++] = (struct suspect){ n, received(n), kap_counter_get(&n->errors), false };
+    }
+}
+
+/* After each input. The number of errors alone says nothing, as one message may cause several. */
+static void review_suspects(struct kap_rule *r)
+{
+    size_t left = 0;
+    for (size_t i = 0; i < r->nsuspects; i++) {
+        const struct suspect was = r->suspects[i];
+        struct suspect now = { was.node, received(was.node), kap_counter_get(&was.node->errors), was.has_failed };
+        now.has_failed |= now.received > was.received;
+        if (now.received == was.received || now.errors > was.errors)
+            r->suspects[left++] = now;
+    }
+    r->nsuspects = left;
 }
 
 /* --- life --- */
@@ -146,7 +253,7 @@ static void set_services(struct kap_rule *r)
 {
     r->services = kap_services_none;
     r->services.ctx = r;
-    r->services.hostname = KAP_STR("localhost");
+    r->services.hostname = r->b->hostname.n ? r->b->hostname : KAP_STR("localhost");
     r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
     r->services.inhibitors = r->inhibitors;
     r->services.hurries = true;
@@ -159,26 +266,31 @@ static void set_services(struct kap_rule *r)
 }
 
 enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quiet_registry *q, struct kap_graph *graph,
-                             int64_t start_ns, struct kap_rule **ret, struct kap_error *err)
+                             struct kap_str task, int64_t start_ns, struct kap_rule **ret, struct kap_error *err)
 {
     struct kap_rule *r = KAP_NEW(struct kap_rule);
+    r->b = b;
+    r->lanes = kap_map_new();
     r->graph = kap_graph_ref(graph);
     r->inhibitors = kap_inhibitors_new();
     r->arena = kap_arena_new();
     r->open = kap_map_new();
     r->log = kap_log_subscribe(on_log, r);
     set_services(r);
-    const struct kap_rig_options options = { .services = &r->services, .now_ns = start_ns };
+    const struct kap_rig_options options = { .task = task, .services = &r->services, .now_ns = start_ns };
     enum kap_status st = kap_rule_topics_new(b, q->list, on_notification, r, &r->topics, err);
     running = r;
     if (st == KAP_OK)
         st = kap_rig_new(graph, &options, &r->rig, err);
     running = NULL;
-    if (st == KAP_OK)
-        *ret = r;
-    else
+    if (st != KAP_OK) {
         kap_rule_free(r);
-    return st;
+        return st;
+    }
+    kap_rule_topics_list(r->topics);
+    suspect_all(r);
+    *ret = r;
+    return KAP_OK;
 }
 
 void kap_rule_free(struct kap_rule *r)
@@ -190,6 +302,13 @@ void kap_rule_free(struct kap_rule *r)
     kap_log_unsubscribe(r->log);
     kap_inhibitors_free(r->inhibitors);
     kap_graph_unref(r->graph);
+    void *lane;
+    for (size_t i = 0; kap_map_next(r->lanes, &i, NULL, &lane);) {
+        kap_messages_free(((struct lane *)lane)->messages);
+        kap_free(lane);
+    }
+    kap_map_free(r->lanes);
+    kap_free(r->suspects);
     kap_map_free(r->open);
     kap_free(r->alerts);
     kap_free(r->handlers);
@@ -211,6 +330,7 @@ static enum kap_status check(struct kap_rule *r, struct kap_error *err)
 {
     struct kap_error why;
     kap_rig_feed_looped(r->rig);
+    review_suspects(r);
     running = NULL;
     return kap_rig_failed(r->rig, &why) ? kap_fail(err, why.status, "the task failed: %s", why.msg) : KAP_OK;
 }
@@ -238,13 +358,43 @@ enum kap_status kap_rule_answered(struct kap_rule *r, const char *node, int64_t 
     return check(r, err);
 }
 
-static void count_errors(struct kap_rule *r)
+static uint64_t count_errors(const struct kap_rule *r)
 {
-    struct kap_task_stats stats;
-    kap_rig_stats(r->rig, &stats);
-    for (size_t i = 0; i < stats.n; i++)
-        r->result.errors += stats.nodes[i].errors;
-    kap_task_stats_done(&stats);
+    const struct kap_shard *s = kap_rig_shard(r->rig);
+    uint64_t n = 0;
+    for (size_t i = 0; i < s->n; i++)
+        n += (uint64_t)kap_counter_get(&s->nodes[i].errors);
+    return n;
+}
+
+static void drop_ended_alerts(struct kap_rule *r)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < r->nalerts; i++) {
+        if (!r->alerts[i].open)
+            continue;
+        r->alerts[n] = r->alerts[i];
+        r->alerts[n].notifications = 0;
+        kap_map_put(r->open, r->alerts[n].id, (void *)(uintptr_t)(n + 1));
+        n++;
+    }
+    r->nalerts = n;
+    r->ended = 0;
+}
+
+enum kap_status kap_rule_count_from(struct kap_rule *r, int64_t time_ns, struct kap_error *err)
+{
+    come_to(r, KAP_MAX(time_ns - 1, kap_rig_now(r->rig)));
+    KAP_TRY(check(r, err));
+    send_messages(r, time_ns);
+    drop_ended_alerts(r);
+    for (size_t i = 0; i < r->nhandlers; i++)
+        r->handlers[i].notifications = 0;
+    r->result = (struct kap_rule_result){ .error = r->result.error };
+    r->errors_before = count_errors(r);
+    r->is_error_old = true;
+    suspect_all(r);
+    return KAP_OK;
 }
 
 enum kap_status kap_rule_finish(struct kap_rule *r, int64_t end_ns, struct kap_error *err)
@@ -252,10 +402,16 @@ enum kap_status kap_rule_finish(struct kap_rule *r, int64_t end_ns, struct kap_e
     come_to(r, end_ns);
     kap_rig_finish(r->rig);
     KAP_TRY(check(r, err));
+    send_messages(r, INT64_MAX);
     for (size_t i = 0; i < r->nalerts; i++)
         if (r->alerts[i].open)
             r->alerts[i].end_ns = KAP_MAX(r->alerts[i].begin_ns, end_ns);
-    count_errors(r);
+    r->result.errors = count_errors(r) - r->errors_before;
+    if (r->is_error_old && r->result.errors == 0)
+        r->result.error = KAP_STR("");
+    for (size_t i = 0; i < r->nsuspects && !r->result.failed; i++)
+        if (r->suspects[i].has_failed)
+            r->result.failed = r->suspects[i].node->gn;
     return KAP_OK;
 }
 

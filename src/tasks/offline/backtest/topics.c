@@ -1,11 +1,15 @@
 #include "tasks/offline/backtest/topics.h"
 
 #include "alerts/state/topics.h"
+#include "base/map.h"
 #include "base/mem.h"
+
+#include <strings.h>
 
 struct kap_rule_topics {
     struct kap_topics *topics;
     struct kap_topic_matches matches;
+    struct kap_map *reached; /* the names of topics that get events of the rule */
     const struct kap_backtest *b;
     kap_rule_topics_fn fn;
     void *ctx;
@@ -56,6 +60,7 @@ enum kap_status kap_rule_topics_new(const struct kap_backtest *b, const struct k
     struct kap_rule_topics *t = KAP_NEW(struct kap_rule_topics);
     t->clock = (struct kap_clock){ time_of_data, time_of_data, t };
     const struct kap_topics_options options = { .types = types, .env = env, .env_ctx = t, .clock = &t->clock };
+    t->reached = kap_map_new();
     t->b = b;
     t->fn = fn;
     t->ctx = ctx;
@@ -75,6 +80,7 @@ void kap_rule_topics_free(struct kap_rule_topics *t)
         return;
     kap_topics_free(t->topics);
     kap_topic_matches_done(&t->matches);
+    kap_map_free(t->reached);
     kap_free(t);
 }
 
@@ -97,21 +103,102 @@ static struct kap_str target_of(const struct kap_handler *h)
     return KAP_STR("");
 }
 
-/* The endpoint accepts it. */
-static void report(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str id)
+/* As in the dispatcher. The type of the handler is a copy without its functions. */
+static bool combines(const struct kap_rule_topics *t, const struct kap_handler *h)
+{
+    for (const struct kap_handler_type *const *type = t->b->registry->handlers; *type; type++)
+        if (strcmp((*type)->kind, h->type->kind) == 0 && (*type)->send_many)
+            return false;
+    return t->b->single_messages && h->rules.deliver == KAP_DELIVER_NEWEST && !h->varies;
+}
+
+static void call(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str topic, struct kap_str id)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
-    struct kap_handler *h = kap_topics_handler(t->topics, ev->topic, id);
+    struct kap_handler *h = kap_topics_handler(t->topics, topic, id);
     if (h && h->graph) { /* of the script */
         const struct kap_str target = target_of(h);
         kap_buf_addf(&name, "%s%s%.*s", h->type->kind, target.n ? " " : "", KAP_STR_ARG(target));
     } else {
-        kap_buf_addf(&name, "%.*s/%.*s", KAP_STR_ARG(ev->topic), KAP_STR_ARG(id));
+        kap_buf_addf(&name, "%.*s/%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(id));
     }
+    const struct kap_rule_receiver to = { .name = kap_buf_str(&name),
+                                          .topic = topic,
+                                          .id = id,
+                                          .combines = h && combines(t, h),
+                                          .escalates = h && strcmp(h->type->kind, "oncall") == 0 };
+    if (ev || (h && (!h->type->internal || to.escalates)))
+        t->fn(t->ctx, ev, &to);
     kap_handler_unref(h);
-    t->fn(t->ctx, ev, kap_buf_str(&name));
+}
+
+/* The endpoint accepts it. */
+static void report(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str id)
+{
+    call(t, ev, ev->topic, id);
     kap_topics_answered(t->topics, ev, id, false);
 }
+
+/* --- the handlers that can be reached --- */
+
+static void reach_topic(struct kap_rule_topics *t, const json_t *name)
+{
+    if (json_is_string(name))
+        kap_map_put(t->reached, kap_str(json_string_value(name)), t);
+}
+
+/* `publish` has the option "topics", `aggregate` the option "topic". */
+static void follow(struct kap_rule_topics *t, const json_t *spec)
+{
+    const char *topic = json_string_value(json_object_get(spec, "topic")), *key;
+    const char *kind = json_string_value(json_object_get(spec, "kind"));
+    json_t *value;
+    if (!topic || !kind || !kap_map_get(t->reached, kap_str(topic)) ||
+        (strcmp(kind, "publish") != 0 && strcmp(kind, "aggregate") != 0))
+        return;
+    json_object_foreach(json_object_get(spec, "options"), key, value)
+    {
+        if (strncasecmp(key, "topic", strlen("topic")) != 0)
+            continue;
+        reach_topic(t, value);
+        for (size_t i = 0; i < json_array_size(value); i++)
+            reach_topic(t, json_array_get(value, i));
+    }
+}
+
+struct listing {
+    const struct kap_map *reached;
+    struct kap_arena *arena;
+    struct kap_str (*v)[2];
+    size_t n, cap;
+};
+
+static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+{
+    struct listing *l = ctx;
+    if (!kap_map_get(l->reached, topic))
+        return;
+    KAP_GROW(l->v, l->cap, l->n + 1);
+    l->v[l->n][0] = kap_arena_str(l->arena, topic);
+    l->v[l->n++][1] = kap_arena_str(l->arena, id);
+}
+
+void kap_rule_topics_list(struct kap_rule_topics *t)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct listing l = { .reached = t->reached, .arena = arena };
+    for (size_t known = 0; known < kap_map_len(t->reached);) {
+        known = kap_map_len(t->reached);
+        for (size_t i = 0; i < json_array_size(t->b->handlers); i++)
+            follow(t, json_array_get(t->b->handlers, i));
+    }
+    kap_topics_each_handler(t->topics, note_handler, &l);
+    for (size_t i = 0; i < l.n; i++)
+        call(t, NULL, l.v[i][0], l.v[i][1]);
+    kap_free(l.v);
+}
+
+/* --- events --- */
 
 void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, int64_t now_ns)
 {
@@ -135,7 +222,12 @@ size_t kap_rule_topics_globals(struct kap_rule_topics *t, const struct kap_graph
 enum kap_status kap_rule_topics_open(struct kap_rule_topics *t, struct kap_str topic, const struct kap_graph_node *node,
                                      struct kap_error *err)
 {
-    return kap_topics_open(t->topics, topic, node, err);
+    KAP_TRY(kap_topics_open(t->topics, topic, node, err));
+    const struct kap_str named = kap_topics_named(t->topics, topic);
+    kap_map_put(t->reached, topic, t);
+    if (named.n)
+        kap_map_put(t->reached, named, t);
+    return KAP_OK;
 }
 
 void kap_rule_topics_close(struct kap_rule_topics *t, struct kap_str topic)

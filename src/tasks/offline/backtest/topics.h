@@ -9,8 +9,14 @@
 
 struct kap_rule_topics;
 
-/* Called for each event and each handler that would get it; `handler`: "slack #ops", or "TOPIC/ID" of a topic's. */
-typedef void (*kap_rule_topics_fn)(void *ctx, const struct kap_event *ev, struct kap_str handler);
+struct kap_rule_receiver { /* borrowed for the call */
+    struct kap_str name;   /* "slack #ops", or "TOPIC/ID" of a topic's handler */
+    struct kap_str topic, id;
+    bool combines; /* alerts that come together may be one message */
+    bool escalates;
+};
+/* Called for each event and each handler that would get it. */
+typedef void (*kap_rule_topics_fn)(void *ctx, const struct kap_event *ev, const struct kap_rule_receiver *to);
 
 enum kap_status kap_rule_topics_new(const struct kap_backtest *b, const struct kap_handler_type *const *types,
                                     kap_rule_topics_fn fn, void *ctx, struct kap_rule_topics **ret,
@@ -23,6 +29,8 @@ size_t kap_rule_topics_globals(struct kap_rule_topics *t, const struct kap_graph
 enum kap_status kap_rule_topics_open(struct kap_rule_topics *t, struct kap_str topic, const struct kap_graph_node *node,
                                      struct kap_error *err);
 void kap_rule_topics_close(struct kap_rule_topics *t, struct kap_str topic);
+/* Calls the function, without an event, for each handler that events of the rule can reach. */
+void kap_rule_topics_list(struct kap_rule_topics *t);
 /* Time has passed: handlers that collect events send them. */
 void kap_rule_topics_tick(struct kap_rule_topics *t, int64_t now_ns);
 

@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "inputs/batch/source.h"
 #include "lang/influxql/influxql.h"
-#include "inputs/backfill/points.h"
+#include "inputs/backfill/schema.h"
 
 /* --- one query --- */
 
@@ -74,31 +74,57 @@ static enum kap_status explain(enum kap_status st, struct kap_error *err)
 
 struct gathering {
     struct kap_past_points *points;
-    const struct kap_sym *db, *rp; /* of the present statement */
+    const struct kap_sym *db, *rp;  /* of the present statement */
+    struct kap_past_schema *schema; /* of them; NULL: the response has types */
+    bool has_points;
 };
 
 static enum kap_status gather(void *ctx, struct kap_block *b, struct kap_error *err)
 {
-    const struct gathering *g = ctx;
+    struct gathering *g = ctx;
+    if (g->schema)
+        kap_past_schema_apply(g->schema, b);
+    g->has_points = true;
     kap_past_points_add(g->points, g->db, g->rp, b);
     kap_block_free(b);
     return KAP_OK;
 }
 
+/* Only a response shows that InfluxDB sends no types. That one is discarded, and the statement is sent again. */
+static enum kap_status gather_statement(struct kap_job *job, struct kap_str text, struct kap_str cluster,
+                                        struct kap_past_points *to, struct kap_error *err)
+{
+    struct kap_influxdb *influxdb = job->owner->opt.influxdb;
+    struct gathering g = { 0 };
+    enum kap_status st;
+    KAP_TRY(check_query(text, &g.db, &g.rp, err));
+    do {
+        const struct kap_past_source all = { .cluster = cluster, .db = kap_sym_str(g.db), .rp = kap_sym_str(g.rp) };
+        kap_past_points_free(g.points);
+        g.points = kap_past_points_new();
+        st = kap_influxdb_sends_types(influxdb, cluster)
+                 ? KAP_OK
+                 : kap_past_schema_read(influxdb, &all, &job->cancel, &g.schema, err);
+        if (st == KAP_OK)
+            st = ask(job, text, cluster, true, gather, &g, err);
+    } while (st == KAP_OK && g.has_points && !g.schema && !kap_influxdb_sends_types(influxdb, cluster));
+    kap_past_points_move(to, g.points);
+    kap_past_points_free(g.points);
+    kap_past_schema_free(g.schema);
+    return explain(st, err);
+}
+
 enum kap_status kap_query_points(struct kap_job *job, struct kap_str query, struct kap_str cluster,
                                  const struct kap_stream_sink *sink, struct kap_error *err)
 {
-    struct gathering g = { .points = kap_past_points_new() };
+    struct kap_past_points *points = kap_past_points_new();
     struct kap_str one;
     enum kap_status st = check_queries(query, err);
-    while (st == KAP_OK && kap_influxql_next(&query, &one)) {
-        st = check_query(one, &g.db, &g.rp, err);
-        if (st == KAP_OK)
-            st = explain(ask(job, one, cluster, true, gather, &g, err), err);
-    }
+    while (st == KAP_OK && kap_influxql_next(&query, &one))
+        st = gather_statement(job, one, cluster, points, err);
     if (st == KAP_OK)
-        st = kap_past_points_each(g.points, sink->point, sink->ctx, err);
-    kap_past_points_free(g.points);
+        st = kap_past_points_each(points, sink->point, sink->ctx, err);
+    kap_past_points_free(points);
     return st;
 }
 

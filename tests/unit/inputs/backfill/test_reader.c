@@ -1,28 +1,39 @@
+/* The queries of the reader, against given responses. tests/e2e/test_backtest.py runs it with the releases of InfluxDB. */
 #include "base/data/line.h"
 #include "inputs/backfill/kept.h"
+#include "inputs/backfill/sources.h"
+#include "lang/tick/tick.h"
+#include "net/influxdb/query.h"
+#include "stream/nodes/nodes.h"
 #include "test.h"
-#include "influxdb/server.h"
+#include "net/influxdb/server.h"
 
-#define HOUR (3600 * INT64_C(1000000000))
+#define SECOND INT64_C(1000000000)
+#define HOUR (3600 * SECOND)
 #define FIRST (438290 * HOUR) /* 2020-01-01T02:00:00Z */
 
-/* Points of m at minutes after FIRST, as InfluxDB 3 answers. */
-#define ANSWER(rows) \
+#define SERIES(columns, rows) \
     { \
         .status = 200, \
-        .body = "{\"results\":[{\"series\":[{\"name\":\"m\",\"tags\":{\"h\":\"a\"},\"columns\":[\"time\"," \
-                "\"v\"],\"values\":[" rows "]}]}]}\n" \
+        .body = "{\"results\":[{\"series\":[{\"name\":\"m\",\"tags\":{\"h\":\"a\"},\"columns\":[" columns \
+                "],\"values\":[" rows "]}]}]}\n" \
     }
-#define ROW(minute, v) "[15778440" minute "000000000," v "]"
+/* The float field v, and the integer field w. */
+#define SCHEMA SERIES("\"fieldKey\",\"fieldType\"", "[\"v\",\"float\"],[\"w\",\"integer\"]")
+#define ANSWER(rows) SERIES("\"time\",\"v\",\"w\"", rows)
+#define COUNTS(v, w) SERIES("\"time\",\"count_v\",\"count_w\"", "[0," v "," w "]")
+/* At seconds after FIRST, after an hour more, and after two. */
+#define ROW(second, values) "[15778440" second "000000000," values "]"
+#define ROW_1(second, values) "[15778476" second "000000000," values "]"
+#define ROW_2(second, values) "[15778512" second "000000000," values "]"
 #define NOTHING \
     { \
         .status = 200, .body = "{\"results\":[{\"statement_id\":0}]}\n" \
     }
-static const struct server_answer no_messagepack = { .status = 400, .body = "invalid mime type" };
 
 static enum kap_status show(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
-    kap_line_write(ctx, p, 1000000000);
+    kap_line_write(ctx, p, SECOND);
     return KAP_OK;
 }
 
@@ -30,28 +41,23 @@ struct reading {
     struct server server;
     struct kap_past_source source;
     struct kap_past_query query;
-    struct kap_buf out;
+    struct kap_buf out, request;
     struct kap_error err;
 };
 
-static void begin(struct reading *r, const struct server_answer *answers, size_t n)
+static void begin(struct reading *r, const struct server_answer *answers, size_t n, int64_t hours)
 {
-    static const struct kap_sym *field;
-    field = kap_sym_c("v\"1");
-    *r = (struct reading){ .source = { .db = KAP_STR("d b"),
-                                       .rp = KAP_STR("autogen"),
-                                       .measurement = KAP_STR("m"),
-                                       .fields = &field,
-                                       .nfields = 1 } };
+    *r = (struct reading){ .source = { .db = KAP_STR("d b"), .rp = KAP_STR("year"), .measurement = KAP_STR("m") } };
     server_start(&r->server, answers, n);
     const struct kap_str url = kap_str(r->server.url);
     const struct kap_influxdb_cluster c = { .is_default = true, .name = KAP_STR("one"), .urls = &url, .nurls = 1 };
     r->query = (struct kap_past_query){ .influxdb = kap_influxdb_new(&c, 1),
                                         .sources = &r->source,
                                         .nsources = 1,
-                                        .from_ns = FIRST + HOUR / 2,
-                                        .to_ns = FIRST + 2 * HOUR + HOUR / 2,
-                                        .now_ns = FIRST + 100 * HOUR };
+                                        .from_ns = FIRST,
+                                        .to_ns = FIRST + hours * HOUR,
+                                        .now_ns = FIRST + 100000 * HOUR,
+                                        .cache_bytes = 1 << 20 };
 }
 
 static void end(struct reading *r)
@@ -59,94 +65,264 @@ static void end(struct reading *r)
     kap_influxdb_free(r->query.influxdb);
     server_stop(&r->server);
     kap_buf_done(&r->out);
+    kap_buf_done(&r->request);
+}
+
+static void reads(struct reading *r, const char *lines)
+{
+    kap_buf_reset(&r->out);
+    OK(kap_past_read(&r->query, show, &r->out, &r->err), &r->err);
+    STR_EQ(kap_buf_str(&r->out), lines);
 }
 
 static void asked(struct reading *r, size_t i, const char *part)
 {
-    const char *request = server_request(&r->server, i);
-    if (!strstr(request, part))
-        fail_msg("no '%s' in request %zu:\n%s", part, i, request);
+    kap_buf_reset(&r->request);
+    for (const char *p = server_request(&r->server, i); *p; p++) {
+        const bool is_escaped = *p == '%';
+        kap_buf_addc(&r->request, is_escaped ? (char)strtol((char[]){ p[1], p[2], '\0' }, NULL, 16) : *p);
+        p += is_escaped ? 2 : 0;
+    }
+    if (!strstr(r->request.p, part))
+        fail_msg("no '%s' in request %zu:\n%s", part, i, r->request.p);
 }
 
 TEST(an_hour_is_asked_for_then_more_at_a_time)
 {
-    const struct server_answer answers[] = { no_messagepack, ANSWER(ROW("10", "1") "," ROW("05", "2.0")),
-                                             ANSWER(ROW("90", "3")) };
+    const struct server_answer answers[] = { SCHEMA, ANSWER(ROW("10", "1,1") "," ROW("05", "2.5,null")),
+                                             ANSWER(ROW_2("00", "null,3")), NOTHING };
     struct reading r;
-    begin(&r, answers, KAP_COUNT(answers));
-    r.query.from_ns = FIRST - HOUR;
-    OK(kap_past_read(&r.query, show, &r.out, &r.err), &r.err);
-    asked(&r, 0, "x-msgpack");
+    begin(&r, answers, KAP_COUNT(answers), 4);
+    reads(&r, "m,h=a v=2.5 1577844005\nm,h=a v=1,w=1i 1577844010\nm,h=a w=3i 1577851200\n");
+    asked(&r, 0, "SHOW FIELD KEYS ON \"d b\" FROM \"year\".\"m\"");
+    asked(&r, 1, "x-msgpack");
     asked(&r, 1,
-          "SELECT%20%22v%5C%221%22%3A%3Afield%20FROM%20%22d%20b%22.%22autogen%22.%22m%22%20WHERE%20time%20%3E%3D%"
-          "201577840400000000000%20"
-          "AND%20time%20%3C%201577844000000000000%20GROUP%20BY%20%2A");
-    asked(&r, 2, "1577844000000000000%20AND%20time%20%3C%201577851200000000000");
-    asked(&r, 3, "1577851200000000000%20AND%20time%20%3C%201577853000000000000");
+          "SELECT * FROM \"d b\".\"year\".\"m\" WHERE time >= 1577844000000000000 AND time < 1577847600000000000 "
+          "GROUP BY *");
+    asked(&r, 2, "1577847600000000000 AND time < 1577854800000000000");
+    asked(&r, 3, "1577854800000000000 AND time < 1577858400000000000");
     assert_int_equal(server_requests(&r.server), 4);
     end(&r);
 }
 
-TEST(what_was_read_is_kept)
+TEST(json_is_asked_for_where_messagepack_cannot_be_read)
 {
-    const struct server_answer answers[] = { no_messagepack, ANSWER(ROW("10", "1") "," ROW("05", "2.0")), NOTHING };
-    char folder[] = "/tmp/kap-past-XXXXXX";
-    struct kap_buf again = { 0 };
+    static const struct server_answer firsts[] = {
+        { .status = 500, .body = "invalid mime type (application/x-msgpack)" },
+        { .status = 200, .body = "\x91\x91\x91\x01" },
+        { .status = 406 },
+    };
+    for (size_t i = 0; i < KAP_COUNT(firsts); i++) {
+        const struct server_answer answers[] = { SCHEMA, firsts[i], ANSWER(ROW("10", "2,2")) };
+        struct reading r;
+        begin(&r, answers, KAP_COUNT(answers), 1);
+        reads(&r, "m,h=a v=2,w=2i 1577844010\n");
+        asked(&r, 2, "Accept: */*");
+        assert_false(kap_influxdb_sends_types(r.query.influxdb, KAP_STR("")));
+        end(&r);
+    }
+}
+
+TEST(errors_name_the_server_and_the_range)
+{
+    const struct server_answer answers[] = { SCHEMA, { .status = 500, .body = "{\"error\":\"timeout\"}" } };
     struct reading r;
-    begin(&r, answers, KAP_COUNT(answers));
+    begin(&r, answers, KAP_COUNT(answers), 5);
+    FAILS(kap_past_read(&r.query, show, &r.out, &r.err), &r.err,
+          "InfluxDB one: d b.year.m from 2020-01-01T02:00:00Z to 2020-01-01T03:00:00Z: timeout");
+    assert_true(kap_influxdb_sends_types(r.query.influxdb, KAP_STR("")));
+    end(&r);
+}
+
+/* The socket accepts the connection, and nobody reads from it. */
+TEST(silence_has_a_limit)
+{
+    struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+    socklen_t size = sizeof at;
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    assert_int_equal(bind(fd, (struct sockaddr *)&at, sizeof at), 0);
+    assert_int_equal(listen(fd, 4), 0);
+    assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &size), 0);
+    KAP_AUTO_FREE char *text = kap_asprintf("http://127.0.0.1:%d", ntohs(at.sin_port));
+    const struct kap_str url = kap_str(text);
+    struct kap_influxdb *db = kap_influxdb_new(
+        &(struct kap_influxdb_cluster){ .is_default = true, .name = KAP_STR("one"), .urls = &url, .nurls = 1 }, 1);
+    const struct kap_past_source source = { .db = KAP_STR("d"), .rp = KAP_STR("r"), .measurement = KAP_STR("m") };
+    const struct kap_past_query q = { .influxdb = db, .sources = &source, .nsources = 1, .to_ns = HOUR };
+    struct kap_error err;
+    kap_influxdb_limit_silence(db, SECOND);
+    FAILS(kap_past_read(&q, show, NULL, &err), &err,
+          "InfluxDB one: d.r.m from 1970-01-01T00:00:00Z to 1970-01-01T01:00:00Z: no response for 1 s");
+    kap_influxdb_free(db);
+    close(fd);
+}
+
+TEST(hours_with_points_are_cached_for_their_server)
+{
+    const struct server_answer answers[] = {
+        SCHEMA,
+        ANSWER(ROW("10", "1,1")),
+        NOTHING, /* the second hour is empty */
+        SCHEMA,
+        ANSWER(ROW_1("00", "2,2")), /* and is asked for again */
+        SCHEMA,                     /* both are cached */
+        SCHEMA,
+        NOTHING,
+        ANSWER(ROW_1("00", "3,3")),
+    };
+    const struct server_answer others[] = { SCHEMA, NOTHING };
+    char folder[] = "/tmp/kap-past-XXXXXX";
+    struct reading r, other;
+    begin(&r, answers, KAP_COUNT(answers), 2);
+    begin(&other, others, KAP_COUNT(others), 2);
     assert_non_null(mkdtemp(folder));
-    r.query.folder = folder;
-    r.query.from_ns = FIRST;
-    OK(kap_past_read(&r.query, show, &r.out, &r.err), &r.err);
-    STR_EQ(kap_buf_str(&r.out), "m,h=a v=2 1577844005\nm,h=a v=1i 1577844010\n");
-    const size_t requests = server_requests(&r.server);
-    OK(kap_past_read(&r.query, show, &again, &r.err), &r.err);
-    STR_EQ(kap_buf_str(&again), r.out.p);
-    assert_int_equal(server_requests(&r.server), requests);
+    r.query.folder = other.query.folder = folder;
+    reads(&r, "m,h=a v=1,w=1i 1577844010\n");
+    reads(&r, "m,h=a v=1,w=1i 1577844010\nm,h=a v=2,w=2i 1577847600\n");
+    reads(&r, "m,h=a v=1,w=1i 1577844010\nm,h=a v=2,w=2i 1577847600\n");
+    assert_int_equal(server_requests(&r.server), 6);
+    reads(&other, "");
+    r.query.refresh = true;
+    reads(&r, "m,h=a v=3,w=3i 1577847600\n");
 
     kap_kept_limit(folder, 0); /* all files, then their folder */
     kap_kept_limit(folder, 0);
     assert_int_equal(rmdir(folder), 0);
-    kap_buf_done(&again);
+    end(&r);
+    end(&other);
+}
+
+TEST(empty_ranges_are_skipped)
+{
+    const struct server_answer answers[] = { SCHEMA, NOTHING, ANSWER(ROW_2("10", "1,1")), ANSWER(ROW_2("10", "1,1")),
+                                             NOTHING };
+    struct reading r;
+    begin(&r, answers, KAP_COUNT(answers), 50000);
+    r.query.from_ns = 0;
+    reads(&r, "m,h=a v=1,w=1i 1577851210\n");
+    asked(&r, 2, "ORDER BY time ASC LIMIT 1");
+    asked(&r, 3, "time >= 1577851200000000000 AND time < 1577854800000000000");
+    assert_int_equal(server_requests(&r.server), 6);
     end(&r);
 }
 
 TEST(where_influxdb_refuses_so_much_less_is_asked_for)
 {
-    const struct server_answer answers[] = { no_messagepack,
-                                             { .status = 500, .body = "{\"error\":\"exceeding the file limit\"}" },
-                                             ANSWER(ROW("10", "1")),
-                                             NOTHING };
+    const struct server_answer answers[] = {
+        SCHEMA, { .status = 500, .body = "exceeding the file limit" }, ANSWER(ROW("10", "1,1")), NOTHING
+    };
     struct reading r;
-    begin(&r, answers, KAP_COUNT(answers));
-    r.query.from_ns = FIRST;
-    r.query.to_ns = FIRST + HOUR;
-    OK(kap_past_read(&r.query, show, &r.out, &r.err), &r.err);
-    STR_EQ(kap_buf_str(&r.out), "m,h=a v=1i 1577844010\n");
+    begin(&r, answers, KAP_COUNT(answers), 1);
+    reads(&r, "m,h=a v=1,w=1i 1577844010\n");
+    asked(&r, 3, "time >= 1577845800000000000 AND time < 1577847600000000000");
     end(&r);
 }
 
-TEST(too_many_points_are_reported_after_the_first_hour)
+TEST(a_range_with_too_many_points_gets_a_later_beginning)
 {
-    const struct server_answer answers[] = { no_messagepack, ANSWER(ROW("05", "1") "," ROW("10", "1")) };
+    const struct server_answer answers[] = { SCHEMA, ANSWER(ROW("05", "1,1") "," ROW("10", "1,1")), NOTHING };
+    int64_t fitting_ns = 0;
     struct reading r;
-    begin(&r, answers, KAP_COUNT(answers));
-    r.query.from_ns = FIRST;
-    r.query.to_ns = FIRST + 100 * HOUR;
-    r.query.max_points = 50;
-    FAILS(kap_past_read(&r.query, show, &r.out, &r.err), &r.err,
-          "the range has about 0 million points, and 0 million are the limit: choose a shorter one");
+    begin(&r, answers, KAP_COUNT(answers), 100);
+    r.query.max_points = 40;
+    r.query.fitting_from_ns = &fitting_ns;
+    assert_int_equal(kap_past_read(&r.query, show, &r.out, &r.err), KAP_ELIMIT);
     assert_int_equal(r.out.n, 0);
+    assert_int_equal(fitting_ns, FIRST + 82 * HOUR); /* 36 points */
     end(&r);
+}
+
+TEST(points_without_the_needed_fields_are_read_too)
+{
+    const struct server_answer answers[] = {
+        SCHEMA,
+        ANSWER(ROW("05", "1,1")), /* the sample */
+        ANSWER(ROW_1("00", "2,null")),
+        COUNTS("1", "1"),
+        ANSWER("[1577854800000000000,3,null]"),
+        COUNTS("1", "2"),
+        ANSWER("[1577854800000000000,3,3],[1577854801000000000,null,4]"),
+    };
+    const struct kap_sym *fields[] = { kap_sym_c("h"), kap_sym_c("v") };
+    struct reading r;
+    begin(&r, answers, KAP_COUNT(answers), 4);
+    r.source.fields = fields;
+    r.source.nfields = KAP_COUNT(fields);
+    r.query.sample_points = 1;
+    reads(&r, "m,h=a v=1 1577844005\nm,h=a v=2 1577847600\nm,h=a v=3 1577854800\nm,h=a w=4i 1577854801\n");
+    asked(&r, 1, "SELECT * FROM");
+    asked(&r, 2, "SELECT \"v\"::field FROM");
+    asked(&r, 3, "SELECT count(*) FROM");
+    asked(&r, 6, "SELECT * FROM");
+    end(&r);
+}
+
+/* `want`: what follows the times in the query. */
+static void selects(const char *script, const char *want)
+{
+    static const struct kap_registry registry = { .nodes = kap_node_types };
+    const struct server_answer answers[] = { SCHEMA, NOTHING };
+    struct kap_tick_script *parsed;
+    struct kap_graph *g;
+    struct kap_past_sources sources = { 0 };
+    struct reading r;
+    begin(&r, answers, KAP_COUNT(answers), 1);
+    OK(kap_tick_parse(kap_str(script), &parsed, &r.err), &r.err);
+    const struct kap_tick_options options = { .registry = &registry, .type = KAP_TASK_STREAM };
+    OK(kap_tick_eval(parsed, &options, &g, NULL, NULL, &r.err), &r.err);
+    kap_past_sources_add(&sources, g, &(struct kap_dbrp){ KAP_STR("d"), KAP_STR("r") }, 1);
+    assert_int_equal(sources.n, 1);
+    r.query.sources = sources.v;
+    kap_influxdb_only_read(r.query.influxdb); /* so the query has to be one that can be parsed */
+    reads(&r, "");
+    KAP_AUTO_FREE char *whole = kap_asprintf("time < 1577847600000000000 %s%sGROUP BY *", want, *want ? " " : "");
+    asked(&r, 1, whole);
+    kap_past_sources_done(&sources);
+    kap_graph_unref(g);
+    kap_tick_script_free(parsed);
+    end(&r);
+}
+
+#define FROM(condition) "stream|from().measurement('m').where(lambda: " condition ")"
+#define TAG(name, comparison) "(\"" name "\"::tag " comparison " OR \"" name "\"::tag = '')"
+#define WINDOW "|window().period(1m).every(1m)|count('v')"
+
+TEST(conditions_on_tags_are_part_of_the_query)
+{
+    selects(FROM("\"h\" == 'it\\'s'"), "AND " TAG("h", "= 'it\\'s'"));
+    selects(FROM("'a' != \"h\" AND \"v\" > 1.0"), "AND " TAG("h", "!= 'a'"));
+    selects(FROM("\"h\" =~ /^a\\/b\\./ OR \"k\" == 'c'"),
+            "AND (" TAG("h", "=~ /^a\\/b\\./") " OR " TAG("k", "= 'c'") ")");
+    selects(FROM("\"h\" == 'a'") "\n" FROM("\"h\" == 'b'"), "AND (" TAG("h", "= 'a'") " OR " TAG("h", "= 'b'") ")");
+    selects(FROM("\"k\" != 'c' AND \"h\" == 'a' AND \"v\" > 1.0") WINDOW, "AND " TAG("h", "= 'a'"));
+}
+
+TEST(other_conditions_leave_out_no_series)
+{
+    selects(FROM("\"h\" == 'a' OR \"v\" > 1.0"), "");
+    selects(FROM("\"v\" == 'a'"), "");
+    selects(FROM("!(\"h\" == 'a')"), "");
+    selects(FROM("\"h\" =~ /\\d/"), "");
+    selects(FROM("count() > 3 AND \"h\" == 'a'"), "");
+    selects(FROM("\"h\" != 'a' AND \"v\" > 1.0") WINDOW, "");
+    selects(FROM("\"h\" == 'a'") "\nstream|from().measurement('m')", "");
+    selects(FROM("\"h\" == 'a'") "\nstream|stats(1m)", "");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_hour_is_asked_for_then_more_at_a_time),
-        cmocka_unit_test(what_was_read_is_kept),
+        cmocka_unit_test(json_is_asked_for_where_messagepack_cannot_be_read),
+        cmocka_unit_test(errors_name_the_server_and_the_range),
+        cmocka_unit_test(silence_has_a_limit),
+        cmocka_unit_test(hours_with_points_are_cached_for_their_server),
+        cmocka_unit_test(empty_ranges_are_skipped),
         cmocka_unit_test(where_influxdb_refuses_so_much_less_is_asked_for),
-        cmocka_unit_test(too_many_points_are_reported_after_the_first_hour),
+        cmocka_unit_test(a_range_with_too_many_points_gets_a_later_beginning),
+        cmocka_unit_test(points_without_the_needed_fields_are_read_too),
+        cmocka_unit_test(conditions_on_tags_are_part_of_the_query),
+        cmocka_unit_test(other_conditions_leave_out_no_series),
     };
     return RUN_TESTS(tests);
 }

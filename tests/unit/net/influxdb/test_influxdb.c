@@ -218,7 +218,7 @@ TEST(errors_are_the_servers_own_words)
     FAILS(query(db, &points, &err), &err, "authorization failed");
     FAILS(query(db, &points, &err), &err, "error parsing query: found END");
     FAILS(query(db, &points, &err), &err, "database not found: d");
-    FAILS(query(db, &points, &err), &err, "invalid response: code 404");
+    FAILS(query(db, &points, &err), &err, "invalid response: code 404: nothing here");
     assert_int_not_equal(query(db, &points, &err), KAP_OK); /* cut short: curl's words */
     assert_int_equal(points, 0);                            /* it is not known whether the series was complete */
     assert_int_not_equal(query(db, &points, &err), KAP_OK);

@@ -89,6 +89,14 @@ TEST(errors_are_influxdbs_own)
     struct kap_error err;
     FAILS(kap_result_refusal(401, KAP_STR("{\"error\":\"no access\"}"), &err), &err, "no access");
     FAILS(kap_result_refusal(502, KAP_STR("<html>"), &err), &err, "invalid response: code 502");
+    FAILS(kap_result_refusal(403,
+                             KAP_STR("\x81\xa5"
+                                     "error\xa9no access"),
+                             &err),
+          &err, "no access");
+    FAILS(kap_result_refusal(500, KAP_STR("over the file limit\n\nUpgrade"), &err), &err,
+          "invalid response: code 500: over the file limit");
+    FAILS(kap_result_refusal(500, KAP_STR("\x1f\x8b\x08"), &err), &err, "invalid response: code 500");
 }
 
 TEST(damage_is_reported)
@@ -155,12 +163,11 @@ static void put_document(struct kap_buf *b, const char *host, uint64_t first_s)
     kap_msgpack_put_bool(b, true);
 }
 
-static enum kap_status read_typed(struct kap_str text, size_t piece, bool json_typed, struct kap_buf *out,
-                                  struct kap_error *err)
+static enum kap_status read_typed(struct kap_str text, size_t piece, struct kap_buf *out, struct kap_error *err)
 {
     struct kap_result *r = kap_result_new(false, show, out);
     enum kap_status st = KAP_OK;
-    kap_result_keep_types(r, json_typed);
+    kap_result_keep_types(r);
     for (size_t at = 0; st == KAP_OK && at < text.n; at += piece)
         st = kap_result_feed(r, kap_strn(text.p + at, text.n - at < piece ? text.n - at : piece), err);
     if (st == KAP_OK)
@@ -179,7 +186,7 @@ TEST(integers_stay_integers_in_messagepack)
     for (size_t i = 0; i < sizeof pieces / sizeof pieces[0]; i++) {
         struct kap_buf out = { 0 };
         struct kap_error err;
-        OK(read_typed(kap_buf_str(&text), pieces[i], false, &out, &err), &err);
+        OK(read_typed(kap_buf_str(&text), pieces[i], &out, &err), &err);
         STR_EQ(kap_buf_str(&out), "m 4\n"
                                   "m,host=a f=5,n=9007199254740993i,s=\"x\" 1\nm,host=a f=5,n=7i 2\n"
                                   "m,host=a f=5,n=9007199254740993i,s=\"x\" 3\nm,host=a f=5,n=7i 4\n"
@@ -189,33 +196,28 @@ TEST(integers_stay_integers_in_messagepack)
     }
     struct kap_buf out = { 0 };
     struct kap_error err;
-    FAILS(read_typed(kap_strn(text.p, text.n - 3), 10, false, &out, &err), &err,
+    FAILS(read_typed(kap_strn(text.p, text.n - 3), 10, &out, &err), &err,
           "failed to decode MessagePack: the answer is cut short");
     struct kap_buf refusal = { 0 };
     kap_msgpack_put_map(&refusal, 1);
     kap_msgpack_put_cstr(&refusal, "error");
     kap_msgpack_put_cstr(&refusal, "parse went wrong");
-    FAILS(read_typed(kap_buf_str(&refusal), 10, false, &out, &err), &err, "parse went wrong");
+    FAILS(read_typed(kap_buf_str(&refusal), 10, &out, &err), &err, "parse went wrong");
     kap_buf_done(&refusal);
     text.p[0] = (char)0xc1;
-    FAILS(read_typed(kap_buf_str(&text), 10, false, &out, &err), &err,
-          "failed to decode MessagePack: the answer is damaged");
+    FAILS(read_typed(kap_buf_str(&text), 10, &out, &err), &err, "failed to decode MessagePack: the answer is damaged");
     kap_buf_done(&out);
     kap_buf_done(&text);
 }
 
-/* InfluxDB 3 writes 5.0 for a float; an old InfluxDB 1, which has no MessagePack, writes 5. */
-TEST(json_has_types_where_its_writer_reports_them)
+TEST(integers_stay_integers_in_json)
 {
     static const char text[] = "{\"results\":[{\"series\":[{\"name\":\"m\",\"columns\":[\"time\",\"f\",\"n\"],"
                                "\"values\":[[1000000000,5.0,9007199254740993]]}]}]}";
     struct kap_buf out = { 0 };
     struct kap_error err;
-    OK(read_typed(kap_str(text), 10, true, &out, &err), &err);
+    OK(read_typed(kap_str(text), 10, &out, &err), &err);
     STR_EQ(kap_buf_str(&out), "m 1\nm f=5,n=9007199254740993i 1\n");
-    kap_buf_reset(&out);
-    OK(read_typed(kap_str(text), 10, false, &out, &err), &err);
-    STR_EQ(kap_buf_str(&out), "m 1\nm f=5,n=9007199254740992 1\n");
     kap_buf_done(&out);
 }
 
@@ -241,7 +243,7 @@ int main(void)
         cmocka_unit_test(errors_are_influxdbs_own),
         cmocka_unit_test(damage_is_reported),
         cmocka_unit_test(integers_stay_integers_in_messagepack),
-        cmocka_unit_test(json_has_types_where_its_writer_reports_them),
+        cmocka_unit_test(integers_stay_integers_in_json),
         cmocka_unit_test(who_takes_the_series_can_end_it),
     };
     return RUN_TESTS(tests);

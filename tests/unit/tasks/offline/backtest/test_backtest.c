@@ -181,16 +181,118 @@ TEST(handlers_repeat_open_alerts_on_the_clock_of_the_data)
     json_decref(handlers);
 }
 
+#define CPU "stream|from().measurement('cpu').groupBy('host')"
+#define START (INT64_C(1577836800) * 1000000000)
+#define MINUTE (60 * INT64_C(1000000000))
+
 TEST(errors_of_the_rule_are_shown)
 {
-    static const char script[] = "stream\n    |from()\n        .measurement('cpu')\n    |eval(lambda: \"usage\" / 2)\n"
-                                 "        .as('half')\n    |alert()\n        .crit(lambda: \"half\" > 1)\n";
     struct kap_error err;
     json_t *r;
-    OK(run(usual, script, NULL, "minutes.txt", &r, &err), &err);
-    shows(rule(r, 0), "errors", "18");
+    put("half.txt", "cpu,host=a usage=1 1577836800\ncpu,host=a other=1 1577836860\n");
+    OK(run(usual, CPU "|alert().warn(lambda: \"usage\" > 5).crit(lambda: \"usage\" > 9)", NULL, "half.txt", &r, &err),
+       &err);
+    shows(rule(r, 0), "errors", "2");
     shows(rule(r, 0), "notifications", "0");
-    assert_non_null(strstr(json_string_value(json_object_get(rule(r, 0), "error")), "eval2: "));
+    assert_non_null(strstr(json_string_value(json_object_get(rule(r, 0), "error")), "alert2: "));
+    json_decref(r);
+}
+
+TEST(a_rule_that_fails_for_each_point_has_no_result)
+{
+    static const char *const cases[][2] = {
+        { CPU "|eval(lambda: \"usage\" / 2).as('half')|alert().crit(lambda: \"half\" > 1)", "eval fails" },
+        { CPU "\n|alert().warn(lambda: \"usage\" > 100).crit(lambda: \"usag\" > 1)", "new: line 2: alert fails" },
+        { CPU "|window().period(2m).every(1m)|mean('usag')|alert().crit(lambda: \"mean\" > 1)", "mean fails" },
+        { CPU ".where(lambda: \"hots\" == 'a')|alert().crit(lambda: \"usage\" > 1)", "from fails" },
+    };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        struct kap_error err = { 0 };
+        json_t *r;
+        if (run(usual, cases[i][0], NULL, "minutes.txt", &r, &err) == KAP_OK || !strstr(err.msg, cases[i][1]))
+            fail_msg("%s: %s", cases[i][0], err.msg);
+    }
+}
+
+TEST(an_alert_that_does_not_reach_its_level_is_lost)
+{
+#define LEVELS(crit) CPU "|alert().warn(lambda: \"usage\" > 80).crit(lambda: \"usage\" > " crit ")"
+    struct kap_error err;
+    json_t *r;
+    OK(run(usual, LEVELS("104"), LEVELS("90"), "minutes.txt", &r, &err), &err);
+    shows(r, "lost", "1");
+    shows(r, "long-lost", "1");
+    shows(r, "new", "0");
+    shows(rule(r, 0), "events", "9");
+    json_decref(r);
+}
+
+TEST(rules_run_under_the_name_of_the_task_and_handlers_are_listed)
+{
+    static const char script[] = CPU "|alert().id('{{ .TaskName }}:{{ .Group }}').warn(lambda: \"usage\" > 90)"
+                                     ".topic('cpu').log('/dev/null')";
+    struct kap_backtest options = usual;
+    struct kap_error err;
+    json_t *r, *handlers = json_pack("[{s:s,s:s,s:s,s:s},{s:s,s:s,s:s,s:s,s:{s:[s]}},{s:s,s:s,s:s},{s:s,s:s,s:s}]",
+                                     "id", "own", "topic", "cpu", "kind", "slack", "match", "taskName() == 'busy'",
+                                     "id", "on", "topic", "cpu", "kind", "publish", "match", "level() == CRITICAL",
+                                     "options", "topics", "all", "id", "mail", "topic", "all", "kind", "smtp", "id",
+                                     "mail", "topic", "other", "kind", "smtp");
+    options.handlers = handlers;
+    OK(run(options, script, NULL, "minutes.txt", &r, &err), &err);
+    shows(rule(r, 0), "handlers", "{\"all/mail\":0,\"cpu/own\":0,\"log\":2}");
+    shows(json_array_get(json_object_get(r, "alerts"), 0), "id", "\"new:host=a\"");
+    json_decref(r);
+    options.tasks[1] = KAP_STR("busy");
+    OK(run(options, script, script, "minutes.txt", &r, &err), &err);
+    shows(rule(r, 0), "handlers", "{\"all/mail\":0,\"cpu/own\":2,\"log\":2}");
+    shows(r, "lost", "0");
+    json_decref(r);
+    json_decref(handlers);
+}
+
+TEST(points_before_the_range_fill_the_nodes_and_are_not_counted)
+{
+    struct kap_backtest options = usual;
+    struct kap_error err;
+    json_t *r;
+    options.from_ns = START + 5 * MINUTE;
+    OK(run(options,
+           CPU "|window().period(4m).every(1m)|count('usage')|alert().crit(lambda: \"count\" < 3).log('/dev/null')",
+           NULL, "minutes.txt", &r, &err),
+       &err);
+    shows(r, "points", "8");
+    shows(rule(r, 0), "alerts", "0");
+    shows(rule(r, 0), "notifications", "0");
+    json_decref(r);
+    OK(run(options, CPU "|alert().warn(lambda: \"usage\" > 80).stateChangesOnly().log('/dev/null')", NULL,
+           "minutes.txt", &r, &err),
+       &err);
+    shows(rule(r, 0), "alerts", "2");
+    shows(rule(r, 0), "notifications", "3"); /* that of a began before */
+    json_decref(r);
+}
+
+TEST(alerts_that_come_together_are_one_message_to_a_chat)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_backtest options = usual;
+    struct kap_error err;
+    json_t *r;
+    for (int minute = 0; minute < 60; minute++) /* all hosts from minute 10 on, and two from minute 40 on */
+        for (int host = 0; host < 20; host++)
+            kap_buf_addf(&text, "cpu,host=h%d usage=%d %d\n", host,
+                         minute / 10 == 1 || (minute / 10 == 4 && host < 2) ? 95 : 5, 1577836800 + 60 * minute);
+    put("hosts.txt", text.p);
+    options.single_messages = 3;
+    options.has_silences = true;
+    OK(run(options,
+           CPU "|alert().crit(lambda: \"usage\" > 90).stateChangesOnly().category('load').slack().log('/dev/null')",
+           NULL, "hosts.txt", &r, &err),
+       &err);
+    shows(rule(r, 0), "handlers", "{\"log\":44,\"slack\":6}");
+    shows(json_array_get(json_object_get(r, "left-out"), 0), "node", "\"alert\"");
+    shows(json_array_get(json_object_get(r, "left-out"), 1), "node", "\"silences\"");
     json_decref(r);
 }
 
@@ -281,6 +383,11 @@ int main(void)
         cmocka_unit_test(handlers_repeat_open_alerts_on_the_clock_of_the_data),
         cmocka_unit_test(batch_rules_take_recordings_of_batches),
         cmocka_unit_test(errors_of_the_rule_are_shown),
+        cmocka_unit_test(a_rule_that_fails_for_each_point_has_no_result),
+        cmocka_unit_test(an_alert_that_does_not_reach_its_level_is_lost),
+        cmocka_unit_test(rules_run_under_the_name_of_the_task_and_handlers_are_listed),
+        cmocka_unit_test(points_before_the_range_fill_the_nodes_and_are_not_counted),
+        cmocka_unit_test(alerts_that_come_together_are_one_message_to_a_chat),
         cmocka_unit_test(what_cannot_be_run_is_refused),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -1,0 +1,156 @@
+#include "inputs/backfill/condition.h"
+
+#include "lang/lambda/expr.h"
+
+#include <ctype.h>
+
+enum { CONDITION_BYTES = 4000, DEPTH_MAX = 50 }; /* a query is part of a URL */
+
+struct writing {
+    const struct kap_past_schema *schema;
+    struct kap_buf *out;
+    bool is_whole; /* no part was left out */
+};
+
+/* A condition with state has to see every point. */
+static bool has_state(const struct kap_expr *e)
+{
+    if (!e || e->kind == KAP_EXPR_LITERAL)
+        return false;
+    bool has = e->kind == KAP_EXPR_CALL &&
+               (kap_str_is(e->name, "count") || kap_str_is(e->name, "sigma") || kap_str_is(e->name, "spread"));
+    for (size_t i = 0; i < e->nargs; i++)
+        has = has || has_state(e->args[i]);
+    return has || has_state(e->left) || has_state(e->right);
+}
+
+/* InfluxDB 3 has another implementation of regular expressions. They differ in classes, flags and counted repetitions. */
+static bool is_portable(struct kap_str pattern)
+{
+    for (size_t i = 0; i < pattern.n; i++) {
+        const unsigned char c = (unsigned char)pattern.p[i], next = i + 1 < pattern.n ? pattern.p[i + 1] : '\0';
+        if (c < ' ' || c == '{' || (c == '(' && next == '?') || (c == '\\' && (!next || !strchr(".+*?()[]|^$-", next))))
+            return false;
+        i += c == '\\';
+    }
+    return pattern.n > 0;
+}
+
+static bool is_plain(struct kap_str s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if (iscntrl((unsigned char)s.p[i]))
+            return false;
+    return true;
+}
+
+static void write_escaped(struct kap_buf *out, struct kap_str s, char quote)
+{
+    kap_buf_addc(out, quote);
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] == quote || (s.p[i] == '\\' && quote != '/'))
+            kap_buf_addc(out, '\\');
+        kap_buf_addc(out, s.p[i]);
+    }
+    kap_buf_addc(out, quote);
+}
+
+/* Splits "name" OP literal, in either order. */
+static bool split(const struct kap_expr *e, const struct kap_expr **name, const struct kap_expr **literal)
+{
+    if (e->kind != KAP_EXPR_BINARY)
+        return false;
+    const bool is_turned = e->left->kind != KAP_EXPR_REFERENCE;
+    *name = is_turned ? e->right : e->left;
+    *literal = is_turned ? e->left : e->right;
+    return (*name)->kind == KAP_EXPR_REFERENCE && (*literal)->kind == KAP_EXPR_LITERAL;
+}
+
+/* Series without the tag are selected too: the node counts an error for their points, which shows a misspelt name. */
+static bool write_comparison(struct writing *w, const struct kap_expr *e)
+{
+    const struct kap_expr *name, *literal;
+    if (!split(e, &name, &literal) || !is_plain(name->name) || name->name.n == 0 || kap_str_is(name->name, "time") ||
+        kap_past_schema_has(w->schema, name->name))
+        return false;
+    const bool is_text = (e->op == KAP_OP_EQ || e->op == KAP_OP_NE) && literal->value.type == KAP_STRING &&
+                         is_plain(literal->value.s);
+    const bool is_pattern = (e->op == KAP_OP_MATCH || e->op == KAP_OP_NOT_MATCH) && literal->value.type == KAP_REGEX &&
+                            is_portable(literal->regex);
+    if (!is_text && !is_pattern)
+        return false;
+    kap_buf_addc(w->out, '(');
+    kap_influxdb_quote(w->out, name->name);
+    kap_buf_addf(w->out, "::tag %s ", e->op == KAP_OP_EQ ? "=" : kap_op_text(e->op));
+    write_escaped(w->out, is_text ? literal->value.s : literal->regex, is_text ? '\'' : '/');
+    kap_buf_adds(w->out, " OR ");
+    kap_influxdb_quote(w->out, name->name);
+    kap_buf_adds(w->out, "::tag = '')");
+    return true;
+}
+
+/* False: the expression may be true for any series, and nothing was written. */
+static bool write_expr(struct writing *w, const struct kap_expr *e, int depth)
+{
+    if (e->kind != KAP_EXPR_BINARY || (e->op != KAP_OP_AND && e->op != KAP_OP_OR) || depth > DEPTH_MAX) {
+        const bool is_written = write_comparison(w, e);
+        w->is_whole &= is_written;
+        return is_written;
+    }
+    KAP_AUTO_BUF struct kap_buf left = { 0 }, right = { 0 };
+    struct kap_buf *out = w->out;
+    w->out = &left;
+    const bool has_left = write_expr(w, e->left, depth + 1);
+    w->out = &right;
+    const bool has_right = write_expr(w, e->right, depth + 1);
+    w->out = out;
+    if (has_left && has_right)
+        kap_buf_addf(out, "(%s %s %s)", left.p, kap_op_text(e->op), right.p);
+    else if (e->op == KAP_OP_AND && (has_left || has_right))
+        kap_buf_add(out, kap_buf_str(has_left ? &left : &right));
+    else
+        return false;
+    return true;
+}
+
+/* The comparison by which the engine keeps series from the node: the first "name" == 'text' among those joined by AND. */
+static const struct kap_expr *first_equality(const struct kap_expr *e)
+{
+    const struct kap_expr *name, *literal;
+    if (e->kind == KAP_EXPR_BINARY && e->op == KAP_OP_AND) {
+        const struct kap_expr *left = first_equality(e->left);
+        return left ? left : first_equality(e->right);
+    }
+    return split(e, &name, &literal) && e->op == KAP_OP_EQ && literal->value.type == KAP_STRING ? e : NULL;
+}
+
+/* A point that a condition on fields drops still advances the time of windows and joins, so its series is needed. */
+static bool write_filter(const struct kap_past_filter *f, const struct kap_past_schema *schema, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct writing w = { schema, &text, true };
+    if (has_state(f->where) || !write_expr(&w, f->where, 0))
+        return false;
+    if (w.is_whole || !f->shows_time) {
+        kap_buf_add(out, kap_buf_str(&text));
+        return true;
+    }
+    const struct kap_expr *first = first_equality(f->where);
+    w.out = out;
+    return first && write_comparison(&w, first);
+}
+
+void kap_past_condition(const struct kap_past_source *s, const struct kap_past_schema *schema, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf all = { 0 };
+    size_t n = 0;
+    for (size_t i = 0; i < s->nfilters; i++) {
+        KAP_AUTO_BUF struct kap_buf one = { 0 };
+        if (!write_filter(&s->filters[i], schema, &one) || all.n + one.n > CONDITION_BYTES)
+            return;
+        if (!kap_str_eq(kap_buf_str(&all), kap_buf_str(&one))) /* rules that differ in a value have the same one */
+            kap_buf_addf(&all, "%s%s", n++ ? " OR " : "", one.p);
+    }
+    if (n)
+        kap_buf_addf(out, n > 1 ? "(%s)" : "%s", all.p);
+}

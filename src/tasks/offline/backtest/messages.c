@@ -1,0 +1,63 @@
+#include "tasks/offline/backtest/messages.h"
+
+#include "alerts/notify/burst.h"
+#include "base/map.h"
+#include "base/mem.h"
+
+struct kap_messages {
+    unsigned limit;
+    struct kap_burst burst;
+    struct kap_map *waiting; /* by ID, the oldest first: when its first event came. A newer event replaces that one */
+    int64_t now_ns;
+};
+
+struct kap_messages *kap_messages_new(unsigned single_messages)
+{
+    struct kap_messages *m = KAP_NEW(struct kap_messages);
+    m->limit = KAP_MIN(single_messages, (unsigned)KAP_BURST_SINGLES);
+    m->waiting = kap_map_new();
+    return m;
+}
+
+static void drop_oldest(struct kap_messages *m, size_t n)
+{
+    struct kap_str id;
+    for (size_t i = 0; n > 0 && kap_map_next(m->waiting, &i, &id, NULL); n--)
+        kap_free(kap_map_del(m->waiting, id));
+}
+
+void kap_messages_free(struct kap_messages *m)
+{
+    if (!m)
+        return;
+    drop_oldest(m, SIZE_MAX);
+    kap_map_free(m->waiting);
+    kap_free(m);
+}
+
+void kap_messages_add(struct kap_messages *m, struct kap_str id, int64_t now_ns)
+{
+    m->now_ns = now_ns;
+    if (kap_map_get(m->waiting, id))
+        return;
+    int64_t *came_ns = KAP_NEW(int64_t);
+    *came_ns = now_ns;
+    kap_map_put(m->waiting, id, came_ns);
+}
+
+uint64_t kap_messages_send(struct kap_messages *m, int64_t until_ns)
+{
+    uint64_t sent = 0;
+    void *oldest;
+    for (size_t i = 0; kap_map_next(m->waiting, &i, NULL, &oldest); i = 0, sent++) {
+        const int64_t oldest_ns = *(const int64_t *)oldest;
+        size_t most;
+        const int64_t at_ns = kap_burst_next(&m->burst, m->limit, kap_map_len(m->waiting), oldest_ns, m->now_ns, &most);
+        if (at_ns > until_ns)
+            break;
+        m->now_ns = kap_burst_next(&m->burst, m->limit, kap_map_len(m->waiting), oldest_ns, at_ns, &most);
+        kap_burst_sent(&m->burst, most, oldest_ns, m->now_ns);
+        drop_oldest(m, most);
+    }
+    return sent;
+}
