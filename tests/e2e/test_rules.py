@@ -44,7 +44,7 @@ def points():
     now = int(time.time()) // 60 * 60
     for i in range(1440):
         for host, top in (('a', 81), ('b', 90)):
-            yield f'cpu,host={host} busy={top if i % 240 < 10 else 40}.0 {now - 60 * (1440 - i)}'
+            yield f'cpu,host={host} busy={top if 120 <= i % 240 < 130 else 40}.0 {now - 60 * (1440 - i)}'
 
 
 class Rules(unittest.TestCase):

@@ -9,6 +9,7 @@ export interface Tried {
   name: string
   notifications: number
   handlers: Record<string, number>
+  events: number
   alerts: number
   long: number
   errors: number
@@ -35,6 +36,7 @@ export interface TriedValue {
 
 export interface Result {
   from: string
+  'shortened-from'?: string
   to: string
   points: number
   source: string
@@ -46,7 +48,7 @@ export interface Result {
   new?: number
   alerts: TriedAlert[]
   values?: TriedValue[]
-  'left-out': { line: number; node: string; why: string }[]
+  'left-out': { line: number; node: string; why: string }[] // line 0: not about the script
 }
 
 interface Line {
@@ -75,11 +77,20 @@ export interface Backtest {
   error?: Refused | undefined
 }
 
+export interface Running extends Backtest {
+  refresh: () => void // reads the data from InfluxDB again
+}
+
 const PAUSE = 300 // ms after the last change
 const SLOW = 3000 // then a day is answered first
 const DAY = 86_400_000
 
-async function run(question: Question, days: number, signal: AbortSignal, progress: (done: number) => void): Promise<Result> {
+async function run(
+  question: Question & { refresh: boolean },
+  days: number,
+  signal: AbortSignal,
+  progress: (done: number) => void
+): Promise<Result> {
   const to = now()
   const body = { ...question, from: new Date(to - days * DAY).toISOString(), to: new Date(to).toISOString(), long: '5m' }
   const answer = await fetch(`${ROOT}${API}/backtests`, {
@@ -108,10 +119,12 @@ async function run(question: Question, days: number, signal: AbortSignal, progre
 }
 
 /* Nothing: the question has an error, and the last result stays. */
-export function useBacktest(question: Question | undefined, days: number): Backtest {
+export function useBacktest(question: Question | undefined, days: number): Running {
   const [state, setState] = useState<Backtest>({ days: 0, at: 0, busy: false, done: 0 })
   const took = useRef(SLOW)
   const asked = useRef(false)
+  const [refreshes, setRefreshes] = useState(0)
+  const refreshed = useRef(0)
   useEffect(() => {
     if (!question) return setState((s) => ({ ...s, busy: false }))
     const ended = new AbortController()
@@ -121,10 +134,11 @@ export function useBacktest(question: Question | undefined, days: number): Backt
       try {
         for (const range of days > 1 && took.current >= SLOW ? [1, days] : [days]) {
           const began = performance.now()
-          const result = await run(question, range, ended.signal, (done) => update({ done }))
+          const result = await run({ ...question, refresh: refreshed.current < refreshes }, range, ended.signal, (done) => update({ done }))
           if (range === days) took.current = performance.now() - began
           update({ result, question, days: range, at: Date.now(), busy: range !== days, done: 0, error: undefined })
         }
+        refreshed.current = refreshes
       } catch (error) {
         update({ busy: false, error: error instanceof Refused ? error : new Refused(0, 'The server does not answer.') })
       }
@@ -135,6 +149,6 @@ export function useBacktest(question: Question | undefined, days: number): Backt
       clearTimeout(timer)
       ended.abort()
     }
-  }, [JSON.stringify(question), days])
-  return state
+  }, [JSON.stringify(question), days, refreshes])
+  return { ...state, refresh: () => setRefreshes((n) => n + 1) }
 }

@@ -35,12 +35,14 @@ export function Edit(source: Source) {
   const needsDatabase = !id && current?.dbrps?.length === 0
   const [db = '', rp = ''] = database.split(/\.(.*)/s)
   const dbrps = needsDatabase ? { dbrps: [{ db, rp }] } : {}
-  const question =
-    mistake || !values.question ? undefined : { ...values.question, name: 'new', ...(id ? { task: id, compare: id } : dbrps) }
-  const effect = useBacktest(question, days)
-
   const written = rule && !values.fixed ? read(rule.script) : undefined
   const name = typedName ?? (written ? `${written.entries.measurement}_${written.form.id}` : '')
+  const question =
+    mistake || !values.question
+      ? undefined
+      : { ...values.question, name: (!id && name) || 'new', ...(id ? { task: id, compare: id } : dbrps) }
+  const effect = useBacktest(question, days)
+
   const home = id ? path('tasks', id) : '/new'
   const cancel = () => go(home)
   useKeys({ Escape: () => (review ? setReview(false) : isChanged || cancel()) })

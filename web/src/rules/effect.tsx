@@ -2,7 +2,7 @@
 import { timeTicks } from 'd3-time'
 import { clock, count, duration, number, span } from '../format'
 import { Button, Mark, Refusal } from '../parts'
-import type { Backtest, Result, TriedAlert } from './backtest'
+import type { Result, Running, TriedAlert } from './backtest'
 import { plain } from './rule'
 
 export const RANGES: [number, string][] = [
@@ -20,7 +20,7 @@ export function heading(r: Result, days: number): string {
   const [rule, other] = r.rules
   const what = counted(r)
   const fewer = other ? other[what] - rule[what] : 0
-  const range = `in ${rangeOf(days)}`
+  const range = `in ${r['shortened-from'] ? span(Date.parse(r.to) - Date.parse(r.from)) : rangeOf(days)}`
   if (!fewer) return `${count(rule[what], what.slice(0, -1))} ${range}${other ? ', as before' : ''}`
   return `${count(Math.abs(fewer), `${fewer > 0 ? 'fewer' : 'more'} ${what.slice(0, -1)}`)} ${range}`
 }
@@ -30,9 +30,9 @@ export function below(r: Result): string {
   if (!other) return `${count(rule.alerts, 'alert')}, ${number(rule.long)} of 5 min or longer.`
   const lost = r['long-lost'] ?? 0
   const long = lost
-    ? ` ${count(lost, 'alert')} of 5 min or longer would not be raised.`
+    ? ` ${count(lost, 'alert')} of 5 min or longer would not be raised, or at a lower level.`
     : other.long
-      ? ' Every alert of 5 min or longer is still raised.'
+      ? ' Every alert of 5 min or longer is still raised, at its level.'
       : ''
   const what = counted(r)
   return `${rule[what] === other[what] ? '' : `${number(rule[what])} instead of ${number(other[what])}.`}${long}`.trim()
@@ -123,7 +123,7 @@ function Alerts({ of }: { of: Result }) {
     <section class="part">
       <h2>
         <span>
-          {lost ? `${count(lost, 'alert')} would not be raised` : count(of.rules[0].alerts, 'alert')}{' '}
+          {lost ? `${count(lost, 'alert')} would not be raised, or at a lower level` : count(of.rules[0].alerts, 'alert')}{' '}
           <span class="muted">
             {lost
               ? `below the lines; none is longer than ${span(duration(of['longest-lost']))}`
@@ -147,7 +147,7 @@ function Alerts({ of }: { of: Result }) {
               </td>
               <td class="r">
                 {r.lost.length
-                  ? `${number(r.lost.length)} not raised, ${longest(r.lost)} at most`
+                  ? `${number(r.lost.length)} lost, ${longest(r.lost)} at most`
                   : `${count(r.rest.length, 'alert')}, ${longest(r.rest)} at most`}
               </td>
             </tr>
@@ -195,7 +195,7 @@ function Handlers({ of }: { of: Result }) {
   )
 }
 
-function Remarks({ of }: { of: Result }) {
+function Remarks({ of, refresh }: { of: Result; refresh: () => void }) {
   const [found, all] = of['found-again'] ?? [0, 0]
   const failed = of.rules[0]
   return (
@@ -212,14 +212,16 @@ function Remarks({ of }: { of: Result }) {
       </p>
       {failed.errors > 0 && (
         <p class="bad">
-          {count(failed.errors, 'point')} failed: {failed.error}
+          {count(failed.errors, 'error')}, the first one: {failed.error}
         </p>
       )}
       {of['left-out'].map((l) => (
-        <p key={l.line}>
-          Line {l.line}, <b>{l.node}</b>: {l.why}.
+        <p key={`${l.line} ${l.why}`}>
+          {l.line > 0 && `Line ${l.line}, `}
+          <b>{l.node}</b>: {l.why}.
         </p>
       ))}
+      <Button label="Read the data again" act={refresh} />
     </section>
   )
 }
@@ -231,13 +233,15 @@ export function Effect({
   stale,
   value
 }: {
-  of: Backtest
+  of: Running
   days: number
   setDays: (days: number) => void
   stale?: string | undefined // why the result is not that of the present script
   value?: Choice | undefined
 }) {
-  const r = of.result
+  const fails = of.error?.message.includes('fails for each point')
+  const r = fails ? undefined : of.result // an earlier result would hide it
+  const withoutResult = fails ? 'The rule fails for each point' : of.error ? 'The effect on past data is not known' : 'Reading past data…'
   const [name, texts = ''] = of.question?.values.split('=') ?? []
   return (
     <section class="pane effect" aria-label="Effect" aria-busy={of.busy}>
@@ -248,7 +252,7 @@ export function Effect({
       )}
       <div class="pad">
         <div role="status">
-          <h2 class="big">{r ? heading(r, of.days) : of.error ? 'The effect on past data is not known' : 'Reading past data…'}</h2>
+          <h2 class="big">{r ? heading(r, of.days) : withoutResult}</h2>
         </div>
         {r && <p class="muted">{below(r)}</p>}
         <div class="acts" role="group" aria-label="Range">
@@ -259,7 +263,7 @@ export function Effect({
         {of.busy && <progress aria-label="Progress" {...(of.done ? { value: of.done } : {})} />}
       </div>
       <Refusal error={of.error} />
-      {of.error && (
+      {of.error && !fails && (
         <p class="pad muted">
           Past data are read from InfluxDB. Without one, <code>kapacitor backtest FILE -data RECORDING</code> runs a rule on a recording or
           a file of line protocol. The rule can be saved in any case.
@@ -270,7 +274,7 @@ export function Effect({
           {value && value.name === name && <Values of={r} texts={texts.split(',')} {...value} />}
           <Alerts of={r} />
           <Handlers of={r} />
-          <Remarks of={r} />
+          <Remarks of={r} refresh={of.refresh} />
         </>
       )}
     </section>
