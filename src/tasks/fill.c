@@ -6,6 +6,8 @@
  *  2. A thread reads what the nodes need (inputs/backfill/fill.h): the shortest past first, for all tasks together that read the same.
  *  3. The task begins with the new state, and with the held points that were not read.
  *
+ * After a change of the script, the nodes that lost their state are filled in the same way, and the others keep theirs.
+ *
  * A task waits for LIMIT_NS at most, then it begins as without this. Two threads: one begins the tasks when it is their time,
  * the other one reads; it is there only meanwhile. */
 #include "tasks/internal.h"
@@ -17,6 +19,7 @@
 #include "stream/engine/holdings.h"
 #include "inputs/backfill/fill.h"
 #include "inputs/backfill/sources.h"
+#include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/reach.h"
 #include "tasks/checkpoint.h"
 
@@ -29,6 +32,7 @@
 #define MARGIN_NS KAP_MINUTE          /* by which the data may be behind the clock */
 #define SHORT_NS (10 * KAP_MINUTE)    /* these are read together, whatever their order */
 enum { AT_A_TIME = 256, LONGER = 4 }; /* LONGER: tasks with a past up to so many times as long are read together */
+enum { RELOADS_MAX = 64 };            /* that wait at a time: each holds a copy of its input */
 
 struct kap_fill {
     struct kap_fill *next;
@@ -42,8 +46,9 @@ struct kap_fill {
     int64_t due_ns, next_ns; /* monotonic: it begins in any case; it is read, or begins, not before */
     enum { WAITS, IS_READ, IS_READY, HAS_BEGUN } step;
     struct kap_buf checkpoint;
+    bool *kept; /* see kap_past_task.kept */
     struct kap_past_task past;
-    struct kap_point_set *read; /* by the same request as others; NULL: it was not filled */
+    bool is_filled; /* `past` has its result */
 };
 
 struct kap_fills {
@@ -81,7 +86,8 @@ void kap_fill_drop(struct kap_fill *f)
     if (f->from.release)
         f->from.release(f->from.release_ctx);
     kap_holding_release(f->holding);
-    kap_point_set_unref(f->read);
+    kap_point_set_unref(f->past.read);
+    kap_free(f->kept);
     kap_buf_done(&f->checkpoint);
     kap_buf_done(&f->past.filled);
     kap_graph_unref(f->past.graph);
@@ -111,15 +117,47 @@ static bool is_reloaded(const struct kap_tasks *t, struct kap_str id)
     return at_ns > t->fills->began_ns && kap_clock_wall(t->opt.clock) - at_ns <= RECENT_NS;
 }
 
+/* What the nodes need that find no state in the checkpoint. */
+static int64_t reach_after_reload(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph)
+{
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct kap_error ignored; /* the start reports it */
+    bool changed = false;
+    if (t->opt.checkpoints &&
+        kap_checkpoint_read(t->opt.checkpoints, def->id, kap_definition_fingerprint(def, graph), &state, &changed,
+                            &ignored) == KAP_OK &&
+        !changed)
+        return 0;
+    KAP_AUTO_FREE bool *kept = kap_snapshot_kept_nodes(graph, kap_buf_str(&state));
+    return kap_graph_reach_lost(graph, 1, kept).ns;
+}
+
+static bool has_room_for_reload(struct kap_fills *all)
+{
+    size_t n = 0;
+    kap_lock(&all->lock);
+    for (const struct kap_fill *f = all->first; f; f = f->next)
+        n += f->past.hold && f->step != HAS_BEGUN;
+    kap_unlock(&all->lock);
+    return n < RELOADS_MAX;
+}
+
 static bool needs_past(const struct kap_tasks *t, const struct kap_definition *def, struct kap_graph *graph,
-                       int64_t *reach_ns)
+                       const struct kap_task_begin *from, int64_t *reach_ns)
 {
     const struct kap_graph_reach reach = kap_graph_reach(graph, 1);
-    *reach_ns = reach.ns;
+    const bool is_held = kap_hold_is_of_reload(from->held.hold);
     if (reach.unlimited)
         kap_log(KAP_LOG_INFO, "task_store", "task is not filled from InfluxDB: a node needs all points that ever came",
                 kap_kv_n("task", def->id), kap_kv_s("node", reach.unlimited->name));
-    return reach.ns > 0 && !reach.unlimited && !is_reloaded(t, def->id);
+    if (reach.ns == 0 || reach.unlimited)
+        return false;
+    *reach_ns = is_held || is_reloaded(t, def->id) ? reach_after_reload(t, def, graph) : reach.ns;
+    if (*reach_ns == 0 || !is_held || has_room_for_reload(t->fills))
+        return *reach_ns > 0;
+    kap_log(KAP_LOG_WARN, "task_store", "changed nodes are not filled from InfluxDB: too many reloads wait for it",
+            kap_kv_n("task", def->id), kap_kv_i("limit", RELOADS_MAX));
+    return false;
 }
 
 bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct kap_graph *graph,
@@ -128,7 +166,7 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
     int64_t reach_ns;
     if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->is_last ||
         kap_influxdb_check(all->tasks->opt.fill.influxdb, KAP_STR(""), NULL) != KAP_OK ||
-        !needs_past(all->tasks, def, graph, &reach_ns))
+        !needs_past(all->tasks, def, graph, from, &reach_ns))
         return false;
     char *sources = name_sources(graph);
     if (!sources)
@@ -142,6 +180,8 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
                             .reach_ns = reach_ns,
                             .due_ns = now_ns() + all->limit_ns,
                             .past = { .id = def->id, .graph = kap_graph_ref(graph) } };
+    if (kap_hold_is_of_reload(from->held.hold))
+        f->past.hold = from->held.hold;
     if (!from->held.hold) {
         f->holding = kap_holding_use(&all->holdings, def->dbrps, def->ndbrps);
         f->from.held = (struct kap_held){ .hold = kap_holding_points(f->holding), .since = 1 };
@@ -203,23 +243,35 @@ void kap_fills_await(struct kap_fills *all, struct kap_str id)
 
 /* --- reading --- */
 
-/* As far back as the nodes need; where there is a checkpoint no more is read than it lacks. */
+static int64_t time_before(const struct kap_past_fill *by, int64_t reach_ns)
+{
+    return by->now_ns - KAP_MIN(reach_ns, by->now_ns - MARGIN_NS) - MARGIN_NS;
+}
+
+/* As far back as the nodes need; for those that a checkpoint has, no more is read than it lacks. */
 static enum kap_status prepare(const struct kap_past_fill *by, struct kap_fill *f, struct kap_error *err)
 {
     struct kap_tasks *t = f->all->tasks;
-    const struct kap_graph_node *unlimited;
     int64_t reach_ns;
-    KAP_TRY(kap_past_reach(by, f->past.graph, &reach_ns, &unlimited, err));
-    f->past.from_ns = by->now_ns - KAP_MIN(reach_ns, by->now_ns - MARGIN_NS) - MARGIN_NS;
+    KAP_TRY(kap_past_reach(by, f->past.graph, NULL, &reach_ns, err));
+    f->past.from_ns = time_before(by, reach_ns);
     f->past.state_ns = t->opt.checkpoints ? kap_checkpoint_time(t->opt.checkpoints, f->def->id) : 0;
     kap_buf_reset(&f->checkpoint);
     kap_tasks_recall(t, f->def->id, kap_definition_fingerprint(f->def, f->past.graph), &f->checkpoint,
                      &f->past.state_changed);
     f->past.state = kap_buf_str(&f->checkpoint);
+    f->past.kept = NULL;
+    if (!f->past.state_changed || f->past.state.n == 0)
+        return KAP_OK;
+    kap_free(f->kept);
+    f->kept = kap_snapshot_kept_nodes(f->past.graph, f->past.state);
+    KAP_TRY(kap_past_reach(by, f->past.graph, f->kept, &reach_ns, err));
+    f->past.kept = reach_ns ? f->kept : NULL;
+    f->past.lost_from_ns = time_before(by, reach_ns);
     return KAP_OK;
 }
 
-static enum kap_status read_group(struct kap_fills *all, struct kap_point_set *read, struct kap_error *err)
+static enum kap_status read_group(struct kap_fills *all, struct kap_error *err)
 {
     const struct kap_task_filling *opt = &all->tasks->opt.fill;
     const struct kap_past_fill by = { .influxdb = opt->influxdb,
@@ -232,25 +284,22 @@ static enum kap_status read_group(struct kap_fills *all, struct kap_point_set *r
         KAP_TRY(prepare(&by, all->group[i], err));
         tasks[i] = &all->group[i]->past;
     }
-    return kap_past_fill(&by, tasks, all->n, read, err);
+    return kap_past_fill(&by, tasks, all->n, err);
 }
 
 static void *reader_main(void *arg)
 {
     struct kap_fills *all = arg;
-    struct kap_point_set *read = kap_point_set_new();
     struct kap_error err = { 0 };
-    const enum kap_status st = read_group(all, read, &err);
+    const enum kap_status st = read_group(all, &err);
     kap_lock(&all->lock);
     for (size_t i = 0; i < all->n && st == KAP_OK; i++)
-        if (all->group[i]->past.status == KAP_OK)
-            all->group[i]->read = kap_point_set_ref(read);
+        all->group[i]->is_filled = all->group[i]->past.status == KAP_OK;
     all->status = st;
     all->err = err;
     all->has_ended = true;
     pthread_cond_broadcast(&all->changed);
     kap_unlock(&all->lock);
-    kap_point_set_unref(read);
     return NULL;
 }
 
@@ -267,7 +316,7 @@ static void note_result(struct kap_fills *all, const struct kap_fill *f)
 {
     if (!is_wanted(f))
         return;
-    if (f->read) {
+    if (f->is_filled) {
         all->filled++;
         return;
     }
@@ -287,10 +336,10 @@ static void begin(struct kap_fills *all, struct kap_fill *f)
     from.is_last = true;
     from.release = release_fill;
     from.release_ctx = f;
-    if (f->read) {
+    if (f->is_filled) {
         from.has_state = true;
         from.state = kap_buf_str(&f->past.filled);
-        from.held.read = f->read;
+        from.held.read = f->past.read;
         from.filled_from_ns = f->past.from_ns;
     }
     note_result(all, f);

@@ -255,6 +255,52 @@ def releases(t):
     print('ok: each InfluxDB fills a window', flush=True)
 
 
+def changed(t):
+    """A rule that is saved with other values, while random points with gaps arrive, sends what the rule with these values sends that ran from
+    the beginning. Its node that did not change keeps its state, which has a point that InfluxDB lacks."""
+    rng, now = random.Random(7), int(time.time())
+    script = """var data = stream|from().measurement('changed').groupBy('host')
+        data|window().period(2h)|count('v')|httpOut('out')
+        data|stateDuration(lambda: "v" > %s).as('d')|alert().id('held {{ .Group }}').message('').crit(lambda: "d" >= 600)
+            .stateChangesOnly().log('FILE')
+        data|window().period(%s)|mean('v')|alert().id('mean {{ .Group }}').message('{{ index .Fields "mean" }}').crit(lambda: "mean" > 95.0)
+            .log('FILE')"""
+
+    def rule(name, *values):
+        return script.replace('FILE', f'{t.folder}/{name}.log') % values
+
+    def points(begin, end):
+        return [f'changed,host={host} {f"v={rng.randrange(93, 100)}" if host != "low" else "v=1"},other=1 {now + at}'
+                for at in range(begin, end, 10) for host in ('a', 'b', 'low') if rng.random() > 0.1]
+
+    def events(name):
+        file = t.folder / f'{name}.log'
+        found = [json.loads(line) for line in file.read_text().split('\n')[:-1]] if file.exists() else []
+        return sorted((e['time'], e['id'], e['level'], e['message']) for e in found
+                      if e['time'] >= saved_at and (e['level'] != 'OK' or e['id'].startswith('held')))    # the former mean had other levels
+    saved_at = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(now - 300))
+    define(t.member, 'always', rule('always', '92.0', '30m'))
+    define(t.member, 'saved', rule('saved', '90.0', '20m'))
+    wait_for('both run', lambda: executing(t.member, 'always') and executing(t.member, 'saved'))
+    t.member.write(f'changed,host=only-live v=1 {now - 3000}', 'd', precision='s')
+    t.feed(points(-3000, -300))
+    wait_for('both have all points', lambda: len(output(t.member, 'saved')) == 4 and output(t.member, 'saved') == output(t.member, 'always'))
+    status, _ = t.member.request('PATCH', '/kapacitor/v1/tasks/saved', {'script': rule('saved', '92.0', '30m'), 'reload': True})
+    expect('it is saved', status, 200)
+    wait_for('it runs again', lambda: executing(t.member, 'saved'))
+    t.feed(points(-300, -100) + [f'changed,host=a v=91,other=1 {now - 100}'] + points(-90, 0))
+    wait_for('the end of an alert', lambda: any(e[1:3] == ('held host=a', 'OK') for e in events('always')))
+    t.feed([f'changed,host=last v=100,other=1 {now + k}' for k in range(2)])
+    for name in 'always', 'saved':
+        wait_for('the last alert', lambda name=name: any(e[1] == 'mean host=last' for e in events(name)))
+    expect('the unchanged window', output(t.member, 'saved'), output(t.member, 'always'))
+    wait_for('as many notifications', lambda: len(events('saved')) == len(events('always')))
+    expect('the same notifications', sorted(set(events('saved')) ^ set(events('always'))), [])
+    expect('a change of the script changes no level', [e[1:3] for e in events('saved') if e[1].startswith('held')], [('held host=a', 'OK')])
+    for name in 'always', 'saved':
+        t.member.request('DELETE', f'/kapacitor/v1/tasks/{name}')
+
+
 def not_filled(t):
     """Nodes that need all points there ever were."""
     define(t.member, 'sums', "stream|from().measurement('m')|cumulativeSum('v')|window().period(1m)|log()")
@@ -350,7 +396,7 @@ def main():
         unavailable = Unavailable(folder)
         member.start()
         t = Test(influx, member)
-        for part in counted, subscribed, hourly, meanwhile, closed, learnt, releases, not_filled, replicas:
+        for part in counted, subscribed, hourly, meanwhile, closed, learnt, releases, changed, not_filled, replicas:
             part(t)
         unavailable.check()
     except Failed as failure:

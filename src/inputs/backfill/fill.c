@@ -2,7 +2,9 @@
 
 #include "base/mem.h"
 #include "inputs/backfill/sources.h"
+#include "stream/engine/held_input.h"
 #include "stream/runtime/filling.h"
+#include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/reach.h"
 #include "stream/runtime/util.h"
 
@@ -15,14 +17,19 @@
 
 struct task { /* that is being filled */
     struct kap_past_task *asked;
-    struct kap_filling *filling; /* NULL: it has failed */
+    struct kap_filling *filling; /* continues from the checkpoint; NULL: it has failed */
+    int64_t from_ns;             /* of its points */
+    struct kap_filling *anew;    /* begins without state, for the nodes that lost theirs; NULL: none did */
+    struct kap_point_set *read;
+    struct kap_point_set *held; /* what its hold had when the present hour was read; NULL: it has no hold */
+    int64_t held_hour;
 };
 
 struct filling {
     const struct kap_past_fill *f;
     struct task *tasks;
     size_t n;
-    struct kap_point_set *read;
+    struct kap_point_set *read; /* shared by the tasks without a hold */
 };
 
 /* --- what is read --- */
@@ -56,17 +63,16 @@ static enum kap_status find_interval(const struct kap_past_fill *f, struct kap_g
     return st;
 }
 
-enum kap_status kap_past_reach(const struct kap_past_fill *f, struct kap_graph *g, int64_t *ret,
-                               const struct kap_graph_node **unlimited, struct kap_error *err)
+enum kap_status kap_past_reach(const struct kap_past_fill *f, struct kap_graph *g, const bool *kept, int64_t *ret,
+                               struct kap_error *err)
 {
-    struct kap_graph_reach reach = kap_graph_reach(g, 1);
-    *unlimited = reach.unlimited;
+    const struct kap_graph_reach reach = kap_graph_reach_lost(g, 1, kept);
     *ret = reach.ns;
-    if (!reach.counts_points || reach.unlimited)
+    if (!reach.counts_points || reach.ns == 0)
         return KAP_OK;
     int64_t interval_ns;
     KAP_TRY(find_interval(f, g, &interval_ns, err));
-    *ret = kap_graph_reach(g, interval_ns ? interval_ns : INTERVAL_NS).ns;
+    *ret = kap_graph_reach_lost(g, interval_ns ? interval_ns : INTERVAL_NS, kept).ns;
     return KAP_OK;
 }
 
@@ -80,44 +86,75 @@ static bool reads(const struct kap_graph *g, const struct kap_point *p)
     return false;
 }
 
-static void fail_task(struct task *t, enum kap_status status)
+/* The reader has all points of an hour before it hands out the first, so the hold is looked at once for each hour. */
+static bool is_held(struct task *t, const struct kap_point *p)
 {
-    t->asked->status = status;
-    kap_filling_free(KAP_STEAL(t->filling));
+    const int64_t hour = p->time_ns / (60 * MINUTE_NS);
+    if (hour != t->held_hour)
+        kap_hold_keys(t->asked->hold, t->held);
+    t->held_hour = hour;
+    return kap_point_set_has(t->held, kap_point_key(p));
+}
+
+static enum kap_status feed(struct task *t, const struct kap_point *p, bool is_recent)
+{
+    if (is_recent && t->held && is_held(t, p))
+        return KAP_OK;
+    if (is_recent && t->held)
+        kap_point_set_add(t->read, kap_point_key(p));
+    if (p->time_ns >= t->from_ns)
+        KAP_TRY(kap_filling_point(t->filling, p, &t->asked->err));
+    return t->anew && p->time_ns >= t->asked->lost_from_ns ? kap_filling_point(t->anew, p, &t->asked->err) : KAP_OK;
 }
 
 static enum kap_status take_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     const struct filling *f = ctx;
-    if (p->time_ns >= f->f->now_ns - LATE_NS)
+    const bool is_recent = p->time_ns >= f->f->now_ns - LATE_NS;
+    if (is_recent)
         kap_point_set_add(f->read, kap_point_key(p));
     for (size_t i = 0; i < f->n; i++) {
         struct task *t = &f->tasks[i];
-        if (!t->filling || p->time_ns < t->asked->from_ns || !reads(t->asked->graph, p))
-            continue;
-        const enum kap_status st = kap_filling_point(t->filling, p, &t->asked->err);
-        if (st != KAP_OK)
-            fail_task(t, st);
+        if (t->asked->status == KAP_OK && reads(t->asked->graph, p))
+            t->asked->status = feed(t, p, is_recent);
     }
     return f->f->cancel && atomic_load(f->f->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
 /* --- the whole --- */
 
-static void begin_task(const struct kap_past_fill *f, struct kap_past_task *asked, struct task *ret)
+static enum kap_status begin_task(const struct filling *f, struct kap_past_task *asked, struct task *ret)
 {
-    const struct kap_filling_options options = { .task = asked->id,
-                                                 .graph = asked->graph,
-                                                 .services = f->services,
-                                                 .state = asked->state,
-                                                 .state_changed = asked->state_changed,
-                                                 .state_ns = asked->state_ns,
-                                                 .budget_bytes = f->budget_bytes,
-                                                 .from_ns = asked->from_ns };
-    *ret = (struct task){ .asked = asked };
-    asked->status = kap_filling_new(&options, &ret->filling, &asked->err);
-    if (ret->filling)
-        asked->from_ns = KAP_MAX(asked->from_ns, kap_filling_goes_on_from(ret->filling));
+    struct kap_filling_options options = { .task = asked->id,
+                                           .graph = asked->graph,
+                                           .services = f->f->services,
+                                           .state = asked->state,
+                                           .state_changed = asked->state_changed,
+                                           .state_ns = asked->state_ns,
+                                           .budget_bytes = f->f->budget_bytes,
+                                           .from_ns = asked->from_ns };
+    *ret = (struct task){ .asked = asked, .held_hour = INT64_MIN };
+    ret->read = asked->hold ? kap_point_set_new() : kap_point_set_ref(f->read);
+    ret->held = asked->hold ? kap_point_set_new() : NULL;
+    KAP_TRY(kap_filling_new(&options, &ret->filling, &asked->err));
+    ret->from_ns = asked->from_ns = KAP_MAX(asked->from_ns, kap_filling_goes_on_from(ret->filling));
+    if (!asked->kept)
+        return KAP_OK;
+    options.state = KAP_STR("");
+    options.from_ns = asked->lost_from_ns;
+    asked->from_ns = KAP_MIN(asked->from_ns, asked->lost_from_ns);
+    return kap_filling_new(&options, &ret->anew, &asked->err);
+}
+
+static void save_task(const struct task *t)
+{
+    KAP_AUTO_BUF struct kap_buf kept = { 0 }, others = { 0 };
+    t->asked->read = kap_point_set_ref(t->read);
+    kap_filling_save(t->filling, t->anew ? &kept : &t->asked->filled);
+    if (!t->anew)
+        return;
+    kap_filling_save(t->anew, &others);
+    kap_snapshot_merge(t->asked->graph, t->asked->kept, kap_buf_str(&kept), kap_buf_str(&others), &t->asked->filled);
 }
 
 static enum kap_status read_all(struct filling *f, struct kap_error *err)
@@ -136,17 +173,21 @@ static enum kap_status read_all(struct filling *f, struct kap_error *err)
 }
 
 enum kap_status kap_past_fill(const struct kap_past_fill *f, struct kap_past_task **tasks, size_t n,
-                              struct kap_point_set *read, struct kap_error *err)
+                              struct kap_error *err)
 {
     KAP_AUTO_FREE struct task *v = KAP_ARRAY(struct task, n + 1);
-    struct filling all = { f, v, n, read };
+    struct filling all = { f, v, n, kap_point_set_new() };
     for (size_t i = 0; i < n; i++)
-        begin_task(f, tasks[i], &v[i]);
+        tasks[i]->status = begin_task(&all, tasks[i], &v[i]);
     const enum kap_status st = read_all(&all, err);
     for (size_t i = 0; i < n; i++) {
-        if (st == KAP_OK && v[i].filling)
-            kap_filling_save(v[i].filling, &tasks[i]->filled);
+        if (st == KAP_OK && tasks[i]->status == KAP_OK)
+            save_task(&v[i]);
         kap_filling_free(v[i].filling);
+        kap_filling_free(v[i].anew);
+        kap_point_set_unref(v[i].read);
+        kap_point_set_unref(v[i].held);
     }
+    kap_point_set_unref(all.read);
     return st;
 }

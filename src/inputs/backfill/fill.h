@@ -8,6 +8,7 @@
 #include "lang/pipeline/graph.h"
 #include "stream/runtime/point_set.h"
 
+struct kap_hold;     /* stream/engine/held_input.h */
 struct kap_services; /* stream/runtime/services.h */
 
 struct kap_past_task {
@@ -17,7 +18,15 @@ struct kap_past_task {
     bool state_changed;      /* of an earlier form of the task */
     int64_t state_ns;        /* when it was saved */
     int64_t from_ns;         /* points from then on are needed; later: from when on they were read */
+    /* After a change of the script: the nodes that have kept their state (stream/runtime/kept_nodes.h), and from when on the
+     * others need points. NULL: they need none. */
+    const bool *kept;
+    int64_t lost_from_ns;
+    /* The input since a reload. Its points are left to the live task, so that their outputs are not lost. NULL: none. */
+    const struct kap_hold *hold;
     /* The result: */
+    struct kap_point_set
+        *read; /* the points that may still arrive here: those of the last minutes. A reference; NULL: it failed */
     struct kap_buf filled; /* the caller's */
     enum kap_status status;
     struct kap_error err;
@@ -31,14 +40,13 @@ struct kap_past_fill {
     const _Atomic bool *cancel;
 };
 
-/* `read` gets the points that may still arrive here: those of the last minutes. Failures are InfluxDB's; those of single tasks are in
- * their results. */
+/* Failures are InfluxDB's; those of single tasks are in their results. */
 enum kap_status kap_past_fill(const struct kap_past_fill *f, struct kap_past_task **tasks, size_t n,
-                              struct kap_point_set *read, struct kap_error *err);
+                              struct kap_error *err);
 
-/* How much of the past a task needs; 0: nothing. *unlimited: a node that needs all of it, so that the task cannot be filled; NULL:
- * none does. InfluxDB is asked only where a node needs a number of points. */
-enum kap_status kap_past_reach(const struct kap_past_fill *f, struct kap_graph *g, int64_t *ret,
-                               const struct kap_graph_node **unlimited, struct kap_error *err);
+/* How much of the past a task needs; 0: nothing. `kept`: see kap_graph_reach_lost(); may be NULL. InfluxDB is asked only where
+ * a node needs a number of points. */
+enum kap_status kap_past_reach(const struct kap_past_fill *f, struct kap_graph *g, const bool *kept, int64_t *ret,
+                               struct kap_error *err);
 
 #endif

@@ -161,6 +161,29 @@ void kap_hold_release_brake(struct kap_hold *h)
     kap_engine_room(h->engine);
 }
 
+bool kap_hold_is_of_reload(const struct kap_hold *h)
+{
+    return h && h->only;
+}
+
+struct listing {
+    const struct kap_hold *h;
+    struct kap_point_set *to;
+};
+
+static void list_keys(struct kap_worker *w, void *ctx)
+{
+    const struct listing *l = ctx;
+    const struct part *p = &l->h->parts[w->number];
+    for (size_t i = 0; i < p->n; i++)
+        kap_point_set_add(l->to, p->v[i].key);
+}
+
+void kap_hold_keys(const struct kap_hold *h, struct kap_point_set *to)
+{
+    kap_worker_call(h->only, list_keys, &(struct listing){ h, to });
+}
+
 void kap_hold_free(struct kap_hold *h)
 {
     if (!h)

@@ -27,6 +27,10 @@ void kap_hold_release_brake(struct kap_hold *h); /* must be called once for such
 uint32_t kap_hold_mark(struct kap_hold *h);
 /* False: more came after the mark than is kept. */
 bool kap_hold_complete(const struct kap_hold *h, uint32_t mark);
+/* Adds the keys of the points that a hold of kap_engine_hold_after() has so far. Waits for its worker. */
+void kap_hold_keys(const struct kap_hold *h, struct kap_point_set *to);
+/* Whether it is such a hold. NULL is none. */
+bool kap_hold_is_of_reload(const struct kap_hold *h);
 void kap_hold_free(struct kap_hold *h); /* NULL is fine */
 
 /* The state of an executing task (appended), and which points are in it. KAP_ENOTFOUND. */

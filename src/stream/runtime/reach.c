@@ -67,8 +67,8 @@ static struct kap_node_reach own_reach(const struct kap_graph_node *node)
     return own;
 }
 
-static void add_node(const struct kap_graph_node *node, int64_t interval_ns, bool all_run, int64_t *reaches,
-                     struct kap_graph_reach *all)
+static void add_node(const struct kap_graph_node *node, int64_t interval_ns, bool all_run, const bool *kept,
+                     int64_t *reaches, struct kap_graph_reach *all)
 {
     int64_t *ns = &reaches[node->index], between_ns = 0;
     *ns = from_parents(node, reaches, all_run, &between_ns);
@@ -82,29 +82,36 @@ static void add_node(const struct kap_graph_node *node, int64_t interval_ns, boo
     if (own.unlimited && !all->unlimited)
         all->unlimited = node;
     *ns = add_ns(*ns, add_ns(own.ns, times_ns(own.points, KAP_MAX(between_ns, interval_ns))));
-    all->ns = KAP_MAX(all->ns, *ns);
+    const bool holds_past = own.ns || own.points || node->nparents > 1; /* a join holds what a shift has moved ahead */
+    if (!kept || (holds_past && !kept[node->index]))
+        all->ns = KAP_MAX(all->ns, *ns);
 }
 
 /* Two passes, as kap_node_reach.after may be sorted behind the node that names it. */
-static struct kap_graph_reach reach_of(struct kap_graph *g, int64_t interval_ns, bool all_run)
+static struct kap_graph_reach reach_of(struct kap_graph *g, int64_t interval_ns, bool all_run, const bool *kept)
 {
     struct kap_graph_reach all = { 0 };
     kap_plan_make(g);
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
     KAP_AUTO_FREE int64_t *reaches = KAP_ARRAY(int64_t, g->n + 1);
     for (size_t i = 0; i < 2 * g->n; i++)
-        add_node(sorted[i % g->n], interval_ns, all_run, reaches, &all);
+        add_node(sorted[i % g->n], interval_ns, all_run, kept, reaches, &all);
     return all;
 }
 
 struct kap_graph_reach kap_graph_reach(struct kap_graph *g, int64_t interval_ns)
 {
-    return reach_of(g, interval_ns, false);
+    return reach_of(g, interval_ns, false, NULL);
+}
+
+struct kap_graph_reach kap_graph_reach_lost(struct kap_graph *g, int64_t interval_ns, const bool *kept)
+{
+    return reach_of(g, interval_ns, false, kept);
 }
 
 struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval_ns)
 {
-    return reach_of(g, interval_ns, true);
+    return reach_of(g, interval_ns, true, NULL);
 }
 
 /* --- constants in conditions --- */

@@ -16,6 +16,9 @@ struct kap_graph_reach {
 
 /* `interval_ns`: the time between two points of a series. */
 struct kap_graph_reach kap_graph_reach(struct kap_graph *g, int64_t interval_ns);
+/* The same after a change of the script. `kept`: by the index of each node, whether it has kept its state. Only the others
+ * need a past, which passes through all nodes above them. */
+struct kap_graph_reach kap_graph_reach_lost(struct kap_graph *g, int64_t interval_ns, const bool *kept);
 /* The same for a run in which all nodes work, as in a backtest: also those below alert and stats nodes. */
 struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval_ns);
 

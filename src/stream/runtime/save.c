@@ -1,6 +1,7 @@
 #include "stream/runtime/lanes.h"
 
 #include "base/mem.h"
+#include "stream/runtime/kept_nodes.h"
 
 #include <time.h>
 
@@ -460,4 +461,69 @@ enum kap_status kap_shard_load(struct kap_shard *s, struct kap_str data, bool ch
     const enum kap_status st = load_records(s, kap_strn(data.p + 3, data.n - 3), changed, err);
     kap_arena_reset(s->scratch);
     return st;
+}
+
+/* ---- nodes that keep their state ---- */
+
+struct record {
+    struct kap_str bytes;
+    uint32_t number;
+    uint64_t lineage; /* of RECORD_NODE */
+};
+
+static struct kap_str records_of(struct kap_str snapshot)
+{
+    return kap_str_has_prefix(snapshot, KAP_STR("KS3")) ? kap_strn(snapshot.p + 3, snapshot.n - 3) : KAP_STR("");
+}
+
+/* False: there are no more, or the rest is damaged, which loading reports. */
+static bool next_record(struct kap_str *d, struct record *ret)
+{
+    const char *begin = d->p;
+    uint32_t order;
+    if (d->n == 0)
+        return false;
+    *d = kap_strn(d->p + 1, d->n - 1);
+    const bool is_whole = get_u32(d, &ret->number) &&
+                          (*begin == RECORD_NODE ? skip_strs(d, 1) && get_u64(d, &ret->lineage)
+                                                 : get_u32(d, &order) && skip_group(d)) &&
+                          skip_strs(d, 1);
+    ret->bytes = kap_strn(begin, (size_t)(d->p - begin));
+    return is_whole;
+}
+
+/* As in node_of(), a state goes to one node, and by preference to the one that has its name. */
+static void mark_kept(const struct kap_graph *g, const struct record *r, bool *kept)
+{
+    struct kap_str rest = kap_strn(r->bytes.p + 5, r->bytes.n - 5), name = KAP_STR("");
+    const struct kap_graph_node *found = NULL;
+    (void)get_str(&rest, &name);
+    for (size_t i = 0; i < g->n; i++)
+        if (!kept[i] && g->nodes[i]->lineage == r->lineage && (!found || kap_str_is(name, g->nodes[i]->name)))
+            found = g->nodes[i];
+    if (found)
+        kept[found->index] = true;
+}
+
+bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
+{
+    bool *kept = KAP_ARRAY(bool, g->n + 1);
+    struct record r = { 0 };
+    kap_graph_settle(g);
+    for (struct kap_str d = records_of(snapshot); next_record(&d, &r);)
+        if (r.bytes.p[0] == RECORD_NODE)
+            mark_kept(g, &r, kept);
+    return kept;
+}
+
+void kap_snapshot_merge(const struct kap_graph *g, const bool *kept, struct kap_str of_kept, struct kap_str of_others,
+                        struct kap_buf *out)
+{
+    const struct kap_str both[] = { of_kept, of_others };
+    struct record r = { 0 };
+    kap_buf_adds(out, "KS3");
+    for (size_t i = 0; i < KAP_COUNT(both); i++)
+        for (struct kap_str d = records_of(both[i]); next_record(&d, &r);)
+            if (r.number < g->n && kept[r.number] == (i == 0))
+                kap_buf_add(out, r.bytes);
 }
