@@ -110,13 +110,11 @@ static bool add_rule(const struct making *m)
     if (id.n && !task)
         return false;
     json_t *vars = merged_vars(has_script ? NULL : task, m->body);
-    const bool is_stored = !has_script && json_object_size(json_object_get(m->body, "vars")) == 0;
-    const bool allowed = is_stored || check_host(m, has_script ? m->body : task, vars);
     add_script(m, name.n ? name : id.n ? id : KAP_STR("script"), id, has_script ? m->body : task, vars);
     json_decref(vars);
     json_object_set(m->to, "dbrps", json_object_get(task, "dbrps"));
     json_decref(task);
-    return allowed;
+    return true;
 }
 
 /* "compare": the ID of a task, or {"name", "script", "vars"}. A script without vars gets those of the task that it replaces. */
@@ -140,6 +138,16 @@ static bool add_other(const struct making *m)
     const bool ok = id.n == 0 || task;
     json_decref(task);
     return ok;
+}
+
+/* The check follows add_other(), which can give the rule the vars of another task. A task that runs as it is stored has
+ * passed the check when it was defined. False: answered. */
+static bool check_rule(const struct making *m)
+{
+    const json_t *rule = json_array_get(json_object_get(m->to, "scripts"), 0);
+    const bool is_stored =
+        kap_body_str(m->body, "script").n == 0 && json_object_size(json_object_get(m->body, "vars")) == 0;
+    return is_stored || check_host(m, rule, json_object_get(rule, "vars"));
 }
 
 /* --- the range --- */
@@ -261,7 +269,7 @@ static void copy_texts(const struct making *m)
 
 static void answer(struct making *m)
 {
-    if (!add_rule(m) || !add_other(m) || !add_range(m))
+    if (!add_rule(m) || !add_other(m) || !check_rule(m) || !add_range(m))
         return;
     copy_texts(m);
     add_handlers(m);
