@@ -1,7 +1,7 @@
 #include "base/buf.h"
 #include "base/duration.h"
 #include "lang/pipeline/bind.h"
-#include "pipeline/test_registry.h"
+#include "lang/pipeline/test_registry.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

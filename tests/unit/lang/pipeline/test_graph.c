@@ -1,7 +1,7 @@
 #include "base/buf.h"
 #include "lang/pipeline/dot.h"
 #include "lang/pipeline/json.h"
-#include "pipeline/test_registry.h"
+#include "lang/pipeline/test_registry.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

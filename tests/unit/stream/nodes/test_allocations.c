@@ -5,7 +5,7 @@
 #include "base/duration.h"
 
 #include "bytes.h"
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #ifdef __SANITIZE_ADDRESS__
 /* Of the sanitizer's run time: gcc's package has no header for it. */

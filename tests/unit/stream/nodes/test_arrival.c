@@ -1,6 +1,6 @@
 /* What comes out below nodes that bring points of one time together does not depend on which of them arrives first: random
  * points, with those of each time in another order in each run. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #include "stream/runtime/util.h"
 

@@ -1,5 +1,5 @@
 /* The autoscale nodes, with a cluster that is a number. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 static int64_t copies;
 static int asked, told;

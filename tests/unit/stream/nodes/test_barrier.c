@@ -1,5 +1,5 @@
 /* Nodes that live by the clock. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #define MS INT64_C(1000000)
 

@@ -2,7 +2,7 @@
  * mixed, cut into writes and spread over writers, on any number of workers. */
 #include "base/map.h"
 #include "stream/engine/engine.h"
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #include <pthread.h>
 #include <unistd.h>

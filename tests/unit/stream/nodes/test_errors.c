@@ -1,5 +1,5 @@
 /* Run-time errors: counted, logged with their position, not too often, and without an effect on other groups. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 struct lines {
     struct kap_buf text;

@@ -1,6 +1,6 @@
 /* Groups are independent. One group has missing fields, changing types, NaN, times that repeat or go backwards, and
  * many points. The output of another group is the same as without it. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 static const char *const tails[] = {
     "log()",

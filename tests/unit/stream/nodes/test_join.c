@@ -1,4 +1,4 @@
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #include "stream/nodes/multi.h"
 #include "stream/runtime/run.h"

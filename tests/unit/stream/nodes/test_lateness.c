@@ -1,5 +1,5 @@
 /* from().lateness(): the order in which points come makes no difference. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 enum { POINTS = 400, HOSTS = 5, LATENESS_US = 50 };
 

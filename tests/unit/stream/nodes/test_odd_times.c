@@ -1,5 +1,5 @@
 /* Points from clocks that are wrong, points that come late, and what comes after them. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #define S "000000000"
 #define FUTURE "3000000000" S /* the year 2065; the rig's clock is at 1 s */

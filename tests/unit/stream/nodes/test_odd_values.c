@@ -1,5 +1,5 @@
 /* Not-a-number, and batches without points, through every node that reads values. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 /* v is 2, NaN, 1 (or NaN first): line protocol has no NaN, so that it comes out of a lambda. */
 static void assert_odd(const char *tail, const char *node, bool nan_first, const char *expected)

@@ -1,6 +1,6 @@
 /* Nodes that reach outside the task, with services that take notes. */
 #include "alerts/notify/httppost.h"
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 #include "base/receipt.h"
 #include "stream/runtime/services.h"
 #include "stream/nodes/sideload.h"

@@ -1,5 +1,5 @@
 /* Nodes that process one point at a time. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #define FROM "stream|from().measurement('m').groupBy('g')"
 

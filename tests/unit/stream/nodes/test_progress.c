@@ -1,5 +1,5 @@
 /* Time advances at nodes that wait for it, though a side is silent: their output while the input continues. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #define S "000000000"
 #define TWO "var a = stream|from().measurement('a').groupBy('g')\nvar b = stream|from().measurement('b').groupBy('g')\n"

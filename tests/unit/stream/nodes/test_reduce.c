@@ -1,4 +1,4 @@
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 /* What `function` makes of a window over the lines' points. */
 static void assert_reduced(const char *function, const char *lines, int n, const char *expected)

@@ -1,6 +1,6 @@
 /* Functions over windows read columns and keep parts of what they found; a window whose output is watched hands its
  * points on one by one. Both must say the same, to the last bit: values, times, fields and tags. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 static const char *const functions[] = {
     "count('v')",

@@ -1,4 +1,4 @@
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 
 #define READ "|log().level('DEBUG')"
 

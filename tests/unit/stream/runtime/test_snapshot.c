@@ -1,5 +1,5 @@
 /* A state that is saved at any point and loaded into a new task continues without a difference. */
-#include "nodes/script.h"
+#include "stream/nodes/script.h"
 #include "stream/runtime/snapshot.h"
 
 static const char script[] =
