@@ -26,6 +26,7 @@ CONFIG = '''http = {{console-url = "http://serverA:9092"}}
 cluster = {{task-redundancy = {redundancy}}}
 task = {{snapshot-interval = "3s", fill = true}}
 alert = {{single-messages = 3}}
+backtest = {{low-priority = false}}  # the load of this judge leaves no idle time
 [[slack]]
 enabled = true
 default = true
