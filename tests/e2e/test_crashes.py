@@ -53,7 +53,7 @@ class Faults(unittest.TestCase):
         self.handler('kapacitor')
 
     def environment(self):
-        library = pathlib.Path(self.build()).resolve() / 'tests/e2e/libfaults.so'
+        library = pathlib.Path(BUILD).resolve() / 'tests/e2e/libfaults.so'
         return [f'LD_PRELOAD={library}', f'KAP_FAULTS_ARMED={self.armed}',
                 f'ASAN_OPTIONS={os.environ.get("ASAN_OPTIONS", "")}:verify_asan_link_order=0:symbolize=0']
 
