@@ -938,7 +938,7 @@ struct feed *feed_new(uint64_t seed, int members, enum feed_kind kind)
         m->number = i;
         snprintf(m->id, sizeof m->id, "00000000-0000-0000-0000-%012d", i);
         m->task = KAP_NEW(struct task);
-        kap_mutex_init(&m->lock, "sim/feed");
+        kap_mutex_init(&m->lock, "engine:order");
         for (int k = 0; k < members; k++)
             f->pipe[i][k].end = &f->pipe[i][k].first;
     }

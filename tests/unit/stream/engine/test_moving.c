@@ -143,7 +143,8 @@ TEST(test_a_task_goes_on_elsewhere)
     kap_engine_points(from, 0, 0, &points);
     OK(kap_engine_learn_points(to, kap_buf_str(&points), has, &history, &err), &err);
     assert_true(kap_hold_complete(hold, since));
-    start(to, "t", kap_buf_str(&state), (struct kap_held){ hold, since, { history.id, (uint32_t)has.upto } });
+    start(to, "t", kap_buf_str(&state),
+          (struct kap_held){ .hold = hold, .since = since, .contains = { history.id, (uint32_t)has.upto } });
     kap_hold_free(hold);
 
     put(to, "rp", "cpu,host=a v=1 1\ncpu,host=a v=1 5\ncpu,host=a v=1 7\ncpu,host=a v=1 8\n");

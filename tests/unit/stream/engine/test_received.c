@@ -34,7 +34,7 @@ static bool is_known(struct kap_received *r, const struct kap_contains *c, uint6
 
 static uint32_t take(struct kap_received *here, struct kap_received *there, struct kap_span has)
 {
-    kap_mutex lock = KAP_MUTEX("engine/test_received");
+    kap_mutex lock = KAP_MUTEX("engine:order");
     struct kap_buf records = { 0 };
     struct kap_history_id id;
     struct kap_error err;
