@@ -145,8 +145,8 @@ static bool add_other(const struct making *m)
 static bool check_rule(const struct making *m)
 {
     const json_t *rule = json_array_get(json_object_get(m->to, "scripts"), 0);
-    const bool is_stored =
-        kap_body_str(m->body, "script").n == 0 && json_object_size(json_object_get(m->body, "vars")) == 0;
+    const bool is_stored = kap_body_str(m->body, "script").n == 0 &&
+                           json_object_size(json_object_get(m->body, "vars")) == 0;
     return is_stored || check_host(m, rule, json_object_get(rule, "vars"));
 }
 

@@ -13,8 +13,9 @@ static void expect_name(const struct kap_work *w, const char *want)
 TEST(names_are_safe_in_json_and_in_a_log)
 {
     expect_name(&(struct kap_work){ KAP_WORK_TASK, { KAP_STR("kühlung") } }, "task/kühlung");
-    expect_name(&(struct kap_work){ KAP_WORK_DELIVERY, { KAP_STR("t"), KAP_STR("h"), KAP_STR("a \"b\"\\\n\xff%") }, 255 },
-                "delivery/t/h/a%20%22b%22%5C%0A%FF%25@ff");
+    expect_name(
+        &(struct kap_work){ KAP_WORK_DELIVERY, { KAP_STR("t"), KAP_STR("h"), KAP_STR("a \"b\"\\\n\xff%") }, 255 },
+        "delivery/t/h/a%20%22b%22%5C%0A%FF%25@ff");
     assert_true(kap_work_name_is("task/x", KAP_WORK_TASK));
     assert_false(kap_work_name_is("tasks/x", KAP_WORK_TASK));
 }
@@ -23,7 +24,9 @@ TEST(long_names_differ_by_their_hash)
 {
     char id[2000], first[KAP_WORK_NAME_BYTES], second[KAP_WORK_NAME_BYTES];
     memset(id, '\xff', sizeof id);
-    const struct kap_work w = { KAP_WORK_DELIVERY, { KAP_STR("t"), kap_strn(id, sizeof id), KAP_STR("e") }, UINT64_MAX };
+    const struct kap_work w = { KAP_WORK_DELIVERY,
+                                { KAP_STR("t"), kap_strn(id, sizeof id), KAP_STR("e") },
+                                UINT64_MAX };
     kap_work_name(&w, first);
     id[sizeof id - 1] = 'x';
     kap_work_name(&w, second);

@@ -9,8 +9,8 @@
 static bool add_of(json_t *list, const char *member, int64_t time_ns, const char *version, const char *work)
 {
     KAP_AUTO_FREE char *line = kap_asprintf(
-        "{\"member\":\"%s\",\"time\":%lld,\"host\":\"h\",\"version\":\"%s\",\"cause\":\"SIGSEGV\",\"work\":[%s]}", member,
-        (long long)time_ns, version, work);
+        "{\"member\":\"%s\",\"time\":%lld,\"host\":\"h\",\"version\":\"%s\",\"cause\":\"SIGSEGV\",\"work\":[%s]}",
+        member, (long long)time_ns, version, work);
     return kap_crash_list_merge(list, kap_str(line));
 }
 
