@@ -19,7 +19,7 @@ static enum kap_status read_in(struct kap_str text, size_t piece, size_t *points
     struct kap_result *r = kap_result_new(false, count, points);
     enum kap_status st = KAP_OK;
     if ((unsigned char)text.p[0] >= 0x80) /* MessagePack */
-        kap_result_keep_types(r);
+        kap_result_keep_types(r, true);
     *points = 0;
     for (size_t at = 0; st == KAP_OK && at < text.n; at += piece)
         st = kap_result_feed(r, kap_strn(text.p + at, KAP_MIN(piece, text.n - at)), err);

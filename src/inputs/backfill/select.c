@@ -90,7 +90,7 @@ static enum kap_status ask(const struct kap_past_select *s, const char *columns,
         kap_buf_addf(&b, " AND %s", s->condition.p);
     kap_buf_addf(&b, "%s%s", *end ? " " : "", end);
     const struct kap_influxdb_query q = {
-        .cluster = of->cluster, .text = kap_buf_str(&b), .keep_types = true, .cancel = s->q->cancel
+        .cluster = of->cluster, .text = kap_buf_str(&b), .keep_types = true, .has_schema = true, .cancel = s->q->cancel
     };
     return kap_influxdb_query(s->q->influxdb, &q, fn, ctx, err);
 }

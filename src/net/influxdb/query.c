@@ -176,7 +176,7 @@ enum types { TYPES_NONE, TYPES_PACKED, TYPES_JSON }; /* whether the answer has t
 
 struct response { /* what it shows about the formats of the server */
     long status;
-    bool is_unpacked, lacks_keys;
+    bool lacks_keys;
 };
 
 static enum kap_status ask_influxql(struct kap_influxdb *db, const struct kap_influxdb_query *q, enum types types,
@@ -190,13 +190,13 @@ static enum kap_status ask_influxql(struct kap_influxdb *db, const struct kap_in
     kap_influxdb_parameter(&path, "q", q->text);
     struct kap_result *result = kap_result_new(q->by_name, fn, ctx);
     if (types != TYPES_NONE)
-        kap_result_keep_types(result);
+        kap_result_keep_types(result, types == TYPES_JSON || q->has_schema);
     struct reading r = { .reader = { result, feed_result, end_result },
                          .cancel = q->cancel,
                          .copy = q->copy,
                          .accept = types == TYPES_PACKED ? "Accept: application/x-msgpack" : NULL };
     const enum kap_status st = run(db, q->cluster, path.p, &r, err);
-    *ret = (struct response){ r.status, kap_result_is_unpacked(result), kap_result_lacks_keys(result) };
+    *ret = (struct response){ r.status, kap_result_lacks_keys(result) };
     kap_result_free(result);
     return st;
 }
@@ -219,10 +219,11 @@ static enum kap_status ask_typed(struct kap_influxdb *db, const struct kap_influ
         return KAP_ENOTFOUND;
     const bool packs = !atomic_load(&s->json_only);
     enum kap_status st = ask_influxql(db, q, packs ? TYPES_PACKED : TYPES_JSON, fn, ctx, &r, &why);
-    if (packs && st != KAP_OK && refuses_format(&r, &why))
+    if (packs && st != KAP_OK && refuses_format(&r, &why)) {
         st = ask_influxql(db, q, TYPES_JSON, fn, ctx, &r, &why);
-    if (st == KAP_OK && r.is_unpacked)
-        atomic_store(&s->json_only, true);
+        if (st == KAP_OK)
+            atomic_store(&s->json_only, true);
+    }
     kap_influxdb_settings_unref(s);
     return st == KAP_OK ? KAP_OK : kap_fail(err, st, "%s", why.msg);
 }

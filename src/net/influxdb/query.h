@@ -24,6 +24,7 @@ struct kap_influxdb_query {
     struct kap_str text;
     bool by_name;               /* blocks are grouped by measurement too */
     bool keep_types;            /* integers stay integers; else all numbers are floats, as live batch tasks get them */
+    bool has_schema;            /* the caller corrects types, so what any JSON writes as an integer stays one */
     const _Atomic bool *cancel; /* ends the query when it becomes true; NULL: nothing does */
     struct kap_buf *copy;       /* gets the text of the answer, without keep_types; may be NULL */
 };
@@ -33,7 +34,7 @@ struct kap_influxdb_query {
 enum kap_status kap_influxdb_query(struct kap_influxdb *db, const struct kap_influxdb_query *q, kap_result_fn fn,
                                    void *ctx, struct kap_error *err);
 
-/* False: a query with keep_types was answered in JSON, where an integer may stand for a float. */
+/* False: it has refused MessagePack, so queries with keep_types get JSON, where an integer may stand for a float. */
 bool kap_influxdb_sends_types(struct kap_influxdb *db, struct kap_str cluster);
 
 /* --- Flux, by POST /api/v2/query of InfluxDB 2 (and 1.8), answered with annotated CSV; see flux.h --- */
@@ -55,10 +56,8 @@ struct kap_result;
 
 struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx);
 void kap_result_free(struct kap_result *r); /* NULL is fine */
-/* Before the first piece: what is written as an integer stays one, and MessagePack is accepted. */
-void kap_result_keep_types(struct kap_result *r);
-/* With types: the response has begun, and is not the MessagePack of InfluxDB 1 and 2. */
-bool kap_result_is_unpacked(const struct kap_result *r);
+/* Before the first piece: MessagePack is accepted, and its integers stay integers. `in_json`: those of JSON do too. */
+void kap_result_keep_types(struct kap_result *r, bool in_json);
 /* It is the MessagePack of InfluxDB 3.7 and later, which has arrays in place of maps. That is not read. */
 bool kap_result_lacks_keys(const struct kap_result *r);
 enum kap_status kap_result_feed(struct kap_result *r, struct kap_str piece, struct kap_error *err);

@@ -15,14 +15,10 @@ struct kap_result *kap_result_new(bool by_name, kap_result_fn fn, void *ctx)
     return r;
 }
 
-void kap_result_keep_types(struct kap_result *r)
+void kap_result_keep_types(struct kap_result *r, bool in_json)
 {
     r->typed = true;
-}
-
-bool kap_result_is_unpacked(const struct kap_result *r)
-{
-    return r->began && (!r->is_packed || r->lacks_keys);
+    r->json_typed = in_json;
 }
 
 bool kap_result_lacks_keys(const struct kap_result *r)
@@ -198,7 +194,7 @@ static enum kap_status read_root(struct kap_result *r, const json_t *root, struc
         json_array_foreach(json_object_get(result, "series"), k, series)
         {
             KAP_TRY(open_series(r, statement, series, err));
-            KAP_TRY(add_rows(r->open, series, r->typed, err));
+            KAP_TRY(add_rows(r->open, series, r->json_typed, err));
         }
     }
     return KAP_OK;

@@ -9,9 +9,9 @@
 
 struct kap_result {
     bool by_name;
-    bool typed;            /* see kap_result_keep_types() */
-    bool began, is_packed; /* is_packed: the answer is MessagePack */
-    bool lacks_keys;       /* it is MessagePack with arrays in place of maps */
+    bool typed, json_typed; /* see kap_result_keep_types() */
+    bool began, is_packed;  /* is_packed: the answer is MessagePack */
+    bool lacks_keys;        /* it is MessagePack with arrays in place of maps */
     kap_result_fn fn;
     void *ctx;
     struct kap_json_split split;

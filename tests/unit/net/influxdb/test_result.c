@@ -167,7 +167,7 @@ static enum kap_status read_typed(struct kap_str text, size_t piece, struct kap_
 {
     struct kap_result *r = kap_result_new(false, show, out);
     enum kap_status st = KAP_OK;
-    kap_result_keep_types(r);
+    kap_result_keep_types(r, true);
     for (size_t at = 0; st == KAP_OK && at < text.n; at += piece)
         st = kap_result_feed(r, kap_strn(text.p + at, text.n - at < piece ? text.n - at : piece), err);
     if (st == KAP_OK)
