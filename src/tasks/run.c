@@ -82,7 +82,6 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     *r = (struct reload){ .hold = hold, .refs = 2 };
     const struct kap_task_begin from = {
         .held = { .hold = hold, .since = 1, .overlaps = overlaps },
-        .is_last = t->opt.checkpoints && kap_checkpoint_time(t->opt.checkpoints, def->id), /* It lacks no point. */
         .release = reload_unref,
         .release_ctx = r,
     };
