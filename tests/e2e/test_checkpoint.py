@@ -132,9 +132,9 @@ class Checkpoints(unittest.TestCase):
         (folder / 'join.checkpoint').write_bytes((folder / 'window.checkpoint').read_bytes())
         before = len(stopped.log.read_text().splitlines())
         stopped.start()
-        said = [line for line in stopped.log.read_text().splitlines()[before:] if 'starts without state' in line]
+        said = [line for line in stopped.log.read_text().splitlines()[before:] if 'starts without state' in line or 'a file is damaged' in line]
         self.assertEqual(len(said), 2, said)
-        self.assertTrue(any('task=sigma' in line and 'damaged' in line for line in said), said)
+        self.assertTrue(any('sigma.checkpoint' in line and 'the saved state is lost' in line for line in said), said)
         self.assertTrue(any('task=join' in line and 'another task' in line for line in said), said)
         for name in SCRIPTS:
             self.assertTrue(stopped.get(f'/tasks/{name}')['executing'], name)
