@@ -124,6 +124,8 @@ def queues(member, *args):
 
 def outage(one, two, member):
     """What was written a second before the process was killed is not lost, whether its request was complete or not."""
+    # InfluxDB may have the points of the part before from the request that hung, while the queue still repeats them.
+    wait_for('the queues are empty', lambda: not any(q['points'] for q in queues(member, 'list')))
     define(member, 'kept', copy('kept', *both()))
     define(member, 'slow', copy('slow', *both()).replace('100ms', '1h'))
     one.stop()
