@@ -21,8 +21,11 @@ DESTDIR ?=
 
 setup:
 	@scripts/install-packages run
+# The console's packages for lint are installed before any build. A later installation would make the builds link the server
+# again while tests run it.
 setup-check:
 	@scripts/install-packages check
+	@node web/build.mjs --install --all
 
 $(RELEASE)/build.ninja:
 	meson setup $(RELEASE) --buildtype=release -Db_lto=true -Dtests=false >/dev/null
