@@ -111,7 +111,13 @@ class Faults(unittest.TestCase):
         """Waits until all members have quarantined it, and returns its name."""
         def name(member):
             return next((q for q in member.get('/crashes')['quarantined'] if q.startswith(prefix)), None)
-        return [self.until(f'{m.hostname} has quarantined {prefix}', lambda m=m: name(m)) for m in self.members][0]
+
+        def names():
+            return [self.until(f'{m.hostname} has quarantined {prefix}', lambda m=m: name(m)) for m in self.members]
+        names()
+        # A process reports its crash to the others first, and still answers while it prints its stack.
+        self.until('the crashed processes have ended', lambda: len(self.ended) >= len(self.first.get('/crashes')['crashes']))
+        return names()[0]
 
     def reported(self, text):
         self.until(f'status says "{text}"', lambda: text in self.first.client('kapacitor-ctl', 'status', check=False)[1])
@@ -170,7 +176,7 @@ class InANode(Faults):
         self.assertEqual(len(set(self.ended)), len(self.ended), 'no member crashes twice')
         self.assertRegex(self.crash_lines()[0], r'thread="worker \d+" work="task/bad" stack="planted_crash')
         self.assertFalse(any('bad' in m.running() for m in self.members))
-        self.assertIn('quarantined', self.first.get('/tasks/bad')['error'])
+        self.until('the task shows the reason', lambda: 'quarantined' in self.first.get('/tasks/bad')['error'])
         self.reported('task/bad is quarantined')
 
         self.armed.unlink()
