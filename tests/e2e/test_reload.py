@@ -126,6 +126,8 @@ class InACluster(unittest.TestCase):
                     wait_for('the new task runs', lambda m=member: m.running() == {'t'} and any(
                         s['tags']['version'] == str(version) for s in m.get('/tasks/t/out')['series'] or ()), 30)
 
+            for member in members:  # A new member refuses writes while no task runs, until it has the cluster's definitions.
+                wait_for('it accepts writes', lambda m=member: m.request('POST', '/kapacitor/v1/write?db=machine', 'other v=1')[0] == 204)
             members[0].post('/tasks', {'id': 't', 'dbrps': DBRPS, 'status': 'enabled', 'script': counter(0)})
             wait_for('both run it', lambda: all(m.running() == {'t'} for m in members), 30)
             done = threading.Event()
@@ -147,6 +149,7 @@ class InACluster(unittest.TestCase):
                     await_version(3)
                 finally:
                     done.set()
+                    writer.result()  # A refused write is the cause of any other failure.
             for member in members:
                 wait_for('all points count', lambda m=member: m.get('/tasks/t/out')['series'][0]['values'][0][1] == writer.result())
 
