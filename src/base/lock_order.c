@@ -1,43 +1,166 @@
 #include "base/lock_order.h"
 
+#include "base/activity.h"
 #include "base/mem.h"
 
-#include <stdio.h>
+#include <stdatomic.h>
 #include <string.h>
 
-/* The order is not known yet. Until it is, each process appends the pairs of locks that it holds together to a file. */
-static _Thread_local const struct kap_lock_rank *held[32];
-static _Thread_local size_t nheld;
-static _Thread_local struct {
-    const char *outer, *inner;
-} seen[512];
+/* All locks, the outermost first. A name is the module that has the lock, and after a colon which one of several it is.
+ * A new lock goes below those that are held when it is taken, and above those that are taken while it is held. */
+static const char *const order[] = {
+    "tasks/task:change",
+    "definitions/handlers:change",
+    "definitions/overrides:change",
+    "crash/watchdog",
+    "server/stats",
+    "console/answers",
+    "console/alert_take",
+    "console/figures",
+    "v1/activity_known",
+    "v1/backtest_process:turn",
+    "v1/backtest_process",
+    "http/connections",
+    "http/httpd",
+    "http/guesses",
+    "http/workers",
+    "http/bodies",
+    "alerts/alerts_board:stored",
+    "definitions/silences:change",
+    "alerts/alerts_links:links",
+    "alerts/heartbeat",
+    "alerts/posted_alerts",
+    "alerts/task_alerts",
+    "tasks/fill",
+    "tasks/loader",
+    "tasks/task:queue",
+    "tasks/start",
+    "replay",
+    "replay/record",
+    "forwarding/once",
+    "forwarding/proxy",
+    "forwarding/standby",
+    "membership/peers",
+    "membership/peers:call",
+    "members/consent",
+    "history/console",
+    "history/curve",
+    "scraping/discoveries",
+    "listeners/subscriptions:work",
+    "definitions/users:change",
+    "definitions/users",
+    "transfer/handover",
+    "listeners/intake",
+    "listeners/subscriptions",
+    "listeners/tcp",
+    "listeners/udp",
+    "batch",
+    "engine/holdings",
+    "engine/lane_workers",
+    "engine/trimmer",
+    "engine/worker:paused",
+    "alerts",
+    "definitions",
+    "forwarding",
+    "membership/definitions",
+    "engine/outputs",
+    "engine:order",
+    "transfer/input_journal",
+    "engine:saves",
+    "engine:tasks",
+    "engine:ingress_dbs",
+    "engine:waiters",
+    "nodes/judged_kept",
+    "nodes/udf",
+    "runtime/trace",
+    "console/insight",
+    "udf/session",
+    "handlers/kafka:producers",
+    "handlers/mqtt:turn",
+    "handlers/mqtt:turns",
+    "handlers/smtp_later",
+    "handlers/snmptrap",
+    "notify/dispatch",
+    "notify/failing",
+    "handlers/sent_levels",
+    "state/board",
+    "console/changes",
+    "tasks/task",
+    "history",
+    "history/console:locator",
+    "history/console_past",
+    "history/locator",
+    "nodes/influxdb_out",
+    "runtime/run:outside",
+    "engine/worker",
+    "incidents",
+    "history/console_share",
+    "silences",
+    "silences/inhibit",
+    "influxdb",
+    "influxdb/standby",
+    "membership/cluster",
+    "influxdb:room",
+    "storage/journal:files",
+    "storage/journal",
+    "storage/write_behind",
+    "storage/db",
+    "storage/db:connection",
+    "state/board:inbox",
+    "state/topics",
+    "oncall",
+    "records",
+    "base/activity",
+    "base/log:subscribers",
+    "v1/logs",
+    "http/request:stream",
+    "history/console:notes",
+    "base/loop",
+    "base/quarantine",
+    "data/series",
+    "engine:ingress",
+    "base/small",
+    "base/small:supply",
+    "base/sym:adding",
+    "data/series:ids",
+    "engine:pool",
+    "influxdb/write_entry",
+    "notify/http_send",
+    "state/event_pool",
+    "template",
+};
 
-static void record(const char *outer, const char *inner)
+static _Thread_local const struct kap_lock_rank *held[KAP_COUNT(order)];
+static _Thread_local size_t nheld;
+
+static int rank_of(struct kap_lock_rank *lock)
 {
-    const size_t slot = ((uintptr_t)outer * 31 + (uintptr_t)inner) % KAP_COUNT(seen);
-    if (seen[slot].outer == outer && seen[slot].inner == inner)
-        return;
-    seen[slot].outer = outer;
-    seen[slot].inner = inner;
-    FILE *f = fopen("/tmp/kapacitor-lock-pairs", "ae");
-    if (f) {
-        fprintf(f, "%s\t%s\n", outer ? outer : "?", inner ? inner : "?");
-        fclose(f);
-    }
+    const int known = atomic_load_explicit(&lock->rank, memory_order_relaxed);
+    if (known)
+        return known;
+    for (int i = 0; lock->name && i < (int)KAP_COUNT(order); i++)
+        if (strcmp(order[i], lock->name) == 0) {
+            atomic_store_explicit(&lock->rank, i + 1, memory_order_relaxed);
+            return i + 1;
+        }
+    kap_abort("the lock %s is not in the list of lock_order.c", lock->name ? lock->name : "without a name");
 }
 
+/* The ranks of the held locks increase, so the last one decides, and `held` cannot overflow. */
 void kap_lock_order_taking(struct kap_lock_rank *lock)
 {
-    for (size_t i = 0; i < nheld; i++)
-        record(held[i]->name, lock->name);
+    const int rank = rank_of(lock);
+    if (nheld && atomic_load_explicit(&held[nheld - 1]->rank, memory_order_relaxed) >= rank)
+        kap_abort("the lock %s is taken while %s is held, against the order in lock_order.c", lock->name,
+                  held[nheld - 1]->name);
     held[nheld++] = lock;
 }
 
 void kap_lock_order_releasing(const struct kap_lock_rank *lock)
 {
-    for (size_t i = nheld; i-- > 0;)
-        if (held[i] == lock) {
-            memmove(&held[i], &held[i + 1], (--nheld - i) * sizeof held[0]);
-            return;
-        }
+    size_t kept = 0;
+    for (size_t i = 0; i < nheld; i++)
+        if (held[i] != lock)
+            held[kept++] = held[i];
+    nheld = kept;
 }

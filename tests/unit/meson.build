@@ -69,6 +69,7 @@ unit_tests = {
         'http',
         'json',
         'liveness',
+        'lock',
         'log',
         'loop',
         'number',

@@ -428,17 +428,20 @@ TEST(the_result_is_that_of_the_model_in_any_order)
             if (i % 70 == 0)
                 (void)names(mixed);
         }
-        kap_incidents_lock(in_order);
+        static struct kap_incident of_mixed[ALERTS];
         kap_incidents_lock(mixed);
+        for (int i = 0; i < count; i++)
+            of_mixed[i] = *incident_of(mixed, i);
+        kap_incidents_unlock(mixed);
+        kap_incidents_lock(in_order);
         for (int i = 0; i < count; i++) {
-            const struct kap_incident *a = incident_of(in_order, i), *b = incident_of(mixed, i);
+            const struct kap_incident *a = incident_of(in_order, i), *b = &of_mixed[i];
             if (strcmp(a->id, b->id) != 0)
                 fail_msg("KAP_SEED=%d: the order matters to alert %d", (int)n, i);
             for (int k = 0; k < i; k++)
                 if ((alerts[k].incident == alerts[i].incident) != (incident_of(in_order, k) == a))
                     fail_msg("KAP_SEED=%d: alerts %d and %d", (int)n, k, i);
         }
-        kap_incidents_unlock(mixed);
         kap_incidents_unlock(in_order);
         kap_incidents_free(mixed);
         kap_incidents_free(in_order);

@@ -1,0 +1,74 @@
+#include "test.h"
+
+#include "base/activity.h"
+#include "base/lock_order.h"
+
+#include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+/* Takes the two locks in a child process, and returns what it has printed if it aborts, or "". */
+static const char *refusal(const char *first, const char *second)
+{
+    static char text[300];
+    int ends[2], status;
+    assert_int_equal(pipe(ends), 0);
+    const pid_t child = fork();
+    if (child == 0) {
+        struct kap_lock_rank outer = { .name = first }, inner = { .name = second };
+        signal(SIGABRT, SIG_DFL);
+        dup2(ends[1], STDERR_FILENO);
+        kap_lock_order_taking(&outer);
+        kap_lock_order_taking(&inner);
+        _exit(0);
+    }
+    close(ends[1]);
+    assert_int_equal(waitpid(child, &status, 0), child);
+    const ssize_t n = read(ends[0], text, sizeof text - 1);
+    close(ends[0]);
+    text[n > 0 ? n : 0] = '\0';
+    assert_int_equal(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT, n > 0);
+    return text;
+}
+
+TEST(locks_are_taken_in_one_order)
+{
+    assert_string_equal(refusal("tasks/task:change", "storage/db"), "");
+    assert_string_equal(
+        refusal("storage/db", "tasks/task:change"),
+        "the lock tasks/task:change is taken while storage/db is held, against the order in lock_order.c\n");
+}
+
+TEST(two_locks_of_one_name_have_no_order)
+{
+    assert_string_equal(refusal("storage/db", "storage/db"),
+                        "the lock storage/db is taken while storage/db is held, against the order in lock_order.c\n");
+}
+
+TEST(each_lock_is_in_the_list)
+{
+    assert_string_equal(refusal("storage/db", "other"), "the lock other is not in the list of lock_order.c\n");
+}
+
+TEST(locks_may_be_released_in_any_order)
+{
+    struct kap_lock_rank outer = { .name = "tasks/task:change" }, inner = { .name = "storage/db" };
+    kap_lock_order_taking(&outer);
+    kap_lock_order_taking(&inner);
+    kap_lock_order_releasing(&outer);
+    kap_lock_order_releasing(&inner);
+    kap_lock_order_taking(&outer);
+    assert_true(outer.rank > 0 && outer.rank < inner.rank);
+    kap_lock_order_releasing(&outer);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(locks_are_taken_in_one_order),
+        cmocka_unit_test(two_locks_of_one_name_have_no_order),
+        cmocka_unit_test(each_lock_is_in_the_list),
+        cmocka_unit_test(locks_may_be_released_in_any_order),
+    };
+    return RUN_TESTS(tests);
+}
