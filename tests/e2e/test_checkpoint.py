@@ -122,7 +122,7 @@ class Checkpoints(unittest.TestCase):
         wait_for('something new', lambda: self.results(steady)['state_count'] is not None)
         self.assertNotEqual(self.results(stopped)['window'], self.results(steady)['window'])
 
-    def test_a_checkpoint_that_does_not_fit_is_refused_with_one_line(self):
+    def test_a_checkpoint_that_does_not_fit_is_reported_once(self):
         stopped, steady = self.make('1h')
         self.feed((stopped,), 0, 47)
         self.assertEqual(stopped.stop(), 0)
@@ -132,10 +132,11 @@ class Checkpoints(unittest.TestCase):
         (folder / 'join.checkpoint').write_bytes((folder / 'window.checkpoint').read_bytes())
         before = len(stopped.log.read_text().splitlines())
         stopped.start()
-        said = [line for line in stopped.log.read_text().splitlines()[before:] if 'starts without state' in line or 'a file is damaged' in line]
-        self.assertEqual(len(said), 2, said)
-        self.assertTrue(any('sigma.checkpoint' in line and 'the saved state is lost' in line for line in said), said)
-        self.assertTrue(any('task=join' in line and 'another task' in line for line in said), said)
+        lines = stopped.log.read_text().splitlines()[before:]
+        reported = [line.split('/checkpoints/')[1].split()[0] for line in lines if 'a file is damaged' in line]
+        self.assertEqual(sorted(reported), ['join.checkpoint', 'sigma.checkpoint'])
+        self.assertEqual([line.split('service=task_store ')[1] for line in lines if 'starts without state' in line],
+                         ['task=join err="it is of another task"'])
         for name in SCRIPTS:
             self.assertTrue(stopped.get(f'/tasks/{name}')['executing'], name)
 

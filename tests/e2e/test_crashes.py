@@ -116,7 +116,8 @@ class Faults(unittest.TestCase):
             return [self.until(f'{m.hostname} has quarantined {prefix}', lambda m=m: name(m)) for m in self.members]
         names()
         # A process reports its crash to the others first, and still answers while it prints its stack.
-        self.until('the crashed processes have ended', lambda: len(self.ended) >= len(self.first.get('/crashes')['crashes']))
+        if len(self.members) > 1:
+            self.until('the crashed processes have ended', lambda: len(self.ended) >= len(self.first.get('/crashes')['crashes']))
         return names()[0]
 
     def reported(self, text):
