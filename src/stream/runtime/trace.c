@@ -116,7 +116,7 @@ static void note(struct traced_node *tn, const struct kap_point *p, const struct
     kap_json_cstr(&t->j, tn->node->gn->name);
     if (p)
         point_json(&t->j, p);
-    else
+    else if (b)
         batch_json(&t->j, b);
     kap_json_object_end(&t->j);
 }
@@ -172,7 +172,7 @@ void kap_trace_enter(struct kap_trace *t, const struct kap_node *at, const struc
     kap_json_cstr(&t->j, at->gn->name);
     if (p)
         point_json(&t->j, p);
-    else
+    else if (b)
         batch_json(&t->j, b);
     kap_json_key(&t->j, "steps");
     kap_json_array(&t->j);
