@@ -220,6 +220,7 @@ static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, cons
     KAP_TRY(open_from_snapshot(e, t, opts, err));
     t->shard->run = t->run;
     t->shard->filled_from_ns = opts->filled_from_ns;
+    t->shard->continues_replica = opts->held.contains.history != 0;
     t->shard->budget_bytes = (int64_t)KAP_MIN(e->limits.task_bytes, (size_t)INT64_MAX);
     return KAP_OK;
 }

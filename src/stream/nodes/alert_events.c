@@ -48,7 +48,8 @@ uint32_t alert_number_of(const struct state *s, const struct kap_sym *name, cons
 }
 
 /* Whether the subject has an event ID. Messages without one are ignored. */
-bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub)
+bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                  int64_t time_ns)
 {
     struct kap_str id;
     const uint32_t subject = alert_number_of(s, sub->name, sub->tags);
@@ -56,7 +57,7 @@ bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const st
         return true;
     if (!alert_event_id(n, s, sub, &id))
         return false;
-    alert_turn_to(n, s, g, sub->group, id);
+    alert_turn_to(n, s, g, sub->group, id, time_ns);
     g->subject = subject;
     return true;
 }

@@ -224,7 +224,8 @@ bool alert_ids_take_over(struct kap_node *n, struct state *s, const struct kap_g
     return true;
 }
 
-void alert_turn_to(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, struct kap_str id)
+void alert_turn_to(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, struct kap_str id,
+                   int64_t time_ns)
 {
     const uint64_t hash = kap_str_hash(id);
     const bool is_named = g->subject || g->id; /* otherwise its state is used for the first ID */
@@ -235,7 +236,7 @@ void alert_turn_to(struct kap_node *n, struct state *s, struct group *g, const s
     }
     g->id = hash & ID_BITS;
     if (is_new)
-        alert_start(n, s, g, kg, id);
+        alert_start(n, s, g, kg, id, time_ns);
     g->restored = false;
     if (g->is == ALERTED)
         g->alerted->id = hash;

@@ -163,7 +163,7 @@ void alert_state_close(struct kap_node *n, const struct state *s, struct group *
  * initial level is that of the topic. */
 void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev);
 void alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
-                 struct kap_str id);
+                 struct kap_str id, int64_t time_ns);
 /* While the task recovers: the topic has an event of the ID with this data time or a later one. */
 bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns);
 /* Notes the level. True: an event has to be sent, and *v is complete. */
@@ -181,7 +181,8 @@ bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *
 /* alert_ids.c */
 bool alert_id_has_tags(struct kap_str text);
 /* Makes the state of this event ID the present one of the group. */
-void alert_turn_to(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, struct kap_str id);
+void alert_turn_to(struct kap_node *n, struct state *s, struct group *g, const struct kap_group *kg, struct kap_str id,
+                   int64_t time_ns);
 /* For groups with several IDs. alert_ids_note() notes a message. alert_ids_take_over(), called before and after a
  * message is evaluated, removes the next state whose problem is over. False: there is none. The caller closes the state
  * or stores it again. */
@@ -206,7 +207,8 @@ bool alert_event_id(struct kap_node *n, struct state *s, const struct kap_alert_
 /* A number that identifies the name and tags of a group's message. */
 uint32_t alert_number_of(const struct state *s, const struct kap_sym *name, const struct kap_tags *tags);
 /* Whether the subject has an event ID. Messages without one are ignored. */
-bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub);
+bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
+                  int64_t time_ns);
 /* Creates the event of a point, or of the batch that has just ended (p NULL). */
 struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub,
                                    const struct kap_alert_verdict *v, struct kap_str id, const struct kap_point *p);

@@ -256,9 +256,12 @@ bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_ale
 
 /* The first message of an ID: its level is that of the topic. */
 void alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
-                 struct kap_str id)
+                 struct kap_str id, int64_t time_ns)
 {
     const struct latest known = known_of(n, s, kg, id);
+    /* Other replicas are ahead, and this one will compute their event itself. The history must not count it twice. */
+    if (s->cfg->use_flapping && kap_node_continues_replica(n) && time_ns <= known.time_ns)
+        return;
     const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
     if (of->restored ? known.time_ns <= last_ns : known.level == KAP_LEVEL_OK)
         return; /* a snapshot has more data than the topic, unless the topic has a later event */

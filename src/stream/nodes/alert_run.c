@@ -98,7 +98,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
         return;
     if (g->has_others)
         end_others(n, s, g, &sub, p);
-    if (!alert_has_id(n, s, g, &sub))
+    if (!alert_has_id(n, s, g, &sub, p->time_ns))
         return;
     judge_point(n, s, g, &sub, p);
     if (g->has_others)
@@ -172,7 +172,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
 {
     const struct kap_batch_begin *b = &s->batch.begin;
     struct kap_alert_subject sub = { b->name, b->group, b->group->tags, NULL, 0 };
-    if (!alert_has_id(n, s, g, &sub) || s->batch.n == 0)
+    if (!alert_has_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0)
         return;
     struct kap_alert_verdict v;
     const struct kap_point *chosen = level_of_batch(n, s, g, &v.level);

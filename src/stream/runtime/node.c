@@ -42,6 +42,11 @@ bool kap_node_recovers(const struct kap_node *n)
     return n->shard->recovery != KAP_RECOVERY_NONE || n->shard->first->overlaps;
 }
 
+bool kap_node_continues_replica(const struct kap_node *n)
+{
+    return n->shard->first->continues_replica;
+}
+
 struct kap_str kap_node_task_run(const struct kap_node *n)
 {
     return n->shard->run.p ? n->shard->run : KAP_STR("");

@@ -104,6 +104,7 @@ struct kap_shard {
     bool watched; /* the present message is timed, followed or recovered */
     enum kap_recovery_phase recovery;
     bool overlaps;                            /* see kap_held.overlaps; of the first */
+    bool continues_replica;                   /* see kap_node_continues_replica(); of the first */
     bool silent;                              /* errors are counted, and not logged */
     const struct kap_step *steps;             /* of the present message, while it is watched */
     struct kap_shard *first;                  /* the task's own shard: this one, or the one that this is a lane of */

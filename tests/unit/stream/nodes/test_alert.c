@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "stream/runtime/rig.h"
+#include "stream/runtime/run.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "lang/tick/tick.h"
@@ -730,6 +731,27 @@ static void bad_definitions(void **state)
     world_close(&w);
 }
 
+static void a_replica_that_lags_has_the_same_flapping_history(void **state)
+{
+    static const char script[] =
+        "stream|from()|alert().crit(lambda: \"v\" > 0).flapping(0.2, 0.4).history(8).topic('t')";
+    static const char values[] = "0 1 0 1 0 0 0 0 0 0 0 0 1";
+    struct world w;
+    world_open(&w);
+    struct kap_rig *ahead = task(&w, script), *behind = task(&w, script);
+    feed(ahead, "m", 1, values);
+    assert_int_equal(w.last->level, KAP_LEVEL_CRITICAL);
+    KAP_AUTO_FREE char *events = kap_strdup(w.events.p);
+    expect(&w, events);
+    w.slow = true; /* The topic drops the events of a replica that lags. */
+    kap_rig_shard(behind)->continues_replica = true;
+    feed(behind, "m", 1, values);
+    expect(&w, events);
+    kap_rig_free(ahead);
+    kap_rig_free(behind);
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -762,6 +784,7 @@ int main(void)
         cmocka_unit_test(handlers_and_topic_get_the_event),
         cmocka_unit_test(failing_templates_omit_their_text),
         cmocka_unit_test(bad_definitions),
+        cmocka_unit_test(a_replica_that_lags_has_the_same_flapping_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
