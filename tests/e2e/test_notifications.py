@@ -53,7 +53,8 @@ CASES = [
     ('refused: no end of what was never sent', 'refuse, a C, accept, a O, a C', 'a C', {}),
     ('refused: sent when the handler is changed', 'refuse, a C, accept, change', 'a C', {}),
     ('a new handler', 'a C, new handler, a C, a O', 'a C, a O', {}),
-    ('a log that ignores silences', 'silence, a C, end of silence, a O', 'a C, a O', {'ignore-silences': True}),
+    # A recovery that arrives between the end of a silence and the release of its alert is sent to no handler, also not to this one.
+    ('a log that ignores silences', 'witness, silence, a C, end of silence, released, a O', 'a C, a O', {'ignore-silences': True}),
     ('outside its hours', 'a C, a O', '', {'hours': 'never'}),
     ('its hours begin', 'a C, b C, a O, hours', 'b C', {'hours': 'never'}),
 ]
@@ -80,6 +81,7 @@ class Case:
     def __init__(self, members, number, rules):
         self.members, self.name, self.time, self.written = members, f'case{number}', START, set()
         self.sink, self.rules, self.silence, self.points = Endpoint(), dict(rules), None, 0
+        self.witness = None
         self.taken = collections.Counter()  # points by member and task
         options = self.rules.pop('script', '.stateChangesOnly()')
         self.define(self.name, f"""var points = stream|from().measurement('{self.name}').groupBy('group')
@@ -158,6 +160,13 @@ class Case:
             for member in self.members:
                 wait_for('the end of the silence', lambda m=member: all(
                     s['id'] != self.silence for s in m.get('/alerts/silences')['silences']))
+        elif what == 'witness':  # an ordinary handler, which is sent an alert when it is released
+            self.witness = Sink()
+            first.post(f'/alerts/topics/{self.name}/handlers', {'id': 'witness', 'kind': 'post', 'options': {'url': self.witness.url}})
+            for member in self.members:
+                wait_for('the witness', lambda m=member: m.get(f'/alerts/topics/{self.name}/handlers/witness'))
+        elif what == 'released':
+            wait_for('the release', self.witness.all)
         elif what == 'sent':
             wait_for('a message', self.sink.all)
         elif what in ('take', 'release'):
@@ -221,6 +230,8 @@ class Notifications(unittest.TestCase):
             return what, steps, want, case.got()
         finally:
             case.sink.close()
+            if case.witness:
+                case.witness.close()
             for task in case.name, f'power-{case.name}':  # /debug/vars stays small
                 self.cluster.members[0].request('DELETE', f'/kapacitor/v1/tasks/{task}')
 
