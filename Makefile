@@ -60,11 +60,11 @@ fuzz: setup-check
 lint: setup-check debug
 	@scripts/lint $(DEBUG)
 docs: debug
-	@$(DEBUG)/tests/docs/docs_lambda docs/lambda.md
+	@$(DEBUG)/tests/docs/docs_lambda docs/reference/lambda.md
 	@$(DEBUG)/tests/docs/docs_nodes docs --run
 	@$(DEBUG)/tests/docs/docs_handlers docs
-	@$(DEBUG)/tests/docs/docs_permissions docs/permissions.md
-	@$(DEBUG)/tests/docs/docs_config docs/configuration.md etc/kapacitor.conf
+	@$(DEBUG)/tests/docs/docs_permissions docs/reference/permissions.md
+	@$(DEBUG)/tests/docs/docs_config docs/reference/configuration.md etc/kapacitor.conf
 format: setup-check
 	git ls-files '*.c' '*.h' | xargs clang-format-14 -i
 install: build

@@ -11,7 +11,7 @@
 #   ctl status
 #
 # Clients use http://kapacitor:9092, with a user. Each of their writes reaches one member, so enable write forwarding for
-# their databases: ctl forwarding on DATABASE. See docs/clustering.md.
+# their databases: ctl forwarding on DATABASE. See docs/concepts/cluster.md.
 #
 # To scale down, lower `replicas`, then remove each member that has left: ctl member list; ctl member remove ID.
 apiVersion: v1

@@ -29,7 +29,7 @@ static const struct kap_prop root_props[] = {
     KEY(BOOL, struct kap_config_root, shadow, "shadow",
         "Shadow mode, for a trial beside a production server: send no notifications and write nothing outside "
         "data_dir. "
-        "See docs/moving.md."),
+        "See docs/start/migration.md."),
     KEY(STRINGS, struct kap_config_root, blacklist_cidrs, "blacklist-cidrs",
         "Networks that HTTP requests of this server must not reach, such as \"10.0.0.0/8\". \"private\" stands for all "
         "private networks and this machine."),
@@ -75,7 +75,7 @@ static const struct kap_prop http_props[] = {
     KEY(STRINGS, struct kap_config_http, trusted_proxies, "trusted-proxies",
         "Networks of the proxies whose user-header counts, such as \"10.0.0.5/32\"."),
     KEY(BOOL, struct kap_config_http, auth_enabled, "auth-enabled",
-        "Require credentials. Create an admin first: see docs/operations.md."),
+        "Require credentials. Create an admin first: see docs/operation/server.md."),
     KEY(BOOL, struct kap_config_http, log_enabled, "log-enabled", "Log each request."),
     KEY(BOOL, struct kap_config_http, write_tracing, "write-tracing", "Log the body of each write at level DEBUG."),
     KEY(BOOL, struct kap_config_http, pprof_enabled, "pprof-enabled", "Return CPU profiles at /debug/pprof."),
@@ -156,7 +156,7 @@ static enum kap_status check_http(const void *config, struct kap_error *err)
 }
 static const struct kap_section http_section = { .name = "http",
                                                  .doc = "The HTTP API and the web page.",
-                                                 .page = "operations.md",
+                                                 .page = "operation/server.md",
                                                  .size = sizeof(struct kap_config_http),
                                                  .init = http_init,
                                                  .props = http_props,
@@ -222,7 +222,7 @@ static const struct kap_prop auth_props[] = {
 };
 static const struct kap_section auth_section = { .name = "auth",
                                                  .doc = "Users of the API.",
-                                                 .page = "operations.md",
+                                                 .page = "operation/server.md",
                                                  .size = sizeof(struct kap_config_auth),
                                                  .init = auth_init,
                                                  .props = auth_props };
@@ -286,7 +286,7 @@ static enum kap_status check_cluster(const void *config, struct kap_error *err)
 static const struct kap_section cluster_section = {
     .name = "cluster",
     .doc = "Gossip between members, and the number of members that run each task.",
-    .page = "clustering.md",
+    .page = "concepts/cluster.md",
     .size = sizeof(struct kap_config_cluster),
     .init = cluster_init,
     .props = cluster_props,
@@ -314,7 +314,7 @@ static const struct kap_prop rpc_props[] = {
 };
 static const struct kap_section rpc_section = { .name = "rpc",
                                                 .doc = "Calls (RPC) between members.",
-                                                .page = "clustering.md",
+                                                .page = "concepts/cluster.md",
                                                 .size = sizeof(struct kap_config_rpc),
                                                 .init = rpc_init,
                                                 .props = rpc_props };
@@ -363,7 +363,7 @@ static const struct kap_prop alert_props[] = {
 };
 static const struct kap_section alert_section = { .name = "alert",
                                                   .doc = "Alert events and topics.",
-                                                  .page = "alerts.md",
+                                                  .page = "concepts/alerts.md",
                                                   .size = sizeof(struct kap_config_alert),
                                                   .init = alert_init,
                                                   .props = alert_props };
@@ -381,7 +381,7 @@ static const struct kap_prop storage_props[] = {
 };
 static const struct kap_section storage_section = { .name = "storage",
                                                     .doc = "Import from a stock Kapacitor.",
-                                                    .page = "moving.md",
+                                                    .page = "start/migration.md",
                                                     .size = sizeof(struct kap_config_storage),
                                                     .init = storage_init,
                                                     .props = storage_props };
@@ -450,7 +450,7 @@ static enum kap_status check_load(const void *config, struct kap_error *err)
 }
 static const struct kap_section load_section = { .name = "load",
                                                  .doc = "Definitions from files.",
-                                                 .page = "operations.md",
+                                                 .page = "operation/server.md",
                                                  .size = sizeof(struct kap_config_load),
                                                  .init = load_init,
                                                  .props = load_props,
@@ -509,7 +509,7 @@ static const struct kap_prop stats_props[] = {
 };
 static const struct kap_section stats_section = { .name = "stats",
                                                   .doc = "Statistics of this server as points.",
-                                                  .page = "operations.md",
+                                                  .page = "operation/server.md",
                                                   .size = sizeof(struct kap_config_stats),
                                                   .init = stats_init,
                                                   .props = stats_props };
@@ -594,7 +594,7 @@ static const struct kap_prop override_props[] = {
 };
 static const struct kap_section override_section = { .name = "config-override",
                                                      .doc = "Changes of the configuration through the API.",
-                                                     .page = "operations.md",
+                                                     .page = "operation/server.md",
                                                      .size = sizeof(struct kap_config_override),
                                                      .init = override_init,
                                                      .props = override_props };
@@ -658,7 +658,7 @@ static const struct kap_prop udp_props[] = {
 static const struct kap_section udp_section = {
     .name = "udp",
     .doc = "Points in line protocol by UDP.",
-    .page = "influxdb.md",
+    .page = "guides/influxdb.md",
     .size = sizeof(struct kap_config_udp),
     .init = udp_init,
     .props = udp_props,

@@ -1,6 +1,6 @@
 /* The reference and the sample of kapacitor.conf, written from the tables of its sections.
  *
- *     docs_config PAGE SAMPLE              writes docs/configuration.md and etc/kapacitor.conf
+ *     docs_config PAGE SAMPLE              writes docs/reference/configuration.md and etc/kapacitor.conf
  *     docs_config PAGE SAMPLE --check      fails when one of them differs from the tables */
 #include "base/mem.h"
 #include "config/internal.h"
@@ -18,7 +18,7 @@ static const char page_start[] =
     "# Configuration\n\n"
     "`kapacitord` reads `/etc/kapacitor/kapacitor.conf`, or the file of `-config` or `KAPACITOR_CONFIG_PATH`. The file "
     "is TOML, and "
-    "[etc/kapacitor.conf](../etc/kapacitor.conf) is a sample. This page lists all sections and keys with their "
+    "[etc/kapacitor.conf](../../etc/kapacitor.conf) is a sample. This page lists all sections and keys with their "
     "defaults. `make docs` writes both from "
     "the tables that the server uses.\n\n"
     "- **Environment**: `KAPACITOR_HTTP_BIND_ADDRESS=:9093` overrides `bind-address` in `[http]`, and "
@@ -26,7 +26,7 @@ static const char page_start[] =
     "`[[slack]]`.\n"
     "- **Secrets** (marked with \"secret\") can be read from files: `password-file = \"/run/secrets/influx\"`.\n"
     "- Sections marked with \"at run time\" can be changed by the API: see "
-    "[operations.md](operations.md#changing-the-configuration-while-the-server-runs).\n"
+    "[operation/server.md](../operation/server.md#changing-the-configuration-while-the-server-runs).\n"
     "- `kapacitord config` prints the configuration in effect. Unknown keys, and changed keys without an effect, are "
     "logged at the start.\n";
 
@@ -96,7 +96,7 @@ static void put_page_section(struct kap_buf *b, const struct kap_section *s)
         kap_buf_adds(b, "Top level");
     kap_buf_addf(b, "\n\n%s", s->doc);
     if (s->page)
-        kap_buf_addf(b, " See [%s](%s).", s->page, s->page);
+        kap_buf_addf(b, " See [%s](../%s).", s->page, s->page);
     kap_buf_adds(b, s->overridable ? " (at run time)" : "");
     kap_buf_adds(b, "\n\n| key | default | |\n|---|---|---|\n");
     for (const struct kap_prop *p = s->props; p->kind != KAP_PROP_END; p++)

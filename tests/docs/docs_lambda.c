@@ -1,4 +1,4 @@
-/* Writes the tables of docs/lambda.md: the text between "<!-- NAME -->" and "<!-- end -->" is made from the tables
+/* Writes the tables of docs/reference/lambda.md: the text between "<!-- NAME -->" and "<!-- end -->" is made from the tables
  * of the code, so the page is always current.
  *   docs_lambda FILE          rewrites the file
  *   docs_lambda -check FILE   fails if it would change */

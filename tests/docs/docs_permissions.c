@@ -1,4 +1,4 @@
-/* Writes docs/permissions.md from the routes and the descriptors. With --check: fails if it differs.
+/* Writes docs/reference/permissions.md from the routes and the descriptors. With --check: fails if it differs.
  * tests/e2e/test_permissions.py tries each row with each kind of user.
  *
  * It also fails if a descriptor lacks a mark that its name or description calls for. */
@@ -178,11 +178,10 @@ int main(int argc, char **argv)
         fprintf(stderr, "%s\n", argc < 2 ? "usage: docs_permissions PAGE [--check]" : err.msg);
         return 2;
     }
-    kap_buf_adds(
-        &page,
-        "# Permissions\n\n"
-        "What each [permission](operations.md#users-and-authentication) allows with `[http] auth-enabled`. Admins may\n"
-        "do everything. `make docs` writes this page from the routes and descriptors.\n");
+    kap_buf_adds(&page, "# Permissions\n\n"
+                        "What each [permission](../operation/server.md#users-and-authentication) allows with `[http] "
+                        "auth-enabled`. Admins may\n"
+                        "do everything. `make docs` writes this page from the routes and descriptors.\n");
     put_routes(&page);
     put_descriptors(&page, config);
     kap_config_free(config);

@@ -1,6 +1,6 @@
-/* Every handler and input has a row in docs/tested.md that says what it was tested with.
+/* Every handler and input has a row in docs/reference/tested.md that says what it was tested with.
  *
- *     docs_tested DOCS/tested.md */
+ *     docs_tested DOCS/reference/tested.md */
 #include "api/http/httpd.h"
 #include "api/v1/resource.h"
 #include "api/compat/routes.h"
@@ -23,7 +23,7 @@ static void want_row(const char *name)
     const char *cell = at ? at + strlen(begin) : "";
     if (*(cell + strspn(cell, " ")) != '|' && *cell)
         return;
-    fprintf(stderr, "docs_tested: docs/tested.md does not say what `%s` was tested with\n", name);
+    fprintf(stderr, "docs_tested: docs/reference/tested.md does not say what `%s` was tested with\n", name);
     failures++;
 }
 
@@ -51,7 +51,7 @@ int main(int argc, char **argv)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
     if (argc != 2 || kap_text_read_file(argv[1], 1 << 20, &text, &err) != KAP_OK) {
-        fprintf(stderr, "usage: docs_tested DOCS/tested.md\n");
+        fprintf(stderr, "usage: docs_tested DOCS/reference/tested.md\n");
         return 2;
     }
     page = kap_buf_str(&text);

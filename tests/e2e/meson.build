@@ -1,6 +1,6 @@
 # Programs that the scripts here drive. A member that only gossips, against stock agents:
 check_programs += executable('gossip_node', 'gossip_node.c', dependencies: kap_for_tests)
-# The example of docs/udf.md:
+# The example of docs/guides/udf.md:
 check_programs += executable('udf_outliers', '../../docs/examples/udf/outliers.c', include_directories: include_directories('../../src/stream/udf'),
                              dependencies: kap_for_tests)
 # Faults that test_crashes.py plants in a server:

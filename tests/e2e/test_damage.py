@@ -45,7 +45,7 @@ def sixteen_bytes(data):
 
 
 WAYS = (emptied, cut, zeros_at_the_end, sixteen_bytes)
-# Damage that cannot be told from a file in its normal state. docs/data.md lists it.
+# Damage that cannot be told from a file in its normal state. docs/reference/data-dir.md lists it.
 UNNOTICED = {('catalog.db-wal', emptied), ('alert.db-wal', emptied), ('replay.db-wal', emptied), ('alert.db-redo0', emptied)}
 # These hold no records: without them, ages are taken from the wall clock.
 UNNOTICED |= set(itertools.product(('influxdb-queue/clock', 'mail/clock'), WAYS))
@@ -174,7 +174,7 @@ class Damage(unittest.TestCase):
         self.is_whole()
         self.hurt.stop()
         stopped = self.files().keys()
-        page = (ROOT / 'docs/data.md').read_text()
+        page = (ROOT / 'docs/reference/data-dir.md').read_text()
         for kind in running | stopped:
             self.assertIn('`' + re.sub(r'(?<=/).*|(?<=\.db)-.*', '', kind), page)
         return running - stopped, stopped

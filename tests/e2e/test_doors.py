@@ -111,7 +111,7 @@ class Doors(unittest.TestCase):
             second = at // 10**(len(str(at)) - 10) - 1600000000
             self.seen_by_all('two', time=f'2020-09-13T12:26:4{second}Z')
         # the replication of InfluxDB, with the ID that the page gives: first a request without points, to see who is there
-        page = (pathlib.Path(__file__).resolve().parents[2] / 'docs/writers.md').read_text()
+        page = (pathlib.Path(__file__).resolve().parents[2] / 'docs/guides/writers.md').read_text()
         org = re.search(r'--remote-org-id ([0-9a-f]{16})\n', page)[1]
         self.assertNotEqual(int(org, 16), 0, 'InfluxDB takes no 0')
         replication = f'/api/v2/write?org={org}&bucket=two%2Fweek'

@@ -282,7 +282,7 @@ class OnCall(unittest.TestCase):
         wait_for('he is notified', lambda: self.levels('eva') == ['CRITICAL'])
 
     def test_the_example_of_the_manual(self):
-        page = (pathlib.Path(__file__).resolve().parents[2] / 'docs/oncall.md').read_text()
+        page = (pathlib.Path(__file__).resolve().parents[2] / 'docs/guides/oncall.md').read_text()
         files = re.findall(r'`([a-z]+/[a-z]+[.]yaml)`:\n\n```yaml\n(.*?)```', page, re.DOTALL)
         self.assertEqual(len(files), 4)
         self.cluster = Cluster(BUILD, ('serverA',), '[ntfy]\n  enabled = true\n[smtp]\n  enabled = true\n  from = "a@example.org"\n')

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each row of docs/permissions.md, which is written from the routes and descriptors, with each kind of user.
+"""Each row of docs/reference/permissions.md, which is written from the routes and descriptors, with each kind of user.
 
 usage: test_permissions.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
 """
@@ -21,7 +21,7 @@ DBRPS = [{'db': 'd', 'rp': 'r'}]
 
 
 def table(title):
-    text = (ROOT / 'docs/permissions.md').read_text().split(f'## {title}\n')[1].split('\n## ')[0]
+    text = (ROOT / 'docs/reference/permissions.md').read_text().split(f'## {title}\n')[1].split('\n## ')[0]
     return [[cell.strip().replace('`', '') for cell in line.split('|')[1:-1]] for line in text.splitlines() if line.startswith('|')][2:]
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Types through docs/repair.md: every command as it stands there, on hosts of their own in network namespaces. Only the example's
+"""Types through docs/operation/repair.md: every command as it stands there, on hosts of their own in network namespaces. Only the example's
 ID is replaced by that of the member that is meant, and systemctl starts and stops the server directly.
 
 usage: test_repair.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
@@ -26,7 +26,7 @@ stream|from().measurement('cpu')|window().period(1m).every(1m)|count('usage')
 
 def commands(title):
     """The blocks of a section, each a list of commands."""
-    page = (ROOT / 'docs/repair.md').read_text()
+    page = (ROOT / 'docs/operation/repair.md').read_text()
     section = page.split(f'\n## {title}\n')[1].split('\n## ')[0]
     return [[line[2:] for line in block.splitlines() if line.startswith('$ ')]
             for block in re.findall(r'^```\n(.*?)^```', section, re.M | re.S)]
@@ -34,7 +34,7 @@ def commands(title):
 
 def in_text(begins):
     """A command that stands in a sentence."""
-    return re.search(f'`({begins}[^`]*)`', (ROOT / 'docs/repair.md').read_text())[1]
+    return re.search(f'`({begins}[^`]*)`', (ROOT / 'docs/operation/repair.md').read_text())[1]
 
 
 def ip(*args):

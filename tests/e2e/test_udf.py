@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""User defined functions with the real daemon: the examples of docs/udf.md, in Python and C, as processes and behind a
+"""User defined functions with the real daemon: the examples of docs/guides/udf.md, in Python and C, as processes and behind a
 socket, and what becomes of a task whose function dies or does not keep up.
 
 usage: test_udf.py DEBUG_BUILD [RELEASE_BUILD]

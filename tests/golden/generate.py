@@ -350,7 +350,7 @@ TYPES = {**VALUES, 'boolean': VALUES['bool'], 'time': ['"time"'], 'regex': ['/a/
 
 def signatures():
     """name, types of the arguments, type of the result: from the table in the documentation"""
-    text = (pathlib.Path(__file__).parents[2] / 'docs/lambda.md').read_text()
+    text = (pathlib.Path(__file__).parents[2] / 'docs/reference/lambda.md').read_text()
     for name, forms in re.findall(r'(?m)^\| `(\w+)` \| (\(.*?) \|', text):
         for arguments, result in re.findall(r'\(([^)]*)\) (\w+)', forms):
             yield name, [a for a in arguments.split(', ') if a], result

@@ -1,4 +1,4 @@
-/* What the cluster guarantees to users: one scenario for each row of the table in docs/clustering.md. */
+/* What the cluster guarantees to users: one scenario for each row of the table in docs/concepts/cluster.md. */
 #include "members.h"
 
 #include "base/mem.h"

@@ -19,7 +19,7 @@ from cluster import Cluster, Sink, free_ports, wait_for  # noqa: E402
 
 IDS = int(os.environ.get('IDS', '200000'))
 BATCH, EVERY_S = 2000, 0.02
-LATE_MS, LATE_KILLED_MS, MORE_MB = 1000, 2000, 150  # what docs/clustering.md promises; what the others may take for a while
+LATE_MS, LATE_KILLED_MS, MORE_MB = 1000, 2000, 150  # what docs/concepts/cluster.md promises; what the others may take for a while
 SCRIPT = '''stream
     |from().measurement('%s').groupBy('id')
     |alert().id('{{ index .Tags "id" }}').message('{{ .ID }} is {{ .Level }}').details('').crit(lambda: "v" > 0).stateChangesOnly()

@@ -1,4 +1,4 @@
-/* The console: the page that the server has for people (docs/console.md). */
+/* The console: the page that the server has for people (docs/guides/console.md). */
 #ifndef KAP_API_CONSOLE_CONSOLE_H
 #define KAP_API_CONSOLE_CONSOLE_H
 

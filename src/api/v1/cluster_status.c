@@ -180,7 +180,7 @@ static void write_warnings(const struct kap_api *api, const json_t *found, struc
         kap_json_cstr(j, json_string_value(json_array_get(found, i)));
     if (!has_handler && kap_tasks_count(api->tasks).enabled)
         kap_json_cstr(j, "topic " KAP_TASK_ALERTS_TOPIC
-                         " has no handler: nobody is notified when a task cannot run (see docs/alerts.md)");
+                         " has no handler: nobody is notified when a task cannot run (see docs/concepts/alerts.md)");
     kap_json_array_end(j);
 }
 

@@ -1,5 +1,5 @@
 /* The functions of lambda expressions: one table gives names, signatures, implementation and documentation.
- * docs/lambda.md is generated from it. Threads: constants. */
+ * docs/reference/lambda.md is generated from it. Threads: constants. */
 #ifndef KAP_LANG_LAMBDA_FUNCTIONS_H
 #define KAP_LANG_LAMBDA_FUNCTIONS_H
 

@@ -1,6 +1,6 @@
 /* `kapacitor test`: tasks tried on given data, without a server, on a clock that the data moves.
  *
- * A test file is YAML: a script and cases, each with data and what is expected to come of it (docs/testing.md).
+ * A test file is YAML: a script and cases, each with data and what is expected to come of it (docs/guides/testing.md).
  * Each case runs twice on a rig of its own (stream/runtime/rig.h); what the two make must be the same, and what was
  * expected. Nothing leaves the process: alerts, writes and requests are noted down instead.
  *
