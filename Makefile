@@ -65,6 +65,7 @@ docs: debug
 	@$(DEBUG)/tests/docs/docs_handlers docs
 	@$(DEBUG)/tests/docs/docs_permissions docs/reference/permissions.md
 	@$(DEBUG)/tests/docs/docs_config docs/reference/configuration.md etc/kapacitor.conf
+	@scripts/help-pages reference $(DEBUG)/cmd docs/reference/commands.md
 format: setup-check
 	git ls-files '*.c' '*.h' | xargs clang-format-14 -i
 install: build

@@ -21,18 +21,28 @@ static const char usage_text[] = "Usage: kapacitor-ctl [options] COMMAND [argume
                                  "Commands, carried out by the member that -url names:\n"
                                  "\n";
 
+static const char exit_codes[] = "\nExit codes:\n\n"
+                                 "  0  Success.\n"
+                                 "  1  Unknown command or option.\n"
+                                 "  2  Invalid arguments.\n"
+                                 "  3  The server refused, or the command failed.\n"
+                                 "  4  Invalid -url or -timeout.\n"
+                                 "  5  status found a problem.\n"
+                                 "  6  The server cannot be reached, or does not respond in time.\n";
+
 /* What the help of one noun says besides its commands. */
 static const struct {
     const char *noun, *text;
 } about[] = {
     { "queue",
-      "What tasks write to an InfluxDB that is away waits on disk and is sent, in order, when it answers again: an\n"
+      "Points for an unavailable InfluxDB are queued on disk and sent, in order, when it responds again: an\n"
       "outage needs no command. The states of queue list:\n"
       "\n"
       "  ok       all is sent; a few points may wait until their request is full\n"
-      "  behind   it takes no points, or is catching up; the last answer says why. It is tried again every 15 s at\n"
+      "  behind   it accepts no points, or is catching up; the last response says why. It is tried again every 15 s "
+      "at\n"
       "           the latest: queue retry does it now\n"
-      "  waiting  for you: it misses a database, a retention policy or a password, which the last answer names.\n"
+      "  waiting  for you: it misses a database, a retention policy or a password, which the last response names.\n"
       "           What waits is sent when that is there\n"
       "  paused   by queue pause\n"
       "\n"
@@ -44,16 +54,16 @@ static const char *url;
 static bool skip_verify, as_json;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "url", &url,
-      "http(s)://host:port of a member's API. Without it KAPACITOR_URL, then http://localhost:9092." },
-    { KAP_FLAG_BOOL, "skipVerify", &skip_verify, "Accept any certificate. Without it KAPACITOR_UNSAFE_SSL." },
+      "http(s)://host:port of a member's API. Default: KAPACITOR_URL, then http://localhost:9092." },
+    { KAP_FLAG_BOOL, "skipVerify", &skip_verify, "Accept any certificate. Default: KAPACITOR_UNSAFE_SSL." },
     KAP_PROGRAM_TIMEOUT_FLAG,
     { KAP_FLAG_STRING, "fingerprint", &ctl_member_flags.fingerprint,
-      "With member add: the fingerprint that the key of the member must have. Without it the first key that answers is "
-      "trusted; its fingerprint is shown." },
+      "With member add: the fingerprint that the key of the member must have. Default: the first key is trusted, and "
+      "its fingerprint is shown." },
     { KAP_FLAG_STRING, "token-file", &ctl_member_flags.token_file,
-      "With member add: a file with the join token of a member that has an admin; - is standard input. Without it "
+      "With member add: a file with the join token of a member that has an admin; - is standard input. Default: "
       "KAPACITOR_JOIN_TOKEN; at a terminal it is asked for." },
-    { KAP_FLAG_BOOL, "json", &as_json, "Print the answer as JSON." },
+    { KAP_FLAG_BOOL, "json", &as_json, "Print the response as JSON." },
     { KAP_FLAG_STRING, "database", &ctl_queue_flags.database, "With queue: only what goes to this database." },
     { KAP_FLAG_STRING, "policy", &ctl_queue_flags.policy, "With queue: only what goes to this retention policy." },
     { KAP_FLAG_STRING, "before", &ctl_queue_flags.before,
@@ -212,42 +222,42 @@ static const struct command {
 } commands[] = {
     { "member", "list", member_list, NULL, false, "", "show the cluster and its members" },
     { "member", "add", ctl_member_add, "the RPC address of one member (host:port)", false, "RPC-ADDRESS",
-      "take a member into this cluster; its host:port, usually port 9091" },
+      "add a server to this cluster, by its host:port (usually port 9091)" },
     { "member", "token", ctl_member_token, NULL, false, "",
       "make a join token of this server, with which another cluster may add it, once and\nwithin an hour; for admins" },
     { "member", "remove", member_remove, "the ID, an address or the host of one member (see member list)", false,
       "MEMBER",
-      "put a member out, named by its ID, an address or its host; it becomes a cluster of its own and keeps its "
-      "definitions,\ndisabled" },
-    { "status", NULL, status, NULL, false, "",
-      "how the cluster is, as this member finds it; exit code 5 when something is wrong" },
+      "remove a member, named by its ID, an address or its host; it becomes a cluster of\nits own, with its tasks "
+      "disabled" },
+    { "status", NULL, status, NULL, false, "", "show the health of the cluster and its problems" },
     { "crash", "list", ctl_crash_list, NULL, false, "", "the crashes of all members, and what is quarantined" },
     { "crash", "retry", ctl_crash_retry, "the name of what is quarantined (see crash list)", false, "NAME",
       "try a quarantined task, handler, delivery, definition or file again; for admins" },
     { "topic", "owners", topic_owners, "one topic, or none for all", true, "[TOPIC]",
-      "the members that own topics, the one that delivers first" },
-    { "task", "placement", task_placement, "one task, or none for all", true, "[TASK]", "the members that run tasks" },
+      "the members that deliver the alerts of topics, the leader first" },
+    { "task", "placement", task_placement, "one task, or none for all", true, "[TASK]",
+      "the members that run tasks, the preferred one first" },
     { "forwarding", "list", forwarding_list, NULL, false, "", "the databases whose writes are forwarded" },
     { "forwarding", "on", forwarding_on, "the name of one database", false, "DATABASE",
-      "from now on a write to any one member reaches every member that runs a task for the\ndatabase" },
+      "forward each write to all members that run a task for the database" },
     { "forwarding", "off", forwarding_off, "the name of one database", false, "DATABASE",
-      "from now on each member must be sent all data of the database" },
-    { "queue", "list", ctl_queue_list, NULL, false, "", "what waits to be written to InfluxDB, at all members" },
+      "stop forwarding: clients must write to each member" },
+    { "queue", "list", ctl_queue_list, NULL, false, "", "the points that are queued for InfluxDB, on all members" },
     { "queue", "show", ctl_queue_show, "the name of one [[influxdb]] section (see queue list)", false, "NAME",
-      "the same of one [[influxdb]] section, in full" },
+      "details of the queues of one [[influxdb]] section" },
     { "queue", "retry", ctl_queue_retry, "the name of one [[influxdb]] section (see queue list)", false, "NAME",
-      "try at once what waits, and again what was refused" },
+      "send queued and refused points now" },
     { "queue", "pause", ctl_queue_pause, "the name of one [[influxdb]] section (see queue list)", false, "NAME",
-      "send nothing to it, while a backup is restored; points wait" },
+      "stop sending, for example while InfluxDB restores a backup" },
     { "queue", "resume", ctl_queue_resume, "the name of one [[influxdb]] section (see queue list)", false, "NAME",
-      "go on" },
+      "continue sending" },
     { "queue", "drop", ctl_queue_drop, "the name of one [[influxdb]] section (see queue list)", false, "NAME",
-      "give up what waits; with -refused what was refused" },
+      "delete the queued points; with -refused the refused ones" },
     { "queue", "export", ctl_queue_export, "the name of one [[influxdb]] section (see queue list)", false, "NAME",
-      "print what waits at this member as line protocol; with -refused what was refused" },
+      "print this member's queued points as line protocol; with -refused the refused ones" },
     { "gossip-key", "show", key_show, NULL, false, "",
-      "the key of gossip, and how a serf agent meets the cluster; on the member itself only" },
-    { "gossip-key", "rotate", key_rotate, NULL, false, "", "replace the key of gossip" },
+      "print the gossip key as options of a serf agent; on the member itself only" },
+    { "gossip-key", "rotate", key_rotate, NULL, false, "", "replace the gossip key" },
 };
 
 static void add_command(struct kap_buf *out, const struct command *c)
@@ -287,11 +297,13 @@ static void print_usage(FILE *to, const char *noun)
     for (size_t i = 0; noun && i < KAP_COUNT(about); i++)
         if (strcmp(noun, about[i].noun) == 0)
             kap_buf_addf(&b, "\n%s", about[i].text);
-    kap_buf_adds(&b, "\nOptions, before or behind the command:\n\n");
+    kap_buf_adds(&b, "\nOptions, before or after the command:\n\n");
     for (size_t i = 0; i + 1 < KAP_COUNT(flags); i++)
         if (is_for(&flags[i], noun))
             chosen[n++] = flags[i];
     kap_flags_print(chosen, &b);
+    if (!noun)
+        kap_buf_adds(&b, exit_codes);
     fputs(b.p, to);
 }
 

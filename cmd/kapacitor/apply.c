@@ -372,8 +372,7 @@ static const struct kap_flag export_flags[] = {
 };
 
 const struct kap_command kap_apply_commands[] = {
-    { "apply",
-      "Make the server have what a directory of tasks, templates, handlers, users, schedules and configuration says.",
+    { "apply", "Apply a directory of tasks, templates, handlers, users, schedules and configuration to the server.",
       "[options] DIR", apply_flags, apply },
     { "export", "Write all tasks, templates, handlers, people and schedules to a directory, as apply reads them.",
       "[options] DIR", export_flags, export_definitions },

@@ -311,7 +311,7 @@ static enum kap_status run_on_server(struct kap_client *c, const struct kap_back
     if (st == KAP_OK && a.error)
         st = kap_fail(err, KAP_EINVAL, "%s", a.error);
     else if (st == KAP_OK && !a.result)
-        st = kap_fail(err, KAP_EIO, "the server ended the answer before the result");
+        st = kap_fail(err, KAP_EIO, "the server ended the response before the result");
     kap_buf_done(&a.line);
     kap_free(a.error);
     return st;
@@ -392,11 +392,12 @@ static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "compare", &opt.compare, "A file or a task whose rule runs on the same data." },
     { KAP_FLAG_STRING, "vars", &opt.vars, "File with values for the variables of the rule, JSON or YAML." },
     { KAP_FLAG_STRING, "values", &opt.values,
-      "Other values of a var, in the same run: warn=78,80,82; none. Without it some around the first limit." },
-    { KAP_FLAG_LIST, "dbrp", &opt.dbrps, "What the rule reads when its script does not say so: DATABASE.POLICY." },
-    { KAP_FLAG_STRING, "influxdb", &opt.influxdb, "The name of the InfluxDB that has the data; the default one." },
+      "Other values of a var, in the same run: warn=78,80,82; none. Default: some values around the first threshold." },
+    { KAP_FLAG_LIST, "dbrp", &opt.dbrps, "The data of the rule, if its script does not name them: DATABASE.POLICY." },
+    { KAP_FLAG_STRING, "influxdb", &opt.influxdb,
+      "The name of the InfluxDB that has the data. Default: the default InfluxDB." },
     { KAP_FLAG_BOOL, "refresh", &opt.refresh, "Read the data from InfluxDB again, not from the cache." },
-    { KAP_FLAG_STRING, "long", &opt.longer, "From which duration on alerts are counted as long ones; 5m." },
+    { KAP_FLAG_STRING, "long", &opt.longer, "The duration from which an alert counts as long. Default: 5m." },
     { KAP_FLAG_STRING, "show", &opt.show, "List single alerts: lost, new or all." },
     { KAP_FLAG_STRING, "at-most", &opt.at_most,
       "The exit code is 2 when there would be more notifications; without handlers, more events." },

@@ -199,7 +199,7 @@ static int check(struct kap_client *c, const struct kap_command *self, char **ar
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &given.config,
       "A kapacitor.conf: warn of options of [task] that the scripts lack there." },
-    { KAP_FLAG_STRING, "pipeline", &given.pipeline, "Show the pipeline of each file that is right: dot or json." },
+    { KAP_FLAG_STRING, "pipeline", &given.pipeline, "Show the pipeline of each valid file: dot or json." },
     { KAP_FLAG_BOOL, "strict", &given.strict, "Warnings are errors." },
     { KAP_FLAG_BOOL, "template", &given.is_template, "The files are templates: vars need no values." },
     { KAP_FLAG_STRING, "vars", &given.vars, "A YAML or JSON file with the values of vars." },

@@ -21,12 +21,12 @@
 
 static const char *last, *near, *collect, *every, *lasting;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "last", &last, "How far back alerts are compared: 24h without it." },
-    { KAP_FLAG_STRING, "near", &near, "Times that differ by less are equal: 10s without it." },
+    { KAP_FLAG_STRING, "last", &last, "How far back alerts are compared. Default: 24h." },
+    { KAP_FLAG_STRING, "near", &near, "Times that differ by less are equal. Default: 10s." },
     { KAP_FLAG_STRING, "collect", &collect,
       "Do not compare: write the changes of a server's alerts to this file until interrupted. For a Kapacitor of "
       "InfluxData, which keeps no history." },
-    { KAP_FLAG_STRING, "every", &every, "With -collect: how often the server is asked, 10s without it." },
+    { KAP_FLAG_STRING, "every", &every, "With -collect: how often the server is asked. Default: 10s." },
     { KAP_FLAG_STRING, "for", &lasting, "With -collect: end after this time." },
     KAP_JSON_FLAG,
     { 0 },

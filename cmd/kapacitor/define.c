@@ -307,7 +307,7 @@ static const struct kap_flag template_flags[] = {
 };
 
 const struct kap_command kap_define_commands[] = {
-    { "define", "Create or change a task; a running one is reloaded. What is not given stays as it is.",
+    { "define", "Create or change a task; a running one is reloaded. Omitted options keep their values.",
       "TASK-ID [options]", task_flags, define, "<tasks>" },
     { "define-template", "Create or change a template; its tasks are reloaded.", "TEMPLATE-ID [options]",
       template_flags, define_template, "<templates>" },

@@ -1,4 +1,4 @@
-/* explain, trace: what a running task does, and why points do not come through. */
+/* explain, trace: what a running task does, and why it drops points. */
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/number.h"
@@ -266,21 +266,21 @@ static int explain(struct kap_client *c, const struct kap_command *self, char **
 }
 
 static const struct kap_flag explain_flags[] = {
-    { KAP_FLAG_STRING, "wait", &wait_for, "How long to look for last values; 2s without it, 0s: not." },
+    { KAP_FLAG_STRING, "wait", &wait_for, "How long to wait for the last values of the nodes. Default: 2s." },
     KAP_JSON_FLAG,
     { 0 },
 };
 static const struct kap_flag trace_flags[] = {
-    { KAP_FLAG_STRING, "count", &count, "End after so many; without it, when the task or you end it." },
-    { KAP_FLAG_STRING, "every", &every, "Follow one of so many; 1 without it." },
-    { KAP_FLAG_STRING, "limit", &limit, "At most so many in a second; 20 without it." },
-    { KAP_FLAG_STRING, "node", &only_node, "Only those that reach this node." },
+    { KAP_FLAG_STRING, "count", &count, "End after this number of points. Default: no limit." },
+    { KAP_FLAG_STRING, "every", &every, "Follow one of N points. Default: 1." },
+    { KAP_FLAG_STRING, "limit", &limit, "Most points in a second. Default: 20." },
+    { KAP_FLAG_STRING, "node", &only_node, "Only points that reach this node." },
     KAP_JSON_FLAG,
     { 0 },
 };
 
 const struct kap_command kap_insight_commands[] = {
-    { "explain", "Show what each node of a running task does, and why points do not come through.",
+    { "explain", "Show what each node of a running task does, and why it drops points.",
       "[-wait DURATION] [-json] TASK-ID", explain_flags, explain, "<tasks>" },
     { "trace", "Follow points through the nodes of a running task.",
       "[-count N] [-every N] [-limit N] [-node NAME] [-json] TASK-ID", trace_flags, trace, "<tasks>" },

@@ -9,11 +9,20 @@ static const char *url;
 static bool skip_verify;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "url", &url,
-      "http(s)://host:port of the server. Without it KAPACITOR_URL, then http://localhost:9092." },
-    { KAP_FLAG_BOOL, "skipVerify", &skip_verify, "Accept any certificate. Without it KAPACITOR_UNSAFE_SSL." },
+      "http(s)://host:port of the server. Default: KAPACITOR_URL, then http://localhost:9092." },
+    { KAP_FLAG_BOOL, "skipVerify", &skip_verify, "Accept any certificate. Default: KAPACITOR_UNSAFE_SSL." },
     KAP_PROGRAM_TIMEOUT_FLAG,
     { 0 },
 };
+
+static const char exit_codes[] =
+    "\nExit codes:\n\n"
+    "  0  Success.\n"
+    "  1  Unknown command. check, test: errors or differences. backtest: invalid options, rule or data.\n"
+    "  2  Invalid options or arguments. backtest: more notifications than -at-most allows.\n"
+    "  3  The server refused, or the command failed. compare: the alerts differ.\n"
+    "  4  Invalid -url or -timeout.\n"
+    "  6  The server cannot be reached, or does not respond in time.\n";
 
 const struct kap_command *const kap_command_groups[] = {
     kap_define_commands,     kap_change_commands,     kap_check_commands,
@@ -47,6 +56,7 @@ static void print_usage(FILE *to)
     }
     kap_buf_addf(&b, "  %-22s%s\n\nOptions:\n\n", "help", "Explain a command.");
     kap_flags_print(flags, &b);
+    kap_buf_adds(&b, exit_codes);
     fputs(b.p, to);
 }
 

@@ -7,7 +7,7 @@
 static const char *from, *to;
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "from", &from,
-      "With override: when it begins, such as '2027-01-04 18:00' by the clocks of the schedule; now without it." },
+      "With override: when it begins, such as '2027-01-04 18:00' in the zone of the schedule. Default: now." },
     { KAP_FLAG_STRING, "to", &to, "With override: when it ends." },
     KAP_JSON_FLAG,
     { 0 },
@@ -177,7 +177,7 @@ static int oncall(struct kap_client *c, const struct kap_command *self, char **a
 }
 
 const struct kap_command kap_oncall_commands[] = {
-    { "oncall", "Show who is on call, and let somebody else take over.",
+    { "oncall", "Show who is on call, check schedules, and override shifts.",
       "list\n       kapacitor oncall check\n       kapacitor oncall test PERSON\n       kapacitor oncall override "
       "[-from "
       "TIME] -to TIME SCHEDULE PERSON\n       kapacitor oncall remove person|schedule|override ID",

@@ -7,14 +7,14 @@
 
 static const char *by, *note, *state, *at, *last;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "by", &by, "Who takes them; without it the user who asks." },
-    { KAP_FLAG_STRING, "note", &note, "What everybody can read beside them." },
+    { KAP_FLAG_STRING, "by", &by, "With ack: who acknowledges. Default: the current user." },
+    { KAP_FLAG_STRING, "note", &note, "With ack: a note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
-      "Which are listed: free, taken, silenced, ended, with commas; free,taken without it." },
-    { KAP_FLAG_STRING, "at", &at,
-      "With why: the state at this time (UTC), such as 03:05; without it the present one." },
+      "With list: free (not acknowledged), taken (acknowledged), silenced or ended, separated by commas. Default: "
+      "free,taken." },
+    { KAP_FLAG_STRING, "at", &at, "With why: the state at this time (UTC), such as 03:05. Default: now." },
     { KAP_FLAG_STRING, "last", &last,
-      "With report: the time that it covers; 12h without it. With incidents: also those that ended in this time." },
+      "With report: the time that it covers. Default: 12h. With incidents: also those that ended in this time." },
     KAP_JSON_FLAG,
     { 0 },
 };
@@ -173,7 +173,7 @@ static int alerts(struct kap_client *c, const struct kap_command *self, char **a
         return kap_command_misused(self, err.msg);
     if (n > 0 && strcmp(args[0], "list") == 0)
         return list(c, args + 1, n - 1);
-    if (n > 1 && strcmp(args[0], "take") == 0)
+    if (n > 1 && (strcmp(args[0], "ack") == 0 || strcmp(args[0], "take") == 0))
         return change(c, self, "/alerts/take", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "release") == 0)
         return change(c, self, "/alerts/release", args + 1, n - 1);
@@ -185,17 +185,18 @@ static int alerts(struct kap_client *c, const struct kap_command *self, char **a
         return kap_alerts_report(c, last);
     if (n == 1 && strcmp(args[0], "incidents") == 0)
         return kap_alerts_incidents(c, last);
-    return kap_command_misused(self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'take', 'release' "
-                                     "or 'why' with alerts");
+    return kap_command_misused(
+        self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'release' or 'why' with alerts");
 }
 
 const struct kap_command kap_open_alert_commands[] = {
-    { "alerts", "List what is wrong, and say who is on it.",
-      "list [options] [FILTER...]\n       kapacitor alerts take [-by NAME] [-note TEXT] TOPIC/ID...\n       kapacitor "
+    { "alerts", "List, acknowledge and explain open alerts.",
+      "list [options] [FILTER...]\n       kapacitor alerts ack|take [-by NAME] [-note TEXT] TOPIC/ID...\n       "
+      "kapacitor "
       "alerts release "
       "TOPIC/ID...\n       kapacitor alerts why [-at TIME] TOPIC/ID\n       kapacitor alerts incidents [-last "
       "DURATION]\n       kapacitor alerts report [-last DURATION]\n       kapacitor alerts end-links\n\n       "
       "kapacitor alerts list host=db-* level=critical",
-      flags, alerts, "list take release why incidents report end-links" },
+      flags, alerts, "list ack take release why incidents report end-links" },
     { 0 },
 };

@@ -157,8 +157,8 @@ static int version(struct kap_client *c, const struct kap_command *self, char **
 
 const struct kap_command kap_server_commands[] = {
     { "level", "Set the server's log level.", "debug|info|error", NULL, level, "debug info error" },
-    { "stats", "Show figures of the server.", "general|ingress [-json]", stats_flags, stats, "general ingress" },
-    { "vars", "Print all figures of the server as JSON.", "", NULL, vars },
+    { "stats", "Show statistics of the server.", "general|ingress [-json]", stats_flags, stats, "general ingress" },
+    { "vars", "Print all statistics of the server as JSON.", "", NULL, vars },
     { "logs", "Follow the server's log.", "[NAME=VALUE...]\n       kapacitor logs service=http lvl=info+", NULL, logs },
     { "watch", "Follow the log of a task.", "TASK-ID [NAME=VALUE...]\n       kapacitor watch cpu_alert node=log5", NULL,
       watch, "<tasks>" },

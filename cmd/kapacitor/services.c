@@ -138,10 +138,9 @@ static int backup(struct kap_client *c, const struct kap_command *self, char **a
 }
 
 const struct kap_command kap_service_commands[] = {
-    { "service-tests", "Try services with what is configured: one attempt each.", "[-json] SERVICE|PATTERN...",
-      test_flags, service_tests, "<service-tests>" },
-    { "backup", "Save all definitions: tasks, templates, handlers, configuration.",
-      "FILE\n\nTo restore, stop the server and put the file into its data_dir as catalog.db.", NULL, backup,
-      "<files>" },
+    { "service-tests", "Test services with their current configuration, one attempt each.",
+      "[-json] SERVICE|PATTERN...", test_flags, service_tests, "<service-tests>" },
+    { "backup", "Save all definitions, the open alerts and the audit log.",
+      "FILE\n\nTo restore, stop the server and run: kapacitord restore FILE", NULL, backup, "<files>" },
     { 0 },
 };

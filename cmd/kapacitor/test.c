@@ -167,16 +167,16 @@ static int test(struct kap_client *c, const struct kap_command *self, char **arg
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "config", &config_path,
       "A kapacitor.conf: the scripts may use its UDFs, and get its defaults of [task]." },
-    { KAP_FLAG_STRING, "run", &given.run, "Only the cases whose names fit this pattern (shell style)." },
-    { KAP_FLAG_BOOL, "show", &given.show, "Print what came of each case, in the form of 'expect'." },
-    { KAP_FLAG_BOOL, "update", &given.update, "Write what came into the files, as what is expected." },
-    { KAP_FLAG_BOOL, "v", &given.verbose, "Name the cases that are right, too." },
+    { KAP_FLAG_STRING, "run", &given.run, "Only the cases whose names match this pattern (shell style)." },
+    { KAP_FLAG_BOOL, "show", &given.show, "Print the results of each case, in the form of 'expect'." },
+    { KAP_FLAG_BOOL, "update", &given.update, "Replace the expectations in the files by the results." },
+    { KAP_FLAG_BOOL, "v", &given.verbose, "Also list the cases that pass." },
     { 0 },
 };
 
 const struct kap_command kap_test_commands[] = {
     { "test",
-      "Try tasks on given data and compare what comes of it with what is expected, without a server. The exit code is "
+      "Run tasks on sample data and compare the results with the expected ones, without a server. The exit code is "
       "1 when there are differences.",
       "[options] FILE.test.yaml|FOLDER..", flags, test, "<files>" },
     { 0 },

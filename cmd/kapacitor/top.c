@@ -7,8 +7,8 @@
 
 static const char *interval, *rounds;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "interval", &interval, "How long to look, such as 10s; 2s without it." },
-    { KAP_FLAG_STRING, "rounds", &rounds, "How many times; 1 without it, 0: until interrupted." },
+    { KAP_FLAG_STRING, "interval", &interval, "How long to measure. Default: 2s." },
+    { KAP_FLAG_STRING, "rounds", &rounds, "Number of measurements; 0: until interrupted. Default: 1." },
     { 0 },
 };
 
@@ -64,7 +64,7 @@ static int top(struct kap_client *c, const struct kap_command *self, char **args
 }
 
 const struct kap_command kap_top_commands[] = {
-    { "top", "Show what tasks cost: processor time and memory, the dearest first.",
+    { "top", "Show the processor time and memory of tasks, the most expensive first.",
       "[-interval DURATION] [-rounds N] [TASK-ID-OR-PATTERN...]", flags, top, "<tasks>" },
     { 0 },
 };

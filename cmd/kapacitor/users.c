@@ -17,9 +17,8 @@ static struct {
 static const struct kap_flag flags[] = {
     { KAP_FLAG_STRING, "type", &given.type, "normal or admin. An admin may do everything." },
     { KAP_FLAG_LIST, "permission", &given.permissions,
-      "api, exec_api, file_api, read_api, config_api, write_points, all or none; may be given several times. What was "
-      "there is "
-      "replaced." },
+      "api, exec_api, file_api, read_api, config_api, write_points, all or none; may be given several times. Replaces "
+      "the previous permissions." },
     { KAP_FLAG_BOOL, "password", &given.password, "change: ask for a new password." },
     KAP_JSON_FLAG,
     { 0 },
@@ -133,7 +132,7 @@ static int user(struct kap_client *c, const struct kap_command *self, char **arg
 }
 
 const struct kap_command kap_user_commands[] = {
-    { "user", "List, add, change and remove the users of a server that asks for credentials.",
+    { "user", "List, add, change and remove users.",
       "list [-json] [PATTERN...]\n       kapacitor user add NAME [-type admin] [-permission api]...\n"
       "       kapacitor user change NAME [-password] [-type normal] [-permission all]...\n"
       "       kapacitor user remove NAME...\n\n"

@@ -14,7 +14,7 @@ extern const char *kap_program_timeout;
 #define KAP_PROGRAM_TIMEOUT_FLAG \
     { \
         KAP_FLAG_STRING, "timeout", &kap_program_timeout, \
-            "Time limit of a request that does not stream; 0: none. Without it KAPACITOR_TIMEOUT, then 1m." \
+            "Time limit of a request, or of connecting if it streams; 0: none. Default: KAPACITOR_TIMEOUT, then 1m." \
     }
 
 /* `url` and `skip_verify` as the flags gave them (NULL, false: not given), then KAPACITOR_URL and
