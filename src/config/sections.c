@@ -75,7 +75,7 @@ static const struct kap_prop http_props[] = {
     KEY(STRINGS, struct kap_config_http, trusted_proxies, "trusted-proxies",
         "Networks of the proxies whose user-header counts, such as \"10.0.0.5/32\"."),
     KEY(BOOL, struct kap_config_http, auth_enabled, "auth-enabled",
-        "Require credentials. Create an admin first: see docs/operation/server.md."),
+        "Require credentials. Create an admin first: see docs/operation/security.md."),
     KEY(BOOL, struct kap_config_http, log_enabled, "log-enabled", "Log each request."),
     KEY(BOOL, struct kap_config_http, write_tracing, "write-tracing", "Log the body of each write at level DEBUG."),
     KEY(BOOL, struct kap_config_http, pprof_enabled, "pprof-enabled", "Return CPU profiles at /debug/pprof."),
@@ -156,7 +156,7 @@ static enum kap_status check_http(const void *config, struct kap_error *err)
 }
 static const struct kap_section http_section = { .name = "http",
                                                  .doc = "The HTTP API and the web page.",
-                                                 .page = "operation/server.md",
+                                                 .page = "operation/security.md",
                                                  .size = sizeof(struct kap_config_http),
                                                  .init = http_init,
                                                  .props = http_props,
@@ -222,7 +222,7 @@ static const struct kap_prop auth_props[] = {
 };
 static const struct kap_section auth_section = { .name = "auth",
                                                  .doc = "Users of the API.",
-                                                 .page = "operation/server.md",
+                                                 .page = "operation/security.md",
                                                  .size = sizeof(struct kap_config_auth),
                                                  .init = auth_init,
                                                  .props = auth_props };
@@ -286,7 +286,7 @@ static enum kap_status check_cluster(const void *config, struct kap_error *err)
 static const struct kap_section cluster_section = {
     .name = "cluster",
     .doc = "Gossip between members, and the number of members that run each task.",
-    .page = "concepts/cluster.md",
+    .page = "operation/cluster.md",
     .size = sizeof(struct kap_config_cluster),
     .init = cluster_init,
     .props = cluster_props,
@@ -314,7 +314,7 @@ static const struct kap_prop rpc_props[] = {
 };
 static const struct kap_section rpc_section = { .name = "rpc",
                                                 .doc = "Calls (RPC) between members.",
-                                                .page = "concepts/cluster.md",
+                                                .page = "operation/cluster.md",
                                                 .size = sizeof(struct kap_config_rpc),
                                                 .init = rpc_init,
                                                 .props = rpc_props };
@@ -450,7 +450,7 @@ static enum kap_status check_load(const void *config, struct kap_error *err)
 }
 static const struct kap_section load_section = { .name = "load",
                                                  .doc = "Definitions from files.",
-                                                 .page = "operation/server.md",
+                                                 .page = "guides/definitions.md",
                                                  .size = sizeof(struct kap_config_load),
                                                  .init = load_init,
                                                  .props = load_props,
@@ -509,7 +509,7 @@ static const struct kap_prop stats_props[] = {
 };
 static const struct kap_section stats_section = { .name = "stats",
                                                   .doc = "Statistics of this server as points.",
-                                                  .page = "operation/server.md",
+                                                  .page = "reference/metrics.md",
                                                   .size = sizeof(struct kap_config_stats),
                                                   .init = stats_init,
                                                   .props = stats_props };

@@ -121,8 +121,8 @@ static void put_answers(struct kap_buf *b, const struct kap_handler_type *t)
     if (!t->rules)
         return;
     kap_buf_adds(b,
-                 "\n## What answers mean\n\nThe first row that fits counts; else the status, as for all handlers.\n\n"
-                 "| Status | Answer | |\n|---|---|---|\n");
+                 "\n## What responses mean\n\nThe first row that fits counts; else the status, as for all handlers.\n\n"
+                 "| Status | Response | |\n|---|---|---|\n");
     for (const struct kap_http_rule *r = t->rules; r->status || r->member || r->value; r++) {
         kap_buf_addf(b, r->status == 0 ? "| any | " : r->status < 10 ? "| %dxx | " : "| %d | ", r->status);
         if (r->member)

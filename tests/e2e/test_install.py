@@ -44,7 +44,7 @@ class Install(unittest.TestCase):
         self.assertEqual(missing, [])
 
     def test_files_that_are_named(self):
-        """docs/operation/server.md names etc/prometheus-alerts.yml and others."""
+        """docs/operation/monitoring.md names etc/prometheus-alerts.yml and others."""
         text = ''.join(p.read_text() for p in [self.docs / 'README.md', *(self.docs / 'docs').rglob('*.md')])
         named = set(re.findall(r'`(etc/[\w.-]+)`', text))
         self.assertIn('etc/prometheus-alerts.yml', named)

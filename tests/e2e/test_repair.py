@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Types through docs/operation/repair.md: every command as it stands there, on hosts of their own in network namespaces. Only the example's
-ID is replaced by that of the member that is meant, and systemctl starts and stops the server directly.
+"""Types through repair.md, backup.md and upgrade.md of docs/operation: every command as it stands there, on hosts of their own in network
+namespaces. Only the example's ID is replaced by that of the member that is meant, and systemctl starts and stops the server directly.
 
 usage: test_repair.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
 """
@@ -26,7 +26,7 @@ stream|from().measurement('cpu')|window().period(1m).every(1m)|count('usage')
 
 def commands(title):
     """The blocks of a section, each a list of commands."""
-    page = (ROOT / 'docs/operation/repair.md').read_text()
+    page = ''.join((ROOT / f'docs/operation/{name}.md').read_text() for name in ('repair', 'backup', 'upgrade'))
     section = page.split(f'\n## {title}\n')[1].split('\n## ')[0]
     return [[line[2:] for line in block.splitlines() if line.startswith('$ ')]
             for block in re.findall(r'^```\n(.*?)^```', section, re.M | re.S)]
@@ -191,7 +191,7 @@ class Repair(unittest.TestCase):
         self.has_task(b)
 
     def upgrade(self, a):
-        a.types(*commands('Upgrading'))
+        a.types(*commands('One member after the other'))
 
     def new_addresses(self, a, others):
         for host in (a, *others):
@@ -206,7 +206,7 @@ class Repair(unittest.TestCase):
             host.is_well()
 
     def new_machines(self, a, others, e):
-        backup, restore, remove = commands('Restoring a cluster from a backup')
+        (backup,), (restore, remove) = commands('Taking a backup'), commands('Restoring a cluster on new machines')
         a.types(backup)
         for host in (a, *others):
             host.end('kill')

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Clusters of earlier versions become clusters of this one, as docs/operation/repair.md says, while alerts fire.
+"""Clusters of earlier versions become clusters of this one, as docs/operation/upgrade.md says, while alerts fire.
 
 usage: upgrade.py BUILD
 environment: OLD_BUILDS  a folder with builds of earlier versions, NAME/cmd/kapacitord; by default they are built in build/

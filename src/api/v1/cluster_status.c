@@ -179,8 +179,9 @@ static void write_warnings(const struct kap_api *api, const json_t *found, struc
     for (size_t i = 0; i < json_array_size(found); i++)
         kap_json_cstr(j, json_string_value(json_array_get(found, i)));
     if (!has_handler && kap_tasks_count(api->tasks).enabled)
-        kap_json_cstr(j, "topic " KAP_TASK_ALERTS_TOPIC
-                         " has no handler: nobody is notified when a task cannot run (see docs/concepts/alerts.md)");
+        kap_json_cstr(j,
+                      "topic " KAP_TASK_ALERTS_TOPIC
+                      " has no handler: nobody is notified when a task cannot run (see docs/operation/monitoring.md)");
     kap_json_array_end(j);
 }
 

@@ -233,7 +233,7 @@ static bool report_other_protocol(struct look *l, const struct kap_member_info *
     report(
         l, false,
         "member %s (%.*s) runs Kapacitor %s with version %u of the protocol between members, this one runs " KAP_VERSION
-        " with versions %d to %d: they do not work together; see \"Upgrading\" in docs/operation/repair.md",
+        " with versions %d to %d: they do not work together; see docs/operation/upgrade.md",
         m->id, KAP_STR_ARG(m->rpc_address), v.program, v.max, KAP_RPC_PROTOCOL_MIN, KAP_RPC_PROTOCOL_MAX);
     return true;
 }

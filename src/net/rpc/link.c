@@ -140,7 +140,7 @@ static void on_hello(struct conn *c, struct kap_str body)
     if (kap_rpc_common_protocol(&c->hello) == 0) {
         kap_fail(&err, KAP_ESTATE,
                  "no common protocol version: Kapacitor %s supports %u to %u, Kapacitor " KAP_VERSION
-                 " supports %u to %u; see \"Upgrading\" in docs/operation/repair.md",
+                 " supports %u to %u; see docs/operation/upgrade.md",
                  c->hello.program, c->hello.version_min, c->hello.version_max, net->hello.version_min,
                  net->hello.version_max);
         kap_rpc_conn_send_failure(c, KAP_RPC_GOODBYE, 0, KAP_ESTATE, err.msg);
