@@ -13,3 +13,7 @@ docs_config = executable('docs_config', 'docs_config.c', dependencies: kap)
 test('docs/config', docs_config, args: [meson.project_source_root() / 'docs/reference/configuration.md', meson.project_source_root() / 'etc/kapacitor.conf', '--check'], suite: 'unit')
 docs_permissions = executable('docs_permissions', 'docs_permissions.c', dependencies: kap)
 test('docs/permissions', docs_permissions, args: [meson.project_source_root() / 'docs/reference/permissions.md', '--check'], suite: 'unit')
+test('docs/commands', find_program('../../scripts/help-pages'), suite: 'unit', timeout: 60, depends: user_programs,
+     args: ['check', meson.project_build_root() / 'cmd', meson.project_source_root() / 'docs/reference/commands.md'])
+test('docs/links', find_program('links.py'), suite: 'unit')
+test('docs/names', find_program('names.py'), suite: 'unit')
