@@ -94,8 +94,7 @@ def check(b: Builds, seed: int) -> list[Step]:
             *end_to_end(b),
             *(Step(f'judges/{name}', Load.TIMED, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,))
               for name, case in JUDGED.items()),
-            # The walk-through alerts on the number of processes of the machine.
-            Step('walk-through', Load.ALONE, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
+            Step('walk-through', Load.TIMED, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
 
 
 def soak(b: Builds, seed: int) -> list[Step]:
