@@ -709,6 +709,25 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/input/schema:
+    get:
+      operationId: showInputSchema
+      tags: [tasks]
+      summary: List what the input log of this member has.
+      description: Databases, retention policies and measurements, each sorted by name. The parameters narrow the list.
+      parameters:
+      - {name: db, in: query, schema: {type: string}}
+      - {name: rp, in: query, schema: {type: string}}
+      - {name: measurement, in: query, schema: {type: string}}
+      responses:
+        '200':
+          description: The measurements with their fields, tags and times.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/InputSchema'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/tasks/{task}/{endpoint}:
     parameters:
     - {$ref: '#/components/parameters/task'}
@@ -3519,6 +3538,58 @@ components:
       description: 'NAME=VALUE: a field that a line must have; each name once.'
       schema: {type: string}
   schemas:
+    InputSchema:
+      type: object
+      required: [truncated, databases]
+      properties:
+        truncated: {type: boolean, description: 'More than 200,000 series match: tags and counts of series are those of the newest ones.'}
+        databases:
+          type: array
+          items:
+            type: object
+            required: [name, policies]
+            properties:
+              name: {type: string}
+              policies:
+                type: array
+                items:
+                  type: object
+                  required: [name, measurements]
+                  properties:
+                    name: {type: string}
+                    measurements:
+                      type: array
+                      items: {$ref: '#/components/schemas/InputMeasurement'}
+    InputMeasurement:
+      type: object
+      required: [name, series, points, from, to, fields, tags]
+      properties:
+        name: {type: string}
+        series: {type: integer}
+        points: {type: integer}
+        from: {type: string, format: date-time, description: The time of the oldest point.}
+        to: {type: string, format: date-time, description: The time of the newest point.}
+        fields:
+          type: array
+          description: A field that came with several types is listed once for each.
+          items:
+            type: object
+            required: [name, type]
+            properties:
+              name: {type: string}
+              type: {type: string, enum: [float, integer, string, boolean]}
+        tags:
+          type: array
+          items:
+            type: object
+            required: [name, count, values]
+            properties:
+              name: {type: string}
+              count: {type: integer, description: The number of distinct values.}
+              values:
+                type: array
+                description: The first 100 in byte order; the first 1,000 with the parameter measurement.
+                items: {type: string}
     InfluxdbQueue:
       type: object
       required: [cluster, database, retention-policy, member, state, points]

@@ -12,6 +12,7 @@ sources += files(
     'section_backtest.c',
     'section_heartbeat.c',
     'section_influxdb.c',
+    'section_input.c',
     'sections.c',
     'tls.c',
     'toml.c',

@@ -6,6 +6,7 @@
 #include "base/url.h"
 #include "config/section.h"
 #include "config/section_audit.h"
+#include "config/section_input.h"
 
 /* --- top level --- */
 
@@ -685,6 +686,7 @@ const struct kap_section *const kap_config_sections[] = {
     &override_section,
     &enterprise_section,
     &kap_influxdb_queue_section,
+    &kap_input_section,
     &kap_backtest_section,
     &kap_heartbeat_section,
     &kap_audit_section,

@@ -110,6 +110,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                .limits = { .task_bytes = (size_t)KAP_MAX(limits->memory_budget, 0),
                                                            .forget_groups_ns = limits->forget_groups_after_ns } };
     KAP_TRY(kap_engine_new(&engine, &d->engine, err));
+    d->input_log = kap_daemon_input_log(d->config, d->data_dir, d->engine);
     kap_engine_set_brake(d->engine, kap_influxdb_brake(d->influxdb));
     kap_influxdb_on_room(d->influxdb, room_at_influxdb, d->engine);
     KAP_TRY(kap_udfs_new(d->config, d->data_dir, &d->udfs, err));
@@ -140,6 +141,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                              .engine = d->engine,
                                              .clock = &kap_clock_system,
                                              .data_dir = d->data_dir,
+                                             .log = d->input_log,
                                              .checkpoint_interval_ns = task->snapshot_interval_ns,
                                              .feed = { .ctx = d->forwarding,
                                                        .announce = kap_forwarding_announce,
@@ -339,6 +341,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .crashes = d->crashes,
         .disk_problem = kap_disk_problem,
         .disk_ctx = d->disk,
+        .input_log = kap_daemon_input_log_api(d->input_log),
         .damage = kap_damage_each,
         .waits = kap_daemon_waits,
         .waits_ctx = d,
@@ -412,6 +415,19 @@ static void keep_mails(const struct kap_daemon *d)
     kap_mail_keep_in(folder, &env);
 }
 
+/* The tasks of a member get the points of the input log when they seek their state (cluster/transfer/handover.h). */
+static void start_tasks(struct kap_daemon *d)
+{
+    const struct kap_config_task *task = kap_config_section(d->config, "task");
+    struct kap_peer other;
+    const bool is_alone = kap_peers_list(d->peers, &other, 1) == 0;
+    struct kap_recovery *unsaved = is_alone
+                                       ? kap_input_log_read_unsaved(d->input_log, d->engine, task->snapshot_interval_ns)
+                                       : NULL;
+    kap_tasks_start_from(d->tasks, unsaved);
+    kap_recovery_unref(unsaved);
+}
+
 static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
 {
     return_memory();
@@ -425,7 +441,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     if (!kap_is_shadow())
         keep_mails(d);
     kap_console_locate(d->console, d->engine);
-    kap_tasks_start(d->tasks); /* before the server answers: what it takes in then is for them */
+    start_tasks(d); /* before the server answers: what it takes in then is for them */
     kap_handover_hold(d->handover);
     if (kap_httpd_start(d->httpd, err) != KAP_OK)
         return kap_wrap(err, "[http] bind-address");
@@ -482,6 +498,7 @@ static void close_all(struct kap_daemon *d)
     kap_disk_close(d->disk);
     kap_daemon_stop_step(d, "workers and UDFs");
     kap_engine_free(d->engine);
+    kap_input_log_close(d->input_log);
     kap_udfs_free(d->udfs);
     kap_standby_service_stop(d->services.standby);
     atomic_store(&d->stop.stage, KAP_STOP_QUEUES_CLOSE);

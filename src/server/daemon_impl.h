@@ -21,6 +21,7 @@
 #include "server/disk.h"
 #include "cluster/forwarding/forwarding.h"
 #include "cluster/transfer/handover.h"
+#include "server/input_log.h"
 #include "server/inputs.h"
 #include "tasks/loader.h"
 #include "cluster/membership/peers.h"
@@ -91,6 +92,7 @@ struct kap_daemon {
     struct kap_influxdb *influxdb;
     struct kap_daemon_services services;
     struct kap_engine *engine;
+    struct kap_input_log *input_log; /* NULL: there is none */
     struct kap_udfs *udfs;
     struct kap_batches *batches;
     struct kap_tasks *tasks;

@@ -30,6 +30,7 @@ void kap_daemon_stats(void *ctx, struct kap_api_stats *w)
     kap_handover_write_stats(d->handover, w);
     kap_forwarding_stats(d->forwarding, w);
     kap_alerts_stats(d->alerts, w);
+    kap_daemon_input_log_stats(d->input_log, w);
     kap_disk_stats(d->disk, w);
     kap_certificates_stats(&d->certificates, w);
     kap_heartbeat_stats(d->heartbeat, w);

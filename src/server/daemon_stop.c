@@ -90,6 +90,8 @@ static void *stop_in_order(void *arg)
     stop_input(d);
     kap_daemon_stop_step(d, "tasks and their checkpoints");
     kap_tasks_stop(d->tasks);
+    if (d->input_log)
+        kap_input_log_note_stop(d->input_log);
     kap_standby_service_stop(d->services.standby);
     kap_handover_keep(d->handover);
     atomic_store(&d->stop.stage, KAP_STOP_TASKS_STORED);

@@ -9,6 +9,7 @@ sources += files(
     'daemon_stats.c',
     'daemon_stop.c',
     'disk.c',
+    'input_log.c',
     'inputs.c',
     'notify.c',
     'registry.c',

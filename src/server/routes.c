@@ -3,6 +3,7 @@
 #include "api/v1/resource.h"
 #include "server/audit/audit.h"
 #include "server/crash/crashes.h"
+#include "server/input_log.h"
 #include "base/mem.h"
 #include "cluster/history/records.h"
 #include "api/compat/routes.h"
@@ -48,6 +49,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_backtests,
                                             kap_routes_scripts,
                                             kap_routes_data,
+                                            kap_routes_input,
                                             kap_routes_dead_letters,
                                             kap_routes_config,
                                             kap_routes_service_tests,

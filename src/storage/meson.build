@@ -12,5 +12,6 @@ sources += files(
     'redo.c',
     'restore.c',
     'salvage.c',
+    'segment.c',
     'write_behind.c',
 )

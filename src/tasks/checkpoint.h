@@ -1,7 +1,7 @@
 /* Checkpoints: the state of running tasks in files, so that a restart loses no windows.
  *
  * Each task has a file DIRECTORY/NAME.checkpoint. It begins with a line of JSON (format, task, graph, version of
- * the writer, size and checksum of the state, its position in the input journal, blanks up to a fixed length). Then comes the state as the engine
+ * the writer, size and checksum of the state, its position in the input log, blanks up to a fixed length). Then comes the state as the engine
  * saves it; its parts have their own versions. NAME is the task's ID, where all characters except ASCII letters,
  * digits, '-' and '_' are written as %XX; a long ID is replaced by its beginning and a hash. A file is written
  * completely under another name, synced and renamed, so a reader finds either the old one or the new one.
@@ -43,7 +43,7 @@ enum kap_status kap_checkpoint_read(const char *dir, struct kap_str task, uint64
                                     bool *changed, struct kap_error *err);
 /* When it was written, by the wall clock; 0: there is none. */
 int64_t kap_checkpoint_time(const char *dir, struct kap_str task);
-/* Its position in the input journal; 0: it has none, or that is damaged. False: there is no checkpoint. */
+/* Its position in the input log; 0: it has none, or that is damaged. False: there is no checkpoint. */
 bool kap_checkpoint_position(const char *dir, struct kap_str task, int64_t *ret_ns);
 void kap_checkpoint_remove(const char *dir, struct kap_str task);
 /* Removes what belongs to no task that is wanted, and what a crash left half-written. */

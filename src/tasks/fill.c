@@ -184,7 +184,8 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
         f->past.hold = from->held.hold;
     if (!from->held.hold) {
         f->holding = kap_holding_use(&all->holdings, def->dbrps, def->ndbrps);
-        f->from.held = (struct kap_held){ .hold = kap_holding_points(f->holding), .since = 1 };
+        f->from.held.hold = kap_holding_points(f->holding);
+        f->from.held.since = 1;
     }
     return true;
 }

@@ -77,6 +77,7 @@ struct kap_tasks {
     kap_mutex lock;                    /* of the tables; held shortly */
     struct kap_map *tasks, *templates; /* struct kap_task_entry */
     bool started;                      /* tasks are to run */
+    struct kap_recovery *recovery;     /* for the tasks that kap_tasks_start_from() starts; under the change lock */
     uint64_t generation;               /* of the latest start; under the table's lock */
     /* changes of other members */
     kap_mutex queue_lock;

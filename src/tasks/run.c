@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/engine/held_input.h"
+#include "stream/engine/recovery.h"
 #include "tasks/checkpoint.h"
 
 #include <stdatomic.h>
@@ -41,12 +42,20 @@ static enum kap_status begin(struct kap_tasks *t, struct kap_definition *def, co
     return KAP_EINTERNAL;
 }
 
+static void release_recovery(void *recovery)
+{
+    kap_recovery_unref(recovery);
+}
+
 enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, struct kap_error *err)
 {
     if (t->opt.engine == NULL || !t->started || !kap_tasks_is_placed(t, def->id))
         return KAP_OK;
     kap_tasks_unpark(t, def);
-    return begin(t, def, &(struct kap_task_begin){ 0 }, err);
+    const struct kap_task_begin from = { .held.recovery = kap_recovery_ref(t->recovery),
+                                         .release = release_recovery,
+                                         .release_ctx = t->recovery };
+    return begin(t, def, &from, err);
 }
 
 struct reload {

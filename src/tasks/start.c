@@ -85,7 +85,9 @@ static bool on_opened(void *ctx, struct kap_held *held)
     struct start *s = ctx;
     take_change_lock(s);
     if (s->hold)
-        *held = (struct kap_held){ .hold = s->hold, .since = 1 };
+        *held = (struct kap_held){
+            .hold = s->hold, .since = 1, .recovery = held->recovery, .position_ns = held->position_ns
+        };
     if (!is_wanted(s))
         return false;
     if (held->hold && !kap_hold_complete(held->hold, held->since))
@@ -123,7 +125,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     kap_tasks_set_running(t, def->id, def->run_ns, fingerprint, opt.snapshot.n == 0);
     s->generation = kap_tasks_running(t, def->id).generation;
     if (opt.held.contains.history || opt.held.recovery)
-        kap_tasks_save_soon(t); /* the input journal does not lead from its checkpoint to this state */
+        kap_tasks_save_soon(t); /* the input log does not lead from its checkpoint to this state */
     if (!t->opt.source_start)
         return KAP_OK;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };

@@ -108,12 +108,19 @@ bool kap_tasks_free(struct kap_tasks *t)
     return true;
 }
 
-void kap_tasks_start(struct kap_tasks *t)
+void kap_tasks_start_from(struct kap_tasks *t, struct kap_recovery *recovery)
 {
     kap_lock(&t->change);
     t->started = true;
+    t->recovery = recovery;
     kap_tasks_apply_placement(t);
+    t->recovery = NULL;
     kap_unlock(&t->change);
+}
+
+void kap_tasks_start(struct kap_tasks *t)
+{
+    kap_tasks_start_from(t, NULL);
 }
 
 void kap_tasks_stop(struct kap_tasks *t)

@@ -75,6 +75,8 @@ bool kap_tasks_free(struct kap_tasks *t);
 /* Starts every enabled task that is placed here. A task that fails is logged and keeps its error; one that takes long to start
  * has an error until it runs, and its input is held. */
 void kap_tasks_start(struct kap_tasks *t);
+/* The same after a crash: tasks that seek no other member get these points first. They are referenced; NULL: none. */
+void kap_tasks_start_from(struct kap_tasks *t, struct kap_recovery *recovery);
 /* Stops all running tasks, which leave checkpoints; definitions keep their status. */
 void kap_tasks_stop(struct kap_tasks *t);
 /* For a process that ends although kap_tasks_stop() has not completed: writes the checkpoints of the tasks that run on

@@ -47,6 +47,7 @@ def sixteen_bytes(data):
 WAYS = (emptied, cut, zeros_at_the_end, sixteen_bytes)
 # Damage that cannot be told from a file in its normal state. docs/reference/data-dir.md lists it.
 UNNOTICED = {('catalog.db-wal', emptied), ('alert.db-wal', emptied), ('replay.db-wal', emptied), ('alert.db-redo0', emptied)}
+UNNOTICED |= {('input/*.open', emptied), ('input/*.open', cut)}
 # These hold no records: without them, ages are taken from the wall clock.
 UNNOTICED |= set(itertools.product(('influxdb-queue/clock', 'mail/clock'), WAYS))
 
@@ -62,8 +63,8 @@ def rows_of(data):
 
 
 def kind_of(name):
-    """The files of a journal are numbered."""
-    return re.sub(r'\d+\.journal$', '*.journal', name)
+    """The files of a journal and of the input log are numbered."""
+    return re.sub(r'\d+\.(journal|log|open)$', r'*.\1', name)
 
 
 class Damage(unittest.TestCase):
@@ -127,7 +128,7 @@ class Damage(unittest.TestCase):
                     found[kind_of(name)] = name
             except FileNotFoundError:
                 pass
-        return {kind: name for kind, name in found.items() if not name.startswith(('replay/', 'audit/', 'history/', 'input/', 'damaged/', 'catalog.db.'))}
+        return {kind: name for kind, name in found.items() if not name.startswith(('replay/', 'audit/', 'history/', 'damaged/', 'catalog.db.'))}
 
     def crash_with(self, kinds):
         """Kills the member at a moment at which it has these files. Logs of databases are emptied within half a second."""

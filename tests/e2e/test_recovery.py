@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""After a restart tasks get the points that their state lacks from the input journal of their member.
+"""After a restart tasks get the points that their state lacks from the input log of their server.
 
 usage: test_recovery.py DEBUG_BUILD [RELEASE_BUILD]
 """
@@ -40,7 +40,7 @@ class Recovery(unittest.TestCase):
         wait_for('the task runs', lambda: all('t' in m.running() for m in members or self.members), 30)
 
     def write(self, lines, members=None):
-        """Returns when the points are in the journals, unless they are known."""
+        """Returns when the points are in the logs, unless they are known."""
         for member in members or self.members:
             member.write('\n'.join(lines), 'd', 'r', 's')
         time.sleep(0.2)
@@ -145,15 +145,14 @@ class Recovery(unittest.TestCase):
         self.points(14, 14)
         self.expect_count(14)
 
-    def test_a_journal_that_is_cut_off_costs_its_last_write(self):
+    def test_a_log_that_is_cut_off_costs_its_last_write(self):
         self.make(COUNT)
         self.points(1, 10)
         self.points(11, 20)
         self.kill_all()
         for member in self.members:
             file, = (member.folder / 'data/input').iterdir()
-            data = file.read_bytes()
-            file.write_bytes(data[:data.rindex(b'\x01d\x01r') + 9])
+            file.write_bytes(file.read_bytes()[:-9])
         self.start_all()
         self.points(21, 21)
         self.expect_count(11)
@@ -219,11 +218,13 @@ class Recovery(unittest.TestCase):
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
 
     def test_input_beyond_the_rate_limit_is_counted(self):
-        a, _ = self.make("stream|from().measurement('m')|httpOut('out')")
-        for k in range(5):
-            a.write('\n'.join(f'm s="{"x" * 1000}" {k * 10000 + t}' for t in range(8000)), 'd', 'r', 's')
+        a, _ = self.make(COUNT)
+        lines = 'other v=1\n' * 500000
+        wait_for('points are left out', lambda: a.write(lines, 'unread', 'r') or a.stats('kapacitor_input_log')['points_left_out'], 60)
         self.assertGreater(a.stats('kapacitor_handover')['points_not_journaled'], 0)
-        self.assertLess(sum(f.stat().st_size for f in (a.folder / 'data/input').iterdir()), 35 << 20)
+        self.points(1, 10)
+        self.expect_count(10)
+        self.assertIn('the input log leaves out points', a.client('kapacitor-ctl', 'status', check=False)[1])
 
 
 if __name__ == '__main__':

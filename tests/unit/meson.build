@@ -118,6 +118,9 @@ unit_tests = {
         'batch',
         'source',
     ],
+    'inputs/log': [
+        'log',
+    ],
     'inputs/listeners': [
         'collectd',
         'graphite',

@@ -263,6 +263,12 @@ void kap_api_stat(struct kap_api_stats *w, enum kap_stat_type type, const char *
 void kap_api_stat_real(struct kap_api_stats *w, const char *name, double v); /* a gauge */
 void kap_api_stat_end(struct kap_api_stats *w);
 
+struct kap_api_input_log { /* zeroed: the server has none */
+    void *ctx;
+    const char *(*flush)(void *ctx);                 /* writes the points that wait, and returns its folder */
+    bool (*warning)(void *ctx, struct kap_buf *ret); /* appends why it leaves out points; false: it does not */
+};
+
 struct kap_api {
     struct kap_tasks *tasks;
     struct kap_engine *engine;
@@ -288,6 +294,7 @@ struct kap_api {
     /* Appends why nothing can be written to data_dir at present; false: it can. May be NULL. */
     bool (*disk_problem)(void *ctx, struct kap_buf *ret);
     void *disk_ctx;
+    struct kap_api_input_log input_log;
     /* One sentence for each damaged file that was found. May be NULL. */
     void (*damage)(void (*fn)(void *ctx, const char *text), void *ctx);
     /* Appends why this server is not ready, as it is not part of its cluster, or with `for_data` why it refuses data.

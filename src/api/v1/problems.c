@@ -309,6 +309,14 @@ static struct certificates check_certificates(struct look *l)
     return all;
 }
 
+/* Tasks and alerts do not need the input log, so what it lacks is only a warning. */
+static void check_input_log(const struct kap_api *api, json_t *warnings)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    if (api->input_log.warning && api->input_log.warning(api->input_log.ctx, &text))
+        json_array_append_new(warnings, kap_json_tree_str(kap_buf_str(&text)));
+}
+
 /* --- all --- */
 
 /* `others`: also how this member finds them. */
@@ -371,6 +379,7 @@ json_t *kap_problems_own(const struct kap_api *api)
     const struct certificates certificates = check_certificates(&l);
     json_decref(certificates.list);
     json_t *certain = json_copy(l.problems);
+    check_input_log(api, certificates.warnings);
     json_array_clear(l.problems);
     report_stopped(&l, &l.missed);
     forget_silences(&l);
@@ -490,6 +499,7 @@ json_t *kap_problems(const struct kap_api *api, struct kap_request *rq)
     json_array_foreach(answers, i, answer) json_array_extend(handlers, json_object_get(answer, "handlers"));
     report_theirs(&l, answers);
     report_handlers(&l, handlers);
+    check_input_log(api, certificates.warnings);
     add_their_warnings(certificates.warnings, answers);
     forget_silences(&l);
     json_decref(answers);

@@ -7,6 +7,8 @@ sources += files(
     'line_pieces.c',
     'line_usual.c',
     'line_write.c',
+    'logged_read.c',
+    'logged_write.c',
     'msgpack.c',
     'packed.c',
     'point.c',

@@ -339,9 +339,6 @@ static void note_points(struct kap_handover *h, bool alone)
     if (h->notes == !alone)
         return;
     h->notes = !alone;
-    kap_input_journal_close(KAP_STEAL(h->journal));
-    if (h->notes)
-        h->journal = kap_input_journal_open(h->opts.data_dir, h->opts.engine, h->opts.checkpoint_interval_ns);
     kap_engine_note_points(h->opts.engine, h->notes);
 }
 
@@ -442,8 +439,7 @@ void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w)
     kap_lock(&h->lock);
     const struct kap_handover_stats s = h->stats;
     kap_unlock(&h->lock);
-    struct kap_engine_stats engine;
-    kap_engine_stats(h->opts.engine, &engine);
+    const uint64_t left_out = h->opts.log ? kap_input_log_stats(h->opts.log).left_out : 0;
     kap_api_stat_begin(w, "kapacitor_handover", NULL);
     kap_api_stat(w, KAP_STAT_GAUGE, "seeking", (int64_t)s.seeking);
     kap_api_stat(w, KAP_STAT_GAUGE, "leaving", (int64_t)s.leaving);
@@ -453,7 +449,7 @@ void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w)
     kap_api_stat(w, KAP_STAT_COUNTER, "checkpoints_sent", (int64_t)s.copies_sent);
     kap_api_stat(w, KAP_STAT_COUNTER, "checkpoints_kept", (int64_t)s.copies_kept);
     kap_api_stat(w, KAP_STAT_COUNTER, "failed", (int64_t)s.failed);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_not_journaled", engine.not_journaled);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_not_journaled", (int64_t)left_out);
     kap_api_stat_end(w);
 }
 
@@ -494,7 +490,7 @@ void kap_handover_hold(struct kap_handover *h)
     else
         atomic_store(&h->state_ns, 0);
     handover_take_arrived(h);
-    handover_recover(h, kap_input_journal_read);
+    handover_recover(h, true);
     kap_free(handover_all_seekers(h, &n));
     atomic_store(&h->awaits_members, n > 0);
 }
@@ -528,7 +524,6 @@ void kap_handover_free(struct kap_handover *h)
     if (!h)
         return;
     kap_handover_stop(h);
-    kap_input_journal_close(h->journal);
     handover_missed_free(h);
     kap_holdings_done(&h->held);
     handover_sources_free(h);

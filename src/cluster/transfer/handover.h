@@ -8,7 +8,7 @@
  *  3. so are that member's records of received points (stream/engine/received.h);
  *  4. the task starts with the state, and with the held points that the state does not contain. Points of the state
  *     that arrive here later are recognised by the records.
- * If no member runs it, it starts with the newest checkpoint here, the points of the input journal that this
+ * If no member runs it, it starts with the newest checkpoint here, the points of the input log that this
  * lacks (stream/engine/recovery.h), and all held points. A task that is no
  * longer placed here continues until its new members have it.
  *
@@ -25,6 +25,7 @@
 struct kap_tasks;
 struct kap_engine;
 struct kap_handover;
+struct kap_input_log;
 
 /* What write forwarding does for tasks that move (protocol/forwarding/forwarder.h), on the thread of the hand-over. */
 struct kap_handover_feed {
@@ -48,7 +49,8 @@ struct kap_handover_options {
     struct kap_peers *peers;
     struct kap_engine *engine;
     const struct kap_clock *clock;
-    const char *data_dir; /* borrowed */
+    const char *data_dir;      /* borrowed */
+    struct kap_input_log *log; /* NULL: there is none */
     int64_t checkpoint_interval_ns;
     struct kap_handover_feed feed;
     /* Deliveries in progress end or are passed to others, and none begins any more; false: they continue here.

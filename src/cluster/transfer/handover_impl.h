@@ -5,7 +5,7 @@
 #include "base/timeouts.h"
 #include "cluster/transfer/handover.h"
 #include "stream/engine/holdings.h"
-#include "cluster/transfer/input_journal.h"
+#include "inputs/log/feed.h"
 #include "tasks/task.h"
 #include "base/lock.h"
 #include <stdatomic.h>
@@ -25,7 +25,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     struct kap_task_copy copy;
     bool has_copy;
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
-    struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no journal */
+    struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
     uint32_t since;                /* the mark at which it began to seek */
     kap_uuid donor;                /* "": none yet */
     bool yields;        /* another member is starting it, or seeks it too and has a newer state on its disk */
@@ -74,12 +74,11 @@ struct kap_handover {
     struct kap_handover_options opts;
     struct kap_tasks *tasks;
     struct kap_holdings held;
-    struct seeker *seekers; /* the thread's, as are the next three */
+    struct seeker *seekers; /* the thread's, as are the next two */
     struct source *sources;
-    struct kap_input_journal *journal; /* NULL: this member is alone, or it cannot be opened */
-    bool notes;                        /* the engine notes which points come */
-    bool was_alone;                    /* since it refuses clients */
-    bool outlived;                     /* others continued when this member was stopped before this start */
+    bool notes;     /* the engine notes which points come */
+    bool was_alone; /* since it refuses clients */
+    bool outlived;  /* others continued when this member was stopped before this start */
     /* when the states were saved that tasks started with here, by the wall clock; 0: there were none */
     _Atomic int64_t state_ns;
     int64_t kept_ns; /* when these notes were written to disk; 0: they are due when no task seeks */
@@ -134,8 +133,8 @@ enum kap_status handover_learn_points(struct kap_handover *h, struct source *s, 
                                       struct kap_error *err);
 void handover_keep_points(struct kap_handover *h);
 void handover_recall_points(struct kap_handover *h);
-/* Gives points of the journal to the seekers whose input is not held yet. */
-void handover_recover(struct kap_handover *h, struct kap_recovery *(*read)(struct kap_input_journal *j));
+/* Gives points of the input log to the seekers whose input is not held yet. */
+void handover_recover(struct kap_handover *h, bool is_start);
 bool handover_somebody_stays(struct kap_handover *h); /* another member that can be reached */
 /* Sleeps, but not into the end. False: it has come. */
 bool handover_pass(struct kap_handover *h, int64_t ns);

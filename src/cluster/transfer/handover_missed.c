@@ -74,7 +74,7 @@ void handover_see_to_missed(struct kap_handover *h)
     if (!atomic_load(&h->away) || !seek_all(h))
         return;
     handover_take_arrived(h);
-    handover_recover(h, kap_input_journal_read_unshared);
+    handover_recover(h, false);
     kap_free(handover_all_seekers(h, &seeking)); /* their input is held back from now on */
     atomic_store(&h->away, false);
     h->opts.feed.held(h->opts.feed.ctx);

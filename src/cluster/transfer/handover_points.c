@@ -104,15 +104,19 @@ void handover_recall_points(struct kap_handover *h)
         st = kap_engine_load_points(h->opts.engine, kap_strn(bytes.p + sizeof then_ns, bytes.n - sizeof then_ns),
                                     away_ns, &err);
     }
-    atomic_store(&h->state_ns, KAP_MAX(then_ns, h->journal ? kap_input_journal_latest(h->journal) : 0));
+    atomic_store(&h->state_ns, KAP_MAX(then_ns, h->opts.log ? kap_input_log_stats(h->opts.log).last_ns : 0));
     if (st != KAP_OK && st != KAP_ENOTFOUND)
         kap_log(KAP_LOG_WARN, "cluster", "the record of received points is missing: resent points may count twice",
                 kap_kv_s("err", err.msg));
 }
 
-void handover_recover(struct kap_handover *h, struct kap_recovery *(*read)(struct kap_input_journal *j))
+void handover_recover(struct kap_handover *h, bool is_start)
 {
-    struct kap_recovery *recovery = h->journal && h->seekers ? read(h->journal) : NULL;
+    const struct kap_handover_options *o = &h->opts;
+    if (!h->notes || !h->seekers)
+        return;
+    struct kap_recovery *recovery = is_start ? kap_input_log_read_last(o->log, o->engine, o->checkpoint_interval_ns)
+                                             : kap_input_log_read_unshared(o->log, o->engine);
     for (struct seeker *s = h->seekers; s; s = s->next)
         if (!s->has_copy && !s->recovery)
             s->recovery = kap_recovery_ref(recovery);

@@ -4,6 +4,5 @@ sources += files(
     'handover_missed.c',
     'handover_points.c',
     'handover_take.c',
-    'input_journal.c',
     'stall.c',
 )

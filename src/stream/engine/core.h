@@ -10,6 +10,7 @@
 #include "base/lock.h"
 #include "stream/engine/engine.h"
 #include "stream/engine/received.h"
+#include "stream/engine/recovery.h"
 #include "stream/runtime/lanes.h"
 #include "stream/runtime/rows.h"
 #include "stream/engine/idle_cpus.h"
@@ -57,11 +58,12 @@ struct kap_input {
     struct kap_ingress_db *db;
     size_t bytes;
     int64_t began_ns;
-    bool discard; /* no task reads its points */
-    bool loop;    /* counts against loop_bytes */
+    bool discard;               /* neither a task nor the input log wants its points */
+    bool loop;                  /* counts against loop_bytes */
+    bool is_for_log, is_logged; /* its points belong into the input log; and it had room when they began to arrive */
+    int64_t logged_ns;          /* the time of its entries there; 0: it has none */
     /* While received points are noted (numbering.c): */
-    uint64_t first;     /* number of the first one; 0: they are not noted */
-    int64_t journal_ns; /* of its records in the journal; 0: it has none */
+    uint64_t first; /* number of the first one; 0: they are not noted */
     bool from_member;
     struct kap_buf packed; /* see kap_input_pack() */
     struct kap_repeats repeats;
@@ -110,7 +112,7 @@ struct kap_task { /* a running task, or a tap */
     struct kap_tap tap;
     size_t timer_place;             /* in the worker's heap, SIZE_MAX: not in it */
     struct kap_contains contains;   /* what its state had before it came here */
-    int64_t started_ns, stopped_ns; /* positions in the journal: see stream/engine/recovery.h */
+    int64_t started_ns, stopped_ns; /* positions in the input log: see stream/engine/recovery.h */
     struct kap_point_set *read;     /* see already_read.c; NULL: nothing of it may still arrive */
     struct kap_task *next_read;
     struct kap_hold *hold_after; /* see kap_engine_hold_after(); NULL: there is none */
@@ -187,7 +189,7 @@ struct kap_worker {
     uint64_t number_of_point;           /* that is being worked off; 0: it has none */
     uint64_t number_before;             /* when it came the last time; 0: never */
     uint64_t upto;                      /* of the latest point that was worked off */
-    int64_t journal_ns;                 /* of the latest input that was worked off */
+    int64_t logged_ns;                  /* of the latest input that was worked off */
     struct kap_lanes *waiting;          /* tasks whose points of it are worked off at its end, by several workers */
     struct kap_by_task by_task;         /* the others */
     struct kap_task *reads;             /* tasks with points that were read from InfluxDB a moment ago */
@@ -203,14 +205,6 @@ struct kap_waiter {
     void (*wake)(void *ctx);
     void *ctx;
     struct kap_waiter *next;
-};
-
-struct kap_journaling { /* journaling.c; under order_lock */
-    void (*add)(void *ctx, int64_t time_ns, struct kap_str record);
-    void *ctx;
-    int64_t latest_ns;      /* later records have later times */
-    int64_t spent_until_ns; /* see has_budget() */
-    size_t point_bytes;     /* in the latest record, on average */
 };
 
 struct kap_engine {
@@ -244,18 +238,19 @@ struct kap_engine {
     _Atomic unsigned nwaiters;
     const atomic_uint *brake; /* NULL: input is not slowed down */
 
-    kap_mutex order_lock; /* numbered input reaches all workers in the same order */
+    kap_mutex order_lock; /* numbered or logged input reaches all workers in the same order */
     struct kap_received *received;
-    struct kap_journaling journal;
-    uint64_t loaded;    /* number of the last point before this start: all states have them */
-    _Atomic bool notes; /* received points are noted */
+    struct kap_engine_log log; /* zeroed: there is none */
+    int64_t logged_ns;         /* later entries of the log have later times */
+    uint64_t loaded;           /* number of the last point before this start: all states have them */
+    _Atomic bool notes;        /* received points are noted */
 
     kap_mutex saves_lock; /* one snapshot at a time */
     _Atomic int64_t save_pause_max_ns, save_cpu_max_ns;
 
     _Atomic int64_t aged_ns; /* when the series cache was aged last */
     _Atomic int64_t came_ns; /* when the latest points came */
-    _Atomic int64_t points, parse_errors, waits, not_journaled;
+    _Atomic int64_t points, parse_errors, waits;
     _Atomic size_t loop_bytes, inflight;
     struct kap_idle_cpus idle_cpus;
     bool spread_always, one_by_one;
@@ -322,9 +317,9 @@ void kap_numbering_end(struct kap_engine *e);
 uint64_t kap_point_hash(const struct kap_point *p);
 void kap_numbering_hash(const struct kap_line_batch *b, struct kap_arrival *ret); /* of each point */
 
-/* journaling.c */
-void kap_journaling_write(struct kap_input *in, int64_t now_ns); /* under the order lock, when it is numbered */
-int64_t kap_journaling_position(struct kap_engine *e);           /* after all records so far, and before later ones */
+/* logging.c */
+void kap_logging_write(struct kap_input *in, bool is_read); /* under the order lock, after it is numbered */
+int64_t kap_logging_position(struct kap_engine *e);         /* after all entries so far, and before later ones */
 
 /* recovery.c: on the worker of the task, before its held input */
 void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);

@@ -134,7 +134,6 @@ void kap_engine_stats(struct kap_engine *e, struct kap_engine_stats *ret)
         .came_ns = atomic_load(&e->came_ns),
         .parse_errors = atomic_load(&e->parse_errors),
         .waits = atomic_load(&e->waits),
-        .not_journaled = atomic_load(&e->not_journaled),
         .save_pause_max_ns = atomic_load(&e->save_pause_max_ns),
         .save_cpu_max_ns = atomic_load(&e->save_cpu_max_ns),
         .series = kap_series_cache_len(e->cache),

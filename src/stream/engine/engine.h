@@ -69,7 +69,7 @@ struct kap_held {
     /* Points that the state has from InfluxDB. They may still arrive here, and do not count again: NULL: there are none. */
     struct kap_point_set *read;
     const struct kap_recovery *recovery; /* points from before the restart; stays the caller's; NULL: none */
-    int64_t position_ns;                 /* of the task's own checkpoint in the journal; 0: not known */
+    int64_t position_ns;                 /* of the task's own checkpoint in the input log; 0: not known */
 };
 
 struct kap_task_options {
@@ -234,7 +234,6 @@ struct kap_engine_stats {
     int64_t came_ns;           /* when the latest of them came that this server did not make; 0: none */
     int64_t parse_errors;      /* refused requests */
     int64_t waits;             /* submissions that found a queue full */
-    int64_t not_journaled;     /* points beyond the rate limit of the journal */
     int64_t save_pause_max_ns; /* the longest that a snapshot has held up a worker at one time; and */
     int64_t save_cpu_max_ns;   /* the most that it worked at one time: less where processors are scarce */
     size_t tasks, series, series_bytes, queued_bytes;

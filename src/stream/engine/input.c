@@ -347,7 +347,10 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     in->loop = false;
     in->from_member = w->from_member;
     in->began_ns = kap_clock_wall(e->clock);
-    in->discard = atomic_load(&en->workers) == 0 && !w->is_forwarded;
+    const bool is_read = atomic_load(&en->workers) != 0;
+    in->is_for_log = e->log.add && (is_read || !w->is_own); /* statistics would keep the disk of an idle server busy */
+    in->is_logged = in->is_for_log && e->log.wants(e->log.ctx);
+    in->discard = !is_read && !in->is_logged && !w->is_forwarded;
     age_series(e, in->began_ns);
     *ret_opts = (struct kap_line_options){
         .unit_ns = unit_of(w->precision),
@@ -383,6 +386,8 @@ static enum kap_status parsed(struct kap_input *in, enum kap_status st, const st
     count(e, &in->batch, in->began_ns);
     if (in->batch.n && !w->is_own)
         atomic_store_explicit(&e->came_ns, in->began_ns, memory_order_relaxed);
+    if (in->is_for_log && !in->is_logged && in->batch.n)
+        e->log.leave_out(e->log.ctx, in->batch.n);
     *n = in->batch.n;
     in->bytes = sizeof *in + kap_line_batch_used(&in->batch);
     if (in->discard) /* no task reads them; a task that starts now gets the points that are written later */
@@ -587,6 +592,11 @@ bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(
 {
     const uint64_t workers = in->batch.n ? atomic_load(&in->db->workers) : 0;
     if (workers == 0) {
+        if (in->is_logged && in->batch.n) {
+            kap_lock(&e->order_lock);
+            kap_logging_write(in, false);
+            kap_unlock(&e->order_lock);
+        }
         kap_input_free(in);
         return true;
     }

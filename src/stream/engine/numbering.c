@@ -152,14 +152,16 @@ bool kap_numbering_begin(struct kap_input *in)
 {
     struct kap_engine *e = in->engine;
     in->first = 0;
-    in->journal_ns = 0;
+    in->logged_ns = 0;
     in->repeats.n = 0;
-    if (!atomic_load_explicit(&e->notes, memory_order_acquire))
+    const bool notes = atomic_load_explicit(&e->notes, memory_order_acquire);
+    if (!notes && !in->is_logged)
         return false;
-    const int64_t now_ns = kap_clock_mono(e->clock);
     kap_lock(&e->order_lock);
-    record_points(in, now_ns);
-    kap_journaling_write(in, now_ns);
+    if (notes)
+        record_points(in, kap_clock_mono(e->clock));
+    if (in->is_logged)
+        kap_logging_write(in, true);
     return true;
 }
 

@@ -1,9 +1,8 @@
 #include "stream/engine/recovery.h"
 
 #include "base/duration.h"
+#include "base/log.h"
 #include "base/mem.h"
-#include "base/data/binary.h"
-#include "base/data/packed.h"
 #include "stream/engine/core.h"
 #include "stream/runtime/point_set.h"
 
@@ -15,47 +14,70 @@
 
 struct record {
     int64_t time_ns;
-    const struct kap_ingress_db *db;
+    const struct kap_source *source;
     struct kap_line_batch batch;
-    struct kap_arrival *arrivals;
-    uint64_t first; /* number of its first point: see stream/engine/received.h */
+    struct kap_arrival *arrivals; /* NULL: received points are not noted */
+    uint64_t first;               /* number of its first point: see stream/engine/received.h */
 };
 
 struct kap_recovery {
     struct kap_engine *engine;
     _Atomic unsigned refs;
-    struct kap_line_parser *parser; /* NULL: all records were added */
-    struct record *v;               /* the newest first */
+    struct kap_series_pin *pin; /* for all records */
+    struct record *v;           /* the oldest first */
     size_t n, cap, bytes;
+    size_t ndropped, dropped_points; /* the first records, which did not fit; kap_recovery_finish() removes them */
 };
 
-/* ---- reading the journal ---- */
+/* ---- reading the log ---- */
 
 struct kap_recovery *kap_recovery_new(struct kap_engine *e)
 {
     struct kap_recovery *r = KAP_NEW(struct kap_recovery);
-    *r = (struct kap_recovery){ .engine = e, .refs = 1, .parser = kap_line_parser_new() };
+    *r = (struct kap_recovery){ .engine = e, .refs = 1, .pin = kap_series_pin(e->cache) };
     return r;
 }
 
-bool kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_str record)
+struct kap_series_cache *kap_recovery_cache(const struct kap_recovery *r)
 {
-    struct kap_reader in = { .in = record };
-    const struct kap_str db = kap_get_bytes(&in, "database"), rp = kap_get_bytes(&in, "retention policy");
-    struct record parsed = { .time_ns = time_ns, .db = in.bad ? NULL : kap_ingress_db_get(r->engine, db, rp, true) };
-    if (parsed.db)
-        (void)kap_packed_parse(r->parser, r->engine->cache, &parsed.db->source, in.in,
-                               &(struct kap_line_options){ .unit_ns = 1 }, &parsed.batch, NULL);
-    if (parsed.batch.n == 0) {
-        kap_line_batch_done(&parsed.batch);
-        return true;
+    return r->engine->cache;
+}
+
+const struct kap_source *kap_recovery_source(struct kap_recovery *r, struct kap_str db, struct kap_str rp)
+{
+    const struct kap_ingress_db *en = kap_ingress_db_get(r->engine, db, rp, true);
+    return en ? &en->source : NULL;
+}
+
+static size_t record_bytes(const struct record *record)
+{
+    return sizeof *record + kap_line_batch_bytes(&record->batch) +
+           (record->arrivals ? record->batch.n * sizeof *record->arrivals : 0);
+}
+
+static void record_done(struct record *record)
+{
+    kap_line_batch_done(&record->batch);
+    kap_free(KAP_STEAL(record->arrivals));
+}
+
+void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_batch *points)
+{
+    struct record record = { .time_ns = time_ns, .source = points->points[0].series->family->source, .batch = *points };
+    *points = (struct kap_line_batch){ 0 };
+    if (r->engine->received) {
+        record.arrivals = KAP_ARRAY(struct kap_arrival, record.batch.n);
+        kap_numbering_hash(&record.batch, record.arrivals);
     }
-    parsed.arrivals = KAP_ARRAY(struct kap_arrival, parsed.batch.n);
-    kap_numbering_hash(&parsed.batch, parsed.arrivals);
+    while (r->ndropped < r->n && r->bytes + record_bytes(&record) > PARSED_BYTES) {
+        struct record *oldest = &r->v[r->ndropped++];
+        r->bytes -= record_bytes(oldest);
+        r->dropped_points += oldest->batch.n;
+        record_done(oldest);
+    }
     KAP_GROW(r->v, r->cap, r->n + 1);
-    r->v[r->n++] = parsed;
-    r->bytes += sizeof parsed + kap_line_batch_bytes(&parsed.batch) + parsed.batch.n * sizeof *parsed.arrivals;
-    return r->bytes < PARSED_BYTES;
+    r->v[r->n++] = record;
+    r->bytes += record_bytes(&record);
 }
 
 size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
@@ -63,15 +85,22 @@ size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
     struct kap_engine *e = r->engine;
     struct kap_repeats repeats = { 0 };
     size_t points = 0;
-    kap_line_parser_free(KAP_STEAL(r->parser));
+    if (r->ndropped) {
+        r->n -= r->ndropped;
+        memmove(r->v, r->v + r->ndropped, r->n * sizeof *r->v);
+        kap_log(KAP_LOG_WARN, "engine", "tasks may lack the oldest points since their checkpoints: there are too many",
+                kap_kv_i("points", (int64_t)r->dropped_points));
+    }
     kap_lock(&e->order_lock);
-    for (size_t i = r->n; e->received && i-- > 0;) {
+    for (size_t i = 0; i < r->n; i++) {
         struct record *record = &r->v[i];
+        points += record->batch.n;
+        if (!record->arrivals)
+            continue;
         record->first = kap_received_add(e->received, record->arrivals, record->batch.n, kap_clock_mono(e->clock),
                                          &repeats);
         if (is_start)
             e->loaded = record->first + record->batch.n - 1;
-        points += record->batch.n;
     }
     kap_unlock(&e->order_lock);
     kap_free(repeats.v);
@@ -89,11 +118,9 @@ void kap_recovery_unref(struct kap_recovery *r)
 {
     if (!r || atomic_fetch_sub(&r->refs, 1) > 1)
         return;
-    for (size_t i = 0; i < r->n; i++) {
-        kap_line_batch_done(&r->v[i].batch);
-        kap_free(r->v[i].arrivals);
-    }
-    kap_line_parser_free(r->parser);
+    for (size_t i = 0; i < r->n; i++)
+        record_done(&r->v[i]);
+    kap_series_unpin(r->engine->cache, r->pin);
     kap_free(r->v);
     kap_free(r);
 }
@@ -103,7 +130,7 @@ void kap_recovery_unref(struct kap_recovery *r)
 static bool reads_database(const struct kap_task *t, const struct record *record)
 {
     for (size_t i = 0; i < t->ningress_dbs; i++)
-        if (t->ingress_dbs[i] == record->db)
+        if (&t->ingress_dbs[i]->source == record->source)
             return true;
     return false;
 }
@@ -139,11 +166,11 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
 {
     const struct kap_recovery *r = held->recovery;
     const int64_t after_ns = KAP_MAX(held->position_ns, held->read ? kap_clock_wall(w->engine->clock) - READ_NS : 0);
-    for (size_t k = r->n; k-- > 0;) {
+    for (size_t k = 0; k < r->n; k++) {
         const struct record *record = &r->v[k];
         if (record->time_ns <= after_ns || !reads_database(t, record))
             continue;
-        const bool is_recent = r->v[0].time_ns - record->time_ns < RECENT_NS;
+        const bool is_recent = r->v[r->n - 1].time_ns - record->time_ns < RECENT_NS;
         t->contains.from = KAP_MIN(t->contains.from, record->first);
         for (size_t i = 0; i < record->batch.n; i++)
             if (reads_point(t, record, i) && !(held->read && was_read(held->read, record, i)) &&
@@ -164,9 +191,10 @@ static bool other_member_had(struct kap_engine *e, const struct kap_task *t, uin
 static void feed_transferred(struct kap_worker *w, struct kap_task *t, const struct kap_recovery *r)
 {
     bool had_earlier = false;
-    for (size_t k = r->n; k-- > 0;) {
+    for (size_t k = 0; k < r->n; k++) {
         const struct record *record = &r->v[k];
-        if (r->v[0].time_ns - record->time_ns > KAP_UNSHARED_NS || !reads_database(t, record))
+        if (r->v[r->n - 1].time_ns - record->time_ns > KAP_UNSHARED_NS || !record->arrivals ||
+            !reads_database(t, record))
             continue;
         for (size_t i = 0; i < record->batch.n; i++) {
             if (!reads_point(t, record, i))

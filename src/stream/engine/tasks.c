@@ -241,7 +241,10 @@ static void run_add(struct kap_worker *w, struct kap_msg *m)
     kap_worker_add_task(w, a->t);
     if (a->held) {
         a->t->shard->overlaps = a->held->overlaps;
-        kap_hold_feed(w, a->t, a->held);
+        if (a->held->hold)
+            kap_hold_feed(w, a->t, a->held);
+        else
+            kap_recovery_feed(w, a->t, a->held);
         if (a->t->shard) /* else it has failed */
             a->t->shard->overlaps = false;
         if (a->held->read && a->t->shard)
@@ -329,18 +332,19 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
         t->shard->entered_ctx = t;
     }
     t->contains = held.contains;
-    t->started_ns = kap_journaling_position(e);
+    t->started_ns = kap_logging_position(e);
     t->worker = kap_hold_worker(held.hold) ? kap_hold_worker(held.hold) : idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
+    const bool is_fed = held.hold || held.recovery;
     sem_t fed;
     sem_init(&fed, 0, 0);
     kap_lock(&e->tasks_lock);
     t->state = KAP_TASK_RUNNING;
     t->opening = false;
-    let_in(e, t, is_fresh(opts), held.hold ? &held : NULL, &fed); /* before another thread can stop it */
+    let_in(e, t, is_fresh(opts), is_fed ? &held : NULL, &fed); /* before another thread can stop it */
     pthread_cond_broadcast(&e->tasks_changed);
     kap_unlock(&e->tasks_lock);
-    if (held.hold)
+    if (is_fed)
         kap_sem_wait(&fed);
     sem_destroy(&fed);
     return KAP_OK;
@@ -359,7 +363,7 @@ static void leave(struct kap_engine *e, struct kap_task *t)
 /* On its worker: see stream/engine/recovery.h. */
 static int64_t position_of(const struct kap_task *t)
 {
-    return KAP_MAX(t->started_ns, t->worker->journal_ns);
+    return KAP_MAX(t->started_ns, t->worker->logged_ns);
 }
 
 static void run_stop(struct kap_worker *w, void *ctx)

@@ -483,7 +483,7 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     w->batch = NULL;
     if (in->first)
         w->upto = in->first + b->n - 1;
-    w->journal_ns = KAP_MAX(w->journal_ns, in->journal_ns);
+    w->logged_ns = KAP_MAX(w->logged_ns, in->logged_ns);
     atomic_fetch_sub(&w->queued_bytes, in->bytes);
     struct kap_engine *e = w->engine;
     kap_input_unref(in);

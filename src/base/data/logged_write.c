@@ -1,0 +1,274 @@
+#include "base/data/logged.h"
+
+#include "base/mem.h"
+#include "base/data/binary.h"
+
+/* Numbers things by a hash of 64 bits. Their addresses would not do, as series leave the cache and shapes end with
+ * their batch. */
+struct numbers {
+    uint64_t *hashes; /* by number */
+    size_t n;
+    uint32_t *slots; /* 1 + a number; 0: free */
+    unsigned bits;
+};
+
+struct family {
+    uint64_t block; /* the latest one with points of it */
+    size_t span;    /* in that block */
+};
+
+struct kap_logged_writer {
+    struct numbers families, series, shapes;
+    struct family *of_family;
+    struct kap_logged_span *spans;
+    size_t families_cap, nspans, spans_cap;
+    uint64_t nblocks;
+    struct kap_buf names, span_bytes, points;
+    size_t next_series; /* the number after that of the previous point */
+    int64_t time_ns;
+};
+
+struct run { /* neighbouring points with one family and shape */
+    uint64_t family_hash;
+    uint32_t family, shape;
+    bool has_strings;
+};
+
+/* --- the dictionary --- */
+
+static uint64_t mix(uint64_t hash, uint64_t v)
+{
+    hash = (hash ^ v) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash ^ hash >> 32;
+}
+
+static uint32_t *slot_of(const struct numbers *t, uint64_t hash)
+{
+    const size_t mask = ((size_t)1 << t->bits) - 1;
+    size_t i = (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - t->bits));
+    while (t->slots[i] && t->hashes[t->slots[i] - 1] != hash)
+        i = (i + 1) & mask;
+    return &t->slots[i];
+}
+
+static void numbers_grow(struct numbers *t)
+{
+    t->bits = t->bits ? t->bits + 1 : 6;
+    t->hashes = kap_realloc(t->hashes, ((size_t)1 << (t->bits - 1)) * sizeof *t->hashes);
+    kap_free(t->slots);
+    t->slots = KAP_ARRAY(uint32_t, (size_t)1 << t->bits);
+    for (size_t i = 0; i < t->n; i++)
+        *slot_of(t, t->hashes[i]) = (uint32_t)i + 1;
+}
+
+static uint32_t number_of(struct numbers *t, uint64_t hash, bool *ret_is_new)
+{
+    if (2 * t->n >= (size_t)1 << t->bits || !t->slots)
+        numbers_grow(t);
+    uint32_t *slot = slot_of(t, hash);
+    *ret_is_new = *slot == 0;
+    if (*ret_is_new) {
+        t->hashes[t->n] = hash;
+        *slot = (uint32_t)++t->n;
+    }
+    return *slot - 1;
+}
+
+static void numbers_done(struct numbers *t)
+{
+    kap_free(t->hashes);
+    kap_free(t->slots);
+}
+
+static void add_number(struct kap_buf *out, uint64_t u)
+{
+    char bytes[KAP_U64_BYTES];
+    kap_buf_addn(out, bytes, (size_t)(kap_put_u64(bytes, u) - bytes));
+}
+
+static void add_text(struct kap_buf *out, struct kap_str s)
+{
+    add_number(out, s.n);
+    kap_buf_add(out, s);
+}
+
+static void name_family(struct kap_logged_writer *w, const struct kap_family *f, struct run *run)
+{
+    bool is_new;
+    run->family_hash = mix(mix(mix(0, f->source->db->hash), f->source->rp->hash), f->name->hash);
+    run->family = number_of(&w->families, run->family_hash, &is_new);
+    if (!is_new)
+        return;
+    KAP_GROW(w->of_family, w->families_cap, w->families.n);
+    w->of_family[run->family] = (struct family){ 0 };
+    kap_buf_addc(&w->names, 'f');
+    add_text(&w->names, kap_sym_str(f->source->db));
+    add_text(&w->names, kap_sym_str(f->source->rp));
+    add_text(&w->names, kap_sym_str(f->name));
+}
+
+static void name_shape(struct kap_logged_writer *w, const struct kap_line_shape *shape, struct run *run)
+{
+    bool is_new;
+    uint64_t hash = run->family_hash;
+    for (uint32_t k = 0; k < shape->n; k++) {
+        hash = mix(hash, shape->fields[k].key->hash + shape->fields[k].v.type);
+        run->has_strings |= shape->fields[k].v.type == KAP_STRING;
+    }
+    run->shape = number_of(&w->shapes, hash, &is_new);
+    if (!is_new)
+        return;
+    kap_buf_addc(&w->names, 't');
+    add_number(&w->names, run->family);
+    add_number(&w->names, shape->n);
+    for (uint32_t k = 0; k < shape->n; k++) {
+        add_text(&w->names, kap_sym_str(shape->fields[k].key));
+        kap_buf_addc(&w->names, (char)shape->fields[k].v.type);
+    }
+}
+
+/* Returns the head of a point that is not of the series after the previous one's. */
+static __attribute__((noinline)) uint64_t name_series(struct kap_logged_writer *w, const struct kap_series *s,
+                                                      uint64_t hash, uint32_t family)
+{
+    bool is_new;
+    const size_t number = number_of(&w->series, hash, &is_new), next = w->next_series;
+    if (is_new) {
+        kap_buf_addc(&w->names, 's');
+        add_number(&w->names, family);
+        add_text(&w->names, kap_strn(s->key, s->nkey));
+    }
+    w->next_series = number + 1;
+    return (number >= next ? 2 * (number - next) : 2 * (next - number) - 1) << KAP_LOGGED_SERIES_SHIFT;
+}
+
+/* --- points --- */
+
+static union kap_cell cell_of(const struct kap_line_batch *b, const struct kap_line_point *p, uint32_t k)
+{
+    if (!p->shape->whole)
+        return b->cells[p->first + k];
+    const struct kap_value *v = &p->shape->fields[k].v;
+    if (v->type == KAP_STRING)
+        return (union kap_cell){ .s = &v->s };
+    return (union kap_cell){ .i = v->type == KAP_BOOL ? v->b : v->i };
+}
+
+static size_t string_bytes(const struct kap_line_batch *b, const struct kap_line_point *p)
+{
+    size_t n = 0;
+    for (uint32_t k = 0; k < p->shape->n; k++)
+        n += p->shape->fields[k].v.type == KAP_STRING ? cell_of(b, p, k).s->n : 0;
+    return n;
+}
+
+static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
+{
+    switch (type) {
+    case KAP_FLOAT: memcpy(to, &c.f, sizeof c.f); return to + sizeof c.f;
+    case KAP_STRING: return kap_put_str(to, *c.s);
+    case KAP_BOOL: *to = (char)(c.i != 0); return to + 1;
+    default: return kap_put_i64(to, c.i);
+    }
+}
+
+static inline char *put_values(char *to, const struct kap_line_batch *b, const struct kap_line_point *p)
+{
+    const struct kap_field *fields = p->shape->fields;
+    const union kap_cell *cells = p->shape->whole || !b->cells ? NULL : b->cells + p->first;
+    for (uint32_t k = 0, n = p->shape->n; k < n; k++)
+        to = put_cell(to, fields[k].v.type, cells ? cells[k] : cell_of(b, p, k));
+    return to;
+}
+
+static struct kap_logged_span *span_of(struct kap_logged_writer *w, uint32_t family)
+{
+    struct family *f = &w->of_family[family];
+    if (f->block != w->nblocks) {
+        KAP_GROW(w->spans, w->spans_cap, w->nspans + 1);
+        *f = (struct family){ w->nblocks, w->nspans++ };
+        w->spans[f->span] = (struct kap_logged_span){ family, 0, INT64_MAX, INT64_MIN };
+    }
+    return &w->spans[f->span];
+}
+
+/* Writes the points from the i-th on that have its family and shape. Returns the index after them. */
+static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i)
+{
+    const struct kap_line_shape *shape = b->points[i].shape;
+    const struct kap_family *family = b->points[i].series->family;
+    const size_t first = i, room = ((size_t)shape->n + 3) * KAP_U64_BYTES;
+    struct run run = { 0 };
+    name_family(w, family, &run);
+    name_shape(w, shape, &run);
+    struct kap_logged_span *span = span_of(w, run.family);
+    for (; i < b->n && b->points[i].shape == shape && b->points[i].series->family == family; i++) {
+        const struct kap_line_point *p = &b->points[i];
+        const uint64_t hash = run.family_hash + kap_series_tags(p->series)->hash;
+        uint64_t head = 0;
+        if (w->next_series < w->series.n && w->series.hashes[w->next_series] == hash)
+            w->next_series++;
+        else
+            head = name_series(w, p->series, hash, run.family);
+        head |= (i == first ? KAP_LOGGED_SHAPE : 0) | (p->time_ns != w->time_ns ? KAP_LOGGED_TIME : 0);
+        char *to = kap_put_u64(kap_buf_reserve(&w->points, room + (run.has_strings ? string_bytes(b, p) : 0)), head);
+        if (head & KAP_LOGGED_SHAPE)
+            to = kap_put_u64(to, run.shape);
+        if (head & KAP_LOGGED_TIME)
+            to = kap_put_i64(to, (int64_t)((uint64_t)p->time_ns - (uint64_t)w->time_ns));
+        if (head & (KAP_LOGGED_SHAPE | KAP_LOGGED_TIME)) {
+            w->time_ns = p->time_ns;
+            span->oldest_ns = KAP_MIN(span->oldest_ns, p->time_ns);
+            span->newest_ns = KAP_MAX(span->newest_ns, p->time_ns);
+        }
+        w->points.n = (size_t)(put_values(to, b, p) - w->points.p);
+    }
+    span->points += i - first;
+    return i;
+}
+
+void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s)
+{
+    char bytes[4 * KAP_U64_BYTES];
+    const char *end = kap_put_u64(kap_put_i64(kap_put_u64(kap_put_u64(bytes, s->family), s->points), s->oldest_ns),
+                                  (uint64_t)s->newest_ns - (uint64_t)s->oldest_ns);
+    kap_buf_addn(out, bytes, (size_t)(end - bytes));
+}
+
+struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const struct kap_line_batch *b)
+{
+    kap_buf_reset(&w->names);
+    kap_buf_reset(&w->span_bytes);
+    kap_buf_reset(&w->points);
+    w->nblocks++;
+    w->nspans = w->next_series = 0;
+    w->time_ns = 0;
+    for (size_t i = 0; i < b->n;)
+        i = put_run(w, b, i);
+    add_number(&w->span_bytes, w->nspans);
+    for (size_t i = 0; i < w->nspans; i++)
+        kap_logged_put_span(&w->span_bytes, &w->spans[i]);
+    return (struct kap_logged_blocks){ kap_buf_str(&w->names), kap_buf_str(&w->span_bytes), kap_buf_str(&w->points) };
+}
+
+/* --- life --- */
+
+struct kap_logged_writer *kap_logged_writer_new(void)
+{
+    return KAP_NEW(struct kap_logged_writer);
+}
+
+void kap_logged_writer_free(struct kap_logged_writer *w)
+{
+    if (!w)
+        return;
+    numbers_done(&w->families);
+    numbers_done(&w->series);
+    numbers_done(&w->shapes);
+    kap_free(w->of_family);
+    kap_free(w->spans);
+    kap_buf_done(&w->names);
+    kap_buf_done(&w->span_bytes);
+    kap_buf_done(&w->points);
+    kap_free(w);
+}

@@ -1,0 +1,102 @@
+#include "inputs/log/entries.h"
+
+#include "base/mem.h"
+#include "base/data/binary.h"
+
+/* Each family was named in some bytes of its segment, so `most` bounds their numbers. */
+static void add_spans(struct kap_log_summary *s, struct kap_reader *in, uint64_t most)
+{
+    for (size_t n = kap_get_count(in, "spans"); n > 0; n--) {
+        const struct kap_logged_span span = kap_logged_get_span(in);
+        if (span.family >= most)
+            kap_reader_fail(in, "family");
+        if (in->bad)
+            return;
+        KAP_GROW(s->spans, s->spans_cap, (size_t)span.family + 1);
+        for (; s->nspans <= span.family; s->nspans++)
+            s->spans[s->nspans] = (struct kap_logged_span){ .family = (uint32_t)s->nspans };
+        struct kap_logged_span *all = &s->spans[span.family];
+        all->oldest_ns = all->points ? KAP_MIN(all->oldest_ns, span.oldest_ns) : span.oldest_ns;
+        all->newest_ns = all->points ? KAP_MAX(all->newest_ns, span.newest_ns) : span.newest_ns;
+        all->points += span.points;
+    }
+}
+
+static void add_names(struct kap_log_summary *s, uint64_t at)
+{
+    KAP_GROW(s->names, s->names_cap, s->nnames + 1);
+    s->names[s->nnames++] = at;
+}
+
+void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct kap_entry *e)
+{
+    s->last_index = e->index;
+    s->first_ns = s->first_ns ? s->first_ns : e->time_ns;
+    s->last_ns = e->time_ns;
+    if (e->kind == KAP_ENTRY_STOP)
+        s->stop_ns = e->time_ns;
+    else if (e->kind == KAP_ENTRY_TICK)
+        s->tick_ns = kap_get_i64(&(struct kap_reader){ .in = e->body }, "time");
+    else if (e->kind == KAP_ENTRY_NAMES)
+        add_names(s, at);
+    else if (kap_entry_has_points(e))
+        add_spans(s, &(struct kap_reader){ .in = e->body }, at);
+}
+
+static void put_number(struct kap_buf *out, uint64_t u)
+{
+    char bytes[KAP_U64_BYTES];
+    kap_buf_addn(out, bytes, (size_t)(kap_put_u64(bytes, u) - bytes));
+}
+
+void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out)
+{
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    put_number(&body, s->last_index);
+    put_number(&body, (uint64_t)s->first_ns);
+    put_number(&body, (uint64_t)s->last_ns);
+    put_number(&body, (uint64_t)s->stop_ns);
+    put_number(&body, (uint64_t)s->tick_ns);
+    put_number(&body, s->nspans);
+    for (size_t i = 0; i < s->nspans; i++)
+        kap_logged_put_span(&body, &s->spans[i]);
+    put_number(&body, s->nnames);
+    for (size_t i = 0; i < s->nnames; i++)
+        put_number(&body, s->names[i] - (i ? s->names[i - 1] : 0));
+    kap_segment_put_summary(out, kap_buf_str(&body));
+}
+
+bool kap_log_summary_read(struct kap_segment *from, struct kap_log_summary *ret)
+{
+    struct kap_reader in = { 0 };
+    uint64_t at = 0;
+    if (!kap_segment_summary(from, &in.in))
+        return false;
+    ret->last_index = kap_get_u64(&in, "index");
+    ret->first_ns = (int64_t)kap_get_u64(&in, "time");
+    ret->last_ns = (int64_t)kap_get_u64(&in, "time");
+    ret->stop_ns = (int64_t)kap_get_u64(&in, "time");
+    ret->tick_ns = (int64_t)kap_get_u64(&in, "time");
+    add_spans(ret, &in, from->bytes);
+    for (size_t n = kap_get_count(&in, "names"); n > 0; n--)
+        add_names(ret, at += kap_get_u64(&in, "names"));
+    if (in.bad)
+        kap_log_summary_done(ret);
+    return !in.bad;
+}
+
+uint64_t kap_log_summary_scan(struct kap_segment *from, struct kap_log_summary *ret)
+{
+    struct kap_entry e;
+    uint64_t at = from->at;
+    for (; kap_segment_next(from, &e) && e.kind != KAP_ENTRY_SUMMARY; at = from->at)
+        kap_log_summary_add(ret, at, &e);
+    return at;
+}
+
+void kap_log_summary_done(struct kap_log_summary *s)
+{
+    kap_free(s->spans);
+    kap_free(s->names);
+    *s = (struct kap_log_summary){ 0 };
+}

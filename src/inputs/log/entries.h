@@ -1,0 +1,44 @@
+/* The entries of the input log, and the summary of a segment (storage/segment.h). Internal to src/inputs/log.
+ *
+ * The dictionary of names begins anew with each segment. An entry marks that, so a copy of the entries has all that is
+ * needed to write the same segments. */
+#ifndef KAP_INPUTS_LOG_ENTRIES_H
+#define KAP_INPUTS_LOG_ENTRIES_H
+
+#include "base/data/logged.h"
+#include "storage/segment.h"
+
+enum kap_log_kind {                       /* Stored numbers. Readers skip kinds that they do not know. */
+                    KAP_ENTRY_BEGIN = 1,  /* the first one of a segment; no body */
+                    KAP_ENTRY_NAMES = 2,  /* see base/data/logged.h */
+                    KAP_ENTRY_POINTS = 3, /* see there */
+                    KAP_ENTRY_UNREAD = 4, /* the same, of a database that no task of this member was reading */
+                    KAP_ENTRY_STOP = 5,   /* the checkpoints of all tasks contain the entries before it; no body */
+                    KAP_ENTRY_TICK =
+                        6, /* batch tasks have made their queries up to a time: a signed number of base/data/binary.h */
+};
+
+static inline bool kap_entry_has_points(const struct kap_entry *e)
+{
+    return e->kind == KAP_ENTRY_POINTS || e->kind == KAP_ENTRY_UNREAD;
+}
+
+struct kap_log_summary { /* zeroed at first */
+    uint64_t last_index;
+    int64_t first_ns, last_ns;     /* of its entries; 0: it has none */
+    int64_t stop_ns;               /* of its last KAP_ENTRY_STOP; 0: it has none */
+    int64_t tick_ns;               /* of its last KAP_ENTRY_TICK; 0: it has none */
+    struct kap_logged_span *spans; /* by family; those without points are zeroed */
+    uint64_t *names;               /* where its KAP_ENTRY_NAMES begin */
+    size_t nspans, spans_cap, nnames, names_cap;
+};
+
+void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct kap_entry *e);
+void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out); /* as the end of a segment */
+/* From the end of the segment. False: it has no intact summary. */
+bool kap_log_summary_read(struct kap_segment *from, struct kap_log_summary *ret);
+/* From the entries of the segment. Returns where they end, without a summary. */
+uint64_t kap_log_summary_scan(struct kap_segment *from, struct kap_log_summary *ret);
+void kap_log_summary_done(struct kap_log_summary *s);
+
+#endif

@@ -1,0 +1,100 @@
+#include "inputs/log/feed.h"
+
+#include "base/activity.h"
+#include "base/log.h"
+#include "inputs/log/reader.h"
+
+#define MARGIN_NS (30 * KAP_S)     /* for writing the checkpoints of all tasks */
+#define SEGMENTS_BYTES (96u << 20) /* more would not fit into a recovery */
+
+/* --- writing --- */
+
+static bool wants(void *log)
+{
+    return kap_input_log_wants(log);
+}
+
+static void add(void *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
+{
+    kap_input_log_add(log, time_ns, points, is_read);
+}
+
+static void leave_out(void *log, size_t points)
+{
+    kap_input_log_leave_out(log, points);
+}
+
+void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
+{
+    kap_engine_set_log(engine, &(struct kap_engine_log){ log, wants, add, leave_out },
+                       kap_input_log_stats(log).last_ns);
+}
+
+/* --- reading --- */
+
+struct reading {
+    int64_t span_ns; /* before the newest entry; 0: all */
+    bool is_start, begins_at_stop;
+};
+
+static const struct kap_source *source_of(void *recovery, const struct kap_logged_family *f)
+{
+    return kap_recovery_source(recovery, f->db, f->rp);
+}
+
+static bool take_points(void *recovery, int64_t arrived_ns, struct kap_line_batch *points)
+{
+    kap_recovery_add(recovery, arrived_ns, points);
+    return true;
+}
+
+static struct kap_recovery *recover(struct kap_input_log *log, struct kap_engine *engine, struct reading how)
+{
+    if (!log)
+        return NULL;
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
+    kap_input_log_flush(log);
+    struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
+    struct kap_recovery *r = kap_recovery_new(engine);
+    struct kap_log_query q = { .cache = kap_recovery_cache(r),
+                               .source_of = source_of,
+                               .ctx = r,
+                               .from_ns = INT64_MIN,
+                               .to_ns = INT64_MAX,
+                               .after_ns = how.span_ns ? kap_input_log_stats(log).last_ns - how.span_ns : 0,
+                               .most_bytes = SEGMENTS_BYTES,
+                               .only_read = true };
+    if (how.begins_at_stop && kap_log_reader_stop(reader) > q.after_ns)
+        q.after_ns = kap_log_reader_stop(reader);
+    kap_log_reader_points(reader, &q, take_points);
+    kap_log_reader_close(reader);
+    const size_t points = kap_recovery_finish(r, how.is_start);
+    if (points == 0) {
+        kap_recovery_unref(r);
+        return NULL;
+    }
+    kap_log(KAP_LOG_INFO, "input_log", "read the input log", kap_kv_i("points", (int64_t)points));
+    return r;
+}
+
+static int64_t span_of(int64_t checkpoint_interval_ns)
+{
+    return checkpoint_interval_ns > 0 ? checkpoint_interval_ns + MARGIN_NS : 0;
+}
+
+struct kap_recovery *kap_input_log_read_unsaved(struct kap_input_log *log, struct kap_engine *engine,
+                                                int64_t checkpoint_interval_ns)
+{
+    return recover(log, engine, (struct reading){ span_of(checkpoint_interval_ns), true, true });
+}
+
+struct kap_recovery *kap_input_log_read_last(struct kap_input_log *log, struct kap_engine *engine,
+                                             int64_t checkpoint_interval_ns)
+{
+    return recover(log, engine, (struct reading){ span_of(checkpoint_interval_ns), true, false });
+}
+
+struct kap_recovery *kap_input_log_read_unshared(struct kap_input_log *log, struct kap_engine *engine)
+{
+    return recover(log, engine, (struct reading){ KAP_UNSHARED_NS, false, false });
+}

@@ -1,0 +1,365 @@
+#include "inputs/log/log.h"
+
+#include "base/activity.h"
+#include "base/duration.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+#include "inputs/log/files.h"
+#include "inputs/log/old_journal.h"
+
+#define POINT_NS (KAP_S / KAP_INPUT_LOG_POINTS_A_SECOND)
+#define BURST_NS (KAP_INPUT_LOG_BURST_POINTS * POINT_NS)
+#define PAUSE_NS (10 * KAP_S) /* the longest time after a larger burst until points are logged again */
+#define GATHER_NS KAP_MS      /* between two writes */
+#define RETRY_NS KAP_S        /* after a write that has failed */
+#define WARNING_NS KAP_MINUTE
+#define SEGMENT_BYTES (32u << 20)
+#define WAITING_BYTES (32u << 20) /* for the disk */
+enum {
+    SEGMENTS = 32, /* that share the limits of size and age, at least */
+    ENTRY_POINTS = 2048,
+    KEPT_BUFFER_BYTES = 1 << 20,
+    FIRST_TERM = 1, /* a log that is not replicated has no other */
+};
+
+enum reason { ABOVE_RATE, DISK_IS_SLOW, DISK_FAILS };
+
+struct kap_input_log {
+    const struct kap_clock *clock;
+    uint64_t segment_bytes;
+    int64_t age_ns;
+    pthread_t thread;
+    bool has_thread;
+
+    kap_mutex files_lock; /* of the next two */
+    struct kap_log_files files;
+    struct kap_buf writing;
+
+    kap_mutex lock; /* of all that follows */
+    pthread_cond_t added, closed;
+    bool sleeps, closing;
+    struct kap_buf waiting;           /* entries without checksums */
+    struct kap_logged_writer *writer; /* of the present segment; NULL: the next entry begins one */
+    uint64_t index, bytes;            /* of the latest entry; of the segment */
+    int64_t began_ns;                 /* the segment */
+    struct kap_input_log_stats stats;
+    uint64_t waiting_points;
+    /* Monotonic: */
+    int64_t spent_until_ns;           /* when the input so far is within the average again */
+    _Atomic int64_t refuses_until_ns; /* 0: it never has */
+    int64_t left_out_ns;              /* the latest point */
+    enum reason reason;
+    struct kap_error failure;
+};
+
+/* --- adding; under the lock --- */
+
+static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t time_ns, struct kap_str first,
+                      struct kap_str second)
+{
+    const struct kap_entry e = { ++log->index, FIRST_TERM, time_ns, (uint8_t)kind, { .n = first.n + second.n } };
+    kap_entry_put_head(&log->waiting, &e);
+    kap_buf_add(&log->waiting, first);
+    kap_buf_add(&log->waiting, second);
+    log->bytes += KAP_ENTRY_HEAD_BYTES + e.body.n;
+    log->stats.last_ns = time_ns;
+}
+
+static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
+{
+    return log->bytes >= log->segment_bytes || (log->age_ns && time_ns - log->began_ns > log->age_ns / SEGMENTS);
+}
+
+static void continue_segment(struct kap_input_log *log, int64_t time_ns)
+{
+    if (log->writer && !is_segment_over(log, time_ns))
+        return;
+    kap_logged_writer_free(log->writer);
+    log->writer = kap_logged_writer_new();
+    log->bytes = 0;
+    log->began_ns = time_ns;
+    put_entry(log, KAP_ENTRY_BEGIN, time_ns, KAP_STR(""), KAP_STR(""));
+}
+
+static void put_points(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
+{
+    struct kap_line_batch part = *points;
+    for (size_t i = 0; i < points->n; i += part.n) {
+        part.points = points->points + i;
+        part.n = KAP_MIN(points->n - i, (size_t)ENTRY_POINTS);
+        continue_segment(log, time_ns);
+        const struct kap_logged_blocks blocks = kap_logged_write(log->writer, &part);
+        if (blocks.names.n)
+            put_entry(log, KAP_ENTRY_NAMES, time_ns, blocks.names, KAP_STR(""));
+        put_entry(log, is_read ? KAP_ENTRY_POINTS : KAP_ENTRY_UNREAD, time_ns, blocks.spans, blocks.points);
+    }
+    log->waiting_points += points->n;
+}
+
+static void refuse_until(struct kap_input_log *log, int64_t until_ns, enum reason reason)
+{
+    if (until_ns <= atomic_load(&log->refuses_until_ns))
+        return;
+    atomic_store(&log->refuses_until_ns, until_ns);
+    log->reason = reason;
+}
+
+/* A token bucket. Points that are left out count as well, as a log with a part of them would cost time and fill no window. */
+static void spend(struct kap_input_log *log, size_t points, int64_t now_ns)
+{
+    const int64_t until_ns = KAP_MAX(log->spent_until_ns, now_ns) + (int64_t)points * POINT_NS;
+    log->spent_until_ns = KAP_MIN(until_ns, now_ns + BURST_NS + PAUSE_NS);
+    if (log->spent_until_ns - BURST_NS > now_ns)
+        refuse_until(log, log->spent_until_ns - BURST_NS, ABOVE_RATE);
+}
+
+static void count_left_out(struct kap_input_log *log, uint64_t points, int64_t now_ns)
+{
+    log->stats.left_out += points;
+    log->left_out_ns = now_ns;
+}
+
+bool kap_input_log_wants(struct kap_input_log *log)
+{
+    const int64_t until_ns = atomic_load_explicit(&log->refuses_until_ns, memory_order_relaxed);
+    return until_ns == 0 || kap_clock_mono(log->clock) >= until_ns;
+}
+
+static void unlock_and_wake(struct kap_input_log *log)
+{
+    const bool wakes = log->sleeps && log->waiting.n > 0;
+    log->sleeps = log->sleeps && !wakes;
+    kap_unlock(&log->lock);
+    if (wakes)
+        pthread_cond_signal(&log->added);
+}
+
+void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read)
+{
+    const int64_t now_ns = kap_clock_mono(log->clock);
+    kap_lock(&log->lock);
+    if (log->waiting.n >= WAITING_BYTES)
+        refuse_until(log, now_ns + RETRY_NS, DISK_IS_SLOW);
+    if (now_ns >= atomic_load(&log->refuses_until_ns))
+        put_points(log, time_ns, points, is_read);
+    else
+        count_left_out(log, points->n, now_ns);
+    spend(log, points->n, now_ns);
+    unlock_and_wake(log);
+}
+
+void kap_input_log_leave_out(struct kap_input_log *log, size_t points)
+{
+    const int64_t now_ns = kap_clock_mono(log->clock);
+    kap_lock(&log->lock);
+    count_left_out(log, points, now_ns);
+    spend(log, points, now_ns);
+    kap_unlock(&log->lock);
+}
+
+void kap_input_log_note_stop(struct kap_input_log *log)
+{
+    kap_lock(&log->lock);
+    if (log->stats.last_ns) { /* with the time of the latest entry, so that it keeps no segment from ageing */
+        continue_segment(log, log->stats.last_ns);
+        put_entry(log, KAP_ENTRY_STOP, log->stats.last_ns, KAP_STR(""), KAP_STR(""));
+    }
+    unlock_and_wake(log);
+}
+
+/* --- writing --- */
+
+/* What waits refers to names that the disk has not taken, so it is lost too. Under both locks. */
+static void fail(struct kap_input_log *log, uint64_t points, const struct kap_error *err)
+{
+    const int64_t now_ns = kap_clock_mono(log->clock);
+    count_left_out(log, points + log->waiting_points, now_ns);
+    kap_buf_reset(&log->waiting);
+    kap_logged_writer_free(KAP_STEAL(log->writer));
+    log->waiting_points = 0;
+    log->index = log->files.last_index;
+    log->failure = *err;
+    refuse_until(log, now_ns + RETRY_NS, DISK_FAILS);
+}
+
+/* Under the lock of the files. */
+static void apply_limits(struct kap_input_log *log)
+{
+    const struct kap_log_files *f = &log->files;
+    kap_log_files_limit(&log->files, log->age_ns ? kap_clock_wall(log->clock) - log->age_ns : INT64_MIN);
+    kap_lock(&log->lock);
+    log->stats.bytes = kap_log_files_bytes(f);
+    log->stats.segments = f->n;
+    log->stats.first_ns = f->n ? f->v[0].first_ns : 0;
+    kap_unlock(&log->lock);
+}
+
+/* `is_idle`: a segment that is old enough is sealed, so that it can be deleted in time. */
+static void write_waiting(struct kap_input_log *log, bool is_idle)
+{
+    struct kap_error err;
+    kap_lock(&log->files_lock);
+    kap_lock(&log->lock);
+    const struct kap_buf entries = log->waiting;
+    const uint64_t points = log->waiting_points;
+    const bool seals = is_idle && log->writer && is_segment_over(log, kap_clock_wall(log->clock));
+    log->waiting = log->writing;
+    log->writing = entries;
+    log->waiting_points = 0;
+    if (seals)
+        kap_logged_writer_free(KAP_STEAL(log->writer));
+    kap_unlock(&log->lock);
+    const enum kap_status st = kap_log_files_append(&log->files, &log->writing, &err);
+    if (seals)
+        kap_log_files_seal(&log->files);
+    if (is_idle || log->writing.cap > KEPT_BUFFER_BYTES)
+        kap_buf_done(&log->writing);
+    kap_buf_reset(&log->writing);
+    kap_lock(&log->lock);
+    if (st == KAP_OK)
+        log->stats.points += points;
+    else
+        fail(log, points, &err);
+    kap_unlock(&log->lock);
+    apply_limits(log);
+    kap_unlock(&log->files_lock);
+    if (st != KAP_OK)
+        kap_log_often(KAP_LOG_WARN, "input_log", "cannot write the input log", kap_kv_s("err", err.msg));
+}
+
+void kap_input_log_flush(struct kap_input_log *log)
+{
+    write_waiting(log, false);
+}
+
+static void *write_entries(void *arg)
+{
+    struct kap_input_log *log = arg;
+    const int64_t idle_ns = log->age_ns ? KAP_MIN(KAP_MAX(log->age_ns / SEGMENTS, KAP_S), KAP_MINUTE) : KAP_MINUTE;
+    kap_lock(&log->lock);
+    while (!log->closing) {
+        log->sleeps = log->waiting.n == 0;
+        if (log->sleeps)
+            (void)kap_cond_wait_for(&log->added, &log->lock, idle_ns);
+        const bool is_idle = log->waiting.n == 0;
+        log->sleeps = false;
+        kap_unlock(&log->lock);
+        write_waiting(log, is_idle);
+        kap_lock(&log->lock);
+        if (!log->closing)
+            (void)kap_cond_wait_for(&log->closed, &log->lock, GATHER_NS);
+    }
+    kap_unlock(&log->lock);
+    return NULL;
+}
+
+/* --- figures --- */
+
+struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log)
+{
+    kap_lock(&log->lock);
+    const struct kap_input_log_stats stats = log->stats;
+    kap_unlock(&log->lock);
+    return stats;
+}
+
+bool kap_input_log_warning(struct kap_input_log *log, struct kap_buf *ret)
+{
+    kap_lock(&log->lock);
+    const bool warns = log->stats.left_out && kap_clock_mono(log->clock) - log->left_out_ns < WARNING_NS;
+    if (warns) {
+        kap_buf_adds(ret, "the input log leaves out points, as ");
+        if (log->reason == ABOVE_RATE)
+            kap_buf_addf(ret, "more than %d arrive in a second", KAP_INPUT_LOG_POINTS_A_SECOND);
+        else if (log->reason == DISK_IS_SLOW)
+            kap_buf_adds(ret, "the disk is too slow");
+        else
+            kap_buf_addf(ret, "it cannot be written (%s)", log->failure.msg);
+        kap_buf_adds(ret, ". Tasks get them, but would lack them after a crash, and backtests need InfluxDB for them");
+    }
+    kap_unlock(&log->lock);
+    return warns;
+}
+
+/* --- life --- */
+
+static void add_old_points(void *ctx, int64_t time_ns, const struct kap_line_batch *points)
+{
+    struct kap_input_log *log = ctx;
+    kap_lock(&log->lock);
+    put_points(log, KAP_MAX(time_ns, log->stats.last_ns), points, true);
+    const bool is_full = log->waiting.n >= KEPT_BUFFER_BYTES;
+    kap_unlock(&log->lock);
+    if (is_full)
+        kap_input_log_flush(log);
+}
+
+/* A start that was interrupted has converted the records up to the latest entry. */
+static void convert_old_journal(struct kap_input_log *log)
+{
+    if (!kap_old_journal_read(log->files.folder, log->files.last_ns, add_old_points, log))
+        return;
+    kap_input_log_flush(log);
+    if (log->stats.left_out == 0)
+        kap_old_journal_remove(log->files.folder);
+}
+
+static enum kap_status start(struct kap_input_log *log, const struct kap_input_log_options *opts, struct kap_error *err)
+{
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
+    KAP_TRY(kap_log_files_open(opts->folder, opts->most_bytes, &log->files, err));
+    log->index = log->files.last_index;
+    log->stats.last_ns = log->files.last_ns;
+    convert_old_journal(log);
+    kap_input_log_flush(log);
+    log->has_thread = kap_thread_start(&log->thread, "input log", write_entries, log) == 0;
+    return log->has_thread ? KAP_OK : kap_fail(err, KAP_ELIMIT, "cannot start a thread");
+}
+
+enum kap_status kap_input_log_open(const struct kap_input_log_options *opts, struct kap_input_log **ret,
+                                   struct kap_error *err)
+{
+    struct kap_input_log *log = KAP_NEW(struct kap_input_log);
+    log->clock = opts->clock;
+    log->age_ns = opts->age_ns;
+    log->segment_bytes = KAP_MIN(opts->most_bytes / SEGMENTS, (uint64_t)SEGMENT_BYTES);
+    kap_mutex_init(&log->files_lock, "log/log:files");
+    kap_mutex_init(&log->lock, "log/log");
+    pthread_cond_init(&log->added, NULL);
+    pthread_cond_init(&log->closed, NULL);
+    const enum kap_status st = start(log, opts, err);
+    if (st == KAP_OK)
+        *ret = log;
+    else
+        kap_input_log_close(log);
+    return st;
+}
+
+void kap_input_log_close(struct kap_input_log *log)
+{
+    if (!log)
+        return;
+    kap_lock(&log->lock);
+    log->closing = true;
+    pthread_cond_signal(&log->added);
+    pthread_cond_signal(&log->closed);
+    kap_unlock(&log->lock);
+    if (log->has_thread)
+        kap_thread_join(log->thread);
+    kap_input_log_flush(log);
+    kap_log_files_close(&log->files);
+    kap_logged_writer_free(log->writer);
+    kap_buf_done(&log->waiting);
+    kap_buf_done(&log->writing);
+    pthread_cond_destroy(&log->closed);
+    pthread_cond_destroy(&log->added);
+    kap_mutex_destroy(&log->lock);
+    kap_mutex_destroy(&log->files_lock);
+    kap_free(log);
+}
+
+const char *kap_input_log_folder(const struct kap_input_log *log)
+{
+    return log->files.folder;
+}

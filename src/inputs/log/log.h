@@ -1,0 +1,53 @@
+/* The input log: the points that this server has received, in the order in which its tasks got them. A start continues
+ * from it (stream/engine/recovery.h), and backtests and filling read it (inputs/log/reader.h).
+ *
+ * Points are encoded by the thread that adds them, which never waits for the disk. A thread writes them within a
+ * millisecond, and syncs a segment only when it is sealed: they survive a crash of the process, and the kernel decides
+ * how many survive a power cut. Points above the rate, or that the disk does not take, are left out and counted.
+ * Ownership: the caller's. Threads: any but the control loop. */
+#ifndef KAP_INPUTS_LOG_LOG_H
+#define KAP_INPUTS_LOG_LOG_H
+
+#include "base/clock.h"
+#include "base/data/line.h"
+
+enum {
+    KAP_INPUT_LOG_POINTS_A_SECOND = 200000, /* while the input is above this average, none is logged.. */
+    KAP_INPUT_LOG_BURST_POINTS = 2000000,   /* ..except for a burst of this size */
+};
+
+struct kap_input_log;
+
+struct kap_input_log_options {
+    const char *folder;  /* made if need be */
+    uint64_t most_bytes; /* of all segments; not 0 */
+    int64_t age_ns;      /* by the time of arrival; 0: any */
+    const struct kap_clock *clock;
+};
+
+/* Repairs the folder, and converts the input journal of version 0.2.0 if it has one. */
+enum kap_status kap_input_log_open(const struct kap_input_log_options *opts, struct kap_input_log **ret,
+                                   struct kap_error *err);
+void kap_input_log_close(struct kap_input_log *log); /* NULL is fine */
+const char *kap_input_log_folder(const struct kap_input_log *log);
+
+/* False: points that come now are left out, so their fields need not be kept. */
+bool kap_input_log_wants(struct kap_input_log *log);
+/* `time_ns`: when they arrived; it never decreases. `is_read`: a task reads their database. */
+void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct kap_line_batch *points, bool is_read);
+void kap_input_log_leave_out(struct kap_input_log *log, size_t points); /* that were not wanted */
+/* Records that the checkpoints of all tasks contain the points so far. */
+void kap_input_log_note_stop(struct kap_input_log *log);
+/* Returns when readers find what was added before the call, as far as the disk takes it. */
+void kap_input_log_flush(struct kap_input_log *log);
+
+struct kap_input_log_stats {
+    uint64_t points, left_out; /* since the start */
+    uint64_t bytes, segments;
+    int64_t first_ns, last_ns; /* when its oldest and newest entries were added; 0: it has none */
+};
+struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log);
+/* Appends why points were left out in the last minute. False: none were. */
+bool kap_input_log_warning(struct kap_input_log *log, struct kap_buf *ret);
+
+#endif

@@ -1,0 +1,165 @@
+#include "inputs/log/reader.h"
+
+#include "base/activity.h"
+#include "base/mem.h"
+#include "base/data/binary.h"
+#include "inputs/log/entries.h"
+
+struct segment {
+    unsigned number;
+    uint64_t bytes;
+    struct kap_log_summary summary;
+};
+
+struct kap_log_reader {
+    char *folder;
+    struct segment *v; /* the oldest first */
+    size_t n;
+};
+
+/* --- life --- */
+
+struct kap_log_reader *kap_log_reader_open(const char *folder)
+{
+    size_t n;
+    KAP_AUTO_FREE unsigned *numbers = kap_segment_list(folder, &n);
+    struct kap_log_reader *r = KAP_NEW(struct kap_log_reader);
+    *r = (struct kap_log_reader){ .folder = kap_strdup(folder), .v = KAP_ARRAY(struct segment, n + 1) };
+    for (size_t i = 0; i < n; i++) {
+        struct kap_segment file;
+        if (!kap_segment_open(folder, numbers[i], &file))
+            continue;
+        struct segment *s = &r->v[r->n++];
+        *s = (struct segment){ .number = numbers[i], .bytes = file.bytes };
+        if (!file.is_sealed || !kap_log_summary_read(&file, &s->summary))
+            s->bytes = kap_log_summary_scan(&file, &s->summary);
+        kap_segment_close(&file);
+    }
+    return r;
+}
+
+void kap_log_reader_close(struct kap_log_reader *r)
+{
+    if (!r)
+        return;
+    for (size_t i = 0; i < r->n; i++)
+        kap_log_summary_done(&r->v[i].summary);
+    kap_free(r->v);
+    kap_free(r->folder);
+    kap_free(r);
+}
+
+int64_t kap_log_reader_stop(const struct kap_log_reader *r)
+{
+    int64_t stop_ns = 0;
+    for (size_t i = 0; i < r->n; i++)
+        stop_ns = KAP_MAX(stop_ns, r->v[i].summary.stop_ns);
+    return stop_ns;
+}
+
+/* --- what is worth reading --- */
+
+/* `names` NULL: of any family. */
+static bool is_wanted(const struct kap_log_query *q, const struct kap_logged_names *names,
+                      const struct kap_logged_span *s)
+{
+    return s->points && s->newest_ns >= q->from_ns && s->oldest_ns <= q->to_ns &&
+           (!names || (s->family < names->nfamilies && names->families[s->family].source));
+}
+
+static bool has_wanted(const struct kap_log_query *q, const struct kap_logged_names *names, const struct segment *s)
+{
+    for (size_t i = 0; i < s->summary.nspans && s->summary.last_ns > q->after_ns; i++)
+        if (is_wanted(q, names, &s->summary.spans[i]))
+            return true;
+    return false;
+}
+
+static bool is_entry_wanted(const struct kap_log_query *q, const struct kap_logged_names *names,
+                            const struct kap_entry *e)
+{
+    struct kap_reader in = { .in = e->body };
+    if (!kap_entry_has_points(e) || e->time_ns <= q->after_ns || (q->only_read && e->kind == KAP_ENTRY_UNREAD))
+        return false;
+    for (size_t n = kap_get_count(&in, "spans"); n > 0; n--) {
+        const struct kap_logged_span span = kap_logged_get_span(&in);
+        if (is_wanted(q, names, &span))
+            return true;
+    }
+    return false;
+}
+
+static size_t first_segment(const struct kap_log_reader *r, const struct kap_log_query *q)
+{
+    size_t first = r->n;
+    for (uint64_t bytes = 0; first > 0 && (!q->most_bytes || bytes < q->most_bytes);)
+        bytes += r->v[--first].bytes;
+    return first;
+}
+
+/* --- reading --- */
+
+static void read_names(const struct kap_log_query *q, const struct segment *s, struct kap_segment *file,
+                       struct kap_logged_names *ret)
+{
+    struct kap_entry e;
+    for (size_t i = 0; i < s->summary.nnames; i++) {
+        kap_segment_seek(file, s->summary.names[i]);
+        if (!kap_segment_next(file, &e) || e.kind != KAP_ENTRY_NAMES || !kap_logged_read_names(ret, e.body))
+            break;
+    }
+    for (size_t i = 0; i < ret->nfamilies; i++)
+        ret->families[i].source = q->source_of(q->ctx, &ret->families[i]);
+    kap_progress_made();
+}
+
+/* Entries that were added after the reader was opened may need names that its summary does not list. */
+static bool read_points(const struct kap_log_query *q, const struct segment *s, struct kap_segment *file,
+                        struct kap_logged_names *names,
+                        bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points))
+{
+    struct kap_line_batch batch = { 0 };
+    struct kap_entry e;
+    bool goes_on = true;
+    kap_segment_seek(file, KAP_SEGMENT_FORM_BYTES);
+    while (goes_on && file->at < s->bytes && kap_segment_next(file, &e))
+        if (is_entry_wanted(q, names, &e) && kap_logged_read_points(names, e.body, &batch))
+            goes_on = batch.n == 0 || fn(q->ctx, e.time_ns, &batch);
+    kap_line_batch_done(&batch);
+    return goes_on;
+}
+
+void kap_log_reader_points(const struct kap_log_reader *r, const struct kap_log_query *q,
+                           bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points))
+{
+    bool goes_on = true;
+    for (const struct segment *s = r->v + first_segment(r, q); goes_on && s < r->v + r->n; s++) {
+        struct kap_logged_names names = { .cache = q->cache };
+        struct kap_segment file;
+        if (!has_wanted(q, NULL, s) || !kap_segment_open(r->folder, s->number, &file))
+            continue;
+        read_names(q, s, &file, &names);
+        goes_on = !has_wanted(q, &names, s) || read_points(q, s, &file, &names, fn);
+        kap_logged_names_done(&names);
+        kap_segment_close(&file);
+    }
+}
+
+void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_query *q,
+                          bool (*fn)(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans,
+                                     size_t nspans))
+{
+    bool goes_on = true;
+    for (size_t i = r->n, first = first_segment(r, q); goes_on && i-- > first;) {
+        const struct segment *s = &r->v[i];
+        struct kap_logged_names names = { .cache = q->cache };
+        struct kap_segment file;
+        if (!has_wanted(q, NULL, s) || !kap_segment_open(r->folder, s->number, &file))
+            continue;
+        read_names(q, s, &file, &names);
+        goes_on = !has_wanted(q, &names, s) ||
+                  fn(q->ctx, &names, s->summary.spans, KAP_MIN(s->summary.nspans, names.nfamilies));
+        kap_logged_names_done(&names);
+        kap_segment_close(&file);
+    }
+}

@@ -1,0 +1,36 @@
+/* Reads the input log by measurement and by the time of the data or of their arrival. It only reads files, so it works
+ * in any process, while the server writes. A segment that has been deleted meanwhile is skipped, as is the rest of a damaged one.
+ * Ownership: the caller's. Threads: one at a time. */
+#ifndef KAP_INPUTS_LOG_READER_H
+#define KAP_INPUTS_LOG_READER_H
+
+#include "base/data/logged.h"
+
+struct kap_log_reader;
+
+struct kap_log_query {
+    struct kap_series_cache *cache; /* gets the series that are read */
+    /* NULL: the points of this measurement are not wanted. */
+    const struct kap_source *(*source_of)(void *ctx, const struct kap_logged_family *f);
+    void *ctx;              /* also of the function that gets the result */
+    int64_t from_ns, to_ns; /* of the data, with both ends. Other points of the same writes may come too */
+    int64_t after_ns;       /* only what has arrived later */
+    uint64_t most_bytes;    /* only the newest segments, until they have so many; 0: all */
+    bool only_read;         /* only the points of databases that a task was reading */
+};
+
+struct kap_log_reader *kap_log_reader_open(const char *folder); /* a missing folder is an empty log */
+void kap_log_reader_close(struct kap_log_reader *r);            /* NULL is fine */
+/* The points up to this time of arrival are in the checkpoints of a clean stop; 0: there was none. */
+int64_t kap_log_reader_stop(const struct kap_log_reader *r);
+
+/* Calls fn with the points of each entry, in the order of their arrival. It may take the batch, and leave a zeroed one; its series
+ * then need a pin from before this call. False ends the call. */
+void kap_log_reader_points(const struct kap_log_reader *r, const struct kap_log_query *q,
+                           bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points));
+/* Calls fn with the names of each segment, the newest first, and with its points by family. Reads no points. */
+void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_query *q,
+                          bool (*fn)(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans,
+                                     size_t nspans));
+
+#endif

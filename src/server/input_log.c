@@ -1,0 +1,73 @@
+#include "server/input_log.h"
+
+#include "api/v1/resource.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "config/section_input.h"
+#include "inputs/log/schema.h"
+
+enum { SCHEMA_SERIES = 200000, SCHEMA_VALUES = 100, SCHEMA_VALUES_OF_ONE = 1000 };
+
+struct kap_input_log *kap_daemon_input_log(const struct kap_config *config, const char *data_dir,
+                                           struct kap_engine *engine)
+{
+    const struct kap_config_input *c = kap_config_section(config, "input");
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/input", data_dir);
+    const struct kap_input_log_options options = { folder, kap_config_input_bytes(c), c->age_ns, &kap_clock_system };
+    struct kap_input_log *log = NULL;
+    struct kap_error err;
+    if (options.most_bytes == 0)
+        return NULL;
+    if (kap_input_log_open(&options, &log, &err) == KAP_OK)
+        kap_input_log_attach(log, engine);
+    else
+        kap_log(KAP_LOG_WARN, "input_log", "cannot open the input log", kap_kv_s("err", err.msg));
+    return log;
+}
+
+static const char *flush(void *log)
+{
+    kap_input_log_flush(log);
+    return kap_input_log_folder(log);
+}
+
+static bool warning(void *log, struct kap_buf *ret)
+{
+    return kap_input_log_warning(log, ret);
+}
+
+struct kap_api_input_log kap_daemon_input_log_api(struct kap_input_log *log)
+{
+    return log ? (struct kap_api_input_log){ log, flush, warning } : (struct kap_api_input_log){ 0 };
+}
+
+void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_api_stats *w)
+{
+    const struct kap_input_log_stats s = log ? kap_input_log_stats(log) : (struct kap_input_log_stats){ 0 };
+    kap_api_stat_begin(w, "kapacitor_input_log", NULL);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points", (int64_t)s.points);
+    kap_api_stat(w, KAP_STAT_COUNTER, "points_left_out", (int64_t)s.left_out);
+    kap_api_stat(w, KAP_STAT_GAUGE, "bytes", (int64_t)s.bytes);
+    kap_api_stat(w, KAP_STAT_GAUGE, "seconds", s.first_ns ? (s.last_ns - s.first_ns) / KAP_S : 0);
+    kap_api_stat_end(w);
+}
+
+static void show_schema(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api_input_log *log = &((const struct kap_api *)ctx)->input_log;
+    const struct kap_str measurement = kap_request_query(rq, "measurement");
+    const struct kap_log_schema_query q = { .db = kap_request_query(rq, "db"),
+                                            .rp = kap_request_query(rq, "rp"),
+                                            .measurement = measurement,
+                                            .most_series = SCHEMA_SERIES,
+                                            .most_values = measurement.n ? SCHEMA_VALUES_OF_ONE : SCHEMA_VALUES };
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_log_schema_write(log->flush ? log->flush(log->ctx) : NULL, &q, &j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_input[] = {
+    { "GET", "/input/schema", show_schema, KAP_FOR_API, 0, "db rp measurement" },
+    { 0 },
+};

@@ -1,0 +1,17 @@
+/* The input log in the server: its configuration, its route and its statistics. Each function accepts NULL for a server
+ * without a log. */
+#ifndef KAP_SERVER_INPUT_LOG_H
+#define KAP_SERVER_INPUT_LOG_H
+
+#include "api/v1/api.h"
+#include "inputs/log/feed.h"
+
+/* NULL: the configuration asks for none, or it cannot be opened, which is logged. */
+struct kap_input_log *kap_daemon_input_log(const struct kap_config *config, const char *data_dir,
+                                           struct kap_engine *engine);
+struct kap_api_input_log kap_daemon_input_log_api(struct kap_input_log *log);
+void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_api_stats *w);
+
+extern const struct kap_route kap_routes_input[]; /* their context is a struct kap_api */
+
+#endif

@@ -1,0 +1,467 @@
+/* The input log: what was added is read back, by measurement and time, also after a crash, damage and a full disk. */
+#include "seeded.h"
+#include "storage/dir.h"
+
+#include "base/duration.h"
+#include "base/data/packed.h"
+#include "inputs/log/entries.h"
+#include "inputs/log/log.h"
+#include "inputs/log/own_series.h"
+#include "inputs/log/reader.h"
+#include "inputs/log/schema.h"
+#include "storage/damage.h"
+#include "storage/journal.h"
+
+#include <sys/stat.h>
+
+#define START_NS (1700000000 * KAP_S)
+
+static _Atomic int64_t now_ns;
+
+static int64_t read_clock(void *ctx)
+{
+    return now_ns;
+}
+
+static const struct kap_clock test_clock = { read_clock, read_clock, NULL };
+
+struct writer {
+    struct kap_input_log *log;
+    struct kap_own_series series;
+    struct kap_line_parser *parser;
+    struct kap_line_batch batch;
+};
+
+static void open_log(struct writer *w, uint64_t most_bytes, int64_t age_ns)
+{
+    struct kap_error err;
+    *w = (struct writer){ .parser = kap_line_parser_new() };
+    kap_own_series_init(&w->series);
+    OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, most_bytes, age_ns, &test_clock }, &w->log, &err),
+       &err);
+}
+
+static void close_log(struct writer *w)
+{
+    kap_input_log_close(w->log);
+    kap_line_batch_done(&w->batch);
+    kap_line_parser_free(w->parser);
+    kap_own_series_done(&w->series);
+}
+
+static void parse(struct writer *w, const char *lines)
+{
+    struct kap_error err;
+    OK(kap_line_parse(w->parser, w->series.cache, kap_own_series_source(&w->series, KAP_STR("d"), KAP_STR("r")),
+                      kap_str(lines), &(struct kap_line_options){ .unit_ns = 1 }, &w->batch, &err),
+       &err);
+}
+
+static void add(struct writer *w, const char *lines)
+{
+    parse(w, lines);
+    kap_input_log_add(w->log, ++now_ns, &w->batch, true);
+    kap_input_log_flush(w->log);
+}
+
+static void write_lines(const struct kap_line_batch *b, struct kap_buf *out)
+{
+    for (size_t i = 0; i < b->n; i++) {
+        struct kap_line_room room;
+        struct kap_point p;
+        kap_line_batch_point(b, i, &room, &p);
+        kap_line_write(out, &p, 1);
+    }
+}
+
+struct reading {
+    struct kap_own_series series;
+    const char *measurement; /* NULL: all */
+    struct kap_buf lines;
+};
+
+static const struct kap_source *source_of(void *ctx, const struct kap_logged_family *f)
+{
+    struct reading *r = ctx;
+    return !r->measurement || kap_str_is(f->name, r->measurement) ? kap_own_series_source(&r->series, f->db, f->rp)
+                                                                  : NULL;
+}
+
+static bool take(void *ctx, int64_t arrived_ns, struct kap_line_batch *points)
+{
+    write_lines(points, &((struct reading *)ctx)->lines);
+    return true;
+}
+
+static char *read_lines(const char *measurement, int64_t from_ns, int64_t to_ns)
+{
+    struct reading r = { .measurement = measurement };
+    kap_own_series_init(&r.series);
+    struct kap_log_reader *reader = kap_log_reader_open(test_dir);
+    kap_log_reader_points(reader, &(struct kap_log_query){ r.series.cache, source_of, &r, from_ns, to_ns }, take);
+    kap_log_reader_close(reader);
+    kap_own_series_done(&r.series);
+    return kap_buf_take(&r.lines);
+}
+
+static void has(const char *lines)
+{
+    KAP_AUTO_FREE char *all = read_lines(NULL, INT64_MIN, INT64_MAX);
+    assert_string_equal(all, lines);
+}
+
+static int begin(void **state)
+{
+    now_ns = START_NS;
+    return make_test_dir(state);
+}
+
+static void random_line(struct kap_random *r, struct kap_buf *out)
+{
+    kap_buf_addf(out, "%s%s ", ONE_OF(r, "a", "b", "c\\ d"), ONE_OF(r, "", ",h=1", ",h=2,i=x\\,y", ",i=x\\,y,h=2"));
+    const uint64_t n = kap_random_below(r, 30) ? 1 + kap_random_below(r, 3) : KAP_LINE_FIELDS + kap_random_below(r, 3);
+    for (uint64_t k = 0; k < n; k++)
+        kap_buf_addf(out, "%sf%d=%s", k ? "," : "", (int)k,
+                     ONE_OF(r, "1", "-0.25", "1e300", "7i", "-9223372036854775808i", "t", "f", "\"\"", "\"x \\\" y\""));
+    kap_buf_addf(out, " %s\n", ONE_OF(r, "0", "5", "6", "-9223372036854775806", "9223372036854775806"));
+}
+
+static void check_round_trip(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf all = { 0 }, lines = { 0 };
+    struct writer w;
+    assert_int_equal(remove_tree(test_dir), 0);
+    open_log(&w, 1 << 20, 0);
+    for (int i = 0; i < 20; i++) {
+        kap_buf_reset(&lines);
+        for (uint64_t n = 1 + kap_random_below(r, 200); n > 0; n--)
+            random_line(r, &lines);
+        add(&w, lines.p);
+        write_lines(&w.batch, &all);
+    }
+    has(all.p);
+    close_log(&w);
+    has(all.p);
+}
+
+TEST(random_points_come_back_in_their_order)
+{
+    for_seeds(10, check_round_trip);
+}
+
+/* The checksum keeps damage from the decoder, but a file may have been made by anybody. */
+static void check_changed_blocks(struct kap_random *r)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, names = { 0 }, points = { 0 };
+    struct writer w = { .parser = kap_line_parser_new() };
+    struct kap_logged_writer *writer = kap_logged_writer_new();
+    kap_own_series_init(&w.series);
+    for (int i = 0; i < 10; i++)
+        random_line(r, &lines);
+    parse(&w, lines.p);
+    const struct kap_logged_blocks blocks = kap_logged_write(writer, &w.batch);
+    kap_buf_add(&names, blocks.names);
+    kap_buf_add(&points, blocks.spans);
+    kap_buf_add(&points, blocks.points);
+    struct kap_buf *changed = kap_random_below(r, 2) ? &names : &points;
+    changed->p[kap_random_below(r, changed->n)] = (char)kap_random_below(r, 256);
+    changed->n -= kap_random_below(r, 2);
+    struct kap_logged_names read = { .cache = w.series.cache };
+    (void)kap_logged_read_names(&read, kap_buf_str(&names));
+    for (size_t i = 0; i < read.nfamilies; i++)
+        read.families[i].source = kap_own_series_source(&w.series, KAP_STR("d"), KAP_STR("r"));
+    if (!kap_logged_read_points(&read, kap_buf_str(&points), &w.batch))
+        assert_int_equal(w.batch.n, 0);
+    write_lines(&w.batch, &lines);
+    kap_logged_names_done(&read);
+    kap_logged_writer_free(writer);
+    close_log(&w);
+}
+
+TEST(changed_blocks_are_refused_or_read_within_their_bounds)
+{
+    for_seeds(2000, check_changed_blocks);
+}
+
+TEST(a_series_is_stored_once_in_a_segment)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    add(&w, "measurement,host=a-long-name-of-a-host,region=a-long-name-of-a-region a_long_name_of_a_field=1 1");
+    const uint64_t first = kap_input_log_stats(w.log).bytes;
+    add(&w, "measurement,region=a-long-name-of-a-region,host=a-long-name-of-a-host a_long_name_of_a_field=2 2");
+    assert_int_equal(kap_input_log_stats(w.log).bytes - first, KAP_ENTRY_HEAD_BYTES + 5 + 3 + sizeof(double));
+    close_log(&w);
+}
+
+TEST(entries_are_numbered_across_segments_and_starts)
+{
+    uint64_t index = 0;
+    for (unsigned number = 1; number <= 2; number++) {
+        struct writer w;
+        struct kap_segment s;
+        struct kap_entry e;
+        open_log(&w, 1 << 30, 0);
+        add(&w, "m v=1 1");
+        kap_input_log_note_stop(w.log);
+        close_log(&w);
+        assert_true(kap_segment_open(test_dir, number, &s) && s.is_sealed);
+        static const uint8_t kinds[] = { KAP_ENTRY_BEGIN, KAP_ENTRY_NAMES, KAP_ENTRY_POINTS, KAP_ENTRY_STOP };
+        for (size_t i = 0; i < sizeof kinds; i++)
+            assert_true(kap_segment_next(&s, &e) && e.kind == kinds[i] && e.index == ++index && e.term == 1);
+        kap_segment_close(&s);
+    }
+    struct kap_log_reader *r = kap_log_reader_open(test_dir);
+    assert_int_equal(kap_log_reader_stop(r), now_ns);
+    kap_log_reader_close(r);
+}
+
+TEST(is_read_by_measurement_and_time)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    add(&w, "a v=1 10\nb s=\"x\" 20\na v=2 11");
+    add(&w, "a v=3 20\nb v=4 10");
+    KAP_AUTO_FREE char *early = read_lines("a", 0, 10), *late = read_lines("a", 12, 20), *none = read_lines("c", 0, 99);
+    assert_string_equal(early, "a v=1 10\na v=2 11\n");
+    assert_string_equal(late, "a v=3 20\n");
+    assert_string_equal(none, "");
+    close_log(&w);
+}
+
+/* Leaves a segment with two writes, as a crash does or as a stop does. Returns its path. */
+static char *two_writes(bool is_sealed, off_t *ret_first, off_t *ret_second)
+{
+    struct writer w;
+    KAP_AUTO_FREE char *sealed = kap_segment_path(test_dir, 1, true);
+    char *path = kap_segment_path(test_dir, 1, is_sealed);
+    assert_int_equal(remove_tree(test_dir), 0);
+    open_log(&w, 1 << 30, 0);
+    add(&w, "m v=1 1");
+    *ret_first = (off_t)kap_input_log_stats(w.log).bytes;
+    add(&w, "m v=2 2");
+    *ret_second = (off_t)kap_input_log_stats(w.log).bytes;
+    close_log(&w);
+    assert_true(is_sealed || (rename(sealed, path) == 0 && truncate(path, *ret_second) == 0));
+    return path;
+}
+
+/* Returns the number of damage reports. */
+static unsigned goes_on_with(const char *lines)
+{
+    const unsigned before = kap_damage_count();
+    for (int i = 0; i < 2; i++) {
+        struct writer w;
+        open_log(&w, 1 << 30, 0);
+        if (i == 0)
+            add(&w, "m v=3 3");
+        close_log(&w);
+        has(lines);
+    }
+    return kap_damage_count() - before;
+}
+
+TEST(a_torn_end_is_cut_off_without_a_report)
+{
+    off_t first, second = 2;
+    for (off_t bytes = 0; bytes <= second; bytes += bytes < 20 ? 7 : 13) {
+        KAP_AUTO_FREE char *path = two_writes(false, &first, &second);
+        assert_int_equal(truncate(path, bytes), 0);
+        assert_int_equal(goes_on_with(bytes < first    ? "m v=3 3\n"
+                                      : bytes < second ? "m v=1 1\nm v=3 3\n"
+                                                       : "m v=1 1\nm v=2 2\nm v=3 3\n"),
+                         0);
+    }
+}
+
+static void change_byte(const char *path, off_t at, char to)
+{
+    FILE *f = fopen(path, "r+");
+    assert_true(f && fseeko(f, at, SEEK_SET) == 0 && fputc(to, f) != EOF && fclose(f) == 0);
+}
+
+TEST(damage_is_reported_once_and_costs_the_rest_of_the_segment)
+{
+    off_t first, second;
+    for (int is_sealed = 0; is_sealed < 2; is_sealed++) {
+        KAP_AUTO_FREE char *path = two_writes(is_sealed, &first, &second);
+        change_byte(path, second - 1, 'x');
+        assert_int_equal(goes_on_with("m v=1 1\nm v=3 3\n"), 1);
+    }
+    KAP_AUTO_FREE char *path = two_writes(true, &first, &second);
+    assert_int_equal(truncate(path, first), 0);
+    assert_int_equal(goes_on_with("m v=1 1\nm v=3 3\n"), 1);
+}
+
+TEST(a_segment_of_another_format_stays_as_it_is)
+{
+    off_t first, second;
+    struct stat st;
+    KAP_AUTO_FREE char *path = two_writes(true, &first, &second);
+    change_byte(path, KAP_SEGMENT_FORM_BYTES - 2, '2');
+    assert_int_equal(goes_on_with("m v=3 3\n"), 0);
+    assert_true(stat(path, &st) == 0 && st.st_size > second);
+}
+
+TEST(the_oldest_segments_go_by_size)
+{
+    struct writer w;
+    open_log(&w, 1 << 20, 0);
+    for (int i = 0; i < 300; i++) {
+        KAP_AUTO_FREE char *line = kap_asprintf("m s=\"%010000d\" %d", 0, i);
+        add(&w, line);
+        assert_in_range(kap_input_log_stats(w.log).bytes, KAP_MIN(i * 10000, 900000), 1 << 20);
+    }
+    KAP_AUTO_FREE char *old = read_lines("m", 0, 190), *new = read_lines("m", 299, 299);
+    assert_true(!*old && *new);
+    close_log(&w);
+}
+
+TEST(the_oldest_segments_go_by_the_time_of_their_arrival)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 24 * KAP_HOUR);
+    add(&w, "m v=1 1");
+    now_ns += 23 * KAP_HOUR;
+    add(&w, "m v=2 2");
+    has("m v=1 1\nm v=2 2\n");
+    now_ns += 2 * KAP_HOUR;
+    kap_input_log_flush(w.log);
+    has("m v=2 2\n");
+    close_log(&w);
+}
+
+static void warns(const struct writer *w, const char *part)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    assert_int_equal(kap_input_log_warning(w->log, &text), part != NULL);
+    assert_true(!part || strstr(text.p, part));
+}
+
+TEST(points_above_the_rate_are_left_out_with_a_warning)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    add(&w, "m v=1 1");
+    warns(&w, NULL);
+    kap_input_log_leave_out(w.log, KAP_INPUT_LOG_BURST_POINTS + 2 * KAP_INPUT_LOG_POINTS_A_SECOND);
+    now_ns += KAP_S;
+    assert_false(kap_input_log_wants(w.log));
+    add(&w, "m v=2 2");
+    warns(&w, "more than 200000 arrive in a second");
+    now_ns += KAP_MINUTE;
+    add(&w, "m v=3 3");
+    warns(&w, NULL);
+    has("m v=1 1\nm v=3 3\n");
+    close_log(&w);
+}
+
+TEST(a_hundred_thousand_points_a_second_are_within_the_rate)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 };
+    struct writer w;
+    open_log(&w, 4 << 20, 0);
+    for (int i = 0; i < 10000; i++)
+        kap_buf_addf(&lines, "m,h=%d v=1i 1\n", i);
+    parse(&w, lines.p);
+    for (int i = 0; i < 250; i++) {
+        kap_input_log_add(w.log, now_ns += KAP_S / 10, &w.batch, true);
+        kap_input_log_flush(w.log);
+    }
+    assert_int_equal(kap_input_log_stats(w.log).points, 2500000);
+    close_log(&w);
+}
+
+TEST(a_full_disk_costs_the_points_of_that_time)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    add(&w, "m v=1 1");
+    limit_files(kap_input_log_stats(w.log).bytes + 10);
+    add(&w, "n v=2 2");
+    limit_files(RLIM_INFINITY);
+    warns(&w, "it cannot be written");
+    assert_int_equal(kap_input_log_stats(w.log).left_out, 1);
+    now_ns += 2 * KAP_S;
+    add(&w, "n v=4 4");
+    close_log(&w);
+    assert_int_equal(goes_on_with("m v=1 1\nn v=4 4\nm v=3 3\n"), 0);
+}
+
+TEST(the_journal_of_0_2_0_is_converted_once)
+{
+    KAP_AUTO_BUF struct kap_buf record = { 0 };
+    struct writer w = { .parser = kap_line_parser_new() };
+    struct kap_journal *j;
+    struct kap_error err;
+    kap_own_series_init(&w.series);
+    parse(&w, "m,h=a v=1 1\nm,h=b v=2i 2");
+    kap_buf_adds(&record, "\001d\001r");
+    kap_packed_write(&w.batch, &record);
+    close_log(&w);
+    OK(kap_journal_open(&(struct kap_journal_options){ .folder = test_dir, .most_bytes = 1 << 20 }, &j, &err), &err);
+    (void)kap_journal_add(j, START_NS - 5, kap_buf_str(&record));
+    OK(kap_journal_flush(j, &err), &err);
+    kap_journal_close(j);
+    open_log(&w, 1 << 30, 0);
+    assert_int_equal(kap_input_log_stats(w.log).last_ns, START_NS - 5); /* checkpoints have positions in it */
+    close_log(&w);
+    KAP_AUTO_FREE char *path = test_path("00000001.journal");
+    assert_int_not_equal(access(path, F_OK), 0);
+    assert_int_equal(goes_on_with("m,h=a v=1 1\nm,h=b v=2i 2\nm v=3 3\n"), 0);
+}
+
+static void schema_is(struct kap_log_schema_query q, const char *want)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &text, false);
+    kap_log_schema_write(test_dir, &q, &j);
+    for (size_t i = 0; i < text.n; i++)
+        text.p[i] = text.p[i] == '"' ? '\'' : text.p[i];
+    STR_EQ(kap_buf_str(&text), want);
+}
+
+TEST(the_schema_has_all_segments)
+{
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    add(&w, "m,h=c w=1i 3000000000\nm,h=b v=1 2000000000\nother v=1 1");
+    close_log(&w);
+    open_log(&w, 1 << 30, 0);
+    add(&w, "m,h=b w=\"x\" 1000000000\nm,h=a,a=b v=1 2000000000");
+#define M(truncated, series, tags) \
+    "{'truncated':" truncated \
+    ",'databases':[{'name':'d','policies':[{'name':'r','measurements':[{'name':'m','series':" series \
+    ",'points':4,'from':'1970-01-01T00:00:01Z','to':'1970-01-01T00:00:03Z','fields':[{'name':'v','type':'float'}," \
+    "{'name':'w','type':'integer'},{'name':'w','type':'string'}],'tags':[" tags "]}]}]}]}"
+    schema_is((struct kap_log_schema_query){ .measurement = KAP_STR("m"), .most_series = 3, .most_values = 2 },
+              M("false", "3", "{'name':'a','values':['b'],'count':1},{'name':'h','values':['a','b'],'count':3}"));
+    schema_is((struct kap_log_schema_query){ .measurement = KAP_STR("m"), .most_series = 1, .most_values = 2 },
+              M("true", "1", "{'name':'h','values':['b'],'count':1}"));
+    schema_is((struct kap_log_schema_query){ .rp = KAP_STR("x") }, "{'truncated':false,'databases':[]}");
+    close_log(&w);
+}
+
+int main(void)
+{
+#define IN_DIR(name) cmocka_unit_test_setup_teardown(name, begin, drop_test_dir)
+    const struct CMUnitTest tests[] = {
+        IN_DIR(random_points_come_back_in_their_order),
+        IN_DIR(changed_blocks_are_refused_or_read_within_their_bounds),
+        IN_DIR(a_series_is_stored_once_in_a_segment),
+        IN_DIR(entries_are_numbered_across_segments_and_starts),
+        IN_DIR(is_read_by_measurement_and_time),
+        IN_DIR(a_torn_end_is_cut_off_without_a_report),
+        IN_DIR(damage_is_reported_once_and_costs_the_rest_of_the_segment),
+        IN_DIR(a_segment_of_another_format_stays_as_it_is),
+        IN_DIR(the_oldest_segments_go_by_size),
+        IN_DIR(the_oldest_segments_go_by_the_time_of_their_arrival),
+        IN_DIR(points_above_the_rate_are_left_out_with_a_warning),
+        IN_DIR(a_hundred_thousand_points_a_second_are_within_the_rate),
+        IN_DIR(a_full_disk_costs_the_points_of_that_time),
+        IN_DIR(the_journal_of_0_2_0_is_converted_once),
+        IN_DIR(the_schema_has_all_segments),
+    };
+    return RUN_TESTS(tests);
+}
