@@ -402,7 +402,8 @@ static const struct kap_prop task_props[] = {
         "Tasks delete the state of groups that have had no data for this long, such as those of removed hosts. 0: "
         "never."),
     SET(BOOL, struct kap_config_task, fill, "fill", "true",
-        "Fill the windows of stream tasks that begin, or have missed data, with the past from InfluxDB."),
+        "Fill the windows of stream tasks that begin, or have missed data, with the past from the input log and "
+        "InfluxDB."),
     SET(BOOL, struct kap_config_task, keep_level_on_error, "keep-level-on-error", "true",
         "A point for which no condition of an alert can be evaluated leaves its level as it is: the default of "
         "keepLevelOnError()."),

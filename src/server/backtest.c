@@ -136,6 +136,7 @@ static enum kap_status run(struct work *w, struct kap_error *err)
     b.cache_bytes = cache_bytes;
     b.hostname = root->hostname;
     b.single_messages = (unsigned)KAP_MIN(KAP_MAX(alert->single_messages, 0), INT32_MAX);
+    b.log = json_string_value(json_object_get(w->tree, "log"));
     b.influxdb = w->influxdb;
     enum kap_status st = kap_backtest_read(w->tree, &own, &b, err);
     if (st == KAP_OK)

@@ -176,6 +176,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                        .checkpoints = d->checkpoints,
                                        .checkpoint_interval_ns = task->snapshot_interval_ns,
                                        .fill = { .influxdb = task->fill ? d->influxdb : NULL,
+                                                 .log = d->input_log,
                                                  .services = &d->services.api,
                                                  .budget_bytes = KAP_MAX(task->memory_budget, 0) } };
     kap_daemon_task_links(d, &tasks);

@@ -1,6 +1,6 @@
 /* The state of stream tasks from the past. A task that begins without the state of another member continues from its latest
  * checkpoint, or begins without state. Its windows then lack the points of the time in between. They are read from
- * InfluxDB first, while the input is held:
+ * the input log and InfluxDB first, while the input is held:
  *
  *  1. kap_fill_begin() holds the input. The task seeks, as if another member had its state.
  *  2. A thread reads what the nodes need (inputs/backfill/fill.h): the shortest past first, for all tasks together that read the same.
@@ -19,6 +19,7 @@
 #include "stream/engine/holdings.h"
 #include "inputs/backfill/fill.h"
 #include "inputs/backfill/sources.h"
+#include "inputs/log/log.h"
 #include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/reach.h"
 #include "tasks/checkpoint.h"
@@ -42,6 +43,8 @@ struct kap_fill {
     struct kap_task_begin from;  /* how it begins without a past */
     struct kap_holding *holding; /* NULL: `from` has held input */
     char *sources;               /* what it reads */
+    bool reads_influxdb, reads_log;
+    int64_t held_ns; /* by the wall clock: the points that arrive later are held */
     int64_t reach_ns;
     int64_t due_ns, next_ns; /* monotonic: it begins in any case; it is read, or begins, not before */
     enum { WAITS, IS_READ, IS_READY, HAS_BEGUN } step;
@@ -148,14 +151,14 @@ static bool needs_past(const struct kap_tasks *t, const struct kap_definition *d
     const struct kap_graph_reach reach = kap_graph_reach(graph, 1);
     const bool is_held = kap_hold_is_of_reload(from->held.hold);
     if (reach.unlimited)
-        kap_log(KAP_LOG_INFO, "task_store", "task is not filled from InfluxDB: a node needs all points that ever came",
+        kap_log(KAP_LOG_INFO, "task_store", "task is not filled: a node needs all points that ever came",
                 kap_kv_n("task", def->id), kap_kv_s("node", reach.unlimited->name));
     if (reach.ns == 0 || reach.unlimited)
         return false;
     *reach_ns = is_held || is_reloaded(t, def->id) ? reach_after_reload(t, def, graph) : reach.ns;
     if (*reach_ns == 0 || !is_held || has_room_for_reload(t->fills))
         return *reach_ns > 0;
-    kap_log(KAP_LOG_WARN, "task_store", "changed nodes are not filled from InfluxDB: too many reloads wait for it",
+    kap_log(KAP_LOG_WARN, "task_store", "changed nodes are not filled: too many reloads wait for it",
             kap_kv_n("task", def->id), kap_kv_i("limit", RELOADS_MAX));
     return false;
 }
@@ -164,9 +167,13 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
                     const struct kap_task_begin *from, struct kap_fill **ret)
 {
     int64_t reach_ns;
-    if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->is_last ||
-        kap_influxdb_check(all->tasks->opt.fill.influxdb, KAP_STR(""), NULL) != KAP_OK ||
-        !needs_past(all->tasks, def, graph, from, &reach_ns))
+    if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->is_last)
+        return false;
+    const struct kap_task_filling *opt = &all->tasks->opt.fill;
+    const bool reads_influxdb = kap_influxdb_check(opt->influxdb, KAP_STR(""), NULL) == KAP_OK;
+    /* After a restart the checkpoint and the recovery have all points of the log. */
+    const bool reads_log = opt->log && !from->is_restart && !from->held.recovery;
+    if ((!reads_influxdb && !reads_log) || !needs_past(all->tasks, def, graph, from, &reach_ns))
         return false;
     char *sources = name_sources(graph);
     if (!sources)
@@ -177,6 +184,8 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
                             .def = kap_definition_ref(def),
                             .from = *from,
                             .sources = sources,
+                            .reads_influxdb = reads_influxdb,
+                            .reads_log = reads_log,
                             .reach_ns = reach_ns,
                             .due_ns = now_ns() + all->limit_ns,
                             .past = { .id = def->id, .graph = kap_graph_ref(graph) } };
@@ -187,6 +196,7 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
         f->from.held.hold = kap_holding_points(f->holding);
         f->from.held.since = 1;
     }
+    f->held_ns = from->held_ns ? from->held_ns : kap_clock_wall(all->tasks->opt.clock);
     return true;
 }
 
@@ -275,12 +285,18 @@ static enum kap_status prepare(const struct kap_past_fill *by, struct kap_fill *
 static enum kap_status read_group(struct kap_fills *all, struct kap_error *err)
 {
     const struct kap_task_filling *opt = &all->tasks->opt.fill;
-    const struct kap_past_fill by = { .influxdb = opt->influxdb,
-                                      .services = opt->services,
-                                      .budget_bytes = opt->budget_bytes,
-                                      .now_ns = kap_clock_wall(all->tasks->opt.clock),
-                                      .cancel = &all->cancel };
+    const struct kap_fill *first = all->group[0];
+    struct kap_past_fill by = { .log = first->reads_log ? kap_input_log_folder(opt->log) : NULL,
+                                .influxdb = first->reads_influxdb ? opt->influxdb : NULL,
+                                .services = opt->services,
+                                .budget_bytes = opt->budget_bytes,
+                                .now_ns = kap_clock_wall(all->tasks->opt.clock),
+                                .cancel = &all->cancel };
     struct kap_past_task *tasks[AT_A_TIME];
+    if (by.log)
+        kap_input_log_flush(opt->log);
+    for (size_t i = 0; i < all->n; i++) /* Held points are left to the live task, so that their alerts are sent. */
+        by.log_until_ns = KAP_MAX(by.log_until_ns, all->group[i]->held_ns);
     for (size_t i = 0; i < all->n; i++) {
         KAP_TRY(prepare(&by, all->group[i], err));
         tasks[i] = &all->group[i]->past;
@@ -313,6 +329,12 @@ static bool is_wanted(const struct kap_fill *f)
     return r.seeking && r.run_ns == f->def->run_ns;
 }
 
+static void note_failure(struct kap_fills *all, const char *why)
+{
+    if (all->unfilled++ == 0)
+        all->why = kap_strdup(why);
+}
+
 static void note_result(struct kap_fills *all, const struct kap_fill *f)
 {
     if (!is_wanted(f))
@@ -322,8 +344,7 @@ static void note_result(struct kap_fills *all, const struct kap_fill *f)
         return;
     }
     const bool is_known = f->step != IS_READ && f->past.err.msg[0];
-    if (all->unfilled++ == 0)
-        all->why = kap_strdup(is_known ? f->past.err.msg : "InfluxDB has not answered in time");
+    note_failure(all, is_known ? f->past.err.msg : "InfluxDB has not answered in time");
 }
 
 static void release_fill(void *f)
@@ -386,6 +407,12 @@ static void drop_begun(struct kap_fills *all)
         all->last = &(*all->last)->next;
 }
 
+static bool reads_the_same(const struct kap_fill *a, const struct kap_fill *b)
+{
+    return a->reads_log == b->reads_log && a->reads_influxdb == b->reads_influxdb &&
+           strcmp(a->sources, b->sources) == 0;
+}
+
 /* The one that needs the shortest past, and those that read the same and need not much more. */
 static void choose_group(struct kap_fills *all)
 {
@@ -401,8 +428,7 @@ static void choose_group(struct kap_fills *all)
     }
     const int64_t most_ns = shortest ? KAP_MAX(shortest->reach_ns, SHORT_NS / LONGER) : 0;
     for (struct kap_fill *f = all->first; f && shortest && all->n < AT_A_TIME; f = f->next) {
-        if (f->step != WAITS || f->next_ns > now || f->reach_ns / LONGER > most_ns ||
-            strcmp(f->sources, shortest->sources) != 0)
+        if (f->step != WAITS || f->next_ns > now || f->reach_ns / LONGER > most_ns || !reads_the_same(f, shortest))
             continue;
         f->step = IS_READ;
         all->group[all->n++] = f;
@@ -425,7 +451,11 @@ static void end_read(struct kap_fills *all)
         const bool again = is_read_again(all, f);
         if (all->status != KAP_OK)
             f->past.err = all->err;
-        f->step = again ? WAITS : IS_READY;
+        const bool tries_log = !again && all->status != KAP_OK && f->reads_influxdb && f->reads_log;
+        if (tries_log)
+            note_failure(all, f->past.err.msg);
+        f->reads_influxdb = f->reads_influxdb && !tries_log;
+        f->step = again || tries_log ? WAITS : IS_READY;
         f->next_ns = again ? now_ns() + AGAIN_NS : 0;
     }
     all->n = 0;
@@ -449,11 +479,11 @@ static void report(struct kap_fills *all)
 {
     const int64_t took_ns = now_ns() - all->since_ns;
     if (all->unfilled)
-        kap_log(KAP_LOG_WARN, "task_store", "tasks begin without the past: it could not be read from InfluxDB",
+        kap_log(KAP_LOG_WARN, "task_store", "tasks begin without the past that InfluxDB has: it could not be read",
                 kap_kv_i("tasks", (int64_t)all->unfilled), kap_kv_s("err", all->why), kap_kv_d("after", took_ns));
     if (all->filled)
-        kap_log(KAP_LOG_INFO, "task_store", "tasks were filled with the past from InfluxDB",
-                kap_kv_i("tasks", (int64_t)all->filled), kap_kv_d("after", took_ns));
+        kap_log(KAP_LOG_INFO, "task_store", "tasks were filled with the past", kap_kv_i("tasks", (int64_t)all->filled),
+                kap_kv_d("after", took_ns));
     all->filled = all->unfilled = 0;
     kap_free(KAP_STEAL(all->why));
 }
@@ -509,7 +539,7 @@ struct kap_fills *kap_fills_new(struct kap_tasks *t)
     pthread_cond_init(&all->changed, NULL);
     if (kap_thread_start(&all->thread, "filling", fills_main, all) == 0)
         return all;
-    kap_log(KAP_LOG_WARN, "task_store", "tasks are not filled from InfluxDB: cannot start a thread");
+    kap_log(KAP_LOG_WARN, "task_store", "tasks are not filled: cannot start a thread");
     kap_holdings_done(&all->holdings);
     kap_mutex_destroy(&all->lock);
     pthread_cond_destroy(&all->changed);

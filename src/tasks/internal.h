@@ -77,8 +77,9 @@ struct kap_tasks {
     kap_mutex lock;                    /* of the tables; held shortly */
     struct kap_map *tasks, *templates; /* struct kap_task_entry */
     bool started;                      /* tasks are to run */
-    struct kap_recovery *recovery;     /* for the tasks that kap_tasks_start_from() starts; under the change lock */
-    uint64_t generation;               /* of the latest start; under the table's lock */
+    bool restarts;                 /* kap_tasks_start_from() is starting tasks; under the change lock, as is the next */
+    struct kap_recovery *recovery; /* for these tasks; NULL: there is none */
+    uint64_t generation;           /* of the latest start; under the table's lock */
     /* changes of other members */
     kap_mutex queue_lock;
     pthread_cond_t queued;

@@ -53,6 +53,7 @@ enum kap_status kap_tasks_run(struct kap_tasks *t, struct kap_definition *def, s
         return KAP_OK;
     kap_tasks_unpark(t, def);
     const struct kap_task_begin from = { .held.recovery = kap_recovery_ref(t->recovery),
+                                         .is_restart = t->restarts,
                                          .release = release_recovery,
                                          .release_ctx = t->recovery };
     return begin(t, def, &from, err);

@@ -112,8 +112,10 @@ void kap_tasks_start_from(struct kap_tasks *t, struct kap_recovery *recovery)
 {
     kap_lock(&t->change);
     t->started = true;
+    t->restarts = true;
     t->recovery = recovery;
     kap_tasks_apply_placement(t);
+    t->restarts = false;
     t->recovery = NULL;
     kap_unlock(&t->change);
 }

@@ -20,11 +20,13 @@ struct kap_registry; /* lang/pipeline/graph.h */
 struct kap_deadman;  /* lang/tick/tick.h */
 struct kap_influxdb; /* net/influxdb/influxdb.h */
 struct kap_tasks;
+struct kap_input_log;
 struct kap_task_copy;
 
-/* Stream tasks that begin without the state of another member get it from InfluxDB: see tasks/fill.c. */
+/* Stream tasks that begin without the state of another member get it from the past: see tasks/fill.c. */
 struct kap_task_filling {
     struct kap_influxdb *influxdb;       /* NULL: they are not filled */
+    struct kap_input_log *log;           /* NULL: there is none */
     const struct kap_services *services; /* of nodes */
     int64_t budget_bytes;                /* that the state of a task may take; 0: any */
     int64_t limit_ns;                    /* after which a task begins in any case; 0: 30 s */
@@ -108,13 +110,15 @@ struct kap_task_begin {
     struct kap_str state;   /* of another member; "" with has_state: it was empty */
     bool has_state;         /* false: this member's latest checkpoint, if there is one */
     struct kap_held held;   /* and what came since, but for what the state has seen */
+    int64_t held_ns;        /* by the wall clock: since then it is held; 0: since a moment ago, or not at all */
+    bool is_restart;        /* it ran in the previous process, and no other member has continued it */
     bool is_last;           /* the past of this task was read, or cannot be: it begins now */
-    int64_t filled_from_ns; /* the state has points from InfluxDB, from then on; 0: none */
+    int64_t filled_from_ns; /* the state has points of the past, from then on; 0: none */
     /* Called once, on any thread, when neither of them is needed any more. May be NULL. */
     void (*release)(void *ctx);
     void *release_ctx;
 };
-/* Whether tasks without a state get it from InfluxDB. One member does so, and the others take the state from there. */
+/* Whether tasks without a state get it from the past. One member does so, and the others take the state from there. */
 bool kap_tasks_fill(const struct kap_tasks *t);
 /* Starts a task that seeks, unless it has been stopped or started anew meanwhile. */
 void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, const struct kap_task_begin *from);

@@ -6,6 +6,7 @@ usage: test_input_log.py DEBUG_BUILD [RELEASE_BUILD]
 import json
 import pathlib
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -74,6 +75,30 @@ class InputLog(unittest.TestCase):
         self.crash()
         self.write(['m v=1 3'])
         self.expect_count(5)
+
+    def test_a_backtest_reads_old_points_that_have_just_arrived_in_any_order(self):
+        self.start()
+        begin = int(time.time()) - 86400
+        for host in 'ab':
+            self.write([f'm,host={host} v={int(host == "a" and k % 720 == 100)} {begin + 60 * k}' for k in reversed(range(10, 1430))])
+        script = """stream|from().measurement('m').groupBy('host')|alert().crit(lambda: "v" > 0).stateChangesOnly().post('http://localhost')"""
+        status, body = self.server.request('POST', '/kapacitor/v1/backtests', {'script': script, 'dbrps': [{'db': 'd', 'rp': 'r'}]}, timeout=60)
+        result = json.loads(body.splitlines()[-1])['result']
+        self.assertEqual((status, result['points'], result['source']), (200, 2840, 'd.r.m from the input log'))
+        self.assertEqual((result['rules'][0]['alerts'], result['rules'][0]['events']), (2, 4))
+
+    def test_new_and_changed_tasks_are_filled(self):
+        self.start('[task]\n  fill = true\n')
+        now = int(time.time())
+        script = "stream|from().measurement('m')|window().period(%dm)|count('v')|httpOut('out')"
+        self.write([f'm v=1 {now - 60 * k}' for k in range(30, 1, -1)])
+        self.define(script % 10)
+        self.write([f'm v=1 {now - 60}'])
+        self.expect_count(10)
+        self.server.request('PATCH', '/kapacitor/v1/tasks/t', {'script': script % 20})
+        self.server.client('kapacitor', 'reload', 't')
+        self.write([f'm v=1 {now}'])
+        self.expect_count(20)
 
 
 if __name__ == '__main__':

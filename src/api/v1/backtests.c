@@ -254,6 +254,8 @@ static void add_config(const struct making *m)
     kap_config_print(config, &text);
     json_object_set_new(m->to, "config", json_stringn(text.p, text.n));
     json_object_set_new(m->to, "folder", json_string(folder));
+    if (m->api->input_log.flush)
+        json_object_set_new(m->to, "log", json_string(m->api->input_log.flush(m->api->input_log.ctx)));
 }
 
 static void copy_texts(const struct making *m)

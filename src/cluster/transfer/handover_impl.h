@@ -20,10 +20,12 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     _Atomic int refs; /* + 1: a start that takes long uses its state and what is held for it */
     char *id;
     int64_t run_ns, since_ns;
+    int64_t held_ns;  /* by the wall clock: just before its input was held */
     int64_t asked_ns; /* when others were first asked: by then its input arrives; 0: not yet */
     bool started;     /* off the list when this is set */
     struct kap_task_copy copy;
     bool has_copy;
+    bool is_restart;               /* it seeks since this process has started */
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
     struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
     uint32_t since;                /* the mark at which it began to seek */

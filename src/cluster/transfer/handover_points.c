@@ -117,8 +117,10 @@ void handover_recover(struct kap_handover *h, bool is_start)
         return;
     struct kap_recovery *recovery = is_start ? kap_input_log_read_last(o->log, o->engine, o->checkpoint_interval_ns)
                                              : kap_input_log_read_unshared(o->log, o->engine);
-    for (struct seeker *s = h->seekers; s; s = s->next)
+    for (struct seeker *s = h->seekers; s; s = s->next) {
+        s->is_restart = s->is_restart || is_start;
         if (!s->has_copy && !s->recovery)
             s->recovery = kap_recovery_ref(recovery);
+    }
     kap_recovery_unref(recovery);
 }

@@ -167,7 +167,9 @@ static struct kap_held held_after(const struct seeker *s, uint32_t mark)
 
 static void begin_alone(struct kap_handover *h, struct seeker *s)
 {
-    const struct kap_task_begin from = { .held = held_after(s, s->since) };
+    const struct kap_task_begin from = { .held = held_after(s, s->since),
+                                         .held_ns = s->held_ns,
+                                         .is_restart = s->is_restart };
     begin(h, s, &from);
     kap_lock(&h->lock);
     h->stats.from_checkpoint++;
@@ -228,6 +230,7 @@ static void begin_from_state(struct kap_handover *h, struct seeker *s)
 /* Its input is held back from now on, without what was lost. */
 static void hold_anew(struct kap_handover *h, struct seeker *s)
 {
+    s->held_ns = kap_clock_wall(h->opts.clock);
     kap_holdings_mark(&h->held);
     s->since = kap_holding_mark(s->held);
     s->asked_ns = handover_now(h);
@@ -381,6 +384,8 @@ struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n)
     for (struct seeker *s = h->seekers; s; s = s->next) {
         n++;
         nfresh += !s->has_copy;
+        if (!s->has_copy)
+            s->held_ns = kap_clock_wall(h->opts.clock);
     }
     if (nfresh > 0)
         kap_holdings_mark(&h->held);

@@ -41,7 +41,9 @@ static void add_sources(struct kap_past_sources *s, struct kap_graph *g)
 
 static struct kap_past_query query_of(const struct kap_past_fill *f, const struct kap_past_sources *s, int64_t from_ns)
 {
-    return (struct kap_past_query){ .influxdb = f->influxdb,
+    return (struct kap_past_query){ .log = f->log,
+                                    .log_until_ns = f->log_until_ns,
+                                    .influxdb = f->influxdb,
                                     .sources = s->v,
                                     .nsources = s->n,
                                     .from_ns = from_ns,

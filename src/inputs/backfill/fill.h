@@ -1,4 +1,4 @@
-/* Fills the states of stream tasks with the points that InfluxDB has of the past (stream/runtime/filling.h). Tasks that read the same
+/* Fills the states of stream tasks with the points of the past (stream/runtime/filling.h). Tasks that read the same
  * measurements share one read.
  * Ownership: all is borrowed for the call. Threads: any; it waits for answers. */
 #ifndef KAP_INPUTS_BACKFILL_FILL_H
@@ -33,6 +33,8 @@ struct kap_past_task {
 };
 
 struct kap_past_fill {
+    const char *log; /* these three: see struct kap_past_query */
+    int64_t log_until_ns;
     struct kap_influxdb *influxdb;
     const struct kap_services *services; /* of live tasks */
     int64_t budget_bytes;                /* of each task; 0: any */
@@ -44,7 +46,7 @@ struct kap_past_fill {
 enum kap_status kap_past_fill(const struct kap_past_fill *f, struct kap_past_task **tasks, size_t n,
                               struct kap_error *err);
 
-/* How much of the past a task needs; 0: nothing. `kept`: see kap_graph_reach_lost(); may be NULL. InfluxDB is asked only where
+/* How much of the past a task needs; 0: nothing. `kept`: see kap_graph_reach_lost(); may be NULL. Points are read only where
  * a node needs a number of points. */
 enum kap_status kap_past_reach(const struct kap_past_fill *f, struct kap_graph *g, const bool *kept, int64_t *ret,
                                struct kap_error *err);

@@ -2,6 +2,7 @@ sources += files(
     'condition.c',
     'fill.c',
     'kept.c',
+    'logged.c',
     'pack.c',
     'points.c',
     'reader.c',

@@ -1,6 +1,7 @@
 #include "inputs/backfill/points.h"
 
 #include "base/heap.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "stream/runtime/util.h"
 
@@ -8,6 +9,7 @@ struct series {
     const struct kap_sym *db, *rp, *name;
     const struct kap_tags *tags;
     struct kap_pack pack;
+    bool is_logged;
 };
 
 struct kap_past_points {
@@ -107,6 +109,33 @@ void kap_past_points_add(struct kap_past_points *p, const struct kap_sym *db, co
 {
     kap_past_points_sort(b);
     kap_past_points_add_some(p, db, rp, b, 0, b->n);
+}
+
+static void sort_pack(const struct kap_point *of, struct kap_pack *pack)
+{
+    struct kap_block *b = kap_block_new(of->name, of->tags, false);
+    struct kap_pack_reader reader = { .bytes = kap_buf_str(&pack->bytes) };
+    for (struct kap_point p; kap_pack_next(&reader, &p);)
+        kap_block_add(b, p.time_ns, NULL, p.fields, p.nfields);
+    kap_pack_reader_done(&reader);
+    kap_pack_done(pack);
+    *pack = (struct kap_pack){ 0 };
+    kap_past_points_sort(b);
+    for (size_t i = 0; i < b->n; i++)
+        kap_pack_add(pack, b->points[i].time_ns, b->points[i].fields, b->points[i].nfields);
+    kap_block_free(b);
+}
+
+void kap_past_points_add_logged(struct kap_past_points *p, const struct kap_point *of, struct kap_pack *pack,
+                                bool is_sorted)
+{
+    if (pack->points == 0)
+        return;
+    if (!is_sorted)
+        sort_pack(of, pack);
+    struct series *s = add_series(p);
+    *s = (struct series){ of->db, of->rp, of->name, kap_tags_ref(of->tags), *pack, true };
+    finish(p, s);
 }
 
 void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *from)
@@ -212,6 +241,8 @@ struct cursor {
     struct kap_pack_reader reader;
     struct kap_point point; /* the next one */
     size_t number;
+    const struct cursor *logged; /* the same series from the input log, with a lower number; NULL: there is none */
+    int64_t given_ns;            /* the time of the point that was handed out last */
 };
 
 static int earlier(const void *a, const void *b)
@@ -225,8 +256,24 @@ static int earlier(const void *a, const void *b)
 static void begin(struct cursor *c, const struct series *s, size_t number)
 {
     c->number = number;
+    c->given_ns = INT64_MIN;
     c->reader.bytes = kap_buf_str(&s->pack.bytes);
     c->point = (struct kap_point){ .db = s->db, .rp = s->rp, .name = s->name, .tags = s->tags };
+}
+
+static void find_copies(const struct kap_past_points *p, struct cursor *cursors)
+{
+    struct kap_map *logged = kap_map_new();
+    for (size_t i = 0; i < p->n; i++) {
+        const struct series *s = &p->v[i];
+        const uint64_t hashes[] = { s->db->hash, s->rp->hash, s->name->hash, s->tags->hash };
+        const struct kap_str key = kap_strn((const char *)hashes, sizeof hashes);
+        if (s->is_logged)
+            kap_map_put(logged, key, &cursors[i]);
+        else
+            cursors[i].logged = kap_map_get(logged, key);
+    }
+    kap_map_free(logged);
 }
 
 enum kap_status kap_past_points_each(const struct kap_past_points *p, kap_past_fn fn, void *ctx, struct kap_error *err)
@@ -242,8 +289,11 @@ enum kap_status kap_past_points_each(const struct kap_past_points *p, kap_past_f
             kap_heap_push(&heap, &cursors[i]);
         damaged |= cursors[i].reader.damaged;
     }
+    find_copies(p, cursors);
     while (st == KAP_OK && (c = kap_heap_pop(&heap))) {
-        st = fn(ctx, &c->point, err);
+        if (!c->logged || c->logged->given_ns != c->point.time_ns)
+            st = fn(ctx, &c->point, err);
+        c->given_ns = c->point.time_ns;
         if (kap_pack_next(&c->reader, &c->point))
             kap_heap_push(&heap, c);
         damaged |= c->reader.damaged;

@@ -18,6 +18,10 @@ void kap_past_points_sort(struct kap_block *b);
 /* Only those from one on; the block is sorted. */
 void kap_past_points_add_some(struct kap_past_points *p, const struct kap_sym *db, const struct kap_sym *rp,
                               const struct kap_block *b, size_t first, size_t n);
+/* The points of a series from the input log; `of` has its names and tags, and the pack is taken. Series that are added later in
+ * other ways are copies: their points at times at which this one has a point are not handed out. */
+void kap_past_points_add_logged(struct kap_past_points *p, const struct kap_point *of, struct kap_pack *pack,
+                                bool is_sorted);
 /* Moves all series of another one, which is empty then. */
 void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *from);
 size_t kap_past_points_count(const struct kap_past_points *p);

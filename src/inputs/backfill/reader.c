@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "inputs/backfill/kept.h"
+#include "inputs/backfill/logged.h"
 #include "inputs/backfill/select.h"
 
 #define MINUTE_NS (60 * INT64_C(1000000000))
@@ -14,7 +15,8 @@
 
 struct reading {
     struct kap_past_query q;
-    struct kap_past_select *selects; /* one for each source */
+    struct kap_past_log *log;
+    struct kap_past_select *selects; /* one for each source, if there is an InfluxDB */
     size_t n;
     struct kap_past_points *hours[HOURS_MAX]; /* of all sources, from first_ns on */
     int64_t first_ns;
@@ -55,7 +57,8 @@ static enum kap_status open_reading(const struct kap_past_query *q, struct readi
     r->q.from_ns = KAP_MAX(q->from_ns, -EDGE_NS);
     r->q.to_ns = KAP_MIN(q->to_ns, EDGE_NS);
     r->selects = KAP_ARRAY(struct kap_past_select, q->nsources + 1);
-    while (r->n < q->nsources) {
+    r->log = kap_past_log_open(&r->q);
+    while (q->influxdb && r->n < q->nsources) {
         struct kap_past_select *s = &r->selects[r->n];
         const enum kap_status st = kap_past_select_open(&r->q, &q->sources[r->n++], s, err);
         if (st != KAP_OK)
@@ -71,6 +74,7 @@ static void close_reading(struct reading *r)
     for (size_t i = 0; i < r->n; i++)
         kap_past_select_done(&r->selects[i]);
     kap_free(r->selects);
+    kap_past_log_close(r->log);
 }
 
 /* --- one query --- */
@@ -180,15 +184,19 @@ static enum kap_status load_source(struct reading *r, size_t n, struct kap_error
 
 static enum kap_status load_hours(struct reading *r, size_t n, uint64_t *ret_points, struct kap_error *err)
 {
+    size_t logged[HOURS_MAX];
     *ret_points = 0;
     for (size_t i = 0; i < n; i++)
         r->hours[i] = kap_past_points_new();
+    kap_past_log_hours(r->log, r->first_ns, r->hours, n);
+    for (size_t i = 0; i < n; i++)
+        logged[i] = kap_past_points_count(r->hours[i]);
     for (size_t i = 0; i < r->n; i++) {
         r->select = &r->selects[i];
         KAP_TRY(load_source(r, n, err));
     }
-    for (size_t i = 0; i < n; i++)
-        *ret_points += kap_past_points_count(r->hours[i]);
+    for (size_t i = 0; i < n; i++) /* where both have points, they are mostly the same */
+        *ret_points += KAP_MAX(logged[i], kap_past_points_count(r->hours[i]) - logged[i]);
     if (*ret_points > POINTS_MANY)
         r->width_ns = KAP_MAX(r->width_ns / 2, HOUR_NS);
     else if (*ret_points > 0 && *ret_points < POINTS_MANY / 2)
@@ -249,7 +257,8 @@ static enum kap_status seek_source(struct kap_past_select *s, int64_t at_ns, int
 /* *ret: the time of the next point of any source; the end of the range if there is none. */
 static enum kap_status seek(struct reading *r, int64_t at_ns, int64_t *ret, struct kap_error *err)
 {
-    *ret = r->q.to_ns;
+    int64_t first_ns, last_ns;
+    *ret = kap_past_log_extent(r->log, at_ns, r->q.to_ns, &first_ns, &last_ns) ? first_ns : r->q.to_ns;
     for (size_t i = 0; i < r->n && at_ns < *ret; i++)
         KAP_TRY(seek_source(&r->selects[i], at_ns, ret, err));
     return KAP_OK;
@@ -259,6 +268,9 @@ static enum kap_status seek(struct reading *r, int64_t at_ns, int64_t *ret, stru
 static void trim_end(struct reading *r)
 {
     struct extent e = { r->first_ns, r->q.to_ns, r->q.to_ns, r->first_ns - 1 };
+    int64_t first_ns, last_ns;
+    if (kap_past_log_extent(r->log, e.from_ns, e.to_ns, &first_ns, &last_ns))
+        e.last_ns = last_ns;
     for (size_t i = 0; i < r->n; i++)
         if (kap_past_select_some(&r->selects[i], e.from_ns, e.to_ns, "ORDER BY time DESC LIMIT 1", note_extent, &e,
                                  NULL) != KAP_OK)
@@ -388,7 +400,7 @@ enum kap_status kap_past_interval(const struct kap_past_query *q, int64_t *ret, 
 {
     struct reading r;
     enum kap_status st = open_reading(q, &r, err);
-    *ret = 0;
+    *ret = kap_past_log_interval(r.log);
     for (size_t i = 0; st == KAP_OK && i < r.n; i++) {
         st = kap_past_select_some(&r.selects[i], r.q.from_ns, r.q.to_ns, "GROUP BY * ORDER BY time DESC LIMIT 2",
                                   note_interval, ret, err);

@@ -1,5 +1,8 @@
-/* Reads what an InfluxDB (1, 2 or 3, by InfluxQL) has of some measurements in a range of the past, in the order of time.
- * Backtests and filling both use it.
+/* Reads the points of some measurements in a range of the past, in the order of time. Backtests and filling both use it.
+ *
+ * The first source is the input log, which has the points as tasks got them. An InfluxDB (1, 2 or 3, by InfluxQL) adds the
+ * points of a series at times at which the log has none. It is asked for the whole range: the log lacks what was written
+ * while this server was down, or only to other members, and nothing in the log shows that.
  *
  * It asks for an hour first, then for as many hours at a time as have half a million points, and for less where InfluxDB
  * refuses so much. After an empty response it asks for the time of the next point. The points of an hour are held packed
@@ -29,7 +32,9 @@ struct kap_past_source {
 };
 
 struct kap_past_query {
-    struct kap_influxdb *influxdb;
+    const char *log;               /* the folder of the input log; NULL: it is not read */
+    int64_t log_until_ns;          /* points that arrived there later are left out; 0: none are */
+    struct kap_influxdb *influxdb; /* NULL: it is not read */
     const struct kap_past_source *sources;
     size_t nsources;
     int64_t from_ns, to_ns; /* without the end */

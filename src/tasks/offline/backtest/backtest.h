@@ -51,7 +51,8 @@ struct kap_backtest {
     const struct kap_backtest_raised *raised;
     size_t nraised, raised_by;
 
-    const char *data;              /* a recording, or line protocol; NULL: ask InfluxDB */
+    const char *data;              /* a recording, or line protocol; NULL: the next two are read */
+    const char *log;               /* the folder of the input log; NULL: there is none */
     struct kap_influxdb *influxdb; /* NULL with `data`. It only reads from then on */
     struct kap_str cluster;        /* which one; "": the default. Queries of batch rules name their own */
     const char *folder;            /* see inputs/backfill/reader.h; NULL: nothing is kept */

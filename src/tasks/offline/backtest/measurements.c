@@ -1,4 +1,4 @@
-/* What stream rules read, from InfluxDB: the range, and before it the past that their nodes need. */
+/* What stream rules read, from the input log and InfluxDB: the range, and before it the past that their nodes need. */
 #include "tasks/offline/backtest/internal.h"
 
 #include "base/duration.h"
@@ -21,6 +21,7 @@ static struct kap_past_query query_of(const struct kap_backtest *b, const struct
                                       int64_t to_ns)
 {
     return (struct kap_past_query){
+        .log = b->log,
         .influxdb = b->influxdb,
         .sources = s->v,
         .nsources = s->n,
@@ -120,22 +121,53 @@ static enum kap_status look_without_conditions(struct kap_feed *f, struct kap_pa
 
 static void name_sources(const struct kap_backtest *b, const struct kap_past_sources *s, struct kap_buf *to)
 {
+    kap_buf_reset(to);
     for (size_t i = 0; i < s->n; i++)
         kap_buf_addf(to, "%s%.*s.%.*s.%.*s", i ? ", " : "", KAP_STR_ARG(s->v[i].db), KAP_STR_ARG(s->v[i].rp),
                      KAP_STR_ARG(s->v[i].measurement.n ? s->v[i].measurement : KAP_STR("*")));
-    kap_buf_adds(to, " from InfluxDB ");
-    (void)kap_influxdb_name(b->influxdb, b->cluster, to);
+    kap_buf_adds(to, !b->log       ? " from InfluxDB "
+                     : b->influxdb ? " from the input log and InfluxDB "
+                                   : " from the input log");
+    if (b->influxdb)
+        (void)kap_influxdb_name(b->influxdb, b->cluster, to);
 }
 
-static enum kap_status read_all(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
+static enum kap_status read_sources(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
 {
     int64_t lead_ns;
-    if (s->n == 0)
-        return kap_fail(err, KAP_EINVAL, "the rule reads none of its databases: from() names others");
     name_sources(f->b, s, &f->source);
     KAP_TRY(find_lead(f, s, &lead_ns, err));
     KAP_TRY(read_range(f, s, lead_ns, err));
     return look_without_conditions(f, s, err);
+}
+
+static bool log_has_points(const struct kap_backtest *b, const struct kap_past_sources *s)
+{
+    struct kap_past_query q = query_of(b, s, b->from_ns, b->to_ns);
+    struct kap_error never;
+    bool has = false;
+    q.influxdb = NULL;
+    return kap_past_any(&q, &has, &never) == KAP_OK && has;
+}
+
+/* An InfluxDB that is named is read alone. If the default one fails, or lacks the database, the log still gives a result. */
+static enum kap_status read_all(struct kap_feed *f, struct kap_past_sources *s, struct kap_error *err)
+{
+    struct kap_backtest *b = f->b;
+    if (s->n == 0)
+        return kap_fail(err, KAP_EINVAL, "the rule reads none of its databases: from() names others");
+    if (b->log && b->cluster.n == 0 && kap_influxdb_check(b->influxdb, b->cluster, NULL) != KAP_OK)
+        b->influxdb = NULL;
+    else if (b->cluster.n || !log_has_points(b, s))
+        b->log = NULL;
+    const enum kap_status st = read_sources(f, s, err);
+    if (st == KAP_OK || !b->log || !b->influxdb || !kap_str_has_prefix(kap_str(err->msg), KAP_STR("InfluxDB ")))
+        return st;
+    b->influxdb = NULL;
+    kap_feed_reset(f);
+    json_array_clear(f->left_out);
+    kap_feed_note(f, 0, "range", "only the points of the input log were read: %s", err->msg);
+    return read_sources(f, s, err);
 }
 
 enum kap_status kap_feed_measurements(struct kap_feed *f, struct kap_error *err)

@@ -2,10 +2,13 @@
 #include "base/data/line.h"
 #include "inputs/backfill/kept.h"
 #include "inputs/backfill/sources.h"
+#include "inputs/log/log.h"
+#include "inputs/log/own_series.h"
 #include "lang/tick/tick.h"
 #include "net/influxdb/query.h"
 #include "stream/nodes/nodes.h"
 #include "test.h"
+#include "storage/dir.h"
 #include "net/influxdb/server.h"
 
 #define SECOND INT64_C(1000000000)
@@ -309,9 +312,64 @@ TEST(other_conditions_leave_out_no_series)
     selects(FROM("\"h\" == 'a'") "\nstream|stats(1m)", "");
 }
 
+static void write_log(const char *lines)
+{
+    struct kap_input_log *log;
+    struct kap_own_series series;
+    struct kap_line_batch batch = { 0 };
+    struct kap_line_parser *parser = kap_line_parser_new();
+    struct kap_error err;
+    kap_own_series_init(&series);
+    OK(kap_input_log_open(&(struct kap_input_log_options){ test_dir, 1 << 20, 0, &kap_clock_system }, &log, &err),
+       &err);
+    OK(kap_line_parse(parser, series.cache, kap_own_series_source(&series, KAP_STR("d b"), KAP_STR("year")),
+                      kap_str(lines), &(struct kap_line_options){ .unit_ns = SECOND }, &batch, &err),
+       &err);
+    kap_input_log_add(log, kap_clock_wall(&kap_clock_system), &batch, true);
+    kap_input_log_close(log);
+    kap_line_batch_done(&batch);
+    kap_line_parser_free(parser);
+    kap_own_series_done(&series);
+}
+
+TEST(influxdb_adds_the_points_that_the_log_lacks)
+{
+    const struct server_answer answers[] = { SCHEMA,
+                                             ANSWER(ROW("01", "1,1") "," ROW("02", "2,2") "," ROW("03", "3,3")) };
+    struct reading r;
+    begin(&r, answers, KAP_COUNT(answers), 1);
+    write_log("m,h=a v=4 1577844004\nm,h=a v=2 1577844002\nm,h=a w=2i 1577844002\nm,h=b v=5 1577844003\nother v=1 "
+              "1577844001");
+    r.query.log = test_dir;
+    reads(&r, "m,h=a v=1,w=1i 1577844001\nm,h=a v=2 1577844002\nm,h=a w=2i 1577844002\nm,h=b v=5 1577844003\n"
+              "m,h=a v=3,w=3i 1577844003\nm,h=a v=4 1577844004\n");
+    end(&r);
+}
+
+TEST(the_log_alone_is_read_across_years_and_up_to_a_time_of_arrival)
+{
+    struct reading r;
+    int64_t interval_ns;
+    begin(&r, NULL, 0, 1000000);
+    write_log("m v=3 1877844000\nm v=1 1577844000\nm v=2 1877843990");
+    struct kap_past_query q = r.query;
+    q.influxdb = NULL;
+    q.log = test_dir;
+    q.log_until_ns = kap_clock_wall(&kap_clock_system);
+    write_log("m v=4 1877844001");
+    OK(kap_past_read(&q, show, &r.out, &r.err), &r.err);
+    STR_EQ(kap_buf_str(&r.out), "m v=1 1577844000\nm v=2 1877843990\nm v=3 1877844000\n");
+    OK(kap_past_interval(&q, &interval_ns, &r.err), &r.err);
+    assert_int_equal(interval_ns, 10 * SECOND);
+    end(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(influxdb_adds_the_points_that_the_log_lacks, make_test_dir, drop_test_dir),
+        cmocka_unit_test_setup_teardown(the_log_alone_is_read_across_years_and_up_to_a_time_of_arrival, make_test_dir,
+                                        drop_test_dir),
         cmocka_unit_test(an_hour_is_asked_for_then_more_at_a_time),
         cmocka_unit_test(json_is_asked_for_where_messagepack_cannot_be_read),
         cmocka_unit_test(errors_name_the_server_and_the_range),
