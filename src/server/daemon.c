@@ -155,11 +155,12 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     d->handover = kap_handover_new(&handover);
     d->proxy = kap_proxy_new(d->peers, d->handover);
 
-    const struct kap_batches_options batches = { .engine = d->engine,
-                                                 .influxdb = d->influxdb,
-                                                 .clock = &kap_clock_system,
-                                                 .zone = &kap_zone_local,
-                                                 .once = d->services.once };
+    struct kap_batches_options batches = { .engine = d->engine,
+                                           .influxdb = d->influxdb,
+                                           .clock = &kap_clock_system,
+                                           .zone = &kap_zone_local,
+                                           .once = d->services.once };
+    kap_daemon_input_log_ticks(d->input_log, &batches);
     d->batches = kap_batches_new(&batches);
     const struct kap_config_deadman *deadman = kap_config_section(d->config, "deadman");
     d->deadman = (struct kap_deadman){ .interval_ns = deadman->interval_ns,

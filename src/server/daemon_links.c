@@ -207,10 +207,10 @@ static bool reloads(void *ctx, struct kap_str id, int64_t run_ns)
 }
 
 static enum kap_status source_start(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
-                                    struct kap_error *err)
+                                    bool is_restart, struct kap_error *err)
 {
     const struct kap_daemon *d = ctx;
-    return kap_batches_start(d->batches, id, task->graph, task->dbrps, task->ndbrps, run_ns, err);
+    return kap_batches_start(d->batches, id, task->graph, task->dbrps, task->ndbrps, run_ns, is_restart, err);
 }
 
 static void source_stop(void *ctx, struct kap_str id)

@@ -41,6 +41,20 @@ struct kap_api_input_log kap_daemon_input_log_api(struct kap_input_log *log)
     return log ? (struct kap_api_input_log){ log, flush, warning } : (struct kap_api_input_log){ 0 };
 }
 
+static void note_tick(void *log, int64_t tick_ns)
+{
+    kap_input_log_note_tick(log, tick_ns);
+}
+
+void kap_daemon_input_log_ticks(struct kap_input_log *log, struct kap_batches_options *ret)
+{
+    if (!log)
+        return;
+    ret->done_ns = kap_input_log_stats(log).tick_ns;
+    ret->done = note_tick;
+    ret->done_ctx = log;
+}
+
 void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_api_stats *w)
 {
     const struct kap_input_log_stats s = log ? kap_input_log_stats(log) : (struct kap_input_log_stats){ 0 };

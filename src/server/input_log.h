@@ -4,6 +4,7 @@
 #define KAP_SERVER_INPUT_LOG_H
 
 #include "api/v1/api.h"
+#include "inputs/batch/batch.h"
 #include "inputs/log/feed.h"
 
 /* NULL: the configuration asks for none, or it cannot be opened, which is logged. */
@@ -11,6 +12,8 @@ struct kap_input_log *kap_daemon_input_log(const struct kap_config *config, cons
                                            struct kap_engine *engine);
 struct kap_api_input_log kap_daemon_input_log_api(struct kap_input_log *log);
 void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_api_stats *w);
+/* Lets batch tasks continue with the queries that the previous process has not made. */
+void kap_daemon_input_log_ticks(struct kap_input_log *log, struct kap_batches_options *ret);
 
 extern const struct kap_route kap_routes_input[]; /* their context is a struct kap_api */
 

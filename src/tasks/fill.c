@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "stream/engine/holdings.h"
+#include "stream/engine/recovery.h"
 #include "inputs/backfill/fill.h"
 #include "inputs/backfill/sources.h"
 #include "inputs/log/log.h"
@@ -44,7 +45,9 @@ struct kap_fill {
     struct kap_holding *holding; /* NULL: `from` has held input */
     char *sources;               /* what it reads */
     bool reads_influxdb, reads_log;
-    int64_t held_ns; /* by the wall clock: the points that arrive later are held */
+    int64_t held_ns;             /* by the wall clock: the points that arrive later are held */
+    int64_t recovered_ns;        /* see kap_fill_recovered(); 0: it was not called */
+    struct kap_recovery *missed; /* of past.missed; NULL: there are none */
     int64_t reach_ns;
     int64_t due_ns, next_ns; /* monotonic: it begins in any case; it is read, or begins, not before */
     enum { WAITS, IS_READ, IS_READY, HAS_BEGUN } step;
@@ -90,6 +93,8 @@ void kap_fill_drop(struct kap_fill *f)
         f->from.release(f->from.release_ctx);
     kap_holding_release(f->holding);
     kap_point_set_unref(f->past.read);
+    kap_recovery_unref(f->missed);
+    kap_batch_clear(NULL, &f->past.missed);
     kap_free(f->kept);
     kap_buf_done(&f->checkpoint);
     kap_buf_done(&f->past.filled);
@@ -200,6 +205,12 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
     return true;
 }
 
+void kap_fill_recovered(struct kap_fill *f, int64_t position_ns)
+{
+    f->from.held.recovery = NULL;
+    f->recovered_ns = position_ns;
+}
+
 void kap_fill_queue(struct kap_fills *all, struct kap_fill *f)
 {
     struct kap_tasks *t = all->tasks;
@@ -267,10 +278,13 @@ static enum kap_status prepare(const struct kap_past_fill *by, struct kap_fill *
     KAP_TRY(kap_past_reach(by, f->past.graph, NULL, &reach_ns, err));
     f->past.from_ns = time_before(by, reach_ns);
     f->past.state_ns = t->opt.checkpoints ? kap_checkpoint_time(t->opt.checkpoints, f->def->id) : 0;
+    if (f->recovered_ns)
+        f->past.state_ns = f->recovered_ns;
     kap_buf_reset(&f->checkpoint);
     kap_tasks_recall(t, f->def->id, kap_definition_fingerprint(f->def, f->past.graph), &f->checkpoint,
                      &f->past.state_changed);
     f->past.state = kap_buf_str(&f->checkpoint);
+    f->past.is_restart = f->from.is_restart && !f->from.held.recovery;
     f->past.kept = NULL;
     if (!f->past.state_changed || f->past.state.n == 0)
         return KAP_OK;
@@ -367,6 +381,9 @@ static void begin(struct kap_fills *all, struct kap_fill *f)
     note_result(all, f);
     atomic_fetch_add(&f->refs, 1);
     kap_unlock(&all->lock);
+    if (from.has_state && f->past.missed.n)
+        from.held.recovery = f->missed = kap_recovery_of_missed(all->tasks->opt.engine, f->past.missed.points,
+                                                                f->past.missed.n);
     kap_tasks_begin(all->tasks, f->def->id, f->def->run_ns, &from);
     kap_lock(&all->lock);
     if (f->step == IS_READ)

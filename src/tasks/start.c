@@ -13,6 +13,8 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "stream/engine/held_input.h"
+#include "stream/engine/recovery.h"
+#include "tasks/checkpoint.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -97,6 +99,23 @@ static bool on_opened(void *ctx, struct kap_held *held)
     return true;
 }
 
+/* Alert nodes do not see the points that fill a task. So the points of the input log come first, and the filling continues from a
+ * new checkpoint. If that fails, the task gets them when it begins. */
+static void recover_before_filling(struct start *s, const struct kap_task_options *opt, uint64_t fingerprint)
+{
+    struct kap_tasks *t = s->tasks;
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    KAP_AUTO_FREE char *temporary = NULL;
+    struct kap_error ignored;
+    int64_t position_ns;
+    if (t->opt.checkpoints && !opt->snapshot_changed &&
+        kap_engine_recover(t->opt.engine, opt, &state, &position_ns, &ignored) == KAP_OK &&
+        kap_checkpoint_write(t->opt.checkpoints, opt->id, fingerprint, kap_buf_str(&state), position_ns, &temporary,
+                             &ignored) == KAP_OK &&
+        kap_checkpoint_commit(t->opt.checkpoints, opt->id, temporary, &ignored) == KAP_OK)
+        kap_fill_recovered(s->fill, position_ns);
+}
+
 static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
 {
     struct kap_tasks *t = s->tasks;
@@ -121,6 +140,10 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
                                           .filled_from_ns = s->from.filled_from_ns,
                                           .opened = on_opened,
                                           .opened_ctx = s };
+    if (s->fill) {
+        recover_before_filling(s, &opt, fingerprint);
+        return KAP_OK;
+    }
     KAP_TRY(kap_engine_start(t->opt.engine, &opt, &s->err));
     kap_tasks_set_running(t, def->id, def->run_ns, fingerprint, opt.snapshot.n == 0);
     s->generation = kap_tasks_running(t, def->id).generation;
@@ -129,7 +152,8 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     if (!t->opt.source_start)
         return KAP_OK;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };
-    const enum kap_status st = t->opt.source_start(t->opt.source_ctx, &copy, def->id, def->run_ns, &s->err);
+    const enum kap_status st = t->opt.source_start(t->opt.source_ctx, &copy, def->id, def->run_ns, s->from.is_restart,
+                                                   &s->err);
     if (st != KAP_OK)
         (void)kap_engine_stop(t->opt.engine, def->id, false, NULL);
     return st;
@@ -141,7 +165,7 @@ static enum kap_status run(struct start *s)
     struct kap_graph *graph;
     KAP_TRY(kap_definition_graph(s->tasks, s->def, false, &graph, NULL, NULL, &s->err));
     const bool waits = kap_fill_begin(s->tasks->fills, s->def, graph, &s->from, &s->fill);
-    const enum kap_status st = waits ? KAP_OK : start_in_engine(s, graph);
+    const enum kap_status st = waits && !s->from.held.recovery ? KAP_OK : start_in_engine(s, graph);
     kap_graph_unref(graph);
     return st;
 }

@@ -39,9 +39,10 @@ struct kap_tasks_options {
     const struct kap_deadman *deadman;   /* NULL: the defaults of the reference */
     const struct kap_clock *clock;
     /* What drives tasks from outside the engine, such as the queries of batch tasks; NULL: nothing does. Started after
-     * the task with `run_ns`, the same on every member; stopped before it, also when it has not been started. */
+     * the task with `run_ns`, the same on every member; stopped before it, also when it has not been started.
+     * `is_restart`: see struct kap_task_begin. */
     enum kap_status (*source_start)(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
-                                    struct kap_error *err);
+                                    bool is_restart, struct kap_error *err);
     void (*source_stop)(void *ctx, struct kap_str id);
     void *source_ctx;
     /* Does this member run a copy? NULL: always. */

@@ -204,13 +204,14 @@ void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
     }
 }
 
+/* The state was taken a moment ago, so the present is its position in the input log of this member. */
 enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph,
                                     struct kap_str state, struct kap_error *err)
 {
     KAP_AUTO_FREE char *temporary = NULL;
     if (!keeps(t))
         return kap_fail(err, KAP_ESTATE, "checkpoints are not kept here");
-    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, 0, &temporary, err));
+    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, kap_clock_wall(t->opt.clock), &temporary, err));
     kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const bool wanted = def && def->enabled && def->run_ns == run_ns && kap_tasks_running(t, id).run_ns == 0;

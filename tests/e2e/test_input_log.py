@@ -5,22 +5,43 @@ usage: test_input_log.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import json
 import pathlib
+import random
+import re
 import sys
 import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_for  # noqa: E402
+from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
 
 
 class InputLog(unittest.TestCase):
-    def start(self, config=''):
+    tests_per_part = 5
+
+    def start(self, config='', influxdb=None):
         cluster = Cluster(BUILD, ('single',), config)
         self.addCleanup(cluster.__exit__, None, None, None)
-        self.server, = cluster.start().members
+        self.server, = cluster.members
+        if influxdb:
+            own = self.server.config.read_text()
+            self.server.config.write_text(own[:own.index('[[influxdb]]')] + config + '[[influxdb]]\n  enabled = true\n  default = true\n'
+                                          f'  name = "main"\n  urls = ["{influxdb.url}"]\n  disable-subscriptions = true\n')
+        cluster.start()
+
+    def sink(self):
+        sink = Sink()
+        self.addCleanup(sink.close)
+        return sink
+
+    def influxdb(self):
+        mock = InfluxDBMock('2.7.12')
+        self.addCleanup(mock.stop)
+        mock.buckets[mock.bucket('d', 'r')] = []
+        return mock
 
     def define(self, script, name='t'):
         self.server.post('/tasks', {'id': name, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
@@ -99,6 +120,75 @@ class InputLog(unittest.TestCase):
         self.server.client('kapacitor', 'reload', 't')
         self.write([f'm v=1 {now}'])
         self.expect_count(20)
+
+    def alerts_go_on(self, config='', influxdb=None):
+        """Two equal tasks get the same values: one across a crash, the other one after it."""
+        self.start(config, influxdb)
+        sink, rng, begin = self.sink(), random.Random(3), int(time.time()) - 200
+        script = """stream|from().measurement('%s').groupBy('host')|movingAverage('v', 2).as('v')
+            |alert().id('{{ .TaskName }} {{ index .Tags "host" }}').crit(lambda: "v" > 0.6).flapping(0.2, 0.4).history(8)%s.post('%s')"""
+        values = [(host, int(host == 'steady' or rng.random() < 0.7), begin + k) for k in range(60) for host in ('steady', *'abcd')]
+        values += [('end', 1, begin + 60), ('end', 1, begin + 61)]
+        tasks = {'t': '', 'changes': '.stateChangesOnly()'}
+        for name, more in tasks.items():
+            self.define(script % ('m', more, sink.url), name)
+            self.define(script % ('undisturbed', more, sink.url), name + '-undisturbed')
+
+        def feed(measurement, some):
+            self.write([f'{measurement},host={host} v={v} {at}' for host, v, at in some])
+
+        def events(task):
+            found = [d.event for d in sink.all() if d.event['id'].split()[0] == task]
+            return sorted((e['id'].split()[1], e['time'], e['level'], e['duration']) for e in found)
+
+        def settle(count):
+            wait_for('all is delivered', lambda: self.server.stats('kapacitor_alerts')['pending'] == 0 and count())
+        feed('m', [*values[:150], ('middle', 1, begin + 30), ('middle', 1, begin + 31)])
+        settle(lambda: all(events(name) and any(e[0] == 'middle' for e in events(name)) for name in tasks))
+        time.sleep(0.5)  # states are stored every 50 ms
+        self.crash()
+        wait_for('all tasks run', lambda: len(self.server.running()) == 4)
+        feed('m', values[150:])
+        feed('undisturbed', values)
+        settle(lambda: sum(d.event['id'].endswith(' end') for d in sink.all()) == 4)
+        for name in tasks:
+            self.assertGreater(len(events(name)), 10)
+            self.assertEqual([e for e in events(name) if e[0] != 'middle'], events(name + '-undisturbed'))
+
+    def test_durations_and_flapping_go_on_after_a_crash(self):
+        self.alerts_go_on()
+
+    def test_they_do_so_before_the_task_is_filled(self):
+        self.alerts_go_on('[task]\n  fill = true\n', self.influxdb())
+
+    def test_points_that_were_missed_a_moment_ago_give_their_results_once(self):
+        influxdb, sink, begin = self.influxdb(), self.sink(), int(time.time()) - 30
+        self.start('[task]\n  fill = true\n', influxdb)
+        self.define(f"stream|from().measurement('m')|window().periodCount(4).everyCount(4)|sum('v')|httpPost('{sink.url}')")
+        self.write([f'm v=1 {begin + k}' for k in range(6)])
+        wait_for('the first window', sink.all)
+        influxdb.buckets[influxdb.bucket('d', 'r')] = [('m', {}, {'v': 1.0 + (k > 5)}, (begin + k) * 10**9) for k in range(14)]
+        self.crash()
+        self.write([f'm v={2 + (k > 13)} {begin + k}' for k in range(6, 20)])
+        wait_for('the last window', lambda: len(sink.all()) >= 5)
+        self.assertEqual([d.event['series'][0]['values'][0][1] for d in sink.all()], [4, 6, 8, 10, 12])
+
+    def test_a_batch_task_makes_the_queries_that_it_missed(self):
+        influxdb, ends = self.influxdb(), []
+
+        def query(*asked):
+            ends.extend(re.findall(r"time < '[^']*:(\d\d)Z'", str(asked)))
+            return 200, {'results': [{'statement_id': 0}]}
+        influxdb.query = query
+        self.start(influxdb=influxdb)
+        self.define("""batch|query('SELECT v FROM "d"."r".m').period(1s).every(1s).align()|log()""")
+        wait_for('a query', lambda: ends)
+        self.server.kill()
+        killed = time.time()
+        wait_for('two queries are missed', lambda: time.time() > killed + 2.2)
+        self.server.start()
+        wait_for('further queries', lambda: len(set(ends)) >= 4)
+        self.assertEqual([int(s) for s in dict.fromkeys(ends)][:4], [(int(ends[0]) + k) % 60 for k in range(4)])
 
 
 if __name__ == '__main__':

@@ -217,6 +217,24 @@ class Recovery(unittest.TestCase):
         self.write(['m,host=a v=0 4'])
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
 
+    def test_the_next_member_continues_a_task_with_its_own_log(self):
+        cluster = Cluster(BUILD, ('serverA', 'serverB'))
+        self.addCleanup(cluster.__exit__, None, None, None)
+        self.members, sink = cluster.members, self.sink()
+        for member in self.members:
+            member.config.write_text(member.config.read_text().replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
+        cluster.start().join()
+        script = ALERT.replace('|alert()', "|stateCount(lambda: TRUE).as('n')|alert()").replace('"v" > 0', '"n" % 2 == 0') % sink.url
+        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
+        owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
+        other, = (m for m in self.members if m is not owner)
+        self.write(['m,host=a v=1 1', 'm,host=a v=1 2'])
+        self.levels(sink, 1)
+        wait_for('it is delivered', lambda: other.stats('kapacitor_alerts')['pending'] == 0)
+        owner.kill()
+        self.write(['m,host=a v=1 3', 'm,host=a v=1 4'], [other])
+        self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'OK'), ('a', 'CRITICAL')])
+
     def test_input_beyond_the_rate_limit_is_counted(self):
         a, _ = self.make(COUNT)
         lines = 'other v=1\n' * 500000

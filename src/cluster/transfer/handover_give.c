@@ -5,7 +5,7 @@
 #include "net/rpc/wire.h"
 
 #define KEEP_TRANSFER_NS (30000 * HANDOVER_MS)
-enum { TRANSFERS_MAX = 64 };
+enum { TRANSFERS_MAX = 64, READ_KEYS_MAX = 1 << 17 };
 
 void handover_transfer_free(struct transfer *t)
 {
@@ -101,7 +101,7 @@ static struct transfer *transfer_new(struct transfer **list, uint64_t number, st
 }
 
 static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to, struct kap_str id,
-                                      struct kap_buf *bytes, struct kap_span has, uint64_t *number,
+                                      struct kap_buf *bytes, struct kap_span has, size_t read_bytes, uint64_t *number,
                                       struct kap_error *err)
 {
     if (bytes->failed)
@@ -110,6 +110,7 @@ static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to,
     struct transfer *t = transfer_new(&h->outgoing, ++h->last_transfer, to, id);
     if (t) {
         t->has = has;
+        t->read_bytes = read_bytes;
         kap_buf_done(&t->bytes);
         t->bytes = *bytes;
         *bytes = (struct kap_buf){ 0 };
@@ -128,7 +129,10 @@ static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, c
     if (presence_for(h, asked->task).presence < KAP_TASK_PRESENT)
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
     KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &has, err));
-    return transfer_begin(h, to, id, &state, has, number, err);
+    const size_t state_bytes = state.n;
+    if (asked->wants_read)
+        kap_engine_take_read(h->opts.engine, id, READ_KEYS_MAX, &state);
+    return transfer_begin(h, to, id, &state, has, state.n - state_bytes, number, err);
 }
 
 static enum kap_status begin_points(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
@@ -136,7 +140,7 @@ static enum kap_status begin_points(struct kap_handover *h, struct kap_str to, c
 {
     KAP_AUTO_BUF struct kap_buf points = { .max = HANDOVER_STATE_BYTES };
     kap_engine_points(h->opts.engine, asked->origin, asked->since, &points);
-    return transfer_begin(h, to, KAP_STR(""), &points, (struct kap_span){ 0 }, number, err);
+    return transfer_begin(h, to, KAP_STR(""), &points, (struct kap_span){ 0 }, 0, number, err);
 }
 
 static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
@@ -162,6 +166,7 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
     piece->transfer = number;
     piece->offset = asked->offset;
     piece->size = t->bytes.n;
+    piece->read_bytes = t->read_bytes;
     piece->upto = t->has.upto;
     piece->from = t->has.from;
     piece->data = kap_pb(kap_arena_str(arena, kap_strn(t->bytes.p ? t->bytes.p + asked->offset : "", n)));

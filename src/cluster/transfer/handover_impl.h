@@ -28,6 +28,8 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     bool is_restart;               /* it seeks since this process has started */
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
     struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
+    struct kap_recovery *moved;    /* see recover_moved(); NULL: there is none */
+    bool has_recovery;             /* the input log was read for one of these two */
     uint32_t since;                /* the mark at which it began to seek */
     kap_uuid donor;                /* "": none yet */
     bool yields;        /* another member is starting it, or seeks it too and has a newer state on its disk */
@@ -35,7 +37,8 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     int64_t awaited_ns; /* when that was so for the last time; 0: never */
     bool has_state;     /* taken from the donor */
     struct kap_buf state;
-    struct kap_span has; /* the donor's points that are in it */
+    struct kap_span has;        /* the donor's points that are in it */
+    struct kap_point_set *read; /* and those that it has from filling; NULL: none */
 };
 
 /* A member from which states were taken, and what is known of the points that came to it. */
@@ -63,7 +66,8 @@ struct transfer { /* a state under way, in either direction */
     kap_uuid peer;
     char *id;
     struct kap_buf bytes;
-    struct kap_span has; /* see TaskPiece */
+    struct kap_span has; /* these two: see TaskPiece */
+    size_t read_bytes;
     int64_t until_ns;
 };
 

@@ -119,8 +119,10 @@ void handover_recover(struct kap_handover *h, bool is_start)
                                              : kap_input_log_read_unshared(o->log, o->engine);
     for (struct seeker *s = h->seekers; s; s = s->next) {
         s->is_restart = s->is_restart || is_start;
-        if (!s->has_copy && !s->recovery)
-            s->recovery = kap_recovery_ref(recovery);
+        if (s->has_copy || s->has_recovery)
+            continue;
+        s->has_recovery = true;
+        s->recovery = kap_recovery_ref(recovery);
     }
     kap_recovery_unref(recovery);
 }

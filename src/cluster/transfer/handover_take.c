@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "protocol/members/rendezvous.h"
 #include "net/rpc/wire.h"
+#include "stream/runtime/point_set.h"
 
 #define SKEW_NS (400 * HANDOVER_MS)     /* data written to all members reaches all within this time */
 #define NEWER_NS (100 * HANDOVER_MS)    /* states that were saved at the same time are as good */
@@ -12,6 +13,7 @@
 #define KNOWN_NS (500 * HANDOVER_MS)    /* after which it is known who does */
 #define BEGINS_NS (2000 * HANDOVER_MS)  /* in which a task that no longer waits begins to run */
 #define TAKING_NS (1000 * HANDOVER_MS)  /* for states that are taken together */
+#define NEW_RUN_NS (2000 * HANDOVER_MS) /* a task that was enabled so shortly before has run nowhere */
 #define TAKEN_BYTES (64u << 20)         /* of states that wait together, and the last of them */
 enum { AT_A_TIME = 256, ASKED_AT_A_TIME = 512 };
 
@@ -76,6 +78,7 @@ enum kap_status handover_take_pieces(struct kap_handover *h, const char *member,
         } else {
             kap_buf_add(bytes, kap_pb_str(got->data));
             ask->transfer = got->transfer;
+            ask->read_bytes = KAP_MIN(got->read_bytes, got->size);
             *has = (struct kap_span){ got->from, got->upto };
             size = got->size;
         }
@@ -92,6 +95,8 @@ void handover_seeker_free(struct seeker *s)
         return;
     kap_holding_release(s->held);
     kap_recovery_unref(s->recovery);
+    kap_recovery_unref(s->moved);
+    kap_point_set_unref(s->read);
     kap_buf_done(&s->state);
     if (s->has_copy)
         kap_task_copy_done(&s->copy);
@@ -165,11 +170,32 @@ static struct kap_held held_after(const struct seeker *s, uint32_t mark)
                               .recovery = s->recovery };
 }
 
+/* The task ran on a member that is gone. It continues from the copy of its checkpoint with the points that have arrived here
+ * since. Tasks whose input is held since the same moment share these points. */
+static void recover_moved(struct kap_handover *h, struct seeker *s)
+{
+    const struct kap_handover_options *o = &h->opts;
+    if (s->has_recovery || !s->held || s->held_ns - s->run_ns < NEW_RUN_NS)
+        return;
+    struct kap_recovery *recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, s->held_ns);
+    for (struct seeker *other = h->seekers; other; other = other->next) {
+        if (other->started || other->has_recovery || other->held_ns != s->held_ns ||
+            other->held_ns - other->run_ns < NEW_RUN_NS)
+            continue;
+        other->has_recovery = true;
+        other->moved = kap_recovery_ref(recovery);
+    }
+    kap_recovery_unref(recovery);
+}
+
 static void begin_alone(struct kap_handover *h, struct seeker *s)
 {
-    const struct kap_task_begin from = { .held = held_after(s, s->since),
-                                         .held_ns = s->held_ns,
-                                         .is_restart = s->is_restart };
+    recover_moved(h, s);
+    struct kap_task_begin from = { .held = held_after(s, s->since),
+                                   .held_ns = s->held_ns,
+                                   .is_restart = s->is_restart };
+    if (s->moved)
+        from.held.recovery = s->moved;
     begin(h, s, &from);
     kap_lock(&h->lock);
     h->stats.from_checkpoint++;
@@ -188,6 +214,7 @@ static void fail_taking(struct kap_handover *h, const struct seeker *s, const st
 static void drop_state(struct seeker *s)
 {
     kap_buf_done(&s->state);
+    kap_point_set_unref(KAP_STEAL(s->read));
     s->has_state = false;
 }
 
@@ -200,13 +227,17 @@ static void take_state(struct kap_handover *h, struct seeker *s)
     task.run_ns = s->run_ns;
     task.graph = s->copy.fingerprint;
     ask.task = &task;
+    ask.wants_read = true;
     s->state = (struct kap_buf){ .max = HANDOVER_STATE_BYTES };
     s->has_state = handover_take_pieces(h, s->donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, &s->has, &err) ==
                    KAP_OK;
-    if (s->has_state)
-        return;
-    fail_taking(h, s, &err);
-    drop_state(s);
+    if (!s->has_state) {
+        fail_taking(h, s, &err);
+        drop_state(s);
+    } else if (ask.read_bytes) {
+        s->state.n -= ask.read_bytes;
+        s->read = kap_point_set_read(kap_strn(s->state.p + s->state.n, ask.read_bytes));
+    }
 }
 
 static void begin_from_state(struct kap_handover *h, struct seeker *s)
@@ -218,6 +249,7 @@ static void begin_from_state(struct kap_handover *h, struct seeker *s)
     };
     h->kept_ns = 0; /* the disk needs the records of the other member too */
     h->opts.took_state(h->opts.renewed_ctx, s->donor);
+    from.held.read = s->read;
     from.held.contains = (struct kap_contains){ handover_source(h, s->donor)->points.id, (uint32_t)s->has.upto };
     begin(h, s, &from);
     kap_log(KAP_LOG_INFO, "cluster", "task continues here with its state", kap_kv_s("task", s->id),
@@ -380,12 +412,13 @@ static void drop_started(struct kap_handover *h)
 /* All that seek, as an array. */
 struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n)
 {
+    const int64_t now_ns = kap_clock_wall(h->opts.clock);
     size_t n = 0, nfresh = 0;
     for (struct seeker *s = h->seekers; s; s = s->next) {
         n++;
         nfresh += !s->has_copy;
         if (!s->has_copy)
-            s->held_ns = kap_clock_wall(h->opts.clock);
+            s->held_ns = now_ns;
     }
     if (nfresh > 0)
         kap_holdings_mark(&h->held);

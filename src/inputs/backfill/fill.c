@@ -13,6 +13,8 @@
 #define MINUTE_NS (60 * INT64_C(1000000000))
 #define LATE_NS (15 * MINUTE_NS)     /* points that arrive now may be so old */
 #define AHEAD_NS KAP_AHEAD_NS        /* clocks of hosts may differ by so much */
+#define MISSED_NS MINUTE_NS          /* see kap_past_task.is_restart */
+#define MISSED_POINTS 250000         /* of all tasks; if there are more, none is left to a live task */
 #define INTERVAL_NS (60 * MINUTE_NS) /* longer ones are not looked for */
 
 struct task { /* that is being filled */
@@ -30,6 +32,7 @@ struct filling {
     struct task *tasks;
     size_t n;
     struct kap_point_set *read; /* shared by the tasks without a hold */
+    size_t nmissed;
 };
 
 /* --- what is read --- */
@@ -98,27 +101,49 @@ static bool is_held(struct task *t, const struct kap_point *p)
     return kap_point_set_has(t->held, kap_point_key(p));
 }
 
-static enum kap_status feed(struct task *t, const struct kap_point *p, bool is_recent)
+static bool is_missed(const struct filling *f, const struct task *t, const struct kap_point *p)
 {
+    return t->asked->is_restart && t->asked->state.n && !t->anew && f->nmissed < MISSED_POINTS &&
+           p->time_ns >= f->f->now_ns - MISSED_NS;
+}
+
+static void fill_with_missed(const struct filling *f)
+{
+    for (struct task *t = f->tasks; t < f->tasks + f->n; t++) {
+        struct kap_past_task *asked = t->asked;
+        for (size_t i = 0; i < asked->missed.n && asked->status == KAP_OK; i++)
+            asked->status = kap_filling_point(t->filling, asked->missed.points[i], &asked->err);
+        kap_batch_clear(NULL, &asked->missed);
+    }
+}
+
+static enum kap_status feed(struct filling *f, struct task *t, const struct kap_point *p)
+{
+    const bool is_recent = p->time_ns >= f->f->now_ns - LATE_NS;
     if (is_recent && t->held && is_held(t, p))
         return KAP_OK;
-    if (is_recent && t->held)
+    const bool is_new = p->time_ns >= t->from_ns && !kap_filling_has(t->filling, p);
+    const bool is_for_anew = t->anew && p->time_ns >= t->asked->lost_from_ns;
+    if (is_recent && (is_new || is_for_anew))
         kap_point_set_add(t->read, kap_point_key(p));
-    if (p->time_ns >= t->from_ns)
+    if (is_new && is_missed(f, t, p)) {
+        kap_batch_add(&t->asked->missed, p);
+        if (++f->nmissed == MISSED_POINTS)
+            fill_with_missed(f);
+        return t->asked->status;
+    }
+    if (is_new)
         KAP_TRY(kap_filling_point(t->filling, p, &t->asked->err));
-    return t->anew && p->time_ns >= t->asked->lost_from_ns ? kap_filling_point(t->anew, p, &t->asked->err) : KAP_OK;
+    return is_for_anew ? kap_filling_point(t->anew, p, &t->asked->err) : KAP_OK;
 }
 
 static enum kap_status take_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
-    const struct filling *f = ctx;
-    const bool is_recent = p->time_ns >= f->f->now_ns - LATE_NS;
-    if (is_recent)
-        kap_point_set_add(f->read, kap_point_key(p));
+    struct filling *f = ctx;
     for (size_t i = 0; i < f->n; i++) {
         struct task *t = &f->tasks[i];
         if (t->asked->status == KAP_OK && reads(t->asked->graph, p))
-            t->asked->status = feed(t, p, is_recent);
+            t->asked->status = feed(f, t, p);
     }
     return f->f->cancel && atomic_load(f->f->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
@@ -135,6 +160,7 @@ static enum kap_status begin_task(const struct filling *f, struct kap_past_task 
                                            .state_ns = asked->state_ns,
                                            .budget_bytes = f->f->budget_bytes,
                                            .from_ns = asked->from_ns };
+    kap_batch_clear(NULL, &asked->missed);
     *ret = (struct task){ .asked = asked, .held_hour = INT64_MIN };
     ret->read = asked->hold ? kap_point_set_new() : kap_point_set_ref(f->read);
     ret->held = asked->hold ? kap_point_set_new() : NULL;

@@ -24,7 +24,11 @@ struct kap_past_task {
     int64_t lost_from_ns;
     /* The input since a reload. Its points are left to the live task, so that their outputs are not lost. NULL: none. */
     const struct kap_hold *hold;
+    /* The task ran until a moment ago. The newest points that its state lacks are left to the live task, as a client that
+     * sends them again would have had their outputs. */
+    bool is_restart;
     /* The result: */
+    struct kap_batch missed; /* these points; the caller's */
     struct kap_point_set
         *read; /* the points that may still arrive here: those of the last minutes. A reference; NULL: it failed */
     struct kap_buf filled; /* the caller's */

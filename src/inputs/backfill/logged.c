@@ -86,8 +86,6 @@ static struct series *series_of(struct kap_past_log *l, const struct kap_line_po
 static bool take_points(void *ctx, int64_t arrived_ns, struct kap_line_batch *b)
 {
     struct kap_past_log *l = ctx;
-    if (l->q->log_until_ns && arrived_ns > l->q->log_until_ns)
-        return false;
     for (size_t i = 0; i < b->n; i++)
         if (b->points[i].time_ns >= l->from_ns && b->points[i].time_ns < l->to_ns)
             l->take(l, b, i);
@@ -101,8 +99,10 @@ static void scan(struct kap_past_log *l, int64_t from_ns, int64_t to_ns,
     l->to_ns = KAP_MIN(to_ns, l->q->to_ns);
     l->take = take;
     if (l->reader && l->from_ns < l->to_ns)
-        kap_log_reader_points(
-            l->reader, &(struct kap_log_query){ l->own.cache, source_of, l, l->from_ns, l->to_ns - 1 }, take_points);
+        kap_log_reader_points(l->reader,
+                              &(struct kap_log_query){ l->own.cache, source_of, l, l->from_ns, l->to_ns - 1,
+                                                       .until_ns = l->q->log_until_ns },
+                              take_points);
 }
 
 /* --- hours --- */

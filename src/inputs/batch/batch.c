@@ -264,6 +264,8 @@ static void run_due(struct kap_batches *b, int64_t now_ns)
         (void)kap_engine_with_task(b->opt.engine, kap_str(a->task), report_gap, &(struct gap){ a, left_out, tick_ns },
                                    NULL);
     const enum kap_status st = ask(a, tick_ns);
+    if (b->opt.done && st != KAP_ETIMEOUT && !atomic_load(&a->stopped))
+        b->opt.done(b->opt.done_ctx, tick_ns);
     kap_lock(&b->lock);
     a->busy = false;
     b->queries++;
@@ -416,7 +418,8 @@ static enum kap_status add_asker(struct kap_batches *b, const struct kap_graph_n
 }
 
 enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
-                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns, struct kap_error *err)
+                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns, bool is_restart,
+                                  struct kap_error *err)
 {
     struct asker *list = NULL;
     enum kap_status st = KAP_OK;
@@ -426,6 +429,10 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
     if (!list) /* of a stream: no thread has to wake up for it */
         return st;
     const int64_t now_ns = kap_clock_wall(b->opt.clock);
+    if (b->opt.done && !b->opt.done_ns) /* the process may end before its first query */
+        b->opt.done(b->opt.done_ctx, now_ns);
+    const int64_t after_ns = is_restart && b->opt.done_ns ? KAP_MIN(KAP_MAX(b->opt.done_ns, anchor_ns), now_ns)
+                                                          : now_ns;
     kap_lock(&b->lock);
     while (list) {
         struct asker *a = list;
@@ -437,7 +444,7 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
         a->anchor_ns = anchor_ns;
         a->next = b->all;
         b->all = a;
-        plan(b, a, now_ns);
+        plan(b, a, after_ns);
     }
     pthread_cond_signal(&b->changed);
     kap_unlock(&b->lock);

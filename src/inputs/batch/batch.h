@@ -2,9 +2,9 @@
  * the task at the node as they arrive. One thread watches the schedule; there are as many more as queries were under way
  * at a time, so that one that InfluxDB is long about holds up no other.
  *
- * A tick that was missed (the machine slept, the query took longer than `every`) is not made up for: the
- * latest one counts, as in the reference. A query that fails is logged and counted as an error of nothing
- * else; the next tick asks again. The same ticks happen on every member that runs the task. Ownership:
+ * Ticks that were missed (InfluxDB was slow, the server did not run) are made up for within the limits of
+ * kap_batch_source_catch_up(), and the others are counted as errors. A query that fails is logged and counted as an
+ * error of nothing else; the next tick asks again. The same ticks happen on every member that runs the task. Ownership:
  * options are borrowed until kap_batches_free(). Threads: all. */
 #ifndef KAP_INPUTS_BATCH_BATCH_H
 #define KAP_INPUTS_BATCH_BATCH_H
@@ -25,15 +25,19 @@ struct kap_batches_options {
     const struct kap_clock *clock;
     const struct kap_zone *zone; /* of cron schedules */
     struct kap_once once;        /* one replica of a task asks, and the others get its answer; all NULL: each asks */
+    int64_t done_ns;             /* the previous process has made its queries up to this tick; 0: not known */
+    void (*done)(void *ctx, int64_t tick_ns); /* after each query, for the next process; may be NULL */
+    void *done_ctx;
 };
 
 struct kap_batches *kap_batches_new(const struct kap_batches_options *options);
 void kap_batches_free(struct kap_batches *b); /* ends what is under way; NULL is fine */
 
 /* Begins to ask for a task that the engine runs. Nothing happens for a stream task. Refused: a query from a
- * database that is not the task's. `anchor_ns`: see inputs/batch/source.h. */
+ * database that is not the task's. `anchor_ns`: see inputs/batch/source.h. `is_restart`: it begins with the
+ * first tick after kap_batches_options.done_ns. */
 enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
-                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns,
+                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns, bool is_restart,
                                   struct kap_error *err);
 /* Waits for its queries that are under way, which are cut off. Nothing happens for an unknown one. */
 void kap_batches_stop(struct kap_batches *b, struct kap_str id);

@@ -32,7 +32,7 @@ void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct ka
 {
     s->last_index = e->index;
     s->first_ns = s->first_ns ? s->first_ns : e->time_ns;
-    s->last_ns = e->time_ns;
+    s->last_ns = KAP_MAX(s->last_ns, e->time_ns);
     if (e->kind == KAP_ENTRY_STOP)
         s->stop_ns = e->time_ns;
     else if (e->kind == KAP_ENTRY_TICK)

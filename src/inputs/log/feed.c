@@ -5,6 +5,7 @@
 #include "inputs/log/reader.h"
 
 #define MARGIN_NS (30 * KAP_S)     /* for writing the checkpoints of all tasks */
+#define MOVE_NS (15 * KAP_S)       /* from the death of a member until its tasks are placed elsewhere, at most */
 #define SEGMENTS_BYTES (96u << 20) /* more would not fit into a recovery */
 
 /* --- writing --- */
@@ -35,6 +36,7 @@ void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
 struct reading {
     int64_t span_ns; /* before the newest entry; 0: all */
     bool is_start, begins_at_stop;
+    int64_t until_ns; /* see kap_input_log_read_before(); 0: it is another reading */
 };
 
 static const struct kap_source *source_of(void *recovery, const struct kap_logged_family *f)
@@ -63,11 +65,14 @@ static struct kap_recovery *recover(struct kap_input_log *log, struct kap_engine
                                .to_ns = INT64_MAX,
                                .after_ns = how.span_ns ? kap_input_log_stats(log).last_ns - how.span_ns : 0,
                                .most_bytes = SEGMENTS_BYTES,
-                               .only_read = true };
+                               .until_ns = how.until_ns,
+                               .only_read = how.until_ns == 0 };
     if (how.begins_at_stop && kap_log_reader_stop(reader) > q.after_ns)
         q.after_ns = kap_log_reader_stop(reader);
     kap_log_reader_points(reader, &q, take_points);
     kap_log_reader_close(reader);
+    if (how.until_ns)
+        kap_recovery_set_unsent(r, MOVE_NS);
     const size_t points = kap_recovery_finish(r, how.is_start);
     if (points == 0) {
         kap_recovery_unref(r);
@@ -97,4 +102,10 @@ struct kap_recovery *kap_input_log_read_last(struct kap_input_log *log, struct k
 struct kap_recovery *kap_input_log_read_unshared(struct kap_input_log *log, struct kap_engine *engine)
 {
     return recover(log, engine, (struct reading){ KAP_UNSHARED_NS, false, false });
+}
+
+struct kap_recovery *kap_input_log_read_before(struct kap_input_log *log, struct kap_engine *engine,
+                                               int64_t checkpoint_interval_ns, int64_t until_ns)
+{
+    return recover(log, engine, (struct reading){ .span_ns = span_of(checkpoint_interval_ns), .until_ns = until_ns });
 }

@@ -92,6 +92,7 @@ static void load(struct kap_log_files *f, unsigned number, bool checks_entries)
         file.last_ns = summary.last_ns;
         f->last_index = KAP_MAX(f->last_index, summary.last_index);
         f->last_ns = KAP_MAX(f->last_ns, summary.last_ns);
+        f->tick_ns = f->tick_ns ? f->tick_ns : summary.tick_ns;
         KAP_GROW(f->v, f->cap, f->n + 1);
         memmove(f->v + 1, f->v, f->n++ * sizeof *f->v);
         f->v[0] = file;

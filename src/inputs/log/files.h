@@ -19,6 +19,7 @@ struct kap_log_files {
     unsigned last_number;
     uint64_t last_index;
     int64_t last_ns;
+    int64_t tick_ns;                /* of the newest KAP_ENTRY_TICK at the start; 0: there was none */
     int fd;                         /* of the last one; -1: it is sealed */
     struct kap_log_summary summary; /* of the last one, while it is open */
     uint64_t looked_at_bytes;       /* its size when the free space was looked at */

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "base/data/binary.h"
 #include "inputs/log/files.h"
 #include "inputs/log/old_journal.h"
 
@@ -63,7 +64,7 @@ static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t
     kap_buf_add(&log->waiting, first);
     kap_buf_add(&log->waiting, second);
     log->bytes += KAP_ENTRY_HEAD_BYTES + e.body.n;
-    log->stats.last_ns = time_ns;
+    log->stats.last_ns = KAP_MAX(log->stats.last_ns, time_ns);
 }
 
 static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
@@ -164,6 +165,20 @@ void kap_input_log_note_stop(struct kap_input_log *log)
     if (log->stats.last_ns) { /* with the time of the latest entry, so that it keeps no segment from ageing */
         continue_segment(log, log->stats.last_ns);
         put_entry(log, KAP_ENTRY_STOP, log->stats.last_ns, KAP_STR(""), KAP_STR(""));
+    }
+    unlock_and_wake(log);
+}
+
+void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns)
+{
+    char body[KAP_U64_BYTES];
+    const struct kap_str tick = kap_strn(body, (size_t)(kap_put_i64(body, tick_ns) - body));
+    const int64_t now_ns = kap_clock_wall(log->clock);
+    kap_lock(&log->lock);
+    if (tick_ns > log->stats.tick_ns || log->stats.tick_ns > now_ns) { /* the clock may have been set back */
+        log->stats.tick_ns = tick_ns;
+        continue_segment(log, KAP_MAX(now_ns, log->stats.last_ns));
+        put_entry(log, KAP_ENTRY_TICK, KAP_MAX(now_ns, log->stats.last_ns), tick, KAP_STR(""));
     }
     unlock_and_wake(log);
 }
@@ -311,6 +326,7 @@ static enum kap_status start(struct kap_input_log *log, const struct kap_input_l
     KAP_TRY(kap_log_files_open(opts->folder, opts->most_bytes, &log->files, err));
     log->index = log->files.last_index;
     log->stats.last_ns = log->files.last_ns;
+    log->stats.tick_ns = log->files.tick_ns;
     convert_old_journal(log);
     kap_input_log_flush(log);
     log->has_thread = kap_thread_start(&log->thread, "input log", write_entries, log) == 0;

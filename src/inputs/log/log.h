@@ -38,6 +38,8 @@ void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct 
 void kap_input_log_leave_out(struct kap_input_log *log, size_t points); /* that were not wanted */
 /* Records that the checkpoints of all tasks contain the points so far. */
 void kap_input_log_note_stop(struct kap_input_log *log);
+/* Records that batch tasks have made their queries up to this time. */
+void kap_input_log_note_tick(struct kap_input_log *log, int64_t tick_ns);
 /* Returns when readers find what was added before the call, as far as the disk takes it. */
 void kap_input_log_flush(struct kap_input_log *log);
 
@@ -45,6 +47,7 @@ struct kap_input_log_stats {
     uint64_t points, left_out; /* since the start */
     uint64_t bytes, segments;
     int64_t first_ns, last_ns; /* when its oldest and newest entries were added; 0: it has none */
+    int64_t tick_ns;           /* see kap_input_log_note_tick(); 0: it has none */
 };
 struct kap_input_log_stats kap_input_log_stats(struct kap_input_log *log);
 /* Appends why points were left out in the last minute. False: none were. */

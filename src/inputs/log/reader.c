@@ -79,7 +79,8 @@ static bool is_entry_wanted(const struct kap_log_query *q, const struct kap_logg
                             const struct kap_entry *e)
 {
     struct kap_reader in = { .in = e->body };
-    if (!kap_entry_has_points(e) || e->time_ns <= q->after_ns || (q->only_read && e->kind == KAP_ENTRY_UNREAD))
+    if (!kap_entry_has_points(e) || e->time_ns <= q->after_ns || (q->until_ns && e->time_ns > q->until_ns) ||
+        (q->only_read && e->kind == KAP_ENTRY_UNREAD))
         return false;
     for (size_t n = kap_get_count(&in, "spans"); n > 0; n--) {
         const struct kap_logged_span span = kap_logged_get_span(&in);

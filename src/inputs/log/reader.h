@@ -15,6 +15,7 @@ struct kap_log_query {
     void *ctx;              /* also of the function that gets the result */
     int64_t from_ns, to_ns; /* of the data, with both ends. Other points of the same writes may come too */
     int64_t after_ns;       /* only what has arrived later */
+    int64_t until_ns;       /* and not later than this; 0: any */
     uint64_t most_bytes;    /* only the newest segments, until they have so many; 0: all */
     bool only_read;         /* only the points of databases that a task was reading */
 };

@@ -2,6 +2,7 @@
  * is written to it after it has stored that. They are left out for some seconds. */
 #include "stream/engine/core.h"
 
+#include "stream/engine/held_input.h"
 #include "stream/runtime/point_set.h"
 
 #define ARRIVE_NS INT64_C(15000000000)
@@ -40,4 +41,29 @@ bool kap_already_read(const struct kap_worker *w, const struct kap_branch *b, si
         return false;
     kap_line_batch_point(w->batch, i, &room, &p);
     return kap_point_set_has(b->task->read, kap_point_key(&p));
+}
+
+struct taking {
+    struct kap_str id;
+    struct kap_point_set *read;
+};
+
+static void take_read(struct kap_worker *w, void *ctx)
+{
+    struct taking *taking = ctx;
+    const struct kap_task *t = kap_worker_task(w, taking->id, 0);
+    kap_already_read_expire(w, kap_clock_wall(w->engine->clock));
+    if (t && t->read)
+        taking->read = kap_point_set_ref(t->read);
+}
+
+void kap_engine_take_read(struct kap_engine *e, struct kap_str id, size_t most, struct kap_buf *out)
+{
+    struct kap_worker *w = kap_task_worker(e, id);
+    struct taking taking = { id, NULL };
+    if (w)
+        kap_worker_call(w, take_read, &taking);
+    if (taking.read && kap_point_set_len(taking.read) <= most)
+        kap_point_set_write(taking.read, out);
+    kap_point_set_unref(taking.read);
 }

@@ -321,7 +321,9 @@ void kap_numbering_hash(const struct kap_line_batch *b, struct kap_arrival *ret)
 void kap_logging_write(struct kap_input *in, bool is_read); /* under the order lock, after it is numbered */
 int64_t kap_logging_position(struct kap_engine *e);         /* after all entries so far, and before later ones */
 
-/* recovery.c: on the worker of the task, before its held input */
+/* recovery.c */
+int64_t kap_recovery_position(const struct kap_recovery *r); /* the time of its last entry */
+/* On the worker of the task, before its held input. */
 void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
 
 /* input.c */

@@ -36,6 +36,9 @@ void kap_hold_free(struct kap_hold *h); /* NULL is fine */
 /* The state of an executing task (appended), and which points are in it. KAP_ENOTFOUND. */
 enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *state, struct kap_span *has,
                                 struct kap_error *err);
+/* Appends the keys of the points that the task's state has from filling and that may still arrive (stream/runtime/point_set.h).
+ * Nothing is appended if there are more than `most`. */
+void kap_engine_take_read(struct kap_engine *e, struct kap_str id, size_t most, struct kap_buf *out);
 /* Which points have come, for kap_engine_learn_points() of another member: see kap_received_give(). */
 void kap_engine_points(struct kap_engine *e, uint64_t origin, uint64_t last, struct kap_buf *out);
 enum kap_status kap_engine_learn_points(struct kap_engine *e, struct kap_str points, struct kap_span in_states,

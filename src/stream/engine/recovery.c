@@ -26,6 +26,8 @@ struct kap_recovery {
     struct kap_series_pin *pin; /* for all records */
     struct record *v;           /* the oldest first */
     size_t n, cap, bytes;
+    int64_t unsent_ns;
+    bool is_missed;                  /* see kap_recovery_of_missed() */
     size_t ndropped, dropped_points; /* the first records, which did not fit; kap_recovery_finish() removes them */
 };
 
@@ -34,7 +36,7 @@ struct kap_recovery {
 struct kap_recovery *kap_recovery_new(struct kap_engine *e)
 {
     struct kap_recovery *r = KAP_NEW(struct kap_recovery);
-    *r = (struct kap_recovery){ .engine = e, .refs = 1, .pin = kap_series_pin(e->cache) };
+    *r = (struct kap_recovery){ .engine = e, .refs = 1, .pin = kap_series_pin(e->cache), .unsent_ns = RECENT_NS };
     return r;
 }
 
@@ -107,6 +109,39 @@ size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
     return points;
 }
 
+void kap_recovery_set_unsent(struct kap_recovery *r, int64_t ns)
+{
+    r->unsent_ns = ns;
+}
+
+int64_t kap_recovery_position(const struct kap_recovery *r)
+{
+    return r->n ? r->v[r->n - 1].time_ns : 0;
+}
+
+struct kap_recovery *kap_recovery_of_missed(struct kap_engine *e, struct kap_point *const *points, size_t n)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 };
+    struct kap_recovery *r = kap_recovery_new(e);
+    struct kap_line_parser *parser = kap_line_parser_new();
+    r->is_missed = true;
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_point *p = points[i];
+        kap_line_write(&lines, p, 1);
+        if (i + 1 < n && points[i + 1]->db == p->db && points[i + 1]->rp == p->rp)
+            continue;
+        struct record record = { .source = kap_recovery_source(r, kap_sym_str(p->db), kap_sym_str(p->rp)) };
+        if (record.source)
+            (void)kap_line_parse(parser, e->cache, record.source, kap_buf_str(&lines),
+                                 &(struct kap_line_options){ .unit_ns = 1 }, &record.batch, NULL);
+        KAP_GROW(r->v, r->cap, r->n + 1);
+        r->v[r->n++] = record;
+        kap_buf_reset(&lines);
+    }
+    kap_line_parser_free(parser);
+    return r;
+}
+
 struct kap_recovery *kap_recovery_ref(struct kap_recovery *r)
 {
     if (r)
@@ -170,7 +205,7 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
         const struct record *record = &r->v[k];
         if (record->time_ns <= after_ns || !reads_database(t, record))
             continue;
-        const bool is_recent = r->v[r->n - 1].time_ns - record->time_ns < RECENT_NS;
+        const bool is_recent = r->v[r->n - 1].time_ns - record->time_ns < r->unsent_ns;
         t->contains.from = KAP_MIN(t->contains.from, record->first);
         for (size_t i = 0; i < record->batch.n; i++)
             if (reads_point(t, record, i) && !(held->read && was_read(held->read, record, i)) &&
@@ -213,7 +248,10 @@ void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct ka
 {
     if (!held->recovery || !t->shard)
         return;
-    if (t->contains.history)
+    if (held->recovery->is_missed)
+        for (size_t i = 0; i < held->recovery->n; i++)
+            kap_worker_feed(w, t, &held->recovery->v[i].batch);
+    else if (t->contains.history)
         feed_transferred(w, t, held->recovery);
     else if (held->position_ns)
         feed_checkpoint(w, t, held);

@@ -302,7 +302,9 @@ static bool is_fresh(const struct kap_task_options *opts)
     return opts->snapshot.n == 0 || opts->snapshot_changed;
 }
 
-enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_options *opts, struct kap_error *err)
+/* *ret has its ID, and no worker yet. */
+static enum kap_status open_task(struct kap_engine *e, const struct kap_task_options *opts, struct kap_held *held,
+                                 struct kap_task **ret, struct kap_error *err)
 {
     struct kap_task *t = KAP_NEW(struct kap_task);
     t->id = dup_str(opts->id);
@@ -315,9 +317,8 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
         task_free(t);
         return st;
     }
-    struct kap_held held = opts->held;
     st = open_shard(e, t, opts, err);
-    if (opts->opened && !opts->opened(opts->opened_ctx, &held) && st == KAP_OK)
+    if (opts->opened && !opts->opened(opts->opened_ctx, held) && st == KAP_OK)
         st = kap_fail(err, KAP_ESTATE, "the task is not wanted any more");
     if (st != KAP_OK) {
         give_up_id(e, t);
@@ -326,6 +327,15 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
     }
     find_branches(t);
     find_entrances(e, t, opts->dbrps, opts->ndbrps);
+    *ret = t;
+    return KAP_OK;
+}
+
+enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_options *opts, struct kap_error *err)
+{
+    struct kap_task *t;
+    struct kap_held held = opts->held;
+    KAP_TRY(open_task(e, opts, &held, &t, err));
     set_bases(e, t);
     if (t->shard) {
         t->shard->entered = entered;
@@ -436,6 +446,38 @@ enum kap_status kap_engine_stop_saving(struct kap_engine *e, struct kap_str id, 
                                        int64_t *ret_position_ns, struct kap_error *err)
 {
     return stop(e, id, false, (struct last_state){ out, ret_position_ns }, err);
+}
+
+struct recovering {
+    struct kap_task *t;
+    const struct kap_held *held;
+};
+
+/* In one message, so that no input comes in between. */
+static void run_recovery(struct kap_worker *w, void *ctx)
+{
+    const struct recovering *r = ctx;
+    kap_worker_add_task(w, r->t);
+    kap_recovery_feed(w, r->t, r->held);
+    kap_worker_remove_task(w, r->t);
+}
+
+enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_options *opts, struct kap_buf *state,
+                                   int64_t *ret_position_ns, struct kap_error *err)
+{
+    struct kap_task *t;
+    struct kap_held held = opts->held;
+    KAP_TRY(open_task(e, opts, &held, &t, err));
+    t->worker = idlest(e);
+    kap_worker_call(t->worker, run_recovery, &(struct recovering){ t, &held });
+    const bool has_failed = atomic_load(&t->shard->failed);
+    if (!has_failed)
+        kap_shard_save(t->shard, state);
+    *ret_position_ns = KAP_MAX(held.position_ns, kap_recovery_position(held.recovery));
+    kap_shard_free(KAP_STEAL(t->shard));
+    give_up_id(e, t);
+    task_free(t);
+    return has_failed ? no_state(opts->id, err) : KAP_OK;
 }
 
 /* On the worker: a node has ended its task. One that is being stopped anyway is left to who stops it. */

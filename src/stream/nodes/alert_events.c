@@ -58,7 +58,7 @@ bool alert_has_id(struct kap_node *n, struct state *s, struct group *g, const st
     if (!alert_event_id(n, s, sub, &id))
         return false;
     alert_turn_to(n, s, g, sub->group, id, time_ns);
-    g->subject = subject;
+    g->subject = g->restored ? 0 : subject; /* see alert_start() */
     return true;
 }
 

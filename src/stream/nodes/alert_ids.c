@@ -235,9 +235,7 @@ void alert_turn_to(struct kap_node *n, struct state *s, struct group *g, const s
         is_new = g->restored || !g->id;
     }
     g->id = hash & ID_BITS;
-    if (is_new)
-        alert_start(n, s, g, kg, id, time_ns);
-    g->restored = false;
+    g->restored = is_new && !alert_start(n, s, g, kg, id, time_ns);
     if (g->is == ALERTED)
         g->alerted->id = hash;
 }

@@ -160,10 +160,15 @@ void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_gro
 void alert_state_open(struct kap_node *n, const struct state *s, struct group *g, const struct kap_group *kg);
 void alert_state_close(struct kap_node *n, const struct state *s, struct group *g);
 /* alert_note_latest() notes an event that is sent to the topic. alert_start() handles the first message of an ID, whose
- * initial level is that of the topic. */
+ * initial level is that of the topic. False: the topic is ahead of a message that is replayed, and the next one has to start. */
 void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_event *ev);
-void alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+bool alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                  struct kap_str id, int64_t time_ns);
+/* The task processes points of the input log that it had processed before a crash. */
+bool alert_replays(const struct kap_node *n);
+/* For an event of such a point. True: it is not sent again, and the state is as if it had been. */
+bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+                        const struct kap_event *ev);
 /* While the task recovers: the topic has an event of the ID with this data time or a later one. */
 bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns);
 /* Notes the level. True: an event has to be sent, and *v is complete. */

@@ -2,6 +2,7 @@
 
 #include "alerts/silences/inhibit.h"
 #include "base/mem.h"
+#include "stream/runtime/run.h"
 #include "stream/runtime/services.h"
 
 /* Weights of changes in the history: from MIN_WEIGHT for the oldest to MAX_WEIGHT for the newest. */
@@ -254,17 +255,42 @@ bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_ale
     return alert_event_id(n, s, sub, &id) && time_ns <= known_of(n, s, sub->group, id).time_ns;
 }
 
+bool alert_replays(const struct kap_node *n)
+{
+    return n->shard->recovery != KAP_RECOVERY_NONE;
+}
+
+bool alert_replay_event(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+                        const struct kap_event *ev)
+{
+    const struct latest known = known_of(n, s, kg, ev->id);
+    const bool is_recorded = ev->time_ns <= known.time_ns;
+    if (!is_recorded && n->shard->recovery == KAP_RECOVERY_RECENT)
+        return false;
+    /* An old event that the topic lacks was inhibited or lost. The next live message makes up for it. */
+    of->event_level = of->sent_level = (is_recorded ? ev->level : known.level) & 3U;
+    if (of->is != ALERTED)
+        return true;
+    alert_know_id(s, of->alerted, ev->id);
+    if (ev->time_ns == known.time_ns && known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
+        of->alerted->first_ns = known.time_ns - known.duration_ns; /* It may have begun before the log does. */
+    alert_forget_if_over(n, s, of);
+    return true;
+}
+
 /* The first message of an ID: its level is that of the topic. */
-void alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
+bool alert_start(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg,
                  struct kap_str id, int64_t time_ns)
 {
     const struct latest known = known_of(n, s, kg, id);
+    if (alert_replays(n) && time_ns <= known.time_ns)
+        return false;
     /* Other replicas are ahead, and this one will compute their event itself. The history must not count it twice. */
     if (s->cfg->use_flapping && kap_node_continues_replica(n) && time_ns <= known.time_ns)
-        return;
+        return true;
     const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
     if (of->restored ? known.time_ns <= last_ns : known.level == KAP_LEVEL_OK)
-        return; /* a snapshot has more data than the topic, unless the topic has a later event */
+        return true; /* a snapshot has more data than the topic, unless the topic has a later event */
     struct alerted *g = alert_alerted_of(n, s, of);
     alert_know_id(s, g, id);
     g->seen_ns = known.time_ns;
@@ -275,6 +301,7 @@ void alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     g->is_inherited = true;
     of->event_level = of->sent_level = known.level & 3U;
     alert_forget_if_over(n, s, of);
+    return true;
 }
 
 /* An event has to be sent if the level differs from that of the latest event. This may not be the level of the previous

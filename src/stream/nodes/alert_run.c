@@ -41,6 +41,19 @@ static bool continues_previous(const struct group *g, const struct kap_point *p)
     return g->is == ALERTED && g->alerted->seen_ns == p->time_ns;
 }
 
+/* Another replica has sent an event for this message or a later one. */
+static bool is_skipped(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns)
+{
+    return kap_node_recovers(n) && !alert_replays(n) && alert_is_recorded(n, s, sub, time_ns);
+}
+
+static void send_event(struct kap_node *n, struct state *s, struct group *of, const struct kap_group *kg,
+                       struct kap_event *ev)
+{
+    if (!alert_replays(n) || !alert_replay_event(n, s, of, kg, ev))
+        alert_collect(n, s, of, ev);
+}
+
 static void judge_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                         const struct kap_point *p)
 {
@@ -62,7 +75,7 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
     if ((!is_due && !alert_is_owed(n, s, g, p->tags, &v)) || !alert_event_id(n, s, sub, &id))
         return;
     struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
-    alert_collect(n, s, g, ev);
+    send_event(n, s, g, sub->group, ev);
     if (is_due && !ev->quiet)
         alert_pass_point(n, s, p, ev);
     kap_event_unref(ev);
@@ -79,7 +92,7 @@ static void end_others(struct kap_node *n, struct state *s, struct group *g, con
         if (alert_decide(n, s, &over, &v, false)) {
             const struct kap_str id = kap_str(over.alerted->id_text);
             struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
-            alert_collect(n, s, &over, ev);
+            send_event(n, s, &over, sub->group, ev);
             kap_event_unref(ev);
         }
         alert_ids_add(n, s, g, p->group, &over);
@@ -94,7 +107,7 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     kap_expect_change(p->tags); /* an event will reference the tags, which other CPUs have read since */
     if (__builtin_expect(!s->compiled, 0))
         alert_make_ready(n, s);
-    if ((kap_node_recovers(n) && alert_is_recorded(n, s, &sub, p->time_ns)) || !counts(n, s, p))
+    if (is_skipped(n, s, &sub, p->time_ns) || !counts(n, s, p))
         return;
     if (g->has_others)
         end_others(n, s, g, &sub, p);
@@ -179,7 +192,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     if (!chosen)
         return;
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
-    if (kap_node_recovers(n) && alert_is_recorded(n, s, &sub, v.time_ns))
+    if (is_skipped(n, s, &sub, v.time_ns))
         return;
     struct kap_point judged = *chosen;
     judged.name = b->name;
@@ -194,7 +207,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     sub.fields = chosen->fields;
     sub.nfields = chosen->nfields;
     struct kap_event *ev = alert_make_event(n, s, &sub, &v, id, NULL);
-    alert_collect(n, s, g, ev);
+    send_event(n, s, g, sub.group, ev);
     if (is_due && !ev->quiet)
         alert_pass_batch(n, s, ev);
     kap_event_unref(ev);

@@ -187,7 +187,8 @@ static const struct kap_prop props[] = {
                 "The time range of a query: from now - offset - period to now - offset. Required."),
     KAP_PROP_AT(DURATION, struct kap_query, every_ns, "every", NULL,
                 "The time between queries. Exclusive with cron; one of the two is needed. If InfluxDB is slow or "
-                "unavailable, missed queries are made later: the latest ten, or those of the latest minute. All others "
+                "unavailable, or the server was down, missed queries are made later: the latest ten, or those of the "
+                "latest minute. All others "
                 "are counted as errors."),
     KAP_PROP_AT(FLAG, struct kap_query, align, "align", NULL,
                 "Queries at multiples of every, so that the time range ends there, instead of counting from the start "

@@ -30,7 +30,8 @@ static const struct kap_prop props[] = {
                 "The time range of a query, for statistics only. The query itself selects its data with range()."),
     KAP_PROP_AT(DURATION, struct kap_query_flux, every_ns, "every", NULL,
                 "The time between queries. Exclusive with cron; one of the two is needed. If InfluxDB is slow or "
-                "unavailable, missed queries are made later: the latest ten, or those of the latest minute. All others "
+                "unavailable, or the server was down, missed queries are made later: the latest ten, or those of the "
+                "latest minute. All others "
                 "are counted as errors."),
     KAP_PROP_AT(FLAG, struct kap_query_flux, align, "align", NULL,
                 "Queries at multiples of every, instead of counting from the start of the task."),

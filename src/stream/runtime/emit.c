@@ -27,12 +27,14 @@ void kap_shard_set_recovery(struct kap_shard *s, enum kap_recovery_phase phase)
         lane->recovery = phase;
 }
 
-/* What the node does with the present message. */
+/* What the node does with the present message. Nobody has had the outputs of old points that are added to the state of
+ * another replica, so no node may take them as sent. */
 static inline enum kap_on_past handling(const struct kap_node *n)
 {
     const enum kap_recovery_phase phase = n->shard->recovery;
-    return phase == KAP_RECOVERY_NONE || (phase == KAP_RECOVERY_RECENT && n->run->recovers) ? KAP_PAST_RUNS
-                                                                                            : n->run->on_past;
+    if (phase == KAP_RECOVERY_NONE || (n->run->recovers && !n->shard->first->continues_replica))
+        return KAP_PAST_RUNS;
+    return n->run->on_past;
 }
 
 /* A message that is watched may be timed, or followed, or both. */

@@ -366,9 +366,14 @@ int64_t kap_filling_goes_on_from(const struct kap_filling *f)
     return f->has_state ? newest_ns - LATE_NS : INT64_MIN;
 }
 
+bool kap_filling_has(struct kap_filling *f, const struct kap_point *p)
+{
+    return f->has_state && is_known(f, p);
+}
+
 enum kap_status kap_filling_point(struct kap_filling *f, const struct kap_point *p, struct kap_error *err)
 {
-    if (f->has_state && is_known(f, p))
+    if (kap_filling_has(f, p))
         return KAP_OK;
     if (p->time_ns > kap_rig_now(f->rig))
         kap_rig_advance(f->rig, p->time_ns);

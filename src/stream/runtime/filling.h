@@ -29,6 +29,7 @@ enum kap_status kap_filling_new(const struct kap_filling_options *options, struc
 void kap_filling_free(struct kap_filling *f); /* NULL is fine */
 /* Points from then on may be new to the checkpoint; INT64_MIN: there is none. */
 int64_t kap_filling_goes_on_from(const struct kap_filling *f);
+bool kap_filling_has(struct kap_filling *f, const struct kap_point *p); /* whether the checkpoint has the point */
 /* Points of a series in the order of time. KAP_ESTATE: a node has ended the task. */
 enum kap_status kap_filling_point(struct kap_filling *f, const struct kap_point *p, struct kap_error *err);
 /* Appends the state, for a task of the same graph. */

@@ -95,8 +95,8 @@ enum kap_on_past {
 /* After a restart a task processes points again that its checkpoint lacks: see stream/engine/recovery.h. */
 enum kap_recovery_phase {
     KAP_RECOVERY_NONE,
-    KAP_RECOVERY_OLD,    /* nodes do what enum kap_on_past says */
-    KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` run too */
+    KAP_RECOVERY_OLD,    /* nodes do what enum kap_on_past says; those with `recovers` run without output */
+    KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` make up for them */
 };
 
 enum kap_wanted {
@@ -195,7 +195,7 @@ struct kap_node_run {
     void (*learn)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
     bool moves_times; /* messages leave with other times than they had */
     enum kap_on_past on_past;
-    bool recovers; /* it runs in KAP_RECOVERY_RECENT, and repeats no output there */
+    bool recovers; /* it runs while its task continues from its own checkpoint, and repeats no output there */
     /* True: the node reports the end of a group to its children, and keeps the group as long as data of it may
      * arrive. NULL: never. */
     bool (*ends_groups)(const struct kap_graph_node *node);

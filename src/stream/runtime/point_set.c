@@ -80,3 +80,28 @@ bool kap_point_set_has(const struct kap_point_set *s, uint64_t key)
 {
     return s->slots && *slot_of(s, key);
 }
+
+size_t kap_point_set_len(const struct kap_point_set *s)
+{
+    return s->n;
+}
+
+void kap_point_set_write(const struct kap_point_set *s, struct kap_buf *out)
+{
+    for (size_t i = 0; i < s->slots; i++)
+        if (s->v[i])
+            kap_buf_addn(out, &s->v[i], sizeof s->v[i]);
+}
+
+struct kap_point_set *kap_point_set_read(struct kap_str bytes)
+{
+    struct kap_point_set *s = kap_point_set_new();
+    uint64_t key;
+    while (3 * s->slots < 4 * (bytes.n / sizeof key)) /* keys in the order of their slots would crowd a smaller table */
+        grow(s);
+    for (size_t at = 0; at + sizeof key <= bytes.n; at += sizeof key) {
+        memcpy(&key, bytes.p + at, sizeof key);
+        kap_point_set_add(s, key);
+    }
+    return s;
+}
