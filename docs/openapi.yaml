@@ -3919,6 +3919,7 @@ components:
         to: {type: string, format: date-time, description: Now without it.}
         influxdb: {type: string, description: The name of the InfluxDB; the default one without it.}
         refresh: {type: boolean, description: 'Read the data from InfluxDB again, not from the cache.'}
+        list: {type: boolean, description: List the notifications of the rule in the result.}
     BacktestLine:
       type: object
       properties:
@@ -3954,6 +3955,19 @@ components:
               long: {type: integer}
               errors: {type: integer}
               error: {type: string, description: The first one.}
+        notifications:
+          type: array
+          description: 'With list: the first 10,000 events that reach a handler, before a handler combines them into messages.'
+          items:
+            type: object
+            required: [handler, id, time, level, message, duration]
+            properties:
+              handler: {type: string}
+              id: {type: string}
+              time: {type: string, format: date-time}
+              level: {type: string}
+              message: {type: string}
+              duration: {type: string}
         found-again:
           type: array
           description: 'How many of the alerts that the server raised in that time the saved rule has in the backtest, and how many it raised.'

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A backtest gives the notifications of the live task. Random data with missing fields, gaps and two retention policies go to a server,
-to InfluxDB 1.6 and to the mock of each later release. The rules have the shapes of the forms of "New rule", and others.
+to InfluxDB 1.6 and to the mock of each later release. Each of them is read, the server's input log too, and each
+notification is compared. The rules have the shapes of the forms of "New rule", and others.
 
 usage: test_backtest_live.py DEBUG_BUILD [RELEASE_BUILD]
 
@@ -105,7 +106,8 @@ class Run:
                                         'dbrps': [{'db': self.db, 'rp': rp} for rp in ('autogen', 'year')]})
 
     def live(self, name):
-        """The notifications, as a backtest reports them: (ID, beginning, end, highest level, its message, number), and those of handlers."""
+        """The notifications, as a backtest reports them: (ID, beginning, end, highest level, its message, number), the numbers
+        of handlers, and each notification."""
         sent = {}
         for handler in HANDLERS:
             file = self.member.folder / f'{self.task(name)}-{handler}.log'
@@ -124,24 +126,33 @@ class Run:
             if e['level'] == 'OK':
                 alert[2] = at
                 open_ones.pop(e['id'], None)
-        return sorted(map(tuple, alerts)), {handler: len(events) for handler, events in sent.items()}
+        each = [(handler, e['id'], seconds(e['time']), e['level'], e['message'], e['duration'] // 10**9)
+                for handler, events in sent.items() for e in events]
+        return sorted(map(tuple, alerts)), {handler: len(events) for handler, events in sent.items()}, sorted(each)
 
     def backtest(self, name, influxdb, begin):
         times = {key: datetime.datetime.fromtimestamp(at, datetime.timezone.utc).isoformat() for key, at in (('from', begin), ('to', END))}
-        _, text = self.member.request('POST', '/kapacitor/v1/backtests', {'task': self.task(name), 'influxdb': influxdb, 'values': 'none', **times},
-                                      timeout=120)
+        request = {'task': self.task(name), 'influxdb': influxdb, 'values': 'none', 'list': True, **times}
+        _, text = self.member.request('POST', '/kapacitor/v1/backtests', request, timeout=120)
         last = json.loads(text.splitlines()[-1])
         if 'result' not in last:
             raise Failed(f'{name} from {influxdb}: {last}')
         alerts = [(a['id'], seconds(a['begin']), None if a.get('open') else seconds(a['begin']) + duration(a['duration']), a['level'], a['message'],
                    a['notifications']) for a in last['result']['alerts']]
-        return sorted(alerts), {handler.split('/')[1]: n for handler, n in last['result']['rules'][0]['handlers'].items()}
+        each = [(n['handler'].split('/')[1], n['id'], seconds(n['time']), n['level'], n['message'], duration(n['duration']))
+                for n in last['result']['notifications']]
+        return sorted(alerts), {handler.split('/')[1]: n for handler, n in last['result']['rules'][0]['handlers'].items()}, sorted(each)
+
+
+def items(found):
+    return collections.Counter(found.items() if isinstance(found, dict) else found)
 
 
 def expect_equal(what, backtest, live):
-    if backtest != live:
-        raise Failed(f'{what}:\n  only in the backtest {sorted(set(backtest[0]) - set(live[0]), key=str)[:5]} {backtest[1:]}\n'
-                     f'  only live {sorted(set(live[0]) - set(backtest[0]), key=str)[:5]} {live[1:]}')
+    for ours, theirs in zip(backtest, live):
+        if ours != theirs:
+            raise Failed(f'{what}:\n  only in the backtest {sorted(items(ours) - items(theirs), key=str)[:5]}\n'
+                         f'  only live {sorted(items(theirs) - items(ours), key=str)[:5]}')
 
 
 def feed(run, points, influx, mocks):
@@ -163,6 +174,7 @@ def compare(member, influx, mocks, seed):
     for k, name in enumerate(RULES):    # each rule with 1.6, and with one of the mocks or all
         for source in ['1.6', *(sources if SOAK or name in ('limit', 'many', 'built') else [sources[(k + seed) % len(sources)]])]:
             results[name, source] = run.backtest(name, source, START)
+    results['limit', 'and the input log'] = run.backtest('limit', '', START)
     parts = {name: run.backtest(name, '1.6', MIDDLE)[0] for name in sorted(PART_OF_RANGE)}
     try:
         wait_for('the live notifications', lambda: all(run.live(name)[1] == results[name, '1.6'][1] for name in RULES), 30, 0.2)
@@ -171,6 +183,12 @@ def compare(member, influx, mocks, seed):
     member.stop()   # further events would be delivered before the end
     for (name, source), result in results.items():
         expect_equal(f'{name} from InfluxDB {source}', result, run.live(name))
+    member.write_config('[backtest]\n  low-priority = false\n')
+    member.start()
+    for name in RULES:
+        results[name, 'log'] = run.backtest(name, '', START)
+        expect_equal(f'{name} from the input log', results[name, 'log'], run.live(name))
+    member.stop()
     for name, alerts in parts.items():
         expect_equal(f'{name} from the middle on', *([[a for a in of if a[1] >= MIDDLE]] for of in (alerts, run.live(name)[0])))
     counts = {name: run.live(name)[1]['all'] for name in RULES}

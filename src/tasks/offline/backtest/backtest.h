@@ -16,6 +16,7 @@ struct kap_handler_env; /* lang/pipeline/handler.h */
 struct kap_zone;        /* base/cron.h */
 
 #define KAP_BACKTEST_POINTS 50000000 /* read at most: a longer range is shortened */
+#define KAP_BACKTEST_LISTED 10000
 
 struct kap_backtest_script {
     struct kap_str name, text;
@@ -45,6 +46,7 @@ struct kap_backtest {
     void (*env)(void *ctx, const struct kap_handler_type *type, struct kap_handler_env *ret);
     void *env_ctx;
     unsigned single_messages; /* [alert] single-messages */
+    bool lists;               /* the result lists the first KAP_BACKTEST_LISTED notifications of the rule */
     bool has_silences;        /* the server has some; they are not applied */
 
     /* What the server has raised in that time by one of the scripts, to see how much of it is found again. */

@@ -35,6 +35,12 @@ struct kap_rule_handler {
     bool escalates;         /* it notifies the people of a schedule */
 };
 
+struct kap_rule_notification { /* an event that reaches a handler */
+    struct kap_str handler, id, message;
+    int64_t time_ns, duration_ns;
+    enum kap_level level;
+};
+
 struct kap_rule;
 struct kap_rule_result {
     uint64_t notifications, events, errors;
@@ -44,6 +50,8 @@ struct kap_rule_result {
     size_t nalerts;
     const struct kap_rule_handler *handlers;
     size_t nhandlers;
+    const struct kap_rule_notification *listed; /* see kap_backtest.lists */
+    size_t nlisted;
 };
 
 /* Takes a reference of the graph. */

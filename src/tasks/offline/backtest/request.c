@@ -70,6 +70,7 @@ enum kap_status kap_backtest_read(const json_t *tree, struct kap_backtest_reques
     ret->cluster = text(tree, "influxdb");
     ret->values = text(tree, "values");
     ret->refresh = json_is_true(json_object_get(tree, "refresh"));
+    ret->lists = json_is_true(json_object_get(tree, "list"));
     ret->has_silences = json_is_true(json_object_get(tree, "silences"));
     ret->handlers = json_object_get(tree, "handlers");
     return KAP_OK;

@@ -128,6 +128,23 @@ static void put_alerts(json_t *to, const struct kap_outcome *o, const struct kap
     json_object_set_new(to, "alerts", list);
 }
 
+static void put_notifications(json_t *to, const struct kap_rule_result *r)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < r->nlisted; i++) {
+        const struct kap_rule_notification *n = &r->listed[i];
+        json_t *one = json_object();
+        put_text(one, "handler", n->handler);
+        put_text(one, "id", n->id);
+        put_time(one, "time", n->time_ns);
+        json_object_set_new(one, "level", json_string(kap_level_name(n->level)));
+        put_text(one, "message", n->message);
+        put_duration(one, "duration", n->duration_ns);
+        json_array_append_new(list, one);
+    }
+    json_object_set_new(to, "notifications", list);
+}
+
 /* --- what the server has raised --- */
 
 #define NEAR_NS (60 * KAP_S) /* windows without align() begin with the first point */
@@ -244,6 +261,8 @@ json_t *kap_outcome_json(const struct kap_outcome *o)
     json_object_set_new(result, "rules", rules);
     put_found(result, b, r);
     put_alerts(result, o, r);
+    if (b->lists)
+        put_notifications(result, &r[0]);
     put_values(result, o, &r[b->nscripts - 1]);
     put_left_out(result, f, &r[0]);
     return result;

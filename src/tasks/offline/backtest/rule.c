@@ -35,6 +35,8 @@ struct kap_rule {
     size_t ended;         /* the number of the alert that has ended last; 0: none */
     struct kap_rule_handler *handlers;
     size_t nhandlers, handlers_cap;
+    struct kap_rule_notification *listed;
+    size_t listed_cap;     /* their number is in the result */
     struct kap_map *lanes; /* by topic and ID of the handler */
     struct suspect *suspects;
     size_t nsuspects;
@@ -122,6 +124,19 @@ static void send_messages(struct kap_rule *r, int64_t until_ns)
     }
 }
 
+static void list_notification(struct kap_rule *r, const struct kap_event *ev, size_t handler)
+{
+    if (!r->b->lists || r->result.nlisted == KAP_BACKTEST_LISTED)
+        return;
+    KAP_GROW(r->listed, r->listed_cap, r->result.nlisted + 1);
+    r->listed[r->result.nlisted++] = (struct kap_rule_notification){ .handler = r->handlers[handler].name,
+                                                                     .id = kap_arena_str(r->arena, ev->id),
+                                                                     .message = kap_arena_str(r->arena, ev->message),
+                                                                     .time_ns = ev->time_ns,
+                                                                     .duration_ns = ev->duration_ns,
+                                                                     .level = ev->level };
+}
+
 /* Without an event the handler is only listed. */
 static void on_notification(void *ctx, const struct kap_event *ev, const struct kap_rule_receiver *to)
 {
@@ -129,6 +144,7 @@ static void on_notification(void *ctx, const struct kap_event *ev, const struct 
     const size_t handler = handler_of(r, to);
     if (!ev)
         return;
+    list_notification(r, ev, handler);
     struct kap_rule_alert *a = open_alert(r, ev->id);
     if (!a && r->ended &&
         kap_str_eq(r->alerts[r->ended - 1].id, ev->id)) /* its end reaches the named topic afterwards */
@@ -312,6 +328,7 @@ void kap_rule_free(struct kap_rule *r)
     kap_map_free(r->open);
     kap_free(r->alerts);
     kap_free(r->handlers);
+    kap_free(r->listed);
     kap_arena_free(r->arena);
     kap_free(r);
 }
@@ -420,6 +437,7 @@ void kap_rule_result(const struct kap_rule *r, struct kap_rule_result *ret)
     *ret = r->result;
     ret->alerts = r->alerts;
     ret->nalerts = r->nalerts;
+    ret->listed = r->listed;
     ret->handlers = r->handlers;
     ret->nhandlers = r->nhandlers;
 }
