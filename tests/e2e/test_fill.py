@@ -239,15 +239,16 @@ def learnt(t):
 def releases(t):
     """With each InfluxDB, a window has the points that lack its field, and a whole float is a float."""
     now = int(time.time())
-    points = [('jobs', {'host': 'a'}, {'runs': 1, **({'errors': 3.0} if k % 20 == 0 else {})}, (now - 60 * k) * 10**9) for k in range(1, 100)]
-    t.influx.write([f'jobs,host=a runs=1i{",errors=3" * ("errors" in fields)} {at}' for _, _, fields, at in points], precision='ns')
     mocks = [InfluxDBMock(version) for version in InfluxDBMock.RELEASES]
     for k, source in enumerate([*mocks, t.influx]):
+        name = f'jobs{k}'   # the input log has the live points of the earlier ones
+        points = [(name, {'host': 'a'}, {'runs': 1, **({'errors': 3.0} if n % 20 == 0 else {})}, (now - 60 * n) * 10**9) for n in range(1, 100)]
+        t.influx.write([f'{name},host=a runs=1i{",errors=3" * ("errors" in fields)} {at}' for _, _, fields, at in points], precision='ns')
         source.buckets = {'d': points}
         t.member.post('/config/influxdb/main', {'set': {'urls': [source.url]}})
-        define(t.member, f'jobs{k}', """stream|from().measurement('jobs').groupBy('host')|default().field('errors', 0.0)
+        define(t.member, name, f"""stream|from().measurement('{name}').groupBy('host')|default().field('errors', 0.0)
             |eval(lambda: "errors" * 100.0).as('e')|window().period(2h)|mean('e')|httpOut('out')""")
-        t.member.write(f'jobs,host=a runs=1i {now}', 'd', precision='s')
+        t.member.write(f'{name},host=a runs=1i {now}', 'd', precision='s')
         wait_for(f'the mean of 100 points from {getattr(source, "version", "1.6")}', lambda k=k: output(t.member, f'jobs{k}') == {'a': 12})
         t.member.request('DELETE', f'/kapacitor/v1/tasks/jobs{k}')
     for mock in mocks:

@@ -224,7 +224,7 @@ class Recovery(unittest.TestCase):
         for member in self.members:
             member.config.write_text(member.config.read_text().replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
         cluster.start().join()
-        script = ALERT.replace('|alert()', "|stateCount(lambda: TRUE).as('n')|alert()").replace('"v" > 0', '"n" % 2 == 0') % sink.url
+        script = ALERT.replace('|alert()', "|stateCount(lambda: TRUE).as('n')|alert()").replace('"v" > 0', '"n" %% 2 == 0') % sink.url
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
         owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
         other, = (m for m in self.members if m is not owner)
