@@ -43,7 +43,7 @@ void kap_format_queues(const json_t *answer, struct kap_buf *out)
     static const struct kap_column columns[] = {
         { "InfluxDB", 10, false, false }, { "Database", 10, false, false }, { "Policy", 10, false, false },
         { "Member", 10, false, false },   { "State", 8, false, false },     { "Points", 8, false, false },
-        { "Disk", 8, false, false },      { "Oldest", 8, false, false },    { "Last answer", 0, false, false },
+        { "Disk", 8, false, false },      { "Oldest", 8, false, false },    { "Last response", 0, false, false },
     };
     struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
     size_t i;
@@ -81,7 +81,7 @@ void kap_format_queue_details(const json_t *answer, struct kap_buf *out)
                      text(q, "database"), text(q, "retention-policy"), text(q, "member"));
         kap_buf_addf(out, "  State: %s\n", text(q, "state"));
         if (*text(q, "error"))
-            kap_buf_addf(out, "  Last answer: %lld %s\n", number(q, "status"), text(q, "error"));
+            kap_buf_addf(out, "  Last response: %lld %s\n", number(q, "status"), text(q, "error"));
         for (size_t k = 0; k < KAP_COUNT(counts); k++)
             kap_buf_addf(out, "  %s: %lld\n", counts[k].title, number(q, counts[k].key));
         kap_buf_adds(out, "  Oldest came: ");

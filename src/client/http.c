@@ -263,7 +263,8 @@ enum kap_status kap_client_json(struct kap_client *c, const char *method, const 
     json_error_t why;
     json_t *json = answer.n ? json_loadb(answer.p, answer.n, JSON_DECODE_ANY | JSON_ALLOW_NUL, &why) : NULL;
     if (answer.n && json == NULL)
-        return kap_fail(err, KAP_EIO, "the answer of %s is no JSON: %s (is it a Kapacitor server?)", c->base, why.text);
+        return kap_fail(err, KAP_EIO, "the response of %s is no JSON: %s (is it a Kapacitor server?)", c->base,
+                        why.text);
     *ret = json;
     return KAP_OK;
 }

@@ -112,7 +112,7 @@ static enum kap_status read_json(struct kap_str body, json_t **ret, struct kap_e
 {
     json_error_t why;
     *ret = json_loadb(body.p, body.n, JSON_ALLOW_NUL, &why);
-    return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "the answer is no JSON: %s", why.text);
+    return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "the response is no JSON: %s", why.text);
 }
 
 struct kap_str kap_input_text(const json_t *object, const char *key)

@@ -134,8 +134,8 @@ static void http_once(void *ctx, struct kap_str task, struct kap_str name, const
     ask_outside(s);
     if (s->once.run(s->once.ctx, &work, &result) == KAP_ONCE_KNOWN)
         *ret = (struct kap_http_reply){ .status = (int)result.code,
-                                        .body = KAP_STR("the log of another member has the answer"),
-                                        .error = "another member got no answer" };
+                                        .body = KAP_STR("the log of another member has the response"),
+                                        .error = "another member got no response" };
     kap_engine_pause(false);
 }
 

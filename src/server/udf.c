@@ -59,7 +59,7 @@ static const struct kap_prop props[] = {
     KAP_PROP_AT(STRING, struct config, socket, NULL, "socket",
                 "Unix socket of a running function, instead of a program."),
     KAP_PROP_AT(DURATION, struct config, timeout_ns, NULL, "timeout",
-                "Time without an answer after which the function has failed, such as \"10s\". Required."),
+                "Time without a response after which the function has failed, such as \"10s\". Required."),
     { .kind = KAP_PROP_END },
 };
 

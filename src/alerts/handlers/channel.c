@@ -32,7 +32,7 @@ static enum kap_status wait_for(const struct kap_channel *c, short events, struc
     const int64_t left_ms = (c->until_ns - kap_clock_mono(&kap_clock_system)) / KAP_MS;
     struct pollfd p = { .fd = c->fd, .events = events };
     if (left_ms <= 0)
-        return kap_fail(err, KAP_ETIMEOUT, "no answer in time");
+        return kap_fail(err, KAP_ETIMEOUT, "no response in time");
     if (is_cancelled(c))
         return kap_fail(err, KAP_EIO, CANCELLED);
     (void)poll(&p, 1, (int)KAP_MIN(left_ms, CANCEL_CHECK_MS)); /* the next call says what is wrong */
@@ -60,7 +60,7 @@ static enum kap_status receive(struct kap_channel *c, struct kap_error *err)
     kap_buf_reset(&c->in);
     c->at = 0;
     if (kap_clock_mono(&kap_clock_system) > c->until_ns)
-        return kap_fail(err, KAP_ETIMEOUT, "no answer in time");
+        return kap_fail(err, KAP_ETIMEOUT, "no response in time");
     const CURLcode code = curl_easy_recv(c->easy, kap_buf_reserve(&c->in, CHUNK), CHUNK, &got);
     if (code == CURLE_AGAIN)
         return wait_for(c, POLLIN, err);

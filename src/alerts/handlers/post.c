@@ -151,7 +151,7 @@ static const struct kap_prop props[] = {
       .signature = "(key string, value string)",
       .doc = "Sets a header of the request; its value is a template." },
     KAP_PROP_AT(FLAG, struct options, capture_response, "captureResponse", "capture-response",
-                "Accepted, without effect: the beginning of an answer other than 2xx is always logged."),
+                "Accepted, without effect: the beginning of a response other than 2xx is always logged."),
     KAP_PROP_AT(DURATION, struct options, timeout_ns, "timeout", "timeout", "Time limit of a request."),
     KAP_PROP_AT(FLAG, struct options, skip_verify, "skipSSLVerification", "skip-ssl-verification",
                 "Accept any certificate."),

@@ -481,7 +481,7 @@ static void add_cors(const struct kap_request *rq, struct MHD_Response *response
 enum MHD_Result kap_request_answer(struct kap_request *rq)
 {
     if (!rq->replied)
-        kap_reply_error(rq, 500, "the call gave no answer");
+        kap_reply_error(rq, 500, "the call gave no response");
     kap_connection_is(rq->connection, rq->has_stream ? KAP_CONNECTION_STREAM : KAP_CONNECTION_BUSY, rq);
     const bool gzip = wants_gzip(rq);
     if (gzip)

@@ -52,7 +52,7 @@ struct kap_request *kap_inner_begin(struct kap_httpd *h, const struct kap_peer_c
     else
         rq->route->fn(rq->route_ctx, rq);
     if (!rq->replied)
-        kap_reply_error(rq, 500, "the call gave no answer");
+        kap_reply_error(rq, 500, "the call gave no response");
     return rq;
 }
 

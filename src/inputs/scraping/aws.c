@@ -48,7 +48,7 @@ enum kap_status kap_aws_read(struct kap_str xml, const char *place, void (*found
     XML_SetCharacterDataHandler(parser, read_text);
     const bool ok = XML_Parse(parser, xml.n ? xml.p : "", (int)xml.n, true) == XML_STATUS_OK;
     const enum kap_status st = ok ? KAP_OK
-                                  : kap_fail(err, KAP_EINVAL, "the answer is no XML: %s",
+                                  : kap_fail(err, KAP_EINVAL, "the response is no XML: %s",
                                              XML_ErrorString(XML_GetErrorCode(parser)));
     XML_ParserFree(parser);
     kap_buf_done(&r.at);

@@ -180,7 +180,7 @@ static enum kap_status from_container(const _Atomic bool *cancel, struct kap_aws
     const bool ok = take(ret, kap_input_text(keys, "AccessKeyId"), kap_input_text(keys, "SecretAccessKey"),
                          kap_input_text(keys, "Token"));
     json_decref(keys);
-    return ok ? KAP_OK : kap_fail(err, KAP_EIO, "credentials of the container: the answer has none");
+    return ok ? KAP_OK : kap_fail(err, KAP_EIO, "credentials of the container: the response has none");
 }
 
 enum kap_status kap_aws_credentials_find(const struct kap_aws *a, const _Atomic bool *cancel,

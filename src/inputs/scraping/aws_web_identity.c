@@ -38,7 +38,7 @@ static enum kap_status read_credentials(struct kap_str xml, struct kap_aws_crede
     };
     for (size_t i = 0; i < KAP_COUNT(parts); i++)
         KAP_TRY(kap_aws_read(xml, parts[i].place, keep, parts[i].to, err));
-    return ret->key && ret->secret && ret->token ? KAP_OK : kap_fail(err, KAP_EIO, "the answer has no credentials");
+    return ret->key && ret->secret && ret->token ? KAP_OK : kap_fail(err, KAP_EIO, "the response has no credentials");
 }
 
 /* The token is its own proof: the request has no signature. */

@@ -56,10 +56,10 @@ static enum kap_status read_answer(const unsigned char *bytes, int n, int type, 
     ns_msg answer;
     ns_rr record;
     if (ns_initparse(bytes, n, &answer) < 0)
-        return kap_fail(err, KAP_EINVAL, "the answer is damaged");
+        return kap_fail(err, KAP_EINVAL, "the response is damaged");
     for (int i = 0; i < ns_msg_count(answer, ns_s_an); i++) {
         if (ns_parserr(&answer, ns_s_an, i, &record) < 0)
-            return kap_fail(err, KAP_EINVAL, "the answer is damaged");
+            return kap_fail(err, KAP_EINVAL, "the response is damaged");
         if ((int)ns_rr_type(record) != type)
             continue; /* a CNAME on the way */
         if (type == ns_t_srv)

@@ -38,7 +38,7 @@ static enum kap_status fetch(const struct fetch *f, const char *url, const char 
     kap_buf_add(f->ret, token);
     const bool ok = token.n != 0;
     json_decref(answer);
-    return ok ? KAP_OK : kap_fail(err, KAP_EINVAL, "the answer has no access_token");
+    return ok ? KAP_OK : kap_fail(err, KAP_EINVAL, "the response has no access_token");
 }
 
 /* ---- key files ---- */

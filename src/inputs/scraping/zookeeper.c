@@ -108,6 +108,6 @@ const struct kap_prop kap_zookeeper_props[] = {
     KAP_DISCOVERY_PROPS(struct kap_zookeeper),
     KAP_PROP_AT(STRINGS, struct kap_zookeeper, servers, NULL, "servers", "Addresses of ZooKeeper: \"host:2181\"."),
     KAP_PROP_AT(STRINGS, struct kap_zookeeper, paths, NULL, "paths", "Paths of the members: \"/services/web\"."),
-    KAP_PROP_AT(DURATION, struct kap_zookeeper, timeout_ns, NULL, "timeout", "Time limit of an answer."),
+    KAP_PROP_AT(DURATION, struct kap_zookeeper, timeout_ns, NULL, "timeout", "Time limit of a response."),
     { .kind = KAP_PROP_END },
 };

@@ -421,7 +421,7 @@ static enum kap_status take_table(struct kap_swim *s, const struct swim_stream *
     struct table t = { 0 };
     enum kap_status status = KAP_OK;
     if (!get_table(body, &t))
-        status = kap_fail(err, KAP_EINVAL, "damaged answer");
+        status = kap_fail(err, KAP_EINVAL, "damaged response");
     t.join = stream->join;
     if (status == KAP_OK)
         status = check_table(s, &t, &stream->addr, err);
@@ -449,7 +449,7 @@ static enum kap_status take_answer(struct kap_swim *s, const struct swim_stream 
     if (stream->kind == SWIM_STREAM_PING && message.p[0] == KAP_WIRE_ACK &&
         KAP_WIRE_GET(body, kap_wire_ack_desc, &ack) && ack.seq == stream->seq)
         return KAP_OK;
-    return kap_fail(err, KAP_EINVAL, "unexpected answer");
+    return kap_fail(err, KAP_EINVAL, "unexpected response");
 }
 
 enum kap_swim_stream_state kap_swim_stream_answer(struct kap_swim *s, uint64_t id, struct kap_str bytes, int64_t now_ns)
@@ -461,7 +461,7 @@ enum kap_swim_stream_state kap_swim_stream_answer(struct kap_swim *s, uint64_t i
     KAP_AUTO_BUF struct kap_buf opened = { 0 };
     KAP_AUTO_BUF struct kap_buf inflated = { 0 };
     struct kap_str message = { NULL, 0 };
-    struct kap_error err = { .msg = "damaged answer" };
+    struct kap_error err = { .msg = "damaged response" };
     const struct kap_swim_addr peer = found->addr;
     const enum kap_msgpack_state state = read_message(s, &found->scan, bytes, &peer, true, &opened, &inflated,
                                                       &message);

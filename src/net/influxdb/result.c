@@ -182,7 +182,7 @@ static enum kap_status own_error(const json_t *object, struct kap_error *err)
 static enum kap_status read_root(struct kap_result *r, const json_t *root, struct kap_error *err)
 {
     if (!json_is_object(root))
-        return kap_fail(err, KAP_EINVAL, "failed to decode JSON: the answer is no object");
+        return kap_fail(err, KAP_EINVAL, "failed to decode JSON: the response is no object");
     KAP_TRY(own_error(root, err));
     size_t i, k;
     json_t *result, *series;

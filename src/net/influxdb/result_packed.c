@@ -7,7 +7,7 @@
 
 static enum kap_status damaged(struct kap_error *err)
 {
-    return kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the answer is damaged");
+    return kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the response is damaged");
 }
 
 static const struct kap_tags *read_tags(struct kap_msgpack_reader *m)
@@ -182,7 +182,7 @@ enum kap_status kap_result_feed_packed(struct kap_result *r, struct kap_str piec
 {
     kap_buf_add(&r->packed, piece);
     if (r->packed.failed)
-        return kap_fail(err, KAP_ELIMIT, "a part of the answer has more than %d MiB", KAP_RESULT_CHUNK_BYTES >> 20);
+        return kap_fail(err, KAP_ELIMIT, "a part of the response has more than %d MiB", KAP_RESULT_CHUNK_BYTES >> 20);
     if (r->packed.n < r->enough)
         return KAP_OK;
     KAP_TRY(read_complete(r, err));
@@ -193,5 +193,5 @@ enum kap_status kap_result_feed_packed(struct kap_result *r, struct kap_str piec
 enum kap_status kap_result_end_packed(struct kap_result *r, struct kap_error *err)
 {
     KAP_TRY(read_complete(r, err));
-    return r->packed.n ? kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the answer is cut short") : KAP_OK;
+    return r->packed.n ? kap_fail(err, KAP_EINVAL, "failed to decode MessagePack: the response is cut short") : KAP_OK;
 }

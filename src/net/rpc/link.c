@@ -189,7 +189,7 @@ static void on_request(struct conn *c, const struct kap_rpc_frame *f)
     }
     if (c->unanswered >= KAP_RPC_UNANSWERED) {
         net->stats.refused++;
-        kap_rpc_conn_send_failure(c, KAP_RPC_ERROR, f->id, KAP_ELIMIT, "too many calls wait for their answers");
+        kap_rpc_conn_send_failure(c, KAP_RPC_ERROR, f->id, KAP_ELIMIT, "too many calls wait for their responses");
         return;
     }
     c->unanswered++;

@@ -74,7 +74,7 @@ static void on_timer(uv_timer_t *t)
     for (struct call *call; (call = overdue(net, last_call, now));) {
         struct kap_error err = call->err;
         if (call->conn)
-            kap_fail(&err, KAP_ETIMEOUT, "no answer in time");
+            kap_fail(&err, KAP_ETIMEOUT, "no response in time");
         kap_rpc_call_end(net, call, err.status, KAP_STR(""), &err);
     }
     for (struct conn *c = net->conns, *next; c; c = next) {
@@ -353,7 +353,7 @@ void kap_rpc_net_reply(struct kap_rpc_net *net, uint64_t number, enum kap_status
         kap_rpc_conn_send(in->conn, KAP_RPC_ANSWER, KAP_RPC_NONE, in->id, bytes);
     else
         kap_rpc_conn_send_failure(in->conn, KAP_RPC_ERROR, in->id, status == KAP_OK ? KAP_ELIMIT : status,
-                                  err ? err->msg : "the answer is too long");
+                                  err ? err->msg : "the response is too long");
     kap_free(in);
 }
 

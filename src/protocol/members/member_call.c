@@ -431,7 +431,7 @@ void kap_members_answer(struct kap_members *m, uint64_t token, enum kap_status s
         if (status == KAP_OK && a->what == ASKED_PREPARE)
             take_reached(m, kap_pb_str(ans->reached));
     } else {
-        kap_fail(&local, status, "%s", err ? err->msg : "no answer");
+        kap_fail(&local, status, "%s", err ? err->msg : "no response");
         explain(m, a, status, &local);
     }
     if (a->what == ASKED_PLACE)

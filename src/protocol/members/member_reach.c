@@ -180,6 +180,6 @@ void members_reach_heard(struct kap_members *m, const struct asked *a, const str
                        (m->self.key.n == 0 || kap_str_eq(r->info.key, key));
     r->tries[a->at].state = found ? REACH_FOUND : REACH_FAILED;
     if (!found)
-        r->tries[a->at].why = kap_strdup(info ? "another member answers there" : err ? err->msg : "no answer");
+        r->tries[a->at].why = kap_strdup(info ? "another member answers there" : err ? err->msg : "no response");
     decide(m, r);
 }

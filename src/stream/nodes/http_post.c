@@ -180,7 +180,7 @@ static int post(struct kap_node *n, struct state *s, struct kap_row *row, const 
     struct kap_http_reply reply = { 0 };
     request(n, s, &req, time_ns, &reply);
     if (reply.status == 0)
-        kap_node_error(n, kg, "failed to POST data: %s", reply.error ? reply.error : "no answer");
+        kap_node_error(n, kg, "failed to POST data: %s", reply.error ? reply.error : "no response");
     else if (reply.status / 100 != 2 && s->cfg->capture_response)
         kap_node_error(n, kg, "POST returned non 2xx status code: %.*s (code %d)", KAP_STR_ARG(reply.body),
                        reply.status);
@@ -287,10 +287,10 @@ static const struct kap_prop props[] = {
       .doc = "A header of the requests; may be given several times. It replaces a header of the same name in the "
              "endpoint's section." },
     KAP_PROP_AT(STRING, struct config, code_field, "codeField", NULL,
-                "The name of an integer field that gets the HTTP status of the answer, or 0 without a connection. "
+                "The name of an integer field that gets the HTTP status of the response, or 0 without a connection. "
                 "Without this option points are not changed."),
     KAP_PROP_AT(FLAG, struct config, capture_response, "captureResponse", NULL,
-                "Logs the beginning of the answer if its status is not 2xx. Without it only the status is logged."),
+                "Logs the beginning of the response if its status is not 2xx. Without it only the status is logged."),
     KAP_PROP_AT(
         DURATION, struct config, timeout_ns, "timeout", NULL,
         "The time limit of a request. A request that exceeds it counts as an error. 0s, the default, stands for 10s."),

@@ -236,7 +236,7 @@ static const struct kap_prop props[] = {
       .offset = offsetof(struct config, source),
       .path_prefix = "file://",
       .doc = "The source of the values: file:// and the absolute path of a folder with YAML or JSON files, a URL "
-             "that returns JSON, or the name of a [[httppost]] endpoint. Required. Files and answers are read once, "
+             "that returns JSON, or the name of a [[httppost]] endpoint. Required. Files and responses are read once, "
              "and again after POST /kapacitor/v1/sideload/reload." },
     KAP_PROP_AT(
         STRINGS, struct config, order, "order", NULL,

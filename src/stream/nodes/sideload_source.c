@@ -179,7 +179,7 @@ static enum kap_status load_url(const struct kap_sideload_source *s, struct valu
     s->services->http(s->services->ctx, &req, &reply, v->arena);
     if (reply.status == 0)
         return kap_fail(err, KAP_EIO, "Error fetching sideload data from %s :: %s", s->url,
-                        reply.error ? reply.error : "no answer");
+                        reply.error ? reply.error : "no response");
     json_t *doc = NULL;
     struct kap_error why = { .msg = "not an object" };
     if (kap_json_read(reply.body, &doc, &why) != KAP_OK || !json_is_object(doc)) {

@@ -452,7 +452,7 @@ static void on_tick(uv_timer_t *timer)
     else if (s->input_ended && now - s->input_ended_ms >= ENDING_TIMEOUTS * s->timeout_ms)
         fail(s, 0, KAP_ETIMEOUT, "it does not end after its input");
     else if (s->asked && now - s->asked_ms >= s->timeout_ms)
-        fail(s, 0, KAP_ETIMEOUT, "no answer to the request %s within %llu ms", kap_udf_kind_name(s->asked),
+        fail(s, 0, KAP_ETIMEOUT, "no response to the request %s within %llu ms", kap_udf_kind_name(s->asked),
              (unsigned long long)s->timeout_ms);
     s->keepalive_due = true;
     write_next(s);

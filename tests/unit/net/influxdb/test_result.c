@@ -102,7 +102,7 @@ TEST(errors_are_influxdbs_own)
 TEST(damage_is_reported)
 {
     refused("{\"results\":[{\"series\":[", "failed to decode JSON: unexpected end of JSON input");
-    refused("[]", "failed to decode JSON: the answer is no object");
+    refused("[]", "failed to decode JSON: the response is no object");
     refused("{\"results\":[{\"series\":[{\"name\":\"m\",\"columns\":[\"time\",\"v\"],\"values\":[[\"x\",1]]}]}]}",
             "unexpected time format: 'x' is not a time of the form 2006-01-02T15:04:05Z");
     refused("{\"results\":[{\"series\":[{\"name\":\"m\",\"columns\":[\"time\",\"v\"],\"values\":[[5,1]]}]}]}",
@@ -197,7 +197,7 @@ TEST(integers_stay_integers_in_messagepack)
     struct kap_buf out = { 0 };
     struct kap_error err;
     FAILS(read_typed(kap_strn(text.p, text.n - 3), 10, &out, &err), &err,
-          "failed to decode MessagePack: the answer is cut short");
+          "failed to decode MessagePack: the response is cut short");
     struct kap_buf refusal = { 0 };
     kap_msgpack_put_map(&refusal, 1);
     kap_msgpack_put_cstr(&refusal, "error");
@@ -205,7 +205,8 @@ TEST(integers_stay_integers_in_messagepack)
     FAILS(read_typed(kap_buf_str(&refusal), 10, &out, &err), &err, "parse went wrong");
     kap_buf_done(&refusal);
     text.p[0] = (char)0xc1;
-    FAILS(read_typed(kap_buf_str(&text), 10, &out, &err), &err, "failed to decode MessagePack: the answer is damaged");
+    FAILS(read_typed(kap_buf_str(&text), 10, &out, &err), &err,
+          "failed to decode MessagePack: the response is damaged");
     kap_buf_done(&out);
     kap_buf_done(&text);
 }
