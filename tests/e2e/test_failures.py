@@ -6,6 +6,7 @@ environment: KILLS (10) SIGKILLs in the long test, EVENTS (30 for each) in it; s
 """
 import collections
 import datetime
+import itertools
 import os
 import pathlib
 import random
@@ -278,6 +279,28 @@ class Failures(unittest.TestCase):
         for member in self.cluster.members:
             self.assertNotIn('failed', member.log.read_text().replace('failed=0', ''))
         self.assertEqual(duplicates(self.sink.all()), {})
+
+    def test_a_member_that_responds_slowly_costs_no_event(self):
+        """As on a host that swaps, a follower runs only for moments."""
+        self.send()
+        self.wait_all()
+        slow = next(m for m in self.cluster.members if m.hostname != self.sink.all()[-1].member)
+        others = [m for m in self.cluster.members if m is not slow]
+        self.addCleanup(slow.process.send_signal, signal.SIGCONT)
+        times = iter(range(10, 60))
+        for _ in range(4):
+            slow.process.send_signal(signal.SIGSTOP)
+            for second in itertools.islice(times, 6):
+                for member in others:
+                    member.write(f'm,id=one v=20 {second}', 'd', 'r', 's')
+                time.sleep(0.2)
+            slow.process.send_signal(signal.SIGCONT)
+            time.sleep(0.05)
+        for member in self.cluster.members:
+            member.write('m,id=one v=0 59', 'd', 'r', 's')
+        wait_for('the recovery, which is the last event', lambda: self.sink.all()[-1].event['level'] == 'OK', 45)
+        self.assertEqual([d.event['time'] for d in self.sink.all() if d.event['id'] == 'one'],
+                         [f'1970-01-01T00:00:{second}Z' for second in (*range(10, 34), 59)])
 
     def test_power_cut_of_all_with_the_endpoint_down(self):
         self.sink.status = 503
