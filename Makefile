@@ -5,7 +5,7 @@
 #            tests/steps.py lists the steps of these three; `scripts/run-tests --help` says how to run some of them
 #   build    the release build in build/release         bench   the benchmarks
 #   bench-check   instruction counts of fixed work against the committed ones
-#   fuzz     the fuzz targets, FUZZ_SECONDS each (15)   lint, docs (generated tables), format
+#   fuzz     the fuzz targets, FUZZ_SECONDS each (15)   lint, docs (generated pages, screenshots), format
 #   install  programs, man pages, unit.. below PREFIX (/usr/local) in DESTDIR      deb   a Debian package in build/
 #            ARCH=arm64 for another processor, in a container: some libraries can be installed for one processor at a time
 SHELL = /bin/bash
@@ -66,6 +66,7 @@ docs: debug
 	@$(DEBUG)/tests/docs/docs_permissions docs/reference/permissions.md
 	@$(DEBUG)/tests/docs/docs_config docs/reference/configuration.md etc/kapacitor.conf
 	@scripts/help-pages reference $(DEBUG)/cmd docs/reference/commands.md
+	@python3 -B tests/docs/screenshots.py $(DEBUG) docs/images
 format: setup-check
 	git ls-files '*.c' '*.h' | xargs clang-format-14 -i
 install: build
