@@ -449,13 +449,13 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
         return kap_wrap(err, "[http] bind-address");
     kap_cluster_start(d->cluster);
     kap_alerts_start(d->alerts, d->cluster);
-    KAP_TRY(kap_records_start(d->records, err));
+    kap_records_start(d->records);
     KAP_TRY(start_stats(d, err));
     KAP_TRY(kap_task_alerts_new(&d->api, &d->task_alerts, err));
     KAP_TRY(kap_heartbeat_new(&d->api, &d->services.once, &d->heartbeat, err));
     KAP_TRY(kap_handover_start(d->handover, err));
     KAP_TRY(start_inputs(d, err));
-    KAP_TRY(kap_daemon_set_up(d, err));
+    kap_daemon_set_up(d);
     kap_log(KAP_LOG_INFO, "run", "started", kap_kv_s("cluster_id", d->identity.cluster_id),
             kap_kv_s("server_id", d->identity.server_id), kap_kv_i("http_port", kap_httpd_port(d->httpd)));
     kap_notify("READY=1");

@@ -23,7 +23,7 @@
 #include "cluster/transfer/handover.h"
 #include "server/input_log.h"
 #include "server/inputs.h"
-#include "tasks/loader.h"
+#include "base/timer.h"
 #include "cluster/membership/peers.h"
 #include "cluster/forwarding/proxy.h"
 #include "server/services.h"
@@ -43,16 +43,13 @@
 #include "stream/engine/outputs.h"
 #include "tasks/offline/replay/replay.h"
 #include "tasks/task.h"
-#include <pthread.h>
-#include <semaphore.h>
 #include <stdatomic.h>
 
 /* How far the stop has stored what must be durable; in this order. */
 enum kap_stop_stage { KAP_STOP_BEGUN, KAP_STOP_TASKS_STORED, KAP_STOP_OUTBOX_STORED, KAP_STOP_QUEUES_CLOSE };
 
 struct kap_daemon_stop { /* see daemon_stop.c */
-    pthread_t thread, deadline;
-    sem_t ended;
+    struct kap_timer steps, deadline;
     _Atomic(const char *) step; /* what it waits for */
     _Atomic(enum kap_stop_stage) stage;
     _Atomic bool is_abandoned;
@@ -102,7 +99,8 @@ struct kap_daemon {
     struct kap_oncall *oncall;
     struct kap_users *users;
     struct kap_auth *auth;
-    struct kap_loader *loader;
+    struct kap_timer loader;
+    _Atomic bool has_loaded; /* since it began to work in its cluster */
     struct kap_stats_service *stats;
     struct kap_task_alerts *task_alerts;
     struct kap_heartbeat *heartbeat;
@@ -137,7 +135,7 @@ void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
 void kap_daemon_quarantine_changed(void *ctx);
 void kap_daemon_stats(void *ctx, struct kap_api_stats *w);
 /* daemon_setup.c; the last two are for kap_cluster_io.began_work and kap_api.waits. */
-enum kap_status kap_daemon_set_up(struct kap_daemon *d, struct kap_error *err);
+void kap_daemon_set_up(struct kap_daemon *d);
 void kap_daemon_began_work(void *ctx);
 bool kap_daemon_waits(void *ctx, bool for_data, struct kap_buf *why);
 void kap_daemon_watch_signals(struct kap_daemon *d);

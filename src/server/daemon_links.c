@@ -1,6 +1,7 @@
 /* Connections between the parts of the daemon. */
 #include "server/daemon_impl.h"
 #include "api/console/changes.h"
+#include "base/pool.h"
 #include "base/thread.h"
 #include <semaphore.h>
 
@@ -135,21 +136,17 @@ static void before_removal(void *ctx, struct kap_str member)
     kap_handover_ask_to_leave(d->handover, member);
 }
 
-static void *disable_all(void *arg)
+static void disable_all(void *arg)
 {
     struct kap_daemon *d = arg;
     kap_tasks_disable_all(d->tasks);
     kap_cluster_tasks_ended(d->cluster);
-    return NULL;
 }
 
 /* Disabling writes definitions, which needs the loop: so it cannot be done on it. */
 static void removed(void *ctx)
 {
-    pthread_t thread;
-    if (kap_thread_start(&thread, "removal", disable_all, ctx) == 0)
-        pthread_detach(thread);
-    else
+    if (!kap_run_in_background("removal", disable_all, ctx))
         kap_log(KAP_LOG_ERROR, "cluster",
                 "tasks could not be disabled after the removal; none runs until the next start");
 }

@@ -3,18 +3,35 @@
 #include "server/daemon_impl.h"
 
 #include "api/http/first_admin.h"
+#include "base/actor.h"
 #include "base/mem.h"
+#include "tasks/load.h"
 
-static bool may_run(void *ctx)
+/* Returns the number of files that failed. */
+static size_t load_directory(const struct kap_load_options *options)
 {
-    const struct kap_daemon *d = ctx;
-    return kap_cluster_standing(d->cluster, NULL) == KAP_CLUSTER_WORKS;
+    const struct kap_actor actor = { KAP_STR("(load directory)"), KAP_STR(""), .is_configuration = true };
+    struct kap_load_counts counts = { 0 };
+    struct kap_error err;
+    kap_actor_set(&actor);
+    if (kap_load(options, &counts, &err) != KAP_OK)
+        kap_log(KAP_LOG_ERROR, "load", "the load directory cannot be used", kap_kv_s("err", err.msg));
+    else
+        kap_log(counts.failed ? KAP_LOG_WARN : KAP_LOG_INFO, "load", "load directory read",
+                kap_kv_s("dir", options->dir), kap_kv_i("loaded", (int64_t)counts.loaded),
+                kap_kv_i("unchanged", (int64_t)counts.unchanged), kap_kv_i("removed", (int64_t)counts.removed),
+                kap_kv_i("failed", (int64_t)counts.failed));
+    kap_actor_set(NULL);
+    return counts.failed;
 }
 
-/* On the loader's thread. */
-static void run(void *ctx, bool is_start)
+/* On a timer, because defining something waits for the loop: at the start, and after each SIGHUP. */
+static int64_t run(void *ctx)
 {
     struct kap_daemon *d = ctx;
+    if (kap_cluster_standing(d->cluster, NULL) != KAP_CLUSTER_WORKS)
+        return KAP_TIMER_IDLE; /* until kap_daemon_began_work() */
+    const bool is_start = !atomic_exchange(&d->has_loaded, true);
     const struct kap_config_load *load = kap_config_section(d->config, "load");
     KAP_AUTO_FREE char *memory = kap_asprintf("%s/load.json", d->data_dir);
     const struct kap_load_options options = {
@@ -30,20 +47,23 @@ static void run(void *ctx, bool is_start)
     if (is_start)
         kap_first_admin_make(d->config, d->users);
     if (load->enabled)
-        d->load_errors = kap_loader_run(&options);
+        d->load_errors = load_directory(&options);
     d->is_setting_up = false;
+    return KAP_TIMER_IDLE;
 }
 
-enum kap_status kap_daemon_set_up(struct kap_daemon *d, struct kap_error *err)
+void kap_daemon_set_up(struct kap_daemon *d)
 {
-    return kap_loader_new(&(struct kap_loader_options){ may_run, run, d }, &d->loader, err);
+    kap_timer_start(&d->loader, "loader", run, d, 0);
 }
 
 void kap_daemon_began_work(void *ctx)
 {
     struct kap_daemon *d = ctx;
-    if (!d->stopping)
-        kap_loader_again(d->loader, true);
+    if (d->stopping)
+        return;
+    d->has_loaded = false;
+    kap_timer_within(&d->loader, 0);
 }
 
 bool kap_daemon_waits(void *ctx, bool for_data, struct kap_buf *why)

@@ -58,7 +58,7 @@ static void reload(struct kap_daemon *d)
             "SIGHUP received: reading the configuration, certificates, the load directory and files of sideload again");
     reload_config(d);
     kap_sideload_reload();
-    kap_loader_again(d->loader, false);
+    kap_timer_within(&d->loader, 0);
 }
 
 static void on_signal(uv_signal_t *handle, int signum)

@@ -1,5 +1,5 @@
 /* The stop of the server: input first, then tasks, then what they left behind. It ends within 45 s, whatever other
- * programs do. A thread of its own watches two deadlines:
+ * programs do. A timer watches two deadlines:
  *
  *  1. After PATIENCE_NS all waits for endpoints, members and functions fail (base/stopping.h). The stop then continues in
  *     its normal order.
@@ -8,10 +8,10 @@
 #include "server/daemon_impl.h"
 
 #include "base/duration.h"
+#include "base/pool.h"
 #include "base/stopping.h"
 #include "base/thread.h"
 
-#include <errno.h>
 #include <unistd.h>
 
 #define LEAVE_NS (5 * KAP_S) /* for others to take what runs here */
@@ -70,7 +70,7 @@ static void stop_input(struct kap_daemon *d)
     kap_daemon_stop_step(d, "HTTP requests");
     kap_httpd_stop(d->httpd, KAP_MIN(http->shutdown_timeout_ns, KAP_MAX(PATIENCE_NS - elapsed_ns(d), 0)));
     kap_daemon_stop_step(d, "the [load] directory");
-    kap_loader_free(KAP_STEAL(d->loader));
+    kap_timer_stop(&d->loader);
     kap_daemon_stop_step(d, "statistics and heartbeat");
     kap_stats_service_free(KAP_STEAL(d->stats));
     kap_heartbeat_free(KAP_STEAL(d->heartbeat));
@@ -83,8 +83,8 @@ static void stop_input(struct kap_daemon *d)
     kap_forwarding_stop(d->forwarding);
 }
 
-/* On a thread of its own: what it waits for may need the loop. */
-static void *stop_in_order(void *arg)
+/* Not on the loop: what it waits for may need the loop. */
+static int64_t stop_in_order(void *arg)
 {
     struct kap_daemon *d = arg;
     stop_input(d);
@@ -100,12 +100,12 @@ static void *stop_in_order(void *arg)
     kap_peers_stop(d->peers);
     kap_daemon_stop_step(d, "deliveries in progress");
     kap_loop_post(d->loop, drain, d);
-    return NULL;
+    return KAP_TIMER_IDLE;
 }
 
 void kap_daemon_stop_join(struct kap_daemon *d)
 {
-    kap_thread_join(d->stop.thread);
+    kap_timer_stop(&d->stop.steps);
     kap_daemon_stop_step(d, "the outbox");
     kap_alerts_flush(d->alerts);
     atomic_store(&d->stop.stage, KAP_STOP_OUTBOX_STORED);
@@ -113,12 +113,11 @@ void kap_daemon_stop_join(struct kap_daemon *d)
 
 /* --- when it hangs --- */
 
-static void *rescue_checkpoints(void *arg)
+static void rescue_checkpoints(void *arg)
 {
     struct kap_daemon *d = arg;
     kap_tasks_rescue(d->tasks, atomic_fetch_add(&d->stop.next_worker, 1));
     atomic_fetch_sub(&d->stop.rescuers, 1);
-    return NULL;
 }
 
 static void store_outbox(void *ctx)
@@ -126,31 +125,27 @@ static void store_outbox(void *ctx)
     kap_alerts_store(((struct kap_daemon *)ctx)->alerts);
 }
 
-static void *rescue_outbox(void *arg)
+static void rescue_outbox(void *arg)
 {
     struct kap_daemon *d = arg;
     (void)kap_loop_call(d->loop, store_outbox, d);
     kap_alerts_flush(d->alerts);
     atomic_fetch_sub(&d->stop.rescuers, 1);
-    return NULL;
 }
 
-static void *rescue_queues(void *arg)
+static void rescue_queues(void *arg)
 {
     struct kap_daemon *d = arg;
     while (!kap_influxdb_stop(d->influxdb))
         kap_sleep(10 * KAP_MS);
     atomic_fetch_sub(&d->stop.rescuers, 1);
-    return NULL;
 }
 
 /* Each part has its own thread, as it may hang for the same reason as the stop. */
-static void rescue(struct kap_daemon *d, void *(*fn)(void *arg))
+static void rescue(struct kap_daemon *d, kap_job_fn fn)
 {
-    pthread_t thread;
     atomic_fetch_add(&d->stop.rescuers, 1);
-    if (kap_thread_start(&thread, "rescue", fn, d) == 0)
-        pthread_detach(thread);
+    (void)kap_run_in_background("rescue", fn, d);
 }
 
 static bool await_rescuers(const struct kap_daemon *d, int64_t until_ns)
@@ -194,49 +189,28 @@ static void on_overdue(void *ctx)
     kap_alerts_store(d->alerts); /* This also releases tasks that wait for the outbox. */
 }
 
-/* False: the stop has ended before. */
-static bool lasts_until(struct kap_daemon *d, int64_t since_signal_ns)
+static int64_t on_deadline(void *ctx)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    const int64_t at_ns = now.tv_sec * KAP_S + now.tv_nsec + KAP_MAX(since_signal_ns - elapsed_ns(d), 0);
-    const struct timespec at = { .tv_sec = at_ns / KAP_S, .tv_nsec = at_ns % KAP_S };
-    int rc;
-    while ((rc = sem_clockwait(&d->stop.ended, CLOCK_MONOTONIC, &at)) != 0 && errno == EINTR)
-        continue;
-    return rc != 0;
-}
-
-static void *watch_deadlines(void *arg)
-{
-    struct kap_daemon *d = arg;
-    if (!lasts_until(d, PATIENCE_NS))
-        return NULL;
+    struct kap_daemon *d = ctx;
+    if (kap_stop_is_overdue())
+        abandon(d);
     const char *step = atomic_load(&d->stop.step);
     atomic_store(&kap_stop_overdue, true);
     kap_loop_post(d->loop, on_overdue, d);
     kap_log(KAP_LOG_WARN, "run", "the stop takes long: requests to endpoints, members and functions are cancelled",
             kap_kv_s("waits_for", step));
-    if (lasts_until(d, ABANDON_NS))
-        abandon(d);
-    return NULL;
+    return ABANDON_NS - elapsed_ns(d);
 }
 
 void kap_daemon_stop_begin(struct kap_daemon *d)
 {
     alarm(ALARM_S);
-    sem_init(&d->stop.ended, 0, 0);
     atomic_store(&d->stop.step, "its threads");
-    if (kap_thread_start(&d->stop.deadline, "stop deadline", watch_deadlines, d) != 0 ||
-        kap_thread_start(&d->stop.thread, "shutdown", stop_in_order, d) != 0)
-        _exit(1);
+    kap_timer_start(&d->stop.deadline, "stop deadline", on_deadline, d, PATIENCE_NS - elapsed_ns(d));
+    kap_timer_start(&d->stop.steps, "shutdown", stop_in_order, d, 0);
 }
 
 void kap_daemon_stop_end(struct kap_daemon *d)
 {
-    if (!d->stopping)
-        return;
-    sem_post(&d->stop.ended);
-    kap_thread_join(d->stop.deadline);
-    sem_destroy(&d->stop.ended);
+    kap_timer_stop(&d->stop.deadline);
 }

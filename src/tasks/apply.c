@@ -87,43 +87,20 @@ void kap_tasks_apply_placement(struct kap_tasks *t)
     kap_free(v);
 }
 
-/* With the queue's lock held: until there is a change, or a task is to be started again, or the end. */
-static void wait_for_work(struct kap_tasks *t)
+static struct kap_change *take_change(struct kap_tasks *t)
 {
-    int64_t left_ns;
-    while (t->queue == NULL && !t->ending && (left_ns = kap_tasks_next_restart(t)) > 0)
-        if (left_ns == INT64_MAX)
-            kap_cond_wait(&t->queued, &t->queue_lock);
-        else
-            kap_cond_wait_for(&t->queued, &t->queue_lock, left_ns);
-}
-
-static void restart_one(struct kap_tasks *t)
-{
+    kap_lock(&t->queue_lock);
+    struct kap_change *c = t->queue;
+    if (c && !(t->queue = c->next))
+        t->queue_end = &t->queue;
     kap_unlock(&t->queue_lock);
-    kap_lock(&t->change);
-    kap_tasks_restart_due(t);
-    kap_unlock(&t->change);
-    kap_lock(&t->queue_lock);
+    return c;
 }
 
-void *kap_tasks_apply_changes(void *arg)
+int64_t kap_tasks_apply_changes(void *tasks)
 {
-    struct kap_tasks *t = arg;
-    kap_lock(&t->queue_lock);
-    for (;;) {
-        wait_for_work(t);
-        struct kap_change *c = t->queue;
-        if (c == NULL && t->ending)
-            break;
-        if (c == NULL) {
-            restart_one(t);
-            continue;
-        }
-        t->queue = c->next;
-        if (t->queue == NULL)
-            t->queue_end = &t->queue;
-        kap_unlock(&t->queue_lock);
+    struct kap_tasks *t = tasks;
+    for (struct kap_change *c; (c = take_change(t));) {
         kap_lock(&t->change);
         if (c->reached)
             sem_post(c->reached);
@@ -134,10 +111,14 @@ void *kap_tasks_apply_changes(void *arg)
         kap_unlock(&t->change);
         kap_free(c->id);
         kap_free(c);
-        kap_lock(&t->queue_lock);
     }
-    kap_unlock(&t->queue_lock);
-    return NULL;
+    const int64_t left_ns = t->ending ? KAP_TIMER_IDLE : kap_tasks_next_restart(t);
+    if (left_ns == 0) {
+        kap_lock(&t->change);
+        kap_tasks_restart_due(t);
+        kap_unlock(&t->change);
+    }
+    return left_ns;
 }
 
 static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id, sem_t *reached)
@@ -149,8 +130,8 @@ static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id
     kap_lock(&t->queue_lock);
     *t->queue_end = c;
     t->queue_end = &c->next;
-    pthread_cond_signal(&t->queued);
     kap_unlock(&t->queue_lock);
+    kap_timer_within(&t->applier, 0);
 }
 
 void kap_tasks_on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)

@@ -8,6 +8,7 @@
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
 #include "base/lock.h"
+#include "base/timer.h"
 
 #include <jansson.h>
 #include <semaphore.h>
@@ -82,18 +83,14 @@ struct kap_tasks {
     uint64_t generation;           /* of the latest start; under the table's lock */
     /* changes of other members */
     kap_mutex queue_lock;
-    pthread_cond_t queued;
     struct kap_change *queue, **queue_end;
-    bool ending;
-    pthread_t applier;
+    struct kap_timer applier;
+    _Atomic bool ending;
     struct kap_starts *starts;
     const struct kap_task_request *request; /* that is being processed; under the change lock. NULL: none */
     struct kap_fills *fills;                /* NULL: tasks are not filled */
-    /* checkpoints; the condition goes with queue_lock and `ending` */
-    bool saving;
-    int64_t save_new_at_ns; /* see kap_tasks_save_soon(); 0: not requested */
-    pthread_cond_t saver_woken;
-    pthread_t saver;
+    struct kap_timer saver;
+    int64_t save_at_ns; /* when the saver writes all checkpoints; monotonic */
 };
 
 /* What a request asks for; strings are borrowed from `json`. */
@@ -229,11 +226,10 @@ void kap_tasks_restart_due(struct kap_tasks *t); /* one of them; under the chang
 /* apply.c */
 void kap_tasks_apply_placement(struct kap_tasks *t); /* under the change lock */
 void kap_tasks_on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote);
-void *kap_tasks_apply_changes(void *tasks); /* a thread */
+int64_t kap_tasks_apply_changes(void *tasks); /* the applier */
 
 /* task_checkpoints.c; all but _start and _end under the change lock. No-ops when no checkpoints are wanted. */
 enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err);
-void kap_tasks_keep_end(struct kap_tasks *t);
 /* Stops a task so that the next start continues from its state. */
 void kap_tasks_pause(struct kap_tasks *t, struct kap_str id);
 /* Writes a checkpoint; a failure is logged. */

@@ -7,7 +7,6 @@ sources += files(
     'files.c',
     'fill.c',
     'load.c',
-    'loader.c',
     'parked.c',
     'record.c',
     'restart.c',

@@ -81,9 +81,7 @@ void kap_tasks_failed(struct kap_tasks *t, struct kap_str id, const char *error,
         return;
     kap_log(KAP_LOG_WARN, "task_store", "a task that failed is started again after a pause", kap_kv_n("task", id),
             kap_kv_d("pause", pause_ns));
-    kap_lock(&t->queue_lock);
-    pthread_cond_signal(&t->queued);
-    kap_unlock(&t->queue_lock);
+    kap_timer_within(&t->applier, 0);
 }
 
 /* The one that is due first; NULL: none is waiting. With the table's lock held. */

@@ -3,7 +3,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/thread.h"
 
 struct loading {
     struct kap_tasks *tasks;
@@ -46,7 +45,6 @@ static void free_all(struct kap_tasks *t)
     kap_mutex_destroy(&t->change);
     kap_mutex_destroy(&t->lock);
     kap_mutex_destroy(&t->queue_lock);
-    pthread_cond_destroy(&t->queued);
     kap_free(t);
 }
 
@@ -64,18 +62,17 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
     kap_mutex_init(&t->change, "tasks/task:change");
     kap_mutex_init(&t->lock, "tasks/task");
     kap_mutex_init(&t->queue_lock, "tasks/task:queue");
-    pthread_cond_init(&t->queued, NULL);
     enum kap_status st = load(t, err);
     if (st == KAP_OK)
         st = kap_tasks_keep_start(t, err);
-    if (st != KAP_OK || kap_thread_start(&t->applier, "definitions", kap_tasks_apply_changes, t) != 0) {
+    if (st != KAP_OK) {
         watch(t, NULL);
-        kap_tasks_keep_end(t);
         kap_fills_free(t->fills);
         (void)kap_starts_free(t->starts);
         free_all(t);
-        return st != KAP_OK ? st : kap_fail(err, KAP_EIO, "cannot start a thread for tasks");
+        return st;
     }
+    kap_timer_start(&t->applier, "definitions", kap_tasks_apply_changes, t, 0);
     if (t->opt.engine)
         kap_engine_on_failure(t->opt.engine, kap_tasks_on_failure, t);
     *ret = t;
@@ -92,15 +89,13 @@ bool kap_tasks_free(struct kap_tasks *t)
     if (t == NULL)
         return true;
     watch(t, NULL);
-    kap_tasks_keep_end(t);
+    t->ending = true;
+    kap_timer_stop(&t->saver);
     kap_tasks_stop(t);
     if (t->opt.engine)
         kap_engine_on_failure(t->opt.engine, NULL, NULL);
-    kap_lock(&t->queue_lock);
-    t->ending = true;
-    pthread_cond_signal(&t->queued);
-    kap_unlock(&t->queue_lock);
-    kap_thread_join(t->applier);
+    kap_timer_stop(&t->applier);
+    (void)kap_tasks_apply_changes(t);
     kap_fills_free(t->fills);
     if (!kap_starts_free(t->starts))
         return false;

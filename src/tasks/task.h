@@ -53,7 +53,7 @@ struct kap_tasks_options {
     /* A running task is not placed here any more. True: others take its state from here first, and kap_tasks_let_go()
      * ends it. Must not call back. NULL: never. */
     bool (*gives)(void *ctx, struct kap_str id);
-    /* A checkpoint was written. On the thread of the checkpoints. May be NULL. */
+    /* A checkpoint was written. On the timer of the checkpoints. May be NULL. */
     void (*saved)(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state);
     /* A task was deleted, here or by another member, and has stopped here; `run_ns`: when it was last started. Must
      * not call back. May be NULL. */

@@ -4,7 +4,6 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/thread.h"
 #include "tasks/checkpoint.h"
 
 #define GATHER_NS (100 * KAP_MS) /* for other tasks that start */
@@ -224,39 +223,9 @@ enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int6
     return st;
 }
 
-static bool ending(struct kap_tasks *t)
-{
-    kap_lock(&t->queue_lock);
-    const bool ret = t->ending;
-    kap_unlock(&t->queue_lock);
-    return ret;
-}
-
 void kap_tasks_save_soon(struct kap_tasks *t)
 {
-    kap_lock(&t->queue_lock);
-    if (t->saving && !t->save_new_at_ns) {
-        t->save_new_at_ns = kap_clock_mono(&kap_clock_system) + GATHER_NS;
-        pthread_cond_signal(&t->saver_woken);
-    }
-    kap_unlock(&t->queue_lock);
-}
-
-/* Until that time, or that of kap_tasks_save_soon(). False: the end has come. */
-static bool sleep_until(struct kap_tasks *t, int64_t at_ns)
-{
-    kap_lock(&t->queue_lock);
-    while (!t->ending) {
-        const int64_t left_ns = (t->save_new_at_ns ? KAP_MIN(t->save_new_at_ns, at_ns) : at_ns) -
-                                kap_clock_mono(&kap_clock_system);
-        if (left_ns <= 0)
-            break;
-        (void)kap_cond_wait_for(&t->saver_woken, &t->queue_lock, left_ns);
-    }
-    t->save_new_at_ns = 0;
-    const bool go_on = !t->ending;
-    kap_unlock(&t->queue_lock);
-    return go_on;
+    kap_timer_within(&t->saver, GATHER_NS);
 }
 
 /* `only_new`: tasks that were not saved since their start. */
@@ -265,25 +234,22 @@ static void save_all(struct kap_tasks *t, bool only_new)
     size_t n;
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
-        if (v[i]->enabled && !ending(t) && !(only_new && kap_tasks_running(t, v[i]->id).saved_moves))
+        if (v[i]->enabled && !t->ending && !(only_new && kap_tasks_running(t, v[i]->id).saved_moves))
             save(t, v[i]->id);
         kap_definition_unref(v[i]);
     }
     kap_free(v);
 }
 
-static void *saver(void *arg)
+static int64_t save_due(void *ctx)
 {
-    struct kap_tasks *t = arg;
-    int64_t at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
-    while (sleep_until(t, at_ns)) {
-        const bool is_early = kap_clock_mono(&kap_clock_system) < at_ns;
-        save_all(t, is_early);
-        kap_tasks_expire_parked(t);
-        if (!is_early)
-            at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
-    }
-    return NULL;
+    struct kap_tasks *t = ctx;
+    const bool is_early = kap_clock_mono(&kap_clock_system) < t->save_at_ns;
+    save_all(t, is_early);
+    kap_tasks_expire_parked(t);
+    if (!is_early)
+        t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
+    return t->save_at_ns - kap_clock_mono(&kap_clock_system);
 }
 
 static bool is_enabled(void *ctx, struct kap_str id)
@@ -302,20 +268,7 @@ enum kap_status kap_tasks_keep_start(struct kap_tasks *t, struct kap_error *err)
     kap_checkpoint_sweep(t->opt.checkpoints, is_enabled, t);
     if (t->opt.checkpoint_interval_ns <= 0)
         return KAP_OK;
-    pthread_cond_init(&t->saver_woken, NULL);
-    t->saving = kap_thread_start(&t->saver, "checkpoints", saver, t) == 0;
-    return t->saving ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start a thread for checkpoints");
-}
-
-void kap_tasks_keep_end(struct kap_tasks *t)
-{
-    if (!t->saving)
-        return;
-    kap_lock(&t->queue_lock);
-    t->ending = true;
-    pthread_cond_signal(&t->saver_woken);
-    kap_unlock(&t->queue_lock);
-    kap_thread_join(t->saver);
-    pthread_cond_destroy(&t->saver_woken);
-    t->saving = false;
+    t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;
+    kap_timer_start(&t->saver, "checkpoints", save_due, t, t->opt.checkpoint_interval_ns);
+    return KAP_OK;
 }

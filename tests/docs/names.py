@@ -14,7 +14,8 @@ def threads() -> list[str]:
     page = 'docs/internals/threads.md'
     rows = re.findall(r'(?m)^\| (.*?) \|', (ROOT / page).read_text())
     listed = set(re.findall(r'`([a-z -]+)`', ' '.join(rows)))
-    started = {name for file in (ROOT / 'src').rglob('*.c') for name in re.findall(r'kap_thread_start\([^,]+,\s*"([^"]+)"', file.read_text())}
+    start = r'(?:kap_(?:thread|timer)_start\([^,]+,|kap_pool_new\(|kap_run_in_background\()\s*"([^"]+)"'
+    started = {name for file in (ROOT / 'src').rglob('*.c') for name in re.findall(start, file.read_text())}
     return ([f'{page} lacks the thread "{name}"' for name in started - listed] +
             [f'{page} lists the thread "{name}", which the code does not start' for name in listed - started])
 

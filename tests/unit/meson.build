@@ -76,6 +76,7 @@ unit_tests = {
         'size',
         'steady',
         'text',
+        'timer',
         'tz',
         'url',
         'yaml',

@@ -1,17 +1,17 @@
 #include "api/console/changes.h"
 
 #include "api/v1/resource.h"
+#include "base/duration.h"
+#include "base/lock.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/timer.h"
 #include "api/console/routes.h"
 
-#include <errno.h>
 #include <stdatomic.h>
-#include <time.h>
 
+#define GATHER_NS (250 * KAP_MS)
+#define SIGN_OF_LIFE_NS (8 * KAP_S)
 enum {
-    GATHER_MS = 250,
-    SIGN_OF_LIFE_S = 8,
     READERS_MAX = 256,
     WAITING_MAX = 256 << 10, /* bytes that a reader may be behind */
     REPORTED_MAX = 100,      /* of a kind at a time */
@@ -29,16 +29,14 @@ struct reader {
 
 struct kap_changes {
     kap_mutex lock;
-    pthread_cond_t some;
     struct reader *readers;
     _Atomic size_t nreaders;
     struct {
         struct kap_buf entries; /* with commas */
         size_t n;
     } gathered[KINDS];
-    bool any, ending;
-    pthread_t thread;
-    bool has_thread;
+    bool any;
+    struct kap_timer timer;
 };
 
 bool kap_changes_wanted(const struct kap_changes *c)
@@ -56,7 +54,7 @@ void kap_changes_add(struct kap_changes *c, enum kap_change what, struct kap_str
         kap_buf_add(&c->gathered[what].entries, entry);
     }
     if (!c->any)
-        pthread_cond_signal(&c->some);
+        kap_timer_within(&c->timer, GATHER_NS);
     c->any = true;
     kap_unlock(&c->lock);
 }
@@ -107,36 +105,16 @@ static void report_gathered(struct kap_changes *c)
     give_all(c, kap_buf_str(&text));
 }
 
-/* --- the thread that gathers --- */
-
-/* Returns whether it was woken. */
-static bool wait_ms(struct kap_changes *c, int64_t ms)
+static int64_t report(void *ctx)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_nsec += ms % 1000 * 1000000;
-    until.tv_sec += ms / 1000 + until.tv_nsec / 1000000000;
-    until.tv_nsec %= 1000000000;
-    return kap_cond_wait_until(&c->some, &c->lock, &until) != ETIMEDOUT;
-}
-
-static void *work(void *arg)
-{
-    struct kap_changes *c = arg;
+    struct kap_changes *c = ctx;
     kap_lock(&c->lock);
-    while (!c->ending) {
-        if (c->any) {
-            while (!c->ending && wait_ms(c, GATHER_MS))
-                continue;
-            report_gathered(c);
-        } else if (!c->readers) {
-            kap_cond_wait(&c->some, &c->lock);
-        } else if (!wait_ms(c, SIGN_OF_LIFE_S * 1000)) {
-            give_all(c, KAP_STR(": here\n\n"));
-        }
-    }
+    if (c->any)
+        report_gathered(c);
+    else
+        give_all(c, KAP_STR(": here\n\n"));
     kap_unlock(&c->lock);
-    return NULL;
+    return c->nreaders ? SIGN_OF_LIFE_NS : KAP_TIMER_IDLE;
 }
 
 /* --- readers --- */
@@ -208,7 +186,7 @@ static void follow(void *ctx, struct kap_request *rq)
         r->next = c->readers;
         c->readers = r;
         c->nreaders++;
-        pthread_cond_signal(&c->some);
+        kap_timer_within(&c->timer, SIGN_OF_LIFE_NS);
     }
     kap_reply_header(rq, "X-Accel-Buffering", "no"); /* nginx passes them on as they come */
     /* before another thread can wake it */
@@ -238,13 +216,8 @@ const struct kap_route kap_routes_changes[] = {
 struct kap_changes *kap_changes_new(void)
 {
     struct kap_changes *c = KAP_NEW(struct kap_changes);
-    pthread_condattr_t attr;
     kap_mutex_init(&c->lock, "console/changes");
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&c->some, &attr);
-    pthread_condattr_destroy(&attr);
-    c->has_thread = kap_thread_start(&c->thread, "changes", work, c) == 0;
+    kap_timer_start(&c->timer, "changes", report, c, KAP_TIMER_IDLE);
     return c;
 }
 
@@ -252,15 +225,9 @@ void kap_changes_free(struct kap_changes *c)
 {
     if (!c)
         return;
-    kap_lock(&c->lock);
-    c->ending = true;
-    pthread_cond_signal(&c->some);
-    kap_unlock(&c->lock);
-    if (c->has_thread)
-        kap_thread_join(c->thread);
+    kap_timer_stop(&c->timer);
     for (size_t i = 0; i < KINDS; i++)
         kap_buf_done(&c->gathered[i].entries);
     kap_mutex_destroy(&c->lock);
-    pthread_cond_destroy(&c->some);
     kap_free(c);
 }

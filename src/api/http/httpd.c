@@ -4,12 +4,13 @@
 #include "api/http/certificate.h"
 #include "api/http/origin.h"
 #include "api/http/request.h"
-#include "api/http/workers.h"
 #include "base/activity.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "base/thread.h"
+#include "base/timer.h"
 #include "base/version.h"
 
 #include <errno.h>
@@ -63,7 +64,10 @@ struct kap_httpd {
     int listener;
     uint16_t port;
     struct kap_httpd_stats stats;
-    struct kap_workers *workers;
+    /* Calls that this server answers by itself, calls that wait for others (services, InfluxDB, members, UDFs), and the
+     * probes of load balancers. Each kind has its own threads, so that none delays another. */
+    struct kap_pool *own_calls, *waiting_calls, *probes;
+    struct kap_timer tidier;
     struct kap_guesses *guesses;
     struct kap_bodies *bodies;
     kap_mutex lock; /* of the three below */
@@ -239,15 +243,13 @@ struct kap_bodies *kap_httpd_bodies(struct kap_httpd *h)
 
 void kap_httpd_body_give(struct kap_httpd *h, struct kap_buf *body)
 {
-    if (kap_bodies_give(h->bodies, body) && h->workers)
-        kap_workers_call_quiet(h->workers);
+    if (kap_bodies_give(h->bodies, body))
+        kap_timer_within(&h->tidier, KAP_S);
 }
 
-static void tidy_bodies(void *ctx)
+static int64_t tidy_bodies(void *bodies)
 {
-    struct kap_httpd *h = ctx;
-    if (kap_bodies_tidy(h->bodies))
-        kap_workers_call_quiet(h->workers);
+    return kap_bodies_tidy(bodies) ? KAP_S : KAP_TIMER_IDLE;
 }
 
 static struct timespec in_future(int64_t wait_ns)
@@ -265,14 +267,16 @@ static struct timespec in_future(int64_t wait_ns)
 
 /* --- threads that may wait --- */
 
+static void run_call(void *arg);
+
 static void enqueue(struct kap_request *rq)
 {
+    const struct kap_httpd *h = rq->server;
     const unsigned flags = rq->later || !rq->route ? 0 : rq->route->flags;
-    kap_workers_add(rq->server->workers,
-                    flags & KAP_ROUTE_WAITS   ? KAP_LANE_OTHERS
-                    : flags & KAP_ROUTE_PROBE ? KAP_LANE_PROBE
-                                              : KAP_LANE_OWN,
-                    rq);
+    kap_pool_run(flags & KAP_ROUTE_WAITS   ? h->waiting_calls
+                 : flags & KAP_ROUTE_PROBE ? h->probes
+                                           : h->own_calls,
+                 run_call, rq);
 }
 
 static void run_route(struct kap_request *rq)
@@ -301,8 +305,9 @@ static void add_remark(const struct kap_httpd *h, struct kap_request *rq)
         rq->remark = kap_arena_strdup(kap_request_arena(rq), text);
 }
 
-static void run_call(struct kap_request *rq)
+static void run_call(void *arg)
 {
+    struct kap_request *rq = arg;
     const struct kap_httpd_watcher w = rq->server->watcher;
     const bool later = rq->later;
     if (w.before)
@@ -729,13 +734,12 @@ enum kap_status kap_httpd_start(struct kap_httpd *h, struct kap_error *err)
 {
     KAP_TRY(bind_address(h, err));
     KAP_TRY(kap_connections_new(&patience, &h->connections, err));
-    const struct kap_workers_options workers = {
-        .most = { [KAP_LANE_OWN] = h->options.workers, [KAP_LANE_OTHERS] = THREADS_FOR_OTHERS, [KAP_LANE_PROBE] = 1 },
-        .run = run_call,
-        .quiet = tidy_bodies,
-        .ctx = h
-    };
-    KAP_TRY(kap_workers_new(&workers, &h->workers, err));
+    h->own_calls = kap_pool_new("http call", h->options.workers);
+    h->waiting_calls = kap_pool_new("http call", THREADS_FOR_OTHERS);
+    h->probes = kap_pool_new("http call", 1);
+    if (!h->own_calls || !h->waiting_calls || !h->probes)
+        return kap_fail(err, KAP_EIO, "cannot start a thread for HTTP");
+    kap_timer_start(&h->tidier, "http bodies", tidy_bodies, h->bodies, KAP_TIMER_IDLE);
     KAP_TRY(kap_guesses_new(usual_threads(), &h->guesses, err));
     KAP_TRY(kap_httpd_renew(h, err));
     h->threads = KAP_ARRAY(struct kap_http_thread *, h->options.threads);
@@ -783,8 +787,10 @@ void kap_httpd_stop(struct kap_httpd *h, int64_t timeout_ns)
     while (h->nthreads > 0)
         kap_http_thread_stop(h->threads[--h->nthreads]);
     kap_guesses_free(KAP_STEAL(h->guesses));
-    kap_workers_free(h->workers); /* until it returns, tidy_bodies() may run and use it */
-    h->workers = NULL;
+    kap_pool_free(KAP_STEAL(h->own_calls));
+    kap_pool_free(KAP_STEAL(h->waiting_calls));
+    kap_pool_free(KAP_STEAL(h->probes));
+    kap_timer_stop(&h->tidier);
     kap_connections_free(h->connections);
     h->connections = NULL;
     if (h->listener >= 0)

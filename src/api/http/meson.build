@@ -14,5 +14,4 @@ sources += files(
     'request_body.c',
     'request_log.c',
     'unknown.c',
-    'workers.c',
 )

@@ -56,7 +56,6 @@ struct kap_request {
     /* progress */
     kap_route_fn later;          /* instead of the route's; resumes the request itself */
     void *data;                  /* the handler's */
-    struct kap_request *next;    /* in the queue of the workers */
     struct kap_http_watch watch; /* see kap_request_watch() */
     struct kap_request *prev_active, *next_active;
     struct kap_connection *connection; /* NULL: libmicrohttpd knows of none */

@@ -1,6 +1,7 @@
 #include "api/v1/backtest_process.h"
 
 #include "base/mem.h"
+#include "base/pool.h"
 #include "base/thread.h"
 
 #include <errno.h>
@@ -201,20 +202,15 @@ static void end_turn(void)
     kap_unlock(&turn.lock);
 }
 
-static void *work(void *arg)
+static void work(void *arg)
 {
     struct run *r = arg;
-    sigset_t pipe;
-    sigemptyset(&pipe);
-    sigaddset(&pipe, SIGPIPE);
-    pthread_sigmask(SIG_BLOCK, &pipe, NULL); /* the process may not read its input */
     if (take_turn(r)) {
         run_process(r);
         end_turn();
     }
     add(r, KAP_STR(""), true);
     unref(r);
-    return NULL;
 }
 
 static bool may_wait(void)
@@ -228,7 +224,6 @@ static bool may_wait(void)
 
 void kap_backtest_answer(struct kap_request *rq, struct kap_str input)
 {
-    pthread_t thread;
     if (!may_wait()) {
         kap_reply_error(rq, 503, "%d backtests wait already: try again", WAITING_MAX);
         return;
@@ -243,10 +238,8 @@ void kap_backtest_answer(struct kap_request *rq, struct kap_str input)
         .ctx = r, .size = UINT64_MAX, .content_type = "application/x-ndjson", .read = read_lines, .done = stop_listening
     };
     kap_reply_stream(rq, 200, &stream);
-    if (kap_thread_start(&thread, "backtest", work, r) == 0) {
-        pthread_detach(thread);
+    if (kap_run_in_background("backtest", work, r))
         return;
-    }
     add(r, KAP_STR("{\"error\":\"the thread of the backtest cannot be started\"}\n"), true);
     unref(r);
 }

@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/shadow.h"
-#include "base/thread.h"
 #include "base/json.h"
+#include "base/timer.h"
 #include "cluster/alerts/heartbeat_data.h"
 #include "cluster/membership/http_client.h"
 
@@ -27,10 +27,8 @@ struct kap_heartbeat {
     bool was_quiet;      /* the latest heartbeat was withheld, or failed, and that was logged */
     _Atomic bool cancel; /* ends the wait for another member */
     _Atomic int64_t sent, failed, withheld;
-    pthread_t thread;
-    kap_mutex lock;
-    pthread_cond_t changed;
-    bool runs, stops;
+    struct kap_timer timer;
+    int64_t slot; /* the next moment, in intervals since 1970; 0: none is planned yet */
 };
 
 /* --- do tasks process data? --- */
@@ -258,21 +256,14 @@ static void look(struct kap_heartbeat *h, int64_t slot)
 /* --- life --- */
 
 /* All members look at the same moments, by the wall clock, so that each moment is one piece of work. */
-static void *run(void *arg)
+static int64_t run(void *ctx)
 {
-    struct kap_heartbeat *h = arg;
-    const int64_t interval_ns = h->config->interval_ns;
-    kap_lock(&h->lock);
-    while (!h->stops) {
-        const int64_t now_ns = kap_clock_wall(h->api->clock), slot = now_ns / interval_ns + 1;
-        if (kap_cond_wait_for(&h->changed, &h->lock, slot * interval_ns - now_ns) == 0)
-            continue;
-        kap_unlock(&h->lock);
-        look(h, slot);
-        kap_lock(&h->lock);
-    }
-    kap_unlock(&h->lock);
-    return NULL;
+    struct kap_heartbeat *h = ctx;
+    if (h->slot)
+        look(h, h->slot);
+    const int64_t now_ns = kap_clock_wall(h->api->clock);
+    h->slot = now_ns / h->config->interval_ns + 1;
+    return h->slot * h->config->interval_ns - now_ns;
 }
 
 static const char **header_lines(const struct kap_config_pairs *pairs)
@@ -295,13 +286,7 @@ enum kap_status kap_heartbeat_new(const struct kap_api *api, const struct kap_on
     h->once = *once;
     h->data = kap_heartbeat_data_new(api);
     h->headers = header_lines(&config->headers);
-    kap_mutex_init(&h->lock, "alerts/heartbeat");
-    pthread_cond_init(&h->changed, NULL);
-    h->runs = kap_thread_start(&h->thread, "heartbeat", run, h) == 0;
-    if (!h->runs) {
-        kap_heartbeat_free(h);
-        return kap_fail(err, KAP_ELIMIT, "cannot start the thread of the heartbeat");
-    }
+    kap_timer_start(&h->timer, "heartbeat", run, h, 0);
     *ret = h;
     return KAP_OK;
 }
@@ -311,18 +296,11 @@ void kap_heartbeat_free(struct kap_heartbeat *h)
     if (!h)
         return;
     atomic_store(&h->cancel, true);
-    kap_lock(&h->lock);
-    h->stops = true;
-    pthread_cond_signal(&h->changed);
-    kap_unlock(&h->lock);
-    if (h->runs)
-        kap_thread_join(h->thread);
+    kap_timer_stop(&h->timer);
     for (size_t i = 0; h->headers[i]; i++)
         kap_free((void *)(uintptr_t)h->headers[i]);
     kap_free((void *)h->headers);
     kap_heartbeat_data_free(h->data);
-    pthread_cond_destroy(&h->changed);
-    kap_mutex_destroy(&h->lock);
     kap_free(h);
 }
 

@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
-#include "base/thread.h"
+#include "base/timer.h"
 #include "stream/engine/engine.h"
 #include "tasks/failing.h"
 #include "tasks/task.h"
@@ -44,10 +44,7 @@ struct kap_task_alerts {
     size_t nalerts;
     bool has_common; /* the common alert is open */
     int64_t now_ns;
-    pthread_t thread;
-    kap_mutex lock;
-    pthread_cond_t changed;
-    bool runs, stops;
+    struct kap_timer timer;
 };
 
 /* --- finding failed tasks --- */
@@ -232,19 +229,11 @@ void kap_task_alerts_look(struct kap_task_alerts *a, int64_t now_ns)
 
 /* --- life --- */
 
-static void *run(void *arg)
+static int64_t run(void *ctx)
 {
-    struct kap_task_alerts *a = arg;
-    kap_lock(&a->lock);
-    while (!a->stops) {
-        if (kap_cond_wait_for(&a->changed, &a->lock, LOOK_NS) == 0)
-            continue;
-        kap_unlock(&a->lock);
-        kap_task_alerts_look(a, kap_clock_wall(a->api->clock));
-        kap_lock(&a->lock);
-    }
-    kap_unlock(&a->lock);
-    return NULL;
+    struct kap_task_alerts *a = ctx;
+    kap_task_alerts_look(a, kap_clock_wall(a->api->clock));
+    return LOOK_NS;
 }
 
 struct kap_task_alerts *kap_task_alerts_idle(const struct kap_api *api)
@@ -252,19 +241,13 @@ struct kap_task_alerts *kap_task_alerts_idle(const struct kap_api *api)
     struct kap_task_alerts *a = KAP_NEW(struct kap_task_alerts);
     a->api = api;
     a->tasks = kap_map_new();
-    kap_mutex_init(&a->lock, "alerts/task_alerts");
-    pthread_cond_init(&a->changed, NULL);
     return a;
 }
 
 enum kap_status kap_task_alerts_new(const struct kap_api *api, struct kap_task_alerts **ret, struct kap_error *err)
 {
     struct kap_task_alerts *a = kap_task_alerts_idle(api);
-    a->runs = kap_thread_start(&a->thread, "task alerts", run, a) == 0;
-    if (!a->runs) {
-        kap_task_alerts_free(a);
-        return kap_fail(err, KAP_ELIMIT, "cannot start the thread of alerts about tasks");
-    }
+    kap_timer_start(&a->timer, "task alerts", run, a, LOOK_NS);
     *ret = a;
     return KAP_OK;
 }
@@ -275,16 +258,9 @@ void kap_task_alerts_free(struct kap_task_alerts *a)
     void *v;
     if (!a)
         return;
-    kap_lock(&a->lock);
-    a->stops = true;
-    pthread_cond_signal(&a->changed);
-    kap_unlock(&a->lock);
-    if (a->runs)
-        kap_thread_join(a->thread);
+    kap_timer_stop(&a->timer);
     for (size_t i = 0; kap_map_next(a->tasks, &i, &id, &v);)
         forget(v);
     kap_map_free(a->tasks);
-    pthread_cond_destroy(&a->changed);
-    kap_mutex_destroy(&a->lock);
     kap_free(a);
 }

@@ -3,7 +3,7 @@
  *
  * Each member checks its own tasks. Its results are distributed like posted alerts of Alertmanager, so members with the
  * same result raise one alert.
- * Ownership: `api` is borrowed. Threads: one of its own, which checks every ten seconds. */
+ * Ownership: `api` is borrowed. Threads: a timer checks every ten seconds. */
 #ifndef KAP_CLUSTER_ALERTS_TASK_ALERTS_H
 #define KAP_CLUSTER_ALERTS_TASK_ALERTS_H
 
@@ -13,7 +13,7 @@ struct kap_task_alerts;
 
 enum kap_status kap_task_alerts_new(const struct kap_api *api, struct kap_task_alerts **ret, struct kap_error *err);
 void kap_task_alerts_free(struct kap_task_alerts *a); /* NULL is fine */
-/* For tests: kap_task_alerts_idle() creates one without a thread, and kap_task_alerts_look() checks once on the calling
+/* For tests: kap_task_alerts_idle() creates one without a timer, and kap_task_alerts_look() checks once on the calling
  * thread. */
 struct kap_task_alerts *kap_task_alerts_idle(const struct kap_api *api);
 void kap_task_alerts_look(struct kap_task_alerts *a, int64_t now_ns);

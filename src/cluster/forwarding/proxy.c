@@ -2,6 +2,7 @@
 
 #include "api/v1/peer_call.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "base/random.h"
 #include "base/thread.h"
 #include "net/rpc/wire.h"
@@ -275,13 +276,12 @@ static void give_up(struct given *g)
     kap_unlock(&p->lock);
 }
 
-static void *give(void *arg)
+static void give(void *arg)
 {
     struct given *g = arg;
     kap_inner_pump(g->rq, give_piece, g);
     (void)send_piece(g, KAP_STR(""), true);
     give_up(g);
-    return NULL;
 }
 
 /* The request is the new thread's, or ended here. */
@@ -294,11 +294,8 @@ static bool start_giving(struct kap_proxy *p, struct kap_str to, uint64_t number
     const bool room = p->ngiven < STREAMS_MAX && !p->stopping && number != 0;
     p->ngiven++;
     kap_unlock(&p->lock);
-    pthread_t thread;
-    if (room && kap_thread_start(&thread, "peer stream", give, g) == 0) {
-        pthread_detach(thread);
+    if (room && kap_run_in_background("peer stream", give, g))
         return true;
-    }
     give_up(g);
     return false;
 }

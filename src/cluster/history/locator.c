@@ -3,9 +3,11 @@
 #include "base/duration.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/timer.h"
 #include "stream/engine/watched.h"
 #include "alerts/incidents/inventory.h"
+
+#include <stdatomic.h>
 
 #define SURVEY_NS (4 * KAP_MINUTE) /* silent series stay in the engine's cache for at least 5 minutes */
 #define GATHER_NS (50 * KAP_MS)    /* alerts that begin together are looked at together; longer if that takes long, */
@@ -23,12 +25,10 @@ struct watched { /* the hosts of a task */
 
 struct kap_locator {
     struct kap_locator_options opts;
-    kap_mutex lock;
-    pthread_cond_t wake;
-    bool is_wanted, ending;
-    pthread_t thread;
-    bool has_thread;
-    /* the thread's own */
+    struct kap_timer timer;
+    _Atomic bool is_wanted;
+    /* only the timer uses these */
+    int64_t rests_until_ns;
     struct kap_inventory *inventory;
     struct kap_map *watched; /* by task and tag */
     struct kap_buf key;
@@ -227,42 +227,27 @@ static void locate_new(struct kap_locator *l)
     forget_watched(l, false);
 }
 
-/* --- the thread --- */
+/* --- the timer --- */
 
-static void *work(void *arg)
+static int64_t work(void *ctx)
 {
-    struct kap_locator *l = arg;
-    int64_t took_ns = 0;
-    kap_lock(&l->lock);
-    while (!l->ending) {
-        if (!l->is_wanted)
-            (void)kap_cond_wait_for(&l->wake, &l->lock, KAP_MAX(until_survey(l), 1));
-        const bool is_wanted = l->is_wanted;
-        if (is_wanted && !l->ending)
-            (void)kap_cond_wait_for(&l->wake, &l->lock, KAP_MAX(GATHER_NS, KAP_MIN(BUSY * took_ns, GATHER_MAX_NS)));
-        l->is_wanted = false;
-        if (l->ending)
-            break;
-        kap_unlock(&l->lock);
-        const int64_t begun_ns = kap_clock_mono(l->opts.clock);
-        if (is_wanted)
-            locate_new(l);
-        if (until_survey(l) <= 0)
-            survey(l);
-        took_ns = kap_clock_mono(l->opts.clock) - begun_ns;
-        kap_lock(&l->lock);
-    }
-    kap_unlock(&l->lock);
-    return NULL;
+    struct kap_locator *l = ctx;
+    const int64_t begun_ns = kap_clock_mono(l->opts.clock);
+    if (begun_ns < l->rests_until_ns)
+        return l->rests_until_ns - begun_ns;
+    if (atomic_exchange(&l->is_wanted, false))
+        locate_new(l);
+    if (until_survey(l) <= 0)
+        survey(l);
+    const int64_t ended_ns = kap_clock_mono(l->opts.clock);
+    l->rests_until_ns = ended_ns + KAP_MIN(BUSY * (ended_ns - begun_ns), GATHER_MAX_NS);
+    return until_survey(l);
 }
 
 void kap_locator_wake(struct kap_locator *l)
 {
-    kap_lock(&l->lock);
-    if (!l->is_wanted)
-        pthread_cond_signal(&l->wake);
-    l->is_wanted = true;
-    kap_unlock(&l->lock);
+    if (!atomic_exchange(&l->is_wanted, true))
+        kap_timer_within(&l->timer, GATHER_NS);
 }
 
 struct kap_locator *kap_locator_new(const struct kap_locator_options *opts)
@@ -273,10 +258,7 @@ struct kap_locator *kap_locator_new(const struct kap_locator_options *opts)
     l->inventory = kap_inventory_new();
     l->watched = kap_map_new();
     l->is_wanted = true; /* problems of the time before the start */
-    kap_mutex_init(&l->lock, "history/locator");
-    pthread_cond_init(&l->wake, NULL);
-    l->has_thread = kap_thread_start(&l->thread, "alert places", work, l) ==
-                    0; /* else incidents are about single hosts */
+    kap_timer_start(&l->timer, "alert places", work, l, GATHER_NS);
     return l;
 }
 
@@ -284,17 +266,10 @@ void kap_locator_free(struct kap_locator *l)
 {
     if (!l)
         return;
-    kap_lock(&l->lock);
-    l->ending = true;
-    pthread_cond_signal(&l->wake);
-    kap_unlock(&l->lock);
-    if (l->has_thread)
-        kap_thread_join(l->thread);
+    kap_timer_stop(&l->timer);
     forget_watched(l, true);
     kap_map_free(l->watched);
     kap_inventory_free(l->inventory);
     kap_buf_done(&l->key);
-    kap_mutex_destroy(&l->lock);
-    pthread_cond_destroy(&l->wake);
     kap_free(l);
 }

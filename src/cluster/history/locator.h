@@ -1,5 +1,5 @@
 /* Finds out where alerts are: the place of their host, and how many hosts their task watches there. It asks the engine
- * on a thread of its own, shortly after alerts have begun, and surveys the series every few minutes, as they leave the
+ * on a timer, shortly after alerts have begun, and surveys the series every few minutes, as they leave the
  * engine's cache when they are silent.
  * Ownership: the caller's; the engine and the incidents are borrowed. Threads: all. */
 #ifndef KAP_CLUSTER_HISTORY_LOCATOR_H

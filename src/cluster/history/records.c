@@ -8,10 +8,11 @@
 
 #include "base/data/binary.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/random.h"
-#include "base/thread.h"
+#include "base/timer.h"
 #include "base/uuid.h"
 
 #define PATH "/cluster/records"
@@ -51,16 +52,13 @@ struct kap_records {
     struct kap_records_options opts;
     uint64_t run;
     struct kap_journal_position first[KAP_RECORD_KINDS]; /* the ends of the journals at the start */
-    struct member *members;                              /* all that were seen; the thread's */
+    struct member *members;                              /* all that were seen; the timer's */
     size_t n, cap;
-    bool runs;
     _Atomic int64_t stop_ns; /* monotonic; 0: it does not stop */
-    pthread_t thread;
+    struct kap_timer timer;
     kap_mutex lock; /* of what follows */
-    pthread_cond_t changed;
     struct arrival *inbox, **inbox_end;
     size_t inbox_bytes;
-    bool is_woken;
 };
 
 static int64_t now(const struct kap_records *r)
@@ -237,7 +235,7 @@ static bool compare(struct kap_records *r, struct member *m, enum kap_record_kin
     return true;
 }
 
-/* --- the thread --- */
+/* --- the rounds --- */
 
 static void take_arrivals(struct kap_records *r)
 {
@@ -293,21 +291,19 @@ static void compare_with_all(struct kap_records *r)
     }
 }
 
-static void *run(void *arg)
+static int64_t run_round(void *ctx)
 {
-    struct kap_records *r = arg;
-    while (!r->stop_ns) {
-        const size_t others = find_members(r);
-        take_arrivals(r);
-        const bool more = send_to_all(r);
-        compare_with_all(r);
-        expire(r);
-        kap_lock(&r->lock);
-        if (!more && !r->is_woken)
-            (void)kap_cond_wait_for(&r->changed, &r->lock, others ? ROUND_NS : ALONE_NS);
-        r->is_woken = false;
-        kap_unlock(&r->lock);
-    }
+    struct kap_records *r = ctx;
+    const size_t others = find_members(r);
+    take_arrivals(r);
+    const bool more = send_to_all(r);
+    compare_with_all(r);
+    expire(r);
+    return more ? 0 : others ? ROUND_NS : ALONE_NS;
+}
+
+static void run_last_round(struct kap_records *r)
+{
     take_arrivals(r);
     for (const struct kap_record_set *s = r->opts.sets; s < r->opts.sets + KAP_RECORD_KINDS; s++)
         if (s->own && s->settle)
@@ -315,17 +311,12 @@ static void *run(void *arg)
     (void)find_members(r);
     while (send_to_all(r))
         continue;
-    return NULL;
 }
 
 void kap_records_wake(struct kap_records *r)
 {
-    if (!r)
-        return;
-    kap_lock(&r->lock);
-    r->is_woken = true;
-    pthread_cond_signal(&r->changed);
-    kap_unlock(&r->lock);
+    if (r)
+        kap_timer_within(&r->timer, 0);
 }
 
 /* --- the side that answers --- */
@@ -442,24 +433,21 @@ struct kap_records *kap_records_new(const struct kap_records_options *options)
         if (options->sets[kind].own)
             r->first[kind] = kap_journal_end(options->sets[kind].own);
     kap_mutex_init(&r->lock, "records");
-    pthread_cond_init(&r->changed, NULL);
     return r;
 }
 
-enum kap_status kap_records_start(struct kap_records *r, struct kap_error *err)
+void kap_records_start(struct kap_records *r)
 {
-    r->runs = kap_thread_start(&r->thread, "records", run, r) == 0;
-    return r->runs ? KAP_OK : kap_fail(err, KAP_ELIMIT, "cannot start the thread of the audit and the history");
+    kap_timer_start(&r->timer, "records", run_round, r, 0);
 }
 
 void kap_records_stop(struct kap_records *r)
 {
-    if (!r || !r->runs)
+    if (!r)
         return;
     r->stop_ns = KAP_MAX(now(r), (int64_t)1);
-    kap_records_wake(r);
-    kap_thread_join(r->thread);
-    r->runs = false;
+    if (kap_timer_stop(&r->timer))
+        run_last_round(r);
 }
 
 void kap_records_free(struct kap_records *r)
@@ -468,7 +456,6 @@ void kap_records_free(struct kap_records *r)
         return;
     kap_records_stop(r);
     take_arrivals(r);
-    pthread_cond_destroy(&r->changed);
     kap_mutex_destroy(&r->lock);
     kap_free(r->members);
     kap_free(r);

@@ -27,7 +27,7 @@ struct kap_records_options {
 };
 
 struct kap_records *kap_records_new(const struct kap_records_options *options);
-enum kap_status kap_records_start(struct kap_records *r, struct kap_error *err);
+void kap_records_start(struct kap_records *r);
 /* Sends the remaining records to the members that answer. NULL is fine, here and below. */
 void kap_records_stop(struct kap_records *r);
 void kap_records_free(struct kap_records *r);

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "base/stopping.h"
 #include "base/thread.h"
 #include "net/rpc/wire.h"
@@ -11,10 +12,10 @@ enum { THREADS = 4, KINDS = 32, WAITING_MAX = 1024, SPARE_BYTES = 1 << 20 };
 #define MEET_NS (3 * KAP_S)
 
 struct waiting { /* a call that a thread is to answer */
+    struct kap_peers *p;
     uint64_t number;
     kap_uuid from;
     Kap__Rpc__PeerCall *call;
-    struct waiting *next;
 };
 
 struct service {
@@ -28,13 +29,8 @@ struct kap_peers {
     struct kap_cluster *cluster;
     struct service services[KINDS];
     struct kap_buf spare; /* the loop's, for the next call: fresh memory costs page faults */
-    pthread_t threads[THREADS];
-    unsigned nthreads;
-    kap_mutex lock;
-    pthread_cond_t wanted;
-    struct waiting *queue, **queue_end;
-    size_t nwaiting;
-    bool stopping;
+    struct kap_pool *pool;
+    _Atomic bool stopping;
 };
 
 /* --- answering --- */
@@ -70,49 +66,13 @@ static void answer(struct kap_peers *p, struct waiting *w)
     kap_loop_post(p->loop, reply_on_loop, r);
 }
 
-static void waiting_free(struct waiting *w)
+static void work(void *arg)
 {
+    struct waiting *w = arg;
+    if (!w->p->stopping)
+        answer(w->p, w);
     kap__rpc__peer_call__free_unpacked(w->call, NULL);
     kap_free(w);
-}
-
-static void *work(void *arg)
-{
-    struct kap_peers *p = arg;
-    kap_lock(&p->lock);
-    for (;;) {
-        while (!p->queue && !p->stopping)
-            kap_cond_wait(&p->wanted, &p->lock);
-        struct waiting *w = p->queue;
-        if (!w)
-            break;
-        p->queue = w->next;
-        p->nwaiting--;
-        if (!p->queue)
-            p->queue_end = &p->queue;
-        const bool late = p->stopping;
-        kap_unlock(&p->lock);
-        if (!late)
-            answer(p, w);
-        waiting_free(w);
-        kap_lock(&p->lock);
-    }
-    kap_unlock(&p->lock);
-    return NULL;
-}
-
-static bool enqueue(struct kap_peers *p, struct waiting *w)
-{
-    kap_lock(&p->lock);
-    const bool room = p->nwaiting < WAITING_MAX && !p->stopping;
-    if (room) {
-        *p->queue_end = w;
-        p->queue_end = &w->next;
-        p->nwaiting++;
-        pthread_cond_signal(&p->wanted);
-    }
-    kap_unlock(&p->lock);
-    return room;
 }
 
 void kap_peers_reply(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err)
@@ -138,14 +98,14 @@ void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number
     } else if (s->later) {
         s->later(s->ctx, from, call, number);
         return;
+    } else if (p->stopping || !p->pool || kap_pool_waiting(p->pool) >= WAITING_MAX) {
+        kap_peers_reply(p, number, kap_fail(&err, KAP_ELIMIT, "too many calls wait here"), &err);
     } else {
         struct waiting *w = KAP_NEW(struct waiting);
-        *w = (struct waiting){ .number = number, .call = call };
+        *w = (struct waiting){ .p = p, .number = number, .call = call };
         memcpy(w->from, from.p, KAP_MIN(from.n, (size_t)KAP_UUID_LEN));
-        if (enqueue(p, w))
-            return;
-        kap_peers_reply(p, number, kap_fail(&err, KAP_ELIMIT, "too many calls wait here"), &err);
-        kap_free(w);
+        kap_pool_run(p->pool, work, w);
+        return;
     }
     if (call)
         kap__rpc__peer_call__free_unpacked(call, NULL);
@@ -325,11 +285,7 @@ struct kap_peers *kap_peers_new(struct kap_loop *loop, struct kap_cluster *clust
     struct kap_peers *p = KAP_NEW(struct kap_peers);
     p->loop = loop;
     p->cluster = cluster;
-    p->queue_end = &p->queue;
-    kap_mutex_init(&p->lock, "membership/peers");
-    pthread_cond_init(&p->wanted, NULL);
-    while (p->nthreads < THREADS && kap_thread_start(&p->threads[p->nthreads], "peer call", work, p) == 0)
-        p->nthreads++;
+    p->pool = kap_pool_new("peer call", THREADS);
     return p;
 }
 
@@ -343,14 +299,17 @@ void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_later_fn fn
     p->services[kind] = (struct service){ .later = fn, .ctx = ctx };
 }
 
+/* On the loop, which then adds no call any more. */
+static void refuse_calls(void *arg)
+{
+    ((struct kap_peers *)arg)->stopping = true;
+}
+
 void kap_peers_stop(struct kap_peers *p)
 {
-    kap_lock(&p->lock);
-    p->stopping = true;
-    pthread_cond_broadcast(&p->wanted);
-    kap_unlock(&p->lock);
-    while (p->nthreads > 0)
-        kap_thread_join(p->threads[--p->nthreads]);
+    if (!p->stopping && !kap_loop_call(p->loop, refuse_calls, p))
+        p->stopping = true;
+    kap_pool_free(KAP_STEAL(p->pool));
 }
 
 void kap_peers_free(struct kap_peers *p)
@@ -358,13 +317,6 @@ void kap_peers_free(struct kap_peers *p)
     if (!p)
         return;
     kap_peers_stop(p);
-    while (p->queue) {
-        struct waiting *w = p->queue;
-        p->queue = w->next;
-        waiting_free(w);
-    }
-    kap_mutex_destroy(&p->lock);
-    pthread_cond_destroy(&p->wanted);
     kap_buf_done(&p->spare);
     kap_free(p);
 }

@@ -1,15 +1,15 @@
 #include "inputs/listeners/subscriptions.h"
 
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/shadow.h"
 #include "base/thread.h"
+#include "base/timer.h"
 #include "base/uuid.h"
 #include "net/influxdb/subscribe.h"
-
-#include <time.h>
 
 #define RETRY_MIN_NS INT64_C(1000000000)
 #define RETRY_MAX_NS (30 * INT64_C(1000000000))
@@ -39,16 +39,12 @@ struct target {                /* an InfluxDB cluster, by name */
 
 struct kap_subscriptions {
     struct kap_subscriptions_options opt;
-    pthread_t thread;
-    bool running;
+    struct kap_timer timer;
+    _Atomic size_t count;
     kap_mutex work; /* one check at a time; protects the members below */
     struct kap_influxdb *client;
     const struct kap_config *config; /* the client's */
     struct target *targets;
-    kap_mutex lock; /* guards what is below */
-    pthread_cond_t changed;
-    bool stopping, poked;
-    size_t count;
 };
 
 /* --- what one look goes by --- */
@@ -640,9 +636,7 @@ static void count_all(struct kap_subscriptions *s)
     size_t count = 0;
     for (const struct target *t = s->targets; t; t = t->next)
         count += t->count;
-    kap_lock(&s->lock);
     s->count = count;
-    kap_unlock(&s->lock);
 }
 
 /* Also sets when each is checked again. The first failure is logged. */
@@ -687,18 +681,7 @@ static enum kap_status look(struct kap_subscriptions *s, int64_t *ret_wait_ns, s
     return first;
 }
 
-/* --- the thread --- */
-
-static void wait_for_next(struct kap_subscriptions *s, int64_t wait_ns)
-{
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    const int64_t ns = KAP_MIN(wait_ns, INT64_C(86400) * 1000000000) + until.tv_nsec;
-    until.tv_sec += ns / INT64_C(1000000000);
-    until.tv_nsec = ns % INT64_C(1000000000);
-    while (!s->stopping && !s->poked && kap_cond_wait_until(&s->changed, &s->lock, &until) == 0)
-        continue;
-}
+/* --- life --- */
 
 /* At the end of a shadow: nobody will start it again. */
 static void unlink_all(struct kap_subscriptions *s)
@@ -714,68 +697,40 @@ static void unlink_all(struct kap_subscriptions *s)
     kap_unlock(&s->work);
 }
 
-static void *run(void *arg)
+static int64_t run(void *ctx)
 {
-    struct kap_subscriptions *s = arg;
-    kap_lock(&s->lock);
-    while (!s->stopping) {
-        int64_t wait_ns;
-        s->poked = false;
-        kap_unlock(&s->lock);
-        (void)look(s, &wait_ns, NULL);
-        kap_lock(&s->lock);
-        wait_for_next(s, wait_ns);
-    }
-    kap_unlock(&s->lock);
-    if (kap_is_shadow())
-        unlink_all(s);
-    return NULL;
+    int64_t wait_ns;
+    (void)look(ctx, &wait_ns, NULL);
+    return wait_ns;
 }
 
 enum kap_status kap_subscriptions_new(const struct kap_subscriptions_options *options, struct kap_subscriptions **ret,
                                       struct kap_error *err)
 {
     struct kap_subscriptions *s = KAP_NEW(struct kap_subscriptions);
-    pthread_condattr_t attr;
     s->opt = *options;
-    kap_mutex_init(&s->work, "listeners/subscriptions:work");
-    kap_mutex_init(&s->lock, "listeners/subscriptions");
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&s->changed, &attr);
-    pthread_condattr_destroy(&attr);
+    kap_mutex_init(&s->work, "listeners/subscriptions");
     s->client = s->opt.client_new(s->opt.ctx, s->opt.config(s->opt.ctx));
-    s->running = kap_thread_start(&s->thread, "subscriptions", run, s) == 0;
-    if (!s->running) {
-        kap_subscriptions_free(s);
-        return kap_fail(err, KAP_EINTERNAL, "no thread could be started");
-    }
+    kap_timer_start(&s->timer, "subscriptions", run, s, 0);
     *ret = s;
     return KAP_OK;
 }
 
-/* Waits until a shadow has dropped its subscriptions, but not for an InfluxDB that does not answer. */
-static void wait_for_end(struct kap_subscriptions *s)
+static int64_t cancel(void *ctx)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += UNLINK_S;
-    if (s->running && pthread_timedjoin_np(s->thread, NULL, &until) == 0)
-        s->running = false;
+    kap_influxdb_cancel(((struct kap_subscriptions *)ctx)->client);
+    return KAP_TIMER_IDLE;
 }
 
+/* A shadow drops its subscriptions, but does not wait long for an InfluxDB that does not answer. */
 void kap_subscriptions_stop(struct kap_subscriptions *s)
 {
-    kap_lock(&s->lock);
-    s->stopping = true;
-    pthread_cond_broadcast(&s->changed);
-    kap_unlock(&s->lock);
-    if (kap_is_shadow())
-        wait_for_end(s);
+    struct kap_timer deadline;
+    kap_timer_start(&deadline, "subscriptions", cancel, s, kap_is_shadow() ? UNLINK_S * KAP_S : 0);
+    if (kap_timer_stop(&s->timer) && kap_is_shadow())
+        unlink_all(s);
+    kap_timer_stop(&deadline);
     kap_influxdb_cancel(s->client);
-    if (s->running)
-        kap_thread_join(s->thread);
-    s->running = false;
 }
 
 void kap_subscriptions_free(struct kap_subscriptions *s)
@@ -786,18 +741,13 @@ void kap_subscriptions_free(struct kap_subscriptions *s)
     while (s->targets)
         free_target(s, &s->targets);
     kap_influxdb_free(s->client);
-    pthread_cond_destroy(&s->changed);
-    kap_mutex_destroy(&s->lock);
     kap_mutex_destroy(&s->work);
     kap_free(s);
 }
 
 void kap_subscriptions_poke(struct kap_subscriptions *s)
 {
-    kap_lock(&s->lock);
-    s->poked = true;
-    pthread_cond_signal(&s->changed);
-    kap_unlock(&s->lock);
+    kap_timer_within(&s->timer, 0);
 }
 
 enum kap_status kap_subscriptions_sync(struct kap_subscriptions *s, struct kap_error *err)
@@ -808,8 +758,5 @@ enum kap_status kap_subscriptions_sync(struct kap_subscriptions *s, struct kap_e
 
 size_t kap_subscriptions_count(struct kap_subscriptions *s)
 {
-    kap_lock(&s->lock);
-    const size_t n = s->count;
-    kap_unlock(&s->lock);
-    return n;
+    return s->count;
 }

@@ -10,7 +10,7 @@
  *
  * An InfluxDB that does not answer is tried again with growing pauses, for as long as it takes. Ownership:
  * options are borrowed until kap_subscriptions_free(). Threads: all functions from any; the work is done on a
- * thread of its own. */
+ * timer. */
 #ifndef KAP_INPUTS_LISTENERS_SUBSCRIPTIONS_H
 #define KAP_INPUTS_LISTENERS_SUBSCRIPTIONS_H
 

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "base/timer.h"
 #include "inputs/listeners/address.h"
 
 #include <errno.h>
@@ -40,10 +41,11 @@ struct datagram {
 struct kap_udp {
     struct kap_intake *intake;
     int epoll, wake;
-    pthread_t reader, writer;
-    bool reads, writes;
+    pthread_t reader;
+    bool reads;
+    struct kap_timer writer;
     kap_mutex lock;
-    pthread_cond_t idle, wanted;
+    pthread_cond_t idle;
     struct kap_udp_socket *sockets, **last;
     const struct kap_udp_socket *read_from, *written_from; /* right now, by the threads */
     struct datagram *queue, **queue_end;
@@ -68,6 +70,8 @@ static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
     memcpy(d->text, u->datagram, bytes);
     d->text[bytes] = '\n';
     kap_lock(&u->lock);
+    if (!u->queue)
+        kap_timer_within(&u->writer, 0);
     *u->queue_end = d;
     u->queue_end = &d->next;
     s->stats.bytes_rx += (int64_t)bytes;
@@ -75,7 +79,6 @@ static bool enqueue(struct kap_udp *u, struct kap_udp_socket *s, size_t bytes)
     s->full = full;
     if (full)
         listen_for(u, s, 0);
-    pthread_cond_signal(&u->wanted);
     kap_unlock(&u->lock);
     return !full;
 }
@@ -134,7 +137,7 @@ static void *run_reader(void *arg)
     }
 }
 
-/* --- the thread that hands over to the engine --- */
+/* --- the timer that hands over to the engine --- */
 
 static void count(struct kap_udp_stats *st, enum kap_status how, int64_t points)
 {
@@ -175,11 +178,9 @@ static enum kap_status write_datagram(struct kap_udp *u, const struct datagram *
     return st;
 }
 
-/* With the lock held; NULL: the end. */
+/* With the lock held; NULL: there is none. */
 static struct datagram *take_next(struct kap_udp *u)
 {
-    while (u->queue == NULL && !u->stopping)
-        kap_cond_wait(&u->wanted, &u->lock);
     struct datagram *d = u->stopping ? NULL : u->queue;
     if (d == NULL)
         return NULL;
@@ -190,7 +191,7 @@ static struct datagram *take_next(struct kap_udp *u)
     return d;
 }
 
-static void *run_writer(void *arg)
+static int64_t run_writer(void *arg)
 {
     struct kap_udp *u = arg;
     struct datagram *d;
@@ -213,7 +214,7 @@ static void *run_writer(void *arg)
         pthread_cond_broadcast(&u->idle);
     }
     kap_unlock(&u->lock);
-    return NULL;
+    return KAP_TIMER_IDLE;
 }
 
 /* What waits of a socket, or of all (NULL). */
@@ -245,12 +246,10 @@ enum kap_status kap_udp_new(struct kap_intake *intake, struct kap_udp **ret, str
     u->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     kap_mutex_init(&u->lock, "listeners/udp");
     pthread_cond_init(&u->idle, NULL);
-    pthread_cond_init(&u->wanted, NULL);
-    if (u->epoll >= 0 && u->wake >= 0 && epoll_ctl(u->epoll, EPOLL_CTL_ADD, u->wake, &wake) == 0) {
+    kap_timer_start(&u->writer, "udp-write", run_writer, u, KAP_TIMER_IDLE);
+    if (u->epoll >= 0 && u->wake >= 0 && epoll_ctl(u->epoll, EPOLL_CTL_ADD, u->wake, &wake) == 0)
         u->reads = kap_thread_start(&u->reader, "udp", run_reader, u) == 0;
-        u->writes = kap_thread_start(&u->writer, "udp-write", run_writer, u) == 0;
-    }
-    if (!u->reads || !u->writes) {
+    if (!u->reads) {
         kap_udp_free(u);
         return kap_fail(err, KAP_EINTERNAL, "the UDP input cannot be set up: %s", strerror(errno));
     }
@@ -272,15 +271,13 @@ void kap_udp_stop(struct kap_udp *u)
 {
     kap_lock(&u->lock);
     u->stopping = true;
-    pthread_cond_broadcast(&u->wanted);
     kap_unlock(&u->lock);
     if (u->reads) {
         (void)!write(u->wake, &(uint64_t){ 1 }, sizeof(uint64_t));
         kap_thread_join(u->reader);
     }
-    if (u->writes)
-        kap_thread_join(u->writer);
-    u->reads = u->writes = false;
+    u->reads = false;
+    kap_timer_stop(&u->writer);
 }
 
 void kap_udp_free(struct kap_udp *u)
@@ -298,7 +295,6 @@ void kap_udp_free(struct kap_udp *u)
         close(u->epoll);
     if (u->wake >= 0)
         close(u->wake);
-    pthread_cond_destroy(&u->wanted);
     pthread_cond_destroy(&u->idle);
     kap_mutex_destroy(&u->lock);
     kap_free(u);

@@ -2,11 +2,10 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/thread.h"
-
-#include <time.h>
+#include "base/timer.h"
 
 #define WATCH_NS KAP_S
 
@@ -24,12 +23,10 @@ struct source {
 struct kap_discoveries {
     void (*changed)(void *ctx);
     void *ctx;
-    pthread_t thread;
+    struct kap_timer timer;
     kap_mutex lock; /* guards what is below */
-    pthread_cond_t poked;
     struct source *sources;
     _Atomic bool stopping;
-    bool running;
 };
 
 static const struct kap_discoverer *const kinds[] = {
@@ -98,14 +95,14 @@ static bool is_worth_a_look(struct kap_discoveries *d, const struct source *s)
     return state != s->state || config != s->config;
 }
 
-/* Under the lock, which is released while it looks. Only this thread removes sources, so `s` stays valid. */
+/* Under the lock, which is released while it looks. Only the timer removes sources, so `s` stays valid. */
 static void look(struct kap_discoveries *d, struct source *s)
 {
     struct kap_found found;
     struct kap_error err = { 0 };
     const struct kap_discovery *config = s->config;
     kap_found_init(&found);
-    found.before = &s->found; /* which only this thread changes */
+    found.before = &s->found; /* which only the timer changes */
     kap_unlock(&d->lock);
     const uint64_t state = s->kind->state ? s->kind->state(config) : 0;
     const enum kap_status st = s->kind->look(config, &d->stopping, &found, &err);
@@ -157,36 +154,19 @@ static struct source *tidy(struct kap_discoveries *d)
     return first;
 }
 
-/* Until `s` is due; NULL: until there is something to do. */
-static void wait_for(struct kap_discoveries *d, const struct source *s)
+static int64_t look_at_next(void *ctx)
 {
-    struct timespec until;
-    if (!s || s->due_ns == INT64_MAX) {
-        kap_cond_wait(&d->poked, &d->lock);
-        return;
-    }
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    const int64_t ns = s->due_ns - kap_clock_mono(&kap_clock_system) + until.tv_nsec;
-    until.tv_sec += ns / KAP_S;
-    until.tv_nsec = ns % KAP_S;
-    kap_cond_wait_until(&d->poked, &d->lock, &until);
-}
-
-static void *run(void *arg)
-{
-    struct kap_discoveries *d = arg;
+    struct kap_discoveries *d = ctx;
     kap_lock(&d->lock);
-    while (!atomic_load(&d->stopping)) {
-        struct source *s = tidy(d);
-        if (s && s->due_ns <= kap_clock_mono(&kap_clock_system) && is_worth_a_look(d, s))
-            look(d, s);
-        else if (s && s->due_ns <= kap_clock_mono(&kap_clock_system))
-            set_due(s);
-        else
-            wait_for(d, s);
-    }
+    struct source *s = tidy(d);
+    const int64_t wait_ns = s && s->due_ns != INT64_MAX ? s->due_ns - kap_clock_mono(&kap_clock_system)
+                                                        : KAP_TIMER_IDLE;
+    if (s && wait_ns <= 0 && is_worth_a_look(d, s))
+        look(d, s);
+    else if (s && wait_ns <= 0)
+        set_due(s);
     kap_unlock(&d->lock);
-    return NULL;
+    return wait_ns;
 }
 
 /* ---- which there are ---- */
@@ -258,7 +238,7 @@ void kap_discoveries_use(struct kap_discoveries *d, const struct kap_config *con
         s->used = false;
     for (size_t i = 0; i < n; i++)
         use_one(d, config, &uses[i]);
-    pthread_cond_signal(&d->poked);
+    kap_timer_within(&d->timer, 0);
     kap_unlock(&d->lock);
 }
 
@@ -278,19 +258,10 @@ enum kap_status kap_discoveries_new(void (*changed)(void *ctx), void *ctx, struc
                                     struct kap_error *err)
 {
     struct kap_discoveries *d = KAP_NEW(struct kap_discoveries);
-    pthread_condattr_t attr;
     d->changed = changed;
     d->ctx = ctx;
     kap_mutex_init(&d->lock, "scraping/discoveries");
-    pthread_condattr_init(&attr);
-    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
-    pthread_cond_init(&d->poked, &attr);
-    pthread_condattr_destroy(&attr);
-    d->running = kap_thread_start(&d->thread, "discovery", run, d) == 0;
-    if (!d->running) {
-        kap_discoveries_free(d);
-        return kap_fail(err, KAP_EINTERNAL, "discovery cannot be set up");
-    }
+    kap_timer_start(&d->timer, "discovery", look_at_next, d, KAP_TIMER_IDLE);
     *ret = d;
     return KAP_OK;
 }
@@ -299,17 +270,12 @@ void kap_discoveries_free(struct kap_discoveries *d)
 {
     if (!d)
         return;
-    kap_lock(&d->lock);
     atomic_store(&d->stopping, true);
-    pthread_cond_signal(&d->poked);
-    kap_unlock(&d->lock);
-    if (d->running)
-        kap_thread_join(d->thread);
+    kap_timer_stop(&d->timer);
     for (struct source *next; d->sources; d->sources = next) {
         next = d->sources->next;
         free_source(d->sources);
     }
-    pthread_cond_destroy(&d->poked);
     kap_mutex_destroy(&d->lock);
     kap_free(d);
 }

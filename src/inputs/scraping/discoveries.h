@@ -1,4 +1,4 @@
-/* Targets of all discovery sections that enabled scrapers name, updated regularly on a thread of its own. When an
+/* Targets of all discovery sections that enabled scrapers name, updated regularly on a timer. When an
  * update fails, the previous targets stay, and the failure is logged once.
  * Ownership: options are borrowed until freed. Threads: all functions from any. */
 #ifndef KAP_INPUTS_SCRAPING_DISCOVERIES_H
@@ -12,7 +12,7 @@ struct kap_discovery_use { /* what a scraper names */
     struct kap_str kind, id;
 };
 
-/* `changed` is called on that thread when there are other targets than before. */
+/* `changed` is called on that timer when there are other targets than before. */
 enum kap_status kap_discoveries_new(void (*changed)(void *ctx), void *ctx, struct kap_discoveries **ret,
                                     struct kap_error *err);
 void kap_discoveries_free(struct kap_discoveries *d); /* NULL is fine */

@@ -3,7 +3,7 @@
 #include "alerts/state/event.h"
 #include "base/duration.h"
 #include "base/mem.h"
-#include "base/thread.h"
+#include "base/timer.h"
 
 #include <malloc.h>
 #include <stdbool.h>
@@ -20,12 +20,9 @@ enum {
 #define WORTH_WHEN_CALM_BYTES ((size_t)256 << 10)
 
 struct kap_trimmer {
-    pthread_t thread;
-    bool has_thread, ending;
-    kap_mutex lock;
-    pthread_cond_t ended;
+    struct kap_timer timer;
     size_t left;            /* free, and in pages that others use as well */
-    int64_t at_ns, used_ns; /* the last time: when, and what the other threads had taken of processors */
+    int64_t at_ns, used_ns; /* the last time: when, and the processor time of the process, with that of a trim */
     int64_t next_ns;        /* the end of the pause */
     unsigned calm_rounds;   /* in a row */
 };
@@ -39,8 +36,7 @@ static int64_t read_clock(clockid_t clock)
 
 static bool was_calm(struct kap_trimmer *t)
 {
-    const int64_t now_ns = read_clock(CLOCK_MONOTONIC),
-                  used_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID) - read_clock(CLOCK_THREAD_CPUTIME_ID);
+    const int64_t now_ns = read_clock(CLOCK_MONOTONIC), used_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID);
     const bool is_calm = (used_ns - t->used_ns) * CALM < now_ns - t->at_ns;
     t->at_ns = now_ns;
     t->used_ns = used_ns;
@@ -58,37 +54,24 @@ static void trim(struct kap_trimmer *t, size_t worth)
     t->left = mallinfo2().fordblks;
 }
 
-static void run_round(struct kap_trimmer *t)
+static int64_t run_round(void *ctx)
 {
+    struct kap_trimmer *t = ctx;
     t->calm_rounds = was_calm(t) ? t->calm_rounds + 1 : 0;
     if (t->at_ns < t->next_ns && (t->calm_rounds == 0 || t->calm_rounds > AFTER_BURST))
-        return;
+        return EVERY_NS;
     const int64_t began_ns = read_clock(CLOCK_THREAD_CPUTIME_ID);
     trim(t, t->calm_rounds ? WORTH_WHEN_CALM_BYTES : WORTH_BYTES);
-    t->next_ns = t->at_ns + KAP_MAX(KAP_S, PAUSE * (read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns));
-}
-
-static void *work(void *arg)
-{
-    struct kap_trimmer *t = arg;
-    kap_lock(&t->lock);
-    while (!t->ending) {
-        if (kap_cond_wait_for(&t->ended, &t->lock, EVERY_NS) == 0)
-            continue;
-        kap_unlock(&t->lock);
-        run_round(t);
-        kap_lock(&t->lock);
-    }
-    kap_unlock(&t->lock);
-    return NULL;
+    const int64_t took_ns = read_clock(CLOCK_THREAD_CPUTIME_ID) - began_ns;
+    t->used_ns += took_ns;
+    t->next_ns = t->at_ns + KAP_MAX(KAP_S, PAUSE * took_ns);
+    return EVERY_NS;
 }
 
 struct kap_trimmer *kap_trimmer_new(void)
 {
     struct kap_trimmer *t = KAP_NEW(struct kap_trimmer);
-    kap_mutex_init(&t->lock, "engine/trimmer");
-    pthread_cond_init(&t->ended, NULL);
-    t->has_thread = kap_thread_start(&t->thread, "trimmer", work, t) == 0;
+    kap_timer_start(&t->timer, "trimmer", run_round, t, EVERY_NS);
     return t;
 }
 
@@ -96,13 +79,6 @@ void kap_trimmer_free(struct kap_trimmer *t)
 {
     if (!t)
         return;
-    kap_lock(&t->lock);
-    t->ending = true;
-    pthread_cond_signal(&t->ended);
-    kap_unlock(&t->lock);
-    if (t->has_thread)
-        kap_thread_join(t->thread);
-    kap_mutex_destroy(&t->lock);
-    pthread_cond_destroy(&t->ended);
+    kap_timer_stop(&t->timer);
     kap_free(t);
 }

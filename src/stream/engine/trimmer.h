@@ -1,5 +1,5 @@
 /* Gives memory back to the system that a burst has left free between what stays: malloc returns only what lies at the end of its
- * heaps. Threads: one of its own. */
+ * heaps. Threads: it runs on a timer. */
 #ifndef KAP_STREAM_ENGINE_TRIMMER_H
 #define KAP_STREAM_ENGINE_TRIMMER_H
 

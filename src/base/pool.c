@@ -1,0 +1,135 @@
+#include "base/pool.h"
+
+#include "base/mem.h"
+#include "base/thread.h"
+
+struct job {
+    struct job *next;
+    const char *name;
+    kap_job_fn fn;
+    void *arg;
+};
+
+struct kap_pool {
+    const char *name;
+    size_t most_threads;
+    kap_mutex lock; /* of all below */
+    pthread_cond_t wanted;
+    struct job *first, **end;
+    pthread_t *threads;
+    size_t nthreads, cap, busy, waiting;
+    bool ends;
+};
+
+static struct kap_pool background = { .name = "background",
+                                      .most_threads = SIZE_MAX,
+                                      .lock = KAP_MUTEX("base/pool"),
+                                      .wanted = PTHREAD_COND_INITIALIZER,
+                                      .end = &background.first };
+
+/* With the lock held. NULL: the pool ends. */
+static struct job *take(struct kap_pool *p)
+{
+    while (!p->first && !p->ends)
+        kap_cond_wait(&p->wanted, &p->lock);
+    struct job *job = p->first;
+    if (job && !(p->first = job->next))
+        p->end = &p->first;
+    return job;
+}
+
+static void *work(void *arg)
+{
+    struct kap_pool *p = arg;
+    const char *name = p->name;
+    kap_lock(&p->lock);
+    for (struct job *job; (job = take(p));) {
+        p->waiting--;
+        p->busy++;
+        kap_unlock(&p->lock);
+        if (job->name != name)
+            pthread_setname_np(pthread_self(), name = job->name);
+        job->fn(job->arg);
+        kap_free(job);
+        kap_lock(&p->lock);
+        p->busy--;
+    }
+    kap_unlock(&p->lock);
+    return NULL;
+}
+
+/* With the lock held. False: a further job would have to wait for another one to end. */
+static bool provide_thread(struct kap_pool *p)
+{
+    if (p->busy + p->waiting < p->nthreads)
+        return true;
+    if (p->nthreads == p->most_threads || p->ends)
+        return false;
+    KAP_GROW(p->threads, p->cap, p->nthreads + 1);
+    const bool started = kap_thread_start(&p->threads[p->nthreads], p->name, work, p) == 0;
+    p->nthreads += started;
+    return started;
+}
+
+static bool add(struct kap_pool *p, struct job job, bool may_wait)
+{
+    kap_lock(&p->lock);
+    const bool is_added = provide_thread(p) || may_wait;
+    if (is_added) {
+        *p->end = KAP_NEW(struct job);
+        **p->end = job;
+        p->end = &(*p->end)->next;
+        p->waiting++;
+        pthread_cond_signal(&p->wanted);
+    }
+    kap_unlock(&p->lock);
+    return is_added;
+}
+
+void kap_pool_run(struct kap_pool *p, kap_job_fn fn, void *arg)
+{
+    (void)add(p, (struct job){ .name = p->name, .fn = fn, .arg = arg }, true);
+}
+
+bool kap_run_in_background(const char *name, kap_job_fn fn, void *arg)
+{
+    return add(&background, (struct job){ .name = name, .fn = fn, .arg = arg }, false);
+}
+
+size_t kap_pool_waiting(struct kap_pool *p)
+{
+    kap_lock(&p->lock);
+    const size_t n = p->waiting;
+    kap_unlock(&p->lock);
+    return n;
+}
+
+struct kap_pool *kap_pool_new(const char *name, unsigned most_threads)
+{
+    struct kap_pool *p = KAP_NEW(struct kap_pool);
+    *p = (struct kap_pool){ .name = name, .most_threads = most_threads, .end = &p->first };
+    kap_mutex_init(&p->lock, "base/pool");
+    pthread_cond_init(&p->wanted, NULL);
+    kap_lock(&p->lock);
+    const bool has_thread = provide_thread(p);
+    kap_unlock(&p->lock);
+    if (!has_thread)
+        kap_pool_free(KAP_STEAL(p));
+    return p;
+}
+
+void kap_pool_free(struct kap_pool *p)
+{
+    if (!p)
+        return;
+    kap_lock(&p->lock);
+    p->ends = true;
+    pthread_cond_broadcast(&p->wanted);
+    kap_unlock(&p->lock);
+    for (size_t i = 0; i < p->nthreads; i++)
+        kap_thread_join(p->threads[i]);
+    pthread_cond_destroy(&p->wanted);
+    kap_mutex_destroy(&p->lock);
+    kap_free(p->threads);
+    kap_free(p);
+}

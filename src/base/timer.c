@@ -1,0 +1,113 @@
+#include "base/timer.h"
+
+#include "base/activity.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "base/pool.h"
+#include "base/thread.h"
+
+#include <time.h>
+
+#define RETRY_NS (100 * KAP_MS) /* when the system has no thread for a run */
+
+static kap_mutex lock = KAP_MUTEX("base/timer"); /* of all timers, and of what follows */
+static pthread_cond_t changed = PTHREAD_COND_INITIALIZER, ended = PTHREAD_COND_INITIALIZER;
+static struct kap_timer *timers; /* A server has about fifteen. */
+static bool has_thread;
+static int64_t wakes_ns = KAP_TIMER_IDLE; /* when the thread looks at the timers next */
+
+/* The clock of kap_cond_wait_for(). */
+static int64_t now(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return t.tv_sec * KAP_S + t.tv_nsec;
+}
+
+static void run(void *arg);
+
+/* With the lock held. Begins the run if it is due, and else makes sure that the thread wakes in time. */
+static void plan(struct kap_timer *t, int64_t within_ns)
+{
+    const int64_t now_ns = now();
+    if (within_ns < t->due_ns - now_ns && within_ns != KAP_TIMER_IDLE)
+        t->due_ns = now_ns + within_ns;
+    if (t->runs || !t->fn)
+        return;
+    if (t->due_ns <= now_ns) {
+        t->runs = kap_run_in_background(t->name, run, t);
+        t->due_ns = t->runs ? KAP_TIMER_IDLE : now_ns + RETRY_NS;
+    }
+    if (t->due_ns < wakes_ns) {
+        wakes_ns = t->due_ns;
+        pthread_cond_signal(&changed);
+    }
+}
+
+static void run(void *arg)
+{
+    struct kap_timer *t = arg;
+    kap_lock(&lock);
+    while (t->fn && t->runs) {
+        const kap_timer_fn fn = t->fn;
+        t->due_ns = KAP_TIMER_IDLE;
+        kap_unlock(&lock);
+        const int64_t next_ns = fn(t->ctx);
+        kap_lock(&lock);
+        plan(t, next_ns);
+        t->runs = t->due_ns <= now(); /* A run that is due already keeps this thread. */
+    }
+    t->runs = false;
+    plan(t, KAP_TIMER_IDLE);
+    pthread_cond_broadcast(&ended);
+    kap_unlock(&lock);
+}
+
+static void *watch(void *arg)
+{
+    kap_lock(&lock);
+    for (;;) {
+        wakes_ns = KAP_TIMER_IDLE;
+        for (struct kap_timer *t = timers; t; t = t->next)
+            plan(t, KAP_TIMER_IDLE);
+        (void)kap_cond_wait_for(&changed, &lock, KAP_MIN(KAP_MAX(wakes_ns - now(), 0), KAP_HOUR));
+    }
+    return NULL;
+}
+
+void kap_timer_start(struct kap_timer *t, const char *name, kap_timer_fn fn, void *ctx, int64_t first_ns)
+{
+    pthread_t thread;
+    kap_lock(&lock);
+    if (!has_thread && kap_thread_start(&thread, "timers", watch, NULL) != 0)
+        kap_abort("cannot start the thread of the timers");
+    has_thread = true;
+    *t = (struct kap_timer){ .next = timers, .name = name, .fn = fn, .ctx = ctx, .due_ns = KAP_TIMER_IDLE };
+    timers = t;
+    plan(t, first_ns);
+    kap_unlock(&lock);
+}
+
+void kap_timer_within(struct kap_timer *t, int64_t ns)
+{
+    kap_lock(&lock);
+    plan(t, ns);
+    kap_unlock(&lock);
+}
+
+bool kap_timer_stop(struct kap_timer *t)
+{
+    kap_lock(&lock);
+    const bool was_started = t->fn != NULL;
+    t->fn = NULL;
+    for (struct kap_timer **at = &timers; *at; at = &(*at)->next) {
+        if (*at == t) {
+            *at = t->next;
+            break;
+        }
+    }
+    while (t->runs)
+        kap_cond_wait(&ended, &lock);
+    kap_unlock(&lock);
+    return was_started;
+}
