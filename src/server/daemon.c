@@ -261,7 +261,7 @@ static enum kap_status try_element(const struct kap_config *config, struct kap_s
 
 /* In shadow mode. */
 static enum kap_status add_no_member(void *ctx, struct kap_str rpc_address, struct kap_str fingerprint,
-                                     struct kap_str join_token, char ret_id[37], struct kap_error *err)
+                                     struct kap_str join_token, kap_uuid ret_id, struct kap_error *err)
 {
     return kap_fail(err, KAP_ESTATE, "a server in shadow mode has no cluster");
 }

@@ -46,7 +46,7 @@ static void client_change(void *ctx, struct kap_influxdb *db, const struct kap_c
     kap_daemon_influxdb_again(db, config);
 }
 
-static void ids(void *ctx, char cluster_id[37], char server_id[37])
+static void ids(void *ctx, kap_uuid cluster_id, kap_uuid server_id)
 {
     const struct kap_api_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
     c->ids(c->ctx, cluster_id, server_id);

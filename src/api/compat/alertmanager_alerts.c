@@ -1,6 +1,7 @@
 /* POST /api/v2/alerts: alerts of Prometheus, Loki, Grafana, amtool and other clients of an Alertmanager. Each
  * becomes an event of the topic that its label `topic` names. All members get them, as any of them may have to end
  * the alert. */
+#include "api/v1/ask.h"
 #include "api/compat/alertmanager.h"
 
 #include "base/gotime.h"
@@ -9,8 +10,6 @@
 #include "api/compat/routes.h"
 
 #include <jansson.h>
-
-enum { MEMBERS = 128 };
 
 static struct kap_str text_of(const json_t *v)
 {
@@ -195,17 +194,14 @@ static enum kap_status read_alert(json_t *alert, int64_t now_ns, struct kap_post
 
 /* --- the request --- */
 
+/* A member that cannot be reached gets an alert when it is repeated. */
 static void report_others(const struct kap_api *api, const json_t *alerts)
 {
-    char members[MEMBERS][37];
     char *text = json_dumps(alerts, JSON_COMPACT);
-    const size_t n = text ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
-    for (size_t i = 0; i < n; i++) { /* one that cannot be reached gets it when the alert is repeated */
-        struct kap_api_answer a = { 0 };
-        struct kap_error err;
-        if (api->peers->ask(api->peers->ctx, members[i], KAP_STR("/api/v2/alerts"), kap_str(text), &a, &err) == KAP_OK)
-            kap_buf_done(&a.body);
-    }
+    if (!text)
+        return;
+    struct kap_member_answers all = kap_ask_all(api, NULL, KAP_STR("/api/v2/alerts"), kap_str(text));
+    kap_member_answers_done(&all);
     free(text);
 }
 

@@ -155,7 +155,7 @@ static void done_reading(void *ctx)
 
 static void write_hello(const struct kap_api *api, struct kap_buf *out)
 {
-    char cluster[37] = "", server[37] = "";
+    kap_uuid cluster = "", server = "";
     struct kap_json j;
     if (api->cluster)
         api->cluster->ids(api->cluster->ctx, cluster, server);

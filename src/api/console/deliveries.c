@@ -1,5 +1,6 @@
 /* /alerts/deliveries: what is on its way to handlers, and what became of the rest. /alerts/handlers: how each of them does. Every member has its
  * own, and any of them answers for all. */
+#include "api/v1/ask.h"
 #include "api/v1/gather.h"
 #include "api/console/history.h"
 #include "api/v1/proxy.h"
@@ -64,7 +65,7 @@ static void list_under_way(const struct kap_api *api, struct kap_request *rq)
 
 struct listing {
     struct kap_json j;
-    char self[37];
+    kap_uuid self;
     struct kap_str result;
     size_t n, most;
     json_t *letters;
@@ -185,7 +186,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
                                        .topic = kap_request_query(rq, "topic") };
     struct kap_gather g = { .list = "deliveries", .time = "ended" };
     struct listing l = { .result = kap_request_query(rq, "result") };
-    char cluster[37];
+    kap_uuid cluster;
     bool done, body;
     if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_query_page(rq, &g.offset, &g.limit) ||
         !kap_query_word(rq, "done", "false", "true", &done) || !kap_query_word(rq, "body", "false", "true", &body))
@@ -365,10 +366,8 @@ static json_t *sorted(const struct handlers *h, bool is_inner)
 
 static void list_handlers(void *ctx, struct kap_request *rq)
 {
-    enum { MEMBERS = 128 };
     const struct kap_api *api = ctx;
     struct handlers h = { .all = json_object() };
-    char members[MEMBERS][37];
     if (api->dead_letters && api->dead_letters->count)
         h.dead_letters = (json_int_t)api->dead_letters->count(api->dead_letters->ctx);
     kap_topics_each_handler(api->topics, add_defined, &h);
@@ -376,19 +375,10 @@ static void list_handlers(void *ctx, struct kap_request *rq)
         api->history.handlers(api->history.ctx, add_fare, &h);
     if (api->outbox.stuck)
         api->outbox.stuck(api->outbox.ctx, add_waiting, &h);
-    const size_t n = api->peers && !kap_request_is_inner(rq) ? api->peers->others(api->peers->ctx, members, MEMBERS)
-                                                             : 0;
-    for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
-        struct kap_error err;
-        if (api->peers->ask(api->peers->ctx, members[i], KAP_STR(KAP_HTTP_BASE "/alerts/handlers"), KAP_STR(""), &a,
-                            &err) == KAP_OK) {
-            json_t *theirs = a.status == 200 ? json_loadb(a.body.p, a.body.n, 0, NULL) : NULL;
-            add_others(&h, theirs);
-            json_decref(theirs);
-        }
-        kap_buf_done(&a.body);
-    }
+    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/handlers"),
+                                                                    KAP_STR(""));
+    for (size_t i = 0; i < others.n; i++)
+        add_others(&h, others.v[i].json);
     json_t *answer = json_object();
     json_object_set_new(answer, "handlers", sorted(&h, kap_request_is_inner(rq)));
     json_object_set_new(answer, "dead-letters", json_integer(h.dead_letters));

@@ -1,4 +1,5 @@
 /* /cluster/figures: what each member does, all of them in one answer. /cluster/log: what happened in the cluster. */
+#include "api/v1/ask.h"
 #include "api/console/alert_select.h"
 #include "api/v1/gather.h"
 #include "api/console/history.h"
@@ -18,7 +19,7 @@
 
 #include <jansson.h>
 
-enum { MEMBERS_MAX = 128, NAMED = 3 };
+enum { NAMED = 3 };
 #define LOOK_EVERY_NS (10 * KAP_S)
 
 /* --- this member --- */
@@ -69,7 +70,7 @@ struct counting {
 static void count_topic(void *ctx, const struct kap_topic_stats *t)
 {
     struct counting *c = ctx;
-    char first[1][37];
+    kap_uuid first[1];
     c->topics++;
     c->delivering += c->api->cluster->topic_members(c->api->cluster->ctx, t->topic, first, 1) &&
                      strcmp(first[0], c->self) == 0;
@@ -166,10 +167,10 @@ static json_t *problems(const struct kap_api *api)
 /* What others compare with what they see: whom it reaches, and how many alerts are open. */
 static void add_view(const struct kap_api *api, json_t *own)
 {
-    char ids[MEMBERS_MAX][37];
+    kap_uuid ids[KAP_MEMBERS_MAX];
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     const struct kap_alert_query all = { .filter = KAP_STR("") };
-    const size_t n = api->peers ? api->peers->others(api->peers->ctx, ids, MEMBERS_MAX) : 0;
+    const size_t n = api->peers ? api->peers->others(api->peers->ctx, ids, KAP_MEMBERS_MAX) : 0;
     struct alert_selection s;
     json_t *reaches = json_array(), *open = json_object();
     for (size_t i = 0; i < n; i++)
@@ -220,20 +221,13 @@ static void add_member(void *ctx, const struct kap_api_member *m)
                                                 "asked", 0, "answers", 0));
 }
 
-/* NULL: it does not answer. The caller's. */
-static json_t *their_figures(const struct kap_api *api, const char *member)
+/* NULL: it has not answered. The caller's. */
+static json_t *their_figures(const struct kap_member_answers *all, const char *member)
 {
-    struct kap_api_answer a = { 0 };
-    struct kap_error err;
-    json_t *figures = NULL;
-    if (api->peers && api->peers->ask(api->peers->ctx, member, KAP_STR(KAP_HTTP_BASE "/cluster/figures"), KAP_STR(""),
-                                      &a, &err) == KAP_OK) {
-        json_t *answer = a.status == 200 ? json_loadb(a.body.p, a.body.n, 0, NULL) : NULL;
-        figures = json_incref(json_array_get(json_object_get(answer, "members"), 0));
-        json_decref(answer);
-    }
-    kap_buf_done(&a.body);
-    return figures;
+    for (size_t i = 0; i < all->n; i++)
+        if (strcmp(all->v[i].member, member) == 0)
+            return json_incref(json_array_get(json_object_get(all->v[i].json, "members"), 0));
+    return NULL;
 }
 
 /* When the member went away, by this member's log. */
@@ -323,7 +317,7 @@ static void add_behind(const struct kap_api *api, json_t *members)
 static void show_figures(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    char cluster[37] = "", self[37] = "";
+    kap_uuid cluster = "", self = "";
     json_t *answer = json_object(), *members = json_array(), *m;
     size_t i;
     api->cluster->ids(api->cluster->ctx, cluster, self);
@@ -331,6 +325,8 @@ static void show_figures(void *ctx, struct kap_request *rq)
         json_array_append_new(members, own_figures(api, self));
     else
         api->cluster->members(api->cluster->ctx, add_member, &(struct listing){ .members = members });
+    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, KAP_STR(KAP_HTTP_BASE "/cluster/figures"),
+                                                                    KAP_STR(""));
     json_array_foreach(members, i, m)
     {
         const char *id = json_string_value(json_object_get(m, "id"));
@@ -338,7 +334,7 @@ static void show_figures(void *ctx, struct kap_request *rq)
             break;
         const bool is_self = strcmp(id, self) == 0;
         const bool lives = strcmp(json_string_value(json_object_get(m, "status")), "alive") == 0;
-        json_t *figures = is_self ? own_figures(api, self) : lives ? their_figures(api, id) : NULL;
+        json_t *figures = is_self ? own_figures(api, self) : lives ? their_figures(&others, id) : NULL;
         if (!is_self)
             recall(api, id, m, figures);
         json_object_update(m, figures);
@@ -356,7 +352,7 @@ static void show_figures(void *ctx, struct kap_request *rq)
 
 struct notes {
     struct kap_json j;
-    char self[37];
+    kap_uuid self;
     struct kap_str name;
     size_t n, most;
 };
@@ -388,7 +384,7 @@ static void show_log(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct kap_gather g = { .list = "entries", .time = "time" };
     struct kap_json_tree tree;
-    char cluster[37];
+    kap_uuid cluster;
     if (!kap_query_page(rq, &g.offset, &g.limit))
         return;
     struct notes l = { .name = api->hostname, .most = g.offset + g.limit };

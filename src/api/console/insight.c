@@ -69,7 +69,7 @@ static void prefer_older_samples(const struct kap_api *api, struct kap_request *
     struct kap_buf *out = kap_request_out(rq);
     const int64_t now_ns = kap_clock_wall(api->clock);
     int64_t since_ns = known_since(kap_buf_str(out));
-    char members[MEMBERS][37], cluster[37], self[37];
+    kap_uuid members[MEMBERS], cluster, self;
     if (since_ns < now_ns - SAMPLED_NS + APART_NS || !api->peers || !api->cluster || kap_request_is_inner(rq))
         return;
     api->cluster->ids(api->cluster->ctx, cluster, self);

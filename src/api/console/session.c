@@ -44,7 +44,7 @@ static void flag(struct kap_json *j, const char *key, bool value)
 
 static void write_server(const struct kap_api *api, struct kap_json *j)
 {
-    char cluster[37] = "", server[37] = "";
+    kap_uuid cluster = "", server = "";
     if (api->cluster)
         api->cluster->ids(api->cluster->ctx, cluster, server);
     kap_json_key(j, "server");

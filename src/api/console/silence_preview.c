@@ -1,5 +1,6 @@
 #include "api/console/silence_preview.h"
 
+#include "api/v1/ask.h"
 #include "api/v1/gather.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
@@ -186,22 +187,10 @@ static void add_theirs(struct kept_back *k, const json_t *theirs)
 
 static void ask_others(const struct kap_api *api, struct kap_request *rq, struct kept_back *k)
 {
-    enum { MEMBERS = 128 };
-    char members[MEMBERS][37];
-    const size_t n = api->peers && !kap_request_is_inner(rq) ? api->peers->others(api->peers->ctx, members, MEMBERS)
-                                                             : 0;
-    for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
-        struct kap_error err;
-        if (api->peers->ask(api->peers->ctx, members[i], KAP_STR(KAP_HTTP_BASE "/alerts/silences?preview=true"),
-                            kap_request_body(rq), &a, &err) == KAP_OK &&
-            a.status == 200) {
-            json_t *answer = json_loadb(a.body.p ? a.body.p : "", a.body.n, 0, NULL);
-            add_theirs(k, json_object_get(answer, "kept-back"));
-            json_decref(answer);
-        }
-        kap_buf_done(&a.body);
-    }
+    KAP_AUTO_ANSWERS struct kap_member_answers all = kap_ask_all(
+        api, rq, KAP_STR(KAP_HTTP_BASE "/alerts/silences?preview=true"), kap_request_body(rq));
+    for (size_t i = 0; i < all.n; i++)
+        add_theirs(k, json_object_get(all.v[i].json, "kept-back"));
 }
 
 static int most_first(const void *x, const void *y)

@@ -1,4 +1,5 @@
 /* /watching: which tasks watch the series with these tags, whether or not they have ever alerted. */
+#include "api/v1/ask.h"
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
 
@@ -11,7 +12,7 @@
 
 #include <jansson.h>
 
-enum { USUAL = 50, MOST = 1000, MEMBERS = 128 };
+enum { USUAL = 50, MOST = 1000 };
 
 struct row {
     struct kap_str id;
@@ -72,7 +73,6 @@ static void add_parameter(struct kap_buf *target, const char *name, struct kap_s
 static void ask_others(struct watching *w, struct kap_request *rq)
 {
     const struct kap_api_peers *peers = w->api->peers;
-    char members[MEMBERS][37];
     struct kap_str *elsewhere;
     if (!peers || kap_request_is_inner(rq) || peers->elsewhere(peers->ctx, w->arena, &elsewhere) == 0)
         return;
@@ -81,22 +81,16 @@ static void ask_others(struct watching *w, struct kap_request *rq)
     add_parameter(&target, "filter", kap_request_query(rq, "filter"));
     add_parameter(&target, "task", w->task);
     add_parameter(&target, "node", w->node);
-    const size_t n = peers->others(peers->ctx, members, MEMBERS);
-    for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
-        json_t *answer = NULL, *t;
+    KAP_AUTO_ANSWERS struct kap_member_answers all = kap_ask_all(w->api, rq, kap_buf_str(&target), KAP_STR(""));
+    for (size_t i = 0; i < all.n; i++) {
+        json_t *t;
         size_t k;
-        if (peers->ask(peers->ctx, members[i], kap_buf_str(&target), KAP_STR(""), &a, NULL) == KAP_OK &&
-            a.status == 200)
-            answer = json_loadb(a.body.p, a.body.n, 0, NULL);
-        json_array_foreach(json_object_get(answer, "tasks"), k, t)
+        json_array_foreach(json_object_get(all.v[i].json, "tasks"), k, t)
         {
             const json_t *id = json_object_get(t, "id");
             add(w, kap_strn(json_string_value(id), json_string_length(id)),
                 (size_t)json_integer_value(json_object_get(t, "series")));
         }
-        json_decref(answer);
-        kap_buf_done(&a.body);
     }
 }
 

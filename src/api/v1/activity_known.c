@@ -1,5 +1,6 @@
 #include "api/v1/activity_known.h"
 
+#include "api/v1/ask.h"
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/lock.h"
@@ -8,7 +9,6 @@
 
 #include <jansson.h>
 
-enum { MEMBERS = 128 };
 #define ASK_EVERY_NS (5 * KAP_S)
 
 struct activity_known {
@@ -145,26 +145,14 @@ static void read_running(struct activity_known *k, const json_t *list)
 
 /* --- asking --- */
 
-/* NULL: it does not answer. The caller's. */
-static json_t *ask(const struct kap_api *api, const char *member)
-{
-    struct kap_api_answer a = { 0 };
-    struct kap_error err;
-    json_t *answer = NULL;
-    if (api->peers->ask(api->peers->ctx, member, KAP_STR(KAP_HTTP_BASE "/activity"), KAP_STR(""), &a, &err) == KAP_OK)
-        answer = a.status == 200 ? json_loadb(a.body.p, a.body.n, 0, NULL) : NULL;
-    kap_buf_done(&a.body);
-    return answer;
-}
-
 /* Every page that is open asks: now and then is enough. */
 static void add_others(const struct kap_api *api, struct activity_known *k)
 {
     static kap_mutex lock = KAP_MUTEX("v1/activity_known");
     static json_t *known; /* answers by member */
     static int64_t at_ns;
-    char members[MEMBERS][37];
-    const size_t n = api->peers->others(api->peers->ctx, members, MEMBERS);
+    kap_uuid members[KAP_MEMBERS_MAX];
+    const size_t n = api->peers->others(api->peers->ctx, members, KAP_MEMBERS_MAX);
     const int64_t now_ns = kap_clock_mono(api->clock);
     const char *member;
     json_t *answer, *list;
@@ -173,10 +161,10 @@ static void add_others(const struct kap_api *api, struct activity_known *k)
     if (!known || now_ns - at_ns > ASK_EVERY_NS || json_object_size(known) != n) {
         json_decref(known);
         known = json_object();
-        for (i = 0; i < n; i++) {
-            answer = ask(api, members[i]);
-            json_object_set_new(known, members[i], answer ? answer : json_null());
-        }
+        KAP_AUTO_ANSWERS struct kap_member_answers all = kap_ask_all(api, NULL, KAP_STR(KAP_HTTP_BASE "/activity"),
+                                                                     KAP_STR(""));
+        for (i = 0; i < all.n; i++)
+            json_object_set(known, all.v[i].member, all.v[i].json ? all.v[i].json : json_null());
         at_ns = kap_clock_mono(api->clock);
     }
     json_object_foreach(known, member, answer)

@@ -7,6 +7,8 @@
 #include "alerts/state/board.h"
 #include "api/http/httpd.h"
 #include "base/clock.h"
+#include "base/members.h"
+#include "base/uuid.h"
 
 struct kap_json;            /* base/json.h */
 struct kap_tasks;           /* tasks/task.h */
@@ -42,19 +44,19 @@ struct kap_api_cluster {
     /* Calls fn for each member, in the order in which they were added: the same everywhere. */
     void (*members)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_member *m), void *fn_ctx);
     bool (*initialized)(void *ctx);
-    void (*ids)(void *ctx, char cluster_id[37], char server_id[37]);
+    void (*ids)(void *ctx, kap_uuid cluster_id, kap_uuid server_id);
     /* May wait for the other side. `fingerprint` of the key that must answer, empty: any; `join_token` of a member that has an
      * admin, else empty; ret_id: the member's. KAP_EINVAL 400, KAP_ENOTFOUND 404, KAP_ESTATE 409, others 500. */
     enum kap_status (*add)(void *ctx, struct kap_str rpc_address, struct kap_str fingerprint, struct kap_str join_token,
-                           char ret_id[37], struct kap_error *err);
+                           kap_uuid ret_id, struct kap_error *err);
     /* KAP_OK with a text in err: the member is removed, but was not informed yet; the text says why. */
     enum kap_status (*remove)(void *ctx, struct kap_str member_id, struct kap_error *err);
     /* What gossips with the cluster and is no member. */
     void (*observers)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_observer *o), void *fn_ctx);
     /* Both return the number of IDs in `ret`. The members that accept the events of a topic, the one that delivers them
      * first; and those that run a task. */
-    size_t (*topic_members)(void *ctx, struct kap_str topic, char (*ret)[37], size_t max);
-    size_t (*task_members)(void *ctx, struct kap_str task, char (*ret)[37], size_t max);
+    size_t (*topic_members)(void *ctx, struct kap_str topic, kap_uuid *ret, size_t max);
+    size_t (*task_members)(void *ctx, struct kap_str task, kap_uuid *ret, size_t max);
     /* How this member finds the others: members of the object that is open. */
     void (*status)(void *ctx, struct kap_json *j);
     /* Problems that an operator should check, a sentence each: `own`, those of this member, else those that it sees
@@ -94,21 +96,25 @@ struct kap_api_answer {
     struct kap_stream stream;
 };
 
+struct kap_peer_call;      /* api/v1/peer_call.h */
+struct kap_member_answers; /* api/v1/ask.h */
+
 /* Other members, to have them answer for what they run or hold. The functions wait. */
 struct kap_api_peers {
     void *ctx;
     /* Another member on which an enabled task runs. */
-    bool (*runs)(void *ctx, struct kap_str task, char ret_member[37]);
+    bool (*runs)(void *ctx, struct kap_str task, kap_uuid ret_member);
     /* The IDs of enabled tasks that do not run here and run elsewhere, in byte order. */
     size_t (*elsewhere)(void *ctx, struct kap_arena *arena, struct kap_str **ret);
     /* Those that can be asked; at most `max`. */
-    size_t (*others)(void *ctx, char (*ret)[37], size_t max);
+    size_t (*others)(void *ctx, kap_uuid *ret, size_t max);
     /* Has a member answer a request. */
     enum kap_status (*call)(void *ctx, const char *member, struct kap_request *rq, struct kap_api_answer *ret,
                             struct kap_error *err);
     /* The same for another path and query; POST with a body, else GET. */
     enum kap_status (*ask)(void *ctx, const char *member, struct kap_str target, struct kap_str body,
                            struct kap_api_answer *ret, struct kap_error *err);
+    void (*ask_all)(void *ctx, const struct kap_peer_call *call, struct kap_member_answers *ret);
 };
 
 struct kap_write; /* stream/engine/engine.h */
@@ -233,7 +239,7 @@ struct kap_api_history_query {
     struct kap_str event, topic, task, handler; /* "": any; a change has a task, a delivery a handler */
     /* Deliveries are this member's own. With `with_absent` also those of all members that are not in `present`. */
     bool with_absent;
-    char (*present)[37];
+    kap_uuid *present;
     size_t npresent;
 };
 

@@ -53,7 +53,7 @@ static void write_observer(void *ctx, const struct kap_api_observer *o)
 static void show_cluster(void *ctx, struct kap_request *rq)
 {
     const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
-    char cluster_id[37], member_id[37];
+    kap_uuid cluster_id, member_id;
     cluster->ids(cluster->ctx, cluster_id, member_id);
     struct kap_json j;
     kap_reply_json(rq, &j);
@@ -108,7 +108,7 @@ static void added(struct kap_request *rq, const struct kap_api_cluster *cluster,
                   const json_t *body)
 {
     struct kap_error err;
-    char id[37];
+    kap_uuid id;
     const enum kap_status st = cluster->add(cluster->ctx, address, kap_body_str(body, "fingerprint"),
                                             kap_body_str(body, "join-token"), id, &err);
     if (st == KAP_OK)

@@ -15,21 +15,19 @@
 
 #include <jansson.h>
 
-enum { MEMBERS_MAX = 128 };
-
 /* --- members of topics and tasks --- */
 
 /* The members' addresses, read once for a whole answer. */
 struct addresses {
     struct kap_arena *arena;
-    struct kap_str ids[MEMBERS_MAX], api[MEMBERS_MAX];
+    struct kap_str ids[KAP_MEMBERS_MAX], api[KAP_MEMBERS_MAX];
     size_t n;
 };
 
 static void add_address(void *ctx, const struct kap_api_member *m)
 {
     struct addresses *a = ctx;
-    if (a->n == MEMBERS_MAX)
+    if (a->n == KAP_MEMBERS_MAX)
         return;
     a->ids[a->n] = kap_arena_str(a->arena, m->id);
     a->api[a->n++] = kap_arena_str(a->arena, m->api_address);
@@ -41,13 +39,13 @@ struct listing {
     struct addresses addresses;
     const char *key; /* "topic", "task" */
     const char *list_key;
-    size_t (*members)(void *ctx, struct kap_str name, char (*ret)[37], size_t max);
+    size_t (*members)(void *ctx, struct kap_str name, kap_uuid *ret, size_t max);
 };
 
 static void write_members(struct listing *l, struct kap_str name)
 {
-    char ids[MEMBERS_MAX][37];
-    const size_t n = l->members(l->cluster->ctx, name, ids, MEMBERS_MAX);
+    kap_uuid ids[KAP_MEMBERS_MAX];
+    const size_t n = l->members(l->cluster->ctx, name, ids, KAP_MEMBERS_MAX);
     kap_json_object(l->j);
     kap_json_key(l->j, l->key);
     kap_json_str(l->j, name);

@@ -1,11 +1,10 @@
 #include "api/v1/gather.h"
 
+#include "api/v1/ask.h"
 #include "api/v1/resource.h"
 #include "base/escape.h"
 #include "base/gotime.h"
 #include "base/mem.h"
-
-enum { MEMBERS = 128 };
 
 /* Another member asks for the first offset + limit entries. */
 bool kap_query_page_within(struct kap_request *rq, struct kap_page_limits limits, size_t *ret_offset, size_t *ret_limit)
@@ -27,8 +26,8 @@ void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct
     q->with_absent = api->peers && !kap_request_is_inner(rq);
     if (!q->with_absent)
         return;
-    q->present = kap_arena_alloc(kap_request_arena(rq), MEMBERS * sizeof *q->present);
-    q->npresent = api->peers->others(api->peers->ctx, q->present, MEMBERS);
+    q->present = kap_arena_alloc(kap_request_arena(rq), KAP_MEMBERS_MAX * sizeof *q->present);
+    q->npresent = api->peers->others(api->peers->ctx, q->present, KAP_MEMBERS_MAX);
 }
 
 /* The request's path and parameters, for the first offset + limit entries. */
@@ -63,16 +62,15 @@ static void add_missing(json_t *answer, struct kap_str member, const char *why)
 
 struct absent {
     json_t *answer;
-    char self[37];
-    char (*asked)[37];
-    size_t n;
+    kap_uuid self;
+    const struct kap_member_answers *asked;
 };
 
 static void note_absent(void *ctx, const struct kap_api_member *m)
 {
     const struct absent *a = ctx;
-    for (size_t i = 0; i < a->n; i++)
-        if (kap_str_is(m->id, a->asked[i]))
+    for (size_t i = 0; i < a->asked->n; i++)
+        if (kap_str_is(m->id, a->asked->v[i].member))
             return;
     if (!kap_str_is(m->id, a->self))
         add_missing(a->answer, m->id, "it is not there");
@@ -130,44 +128,36 @@ static json_t *page_of(const struct kap_gather *g, json_t *all, size_t *ret_n)
 }
 
 /* What each has of its own adds up; of what all have the longest list counts. */
-static enum kap_status add_answer(const struct kap_gather *g, const struct kap_api_answer *from, json_t *all,
-                                  json_int_t *total, struct kap_error *err)
+static void add_answer(const struct kap_gather *g, struct kap_member_answer *from, json_t *answer, json_int_t *total)
 {
-    if (from->status == 404 && g->may_be_unknown)
-        return KAP_OK;
-    json_t *theirs = json_loadb(from->body.n ? from->body.p : "", from->body.n, 0, NULL);
-    if (from->status != 200 || !json_is_array(json_object_get(theirs, g->list))) {
-        const char *why = json_string_value(json_object_get(theirs, "error"));
-        (void)kap_fail(err, KAP_EIO, "it has answered with status %d: %s", from->status, why ? why : "no list");
-        json_decref(theirs);
-        return KAP_EIO;
+    json_t *list = json_object_get(from->json, g->list);
+    const json_int_t n = json_integer_value(json_object_get(from->json, "total"));
+    if (json_is_array(list)) {
+        json_array_extend(json_object_get(answer, g->list), list);
+        *total = g->same ? KAP_MAX(*total, n) : *total + n;
+    } else if (from->status != 404 || !g->may_be_unknown) {
+        json_t *body = json_loadb(from->body.n ? from->body.p : "", from->body.n, 0, NULL);
+        const char *why = json_string_value(json_object_get(body, "error"));
+        if (from->status)
+            (void)kap_fail(&from->err, KAP_EIO, "it has answered with status %d: %s", from->status,
+                           why ? why : "no list");
+        add_missing(answer, kap_str(from->member), from->err.msg);
+        json_decref(body);
     }
-    const json_int_t n = json_integer_value(json_object_get(theirs, "total"));
-    json_array_extend(all, json_object_get(theirs, g->list));
-    *total = g->same ? KAP_MAX(*total, n) : *total + n;
-    json_decref(theirs);
-    return KAP_OK;
 }
 
 void kap_gather(const struct kap_api *api, struct kap_request *rq, const struct kap_gather *g, json_t *answer)
 {
-    char members[MEMBERS][37], cluster[37] = "";
+    kap_uuid cluster = "";
     json_t *all = json_incref(json_object_get(answer, g->list));
     json_int_t total = json_integer_value(json_object_get(answer, "total"));
-    const bool asks = api->peers && !kap_request_is_inner(rq);
-    const size_t n = asks ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
     KAP_AUTO_BUF struct kap_buf target = { 0 };
     write_target(rq, g->offset + g->limit, &target);
-    for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
-        struct kap_error err;
-        if (api->peers->ask(api->peers->ctx, members[i], kap_buf_str(&target), KAP_STR(""), &a, &err) != KAP_OK ||
-            add_answer(g, &a, all, &total, &err) != KAP_OK)
-            add_missing(answer, kap_str(members[i]), err.msg);
-        kap_buf_done(&a.body);
-    }
-    if (asks && api->cluster) {
-        struct absent absent = { .answer = answer, .asked = members, .n = n };
+    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(api, rq, kap_buf_str(&target), KAP_STR(""));
+    for (size_t i = 0; i < others.n; i++)
+        add_answer(g, &others.v[i], answer, &total);
+    if (api->peers && api->cluster && !kap_request_is_inner(rq)) {
+        struct absent absent = { .answer = answer, .asked = &others };
         api->cluster->ids(api->cluster->ctx, cluster, absent.self);
         api->cluster->members(api->cluster->ctx, note_absent, &absent);
     }

@@ -1,5 +1,6 @@
 sources += files(
     'activity_known.c',
+    'ask.c',
     'backtest_process.c',
     'backtests.c',
     'basic.c',

@@ -1,5 +1,6 @@
 #include "api/v1/problems.h"
 
+#include "api/v1/ask.h"
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
@@ -12,7 +13,7 @@
 
 #include <time.h>
 
-enum { MEMBERS_MAX = 128, PROBLEMS_MAX = 1000, NAMED_MAX = 3, REASONS_MAX = 20 };
+enum { PROBLEMS_MAX = 1000, NAMED_MAX = 3, REASONS_MAX = 20 };
 #define QUIET_NS (75 * KAP_S)   /* data may stay away that long whose rhythm is not known: some send every minute */
 #define STOPPED_NS (20 * KAP_S) /* what came steadily, when nothing else comes either: the senders may have ended */
 #define MISSED_NS (8 * KAP_S)   /* the same while other data come, here or to another member */
@@ -392,23 +393,15 @@ json_t *kap_problems_own(const struct kap_api *api)
 /* The answer of each that gives one, with its address as "member". */
 static json_t *ask_others(const struct kap_api *api, struct kap_request *rq, const json_t *addresses)
 {
-    char members[MEMBERS_MAX][37];
-    struct kap_error err;
     json_t *answers = json_array();
-    const size_t n = api->peers ? api->peers->others(api->peers->ctx, members, MEMBERS_MAX) : 0;
-    for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
-        if (api->peers->call(api->peers->ctx, members[i], rq, &a, &err) != KAP_OK)
-            continue;
-        json_t *answer = a.status == 200 ? json_loadb(a.body.p ? a.body.p : "", a.body.n, 0, NULL) : NULL;
-        json_t *address = json_object_get(addresses, members[i]);
+    KAP_AUTO_ANSWERS struct kap_member_answers all = kap_repeat_on_all(api, rq);
+    for (size_t i = 0; i < all.n; i++) {
+        json_t *answer = all.v[i].json, *address = json_object_get(addresses, all.v[i].member);
         if (json_is_object(answer)) {
-            json_object_set_new(answer, "member", address ? json_incref(address) : json_string(members[i]));
-            name_member(json_object_get(answer, "handlers"), addresses, members[i]);
+            json_object_set_new(answer, "member", address ? json_incref(address) : json_string(all.v[i].member));
+            name_member(json_object_get(answer, "handlers"), addresses, all.v[i].member);
             json_array_append(answers, answer);
         }
-        json_decref(answer);
-        kap_buf_done(&a.body);
     }
     return answers;
 }
@@ -489,7 +482,7 @@ json_t *kap_problems(const struct kap_api *api, struct kap_request *rq)
     }
     look_longer(&l);
     const struct certificates certificates = check_certificates(&l);
-    char cluster_id[37], self[37];
+    kap_uuid cluster_id, self;
     struct addresses addresses = { json_object() };
     api->cluster->members(api->cluster->ctx, add_address, &addresses);
     api->cluster->ids(api->cluster->ctx, cluster_id, self);

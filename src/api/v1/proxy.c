@@ -1,9 +1,8 @@
 #include "api/v1/proxy.h"
 
+#include "api/v1/ask.h"
 #include "base/mem.h"
 #include "stream/engine/engine.h"
-
-enum { MEMBERS = 128 };
 
 static bool passes_on(const struct kap_api *api, const struct kap_request *rq)
 {
@@ -28,7 +27,7 @@ static void answer_with(struct kap_request *rq, struct kap_api_answer *a)
 
 bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struct kap_str task)
 {
-    char member[37];
+    kap_uuid member;
     struct kap_api_answer a = { 0 };
     struct kap_error err;
     if (!passes_on(api, rq) || kap_engine_executing(api->engine, task) ||
@@ -42,9 +41,9 @@ bool kap_proxy_for_task(const struct kap_api *api, struct kap_request *rq, struc
 
 bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq)
 {
-    char members[MEMBERS][37];
+    kap_uuid members[KAP_MEMBERS_MAX];
     struct kap_error err;
-    const size_t n = passes_on(api, rq) ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
+    const size_t n = passes_on(api, rq) ? api->peers->others(api->peers->ctx, members, KAP_MEMBERS_MAX) : 0;
     for (size_t i = 0; i < n; i++) {
         struct kap_api_answer a = { 0 };
         if (api->peers->call(api->peers->ctx, members[i], rq, &a, &err) != KAP_OK)
@@ -60,14 +59,8 @@ bool kap_proxy_to_any(const struct kap_api *api, struct kap_request *rq)
 
 void kap_proxy_to_all(const struct kap_api *api, struct kap_request *rq)
 {
-    char members[MEMBERS][37];
-    struct kap_error err;
-    const size_t n = passes_on(api, rq) ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
-    for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
-        if (api->peers->call(api->peers->ctx, members[i], rq, &a, &err) == KAP_OK)
-            kap_buf_done(&a.body);
-    }
+    struct kap_member_answers all = kap_repeat_on_all(api, rq);
+    kap_member_answers_done(&all);
 }
 
 /* What stands between the brackets of {"key": [..]}, without blanks around it. */
@@ -79,20 +72,15 @@ static struct kap_str entries_of(struct kap_str body)
 
 void kap_proxy_append_lists(const struct kap_api *api, struct kap_request *rq)
 {
-    char members[MEMBERS][37];
-    struct kap_error err;
     KAP_AUTO_BUF struct kap_buf all = { 0 };
-    const size_t n = passes_on(api, rq) ? api->peers->others(api->peers->ctx, members, MEMBERS) : 0;
-    for (size_t i = 0; i < n; i++) {
-        struct kap_api_answer a = { 0 };
-        if (api->peers->call(api->peers->ctx, members[i], rq, &a, &err) != KAP_OK)
-            continue;
-        const struct kap_str more = a.status == 200 ? entries_of(kap_buf_str(&a.body)) : KAP_STR("");
+    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_repeat_on_all(api, rq);
+    for (size_t i = 0; i < others.n; i++) {
+        const struct kap_str more = others.v[i].status == 200 ? entries_of(kap_buf_str(&others.v[i].body))
+                                                              : KAP_STR("");
         if (more.n > 0) {
             kap_buf_adds(&all, all.n ? ",\n        " : "");
             kap_buf_add(&all, more);
         }
-        kap_buf_done(&a.body);
     }
     struct kap_buf *out = kap_request_out(rq);
     const struct kap_str mine = kap_buf_str(out);

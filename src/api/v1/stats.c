@@ -14,7 +14,8 @@ struct kap_api_stats {
     const struct kap_api *api;
     const struct kap_stats_form *form;
     void *ctx;
-    char cluster_id[37], server_id[37], *hostname;
+    kap_uuid cluster_id, server_id;
+    char *hostname;
 };
 
 void kap_api_stat_begin(struct kap_api_stats *w, const char *name, const char *const *tags)

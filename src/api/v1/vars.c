@@ -80,7 +80,7 @@ static void write_memory(struct vars *v)
 
 static void write_texts(const struct kap_api *api, struct kap_json *j)
 {
-    char cluster_id[37] = "", server_id[37] = "";
+    kap_uuid cluster_id = "", server_id = "";
     KAP_AUTO_BUF struct kap_buf cmdline = { 0 };
     kap_process_file("/proc/self/cmdline", &cmdline);
     if (api->cluster)

@@ -1,5 +1,6 @@
 #include "cluster/alerts/heartbeat.h"
 
+#include "api/v1/ask.h"
 #include "base/activity.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -13,7 +14,6 @@
 
 #include <jansson.h>
 
-enum { MEMBERS_MAX = 128 };
 #define TIMEOUT_NS (5 * KAP_S)
 #define CALL_NS (30 * KAP_S) /* when a member's call takes longer, another one makes it as well */
 
@@ -86,19 +86,9 @@ static void note_theirs(void *ctx, const json_t *answer)
 static void ask_others(const struct stuck *all, const char *path, void (*fn)(void *ctx, const json_t *answer),
                        void *ctx)
 {
-    const struct kap_api_peers *peers = all->h->api->peers;
-    char members[MEMBERS_MAX][37];
-    const size_t n = peers ? peers->others(peers->ctx, members, MEMBERS_MAX) : 0;
-    for (size_t i = 0; i < n && all->why.n == 0; i++) {
-        struct kap_api_answer a = { 0 };
-        struct kap_error err;
-        if (peers->ask(peers->ctx, members[i], kap_str(path), KAP_STR(""), &a, &err) == KAP_OK && a.status == 200) {
-            json_t *answer = json_loadb(a.body.n ? a.body.p : "", a.body.n, 0, NULL);
-            fn(ctx, answer);
-            json_decref(answer);
-        }
-        kap_buf_done(&a.body);
-    }
+    KAP_AUTO_ANSWERS struct kap_member_answers others = kap_ask_all(all->h->api, NULL, kap_str(path), KAP_STR(""));
+    for (size_t i = 0; i < others.n; i++)
+        fn(ctx, others.v[i].json);
 }
 
 /* --- do handlers refuse alerts? Then nothing waits for them. --- */

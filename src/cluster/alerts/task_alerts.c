@@ -22,7 +22,6 @@ enum {
     ERRORS_MIN = 3,
     ALERTS_MAX = 20, /* further tasks have one common alert */
     NAMED_MAX = 5,
-    MEMBERS_MAX = 128,
 };
 
 struct node { /* its counters at the latest check */
@@ -152,8 +151,8 @@ static void add_task(struct kap_task_alerts *a, json_t *alerts, struct kap_str i
 
 static bool is_alone(const struct kap_api *api)
 {
-    char members[MEMBERS_MAX][37];
-    return !api->peers || api->peers->others(api->peers->ctx, members, MEMBERS_MAX) == 0;
+    kap_uuid members[KAP_MEMBERS_MAX];
+    return !api->peers || api->peers->others(api->peers->ctx, members, KAP_MEMBERS_MAX) == 0;
 }
 
 /* In a cluster the task may still fail on another member. So the alert ends there when no member repeats it. */

@@ -1,5 +1,6 @@
 #include "cluster/forwarding/proxy.h"
 
+#include "api/v1/ask.h"
 #include "api/v1/peer_call.h"
 #include "base/mem.h"
 #include "base/pool.h"
@@ -154,36 +155,42 @@ static void take_answer(const Kap__Rpc__HttpAnswer *from, struct followed *f, st
 }
 
 /* `f`: where the pieces of an endless answer go; NULL: none are wanted. */
-static enum kap_status call_with(struct kap_proxy *p, const char *member, Kap__Rpc__HttpCall *http, struct followed *f,
-                                 struct kap_api_answer *ret, struct kap_error *err)
+static struct kap_asking *begin_call(struct kap_proxy *p, const char *member, const struct kap_peer_call *c,
+                                     const struct followed *f)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
-    Kap__Rpc__PeerAnswer *answer;
+    Kap__Rpc__HttpCall http = KAP__RPC__HTTP_CALL__INIT;
     call.kind = KAP__RPC__PEER_CALL__KIND__HTTP;
-    call.http = http;
-    http->stream = f ? f->number : 0;
-    enum kap_status st = kap_peers_call(p->peers, member, &call, CALL_NS, &answer, err);
-    if (st == KAP_OK && !answer->http)
-        st = kap_fail(err, KAP_EIO, "member %s did not answer the request", member);
-    if (st == KAP_OK)
+    call.http = &http;
+    http.method = kap_pb(c->method);
+    http.target = kap_pb(c->target);
+    http.body = kap_pb(c->body);
+    http.accept = kap_pb(c->accept);
+    http.stream = f ? f->number : 0;
+    return kap_peers_begin(p->peers, member, &call, CALL_NS);
+}
+
+static enum kap_status end_call(struct kap_asking *asking, const char *member, struct followed *f,
+                                struct kap_api_answer *ret, struct kap_error *err)
+{
+    Kap__Rpc__PeerAnswer *answer;
+    KAP_TRY(kap_peers_end(asking, &answer, err));
+    const bool has_http = answer->http != NULL;
+    if (has_http)
         take_answer(answer->http, f, ret);
-    if (answer)
-        kap__rpc__peer_answer__free_unpacked(answer, NULL);
-    return st;
+    kap__rpc__peer_answer__free_unpacked(answer, NULL);
+    return has_http ? KAP_OK : kap_fail(err, KAP_EIO, "member %s did not answer the request", member);
 }
 
 static enum kap_status call_member(void *ctx, const char *member, struct kap_request *rq, struct kap_api_answer *ret,
                                    struct kap_error *err)
 {
     struct kap_proxy *p = ctx;
-    Kap__Rpc__HttpCall http = KAP__RPC__HTTP_CALL__INIT;
     const char *accept = kap_request_header(rq, "Accept");
+    const struct kap_peer_call call = { kap_str(kap_request_method(rq)), kap_str(kap_request_target(rq)),
+                                        kap_request_body(rq), kap_str(accept ? accept : "") };
     struct followed *f = follow(p, member, rq);
-    http.method = kap_pb(kap_str(kap_request_method(rq)));
-    http.target = kap_pb(kap_str(kap_request_target(rq)));
-    http.body = kap_pb(kap_request_body(rq));
-    http.accept = kap_pb(kap_str(accept ? accept : ""));
-    const enum kap_status st = call_with(p, member, &http, f, ret, err);
+    const enum kap_status st = end_call(begin_call(p, member, &call, f), member, f, ret, err);
     if (f && !ret->streams)
         done_followed(f);
     return st;
@@ -192,14 +199,11 @@ static enum kap_status call_member(void *ctx, const char *member, struct kap_req
 static enum kap_status ask_member(void *ctx, const char *member, struct kap_str target, struct kap_str body,
                                   struct kap_api_answer *ret, struct kap_error *err)
 {
-    Kap__Rpc__HttpCall http = KAP__RPC__HTTP_CALL__INIT;
-    http.method = kap_pb(body.n ? KAP_STR("POST") : KAP_STR("GET"));
-    http.target = kap_pb(target);
-    http.body = kap_pb(body);
-    return call_with(ctx, member, &http, NULL, ret, err);
+    const struct kap_peer_call call = { kap_str(body.n ? "POST" : "GET"), target, body };
+    return end_call(begin_call(ctx, member, &call, NULL), member, NULL, ret, err);
 }
 
-static size_t list_others(void *ctx, char (*ret)[37], size_t max)
+static size_t list_others(void *ctx, kap_uuid *ret, size_t max)
 {
     struct kap_proxy *p = ctx;
     struct kap_peer peers[KAP_MEMBERS_MAX];
@@ -212,7 +216,24 @@ static size_t list_others(void *ctx, char (*ret)[37], size_t max)
     return n;
 }
 
-static bool who_runs(void *ctx, struct kap_str task, char ret_member[37])
+static void ask_all(void *ctx, const struct kap_peer_call *call, struct kap_member_answers *ret)
+{
+    kap_uuid members[KAP_MEMBERS_MAX];
+    struct kap_asking *askings[KAP_MEMBERS_MAX];
+    const size_t n = list_others(ctx, members, KAP_MEMBERS_MAX);
+    *ret = (struct kap_member_answers){ KAP_ARRAY(struct kap_member_answer, n + 1), n };
+    for (size_t i = 0; i < n; i++)
+        askings[i] = begin_call(ctx, members[i], call, NULL);
+    for (size_t i = 0; i < n; i++) {
+        struct kap_api_answer a = { 0 };
+        (void)end_call(askings[i], members[i], NULL, &a, &ret->v[i].err);
+        memcpy(ret->v[i].member, members[i], sizeof members[i]);
+        ret->v[i].status = a.status;
+        ret->v[i].body = a.body;
+    }
+}
+
+static bool who_runs(void *ctx, struct kap_str task, kap_uuid ret_member)
 {
     struct kap_proxy *p = ctx;
     const int64_t run_ns = kap_tasks_enabled_run(p->tasks, task);
@@ -234,7 +255,8 @@ void kap_proxy_api(struct kap_proxy *p, struct kap_api_peers *ret)
                                    .elsewhere = list_elsewhere,
                                    .others = list_others,
                                    .call = call_member,
-                                   .ask = ask_member };
+                                   .ask = ask_member,
+                                   .ask_all = ask_all };
 }
 
 /* --- the side that answers --- */

@@ -23,7 +23,7 @@
 #define SETTLE_NS (500 * KAP_MS)    /* in which all members have recorded an event that each of them records */
 #define RECENT_NS (20 * KAP_MINUTE) /* a member that has left may have sent records of this time to some members only */
 #define NOTHING INT64_MAX
-enum { MEMBERS_MAX = 128, PAGES_A_ROUND = 16, INBOX_BYTES = 32 << 20 };
+enum { PAGES_A_ROUND = 16, INBOX_BYTES = 32 << 20 };
 enum message { PAGE = 1, DIGEST, FETCH };
 
 struct exchange {                     /* of one kind with one member */
@@ -116,8 +116,8 @@ static struct member *member_of(struct kap_records *r, const char *id)
 /* Returns the number of members that can be called. */
 static size_t find_members(struct kap_records *r)
 {
-    char ids[MEMBERS_MAX][37];
-    const size_t n = r->opts.peers->others(r->opts.peers->ctx, ids, MEMBERS_MAX);
+    kap_uuid ids[KAP_MEMBERS_MAX];
+    const size_t n = r->opts.peers->others(r->opts.peers->ctx, ids, KAP_MEMBERS_MAX);
     bool one_has_left = false;
     for (size_t i = 0; i < n; i++)
         (void)member_of(r, ids[i]);

@@ -125,7 +125,7 @@ static bool api_initialized(void *ctx)
     return l.initialized;
 }
 
-static void api_ids(void *ctx, char cluster_id[37], char server_id[37])
+static void api_ids(void *ctx, kap_uuid cluster_id, kap_uuid server_id)
 {
     struct kap_cluster *c = ctx;
     kap_lock(&c->lock);
@@ -181,7 +181,7 @@ static int api_rpc_port(void *ctx)
 }
 
 static enum kap_status api_add(void *ctx, struct kap_str rpc_address, struct kap_str fingerprint,
-                               struct kap_str join_token, char ret_id[37], struct kap_error *err)
+                               struct kap_str join_token, kap_uuid ret_id, struct kap_error *err)
 {
     struct kap_cluster_command cmd = {
         .c = ctx, .argument = rpc_address, .fingerprint = fingerprint, .join_token = join_token, .err = err

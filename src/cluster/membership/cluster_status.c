@@ -70,7 +70,7 @@ void kap_cluster_set_owners(struct kap_cluster *c, const struct kap_str *ids, si
     kap_unlock(&c->lock);
 }
 
-static size_t api_topic_members(void *ctx, struct kap_str topic, char (*ret)[37], size_t max)
+static size_t api_topic_members(void *ctx, struct kap_str topic, kap_uuid *ret, size_t max)
 {
     struct kap_cluster *c = ctx;
     const struct kap_config_alert *alert = kap_config_section(c->opts.config, "alert");
@@ -84,7 +84,7 @@ static size_t api_topic_members(void *ctx, struct kap_str topic, char (*ret)[37]
     return n;
 }
 
-static size_t api_task_members(void *ctx, struct kap_str task, char (*ret)[37], size_t max)
+static size_t api_task_members(void *ctx, struct kap_str task, kap_uuid *ret, size_t max)
 {
     const struct kap_placement all = kap_cluster_placement(ctx), p = who_works(ctx);
     uint32_t rank[KAP_MEMBERS_MAX] = { 0 };

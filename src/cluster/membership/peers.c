@@ -173,7 +173,7 @@ void kap_peers_send(struct kap_peers *p, const char *member, const Kap__Rpc__Pee
     kap_peers_call_later(p, member, call, timeout_ns, ignore, NULL);
 }
 
-struct asking { /* shared by the thread that waits and the loop; the last one frees it */
+struct kap_asking { /* shared by the thread that waits and the loop, until it is done */
     struct kap_peers *p;
     kap_uuid member;
     struct kap_buf bytes, answer;
@@ -185,17 +185,9 @@ struct asking { /* shared by the thread that waits and the loop; the last one fr
     pthread_cond_t finished;
 };
 
-static void asking_done(struct asking *a)
-{
-    kap_buf_done(&a->bytes);
-    kap_buf_done(&a->answer);
-    kap_mutex_destroy(&a->lock);
-    pthread_cond_destroy(&a->finished);
-}
-
 static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, const struct kap_error *err)
 {
-    struct asking *a = ctx;
+    struct kap_asking *a = ctx;
     kap_lock(&a->lock);
     a->status = status;
     if (status == KAP_OK)
@@ -209,7 +201,7 @@ static void on_answer(void *ctx, enum kap_status status, struct kap_str bytes, c
 
 static void ask_on_loop(void *arg)
 {
-    struct asking *a = arg;
+    struct kap_asking *a = arg;
     struct kap_error err;
     if (a->p->cluster->closed)
         on_answer(a, kap_fail(&err, KAP_ESTATE, "the server is shutting down"), KAP_STR(""), &err);
@@ -219,30 +211,45 @@ static void ask_on_loop(void *arg)
 }
 
 /* The call always ends: answered, refused, out of time, or with the loop's end. */
+struct kap_asking *kap_peers_begin(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
+                                   int64_t timeout_ns)
+{
+    struct kap_error err;
+    struct kap_asking *a = KAP_NEW(struct kap_asking);
+    *a = (struct kap_asking){ .p = p, .timeout_ns = timeout_ns };
+    memcpy(a->member, member, sizeof a->member);
+    kap_rpc_pack(&a->bytes, &call->base);
+    kap_mutex_init(&a->lock, "membership/peers:call");
+    pthread_cond_init(&a->finished, NULL);
+    if (kap_stop_is_overdue() || !kap_loop_call(p->loop, ask_on_loop, a))
+        on_answer(a, kap_fail(&err, KAP_ESTATE, "the server is shutting down"), KAP_STR(""), &err);
+    return a;
+}
+
+enum kap_status kap_peers_end(struct kap_asking *a, Kap__Rpc__PeerAnswer **ret, struct kap_error *err)
+{
+    kap_lock(&a->lock);
+    while (!a->done)
+        kap_cond_wait(&a->finished, &a->lock);
+    kap_unlock(&a->lock);
+    enum kap_status st = a->status;
+    *ret = NULL;
+    if (st != KAP_OK)
+        st = kap_fail(err, a->status, "%s", a->err.msg);
+    else if (!(*ret = kap__rpc__peer_answer__unpack(NULL, a->answer.n, (const uint8_t *)a->answer.p)))
+        st = kap_fail(err, KAP_EIO, "member %s did not answer as a member does", a->member);
+    kap_buf_done(&a->bytes);
+    kap_buf_done(&a->answer);
+    kap_mutex_destroy(&a->lock);
+    pthread_cond_destroy(&a->finished);
+    kap_free(a);
+    return st;
+}
+
 enum kap_status kap_peers_call(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call,
                                int64_t timeout_ns, Kap__Rpc__PeerAnswer **ret, struct kap_error *err)
 {
-    struct asking a = { .p = p, .timeout_ns = timeout_ns };
-    memcpy(a.member, member, sizeof a.member);
-    kap_rpc_pack(&a.bytes, &call->base);
-    kap_mutex_init(&a.lock, "membership/peers:call");
-    pthread_cond_init(&a.finished, NULL);
-    if (kap_stop_is_overdue() || !kap_loop_call(p->loop, ask_on_loop, &a)) {
-        asking_done(&a);
-        return kap_fail(err, KAP_ESTATE, "the server is shutting down");
-    }
-    kap_lock(&a.lock);
-    while (!a.done)
-        kap_cond_wait(&a.finished, &a.lock);
-    kap_unlock(&a.lock);
-    enum kap_status st = a.status;
-    *ret = NULL;
-    if (st != KAP_OK)
-        st = kap_fail(err, a.status, "%s", a.err.msg);
-    else if (!(*ret = kap__rpc__peer_answer__unpack(NULL, a.answer.n, (const uint8_t *)a.answer.p)))
-        st = kap_fail(err, KAP_EIO, "member %s did not answer as a member does", member);
-    asking_done(&a);
-    return st;
+    return kap_peers_end(kap_peers_begin(p, member, call, timeout_ns), ret, err);
 }
 
 static bool is_somebody_due(struct kap_cluster *c)

@@ -15,6 +15,7 @@
 #define KAP_INPUTS_LISTENERS_SUBSCRIPTIONS_H
 
 #include "base/arena.h"
+#include "base/uuid.h"
 #include "config/config.h"
 #include "inputs/listeners/udp.h"
 
@@ -44,7 +45,7 @@ struct kap_subscriptions_options {
     /* A client for the enabled clusters of a configuration: makes, changes. */
     struct kap_influxdb *(*client_new)(void *ctx, const struct kap_config *config);
     void (*client_change)(void *ctx, struct kap_influxdb *db, const struct kap_config *config);
-    void (*ids)(void *ctx, char cluster_id[37], char server_id[37]);
+    void (*ids)(void *ctx, kap_uuid cluster_id, kap_uuid server_id);
     /* This member first. */
     void (*members)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx);
     /* Was a server a member of this cluster, and removed? */

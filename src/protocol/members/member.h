@@ -34,10 +34,9 @@
 #include "protocol/catalog/catalog.h"
 #include "protocol/members/consent.h"
 #include "net/rpc/rpc.h"
+#include "base/members.h"
 
 struct kap_members;
-
-enum { KAP_MEMBERS_MAX = 128 };
 
 struct kap_member_info {
     kap_uuid id;

@@ -21,7 +21,6 @@ enum {
     /* A definition on which the last process crashed is applied only after this time. Meanwhile the server learns whether
      * another member has crashed on it too. */
     POSTPONED_TICKS = 5,
-    MEMBERS_MAX = 128,
     /* Reserved in the file, so that a crash can be recorded on a full disk. */
     RESERVED_BYTES = 16384,
 };
@@ -183,9 +182,9 @@ static void on_sent(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswe
 
 static void inform_others(struct kap_crashes *c)
 {
-    struct kap_peer others[MEMBERS_MAX];
+    struct kap_peer others[KAP_MEMBERS_MAX];
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    const size_t n = kap_peers_list(c->peers, others, MEMBERS_MAX);
+    const size_t n = kap_peers_list(c->peers, others, KAP_MEMBERS_MAX);
     c->has_others = n > 0;
     for (size_t i = 0; i < n && json_array_size(c->list); i++) {
         if (!others[i].linked || json_object_get(c->informed, others[i].id))
