@@ -37,11 +37,16 @@ void kap_make_private(const char *path)
         (void)chmod(path, st.st_mode & S_IRWXU);
 }
 
+static char *folder_of(const char *path)
+{
+    const char *name = strrchr(path, '/');
+    return name ? kap_strndup(path, (size_t)(name - path) + 1) : kap_strdup(".");
+}
+
 void kap_give_to_folder(int fd, const char *path)
 {
     struct stat st;
-    const char *name = strrchr(path, '/');
-    KAP_AUTO_FREE char *folder = name ? kap_strndup(path, (size_t)(name - path) + 1) : kap_strdup(".");
+    KAP_AUTO_FREE char *folder = folder_of(path);
     if (geteuid() == 0 && stat(folder, &st) == 0 && st.st_uid != 0 && !(st.st_mode & S_ISVTX) &&
         fchown(fd, st.st_uid, st.st_gid) != 0)
         return; /* it is private in any case */
@@ -58,6 +63,58 @@ FILE *kap_create_private(const char *path)
     if (f == NULL)
         close(fd);
     return f;
+}
+
+/* Syncs and closes a file that was created, or not (NULL). After a failure it is removed, and errno says why. */
+static bool complete(FILE *f, bool is_written, const char *path)
+{
+    const bool is_synced = f && is_written && fflush(f) == 0 && fsync(fileno(f)) == 0;
+    const int why = errno;
+    if (f)
+        fclose(f);
+    if (f && !is_synced)
+        (void)unlink(path);
+    errno = why;
+    return is_synced;
+}
+
+enum kap_status kap_file_replace(const char *path, struct kap_str bytes, struct kap_error *err)
+{
+    KAP_AUTO_FREE char *fresh = kap_asprintf("%s.new", path), *folder = folder_of(path);
+    FILE *f = kap_create_private(fresh);
+    if (complete(f, f && fwrite(bytes.p, 1, bytes.n, f) == bytes.n, fresh) && rename(fresh, path) == 0)
+        return kap_folder_sync(folder, err);
+    (void)kap_fail(err, KAP_EIO, "cannot write %s: %s", path, strerror(errno));
+    (void)unlink(fresh);
+    return KAP_EIO;
+}
+
+enum kap_status kap_file_copy(const char *from, const char *to, struct kap_error *err)
+{
+    char block[16384];
+    FILE *in = fopen(from, "re");
+    if (!in)
+        return kap_fail(err, KAP_EIO, "cannot open %s: %s", from, strerror(errno));
+    FILE *out = kap_create_private(to);
+    bool ok = out != NULL;
+    for (size_t n; ok && (n = fread(block, 1, sizeof block, in)) > 0;)
+        ok = fwrite(block, 1, n, out) == n;
+    const enum kap_status st = complete(out, ok && !ferror(in), to)
+                                   ? KAP_OK
+                                   : kap_fail(err, KAP_EIO, "cannot write %s: %s", to, strerror(errno));
+    fclose(in);
+    return st;
+}
+
+enum kap_status kap_folder_sync(const char *folder, struct kap_error *err)
+{
+    const int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const enum kap_status st = fd >= 0 && fsync(fd) == 0
+                                   ? KAP_OK
+                                   : kap_fail(err, KAP_EIO, "cannot sync %s: %s", folder, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+    return st;
 }
 
 char *kap_place_of(const char *path)

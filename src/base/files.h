@@ -4,6 +4,7 @@
 #define KAP_BASE_FILES_H
 
 #include "base/error.h"
+#include "base/str.h"
 
 #include <stdio.h>
 
@@ -21,5 +22,11 @@ char *kap_place_of(const char *path);
 void kap_open_standard_streams(void);
 /* Creates an empty file that only this user can read. NULL: see errno. */
 FILE *kap_create_private(const char *path);
+/* Gives a private file these contents, wholly or not at all, also across a power cut. */
+enum kap_status kap_file_replace(const char *path, struct kap_str bytes, struct kap_error *err);
+/* Copies into a private file, whose contents are on disk afterwards. A failure leaves no file. */
+enum kap_status kap_file_copy(const char *from, const char *to, struct kap_error *err);
+/* Makes the names in a folder durable, as is needed after a file was created or renamed. */
+enum kap_status kap_folder_sync(const char *folder, struct kap_error *err);
 
 #endif

@@ -64,17 +64,10 @@ struct kap_steady kap_steady_open(const char *folder, const struct kap_clock *sy
 
 bool kap_steady_keep(const struct kap_steady *s, const char *folder)
 {
-    KAP_AUTO_FREE char *path = path_of(folder), *fresh = kap_asprintf("%s.new", path);
-    FILE *f = kap_create_private(fresh);
-    if (!f)
-        return false;
-    fprintf(f, "1 %s %" PRId64 " %" PRId64 " %" PRId64 "\n", s->boot, kap_clock_mono(s->system), kap_steady_now(s),
-            kap_clock_wall(s->system));
-    const bool is_written = fflush(f) == 0 && fsync(fileno(f)) == 0;
-    if (fclose(f) == 0 && is_written && rename(fresh, path) == 0)
-        return true;
-    unlink(fresh);
-    return false;
+    KAP_AUTO_FREE char *path = path_of(folder);
+    KAP_AUTO_FREE char *line = kap_asprintf("1 %s %" PRId64 " %" PRId64 " %" PRId64 "\n", s->boot,
+                                            kap_clock_mono(s->system), kap_steady_now(s), kap_clock_wall(s->system));
+    return kap_file_replace(path, kap_str(line), NULL) == KAP_OK;
 }
 
 int64_t kap_steady_now(const struct kap_steady *s)

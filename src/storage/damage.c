@@ -158,25 +158,6 @@ static uint64_t hash_file(const char *path)
     return hash;
 }
 
-static bool copy_file(const char *from, const char *to)
-{
-    char block[BLOCK_BYTES];
-    FILE *in = fopen(from, "re");
-    if (!in)
-        return false;
-    FILE *out = kap_create_private(to);
-    bool ok = out != NULL;
-    for (size_t n; ok && (n = fread(block, 1, sizeof block, in)) > 0;)
-        ok = fwrite(block, 1, n, out) == n;
-    ok = ok && fflush(out) == 0 && fsync(fileno(out)) == 0;
-    fclose(in);
-    if (out)
-        fclose(out);
-    if (!ok)
-        (void)unlink(to);
-    return ok;
-}
-
 static const char *within_data_dir(const char *path)
 {
     const size_t n = strlen(data_dir);
@@ -203,7 +184,7 @@ static bool report(const char *path, bool moves, const char *loss)
     nreports++;
     if (data_dir[0] && kap_make_folder(folder, 0700, NULL) == KAP_OK) {
         delete_oldest(folder);
-        is_kept = (moves && rename(path, copy) == 0) || copy_file(path, copy);
+        is_kept = (moves && rename(path, copy) == 0) || kap_file_copy(path, copy, NULL) == KAP_OK;
     }
     kap_log(KAP_LOG_ERROR, "store", "a file is damaged", kap_kv_s("file", path), kap_kv_s("loss", loss),
             kap_kv_s("copy", is_kept ? copy : "none"));

@@ -16,51 +16,10 @@ static enum kap_status fail_errno(struct kap_error *err, const char *what, const
     return kap_fail(err, KAP_EIO, "cannot %s %s: %s", what, path, strerror(errno));
 }
 
-static enum kap_status write_all(int fd, const char *text, const char *path, struct kap_error *err)
-{
-    const size_t n = strlen(text);
-    for (size_t at = 0; at < n;) {
-        const ssize_t k = write(fd, text + at, n - at);
-        if (k < 0 && errno == EINTR)
-            continue;
-        if (k < 0)
-            return fail_errno(err, "write", path);
-        at += (size_t)k;
-    }
-    if (fsync(fd) != 0)
-        return fail_errno(err, "sync", path);
-    return KAP_OK;
-}
-
-static enum kap_status sync_dir(const char *dir, struct kap_error *err)
-{
-    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return fail_errno(err, "open", dir);
-    const bool ok = fsync(fd) == 0;
-    const enum kap_status status = ok ? KAP_OK : fail_errno(err, "sync", dir);
-    close(fd);
-    return status;
-}
-
-/* Whole or not at all, also over a power cut. */
 static enum kap_status replace_file(const char *dir, const char *name, const char *text, struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name);
-    KAP_AUTO_FREE char *temporary = kap_asprintf("%s/%s.tmp", dir, name);
-    const int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    if (fd < 0)
-        return fail_errno(err, "create", temporary);
-    kap_give_to_folder(fd, path);
-    const enum kap_status written = write_all(fd, text, temporary, err);
-    close(fd);
-    if (written != KAP_OK) {
-        unlink(temporary);
-        return written;
-    }
-    if (rename(temporary, path) != 0)
-        return fail_errno(err, "replace", path);
-    return sync_dir(dir, err);
+    return kap_file_replace(path, kap_str(text), err);
 }
 
 /* A UUID with white space around it; `ret` stays empty when there is no such file. */

@@ -104,17 +104,12 @@ static struct findings examine(struct kap_str bytes)
 static void rewrite(const char *path, struct kap_buf *bytes)
 {
     KAP_AUTO_BUF struct kap_buf intact = { 0 };
-    KAP_AUTO_FREE char *fresh = kap_asprintf("%s.repaired", path);
     struct journal_record r;
     kap_buf_adds(&intact, JOURNAL_FORM);
     for (size_t at = 0; journal_file_next(kap_buf_str(bytes), &at, &r);)
         journal_file_add(&intact, r.time_ns, r.bytes);
-    FILE *f = kap_create_private(fresh);
-    const bool written = f && fwrite(intact.p, 1, intact.n, f) == intact.n && fflush(f) == 0 && fsync(fileno(f)) == 0;
-    if (!f || fclose(f) != 0 || !written || rename(fresh, path) != 0) {
-        (void)unlink(fresh);
+    if (kap_file_replace(path, kap_buf_str(&intact), NULL) != KAP_OK)
         return;
-    }
     kap_buf_reset(bytes);
     kap_buf_add(bytes, kap_buf_str(&intact));
 }

@@ -15,25 +15,6 @@ static enum kap_status fail_errno(struct kap_error *err, const char *what, const
     return kap_fail(err, KAP_EIO, "cannot %s %s: %s", what, path, strerror(errno));
 }
 
-static enum kap_status copy_file(const char *from, const char *to, struct kap_error *err)
-{
-    char block[65536];
-    size_t n;
-    FILE *in = fopen(from, "re");
-    if (!in)
-        return fail_errno(err, "open", from);
-    FILE *out = kap_create_private(to);
-    bool ok = out != NULL;
-    while (ok && (n = fread(block, 1, sizeof block, in)) > 0)
-        ok = fwrite(block, 1, n, out) == n;
-    ok = ok && !ferror(in) && fflush(out) == 0 && fsync(fileno(out)) == 0;
-    const enum kap_status st = ok ? KAP_OK : fail_errno(err, "write", to);
-    fclose(in);
-    if (out)
-        fclose(out);
-    return st;
-}
-
 /* One text that a statement answers; "": it has none. */
 static void ask(sqlite3 *db, const char *sql, char *ret, size_t size)
 {
@@ -80,7 +61,7 @@ enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_
     KAP_AUTO_FREE char *catalog = kap_asprintf("%s/catalog.db", data_dir),
                        *fresh = kap_asprintf("%s.restored", catalog);
     *ret_kept = false;
-    enum kap_status st = copy_file(backup, fresh, err);
+    enum kap_status st = kap_file_copy(backup, fresh, err);
     if (st == KAP_OK)
         st = check(fresh, backup, err);
     if (st == KAP_OK)
@@ -94,12 +75,7 @@ enum kap_status kap_restore(const char *data_dir, const char *backup, bool *ret_
     KAP_AUTO_FREE char *log = kap_asprintf("%s-wal", catalog), *index = kap_asprintf("%s-shm", catalog);
     (void)unlink(log);
     (void)unlink(index);
-    const int dir = open(data_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (dir < 0 || fsync(dir) != 0)
-        st = fail_errno(err, "sync", data_dir);
-    if (dir >= 0)
-        close(dir);
-    return st;
+    return kap_folder_sync(data_dir, err);
 }
 
 bool kap_restore_is_backup(const char *path)

@@ -198,24 +198,13 @@ enum kap_status kap_checkpoint_write(const char *dir, struct kap_str task, uint6
     return st;
 }
 
-/* A name is durable when its directory is synced. */
-static enum kap_status sync_dir(const char *dir, struct kap_error *err)
-{
-    const int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const bool synced = fd >= 0 && fsync(fd) == 0;
-    const enum kap_status st = synced ? KAP_OK : fail_errno(err, "sync", dir);
-    if (fd >= 0)
-        close(fd);
-    return st;
-}
-
 enum kap_status kap_checkpoint_commit(const char *dir, struct kap_str task, const char *temporary,
                                       struct kap_error *err)
 {
     KAP_AUTO_FREE char *path = path_of(dir, task, SUFFIX);
     if (rename(temporary, path) != 0)
         return fail_errno(err, "replace", path);
-    return sync_dir(dir, err);
+    return kap_folder_sync(dir, err);
 }
 
 void kap_checkpoint_abandon(const char *temporary)

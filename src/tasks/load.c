@@ -348,15 +348,8 @@ static enum kap_status read_memory(struct load *l, struct kap_error *err)
 
 static enum kap_status write_memory(const struct load *l, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *temporary = kap_asprintf("%s.tmp", l->opt->memory);
     KAP_AUTO_FREE char *text = json_dumps(l->seen, JSON_SORT_KEYS | JSON_INDENT(1));
-    FILE *f = kap_create_private(temporary);
-    bool ok = f != NULL && fputs(text, f) >= 0 && fflush(f) == 0 && fsync(fileno(f)) == 0;
-    if (f && fclose(f) != 0)
-        ok = false;
-    if (!ok || rename(temporary, l->opt->memory) != 0)
-        return kap_fail(err, KAP_EIO, "cannot write %s: %s", l->opt->memory, strerror(errno));
-    return KAP_OK;
+    return kap_file_replace(l->opt->memory, kap_str(text), err);
 }
 
 static enum kap_status delete_one(const struct load *l, const char *kind, const char *id, struct kap_error *err)

@@ -63,7 +63,7 @@ static bool add_entry(void *ctx, const struct kap_catalog_entry *e)
 
 void kap_cluster_copy_list(struct kap_cluster *c)
 {
-    KAP_AUTO_FREE char *path = path_of(c->opts.data_dir, "members"), *fresh = kap_asprintf("%s.new", path);
+    KAP_AUTO_FREE char *path = path_of(c->opts.data_dir, "members");
     KAP_AUTO_FREE struct list *l = KAP_NEW(struct list);
     KAP_AUTO_BUF struct kap_buf bytes = { 0 }, stored = { 0 };
     Kap__Rpc__CatalogMessage m = KAP__RPC__CATALOG_MESSAGE__INIT;
@@ -79,12 +79,7 @@ void kap_cluster_copy_list(struct kap_cluster *c)
     if (kap_data_read_file(path, LIST_BYTES, &stored, NULL) == KAP_OK &&
         kap_str_eq(kap_buf_str(&stored), kap_buf_str(&bytes)))
         return;
-    FILE *f = kap_create_private(fresh);
-    const bool is_written = f && fwrite(bytes.p, 1, bytes.n, f) == bytes.n && fflush(f) == 0 && fsync(fileno(f)) == 0;
-    if (f)
-        fclose(f);
-    if (!is_written || rename(fresh, path) != 0)
-        (void)unlink(fresh);
+    (void)kap_file_replace(path, kap_buf_str(&bytes), NULL);
 }
 
 /* NULL: there is none. */

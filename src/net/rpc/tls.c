@@ -1,5 +1,6 @@
 #include "net/rpc/tls.h"
 
+#include "base/files.h"
 #include "base/mem.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -82,21 +83,15 @@ static enum kap_status fail_ssl(struct kap_error *err, enum kap_status status, c
 
 static enum kap_status write_key(const char *path, const EVP_PKEY *key, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *temporary = kap_asprintf("%s.tmp", path);
-    const int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return kap_fail(err, KAP_EIO, "cannot create %s: %s", temporary, strerror(errno));
-    FILE *f = fdopen(fd, "w");
-    bool ok = f && PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL) == 1 && fflush(f) == 0 && fsync(fd) == 0;
-    if (f)
-        ok = fclose(f) == 0 && ok;
-    else
-        close(fd);
-    if (ok && rename(temporary, path) == 0)
-        return KAP_OK;
-    const int error = errno;
-    unlink(temporary);
-    return kap_fail(err, KAP_EIO, "cannot write the key %s: %s", path, strerror(error));
+    BIO *pem = BIO_new(BIO_s_secmem()); /* It clears the key when it is freed. */
+    char *text = NULL;
+    const long n = pem && PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL) == 1
+                       ? BIO_get_mem_data(pem, &text)
+                       : 0;
+    const enum kap_status status = n > 0 ? kap_file_replace(path, kap_strn(text, (size_t)n), err)
+                                         : fail_ssl(err, KAP_EINTERNAL, "cannot encode the key");
+    BIO_free(pem);
+    return status;
 }
 
 static enum kap_status make_key(const char *path, EVP_PKEY **ret, struct kap_error *err)

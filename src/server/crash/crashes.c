@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "server/crash/files.h"
 #include "server/crash/list.h"
@@ -63,14 +64,8 @@ static const char *file_name(const char *work)
 static bool read_file(struct kap_crashes *c)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    char block[4096];
-    const int fd = open(c->path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    for (ssize_t n; (n = read(fd, block, sizeof block)) > 0;)
-        kap_buf_addn(&text, block, (size_t)n);
-    close(fd);
-    return kap_crash_list_merge(c->list, kap_buf_str(&text));
+    return kap_data_read_file(c->path, INT64_MAX, &text, NULL) == KAP_OK &&
+           kap_crash_list_merge(c->list, kap_buf_str(&text));
 }
 
 static bool write_list(const struct kap_crashes *c, const char *path, int mode)

@@ -50,18 +50,6 @@ static enum kap_status wait_for_answer(struct kap_udf_session *s, struct kap_are
     return KAP_OK;
 }
 
-/* It is of use only when the function cannot be asked: a write that fails does no harm. */
-static void keep(const char *file, struct kap_str frame)
-{
-    KAP_AUTO_FREE char *fresh = kap_asprintf("%s.new", file);
-    FILE *f = kap_create_private(fresh);
-    if (!f)
-        return;
-    const bool written = fwrite(frame.p, 1, frame.n, f) == frame.n;
-    if (fclose(f) != 0 || !written || rename(fresh, file) != 0)
-        (void)unlink(fresh);
-}
-
 static bool recall(const char *file, struct kap_arena *arena, struct kap_udf_message *ret)
 {
     char *bytes = kap_arena_alloc(arena, INFO_BYTES);
@@ -85,8 +73,8 @@ enum kap_status kap_udf_answer(struct kap_udf_session *s, const char *file, stru
     *ret_recalled = st != KAP_OK && file && recall(file, arena, &m);
     if (st != KAP_OK && !*ret_recalled)
         return st;
-    if (st == KAP_OK && file)
-        keep(file, frame);
+    if (st == KAP_OK && file) /* It is of use only when the function cannot be asked, so a failure does no harm. */
+        (void)kap_file_replace(file, frame, NULL);
     *ret = m;
     return KAP_OK;
 }

@@ -1,6 +1,7 @@
 /* What a file that is written takes the place of, and what programs do whose standard output is closed. */
 #include "base/files.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "test.h"
 
 #include <fcntl.h>
@@ -37,6 +38,32 @@ TEST(links_stay_and_devices_are_never_replaced)
     unlink(pipe);
 }
 
+static void assert_private_file(const char *path, const char *wanted)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct stat st;
+    assert_int_equal(kap_data_read_file(path, 100, &text, NULL), KAP_OK);
+    assert_string_equal(text.p, wanted);
+    assert_int_equal(stat(path, &st), 0);
+    assert_int_equal(st.st_mode & 0777, 0600);
+}
+
+TEST(a_file_is_replaced_or_copied_wholly_or_not_at_all)
+{
+    KAP_AUTO_FREE char *file = in_folder("file"), *beside = in_folder("file.new"), *copy = in_folder("copy");
+    assert_int_equal(kap_file_replace(file, KAP_STR("the first contents"), NULL), KAP_OK);
+    assert_int_equal(kap_file_replace(file, KAP_STR("second"), NULL), KAP_OK);
+    assert_int_equal(mkdir(beside, 0700), 0); /* Nothing was left there, and now nothing can be written there. */
+    assert_int_equal(kap_file_replace(file, KAP_STR("third"), NULL), KAP_EIO);
+    assert_private_file(file, "second");
+    assert_int_equal(kap_file_copy(file, copy, NULL), KAP_OK);
+    assert_private_file(copy, "second");
+    assert_int_equal(kap_file_copy(beside, copy, NULL), KAP_EIO); /* A folder can be opened, but not read. */
+    assert_int_not_equal(access(copy, F_OK), 0);
+    rmdir(beside);
+    unlink(file);
+}
+
 TEST(no_file_is_taken_for_standard_output)
 {
     const pid_t child = fork();
@@ -56,6 +83,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(links_stay_and_devices_are_never_replaced),
+        cmocka_unit_test(a_file_is_replaced_or_copied_wholly_or_not_at_all),
         cmocka_unit_test(no_file_is_taken_for_standard_output),
     };
     if (!mkdtemp(folder))
