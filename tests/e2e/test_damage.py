@@ -98,7 +98,7 @@ class Damage(unittest.TestCase):
         posted = [{'labels': {'alertname': f'posted{n}', 'topic': 'posted'}, 'endsAt': '2200-01-01T00:00:00Z'}]
         self.assertEqual(self.hurt.request('POST', '/api/v2/alerts', posted)[0], 200)
         self.hurt.post('/recordings/stream', {'task': 'loaded', 'stop': '2000-01-01T00:00:00Z'})
-        self.alert(f'id{n}')
+        self.alert(f'alert{n:03}')
 
     def alert(self, name):
         line = f'm,id={name} v=1 {time.time_ns()}'
@@ -118,6 +118,18 @@ class Damage(unittest.TestCase):
             wait_for('it has all alerts', lambda m=member: not self.alerts or self.alerts == {
                 e['id'] for e in m.get('/alerts/topics/t/events?min-level=CRITICAL')['events']}, 30)
 
+    def records(self):
+        """What the member has in its own journals: the API would also ask the others."""
+        def stored(folder, pattern):
+            return {m.decode() for file in (self.data / folder).glob('*.journal') for m in re.findall(pattern, file.read_bytes())}
+        return stored('audit', rb'"id":"(task\d+)"') | {'loaded'}, stored('history', rb'alert\d{3}')
+
+    def has_all_records(self):
+        wait_for('the member has the audit and the history', lambda: self.records() == (self.tasks, self.alerts), 30)
+        for path, key in (('/alerts/history?limit=1000', 'changes'), ('/alerts/deliveries?done=true&limit=1000', 'deliveries')):
+            wait_for(f'{path} has each alert once', lambda p=path, k=key: sorted(self.alerts) == sorted(
+                e['event' if k == 'deliveries' else 'id'] for e in self.hurt.get(p)[k] if e['topic'] == 't'), 30)
+
     def files(self):
         """One file of each kind that has contents, the latest."""
         found = {}
@@ -128,7 +140,7 @@ class Damage(unittest.TestCase):
                     found[kind_of(name)] = name
             except FileNotFoundError:
                 pass
-        return {kind: name for kind, name in found.items() if not name.startswith(('replay/', 'audit/', 'history/', 'damaged/', 'catalog.db.'))}
+        return {kind: name for kind, name in found.items() if not name.startswith(('replay/', 'damaged/', 'catalog.db.'))}
 
     def crash_with(self, kinds):
         """Kills the member at a moment at which it has these files. Logs of databases are emptied within half a second."""
@@ -157,7 +169,8 @@ class Damage(unittest.TestCase):
                 reported.append(files[kind])
         self.hurt.start()
         self.is_whole()
-        self.alert(f'id{next(self.numbers)}')
+        self.alert(f'alert{next(self.numbers):03}')
+        self.has_all_records()
         self.assertEqual(sorted(d.event['id'] for d in self.sink.all()), sorted(self.alerts))   # each once
         status, log = self.a.client('kapacitor-ctl', 'status', check=False)[1], self.hurt.log.read_bytes()[log_from:].decode()
         for name in reported:

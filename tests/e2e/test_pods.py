@@ -136,6 +136,14 @@ class Pod:
         status, body = self.request('GET', '/kapacitor/v1/cluster')
         return {m['rpc-address']: m['status'] for m in json.loads(body)['members']} if status == 200 else {}
 
+    def audit(self):
+        return {(c['kind'], c['id'], c['change']) for c in self.api('GET', '/audit')['changes']}
+
+    def history(self):
+        """The IDs of the changes of levels, and those of the notifications."""
+        return (sorted(c['id'] for c in self.api('GET', '/alerts/history')['changes']),
+                sorted(d['event'] for d in self.api('GET', '/alerts/deliveries?done=true')['deliveries']))
+
     def ctl(self, *args):
         done = subprocess.run([BUILD / 'cmd/kapacitor-ctl', '-url', f'http://{self.kube.admin}@{self.address}:9092', *args],
                               capture_output=True, text=True)
@@ -316,6 +324,8 @@ class Pods(unittest.TestCase):
             self.alert(pod)
         self.are_one_cluster()                              # and the list has nobody else
         print(f'all pods were replaced without their volumes in {time.monotonic() - began:.1f} s')
+        made = {('task', 'cpu', 'created'), ('user', 'ann', 'created'), ('user', 'admin', 'deleted'), ('silence', silence, 'created')}
+        hosts = sorted(f'h{i + 1}' for i in range(self.alerts))
         for pod in self.pods:
             self.assertEqual({t['id']: t['status'] for t in pod.api('GET', '/tasks')['tasks']},
                              {'cpu': 'enabled', 'changed': 'enabled', 'new': 'enabled', 'disabled': 'disabled'})
@@ -323,8 +333,10 @@ class Pods(unittest.TestCase):
             self.assertEqual([s['id'] for s in pod.api('GET', '/alerts/silences')['silences']], [silence])
             self.assertEqual([u['name'] for u in pod.api('GET', '/users')['users']], ['ann'])
             self.assertEqual(pod.request('GET', '/kapacitor/v1/tasks', login=first_admin)[0], 401)
+            wait_for(f'{pod.name} has the audit', lambda p=pod: made <= p.audit())
+            wait_for(f'{pod.name} has the history', lambda p=pod: p.history() == (hosts, hosts))
         wait_for('all is well', lambda: self.pods[0].ctl('status')[0] == 0, 10)
-        self.assertEqual(sorted(d.event['id'] for d in self.sink.all()), sorted(f'h{i + 1}' for i in range(self.alerts)))
+        self.assertEqual(sorted(d.event['id'] for d in self.sink.all()), hosts)
 
 
 if __name__ == '__main__':
