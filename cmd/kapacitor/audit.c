@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "commands.h"
 
@@ -30,20 +31,14 @@ static void add_parameter(struct kap_buf *path, const char *name, const char *va
     kap_client_escape(path, value);
 }
 
-static const char *text(const json_t *o, const char *key)
-{
-    const char *s = json_string_value(json_object_get(o, key));
-    return s ? s : "";
-}
-
 /* A line for the change, and the difference below it. */
 static void write_change(const json_t *o, struct kap_buf *out)
 {
-    const char *who = text(o, "user"), *from = text(o, "address");
-    kap_buf_addf(out, "%s %s%s%s %s by %s%s%s at %s\n", text(o, "time"), text(o, "kind"), *text(o, "id") ? " " : "",
-                 text(o, "id"), text(o, "change"), *who ? who : "(unknown)", *from ? " from " : "", from,
-                 text(o, "host"));
-    for (const char *line = text(o, "difference"); *line;) {
+    const char *who = kap_json_get_cstr(o, "user"), *from = kap_json_get_cstr(o, "address");
+    kap_buf_addf(out, "%s %s%s%s %s by %s%s%s at %s\n", kap_json_get_cstr(o, "time"), kap_json_get_cstr(o, "kind"),
+                 *kap_json_get_cstr(o, "id") ? " " : "", kap_json_get_cstr(o, "id"), kap_json_get_cstr(o, "change"),
+                 *who ? who : "(unknown)", *from ? " from " : "", from, kap_json_get_cstr(o, "host"));
+    for (const char *line = kap_json_get_cstr(o, "difference"); *line;) {
         const size_t n = strcspn(line, "\n");
         kap_buf_addf(out, "    %.*s\n", (int)n, line);
         line += n + (line[n] != '\0');
@@ -73,8 +68,8 @@ static int audit(struct kap_client *c, const struct kap_command *self, char **ar
         return kap_program_failed(&err);
     json_array_foreach(json_object_get(answer, "missing"), i, change)
     {
-        fprintf(stderr, "warning: the latest records of member %s may be missing: %s\n", text(change, "member"),
-                text(change, "error"));
+        fprintf(stderr, "warning: the latest records of member %s may be missing: %s\n",
+                kap_json_get_cstr(change, "member"), kap_json_get_cstr(change, "error"));
     }
     if (kap_command_json) {
         json_t *all = json_incref(json_object_get(answer, "changes"));

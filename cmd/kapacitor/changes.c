@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 
@@ -12,12 +13,6 @@
 #include <time.h>
 
 enum { PAGE = 1000 };
-
-static const char *text(const json_t *object, const char *key)
-{
-    const char *s = json_string_value(json_object_get(object, key));
-    return s ? s : "";
-}
 
 /* "main:TASK:alert2", the topic of an alert node. */
 static char *task_of_topic(const char *topic)
@@ -29,13 +24,14 @@ static char *task_of_topic(const char *topic)
 static bool add(struct changes *all, const json_t *o)
 {
     struct change c = { 0 };
-    if (!kap_level_parse(kap_str(text(o, "level")), &c.level) ||
-        kap_time_parse_rfc3339(kap_str(text(o, "time")), &c.time_ns, NULL) != KAP_OK || !json_object_get(o, "id"))
+    if (!kap_level_parse(kap_str(kap_json_get_cstr(o, "level")), &c.level) ||
+        kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(o, "time")), &c.time_ns, NULL) != KAP_OK ||
+        !json_object_get(o, "id"))
         return false;
-    c.has_previous = kap_level_parse(kap_str(text(o, "previousLevel")), &c.previous);
-    c.topic = kap_strdup(text(o, "topic"));
-    c.id = kap_strdup(text(o, "id"));
-    c.task = *text(o, "task") ? kap_strdup(text(o, "task")) : task_of_topic(c.topic);
+    c.has_previous = kap_level_parse(kap_str(kap_json_get_cstr(o, "previousLevel")), &c.previous);
+    c.topic = kap_strdup(kap_json_get_cstr(o, "topic"));
+    c.id = kap_strdup(kap_json_get_cstr(o, "id"));
+    c.task = *kap_json_get_cstr(o, "task") ? kap_strdup(kap_json_get_cstr(o, "task")) : task_of_topic(c.topic);
     KAP_GROW(all->v, all->cap, all->n + 1);
     all->v[all->n++] = c;
     return true;
@@ -85,7 +81,7 @@ static enum kap_status fetch_page(struct kap_client *c, int64_t from_ns, int64_t
     KAP_TRY(kap_client_json(c, "GET", path.p, NULL, &answer, err));
     json_array_foreach(json_object_get(answer, "changes"), i, change)(void) add(all, change);
     *total = (size_t)json_integer_value(json_object_get(answer, "total"));
-    (void)kap_time_parse_rfc3339(kap_str(text(answer, "known-since")), &all->since_ns, NULL);
+    (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(answer, "known-since")), &all->since_ns, NULL);
     json_decref(answer);
     return KAP_OK;
 }
@@ -115,8 +111,8 @@ enum kap_status changes_fetch(struct kap_client *c, int64_t from_ns, int64_t to_
 static void read_head(struct changes *all, const json_t *head)
 {
     if (all->since_ns == 0)
-        (void)kap_time_parse_rfc3339(kap_str(text(head, "since")), &all->since_ns, NULL);
-    (void)kap_duration_parse_go(kap_str(text(head, "every")), &all->every_ns, NULL);
+        (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(head, "since")), &all->since_ns, NULL);
+    (void)kap_duration_parse_go(kap_str(kap_json_get_cstr(head, "every")), &all->every_ns, NULL);
     definitions_done(&all->tasks);
     definitions_from_json(json_object_get(head, "definitions"), &all->tasks);
     all->has_tasks = all->has_topics = true;
@@ -202,7 +198,7 @@ static void set_time(json_t *line, const json_t *state, bool begins)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     int64_t time_ns;
-    if (!begins || kap_time_parse_rfc3339(kap_str(text(state, "time")), &time_ns, NULL) != KAP_OK) {
+    if (!begins || kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(state, "time")), &time_ns, NULL) != KAP_OK) {
         json_object_set(line, "time", json_object_get(state, "time"));
         return;
     }
@@ -214,12 +210,12 @@ static enum kap_status take_event(const struct collecting *c, const char *topic,
                                   struct kap_error *err)
 {
     const json_t *state = json_object_get(event, "state");
-    const char *id = text(event, "id"), *level = text(state, "level");
-    const char *before = *text(known, id) ? text(known, id) : "OK";
+    const char *id = kap_json_get_cstr(event, "id"), *level = kap_json_get_cstr(state, "level");
+    const char *before = *kap_json_get_cstr(known, id) ? kap_json_get_cstr(known, id) : "OK";
     if (strcmp(before, level) == 0)
         return KAP_OK;
     json_t *line = json_pack("{s:s, s:s, s:s, s:s, s:s}", "topic", topic, "id", id, "level", level, "previousLevel",
-                             before, "message", text(state, "message"));
+                             before, "message", kap_json_get_cstr(state, "message"));
     set_time(line, state, strcmp(before, "OK") == 0);
     const enum kap_status st = c->is_first ? KAP_OK : write_line(c, line, err);
     json_object_set_new(known, id, json_string(level)); /* frees `before` */
@@ -255,7 +251,7 @@ static enum kap_status look(struct collecting *c, struct kap_error *err)
     enum kap_status st = KAP_OK;
     json_array_foreach(json_object_get(answer, "topics"), i, topic)
     {
-        const char *id = text(topic, "id");
+        const char *id = kap_json_get_cstr(topic, "id");
         json_t *count = json_object_get(topic, "collected");
         if (st != KAP_OK || (count && json_equal(count, json_object_get(c->counts, id))))
             continue;

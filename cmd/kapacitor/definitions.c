@@ -5,6 +5,7 @@
 #include "base/diff.h"
 #include "base/duration.h"
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/yaml.h"
 #include "client/program.h"
@@ -472,12 +473,6 @@ void definitions_from_json(const json_t *json, struct definitions *ret)
 
 /* ---- comparing ---- */
 
-static struct kap_str text_of(const json_t *body, const char *member)
-{
-    const json_t *v = json_object_get(body, member);
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
-
 /* A script in the canonical layout, so that layout is no difference, and without the lines that name its databases, which
  * may also stand beside the script. */
 static void canonical_script(struct kap_str text, struct kap_buf *out)
@@ -504,7 +499,7 @@ static json_t *databases_of(const json_t *body)
     struct kap_tick_script *script;
     const struct kap_dbrp *dbrps;
     json_t *list = NULL;
-    if (kap_tick_parse(text_of(body, "script"), &script, NULL) == KAP_OK) {
+    if (kap_tick_parse(kap_json_get_str(body, "script"), &script, NULL) == KAP_OK) {
         const size_t n = kap_tick_dbrps(script, &dbrps);
         list = n ? json_array() : NULL;
         for (size_t i = 0; i < n; i++)
@@ -550,7 +545,7 @@ static void canonical_dbrps(const json_t *list, struct kap_buf *out)
     KAP_AUTO_FREE char **lines = KAP_ARRAY(char *, n + 1);
     for (size_t i = 0; i < n; i++) {
         const json_t *one = json_array_get(list, i);
-        lines[i] = kap_asprintf("\"%s\".\"%s\"", text_of(one, "db").p, text_of(one, "rp").p);
+        lines[i] = kap_asprintf("\"%s\".\"%s\"", kap_json_get_str(one, "db").p, kap_json_get_str(one, "rp").p);
     }
     qsort(lines, n, sizeof *lines, by_text);
     for (size_t i = 0; i < n; i++) {
@@ -659,7 +654,7 @@ static bool names_databases(const json_t *body)
 {
     struct kap_tick_script *script;
     struct kap_error err;
-    if (kap_tick_parse(text_of(body, "script"), &script, &err) != KAP_OK)
+    if (kap_tick_parse(kap_json_get_str(body, "script"), &script, &err) != KAP_OK)
         return false;
     const struct kap_dbrp *dbrps;
     const size_t n = kap_tick_dbrps(script, &dbrps);
@@ -689,9 +684,9 @@ static bool write_databases(const json_t *body, struct kap_buf *text)
     json_array_foreach((json_t *)(uintptr_t)list, i, one)
     {
         kap_buf_adds(text, "dbrp ");
-        write_name(text, text_of(one, "db"));
+        write_name(text, kap_json_get_str(one, "db"));
         kap_buf_addc(text, '.');
-        write_name(text, text_of(one, "rp"));
+        write_name(text, kap_json_get_str(one, "rp"));
         kap_buf_addc(text, '\n');
     }
     if (i)
@@ -703,7 +698,7 @@ static bool write_databases(const json_t *body, struct kap_buf *text)
 static void readable_duration(json_t *var)
 {
     const json_t *v = json_object_get(var, "value");
-    if (!json_is_integer(v) || !kap_str_is(text_of(var, "type"), "duration"))
+    if (!json_is_integer(v) || !kap_str_is(kap_json_get_str(var, "type"), "duration"))
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_duration_format_influx(&b, json_integer_value(v));
@@ -715,11 +710,11 @@ static enum kap_status task_file(const struct definition *d, struct kap_buf *nam
 {
     static const char *const of_template[] = { "template-id", "dbrps", "vars", "status", NULL };
     static const char *const of_script[] = { "type", "dbrps", "status", "script", NULL };
-    const bool from_template = text_of(d->body, "template-id").n > 0;
-    const bool enabled = kap_str_is(text_of(d->body, "status"), "enabled");
+    const bool from_template = kap_json_get_str(d->body, "template-id").n > 0;
+    const bool enabled = kap_str_is(kap_json_get_str(d->body, "status"), "enabled");
     if (!from_template && enabled && write_databases(d->body, text)) {
         kap_buf_adds(name, ".tick");
-        kap_buf_add(text, text_of(d->body, "script"));
+        kap_buf_add(text, kap_json_get_str(d->body, "script"));
         return KAP_OK;
     }
     kap_buf_adds(name, ".yaml");
@@ -756,8 +751,8 @@ enum kap_status definition_file(const struct definition *d, struct kap_buf *name
                                 struct kap_error *err)
 {
     if (d->kind == DEFINITION_HANDLER) { /* no ID has an '@' in it */
-        kap_buf_addf(name, "handlers/%s@", text_of(d->body, "id").p);
-        kap_link_escape(name, text_of(d->body, "topic")); /* it may have slashes */
+        kap_buf_addf(name, "handlers/%s@", kap_json_get_str(d->body, "id").p);
+        kap_link_escape(name, kap_json_get_str(d->body, "topic")); /* it may have slashes */
         kap_buf_adds(name, ".yaml");
         return handler_file(d, text, err);
     }
@@ -765,6 +760,6 @@ enum kap_status definition_file(const struct definition *d, struct kap_buf *name
     if (d->kind == DEFINITION_TASK)
         return task_file(d, name, text, err);
     kap_buf_adds(name, ".tick");
-    kap_buf_add(text, text_of(d->body, "script"));
+    kap_buf_add(text, kap_json_get_str(d->body, "script"));
     return KAP_OK;
 }

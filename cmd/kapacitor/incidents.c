@@ -3,14 +3,9 @@
 
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
-
-static const char *member(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
 
 static json_int_t number(const json_t *object, const char *key)
 {
@@ -20,7 +15,7 @@ static json_int_t number(const json_t *object, const char *key)
 static int64_t time_of(const json_t *object, const char *key)
 {
     int64_t ns;
-    return kap_time_parse_rfc3339(kap_str(member(object, key)), &ns, NULL) == KAP_OK ? ns : 0;
+    return kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(object, key)), &ns, NULL) == KAP_OK ? ns : 0;
 }
 
 /* "03:02", or "Mon 03:02" for another day than that of `now_ns`; in the time zone of the user. */
@@ -48,7 +43,7 @@ static void add_span(struct kap_buf *out, int64_t ns)
 
 static void add_name(struct kap_buf *out, const json_t *incident)
 {
-    kap_buf_adds(out, member(incident, "name"));
+    kap_buf_adds(out, kap_json_get_cstr(incident, "name"));
     if (number(incident, "times") > 1)
         kap_buf_addf(out, " (%lld times)", (long long)number(incident, "times"));
 }
@@ -61,9 +56,9 @@ static void add_people(struct kap_buf *out, const json_t *incident)
         kap_buf_adds(out, "nobody");
         return;
     }
-    kap_buf_adds(out, member(first, "name"));
-    if (*member(first, "note")) {
-        kap_buf_addf(out, ": %s", member(first, "note"));
+    kap_buf_adds(out, kap_json_get_cstr(first, "name"));
+    if (*kap_json_get_cstr(first, "note")) {
+        kap_buf_addf(out, ": %s", kap_json_get_cstr(first, "note"));
         return;
     }
     kap_buf_adds(out, " after ");
@@ -110,7 +105,7 @@ static void add_section(struct kap_buf *out, const char *title, const json_t *in
     {
         KAP_AUTO_BUF struct kap_buf level = { 0 }, name = { 0 }, when = { 0 }, who = { 0 };
         const int64_t ended_ns = time_of(incident, "ended");
-        kap_buf_addf(&level, "  %s ", member(incident, "level"));
+        kap_buf_addf(&level, "  %s ", kap_json_get_cstr(incident, "level"));
         add_name(&name, incident);
         kap_buf_addc(&name, ' ');
         kap_buf_adds(&when, ended_ns ? "" : "since ");
@@ -154,7 +149,7 @@ int kap_alerts_report(struct kap_client *c, const char *last)
     const json_t *missing;
     size_t i;
     json_array_foreach(json_object_get(answer, "missing"), i, missing) kap_buf_addf(
-        &out, "Without the notifications of member %s, which does not answer.\n", member(missing, "member"));
+        &out, "Without the notifications of member %s, which does not answer.\n", kap_json_get_cstr(missing, "member"));
     json_decref(answer);
     return kap_command_print(&out);
 }
@@ -181,12 +176,12 @@ int kap_alerts_incidents(struct kap_client *c, const char *last)
     {
         KAP_AUTO_FREE char *open = kap_asprintf("%lld of %lld", (long long)number(incident, "open"),
                                                 (long long)number(incident, "alerts"));
-        const char *const cells[] = { member(incident, "id"),
-                                      member(incident, "level"),
-                                      member(incident, "begun"),
-                                      member(incident, "state"),
+        const char *const cells[] = { kap_json_get_cstr(incident, "id"),
+                                      kap_json_get_cstr(incident, "level"),
+                                      kap_json_get_cstr(incident, "begun"),
+                                      kap_json_get_cstr(incident, "state"),
                                       open,
-                                      member(incident, "name") };
+                                      kap_json_get_cstr(incident, "name") };
         kap_table_row(t, cells);
     }
     kap_table_print(t, &out);

@@ -1,5 +1,6 @@
 /* oncall: who is on call, overrides, and what is wrong with schedules. */
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
 #include "commands.h"
@@ -12,12 +13,6 @@ static const struct kap_flag flags[] = {
     KAP_JSON_FLAG,
     { 0 },
 };
-
-static const char *member(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
 
 static void add_names(const json_t *people, struct kap_buf *out)
 {
@@ -56,9 +51,9 @@ static int list(struct kap_client *c)
         KAP_AUTO_BUF struct kap_buf now = { 0 }, until = { 0 }, next = { 0 };
         KAP_AUTO_FREE char *problems = kap_asprintf("%zu", json_array_size(json_object_get(s, "problems")));
         add_names(json_object_get(s, "on-call"), &now);
-        add_time(member(s, "until"), &until);
+        add_time(kap_json_get_cstr(s, "until"), &until);
         add_names(json_object_get(s, "next"), &next);
-        const char *const cells[] = { member(s, "id"), now.p, until.n ? until.p : "", next.p, problems };
+        const char *const cells[] = { kap_json_get_cstr(s, "id"), now.p, until.n ? until.p : "", next.p, problems };
         kap_table_row(t, cells);
     }
     kap_table_print(t, &out);
@@ -73,7 +68,8 @@ static void add_problems(const json_t *list, const char *prefix, struct kap_buf 
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i), *problems = json_object_get(one, "problems");
         for (size_t k = 0; k < json_array_size(problems); k++)
-            kap_buf_addf(out, "%s%s: %s\n", prefix, member(one, "id"), json_string_value(json_array_get(problems, k)));
+            kap_buf_addf(out, "%s%s: %s\n", prefix, kap_json_get_cstr(one, "id"),
+                         json_string_value(json_array_get(problems, k)));
     }
 }
 
@@ -114,7 +110,7 @@ static int put_override(struct kap_client *c, const struct kap_command *self, co
     if (kap_command_json)
         return kap_command_print_json(answer);
     kap_buf_addf(&out, "%s is on call for %s; to end this early: kapacitor oncall remove override %s\n", person,
-                 schedule, member(answer, "id"));
+                 schedule, kap_json_get_cstr(answer, "id"));
     json_decref(answer);
     return kap_command_print(&out);
 }
@@ -151,7 +147,8 @@ static int test(struct kap_client *c, const char *person)
     {
         const bool sent = json_is_true(json_object_get(contact, "success"));
         failed += !sent;
-        kap_buf_addf(&out, "%s: %s\n", member(contact, "contact"), sent ? "sent" : member(contact, "message"));
+        kap_buf_addf(&out, "%s: %s\n", kap_json_get_cstr(contact, "contact"),
+                     sent ? "sent" : kap_json_get_cstr(contact, "message"));
     }
     json_decref(answer);
     (void)kap_command_print(&out);

@@ -1,6 +1,7 @@
 /* alerts: what is wrong, who is on it, and who was notified. */
 #include "base/clock.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
 #include "incidents.h"
@@ -18,12 +19,6 @@ static const struct kap_flag flags[] = {
     KAP_JSON_FLAG,
     { 0 },
 };
-
-static const char *member(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text ? text : "";
-}
 
 /* All pages of the list, in one array. *ret_total: how many alerts there are. */
 static enum kap_status fetch(struct kap_client *c, const char *filter, json_t **ret, size_t *ret_total,
@@ -75,8 +70,9 @@ static int list(struct kap_client *c, char **words, size_t n)
     json_array_foreach(all, i, alert)
     {
         const json_t *who = json_object_get(alert, "by");
-        const char *const cells[] = { member(alert, "topic"),       member(alert, "id"), member(alert, "level"),
-                                      member(alert, "level-since"), member(who, "name"), member(alert, "message") };
+        const char *const cells[] = { kap_json_get_cstr(alert, "topic"), kap_json_get_cstr(alert, "id"),
+                                      kap_json_get_cstr(alert, "level"), kap_json_get_cstr(alert, "level-since"),
+                                      kap_json_get_cstr(who, "name"),    kap_json_get_cstr(alert, "message") };
         kap_table_row(t, cells);
     }
     kap_table_print(t, &out);
@@ -145,13 +141,14 @@ static int why(struct kap_client *c, const struct kap_command *self, const char 
         return kap_program_failed(&err);
     if (kap_command_json)
         return kap_command_print_json(answer);
-    kap_buf_addf(&out, "%s since %s\n", member(answer, "level"), member(answer, "level-since"));
+    kap_buf_addf(&out, "%s since %s\n", kap_json_get_cstr(answer, "level"), kap_json_get_cstr(answer, "level-since"));
     struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "receivers"), i, receiver)
     {
-        const char *time = member(receiver, "time");
-        const char *const cells[] = { member(receiver, "topic"), member(receiver, "handler"), member(receiver, "kind"),
-                                      member(receiver, "result"), *time ? time : member(receiver, "reason") };
+        const char *time = kap_json_get_cstr(receiver, "time");
+        const char *const cells[] = { kap_json_get_cstr(receiver, "topic"), kap_json_get_cstr(receiver, "handler"),
+                                      kap_json_get_cstr(receiver, "kind"), kap_json_get_cstr(receiver, "result"),
+                                      *time ? time : kap_json_get_cstr(receiver, "reason") };
         kap_table_row(t, cells);
     }
     kap_table_print(t, &out);

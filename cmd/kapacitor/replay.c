@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "commands.h"
 
 #include <stdio.h>
@@ -144,12 +145,6 @@ static void put_run(json_t *body)
 
 /* --- waiting --- */
 
-static const char *text(const json_t *object, const char *key)
-{
-    const char *s = json_string_value(json_object_get(object, key));
-    return s ? s : "";
-}
-
 /* Shows the progress of a long operation on a terminal, not in a pipe or a file. */
 static void show_progress(const json_t *state, int64_t began_ns)
 {
@@ -157,7 +152,7 @@ static void show_progress(const json_t *state, int64_t began_ns)
     const int64_t bytes = json_integer_value(json_object_get(state, "size"));
     if (!isatty(STDERR_FILENO) || seconds < 1)
         return;
-    fprintf(stderr, "\r%s: %llds", text(state, "id"), (long long)seconds);
+    fprintf(stderr, "\r%s: %llds", kap_json_get_cstr(state, "id"), (long long)seconds);
     if (opt.length_ns > 0)
         fprintf(stderr, " of %llds", (long long)(opt.length_ns / KAP_S));
     if (bytes > 0)
@@ -174,12 +169,13 @@ static void end_progress(void)
 static enum kap_status wait_for(struct kap_client *c, json_t **state, struct kap_error *err)
 {
     const int64_t began_ns = kap_clock_mono(&kap_clock_system);
-    while (strcmp(text(*state, "status"), "running") == 0) {
+    while (strcmp(kap_json_get_cstr(*state, "status"), "running") == 0) {
         show_progress(*state, began_ns);
         const struct timespec pause = { .tv_nsec = POLL_NS };
         nanosleep(&pause, NULL);
         json_t *next;
-        KAP_TRY(kap_client_json(c, "GET", text(json_object_get(*state, "link"), "href"), NULL, &next, err));
+        KAP_TRY(
+            kap_client_json(c, "GET", kap_json_get_cstr(json_object_get(*state, "link"), "href"), NULL, &next, err));
         json_decref(*state);
         *state = next;
     }
@@ -199,10 +195,11 @@ static int start(struct kap_client *c, const char *path, json_t *body, const cha
     int code = 0;
     if (st == KAP_OK) {
         KAP_AUTO_BUF struct kap_buf out = { 0 };
-        kap_buf_addf(&out, "%s\n", text(state, "id"));
+        kap_buf_addf(&out, "%s\n", kap_json_get_cstr(state, "id"));
         code = kap_command_print(&out);
-        if (strcmp(text(state, "status"), "failed") == 0)
-            st = kap_fail(&err, KAP_EIO, "%s", *text(state, "error") ? text(state, "error") : unknown);
+        if (strcmp(kap_json_get_cstr(state, "status"), "failed") == 0)
+            st = kap_fail(&err, KAP_EIO, "%s",
+                          *kap_json_get_cstr(state, "error") ? kap_json_get_cstr(state, "error") : unknown);
     }
     json_decref(state);
     return st == KAP_OK ? code : kap_program_failed(&err);

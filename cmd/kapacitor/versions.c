@@ -1,5 +1,6 @@
 /* versions: who changed a task, when and why; and back to an earlier version. */
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
 #include "commands.h"
@@ -7,12 +8,6 @@
 static struct {
     const char *script, *restore, *note;
 } given;
-
-static const char *text(const json_t *object, const char *name)
-{
-    const char *s = json_string_value(json_object_get(object, name));
-    return s ? s : "";
-}
 
 /* "2026-12-22 10:04" in UTC; the seconds would not help. */
 static void add_time(struct kap_buf *out, const char *time)
@@ -38,9 +33,10 @@ static int print_list(json_t *answer)
         KAP_AUTO_BUF struct kap_buf number = { 0 };
         KAP_AUTO_BUF struct kap_buf time = { 0 };
         kap_buf_addf(&number, "%lld", (long long)json_integer_value(json_object_get(v, "version")));
-        add_time(&time, text(v, "time"));
-        const char *who = *text(v, "user") ? text(v, "user") : text(v, "program");
-        kap_table_row(t, (const char *const[]){ number.p, kap_buf_str(&time).p, who, text(v, "note") });
+        add_time(&time, kap_json_get_cstr(v, "time"));
+        const char *who = *kap_json_get_cstr(v, "user") ? kap_json_get_cstr(v, "user")
+                                                        : kap_json_get_cstr(v, "program");
+        kap_table_row(t, (const char *const[]){ number.p, kap_buf_str(&time).p, who, kap_json_get_cstr(v, "note") });
     }
     kap_table_print(t, &out);
     kap_table_free(t);
@@ -53,7 +49,7 @@ static int print_script(json_t *version)
     if (kap_command_json)
         return kap_command_print_json(version);
     KAP_AUTO_BUF struct kap_buf out = { 0 };
-    kap_buf_adds(&out, text(version, "script"));
+    kap_buf_adds(&out, kap_json_get_cstr(version, "script"));
     if (out.n && out.p[out.n - 1] != '\n')
         kap_buf_addc(&out, '\n');
     json_decref(version);

@@ -2,16 +2,11 @@
 
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
 
 #include <time.h>
-
-static const char *text(const json_t *v, const char *key)
-{
-    const char *s = json_string_value(json_object_get(v, key));
-    return s ? s : "";
-}
 
 static int64_t number(const json_t *v, const char *key)
 {
@@ -24,7 +19,8 @@ static const char *sort_key; /* qsort has no context; the clients have one threa
 
 static int by_text(const void *a, const void *b)
 {
-    return strcmp(text(*(const json_t *const *)a, sort_key), text(*(const json_t *const *)b, sort_key));
+    return strcmp(kap_json_get_cstr(*(const json_t *const *)a, sort_key),
+                  kap_json_get_cstr(*(const json_t *const *)b, sort_key));
 }
 
 /* The elements in the order of a member; owned array. */
@@ -70,9 +66,9 @@ static void dbrps(const json_t *list, struct kap_buf *out)
     json_array_foreach((json_t *)(uintptr_t)list, i, v)
     {
         kap_buf_adds(out, i ? " " : "");
-        kap_buf_addq(out, kap_str(text(v, "db")));
+        kap_buf_addq(out, kap_str(kap_json_get_cstr(v, "db")));
         kap_buf_addc(out, '.');
-        kap_buf_addq(out, kap_str(text(v, "rp")));
+        kap_buf_addq(out, kap_str(kap_json_get_cstr(v, "rp")));
     }
     kap_buf_addc(out, ']');
 }
@@ -106,7 +102,7 @@ static void var_list(const json_t *list, struct kap_buf *out)
     json_array_foreach((json_t *)(uintptr_t)list, i, v)
     {
         kap_buf_adds(out, i ? ", " : "");
-        if (strcmp(text(v, "type"), "star") == 0)
+        if (strcmp(kap_json_get_cstr(v, "type"), "star") == 0)
             kap_buf_addc(out, '*');
         else
             var_value(v, out);
@@ -123,7 +119,7 @@ static void var_value(const json_t *var, struct kap_buf *out)
         kap_buf_adds(out, json_string_value(v));
     } else if (json_is_null(v) || v == NULL) {
         kap_buf_adds(out, "<required>");
-    } else if (strcmp(text(var, "type"), "duration") == 0) {
+    } else if (strcmp(kap_json_get_cstr(var, "type"), "duration") == 0) {
         kap_duration_format_go(out, json_integer_value(v));
     } else {
         char *s = json_dumps(v, JSON_ENCODE_ANY | JSON_COMPACT);
@@ -153,8 +149,8 @@ static void var_table(const json_t *vars, bool with_description, struct kap_buf 
         const json_t *var = json_object_get(vars, v[i]);
         KAP_AUTO_BUF struct kap_buf value = { 0 };
         var_value(var, &value);
-        kap_table_row(
-            t, (const char *const[]){ v[i], text(var, "type"), value.p ? value.p : "", text(var, "description") });
+        kap_table_row(t, (const char *const[]){ v[i], kap_json_get_cstr(var, "type"), value.p ? value.p : "",
+                                                kap_json_get_cstr(var, "description") });
     }
     kap_free(v);
     print_table(t, out);
@@ -175,7 +171,8 @@ void kap_format_tasks(const json_t *tasks, struct kap_buf *out)
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_BUF struct kap_buf list = { 0 };
         dbrps(json_object_get(v[i], "dbrps"), &list);
-        kap_table_row(t, (const char *const[]){ text(v[i], "id"), text(v[i], "type"), text(v[i], "status"),
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
+                                                kap_json_get_cstr(v[i], "status"),
                                                 json_is_true(json_object_get(v[i], "executing")) ? "true" : "false",
                                                 list.p });
     }
@@ -197,7 +194,8 @@ void kap_format_templates(const json_t *templates, struct kap_buf *out)
         for (size_t k = 0; k < nvars; k++)
             kap_buf_addf(&list, "%s%s", k ? "," : "", vars[k]);
         kap_free(vars);
-        kap_table_row(t, (const char *const[]){ text(v[i], "id"), text(v[i], "type"), list.p ? list.p : "" });
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(v[i], "type"),
+                                                list.p ? list.p : "" });
     }
     kap_free(v);
     print_table(t, out);
@@ -231,8 +229,9 @@ void kap_format_recordings(const json_t *recordings, struct kap_buf *out)
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
         KAP_AUTO_BUF struct kap_buf when = { 0 };
         size(number(v, "size"), &bytes);
-        date(text(v, "date"), true, &when);
-        kap_table_row(t, (const char *[]){ text(v, "id"), text(v, "type"), text(v, "status"), bytes.p, when.p });
+        date(kap_json_get_cstr(v, "date"), true, &when);
+        kap_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "type"),
+                                           kap_json_get_cstr(v, "status"), bytes.p, when.p });
     }
     print_table(t, out);
 }
@@ -241,7 +240,7 @@ void kap_format_service_tests(const json_t *services, struct kap_buf *out)
 {
     kap_buf_adds(out, "Service Name\n");
     for (size_t i = 0; i < json_array_size(services); i++)
-        kap_buf_addf(out, "%s\n", text(json_array_get(services, i), "name"));
+        kap_buf_addf(out, "%s\n", kap_json_get_cstr(json_array_get(services, i), "name"));
 }
 
 void kap_format_replays(const json_t *replays, struct kap_buf *out)
@@ -254,9 +253,10 @@ void kap_format_replays(const json_t *replays, struct kap_buf *out)
     for (size_t i = 0; i < json_array_size(replays); i++) {
         const json_t *v = json_array_get(replays, i);
         KAP_AUTO_BUF struct kap_buf when = { 0 };
-        date(text(v, "date"), true, &when);
-        kap_table_row(t, (const char *[]){ text(v, "id"), text(v, "task"), text(v, "recording"), text(v, "status"),
-                                           text(v, "clock"), when.p });
+        date(kap_json_get_cstr(v, "date"), true, &when);
+        kap_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "task"),
+                                           kap_json_get_cstr(v, "recording"), kap_json_get_cstr(v, "status"),
+                                           kap_json_get_cstr(v, "clock"), when.p });
     }
     print_table(t, out);
 }
@@ -273,7 +273,8 @@ void kap_format_topics(const json_t *topics, struct kap_buf *out)
     {
         KAP_AUTO_BUF struct kap_buf collected = { 0 };
         kap_buf_addf(&collected, "%lld", (long long)number(v, "collected"));
-        kap_table_row(t, (const char *const[]){ text(v, "id"), text(v, "level"), collected.p });
+        kap_table_row(t,
+                      (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "level"), collected.p });
     }
     print_table(t, out);
 }
@@ -287,7 +288,8 @@ void kap_format_topic_handlers(const json_t *handlers, struct kap_buf *out)
     size_t i;
     json_t *v;
     json_array_foreach((json_t *)(uintptr_t)handlers, i, v)
-        kap_table_row(t, (const char *const[]){ text(v, "topic"), text(v, "id"), text(v, "kind") });
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v, "topic"), kap_json_get_cstr(v, "id"),
+                                                kap_json_get_cstr(v, "kind") });
     print_table(t, out);
 }
 
@@ -356,7 +358,7 @@ static int by_cost(const void *a, const void *b)
 static const json_t *cost_of(const json_t *tasks, const char *id)
 {
     for (size_t i = 0; i < json_array_size(tasks); i++)
-        if (strcmp(text(json_array_get(tasks, i), "id"), id) == 0)
+        if (strcmp(kap_json_get_cstr(json_array_get(tasks, i), "id"), id) == 0)
             return json_object_get(json_array_get(tasks, i), "cost");
     return NULL;
 }
@@ -394,7 +396,7 @@ void kap_format_top(const json_t *before, const json_t *now, double seconds, str
     struct spender *v = KAP_ARRAY(struct spender, n + 1);
     size_t running = 0;
     for (size_t i = 0; i < n; i++) {
-        const char *id = text(json_array_get(now, i), "id");
+        const char *id = kap_json_get_cstr(json_array_get(now, i), "id");
         const json_t *cost = cost_of(now, id);
         if (json_is_object(cost))
             v[running++] = spender_of(id, cost_of(before, id), cost);
@@ -417,23 +419,23 @@ void kap_format_top(const json_t *before, const json_t *now, double seconds, str
 void kap_format_task(const json_t *task, struct kap_buf *out)
 {
     const json_t *vars = json_object_get(task, "vars");
-    line(out, "ID", text(task, "id"));
-    line(out, "Error", text(task, "error"));
-    line(out, "Template", text(task, "template-id"));
-    line(out, "Type", text(task, "type"));
-    line(out, "Status", text(task, "status"));
+    line(out, "ID", kap_json_get_cstr(task, "id"));
+    line(out, "Error", kap_json_get_cstr(task, "error"));
+    line(out, "Template", kap_json_get_cstr(task, "template-id"));
+    line(out, "Type", kap_json_get_cstr(task, "type"));
+    line(out, "Status", kap_json_get_cstr(task, "status"));
     line(out, "Executing", json_is_true(json_object_get(task, "executing")) ? "true" : "false");
-    date_line(out, "Created", text(task, "created"));
-    date_line(out, "Modified", text(task, "modified"));
-    date_line(out, "LastEnabled", text(task, "last-enabled"));
+    date_line(out, "Created", kap_json_get_cstr(task, "created"));
+    date_line(out, "Modified", kap_json_get_cstr(task, "modified"));
+    date_line(out, "LastEnabled", kap_json_get_cstr(task, "last-enabled"));
     kap_buf_adds(out, "Databases Retention Policies: ");
     dbrps(json_object_get(task, "dbrps"), out);
-    kap_buf_addf(out, "\nTICKscript:\n%s\n", text(task, "script"));
+    kap_buf_addf(out, "\nTICKscript:\n%s\n", kap_json_get_cstr(task, "script"));
     if (json_object_size(vars) > 0) {
         kap_buf_adds(out, "Vars:\n");
         var_table(vars, false, out);
     }
-    kap_buf_addf(out, "DOT:\n%s\n", text(task, "dot"));
+    kap_buf_addf(out, "DOT:\n%s\n", kap_json_get_cstr(task, "dot"));
     const json_t *cost = json_object_get(task, "cost");
     if (json_is_object(cost))
         cost_table(cost, out);
@@ -441,21 +443,23 @@ void kap_format_task(const json_t *task, struct kap_buf *out)
 
 void kap_format_template(const json_t *tmpl, struct kap_buf *out)
 {
-    line(out, "ID", text(tmpl, "id"));
-    line(out, "Error", text(tmpl, "error"));
-    line(out, "Type", text(tmpl, "type"));
-    date_line(out, "Created", text(tmpl, "created"));
-    date_line(out, "Modified", text(tmpl, "modified"));
-    kap_buf_addf(out, "TICKscript:\n%s\nVars:\n", text(tmpl, "script"));
+    line(out, "ID", kap_json_get_cstr(tmpl, "id"));
+    line(out, "Error", kap_json_get_cstr(tmpl, "error"));
+    line(out, "Type", kap_json_get_cstr(tmpl, "type"));
+    date_line(out, "Created", kap_json_get_cstr(tmpl, "created"));
+    date_line(out, "Modified", kap_json_get_cstr(tmpl, "modified"));
+    kap_buf_addf(out, "TICKscript:\n%s\nVars:\n", kap_json_get_cstr(tmpl, "script"));
     var_table(json_object_get(tmpl, "vars"), true, out);
-    kap_buf_addf(out, "DOT:\n%s\n", text(tmpl, "dot"));
+    kap_buf_addf(out, "DOT:\n%s\n", kap_json_get_cstr(tmpl, "dot"));
 }
 
 static int by_event_time(const void *a, const void *b)
 {
     int64_t x = 0, y = 0;
-    kap_time_parse_rfc3339(kap_str(text(json_object_get(*(const json_t *const *)a, "state"), "time")), &x, NULL);
-    kap_time_parse_rfc3339(kap_str(text(json_object_get(*(const json_t *const *)b, "state"), "time")), &y, NULL);
+    kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(json_object_get(*(const json_t *const *)a, "state"), "time")), &x,
+                           NULL);
+    kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(json_object_get(*(const json_t *const *)b, "state"), "time")), &y,
+                           NULL);
     return x < y ? -1 : x > y;
 }
 
@@ -472,9 +476,9 @@ static void event_table(const json_t *events, struct kap_buf *out)
     for (size_t i = 0; i < n; i++) {
         const json_t *state = json_object_get(v[i], "state");
         KAP_AUTO_BUF struct kap_buf when = { 0 };
-        date(text(state, "time"), true, &when);
-        kap_table_row(t,
-                      (const char *const[]){ text(v[i], "id"), text(state, "level"), text(state, "message"), when.p });
+        date(kap_json_get_cstr(state, "time"), true, &when);
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v[i], "id"), kap_json_get_cstr(state, "level"),
+                                                kap_json_get_cstr(state, "message"), when.p });
     }
     kap_free(v);
     print_table(t, out);
@@ -484,10 +488,11 @@ void kap_format_topic(const json_t *topic, const json_t *events, const json_t *h
 {
     size_t i;
     json_t *v;
-    line(out, "ID", text(topic, "id"));
-    line(out, "Level", text(topic, "level"));
+    line(out, "ID", kap_json_get_cstr(topic, "id"));
+    line(out, "Level", kap_json_get_cstr(topic, "level"));
     kap_buf_addf(out, "Collected: %lld\nHandlers: [", (long long)number(topic, "collected"));
-    json_array_foreach((json_t *)(uintptr_t)handlers, i, v) kap_buf_addf(out, "%s%s", i ? ", " : "", text(v, "id"));
+    json_array_foreach((json_t *)(uintptr_t)handlers, i, v)
+        kap_buf_addf(out, "%s%s", i ? ", " : "", kap_json_get_cstr(v, "id"));
     kap_buf_adds(out, "]\nEvents:\n");
     event_table(events, out);
 }
@@ -495,10 +500,10 @@ void kap_format_topic(const json_t *topic, const json_t *events, const json_t *h
 void kap_format_topic_handler(const char *topic, const json_t *handler, struct kap_buf *out)
 {
     char *options = json_dumps(json_object_get(handler, "options"), JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
-    line(out, "ID", text(handler, "id"));
+    line(out, "ID", kap_json_get_cstr(handler, "id"));
     line(out, "Topic", topic);
-    line(out, "Kind", text(handler, "kind"));
-    line(out, "Match", text(handler, "match"));
+    line(out, "Kind", kap_json_get_cstr(handler, "kind"));
+    line(out, "Match", kap_json_get_cstr(handler, "match"));
     line(out, "Options", options ? options : "null");
     free(options);
 }
@@ -507,14 +512,14 @@ void kap_format_topic_handler(const char *topic, const json_t *handler, struct k
 
 void kap_format_general_stats(const json_t *vars, struct kap_buf *out)
 {
-    kap_buf_addf(out, "%-30s%-30s\n", "ClusterID:", text(vars, "cluster_id"));
-    kap_buf_addf(out, "%-30s%-30s\n", "ServerID:", text(vars, "server_id"));
-    kap_buf_addf(out, "%-30s%-30s\n", "Host:", text(vars, "host"));
+    kap_buf_addf(out, "%-30s%-30s\n", "ClusterID:", kap_json_get_cstr(vars, "cluster_id"));
+    kap_buf_addf(out, "%-30s%-30s\n", "ServerID:", kap_json_get_cstr(vars, "server_id"));
+    kap_buf_addf(out, "%-30s%-30s\n", "Host:", kap_json_get_cstr(vars, "host"));
     kap_buf_addf(out, "%-30s%-30lld\n", "Tasks:", (long long)number(vars, "num_tasks"));
     kap_buf_addf(out, "%-30s%-30lld\n", "Enabled Tasks:", (long long)number(vars, "num_enabled_tasks"));
     kap_buf_addf(out, "%-30s%-30lld\n", "Subscriptions:", (long long)number(vars, "num_subscriptions"));
-    kap_buf_addf(out, "%-30s%-30s\n", "Platform:", text(vars, "platform"));
-    kap_buf_addf(out, "%-30s%-30s\n", "Version:", text(vars, "version"));
+    kap_buf_addf(out, "%-30s%-30s\n", "Platform:", kap_json_get_cstr(vars, "platform"));
+    kap_buf_addf(out, "%-30s%-30s\n", "Version:", kap_json_get_cstr(vars, "version"));
 }
 
 static int by_source(const void *a, const void *b)
@@ -523,7 +528,7 @@ static int by_source(const void *a, const void *b)
     const json_t *x = json_object_get(*(const json_t *const *)a, "tags"),
                  *y = json_object_get(*(const json_t *const *)b, "tags");
     for (size_t i = 0; i < KAP_COUNT(keys); i++) {
-        const int order = strcmp(text(x, keys[i]), text(y, keys[i]));
+        const int order = strcmp(kap_json_get_cstr(x, keys[i]), kap_json_get_cstr(y, keys[i]));
         if (order != 0)
             return order;
     }
@@ -543,7 +548,7 @@ void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out)
     json_t *value;
     json_object_foreach((json_t *)(uintptr_t)all, key, value)
     {
-        if (strcmp(text(value, "name"), "ingress") == 0)
+        if (strcmp(kap_json_get_cstr(value, "name"), "ingress") == 0)
             v[n++] = value;
     }
     qsort(v, n, sizeof *v, by_source);
@@ -552,8 +557,9 @@ void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out)
         const json_t *tags = json_object_get(v[i], "tags");
         KAP_AUTO_BUF struct kap_buf points = { 0 };
         kap_buf_addf(&points, "%lld", (long long)number(json_object_get(v[i], "values"), "points_received"));
-        kap_table_row(t, (const char *const[]){ text(tags, "database"), text(tags, "retention_policy"),
-                                                text(tags, "measurement"), points.p });
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(tags, "database"),
+                                                kap_json_get_cstr(tags, "retention_policy"),
+                                                kap_json_get_cstr(tags, "measurement"), points.p });
     }
     kap_free(v);
     print_table(t, out);

@@ -1,13 +1,8 @@
 #include "client/format.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
-
-static const char *text(const json_t *v, const char *key)
-{
-    const char *s = json_string_value(json_object_get(v, key));
-    return s ? s : "";
-}
 
 static json_t *list(const json_t *v, const char *key)
 {
@@ -36,7 +31,8 @@ static void observers(const json_t *cluster, struct kap_buf *out)
         return;
     struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(list(cluster, "observers"), i, o)
-        kap_table_row(t, (const char *const[]){ text(o, "name"), text(o, "gossip-address"), text(o, "status") });
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(o, "name"), kap_json_get_cstr(o, "gossip-address"),
+                                                kap_json_get_cstr(o, "status") });
     print_table(t, out);
 }
 
@@ -47,35 +43,36 @@ void kap_format_members(const json_t *cluster, struct kap_buf *out)
         { "RPC Address", 15, false, false }, { "API Address", 15, false, false },
         { "Roles", 7, false, false },        { "Status", 0, false, false },
     };
-    line(out, "State", text(cluster, "state"));
-    line(out, "Cluster ID", text(cluster, "cluster-id"));
-    line(out, "Local Member ID", text(cluster, "local-member-id"));
+    line(out, "State", kap_json_get_cstr(cluster, "state"));
+    line(out, "Cluster ID", kap_json_get_cstr(cluster, "cluster-id"));
+    line(out, "Local Member ID", kap_json_get_cstr(cluster, "local-member-id"));
     struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *m;
-    json_array_foreach(list(cluster, "members"), i, m)
-        kap_table_row(t, (const char *const[]){ text(m, "id"), text(m, "gossip-address"), text(m, "rpc-address"),
-                                                text(m, "api-address"), text(m, "roles"), text(m, "status") });
+    json_array_foreach(list(cluster, "members"), i, m) kap_table_row(
+        t, (const char *const[]){ kap_json_get_cstr(m, "id"), kap_json_get_cstr(m, "gossip-address"),
+                                  kap_json_get_cstr(m, "rpc-address"), kap_json_get_cstr(m, "api-address"),
+                                  kap_json_get_cstr(m, "roles"), kap_json_get_cstr(m, "status") });
     print_table(t, out);
     observers(cluster, out);
 }
 
 void kap_format_added(const json_t *member, struct kap_buf *out)
 {
-    if (text(member, "fingerprint")[0])
-        kap_buf_addf(out, "added %s, the fingerprint of its key is %s\n", text(member, "rpc-address"),
-                     text(member, "fingerprint"));
+    if (kap_json_get_cstr(member, "fingerprint")[0])
+        kap_buf_addf(out, "added %s, the fingerprint of its key is %s\n", kap_json_get_cstr(member, "rpc-address"),
+                     kap_json_get_cstr(member, "fingerprint"));
     else
-        kap_buf_addf(out, "added %s\n", text(member, "rpc-address"));
+        kap_buf_addf(out, "added %s\n", kap_json_get_cstr(member, "rpc-address"));
 }
 
 void kap_format_removed(const json_t *member, struct kap_buf *out)
 {
-    kap_buf_addf(out, "removed %s (%s): ", text(member, "rpc-address"), text(member, "id"));
+    kap_buf_addf(out, "removed %s (%s): ", kap_json_get_cstr(member, "rpc-address"), kap_json_get_cstr(member, "id"));
     if (json_is_true(json_object_get(member, "heard")))
         kap_buf_adds(out, "it is now");
     else
-        kap_buf_addf(out, "it cannot be reached (%s); when it comes back it becomes", text(member, "why"));
+        kap_buf_addf(out, "it cannot be reached (%s); when it comes back it becomes", kap_json_get_cstr(member, "why"));
     kap_buf_adds(out, " a cluster of its own, with its tasks kept and disabled\n");
 }
 
@@ -85,25 +82,27 @@ void kap_format_cluster_status(const json_t *status, struct kap_buf *out)
         { "Member ID", 40, false, false }, { "RPC Address", 15, false, false },        { "Status", 9, false, false },
         { "RPC", 6, false, false },        { "Definitions behind", 20, false, false }, { "Version", 0, false, false },
     };
-    line(out, "Health", text(status, "health"));
-    line(out, "State", text(status, "state"));
-    line(out, "Cluster ID", text(status, "cluster-id"));
-    line(out, "Local Member ID", text(status, "local-member-id"));
-    kap_buf_addf(out, "Security: RPC %s, gossip %s\n", text(status, "rpc-security"), text(status, "gossip-security"));
+    line(out, "Health", kap_json_get_cstr(status, "health"));
+    line(out, "State", kap_json_get_cstr(status, "state"));
+    line(out, "Cluster ID", kap_json_get_cstr(status, "cluster-id"));
+    line(out, "Local Member ID", kap_json_get_cstr(status, "local-member-id"));
+    kap_buf_addf(out, "Security: RPC %s, gossip %s\n", kap_json_get_cstr(status, "rpc-security"),
+                 kap_json_get_cstr(status, "gossip-security"));
     kap_buf_addf(out, "Events pending: %lld\n",
                  (long long)json_integer_value(json_object_get(status, "events-pending")));
     struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
     size_t i;
     json_t *v;
-    json_array_foreach(list(status, "certificates"), i, v)
-        kap_buf_addf(out, "Certificate: %s expires at %s\n", text(v, "key"), text(v, "expires"));
+    json_array_foreach(list(status, "certificates"), i, v) kap_buf_addf(
+        out, "Certificate: %s expires at %s\n", kap_json_get_cstr(v, "key"), kap_json_get_cstr(v, "expires"));
     json_array_foreach(list(status, "members"), i, v)
     {
         KAP_AUTO_FREE char *behind = kap_asprintf(
             "%lld", (long long)json_integer_value(json_object_get(v, "definitions-behind")));
-        kap_table_row(t, (const char *const[]){ text(v, "id"), text(v, "rpc-address"), text(v, "status"),
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "rpc-address"),
+                                                kap_json_get_cstr(v, "status"),
                                                 json_is_true(json_object_get(v, "linked")) ? "up" : "down", behind,
-                                                text(v, "version") });
+                                                kap_json_get_cstr(v, "version") });
     }
     print_table(t, out);
     json_array_foreach(list(status, "problems"), i, v) line(out, "Problem", json_string_value(v));
@@ -122,8 +121,9 @@ static void members_of(const json_t *things, const char *title, const char *key,
     {
         KAP_AUTO_BUF struct kap_buf names = { 0 };
         json_array_foreach(list(thing, list_key), k, m) kap_buf_addf(
-            &names, "%s%s", k ? " " : "", text(m, "api-address")[0] ? text(m, "api-address") : text(m, "id"));
-        kap_table_row(t, (const char *const[]){ text(thing, key), names.p ? names.p : "" });
+            &names, "%s%s", k ? " " : "",
+            kap_json_get_cstr(m, "api-address")[0] ? kap_json_get_cstr(m, "api-address") : kap_json_get_cstr(m, "id"));
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(thing, key), names.p ? names.p : "" });
     }
     print_table(t, out);
 }
@@ -142,19 +142,20 @@ void kap_format_databases(const json_t *answer, struct kap_buf *out)
 {
     size_t i;
     json_t *database;
-    json_array_foreach(list(answer, "databases"), i, database) kap_buf_addf(out, "%s\n", text(database, "name"));
+    json_array_foreach(list(answer, "databases"), i, database)
+        kap_buf_addf(out, "%s\n", kap_json_get_cstr(database, "name"));
 }
 
 void kap_format_gossip_key(const json_t *answer, struct kap_buf *out)
 {
     size_t i;
     json_t *key;
-    line(out, "Gossip security", text(answer, "gossip-security"));
-    line(out, "Rotation", text(answer, "stage"));
+    line(out, "Gossip security", kap_json_get_cstr(answer, "gossip-security"));
+    line(out, "Rotation", kap_json_get_cstr(answer, "stage"));
     json_array_foreach(list(answer, "keys"), i, key)
         kap_buf_addf(out, "Key: %s%s\n", json_string_value(key), i ? " (only opens)" : "");
     const char *first = json_string_value(json_array_get(list(answer, "keys"), 0));
     kap_buf_addf(out, "A serf agent meets this cluster with: serf agent -tag cluster=%s%s%s -join %s\n",
-                 text(answer, "cluster-id"), first ? " -encrypt " : "", first ? first : "",
-                 text(answer, "gossip-address"));
+                 kap_json_get_cstr(answer, "cluster-id"), first ? " -encrypt " : "", first ? first : "",
+                 kap_json_get_cstr(answer, "gossip-address"));
 }

@@ -3,14 +3,9 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
-
-static const char *text(const json_t *v, const char *key)
-{
-    const char *s = json_string_value(json_object_get(v, key));
-    return s ? s : "";
-}
 
 static long long number(const json_t *v, const char *key)
 {
@@ -55,10 +50,11 @@ void kap_format_queues(const json_t *answer, struct kap_buf *out)
         KAP_AUTO_BUF struct kap_buf age = { 0 };
         kap_buf_addf(&points, "%lld", number(q, "points"));
         add_bytes(&disk, (double)number(q, "disk-bytes"));
-        add_age(&age, text(q, "oldest"));
-        kap_table_row(t, (const char *const[]){ text(q, "cluster"), text(q, "database"), text(q, "retention-policy"),
-                                                text(q, "member"), text(q, "state"), points.p, disk.p, age.p,
-                                                text(q, "error") });
+        add_age(&age, kap_json_get_cstr(q, "oldest"));
+        kap_table_row(t, (const char *const[]){ kap_json_get_cstr(q, "cluster"), kap_json_get_cstr(q, "database"),
+                                                kap_json_get_cstr(q, "retention-policy"),
+                                                kap_json_get_cstr(q, "member"), kap_json_get_cstr(q, "state"), points.p,
+                                                disk.p, age.p, kap_json_get_cstr(q, "error") });
     }
     kap_table_print(t, out);
     kap_table_free(t);
@@ -77,16 +73,17 @@ void kap_format_queue_details(const json_t *answer, struct kap_buf *out)
     json_t *q;
     json_array_foreach(json_object_get(answer, "queues"), i, q)
     {
-        kap_buf_addf(out, "%s%s, database %s, policy %s, at %s\n", i ? "\n" : "", text(q, "cluster"),
-                     text(q, "database"), text(q, "retention-policy"), text(q, "member"));
-        kap_buf_addf(out, "  State: %s\n", text(q, "state"));
-        if (*text(q, "error"))
-            kap_buf_addf(out, "  Last response: %lld %s\n", number(q, "status"), text(q, "error"));
+        kap_buf_addf(out, "%s%s, database %s, policy %s, at %s\n", i ? "\n" : "", kap_json_get_cstr(q, "cluster"),
+                     kap_json_get_cstr(q, "database"), kap_json_get_cstr(q, "retention-policy"),
+                     kap_json_get_cstr(q, "member"));
+        kap_buf_addf(out, "  State: %s\n", kap_json_get_cstr(q, "state"));
+        if (*kap_json_get_cstr(q, "error"))
+            kap_buf_addf(out, "  Last response: %lld %s\n", number(q, "status"), kap_json_get_cstr(q, "error"));
         for (size_t k = 0; k < KAP_COUNT(counts); k++)
             kap_buf_addf(out, "  %s: %lld\n", counts[k].title, number(q, counts[k].key));
         kap_buf_adds(out, "  Oldest came: ");
-        add_age(out, text(q, "oldest"));
-        kap_buf_adds(out, *text(q, "oldest") ? " ago\n  On disk: " : "\n  On disk: ");
+        add_age(out, kap_json_get_cstr(q, "oldest"));
+        kap_buf_adds(out, *kap_json_get_cstr(q, "oldest") ? " ago\n  On disk: " : "\n  On disk: ");
         add_bytes(out, (double)number(q, "disk-bytes"));
         kap_buf_addc(out, '\n');
     }

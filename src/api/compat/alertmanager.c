@@ -3,6 +3,7 @@
 #include "api/compat/alertmanager.h"
 
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 #include "api/compat/routes.h"
@@ -20,18 +21,15 @@ void kap_alertmanager_refuse_form(struct kap_request *rq, int status, int code, 
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "code");
-    kap_json_i64(&j, code);
-    kap_json_key(&j, "message");
-    kap_json_cstr(&j, why);
+    kap_json_member_i64(&j, "code", code);
+    kap_json_member_cstr(&j, "message", why);
     kap_json_object_end(&j);
     kap_reply_body(rq, status, NULL);
 }
 
 void kap_alertmanager_text(struct kap_json *j, const char *key, struct kap_str text)
 {
-    kap_json_key(j, key);
-    kap_json_str(j, text);
+    kap_json_member_str(j, key, text);
 }
 
 void kap_alertmanager_time(struct kap_json *j, const char *key, int64_t time_ns)
@@ -152,8 +150,7 @@ static void write_receivers(struct kap_json *j, struct kap_str topic)
     kap_json_key(j, "receivers");
     kap_json_array(j);
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, topic);
+    kap_json_member_str(j, "name", topic);
     kap_json_object_end(j);
     kap_json_array_end(j);
 }

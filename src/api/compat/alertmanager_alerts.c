@@ -5,21 +5,12 @@
 #include "api/compat/alertmanager.h"
 
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/data/point.h"
 #include "api/compat/routes.h"
 
 #include <jansson.h>
-
-static struct kap_str text_of(const json_t *v)
-{
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
-
-static struct kap_str member(const json_t *object, const char *key)
-{
-    return text_of(json_object_get(object, key));
-}
 
 /* --- what it says --- */
 
@@ -52,7 +43,7 @@ static size_t names_of(json_t *object, struct kap_arena *arena, const char ***re
     *ret = KAP_ARENA_ARRAY(arena, const char *, json_object_size(object) + 1);
     json_object_foreach(object, name, v)
     {
-        if (text_of(v).n)
+        if (kap_json_text(v).n)
             (*ret)[n++] = name;
     }
     qsort(*ret, n, sizeof **ret, by_name);
@@ -68,7 +59,7 @@ static void set_labels(struct kap_event *ev, json_t *labels)
     struct kap_tag *tags = KAP_ARENA_ARRAY(ev->arena, struct kap_tag, n + 1);
     size_t ntags = 0;
     for (size_t i = 0; i < n; i++) {
-        const struct kap_str name = kap_str(names[i]), value = member(labels, names[i]);
+        const struct kap_str name = kap_str(names[i]), value = kap_json_get_str(labels, names[i]);
         if (kap_str_is(name, "alertname") || kap_str_is(name, "topic"))
             continue;
         tags[ntags++] = (struct kap_tag){ kap_sym(name), value };
@@ -93,7 +84,7 @@ static void set_fields(struct kap_event *ev, json_t *alert)
     ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, n + KAP_COUNT(own));
     for (size_t i = 0; i < n + KAP_COUNT(own); i++) {
         const char *name = i < n ? names[i] : own[i - n];
-        const struct kap_str value = member(i < n ? annotations : alert, name);
+        const struct kap_str value = kap_json_get_str(i < n ? annotations : alert, name);
         if (value.n && !(i >= n && json_object_get(annotations, name)))
             ev->fields[ev->nfields++] = (struct kap_field){ kap_sym_c(name),
                                                             kap_value_s(kap_arena_str(ev->arena, value)) };
@@ -111,7 +102,7 @@ static struct kap_str first_of(json_t *annotations, const char *const *names)
 {
     struct kap_str text = KAP_STR("");
     for (; *names && text.n == 0; names++)
-        text = member(annotations, *names);
+        text = kap_json_get_str(annotations, *names);
     return text;
 }
 
@@ -120,14 +111,14 @@ static void set_texts(struct kap_event *ev, json_t *annotations)
     static const char *const titles[] = { "summary", "message", "title", "description", NULL };
     const struct kap_str title = first_of(annotations, titles);
     ev->message = kap_arena_str(ev->arena, title.n ? title : ev->id);
-    ev->details = kap_arena_str(ev->arena, member(annotations, "description"));
+    ev->details = kap_arena_str(ev->arena, kap_json_get_str(annotations, "description"));
 }
 
 /* --- one alert --- */
 
 static enum kap_status read_time(const json_t *alert, const char *key, int64_t *ret_ns, struct kap_error *err)
 {
-    const struct kap_str text = member(alert, key);
+    const struct kap_str text = kap_json_get_str(alert, key);
     /* Go's way to say that there is none */
     if (text.n == 0 || kap_str_has_prefix(text, KAP_STR("0001-01-01T00:00:00")))
         return KAP_OK;
@@ -179,12 +170,12 @@ static enum kap_status read_alert(json_t *alert, int64_t now_ns, struct kap_post
     if (nlabels == 0)
         return kap_fail(err, KAP_EINVAL, "at least one label pair required");
     KAP_TRY(read_times(alert, now_ns, ret, err));
-    const struct kap_str topic = member(labels, "topic"), alertname = member(labels, "alertname");
+    const struct kap_str topic = kap_json_get_str(labels, "topic"), alertname = kap_json_get_str(labels, "alertname");
     ev->topic = kap_arena_str(ev->arena, topic.n ? topic : KAP_STR(KAP_POSTED_TOPIC));
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
     ev->category = KAP_STR("");
-    ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : level_of(member(labels, "severity"));
+    ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : level_of(kap_json_get_str(labels, "severity"));
     ev->recoverable = ev->tells_changes = true;
     set_labels(ev, labels);
     set_fields(ev, alert);

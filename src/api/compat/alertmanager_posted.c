@@ -2,6 +2,7 @@
 #include "api/compat/alertmanager.h"
 
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <jansson.h>
@@ -41,11 +42,6 @@ static json_t *alert_of(const struct kap_api *api, const struct kap_event *ev)
 
 /* --- showing --- */
 
-static struct kap_str text_of(const json_t *v)
-{
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
-
 static int by_name(const void *a, const void *b)
 {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
@@ -56,7 +52,7 @@ static uint64_t fingerprint(const char *const *names, size_t n, const json_t *la
 {
     uint64_t hash = UINT64_C(14695981039346656037);
     for (size_t i = 0; i < n; i++) {
-        const struct kap_str parts[] = { kap_str(names[i]), text_of(json_object_get(labels, names[i])) };
+        const struct kap_str parts[] = { kap_str(names[i]), kap_json_get_str(labels, names[i]) };
         for (size_t k = 0; k < KAP_COUNT(parts); k++)
             for (size_t at = 0; at <= parts[k].n; at++)
                 hash = (hash ^ (at < parts[k].n ? (unsigned char)parts[k].p[at] : 255)) * UINT64_C(1099511628211);
@@ -73,14 +69,14 @@ static void write_labels(json_t *labels, struct kap_json *j)
     json_t *v;
     json_object_foreach(labels, name, v)
     {
-        if (text_of(v).n) /* an empty label is none */
+        if (kap_json_text(v).n) /* an empty label is none */
             names[n++] = name;
     }
     qsort(names, n, sizeof *names, by_name);
     kap_json_key(j, "labels");
     kap_json_object(j);
     for (size_t i = 0; i < n; i++)
-        kap_alertmanager_text(j, names[i], text_of(json_object_get(labels, names[i])));
+        kap_alertmanager_text(j, names[i], kap_json_get_str(labels, names[i]));
     kap_json_object_end(j);
     snprintf(hash, sizeof hash, "%016llx", (unsigned long long)fingerprint(names, n, labels));
     kap_alertmanager_text(j, "fingerprint", kap_str(hash));
@@ -89,7 +85,7 @@ static void write_labels(json_t *labels, struct kap_json *j)
 static void write_time(const json_t *alert, const char *key, int64_t otherwise_ns, struct kap_json *j)
 {
     int64_t time_ns;
-    if (kap_time_parse_rfc3339(text_of(json_object_get(alert, key)), &time_ns, NULL) != KAP_OK)
+    if (kap_time_parse_rfc3339(kap_json_get_str(alert, key), &time_ns, NULL) != KAP_OK)
         time_ns = otherwise_ns;
     kap_alertmanager_time(j, key, time_ns);
 }
@@ -102,12 +98,12 @@ void kap_posted_alert_json(const struct kap_api *api, const struct kap_event *ev
     kap_json_object(j);
     json_object_foreach(json_object_get(alert, "annotations"), name, v)
     {
-        kap_alertmanager_text(j, name, text_of(v));
+        kap_alertmanager_text(j, name, kap_json_text(v));
     }
     kap_json_object_end(j);
     write_time(alert, "endsAt", ev->time_ns + ALERT_ENDS_NS, j);
     write_time(alert, "updatedAt", ev->time_ns, j);
-    kap_alertmanager_text(j, "generatorURL", text_of(json_object_get(alert, "generatorURL")));
+    kap_alertmanager_text(j, "generatorURL", kap_json_get_str(alert, "generatorURL"));
     write_labels(json_object_get(alert, "labels"), j);
     json_decref(alert);
 }

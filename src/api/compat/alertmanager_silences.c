@@ -1,6 +1,7 @@
 /* Silences in the form of Alertmanager: GET /api/v2/silences and /api/v2/silence/ID. They are the silences of /alerts/silences. */
 #include "api/compat/alertmanager_silences.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 #include "api/compat/routes.h"
@@ -14,10 +15,8 @@ static void write_matcher(struct kap_json *j, struct kap_str name, struct kap_st
     kap_json_object(j);
     kap_alertmanager_text(j, "name", name);
     kap_alertmanager_text(j, "value", value);
-    kap_json_key(j, "isRegex");
-    kap_json_bool(j, is_regex);
-    kap_json_key(j, "isEqual");
-    kap_json_bool(j, true);
+    kap_json_member_bool(j, "isRegex", is_regex);
+    kap_json_member_bool(j, "isEqual", true);
     kap_json_object_end(j);
 }
 

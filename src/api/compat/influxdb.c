@@ -8,6 +8,7 @@
 #include "api/v1/resource.h"
 
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "net/influxdb/queues.h"
 #include "api/compat/routes.h"
@@ -29,18 +30,6 @@ struct listing {
     struct kap_str member;
 };
 
-static void add_text(struct kap_json *j, const char *key, struct kap_str value)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, value);
-}
-
-static void add_number(struct kap_json *j, const char *key, int64_t value)
-{
-    kap_json_key(j, key);
-    kap_json_i64(j, value);
-}
-
 static const char *state_of(const struct kap_influxdb_queue *q)
 {
     if (q->paused)
@@ -56,22 +45,22 @@ static void list_queue(void *ctx, const struct kap_influxdb_queue *q)
     if (q->came_ns)
         kap_time_rfc3339nano(&oldest, q->came_ns);
     kap_json_object(j);
-    add_text(j, "cluster", q->cluster);
-    add_text(j, "database", q->db);
-    add_text(j, "retention-policy", q->rp);
-    add_text(j, "member", l->member);
-    add_text(j, "state", kap_str(state_of(q)));
-    add_text(j, "error", q->error);
-    add_number(j, "status", q->status);
-    add_number(j, "points", q->points);
-    add_text(j, "oldest", kap_buf_str(&oldest));
-    add_number(j, "memory-bytes", (int64_t)q->memory_bytes);
-    add_number(j, "disk-bytes", (int64_t)q->disk_bytes);
-    add_number(j, "damaged-bytes", (int64_t)q->damaged_bytes);
-    add_number(j, "points-written", q->written);
-    add_number(j, "points-refused", q->refused);
-    add_number(j, "points-dropped", q->dropped);
-    add_number(j, "points-set-aside", q->aside);
+    kap_json_member_str(j, "cluster", q->cluster);
+    kap_json_member_str(j, "database", q->db);
+    kap_json_member_str(j, "retention-policy", q->rp);
+    kap_json_member_str(j, "member", l->member);
+    kap_json_member_str(j, "state", kap_str(state_of(q)));
+    kap_json_member_str(j, "error", q->error);
+    kap_json_member_i64(j, "status", q->status);
+    kap_json_member_i64(j, "points", q->points);
+    kap_json_member_str(j, "oldest", kap_buf_str(&oldest));
+    kap_json_member_i64(j, "memory-bytes", (int64_t)q->memory_bytes);
+    kap_json_member_i64(j, "disk-bytes", (int64_t)q->disk_bytes);
+    kap_json_member_i64(j, "damaged-bytes", (int64_t)q->damaged_bytes);
+    kap_json_member_i64(j, "points-written", q->written);
+    kap_json_member_i64(j, "points-refused", q->refused);
+    kap_json_member_i64(j, "points-dropped", q->dropped);
+    kap_json_member_i64(j, "points-set-aside", q->aside);
     kap_json_object_end(j);
 }
 

@@ -2,6 +2,7 @@
  * /api/v1/alerts, /api/v1/status/buildinfo; and /api/v1/query, as far as its test of a data source goes. */
 #include "api/compat/alertmanager.h"
 
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/number.h"
@@ -13,8 +14,7 @@ static void begin(struct kap_request *rq, struct kap_json *j)
 {
     kap_reply_json(rq, j);
     kap_json_object(j);
-    kap_json_key(j, "status");
-    kap_json_cstr(j, "success");
+    kap_json_member_cstr(j, "status", "success");
     kap_json_key(j, "data");
 }
 
@@ -43,8 +43,7 @@ static void write_alert(void *ctx, const struct kap_event *ev)
     write_text(j, KAP_STR("summary"), ev->message);
     kap_json_object_end(j);
     write_text(j, KAP_STR("state"), KAP_STR("firing"));
-    kap_json_key(j, "activeAt");
-    kap_json_time(j, ev->time_ns - ev->duration_ns);
+    kap_json_member_time(j, "activeAt", ev->time_ns - ev->duration_ns);
     write_text(j, KAP_STR("value"), KAP_STR(""));
     kap_json_object_end(j);
 }
@@ -99,12 +98,9 @@ static void write_rule(void *ctx, struct kap_str task)
     write_text(j, KAP_STR("query"), KAP_STR(""));
     write_text(j, KAP_STR("state"), rule ? KAP_STR("firing") : KAP_STR("inactive"));
     write_text(j, KAP_STR("health"), KAP_STR("ok"));
-    kap_json_key(j, "duration");
-    kap_json_i64(j, 0);
-    kap_json_key(j, "evaluationTime");
-    kap_json_i64(j, 0);
-    kap_json_key(j, "lastEvaluation");
-    kap_json_time(j, r->now_ns);
+    kap_json_member_i64(j, "duration", 0);
+    kap_json_member_i64(j, "evaluationTime", 0);
+    kap_json_member_time(j, "lastEvaluation", r->now_ns);
     static const char *const empty[] = { "labels", "annotations" };
     for (size_t i = 0; i < KAP_COUNT(empty); i++) {
         kap_json_key(j, empty[i]);
@@ -132,8 +128,7 @@ static void show_rules(void *ctx, struct kap_request *rq)
     kap_json_object(&j);
     write_text(&j, KAP_STR("name"), KAP_STR("tasks"));
     write_text(&j, KAP_STR("file"), KAP_STR("kapacitor")); /* Grafana's heading */
-    kap_json_key(&j, "interval");
-    kap_json_i64(&j, 0);
+    kap_json_member_i64(&j, "interval", 0);
     kap_json_key(&j, "rules");
     kap_json_array(&j);
     kap_tasks_each_running(api->tasks, write_rule, &r);

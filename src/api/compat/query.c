@@ -3,6 +3,7 @@
 #include "api/v1/resource.h"
 #include "api/v1/write.h"
 
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "stream/engine/engine.h"
@@ -86,8 +87,7 @@ static void begin_series(struct kap_json *j, const char *name, const char *const
     kap_json_array(j);
     kap_json_object(j);
     if (*name) {
-        kap_json_key(j, "name");
-        kap_json_cstr(j, name);
+        kap_json_member_cstr(j, "name", name);
     }
     kap_json_key(j, "columns");
     kap_json_array(j);
@@ -168,8 +168,7 @@ static void write_result(const struct kap_api *api, struct kap_json *j, struct k
                          int64_t id)
 {
     kap_json_object(j);
-    kap_json_key(j, "statement_id");
-    kap_json_i64(j, id);
+    kap_json_member_i64(j, "statement_id", id);
     const bool makes = creates(statement), shows = take_word(&statement, "SHOW");
     if (shows && take_word(&statement, "DATABASES")) {
         write_names(api, j, "databases", KAP_STR(""));
@@ -178,9 +177,10 @@ static void write_result(const struct kap_api *api, struct kap_json *j, struct k
     } else if (shows && take_word(&statement, "RETENTION") && take_word(&statement, "POLICIES")) {
         write_policies(api, j, database_of(statement, db));
     } else if (!makes) {
-        kap_json_key(j, "error");
-        kap_json_cstr(j, "Kapacitor makes and shows databases, retention policies and measurements: ask InfluxDB for "
-                         "all else");
+        kap_json_member_cstr(
+            j, "error",
+            "Kapacitor makes and shows databases, retention policies and measurements: ask InfluxDB for "
+            "all else");
     }
     kap_json_object_end(j);
 }

@@ -3,6 +3,7 @@
  *   POST /api/v3/write_lp?db=DB&precision=auto|nanosecond..   204; errors {"error":"..","data":..} */
 #include "api/v1/write.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "api/compat/routes.h"
 
@@ -25,10 +26,8 @@ static void refuse_v2(const struct kap_api *api, struct kap_request *rq, const s
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "code");
-    kap_json_str(&j, kap_str(code_of(status)));
-    kap_json_key(&j, "message");
-    kap_json_str(&j, kap_str(why));
+    kap_json_member_str(&j, "code", kap_str(code_of(status)));
+    kap_json_member_str(&j, "message", kap_str(why));
     kap_json_object_end(&j);
     kap_reply_body(rq, status, NULL);
 }
@@ -116,12 +115,9 @@ static void note_bad_line(void *ctx, size_t number, struct kap_str line, const c
 static void write_bad_line(struct kap_json *j, const struct bad_line *l)
 {
     kap_json_object(j);
-    kap_json_key(j, "original_line");
-    kap_json_str(j, l->text);
-    kap_json_key(j, "line_number");
-    kap_json_u64(j, l->number);
-    kap_json_key(j, "error_message");
-    kap_json_cstr(j, l->why);
+    kap_json_member_str(j, "original_line", l->text);
+    kap_json_member_u64(j, "line_number", l->number);
+    kap_json_member_cstr(j, "error_message", l->why);
     kap_json_object_end(j);
 }
 
@@ -132,8 +128,7 @@ static void answer_partly_v3(struct kap_request *rq, void *ctx, const char *why)
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "error");
-    kap_json_cstr(&j, "partial write of line protocol occurred");
+    kap_json_member_cstr(&j, "error", "partial write of line protocol occurred");
     kap_json_key(&j, "data");
     kap_json_array(&j);
     for (const struct bad_line *l = bad->first; l; l = l->next)
@@ -154,8 +149,7 @@ static void refuse_v3(const struct kap_api *api, struct kap_request *rq, const s
     }
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "error");
-    kap_json_str(&j, kap_str(why));
+    kap_json_member_str(&j, "error", kap_str(why));
     if (bad->first && status == 400) {
         kap_json_key(&j, "data");
         write_bad_line(&j, bad->first);

@@ -1,6 +1,7 @@
 /* /ping, /health, /ready, /loglevel and other small ones. */
 #include "api/v1/resource.h"
 #include "base/activity.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/version.h"
@@ -31,17 +32,12 @@ static void health(void *ctx, struct kap_request *rq)
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "name");
-    kap_json_cstr(&j, "kapacitor");
-    kap_json_key(&j, "message");
-    kap_json_cstr(&j, why ? why : "the server answers");
-    kap_json_key(&j, "status");
-    kap_json_cstr(&j, why ? "fail" : "pass");
-    kap_json_key(&j, "version");
-    kap_json_cstr(&j, KAP_VERSION);
+    kap_json_member_cstr(&j, "name", "kapacitor");
+    kap_json_member_cstr(&j, "message", why ? why : "the server answers");
+    kap_json_member_cstr(&j, "status", why ? "fail" : "pass");
+    kap_json_member_cstr(&j, "version", KAP_VERSION);
     if (cluster && cluster->rpc_port) { /* members are added by the RPC port, and users often type this one instead */
-        kap_json_key(&j, "rpc-port");
-        kap_json_i64(&j, cluster->rpc_port(cluster->ctx));
+        kap_json_member_i64(&j, "rpc-port", cluster->rpc_port(cluster->ctx));
     }
     kap_json_object_end(&j);
     kap_reply_body(rq, why ? 503 : 200, NULL);
@@ -67,11 +63,9 @@ static void ready(void *ctx, struct kap_request *rq)
         why = "tasks wait for their state";
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "status");
-    kap_json_cstr(&j, why ? "not ready" : "ready");
+    kap_json_member_cstr(&j, "status", why ? "not ready" : "ready");
     if (full || why) {
-        kap_json_key(&j, "message");
-        kap_json_cstr(&j, why ? why : disk.p);
+        kap_json_member_cstr(&j, "message", why ? why : disk.p);
     }
     kap_json_object_end(&j);
     kap_reply_body(rq, why ? 503 : 200, NULL);

@@ -5,6 +5,7 @@
  *   DELETE /cluster/members/ID    204; with ?report=true the member as it was listed, with "heard": whether it knows of its
  *                                 removal, else "why" not */
 #include "api/v1/recording.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <jansson.h>
@@ -25,8 +26,7 @@ static void write_texts(struct kap_json *j, const struct kap_api_member *m)
         { "fingerprint", m->fingerprint },
     };
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        kap_json_key(j, texts[i].key);
-        kap_json_str(j, texts[i].value);
+        kap_json_member_str(j, texts[i].key, texts[i].value);
     }
 }
 
@@ -41,12 +41,9 @@ static void write_observer(void *ctx, const struct kap_api_observer *o)
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, o->name);
-    kap_json_key(j, "gossip-address");
-    kap_json_str(j, o->gossip_address);
-    kap_json_key(j, "status");
-    kap_json_str(j, o->status);
+    kap_json_member_str(j, "name", o->name);
+    kap_json_member_str(j, "gossip-address", o->gossip_address);
+    kap_json_member_str(j, "status", o->status);
     kap_json_object_end(j);
 }
 
@@ -59,12 +56,9 @@ static void show_cluster(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster");
-    kap_json_key(&j, "state");
-    kap_json_cstr(&j, cluster->initialized(cluster->ctx) ? "initialized" : "uninitialized");
-    kap_json_key(&j, "cluster-id");
-    kap_json_cstr(&j, cluster_id);
-    kap_json_key(&j, "local-member-id");
-    kap_json_cstr(&j, member_id);
+    kap_json_member_cstr(&j, "state", cluster->initialized(cluster->ctx) ? "initialized" : "uninitialized");
+    kap_json_member_cstr(&j, "cluster-id", cluster_id);
+    kap_json_member_cstr(&j, "local-member-id", member_id);
     kap_json_key(&j, "members");
     kap_json_array(&j);
     cluster->members(cluster->ctx, write_member, &j);
@@ -146,8 +140,7 @@ static void make_join_token(void *ctx, struct kap_request *rq)
     cluster->join_token(cluster->ctx, token);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "join-token");
-    kap_json_cstr(&j, token);
+    kap_json_member_cstr(&j, "join-token", token);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
 }
@@ -177,10 +170,8 @@ static void remove_and_report(struct kap_request *rq, const struct kap_api_clust
         kap_reply_failure(rq, err.status, &err);
         return;
     }
-    kap_json_key(&r.j, "heard");
-    kap_json_bool(&r.j, !err.msg[0]);
-    kap_json_key(&r.j, "why");
-    kap_json_cstr(&r.j, err.msg);
+    kap_json_member_bool(&r.j, "heard", !err.msg[0]);
+    kap_json_member_cstr(&r.j, "why", err.msg);
     kap_json_object_end(&r.j);
     struct kap_json j;
     kap_reply_json(rq, &j);

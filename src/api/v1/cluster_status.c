@@ -10,6 +10,7 @@
 #include "api/v1/gather.h"
 #include "api/v1/problems.h"
 #include "api/v1/stats.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "tasks/task.h"
 
@@ -47,19 +48,16 @@ static void write_members(struct listing *l, struct kap_str name)
     kap_uuid ids[KAP_MEMBERS_MAX];
     const size_t n = l->members(l->cluster->ctx, name, ids, KAP_MEMBERS_MAX);
     kap_json_object(l->j);
-    kap_json_key(l->j, l->key);
-    kap_json_str(l->j, name);
+    kap_json_member_str(l->j, l->key, name);
     kap_json_key(l->j, l->list_key);
     kap_json_array(l->j);
     for (size_t i = 0; i < n; i++) {
         kap_json_object(l->j);
-        kap_json_key(l->j, "id");
-        kap_json_cstr(l->j, ids[i]);
+        kap_json_member_cstr(l->j, "id", ids[i]);
         for (size_t k = 0; k < l->addresses.n; k++) {
             if (!kap_str_is(l->addresses.ids[k], ids[i]))
                 continue;
-            kap_json_key(l->j, "api-address");
-            kap_json_str(l->j, l->addresses.api[k]);
+            kap_json_member_str(l->j, "api-address", l->addresses.api[k]);
         }
         kap_json_object_end(l->j);
     }
@@ -201,11 +199,9 @@ static void show_status(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     kap_json_link(&j, "link", "self", KAP_HTTP_BASE "/cluster/status");
-    kap_json_key(&j, "health");
-    kap_json_cstr(&j, json_array_size(texts) ? "degraded" : "ok");
+    kap_json_member_cstr(&j, "health", json_array_size(texts) ? "degraded" : "ok");
     api->cluster->status(api->cluster->ctx, &j);
-    kap_json_key(&j, "events-pending");
-    kap_json_i64(&j, pending.events);
+    kap_json_member_i64(&j, "events-pending", pending.events);
     write_json(&j, "handlers", json_object_get(problems, "handlers"));
     write_json(&j, "problems", texts);
     write_json(&j, "certificates", json_object_get(problems, "certificates"));

@@ -3,6 +3,7 @@
 #include "api/v1/resource.h"
 
 #include "base/data/block.h"
+#include "base/json_member.h"
 #include "stream/engine/engine.h"
 #include "net/influxdb/query.h"
 
@@ -11,12 +12,9 @@ static void write_measurement(void *ctx, struct kap_str db, struct kap_str rp, s
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
-    kap_json_key(j, "db");
-    kap_json_str(j, db);
-    kap_json_key(j, "rp");
-    kap_json_str(j, rp);
-    kap_json_key(j, "measurement");
-    kap_json_str(j, measurement);
+    kap_json_member_str(j, "db", db);
+    kap_json_member_str(j, "rp", rp);
+    kap_json_member_str(j, "measurement", measurement);
     kap_json_object_end(j);
 }
 
@@ -31,10 +29,8 @@ static enum kap_status write_keys(void *ctx, struct kap_block *b, struct kap_err
                                *kind = kap_point_field(&b->points[i], type), *key = kap_point_field(&b->points[i], tag);
         if (name && name->type == KAP_STRING) {
             kap_json_object(j);
-            kap_json_key(j, "name");
-            kap_json_str(j, name->s);
-            kap_json_key(j, "type");
-            kap_json_str(j, kind && kind->type == KAP_STRING ? kind->s : KAP_STR(""));
+            kap_json_member_str(j, "name", name->s);
+            kap_json_member_str(j, "type", kind && kind->type == KAP_STRING ? kind->s : KAP_STR(""));
             kap_json_object_end(j);
         } else if (key && key->type == KAP_STRING) {
             kap_json_str(j, key->s);

@@ -4,6 +4,7 @@
  *   POST   /cluster/databases         {"name": "telegraf", "forward": true}: 204; false switches it off
  *   DELETE /cluster/databases/NAME    204 */
 #include "api/v1/resource.h"
+#include "base/json_member.h"
 
 #include <jansson.h>
 
@@ -11,10 +12,8 @@ static void write_database(void *ctx, struct kap_str database)
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, database);
-    kap_json_key(j, "forward");
-    kap_json_bool(j, true);
+    kap_json_member_str(j, "name", database);
+    kap_json_member_bool(j, "forward", true);
     kap_json_object_end(j);
 }
 

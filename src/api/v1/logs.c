@@ -5,6 +5,7 @@
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/lock.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -126,14 +127,10 @@ static void json_line(struct kap_buf *out, enum kap_log_level level, int64_t tim
     kap_time_format(&time, time_ns, KAP_STR("2006-01-02T15:04:05.000Z07:00"));
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_key(&j, "ts");
-    kap_json_str(&j, kap_buf_str(&time));
-    kap_json_key(&j, "lvl");
-    kap_json_cstr(&j, levels[level]);
-    kap_json_key(&j, "msg");
-    kap_json_cstr(&j, msg);
-    kap_json_key(&j, "service");
-    kap_json_cstr(&j, service);
+    kap_json_member_str(&j, "ts", kap_buf_str(&time));
+    kap_json_member_cstr(&j, "lvl", levels[level]);
+    kap_json_member_cstr(&j, "msg", msg);
+    kap_json_member_cstr(&j, "service", service);
     json_kvs(&j, kvs);
     kap_json_object_end(&j);
     kap_buf_addc(out, '\n');

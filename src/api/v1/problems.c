@@ -2,6 +2,7 @@
 
 #include "api/v1/ask.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
 #include "base/shadow.h"
@@ -239,12 +240,6 @@ static void name_member(json_t *handlers, const json_t *addresses, const char *i
         json_object_set_new(h, "member", address ? json_incref(address) : json_string(id));
 }
 
-static const char *text_of(const json_t *object, const char *key)
-{
-    const char *s = json_string_value(json_object_get(object, key));
-    return s ? s : "";
-}
-
 static void report_handlers(struct look *l, const json_t *handlers)
 {
     size_t i;
@@ -255,9 +250,10 @@ static void report_handlers(struct look *l, const json_t *handlers)
         KAP_AUTO_BUF struct kap_buf wait = { 0 };
         if (waiting > 0) /* 0: another member delivers them now */
             kap_buf_addf(&wait, ", %lld wait there", (long long)waiting);
-        report(l, false, "handler %s of topic %s has taken no alerts from %s since %s%s%s%s", text_of(h, "handler"),
-               text_of(h, "topic"), text_of(h, "member"), text_of(h, "since"), wait.p ? wait.p : "",
-               text_of(h, "error")[0] ? ": " : "", text_of(h, "error"));
+        report(l, false, "handler %s of topic %s has taken no alerts from %s since %s%s%s%s",
+               kap_json_get_cstr(h, "handler"), kap_json_get_cstr(h, "topic"), kap_json_get_cstr(h, "member"),
+               kap_json_get_cstr(h, "since"), wait.p ? wait.p : "", kap_json_get_cstr(h, "error")[0] ? ": " : "",
+               kap_json_get_cstr(h, "error"));
     }
 }
 
@@ -451,9 +447,9 @@ static void report_theirs(struct look *l, const json_t *answers)
         report_stopped(l, &l->missed);
     json_array_foreach((json_t *)(uintptr_t)answers, i, a)
     {
-        gather(by_text, json_object_get(a, "problems"), text_of(a, "member"));
+        gather(by_text, json_object_get(a, "problems"), kap_json_get_cstr(a, "member"));
         if (come)
-            gather(by_text, json_object_get(a, "missed"), text_of(a, "member"));
+            gather(by_text, json_object_get(a, "missed"), kap_json_get_cstr(a, "member"));
     }
     join_own(l, by_text);
     json_object_foreach(by_text, text, members) report(l, false, "at %s: %s", json_string_value(members), text);
@@ -466,7 +462,7 @@ static void add_their_warnings(json_t *warnings, const json_t *answers)
         const json_t *a = json_array_get(answers, i), *theirs = json_object_get(a, "warnings");
         for (size_t k = 0; k < json_array_size(theirs); k++)
             if (json_is_string(json_array_get(theirs, k)))
-                json_array_append_new(warnings, json_sprintf("at %s: %s", text_of(a, "member"),
+                json_array_append_new(warnings, json_sprintf("at %s: %s", kap_json_get_cstr(a, "member"),
                                                              json_string_value(json_array_get(theirs, k))));
     }
 }

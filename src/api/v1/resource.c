@@ -1,6 +1,7 @@
 #include "api/v1/resource.h"
 
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <jansson.h>
@@ -90,10 +91,8 @@ void kap_json_link(struct kap_json *j, const char *key, const char *rel, const c
 {
     kap_json_key(j, key);
     kap_json_object(j);
-    kap_json_key(j, "rel");
-    kap_json_cstr(j, rel);
-    kap_json_key(j, "href");
-    kap_json_cstr(j, href);
+    kap_json_member_cstr(j, "rel", rel);
+    kap_json_member_cstr(j, "href", href);
     kap_json_object_end(j);
 }
 

@@ -1,6 +1,7 @@
 /* /scripts: for editors. What is wrong in a TICKscript, the values that it contains, and the words of the language. */
 #include "api/v1/recording.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "lang/pipeline/graph.h"
 #include "tasks/task.h"
@@ -35,12 +36,9 @@ static void write_place(const struct checking *c, int line, int character, size_
 {
     const struct kap_str text = line_at(c->script, line);
     const size_t from = KAP_MIN((size_t)character - 1, text.n), to = KAP_MIN(from + length, text.n);
-    kap_json_key(c->j, "line");
-    kap_json_i64(c->j, line);
-    kap_json_key(c->j, "column");
-    kap_json_i64(c->j, units(kap_strn(text.p, from)) + 1);
-    kap_json_key(c->j, "length");
-    kap_json_i64(c->j, KAP_MAX(units(kap_strn(text.p + from, to - from)), 1));
+    kap_json_member_i64(c->j, "line", line);
+    kap_json_member_i64(c->j, "column", units(kap_strn(text.p, from)) + 1);
+    kap_json_member_i64(c->j, "length", KAP_MAX(units(kap_strn(text.p + from, to - from)), 1));
 }
 
 static void write_mistake(const struct checking *c, const char *message, const struct kap_tick_hint *hint)
@@ -50,15 +48,12 @@ static void write_mistake(const struct checking *c, const char *message, const s
     kap_json_object(c->j);
     if (m.line)
         write_place(c, m.line, m.character, m.length);
-    kap_json_key(c->j, "message");
-    kap_json_cstr(c->j, message);
+    kap_json_member_cstr(c->j, "message", message);
     if (hint->text[0]) {
-        kap_json_key(c->j, "hint");
-        kap_json_cstr(c->j, hint->text);
+        kap_json_member_cstr(c->j, "hint", hint->text);
     }
     if (m.correction[0]) {
-        kap_json_key(c->j, "correction");
-        kap_json_cstr(c->j, m.correction);
+        kap_json_member_cstr(c->j, "correction", m.correction);
     }
     kap_json_object_end(c->j);
 }
@@ -76,14 +71,10 @@ static void write_values(const struct checking *c, const struct kap_tick_script 
     kap_json_array(c->j);
     for (size_t i = 0; i < n; i++) {
         kap_json_object(c->j);
-        kap_json_key(c->j, v[i].level ? "level" : "name");
-        kap_json_str(c->j, v[i].level ? kap_str(v[i].level) : v[i].name);
-        kap_json_key(c->j, "label");
-        kap_json_str(c->j, v[i].label);
-        kap_json_key(c->j, "type");
-        kap_json_cstr(c->j, kap_type_name(v[i].type));
-        kap_json_key(c->j, "text");
-        kap_json_str(c->j, v[i].text);
+        kap_json_member_str(c->j, v[i].level ? "level" : "name", v[i].level ? kap_str(v[i].level) : v[i].name);
+        kap_json_member_str(c->j, "label", v[i].label);
+        kap_json_member_cstr(c->j, "type", kap_type_name(v[i].type));
+        kap_json_member_str(c->j, "text", v[i].text);
         write_place(c, v[i].line, v[i].character, v[i].text.n);
         kap_json_object_end(c->j);
     }
@@ -98,10 +89,8 @@ static void write_dbrps(struct kap_json *j, const struct kap_tick_script *script
     kap_json_array(j);
     for (size_t i = 0; i < n; i++) {
         kap_json_object(j);
-        kap_json_key(j, "db");
-        kap_json_str(j, dbrps[i].db);
-        kap_json_key(j, "rp");
-        kap_json_str(j, dbrps[i].rp);
+        kap_json_member_str(j, "db", dbrps[i].db);
+        kap_json_member_str(j, "rp", dbrps[i].rp);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);

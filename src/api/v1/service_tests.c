@@ -6,6 +6,7 @@
 #include "alerts/state/topics.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/config.h"
 #include "net/influxdb/influxdb.h"
@@ -164,8 +165,7 @@ static void show_service(struct kap_json *j, const struct kap_api *api, const ch
     kap_buf_addf(&href, KAP_HTTP_BASE "/service-tests/%s", name);
     kap_json_object(j);
     kap_json_link(j, "link", "self", href.p);
-    kap_json_key(j, "name");
-    kap_json_cstr(j, name);
+    kap_json_member_cstr(j, "name", name);
     kap_json_key(j, "options");
     show_options(j, api, name);
     kap_json_object_end(j);
@@ -464,10 +464,8 @@ static void test(void *ctx, struct kap_request *rq)
     json_decref(options);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "success");
-    kap_json_bool(&j, st == KAP_OK);
-    kap_json_key(&j, "message");
-    kap_json_cstr(&j, st == KAP_OK ? "" : err.msg);
+    kap_json_member_bool(&j, "success", st == KAP_OK);
+    kap_json_member_cstr(&j, "message", st == KAP_OK ? "" : err.msg);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
 }

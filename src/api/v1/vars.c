@@ -2,6 +2,7 @@
 #include "api/v1/resource.h"
 #include "api/v1/stats.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "tasks/task.h"
@@ -19,13 +20,11 @@ static void put_begin(void *ctx, const char *name, const char *const *tags)
     kap_buf_addf(&key, "%s-%zu", name, v->n++);
     kap_json_keyn(v->j, kap_buf_str(&key));
     kap_json_object(v->j);
-    kap_json_key(v->j, "name");
-    kap_json_cstr(v->j, name);
+    kap_json_member_cstr(v->j, "name", name);
     kap_json_key(v->j, "tags");
     kap_json_object(v->j);
     for (; *tags; tags += 2) {
-        kap_json_key(v->j, tags[0]);
-        kap_json_cstr(v->j, tags[1]);
+        kap_json_member_cstr(v->j, tags[0], tags[1]);
     }
     kap_json_object_end(v->j);
     kap_json_key(v->j, "values");
@@ -35,8 +34,7 @@ static void put_begin(void *ctx, const char *name, const char *const *tags)
 static void put_value(void *ctx, const char *name, int64_t value)
 {
     const struct vars *v = ctx;
-    kap_json_key(v->j, name);
-    kap_json_i64(v->j, value);
+    kap_json_member_i64(v->j, name, value);
 }
 
 static void put_real(void *ctx, const char *name, double value)
@@ -52,8 +50,7 @@ static void put_time(void *ctx, const char *name, int64_t ns)
     const struct vars *v = ctx;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_duration_format_go(&text, ns);
-    kap_json_key(v->j, name);
-    kap_json_str(v->j, kap_buf_str(&text));
+    kap_json_member_str(v->j, name, kap_buf_str(&text));
 }
 
 static void put_end(void *ctx)
@@ -92,22 +89,14 @@ static void write_texts(const struct kap_api *api, struct kap_json *j)
         { "version", KAP_HTTP_VERSION }, { "platform", "OSS" },
     };
     for (size_t i = 0; i < KAP_COUNT(texts); i++) {
-        kap_json_key(j, texts[i].key);
-        kap_json_cstr(j, texts[i].v);
+        kap_json_member_cstr(j, texts[i].key, texts[i].v);
     }
-    kap_json_key(j, "host");
-    kap_json_str(j, api->hostname);
+    kap_json_member_str(j, "host", api->hostname);
     kap_json_key(j, "cmdline");
     kap_json_array(j);
     for (const char *at = cmdline.p; at && at < cmdline.p + cmdline.n; at += strlen(at) + 1)
         kap_json_cstr(j, at);
     kap_json_array_end(j);
-}
-
-static void write_count(struct kap_json *j, const char *name, size_t n)
-{
-    kap_json_key(j, name);
-    kap_json_u64(j, n);
 }
 
 static void show_vars(void *ctx, struct kap_request *rq)
@@ -120,9 +109,9 @@ static void show_vars(void *ctx, struct kap_request *rq)
     kap_reply_json(rq, &j);
     kap_json_object(&j);
     write_texts(api, &j);
-    write_count(&j, "num_tasks", counts.tasks);
-    write_count(&j, "num_enabled_tasks", counts.enabled);
-    write_count(&j, "num_subscriptions", kap_api_subscription_count(api));
+    kap_json_member_u64(&j, "num_tasks", counts.tasks);
+    kap_json_member_u64(&j, "num_enabled_tasks", counts.enabled);
+    kap_json_member_u64(&j, "num_subscriptions", kap_api_subscription_count(api));
     write_memory(&v);
     kap_json_key(&j, "kapacitor");
     kap_json_object(&j);

@@ -1,7 +1,7 @@
 /* How the cluster looks from here: what the API shows of it beyond the list of members. */
 #include "cluster/membership/cluster_impl.h"
 #include "base/duration.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "protocol/members/keyring.h"
@@ -99,18 +99,6 @@ static size_t api_task_members(void *ctx, struct kap_str task, kap_uuid *ret, si
 
 /* --- status --- */
 
-static void write_text(struct kap_json *j, const char *key, struct kap_str value)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, value);
-}
-
-static void write_number(struct kap_json *j, const char *key, uint64_t value)
-{
-    kap_json_key(j, key);
-    kap_json_u64(j, value);
-}
-
 static const char *rpc_security(const struct kap_cluster *c)
 {
     return !c->tls ? "none" : kap_tls_key(c->tls).n ? "keys" : "ca";
@@ -129,15 +117,14 @@ static void write_member(struct look *l, size_t i)
     if (i != 0)
         kap_rpc_net_version(c->rpc, kap_str(m->id), &v);
     kap_json_object(l->j);
-    write_text(l->j, "id", kap_str(m->id));
-    write_text(l->j, "rpc-address", m->rpc_address);
-    write_text(l->j, "api-address", m->api_address);
-    write_text(l->j, "status", kap_str(i == 0 ? "alive" : kap_cluster_status_of(c, m)));
-    kap_json_key(l->j, "linked");
-    kap_json_bool(l->j, i == 0 || kap_rpc_net_linked(c->rpc, kap_str(m->id)));
-    write_number(l->j, "definitions-behind", i == 0 ? 0 : kap_catalog_lag(c->catalog, kap_str(m->id)));
-    write_text(l->j, "version", kap_str(v.program));
-    write_number(l->j, "protocol", v.max);
+    kap_json_member_str(l->j, "id", kap_str(m->id));
+    kap_json_member_str(l->j, "rpc-address", m->rpc_address);
+    kap_json_member_str(l->j, "api-address", m->api_address);
+    kap_json_member_str(l->j, "status", kap_str(i == 0 ? "alive" : kap_cluster_status_of(c, m)));
+    kap_json_member_bool(l->j, "linked", i == 0 || kap_rpc_net_linked(c->rpc, kap_str(m->id)));
+    kap_json_member_u64(l->j, "definitions-behind", i == 0 ? 0 : kap_catalog_lag(c->catalog, kap_str(m->id)));
+    kap_json_member_str(l->j, "version", kap_str(v.program));
+    kap_json_member_u64(l->j, "protocol", v.max);
     kap_json_object_end(l->j);
 }
 
@@ -147,16 +134,16 @@ static void status_on_loop(void *arg)
     struct kap_cluster *c = l->c;
     const struct kap_catalog_stats catalog = kap_catalog_stats(c->catalog);
     struct kap_keyring ring = { .n = 0 };
-    write_text(l->j, "state", kap_str(kap_members_initialized(c->members) ? "initialized" : "uninitialized"));
-    write_text(l->j, "cluster-id", kap_str(kap_members_cluster_id(c->members)));
-    write_text(l->j, "local-member-id", kap_str(kap_members_self(c->members)));
-    write_text(l->j, "rpc-security", kap_str(rpc_security(c)));
-    write_text(l->j, "gossip-security", kap_str(gossip_security(c)));
+    kap_json_member_str(l->j, "state", kap_str(kap_members_initialized(c->members) ? "initialized" : "uninitialized"));
+    kap_json_member_str(l->j, "cluster-id", kap_str(kap_members_cluster_id(c->members)));
+    kap_json_member_str(l->j, "local-member-id", kap_str(kap_members_self(c->members)));
+    kap_json_member_str(l->j, "rpc-security", kap_str(rpc_security(c)));
+    kap_json_member_str(l->j, "gossip-security", kap_str(gossip_security(c)));
     if (c->own_ring && kap_keyring_get(c->catalog, &ring))
-        write_text(l->j, "gossip-key-stage", kap_str(kap_keyring_stage_name(ring.stage)));
-    write_number(l->j, "gossip-health", kap_swim_stats(kap_gossip_core(c->gossip)).health);
-    write_number(l->j, "definitions", catalog.entries);
-    write_number(l->j, "definitions-unstored", catalog.unstored);
+        kap_json_member_str(l->j, "gossip-key-stage", kap_str(kap_keyring_stage_name(ring.stage)));
+    kap_json_member_u64(l->j, "gossip-health", kap_swim_stats(kap_gossip_core(c->gossip)).health);
+    kap_json_member_u64(l->j, "definitions", catalog.entries);
+    kap_json_member_u64(l->j, "definitions-unstored", catalog.unstored);
     kap_json_key(l->j, "members");
     kap_json_array(l->j);
     size_t order[KAP_MEMBERS_MAX];
@@ -391,10 +378,10 @@ static void keys_on_loop(void *arg)
     struct kap_keyring ring = { .n = 0 };
     const struct kap_seal *seal = kap_gossip_seal(c->gossip);
     kap_keyring_get(c->catalog, &ring);
-    write_text(l->j, "cluster-id", kap_str(kap_members_cluster_id(c->members)));
-    write_text(l->j, "gossip-address", kap_buf_str(&c->gossip_address));
-    write_text(l->j, "gossip-security", kap_str(gossip_security(c)));
-    write_text(l->j, "stage", kap_str(kap_keyring_stage_name(ring.stage)));
+    kap_json_member_str(l->j, "cluster-id", kap_str(kap_members_cluster_id(c->members)));
+    kap_json_member_str(l->j, "gossip-address", kap_buf_str(&c->gossip_address));
+    kap_json_member_str(l->j, "gossip-security", kap_str(gossip_security(c)));
+    kap_json_member_str(l->j, "stage", kap_str(kap_keyring_stage_name(ring.stage)));
     kap_json_key(l->j, "keys"); /* the first one seals */
     kap_json_array(l->j);
     for (size_t i = 0; i < (c->own_ring ? ring.n : seal->n_keys); i++)

@@ -1,6 +1,6 @@
 #include "config/definitions/users_impl.h"
 
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/random.h"
@@ -113,41 +113,29 @@ static void entry_write(const struct entry *e, struct kap_buf *out)
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_key(&j, "admin");
-    kap_json_bool(&j, e->admin);
-    kap_json_key(&j, "permissions");
-    kap_json_i64(&j, e->permissions & (unsigned)~(KAP_PERMIT_EXEC | KAP_PERMIT_FILES));
-    kap_json_key(&j, "exec");
-    kap_json_bool(&j, (e->permissions & KAP_PERMIT_EXEC) != 0);
+    kap_json_member_bool(&j, "admin", e->admin);
+    kap_json_member_i64(&j, "permissions", e->permissions & (unsigned)~(KAP_PERMIT_EXEC | KAP_PERMIT_FILES));
+    kap_json_member_bool(&j, "exec", (e->permissions & KAP_PERMIT_EXEC) != 0);
     if (e->hash) {
-        kap_json_key(&j, "files");
-        kap_json_bool(&j, (e->permissions & KAP_PERMIT_FILES) != 0);
-        kap_json_key(&j, "hash");
-        kap_json_cstr(&j, e->hash);
+        kap_json_member_bool(&j, "files", (e->permissions & KAP_PERMIT_FILES) != 0);
+        kap_json_member_cstr(&j, "hash", e->hash);
     }
     if (e->db) {
-        kap_json_key(&j, "db");
-        kap_json_cstr(&j, e->db);
+        kap_json_member_cstr(&j, "db", e->db);
     }
     if (e->user) {
-        kap_json_key(&j, "user");
-        kap_json_cstr(&j, e->user);
-        kap_json_key(&j, "made-with");
-        kap_json_cstr(&j, e->made_with);
+        kap_json_member_cstr(&j, "user", e->user);
+        kap_json_member_cstr(&j, "made-with", e->made_with);
     }
     if (e->link_key) {
-        kap_json_key(&j, "key");
-        kap_json_cstr(&j, e->link_key);
+        kap_json_member_cstr(&j, "key", e->link_key);
     }
     if (e->taken || e->silenced) {
-        kap_json_key(&j, "taken");
-        kap_json_u64(&j, e->taken);
-        kap_json_key(&j, "silenced");
-        kap_json_u64(&j, e->silenced);
+        kap_json_member_u64(&j, "taken", e->taken);
+        kap_json_member_u64(&j, "silenced", e->silenced);
     }
     if (e->until_s) {
-        kap_json_key(&j, "until");
-        kap_json_i64(&j, e->until_s);
+        kap_json_member_i64(&j, "until", e->until_s);
     }
     kap_json_object_end(&j);
 }

@@ -1,6 +1,7 @@
 #include "lang/pipeline/json.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "lang/lambda/regex.h"
 #include "lang/pipeline/bind.h"
@@ -136,8 +137,7 @@ static void json_properties(struct kap_json *j, const struct kap_graph_node *n, 
             json_member(j, p, config);
     }
     if (handler < 0 && n->quiet) {
-        kap_json_key(j, "quiet");
-        kap_json_bool(j, true);
+        kap_json_member_bool(j, "quiet", true);
     }
     kap_json_object_end(j);
 }
@@ -148,8 +148,7 @@ static void json_handlers(struct kap_json *j, const struct kap_graph_node *n)
     kap_json_array(j);
     for (size_t i = 0; i < n->nhandlers; i++) {
         kap_json_object(j);
-        kap_json_key(j, "type");
-        kap_json_cstr(j, n->handlers[i].type->method);
+        kap_json_member_cstr(j, "type", n->handlers[i].type->method);
         json_arguments(j, n, (int)i);
         json_properties(j, n, (int)i, n->handlers[i].type->props, n->handlers[i].options);
         kap_json_object_end(j);
@@ -160,12 +159,9 @@ static void json_handlers(struct kap_json *j, const struct kap_graph_node *n)
 static void json_node(struct kap_json *j, const struct kap_graph_node *n)
 {
     kap_json_object(j);
-    kap_json_key(j, "id");
-    kap_json_i64(j, n->id);
-    kap_json_key(j, "type");
-    kap_json_cstr(j, n->type->kind);
-    kap_json_key(j, "name");
-    kap_json_cstr(j, n->name);
+    kap_json_member_i64(j, "id", n->id);
+    kap_json_member_cstr(j, "type", n->type->kind);
+    kap_json_member_cstr(j, "name", n->name);
     json_arguments(j, n, -1);
     json_properties(j, n, KAP_BIND_DATA, n->type->props, n->config);
     if (n->type->has_handlers)
@@ -187,10 +183,8 @@ void kap_graph_json(const struct kap_graph *g, struct kap_json *j)
     for (size_t i = 0; i < g->n; i++) {
         for (size_t c = 0; c < sorted[i]->nchildren; c++) {
             kap_json_object(j);
-            kap_json_key(j, "parent");
-            kap_json_i64(j, sorted[i]->id);
-            kap_json_key(j, "child");
-            kap_json_i64(j, sorted[i]->children[c]->id);
+            kap_json_member_i64(j, "parent", sorted[i]->id);
+            kap_json_member_i64(j, "child", sorted[i]->children[c]->id);
             kap_json_object_end(j);
         }
     }
@@ -208,8 +202,7 @@ void kap_graph_find_lineages(struct kap_graph *g)
         kap_buf_reset(&b);
         kap_json_init(&j, &b, false);
         kap_json_object(&j);
-        kap_json_key(&j, "type");
-        kap_json_cstr(&j, n->type->kind);
+        kap_json_member_cstr(&j, "type", n->type->kind);
         if (n->nparents <= 1) /* else the arguments are nodes, by names that may change: the parents */
             json_arguments(&j, n, -1);
         json_properties(&j, n, -1, n->type->props, n->config);

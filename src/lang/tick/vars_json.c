@@ -2,6 +2,7 @@
 #include "lang/tick/vars.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #define LIST_DEPTH 16 /* of lists in lists */
@@ -192,8 +193,7 @@ static void value_json(struct kap_json *j, const struct kap_tick_var *v, bool de
             break;
         }
         kap_json_object(j);
-        kap_json_key(j, "typeOf");
-        kap_json_cstr(j, "star");
+        kap_json_member_cstr(j, "typeOf", "star");
         kap_json_object_end(j);
         break;
     default: kap_json_str(j, v->s);
@@ -203,15 +203,13 @@ static void value_json(struct kap_json *j, const struct kap_tick_var *v, bool de
 static void var_json(struct kap_json *j, const struct kap_tick_var *v, bool declared)
 {
     kap_json_object(j);
-    kap_json_key(j, "type");
-    kap_json_cstr(j, kap_tick_type_declared(v->type));
+    kap_json_member_cstr(j, "type", kap_tick_type_declared(v->type));
     kap_json_key(j, "value");
     if (v->has_value)
         value_json(j, v, declared);
     else
         kap_json_null(j);
-    kap_json_key(j, "description");
-    kap_json_str(j, v->description);
+    kap_json_member_str(j, "description", v->description);
     kap_json_object_end(j);
 }
 

@@ -4,6 +4,7 @@
 #include "lang/lambda/functions.h"
 #include "lang/pipeline/bind.h"
 #include "lang/pipeline/handler.h"
+#include "base/json_member.h"
 
 /* Up to the first full stop before a blank. */
 static struct kap_str sentence(const char *doc)
@@ -15,12 +16,9 @@ static struct kap_str sentence(const char *doc)
 static void begin(struct kap_json *j, const char *name, const char *arguments, const char *doc)
 {
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_cstr(j, name);
-    kap_json_key(j, "arguments");
-    kap_json_cstr(j, arguments ? arguments : "()");
-    kap_json_key(j, "about");
-    kap_json_str(j, sentence(doc));
+    kap_json_member_cstr(j, "name", name);
+    kap_json_member_cstr(j, "arguments", arguments ? arguments : "()");
+    kap_json_member_str(j, "about", sentence(doc));
 }
 
 static void write_properties(struct kap_json *j, const struct kap_prop *props)
@@ -45,8 +43,7 @@ static void write_nodes(struct kap_json *j, const struct kap_node_type *const *t
             continue;
         begin(j, (*t)->name, (*t)->signature, (*t)->doc);
         if ((*t)->has_handlers) {
-            kap_json_key(j, "handlers");
-            kap_json_bool(j, true);
+            kap_json_member_bool(j, "handlers", true);
         }
         write_properties(j, (*t)->props);
         kap_json_object_end(j);

@@ -2,7 +2,7 @@
 #include "net/influxdb/internal.h"
 
 #include "base/escape.h"
-#include "base/json.h"
+#include "base/json_member.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -16,10 +16,8 @@ void kap_influxdb_bearer(struct kap_buf *b, struct kap_str username, int64_t exp
     struct kap_json j;
     kap_json_init(&j, &claims, false);
     kap_json_object(&j);
-    kap_json_key(&j, "exp");
-    kap_json_i64(&j, expires_s);
-    kap_json_key(&j, "username");
-    kap_json_str(&j, username);
+    kap_json_member_i64(&j, "exp", expires_s);
+    kap_json_member_str(&j, "username", username);
     kap_json_object_end(&j);
     const size_t from = b->n;
     kap_base64url(b, kap_str(header));

@@ -5,7 +5,7 @@
 #include "base/blocked.h"
 #include "base/duration.h"
 #include "base/http.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/shadow.h"
 #include "net/influxdb/flux.h"
@@ -263,12 +263,9 @@ static void flux_body(const struct kap_influxdb_flux *q, struct kap_buf *out)
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_key(&j, "type");
-    kap_json_cstr(&j, "flux");
-    kap_json_key(&j, "now");
-    kap_json_time(&j, q->now_ns);
-    kap_json_key(&j, "query");
-    kap_json_str(&j, q->text);
+    kap_json_member_cstr(&j, "type", "flux");
+    kap_json_member_time(&j, "now", q->now_ns);
+    kap_json_member_str(&j, "query", q->text);
     kap_json_key(&j, "dialect");
     kap_json_object(&j);
     kap_json_key(&j, "annotations");
@@ -276,10 +273,8 @@ static void flux_body(const struct kap_influxdb_flux *q, struct kap_buf *out)
     for (size_t i = 0; i < KAP_COUNT(annotations); i++)
         kap_json_cstr(&j, annotations[i]);
     kap_json_array_end(&j);
-    kap_json_key(&j, "delimiter");
-    kap_json_cstr(&j, ",");
-    kap_json_key(&j, "header");
-    kap_json_bool(&j, true);
+    kap_json_member_cstr(&j, "delimiter", ",");
+    kap_json_member_bool(&j, "header", true);
     kap_json_object_end(&j);
     kap_json_object_end(&j);
 }

@@ -3,6 +3,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/notify/sent.h"
 #include "alerts/oncall/source.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "lang/pipeline/bind.h"
 #include "lang/tick/secrets.h"
@@ -47,11 +48,6 @@ void kap_audit_redact(struct kap_str text, struct kap_buf *out)
 
 /* --- options --- */
 
-static struct kap_str text_of(const json_t *v)
-{
-    return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
-}
-
 /* A table keeps its keys. */
 static void hide_member(json_t *object, const char *key)
 {
@@ -81,7 +77,7 @@ static void hide_handler(json_t *handler)
     json_object_foreach(handler, key, v)
     {
         for (const struct kap_handler_type *const *t = kap_handler_types; *t && strcasecmp(key, "kind") == 0; t++)
-            type = kap_str_is(text_of(v), (*t)->kind) ? *t : type;
+            type = kap_str_is(kap_json_text(v), (*t)->kind) ? *t : type;
     }
     json_object_foreach(handler, key, v)
     {
@@ -106,7 +102,7 @@ static void hide_section(const struct kap_config *config, struct kap_str id, jso
 static void hide_calendar(json_t *schedule)
 {
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    const struct kap_str calendar = text_of(json_object_get(schedule, "calendar"));
+    const struct kap_str calendar = kap_json_get_str(schedule, "calendar");
     if (!oncall_is_url(calendar))
         return;
     kap_calendar_source_hide(calendar, &shown);
@@ -127,10 +123,10 @@ static void hide_scripts(json_t *versions[2])
     const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
     struct kap_map *secret_vars = kap_map_new();
     KAP_AUTO_BUF struct kap_buf shown = { 0 };
-    kap_tick_hide_secrets(text_of(json_object_get(versions[1], "script")), &registry, secret_vars, &shown);
+    kap_tick_hide_secrets(kap_json_get_str(versions[1], "script"), &registry, secret_vars, &shown);
     for (int i = 0; i < 2; i++) {
         kap_buf_reset(&shown);
-        kap_tick_hide_secrets(text_of(json_object_get(versions[i], "script")), &registry, secret_vars, &shown);
+        kap_tick_hide_secrets(kap_json_get_str(versions[i], "script"), &registry, secret_vars, &shown);
         if (shown.n)
             json_object_set_new(versions[i], "script", json_stringn_nocheck(shown.p, shown.n));
     }
