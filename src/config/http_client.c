@@ -3,6 +3,7 @@
 #include "base/buf.h"
 #include "base/blocked.h"
 #include "base/http.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #define REASON_BYTES ((size_t)200)
@@ -115,18 +116,13 @@ static enum kap_status read_json(struct kap_str body, json_t **ret, struct kap_e
     return *ret ? KAP_OK : kap_fail(err, KAP_EINVAL, "the response is no JSON: %s", why.text);
 }
 
-struct kap_str kap_input_text(const json_t *object, const char *key)
-{
-    const json_t *v = json_object_get(object, key);
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
-
 /* {"message": ".."}, nested as at Google and Azure, OAuth's {"error": "..", "error_description": ".."}, or plain text. */
 static struct kap_str reason_of(const json_t *answer, struct kap_str body)
 {
-    const struct kap_str reasons[] = { kap_input_text(answer, "message"),
-                                       kap_input_text(json_object_get(answer, "error"), "message"),
-                                       kap_input_text(answer, "error_description"), kap_input_text(answer, "error") };
+    const struct kap_str reasons[] = { kap_json_get_str(answer, "message"),
+                                       kap_json_get_str(json_object_get(answer, "error"), "message"),
+                                       kap_json_get_str(answer, "error_description"),
+                                       kap_json_get_str(answer, "error") };
     for (size_t i = 0; i < KAP_COUNT(reasons); i++)
         if (reasons[i].n)
             return reasons[i];

@@ -48,7 +48,5 @@ enum kap_status kap_input_request_send(struct kap_input_request *r, int64_t time
  * KAP_ESTATE: 403, KAP_ETIMEOUT: 410, what was asked for has expired; with the reason that the answer gives. */
 enum kap_status kap_input_request_json(struct kap_input_request *r, int64_t timeout_ns, const _Atomic bool *cancel,
                                        json_t **ret, struct kap_error *err);
-/* A member of an object, borrowed from it; "": it is no string, or not there. */
-struct kap_str kap_input_text(const json_t *object, const char *key);
 
 #endif

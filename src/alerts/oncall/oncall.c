@@ -499,9 +499,11 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
     enum kap_status st = opts->definitions->each(opts->definitions->ctx, KAP_DEFINITION_ON_CALL, load_one, o, err);
     if (st == KAP_OK)
         st = oncall_calendars_start(o, err);
-    *ret = o;
-    if (st != KAP_OK)
+    if (st != KAP_OK) {
+        kap_oncall_free(o);
         return st;
+    }
+    *ret = o;
     opts->definitions->watch(opts->definitions->ctx, KAP_DEFINITION_ON_CALL, on_change, o);
     kap_topics_escalation(opts->topics, &o->escalation);
     return KAP_OK;

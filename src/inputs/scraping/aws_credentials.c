@@ -1,6 +1,7 @@
 #include "inputs/scraping/aws.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/http_client.h"
@@ -123,8 +124,8 @@ static bool from_instance(const _Atomic bool *cancel, struct kap_aws_credentials
     if (!ask_instance("GET", path.p, header, kap_buf_str(&token), cancel, &keys))
         return false;
     json_t *j = json_loadb(keys.p, keys.n, 0, NULL);
-    const bool ok = take(ret, kap_input_text(j, "AccessKeyId"), kap_input_text(j, "SecretAccessKey"),
-                         kap_input_text(j, "Token"));
+    const bool ok = take(ret, kap_json_get_str(j, "AccessKeyId"), kap_json_get_str(j, "SecretAccessKey"),
+                         kap_json_get_str(j, "Token"));
     json_decref(j);
     return ok;
 }
@@ -177,8 +178,8 @@ static enum kap_status from_container(const _Atomic bool *cancel, struct kap_aws
     kap_input_request_header(&r, "Authorization", kap_str_trim(kap_buf_str(&token)));
     if (kap_input_request_json(&r, INSTANCE_WAIT, cancel, &keys, err) != KAP_OK)
         return kap_wrap(err, "credentials of the container");
-    const bool ok = take(ret, kap_input_text(keys, "AccessKeyId"), kap_input_text(keys, "SecretAccessKey"),
-                         kap_input_text(keys, "Token"));
+    const bool ok = take(ret, kap_json_get_str(keys, "AccessKeyId"), kap_json_get_str(keys, "SecretAccessKey"),
+                         kap_json_get_str(keys, "Token"));
     json_decref(keys);
     return ok ? KAP_OK : kap_fail(err, KAP_EIO, "credentials of the container: the response has none");
 }

@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/http_client.h"
 
@@ -62,7 +63,7 @@ static enum kap_status log_in(struct look *l, struct kap_error *err)
     kap_url_escape(&form, kap_str(l->endpoint));
     kap_buf_adds(&form, "%2F.default");
     KAP_TRY(ask(l, url, kap_buf_str(&form), &answer, err));
-    kap_buf_addf(&l->bearer, "Bearer %.*s", KAP_STR_ARG(kap_input_text(answer, "access_token")));
+    kap_buf_addf(&l->bearer, "Bearer %.*s", KAP_STR_ARG(kap_json_get_str(answer, "access_token")));
     json_decref(answer);
     return KAP_OK;
 }
@@ -91,7 +92,7 @@ static enum kap_status add_interface(const struct look *l, struct kap_str id, st
     const json_t *about = json_object_get(answer, "properties");
     const json_t *first = json_array_get(json_object_get(about, "ipConfigurations"), 0);
     if (json_is_true(json_object_get(about, "primary")))
-        kap_found_add_port(ret, kap_input_text(json_object_get(first, "properties"), "privateIPAddress"),
+        kap_found_add_port(ret, kap_json_get_str(json_object_get(first, "properties"), "privateIPAddress"),
                            l->config->port);
     ret->n -= has_last_twice(ret); /* flexible scale sets are made of machines that are listed by themselves as well */
     json_decref(answer);
@@ -114,7 +115,7 @@ static enum kap_status add_all(const struct look *l, const char *path, item_fn a
         for (size_t i = 0; st == KAP_OK && i < json_array_size(items); i++)
             st = add(l, json_array_get(items, i), ret, err);
         kap_free(url);
-        const struct kap_str next = kap_input_text(answer, "nextLink");
+        const struct kap_str next = kap_json_get_str(answer, "nextLink");
         url = kap_str_has_prefix(next, kap_str(l->endpoint)) ? kap_strndup(next.p, next.n) : NULL;
         json_decref(answer);
     }
@@ -128,14 +129,14 @@ static enum kap_status add_machine(const struct look *l, const json_t *machine, 
     const json_t *network = json_object_get(json_object_get(machine, "properties"), "networkProfile");
     const json_t *interfaces = json_object_get(network, "networkInterfaces");
     for (size_t i = 0; i < json_array_size(interfaces); i++)
-        KAP_TRY(add_interface(l, kap_input_text(json_array_get(interfaces, i), "id"), ret, err));
+        KAP_TRY(add_interface(l, kap_json_get_str(json_array_get(interfaces, i), "id"), ret, err));
     return KAP_OK;
 }
 
 static enum kap_status add_scale_set(const struct look *l, const json_t *set, struct kap_found *ret,
                                      struct kap_error *err)
 {
-    KAP_AUTO_FREE char *path = kap_asprintf("%.*s/virtualMachines", KAP_STR_ARG(kap_input_text(set, "id")));
+    KAP_AUTO_FREE char *path = kap_asprintf("%.*s/virtualMachines", KAP_STR_ARG(kap_json_get_str(set, "id")));
     const enum kap_status st = add_all(l, path, add_machine, ret, err);
     return st == KAP_ENOTFOUND ? KAP_OK : st; /* it is gone since the list was made */
 }

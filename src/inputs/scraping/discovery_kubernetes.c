@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/duration.h"
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "config/http_client.h"
@@ -26,9 +27,9 @@ static void add_node(const json_t *node, struct kap_found *ret)
     for (size_t i = 0; i < KAP_COUNT(kinds); i++)
         for (size_t k = 0; k < json_array_size(addresses); k++) {
             const json_t *address = json_array_get(addresses, k);
-            if (!kap_str_is(kap_input_text(address, "type"), kinds[i]))
+            if (!kap_str_is(kap_json_get_str(address, "type"), kinds[i]))
                 continue;
-            kap_found_add_port(ret, kap_input_text(address, "address"), port);
+            kap_found_add_port(ret, kap_json_get_str(address, "address"), port);
             return;
         }
 }
@@ -36,7 +37,7 @@ static void add_node(const json_t *node, struct kap_found *ret)
 /* Each port that a container names; a pod that names none is asked at the usual one. */
 static void add_pod(const json_t *pod, struct kap_found *ret)
 {
-    const struct kap_str ip = kap_input_text(json_object_get(pod, "status"), "podIP");
+    const struct kap_str ip = kap_json_get_str(json_object_get(pod, "status"), "podIP");
     size_t i, k, before = ret->n;
     json_t *container, *port;
     json_array_foreach(at(pod, "spec", "containers"), i, container)
@@ -51,8 +52,8 @@ static void add_pod(const json_t *pod, struct kap_found *ret)
 static void add_service(const json_t *service, struct kap_found *ret)
 {
     const json_t *about = json_object_get(service, "metadata");
-    KAP_AUTO_FREE char *host = kap_asprintf("%.*s.%.*s.svc", KAP_STR_ARG(kap_input_text(about, "name")),
-                                            KAP_STR_ARG(kap_input_text(about, "namespace")));
+    KAP_AUTO_FREE char *host = kap_asprintf("%.*s.%.*s.svc", KAP_STR_ARG(kap_json_get_str(about, "name")),
+                                            KAP_STR_ARG(kap_json_get_str(about, "namespace")));
     size_t i;
     json_t *port;
     json_array_foreach(at(service, "spec", "ports"), i, port)
@@ -62,7 +63,7 @@ static void add_service(const json_t *service, struct kap_found *ret)
 static void add_addresses(const json_t *addresses, int64_t port, struct kap_found *ret)
 {
     for (size_t i = 0; i < json_array_size(addresses); i++)
-        kap_found_add_port(ret, kap_input_text(json_array_get(addresses, i), "ip"), port);
+        kap_found_add_port(ret, kap_json_get_str(json_array_get(addresses, i), "ip"), port);
 }
 
 static void add_endpoints(const json_t *endpoints, struct kap_found *ret)
@@ -149,11 +150,11 @@ static enum kap_status read_page(const struct listing *l, struct kap_buf *token,
     KAP_TRY(kap_kubernetes_call(l->k, path.p, KAP_STR(""), l->cancel, &page, err));
     json_array_foreach(json_object_get(page, "items"), i, item)
     {
-        if (!l->pod_ips || kap_map_get(l->pod_ips, kap_input_text(json_object_get(item, "status"), "podIP")))
+        if (!l->pod_ips || kap_map_get(l->pod_ips, kap_json_get_str(json_object_get(item, "status"), "podIP")))
             l->add(item, ret);
     }
     kap_buf_reset(token);
-    kap_buf_add(token, kap_input_text(json_object_get(page, "metadata"), "continue"));
+    kap_buf_add(token, kap_json_get_str(json_object_get(page, "metadata"), "continue"));
     json_decref(page);
     return KAP_OK;
 }

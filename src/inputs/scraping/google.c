@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/http_client.h"
 
@@ -34,7 +35,7 @@ static enum kap_status fetch(const struct fetch *f, const char *url, const char 
     if (form.n)
         kap_input_request_body(&r, "POST", form);
     KAP_TRY(kap_input_request_json(&r, WAIT, f->cancel, &answer, err));
-    const struct kap_str token = kap_input_text(answer, "access_token");
+    const struct kap_str token = kap_json_get_str(answer, "access_token");
     kap_buf_add(f->ret, token);
     const bool ok = token.n != 0;
     json_decref(answer);
@@ -69,10 +70,10 @@ static enum kap_status sign(struct kap_buf *token, struct kap_str private_key, s
 static enum kap_status with_service_account(const struct fetch *f, const json_t *file, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf token = { 0 }, form = { 0 };
-    const struct kap_str given = kap_input_text(file, "token_uri"), url = given.n ? given : KAP_STR(TOKEN_URL);
+    const struct kap_str given = kap_json_get_str(file, "token_uri"), url = given.n ? given : KAP_STR(TOKEN_URL);
     const json_int_t now_s = kap_clock_wall(f->clock) / KAP_S;
-    json_t *claims = json_pack("{s:s%, s:s%, s:s%, s:I, s:I}", "iss", kap_input_text(file, "client_email").p,
-                               kap_input_text(file, "client_email").n, "scope", f->scope.p, f->scope.n, "aud", url.p,
+    json_t *claims = json_pack("{s:s%, s:s%, s:s%, s:I, s:I}", "iss", kap_json_get_str(file, "client_email").p,
+                               kap_json_get_str(file, "client_email").n, "scope", f->scope.p, f->scope.n, "aud", url.p,
                                url.n, "iat", now_s, "exp", now_s + 3600);
     if (!claims)
         return kap_fail(err, KAP_EINVAL, "it has no client_email");
@@ -82,7 +83,7 @@ static enum kap_status with_service_account(const struct fetch *f, const json_t 
     kap_base64url(&token, kap_str(text));
     free(text);
     json_decref(claims);
-    KAP_TRY(sign(&token, kap_input_text(file, "private_key"), err));
+    KAP_TRY(sign(&token, kap_json_get_str(file, "private_key"), err));
     kap_buf_addf(&form, "grant_type=urn%%3Aietf%%3Aparams%%3Aoauth%%3Agrant-type%%3Ajwt-bearer&assertion=%s", token.p);
     return fetch(f, url.p, NULL, kap_buf_str(&form), err);
 }
@@ -94,9 +95,9 @@ static enum kap_status with_user(const struct fetch *f, const json_t *file, stru
     kap_buf_adds(&form, "grant_type=refresh_token");
     for (size_t i = 0; i < KAP_COUNT(names); i++) {
         kap_buf_addf(&form, "&%s=", names[i]);
-        kap_url_escape(&form, kap_input_text(file, names[i]));
+        kap_url_escape(&form, kap_json_get_str(file, names[i]));
     }
-    const struct kap_str url = kap_input_text(file, "token_uri");
+    const struct kap_str url = kap_json_get_str(file, "token_uri");
     return fetch(f, url.n ? url.p : TOKEN_URL, NULL, kap_buf_str(&form), err);
 }
 
@@ -106,7 +107,7 @@ static enum kap_status with_file(const struct fetch *f, const char *path, struct
     json_t *file = json_load_file(path, 0, &why);
     if (!file)
         return kap_fail(err, KAP_EINVAL, "%s: %s", path, why.text);
-    const bool is_service = kap_str_is(kap_input_text(file, "type"), "service_account");
+    const bool is_service = kap_str_is(kap_json_get_str(file, "type"), "service_account");
     const enum kap_status st = (is_service ? with_service_account : with_user)(f, file, err);
     json_decref(file);
     return st == KAP_OK ? KAP_OK : kap_wrap(err, "%s", path);

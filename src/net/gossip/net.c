@@ -805,10 +805,3 @@ void kap_gossip_recheck(struct kap_gossip_net *net)
     kap_swim_recheck(net->core, now_of(net));
     rearm(net);
 }
-
-enum kap_status kap_gossip_forget(struct kap_gossip_net *net, const char *name, struct kap_error *err)
-{
-    const enum kap_status status = kap_swim_forget(net->core, name, now_of(net), err);
-    rearm(net);
-    return status;
-}

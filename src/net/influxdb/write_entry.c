@@ -114,11 +114,3 @@ void kap_write_entries_free(struct kap_write_entries *l)
     while (l->first)
         kap_write_entry_free(kap_write_entries_take(l));
 }
-
-struct kap_write_range kap_write_entries_range(const struct kap_write_entries *l)
-{
-    struct kap_write_range r = { 0 };
-    for (const struct kap_write_entry *e = l->first; e; e = e->next)
-        kap_write_range_add(&r, &e->range);
-    return r;
-}

@@ -50,6 +50,5 @@ struct kap_write_entry *kap_write_entries_take(struct kap_write_entries *l); /* 
 /* `from` goes in front of `to`, and is empty then. */
 void kap_write_entries_prepend(struct kap_write_entries *from, struct kap_write_entries *to);
 void kap_write_entries_free(struct kap_write_entries *l);
-struct kap_write_range kap_write_entries_range(const struct kap_write_entries *l);
 
 #endif
