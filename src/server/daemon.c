@@ -462,7 +462,9 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Also after a start that failed half-way: each part may be missing. */
+/* Also after a start that failed half-way: each part may be missing. There are three phases. What uses tasks ends first,
+ * then tasks and workers, then their outputs. Next the parts on the loop close their handles, and the loop runs until it
+ * has none. Only then are these parts freed, because the last callbacks of one may use another. */
 static void close_all(struct kap_daemon *d)
 {
     kap_daemon_stop_step(d, "inputs and calendars");
