@@ -196,8 +196,9 @@ class Damage(unittest.TestCase):
     def test_files(self):
         crashed, stopped = self.kinds()
         if not SOAK:
-            self.damage({kind: way for kind, way in zip(sorted(stopped - {'ids.copy', 'members', 'member.key'}),
-                                                        itertools.cycle(WAYS[1:]))})
+            journals = {kind for kind in stopped if kind.endswith('.journal')}
+            self.damage({kind: way for kinds in (stopped - journals - {'ids.copy', 'members', 'member.key'}, journals)
+                         for kind, way in zip(sorted(kinds), itertools.cycle(WAYS[1:]))})
             self.crash_with({'catalog.db-wal'})
             self.damage({'catalog.db-wal': sixteen_bytes, 'alert.db-redo1': zeros_at_the_end, 'members': cut, 'ids.copy': cut})
             self.hurt.stop()
