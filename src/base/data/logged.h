@@ -8,7 +8,9 @@
  *   point   head [shape] [time] value...
  *   head    the zigzag distance from the series after the previous point's << 2 | 2 if a shape follows | 1 if a time follows
  *   time    the difference to the previous time, modulo 2^64
- *   value   8 bytes of a float; a signed number; a byte of a boolean; the bytes of a string
+ *   value   a float; a signed number; a byte of a boolean; the bytes of a string
+ *   float   its 8 bytes, the most significant first. Or KAP_LOGGED_SHORT + n and the first n of them, if the others are
+ *           zero, as in whole numbers; n = 7 stands for all 8
  *
  * A block of points depends on no other block of points, and its spans tell whether it is worth reading.
  * Numbers and bytes are those of base/data/binary.h. Ownership: the caller's. Threads: one at a time. */
@@ -20,6 +22,7 @@
 struct kap_reader; /* base/data/binary.h */
 
 enum { KAP_LOGGED_TIME = 1, KAP_LOGGED_SHAPE = 2, KAP_LOGGED_SERIES_SHIFT = 2 }; /* in the head of a point */
+enum { KAP_LOGGED_SHORT = 0xf8 }; /* as the first byte of a float it would mean less than -1e269 */
 
 struct kap_logged_span { /* the points of one measurement */
     uint32_t family;

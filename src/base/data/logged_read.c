@@ -121,10 +121,27 @@ struct reading {
     int64_t time_ns;
 };
 
+static inline uint64_t get_float(struct kap_reader *in)
+{
+    uint64_t bytes = 0;
+    size_t n = sizeof bytes;
+    if (in->in.n > 0 && (uint8_t)*in->in.p >= KAP_LOGGED_SHORT) {
+        n = (size_t)kap_get_byte(in, "value") - KAP_LOGGED_SHORT;
+        n += n == 7;
+    }
+    if (in->in.n < n) {
+        kap_reader_fail(in, "value");
+        return 0;
+    }
+    (void)kap_put_bytes((char *)&bytes, in->in.p, n);
+    in->in = kap_strn(in->in.p + n, in->in.n - n);
+    return __builtin_bswap64(bytes);
+}
+
 static inline union kap_cell get_cell(struct reading *r, enum kap_type type, bool is_wanted)
 {
     switch (type) {
-    case KAP_FLOAT: return (union kap_cell){ .f = kap_get_f64(&r->in, "value") };
+    case KAP_FLOAT: return (union kap_cell){ .i = (int64_t)get_float(&r->in) };
     case KAP_BOOL: return (union kap_cell){ .i = kap_get_byte(&r->in, "value") != 0 };
     case KAP_STRING: {
         const struct kap_str s = kap_get_bytes(&r->in, "value");

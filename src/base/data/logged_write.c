@@ -32,7 +32,11 @@ struct run { /* neighbouring points with one family and shape */
     uint64_t family_hash;
     uint32_t family, shape;
     bool has_strings;
+    bool only_numbers; /* and their values are in cells */
+    uint64_t floats;   /* then: a bit for each field that is a float */
 };
+
+enum { USUAL_AT_A_TIME = 256 };
 
 /* --- the dictionary --- */
 
@@ -111,9 +115,13 @@ static void name_shape(struct kap_logged_writer *w, const struct kap_line_shape 
 {
     bool is_new;
     uint64_t hash = run->family_hash;
+    run->only_numbers = !shape->whole;
     for (uint32_t k = 0; k < shape->n; k++) {
-        hash = mix(hash, shape->fields[k].key->hash + shape->fields[k].v.type);
-        run->has_strings |= shape->fields[k].v.type == KAP_STRING;
+        const enum kap_type type = shape->fields[k].v.type;
+        hash = mix(hash, shape->fields[k].key->hash + type);
+        run->has_strings |= type == KAP_STRING;
+        run->only_numbers &= type == KAP_FLOAT || type == KAP_INT;
+        run->floats |= type == KAP_FLOAT && run->only_numbers ? UINT64_C(1) << k : 0;
     }
     run->shape = number_of(&w->shapes, hash, &is_new);
     if (!is_new)
@@ -162,10 +170,24 @@ static size_t string_bytes(const struct kap_line_batch *b, const struct kap_line
     return n;
 }
 
+/* Writes up to 9 bytes, also where the float takes fewer. */
+static inline char *put_float(char *to, uint64_t bits)
+{
+    const uint64_t bytes = __builtin_bswap64(bits);
+    const unsigned n = bits ? 8 - (unsigned)__builtin_ctzll(bits) / 8 : 0;
+    if (n >= 7 && (uint8_t)bytes < KAP_LOGGED_SHORT) {
+        memcpy(to, &bytes, sizeof bytes);
+        return to + sizeof bytes;
+    }
+    *to = (char)(KAP_LOGGED_SHORT + KAP_MIN(n, 7U));
+    memcpy(to + 1, &bytes, sizeof bytes);
+    return to + 1 + (n < 7 ? n : 8);
+}
+
 static inline char *put_cell(char *to, enum kap_type type, union kap_cell c)
 {
     switch (type) {
-    case KAP_FLOAT: memcpy(to, &c.f, sizeof c.f); return to + sizeof c.f;
+    case KAP_FLOAT: return put_float(to, (uint64_t)c.i);
     case KAP_STRING: return kap_put_str(to, *c.s);
     case KAP_BOOL: *to = (char)(c.i != 0); return to + 1;
     default: return kap_put_i64(to, c.i);
@@ -190,6 +212,35 @@ static struct kap_logged_span *span_of(struct kap_logged_writer *w, uint32_t fam
         w->spans[f->span] = (struct kap_logged_span){ family, 0, INT64_MAX, INT64_MIN };
     }
     return &w->spans[f->span];
+}
+
+/* The usual points after the i-th: each is of the series after the previous one's, with the same time and shape.
+ * Returns their number. */
+static size_t put_usual_points(struct kap_logged_writer *w, const struct kap_line_batch *b, size_t i,
+                               const struct run *run)
+{
+    const struct kap_line_point *const first = b->points + i + 1, *p = first; /* copies, to be kept in registers */
+    const struct kap_line_shape *shape = first[-1].shape;
+    const struct kap_family *family = first[-1].series->family;
+    const size_t most = KAP_MIN(KAP_MIN(b->n - i - 1, w->series.n - w->next_series), (size_t)USUAL_AT_A_TIME);
+    const uint64_t *hashes = w->series.hashes + w->next_series, family_hash = run->family_hash, floats = run->floats;
+    const union kap_cell *cells = b->cells;
+    const int64_t time_ns = w->time_ns;
+    const uint32_t nfields = shape->n;
+    if (most == 0 || p->shape != shape || p->time_ns != time_ns)
+        return 0;
+    char *to = kap_buf_reserve(&w->points, most * (1 + (size_t)nfields * KAP_U64_BYTES));
+    for (; p < first + most && p->shape == shape && p->time_ns == time_ns && p->series->family == family &&
+           *hashes == family_hash + kap_series_tags(p->series)->hash;
+         p++, hashes++) {
+        const union kap_cell *values = cells + p->first;
+        *to++ = 0;
+        for (uint32_t k = 0; k < nfields; k++)
+            to = floats >> k & 1 ? put_float(to, (uint64_t)values[k].i) : kap_put_i64(to, values[k].i);
+    }
+    w->points.n = (size_t)(to - w->points.p);
+    w->next_series += (size_t)(p - first);
+    return (size_t)(p - first);
 }
 
 /* Writes the points from the i-th on that have its family and shape. Returns the index after them. */
@@ -222,6 +273,7 @@ static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *
             span->newest_ns = KAP_MAX(span->newest_ns, p->time_ns);
         }
         w->points.n = (size_t)(put_values(to, b, p) - w->points.p);
+        i += run.only_numbers ? put_usual_points(w, b, i, &run) : 0;
     }
     span->points += i - first;
     return i;

@@ -13,7 +13,7 @@
 
 enum {
     KAP_INPUT_LOG_POINTS_A_SECOND = 200000, /* while the input is above this average, none is logged.. */
-    KAP_INPUT_LOG_BURST_POINTS = 2000000,   /* ..except for a burst of this size */
+    KAP_INPUT_LOG_BURST_POINTS = 1500000,   /* ..except for a burst of this size */
 };
 
 struct kap_input_log;

@@ -122,7 +122,9 @@ static void random_line(struct kap_random *r, struct kap_buf *out)
     const uint64_t n = kap_random_below(r, 30) ? 1 + kap_random_below(r, 3) : KAP_LINE_FIELDS + kap_random_below(r, 3);
     for (uint64_t k = 0; k < n; k++)
         kap_buf_addf(out, "%sf%d=%s", k ? "," : "", (int)k,
-                     ONE_OF(r, "1", "-0.25", "1e300", "7i", "-9223372036854775808i", "t", "f", "\"\"", "\"x \\\" y\""));
+                     ONE_OF(r, "1", "-0.25", "1e300", "0", "-0", "0.1", "-1e300", "-1.7976931348623157e308",
+                            "1099511627777", "35184372088833", "7i", "-9223372036854775808i", "t", "f", "\"\"",
+                            "\"x \\\" y\""));
     kap_buf_addf(out, " %s\n", ONE_OF(r, "0", "5", "6", "-9223372036854775806", "9223372036854775806"));
 }
 
@@ -147,6 +149,25 @@ static void check_round_trip(struct kap_random *r)
 TEST(random_points_come_back_in_their_order)
 {
     for_seeds(10, check_round_trip);
+}
+
+/* Agents write the same series again and again, which takes another path. */
+TEST(repeated_series_come_back)
+{
+    KAP_AUTO_BUF struct kap_buf lines = { 0 }, all = { 0 };
+    struct writer w;
+    open_log(&w, 1 << 30, 0);
+    for (int step = 0; step < 4; step++)
+        for (int i = 0; i < 700; i++)
+            if (step < 3 || i % 50)
+                kap_buf_addf(&lines, "%c,h=%d v=%d.%d,n=%di %d\n", i < 600 ? 'a' : 'b', i % 600, i, step, -i * step,
+                             step + (i == 333));
+    for (int i = 0; i < 2; i++) {
+        add(&w, lines.p);
+        write_lines(&w.batch, &all);
+    }
+    has(all.p);
+    close_log(&w);
 }
 
 /* The checksum keeps damage from the decoder, but a file may have been made by anybody. */
@@ -190,7 +211,7 @@ TEST(a_series_is_stored_once_in_a_segment)
     add(&w, "measurement,host=a-long-name-of-a-host,region=a-long-name-of-a-region a_long_name_of_a_field=1 1");
     const uint64_t first = kap_input_log_stats(w.log).bytes;
     add(&w, "measurement,region=a-long-name-of-a-region,host=a-long-name-of-a-host a_long_name_of_a_field=2 2");
-    assert_int_equal(kap_input_log_stats(w.log).bytes - first, KAP_ENTRY_HEAD_BYTES + 5 + 3 + sizeof(double));
+    assert_int_equal(kap_input_log_stats(w.log).bytes - first, KAP_ENTRY_HEAD_BYTES + 5 + 3 + 2);
     close_log(&w);
 }
 
@@ -448,6 +469,7 @@ int main(void)
 #define IN_DIR(name) cmocka_unit_test_setup_teardown(name, begin, drop_test_dir)
     const struct CMUnitTest tests[] = {
         IN_DIR(random_points_come_back_in_their_order),
+        IN_DIR(repeated_series_come_back),
         IN_DIR(changed_blocks_are_refused_or_read_within_their_bounds),
         IN_DIR(a_series_is_stored_once_in_a_segment),
         IN_DIR(entries_are_numbered_across_segments_and_starts),
