@@ -270,6 +270,8 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m);
 void kap_worker_add_task(struct kap_worker *w, struct kap_task *t);
 void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t);
 void kap_worker_forget_series(struct kap_worker *w, uint32_t id);
+/* On the worker: false if the task reads no point of the series. */
+bool kap_worker_may_feed(const struct kap_task *t, const struct kap_series *s);
 /* On the worker: gives points to one of its tasks only. */
 void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b);
 

@@ -1,5 +1,6 @@
 #include "stream/engine/recovery.h"
 
+#include "base/activity.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -26,6 +27,7 @@ struct kap_recovery {
     struct kap_series_pin *pin; /* for all records */
     struct record *v;           /* the oldest first */
     size_t n, cap, bytes;
+    uint32_t last_series_id; /* the highest one */
     int64_t unsent_ns;
     bool is_missed;                  /* see kap_recovery_of_missed() */
     size_t ndropped, dropped_points; /* the first records, which did not fit; kap_recovery_finish() removes them */
@@ -67,6 +69,8 @@ void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_b
 {
     struct record record = { .time_ns = time_ns, .source = points->points[0].series->family->source, .batch = *points };
     *points = (struct kap_line_batch){ 0 };
+    for (size_t i = 0; i < record.batch.n; i++)
+        r->last_series_id = KAP_MAX(r->last_series_id, record.batch.points[i].series_id);
     if (r->engine->received) {
         record.arrivals = KAP_ARRAY(struct kap_arrival, record.batch.n);
         kap_numbering_hash(&record.batch, record.arrivals);
@@ -197,18 +201,30 @@ static bool was_read(const struct kap_point_set *read, const struct record *reco
     return kap_point_set_has(read, kap_point_key(&p));
 }
 
+enum { UNKNOWN, WANTED, UNWANTED };
+
+/* Each task goes through all points, and most tasks read few series. `by_id` has the answers so far. */
+static inline bool reads_series(const struct kap_task *t, const struct kap_line_point *p, uint8_t *by_id)
+{
+    if (by_id[p->series_id] == UNKNOWN)
+        by_id[p->series_id] = kap_worker_may_feed(t, p->series) ? WANTED : UNWANTED;
+    return by_id[p->series_id] == WANTED;
+}
+
 static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const struct kap_held *held)
 {
     const struct kap_recovery *r = held->recovery;
+    KAP_AUTO_FREE uint8_t *by_id = KAP_ARRAY(uint8_t, (size_t)r->last_series_id + 1);
     const int64_t after_ns = KAP_MAX(held->position_ns, held->read ? kap_clock_wall(w->engine->clock) - READ_NS : 0);
     for (size_t k = 0; k < r->n; k++) {
         const struct record *record = &r->v[k];
         if (record->time_ns <= after_ns || !reads_database(t, record))
             continue;
+        kap_progress_made();
         const bool is_recent = r->v[r->n - 1].time_ns - record->time_ns < r->unsent_ns;
         t->contains.from = KAP_MIN(t->contains.from, record->first);
         for (size_t i = 0; i < record->batch.n; i++)
-            if (reads_point(t, record, i) && !(held->read && was_read(held->read, record, i)) &&
+            if (reads_series(t, &record->batch.points[i], by_id) && !(held->read && was_read(held->read, record, i)) &&
                 !feed_point(w, t, record, i, is_recent ? KAP_RECOVERY_RECENT : KAP_RECOVERY_OLD))
                 return;
     }

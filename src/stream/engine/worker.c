@@ -378,6 +378,20 @@ static void feed_branch(struct kap_worker *w, struct kap_branch *b, const struct
     branch_unref(b);
 }
 
+bool kap_worker_may_feed(const struct kap_task *t, const struct kap_series *s)
+{
+    for (size_t k = 0; k < t->nbranches; k++) {
+        struct kap_branch *b = t->branches[k];
+        struct kap_group *group = NULL;
+        if (!may_want(b, s) || wants(b, s, &group) == KAP_UNWANTED)
+            continue;
+        if (group)
+            kap_group_unref(b->shard->groups, group);
+        return true;
+    }
+    return false;
+}
+
 void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b)
 {
     for (size_t i = 0; i < b->n; i++)
