@@ -228,6 +228,8 @@ class Recovery(unittest.TestCase):
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
         owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
         other, = (m for m in self.members if m is not owner)
+        for member in self.members:
+            wait_for('it takes writes', lambda m=member: m.write('first v=1', 'd', 'r') is None)
         self.write(['m,host=a v=1 1', 'm,host=a v=1 2'])
         self.levels(sink, 1)
         wait_for('it is delivered', lambda: other.stats('kapacitor_alerts')['pending'] == 0)
