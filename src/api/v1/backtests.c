@@ -260,7 +260,7 @@ static void add_config(const struct making *m)
 
 static void copy_texts(const struct making *m)
 {
-    static const char *const keys[] = { "values", "influxdb", "refresh", "list" };
+    static const char *const keys[] = { "values", "influxdb", "refresh", "list", "curve" };
     const json_t *dbrps = json_object_get(m->body, "dbrps"), *longer = json_object_get(m->body, "long");
     for (size_t i = 0; i < KAP_COUNT(keys); i++)
         json_object_set(m->to, keys[i], json_object_get(m->body, keys[i]));
@@ -303,6 +303,6 @@ static void run_backtest(void *ctx, struct kap_request *rq)
 
 const struct kap_route kap_routes_backtests[] = {
     { "POST", "/backtests", run_backtest, KAP_FOR_API | KAP_ROUTE_NO_AUDIT | KAP_ROUTE_NO_GZIP | KAP_ROUTE_WAITS, 0,
-      NULL, "script name task vars dbrps compare values long from to influxdb refresh list" },
+      NULL, "script name task vars dbrps compare values long from to influxdb refresh list curve" },
     { 0 },
 };

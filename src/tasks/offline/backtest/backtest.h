@@ -38,8 +38,10 @@ struct kap_backtest {
     struct kap_str hostname;      /* of the server; "": "localhost" */
     const struct kap_dbrp *dbrps; /* of scripts that name none */
     size_t ndbrps;
-    struct kap_str values; /* "warn=78,80": others of a var; "": some around the first limit; "none" */
-    int64_t long_ns;       /* alerts that last as long count as long ones */
+    struct kap_str values;      /* "warn=78,80": others of a var; "": some around the first limit; "none" */
+    int64_t long_ns;            /* alerts that last as long count as long ones */
+    bool curve;                 /* the result has the values that the rule compares with its limits */
+    struct kap_str curve_group; /* only those of this group; p is NULL: those of all */
     /* Definitions of topic handlers, an array; NULL: none. */
     const json_t *handlers;
     /* The configuration of handlers, for those that are `global`; NULL: there is none. */

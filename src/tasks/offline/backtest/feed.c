@@ -60,6 +60,8 @@ enum kap_status kap_feed_start_rules(struct kap_feed *f, int64_t start_ns, struc
     f->rules = KAP_ARRAY(struct kap_rule *, f->n + 1);
     for (size_t i = 0; i < f->n; i++)
         KAP_TRY(kap_rule_new(f->b, f->quiet, f->graphs[i], task_of(f->b, i), start_ns, &f->rules[i], err));
+    if (f->b->curve)
+        kap_rule_record_curve(f->rules[0]);
     return KAP_OK;
 }
 

@@ -23,9 +23,10 @@ void kap_quiet_registry_done(struct kap_quiet_registry *q);
 
 struct kap_rule_alert {         /* from the first event that is not OK to the next one that is */
     struct kap_str id, message; /* of the highest level */
-    int64_t begin_ns, end_ns;   /* end_ns: so far */
-    enum kap_level level;       /* the highest */
-    bool open;                  /* it has not ended */
+    struct kap_str group;
+    int64_t begin_ns, end_ns; /* end_ns: so far */
+    enum kap_level level;     /* the highest */
+    bool open;                /* it has not ended */
     uint64_t notifications;
 };
 
@@ -41,6 +42,7 @@ struct kap_rule_notification { /* an event that reaches a handler */
     enum kap_level level;
 };
 
+struct kap_rule_curve; /* curve.h */
 struct kap_rule;
 struct kap_rule_result {
     uint64_t notifications, events, errors;
@@ -52,12 +54,15 @@ struct kap_rule_result {
     size_t nhandlers;
     const struct kap_rule_notification *listed; /* see kap_backtest.lists */
     size_t nlisted;
+    const struct kap_rule_curve *curve; /* NULL: there is none */
 };
 
 /* Takes a reference of the graph. */
 enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quiet_registry *q, struct kap_graph *graph,
                              struct kap_str task, int64_t start_ns, struct kap_rule **ret, struct kap_error *err);
 void kap_rule_free(struct kap_rule *r); /* NULL is fine */
+/* Records the values that the rule compares with its limits. Called before the first point. */
+void kap_rule_record_curve(struct kap_rule *r);
 enum kap_status kap_rule_point(struct kap_rule *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err);
 /* The answer for a query node, at the time of its tick. */
 enum kap_status kap_rule_block(struct kap_rule *r, const char *node, const struct kap_block *b, struct kap_error *err);

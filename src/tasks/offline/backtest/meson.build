@@ -1,6 +1,7 @@
 sources += files(
     'backtest.c',
     'compare.c',
+    'curve.c',
     'feed.c',
     'lines.c',
     'measurements.c',

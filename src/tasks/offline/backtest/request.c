@@ -69,6 +69,9 @@ enum kap_status kap_backtest_read(const json_t *tree, struct kap_backtest_reques
     KAP_TRY(read_raised(json_object_get(tree, "raised"), own, ret, err));
     ret->cluster = text(tree, "influxdb");
     ret->values = text(tree, "values");
+    const json_t *curve = json_object_get(tree, "curve");
+    ret->curve = json_is_true(curve) || json_is_string(curve);
+    ret->curve_group = json_is_string(curve) ? text(tree, "curve") : (struct kap_str){ 0 };
     ret->refresh = json_is_true(json_object_get(tree, "refresh"));
     ret->lists = json_is_true(json_object_get(tree, "list"));
     ret->has_silences = json_is_true(json_object_get(tree, "silences"));

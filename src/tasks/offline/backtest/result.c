@@ -4,6 +4,7 @@
 #include "base/gotime.h"
 #include "base/mem.h"
 #include "stream/nodes/alert_needs.h"
+#include "tasks/offline/backtest/curve.h"
 
 #define ALERTS_MAX 5000 /* listed one by one */
 
@@ -72,6 +73,7 @@ static json_t *alert_json(const struct kap_rule_alert *a, struct kap_str rule, c
 {
     json_t *alert = json_object();
     put_text(alert, "id", a->id);
+    put_text(alert, "group", a->group);
     put_text(alert, "rule", rule);
     if (change)
         json_object_set_new(alert, "change", json_string(change));
@@ -265,5 +267,8 @@ json_t *kap_outcome_json(const struct kap_outcome *o)
         put_notifications(result, &r[0]);
     put_values(result, o, &r[b->nscripts - 1]);
     put_left_out(result, f, &r[0]);
+    json_t *curve = kap_rule_curve_json(r[0].curve);
+    if (curve)
+        json_object_set_new(result, "curve", curve);
     return result;
 }

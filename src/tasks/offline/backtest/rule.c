@@ -2,6 +2,7 @@
 #include "tasks/offline/backtest/internal.h"
 
 #include "alerts/silences/inhibit.h"
+#include "tasks/offline/backtest/curve.h"
 #include "tasks/offline/backtest/messages.h"
 #include "tasks/offline/backtest/topics.h"
 #include "base/log.h"
@@ -28,6 +29,7 @@ struct kap_rule {
     struct kap_inhibitors *inhibitors;
     struct kap_rule_topics *topics;
     struct kap_rig *rig;
+    struct kap_rule_curve *curve;
     struct kap_arena *arena;
     struct kap_rule_alert *alerts;
     size_t nalerts, alerts_cap;
@@ -61,6 +63,7 @@ static struct kap_rule_alert *begin_alert(struct kap_rule *r, const struct kap_e
     KAP_GROW(r->alerts, r->alerts_cap, r->nalerts + 1);
     struct kap_rule_alert *a = &r->alerts[r->nalerts++];
     *a = (struct kap_rule_alert){ .id = kap_arena_str(r->arena, ev->id), .begin_ns = ev->time_ns, .open = true };
+    a->group = kap_arena_str(r->arena, ev->group);
     kap_map_put(r->open, a->id, (void *)(uintptr_t)r->nalerts);
     return a;
 }
@@ -314,6 +317,7 @@ void kap_rule_free(struct kap_rule *r)
     if (!r)
         return;
     kap_rig_free(r->rig);
+    kap_rule_curve_free(r->curve);
     kap_rule_topics_free(r->topics);
     kap_log_unsubscribe(r->log);
     kap_inhibitors_free(r->inhibitors);
@@ -334,6 +338,11 @@ void kap_rule_free(struct kap_rule *r)
 }
 
 /* --- data --- */
+
+void kap_rule_record_curve(struct kap_rule *r)
+{
+    r->curve = kap_rule_curve_new(r->b, r->graph, r->rig);
+}
 
 static void come_to(struct kap_rule *r, int64_t ns)
 {
@@ -440,4 +449,5 @@ void kap_rule_result(const struct kap_rule *r, struct kap_rule_result *ret)
     ret->listed = r->listed;
     ret->handlers = r->handlers;
     ret->nhandlers = r->nhandlers;
+    ret->curve = r->curve;
 }

@@ -84,6 +84,57 @@ static void put_minutes(void)
     put("minutes.txt", text.p);
 }
 
+static json_t *curve_of(const char *nodes, const char *group, const char *data)
+{
+    KAP_AUTO_FREE char *script = kap_asprintf("var limit = 90\nstream|from().groupBy('host')\n%s", nodes);
+    struct kap_backtest options = usual;
+    struct kap_error err;
+    json_t *r;
+    options.values = KAP_STR("none");
+    options.curve = true;
+    options.curve_group = group ? kap_str(group) : (struct kap_str){ 0 };
+    OK(run(options, script, NULL, data, &r, &err), &err);
+    json_t *curve = json_incref(json_object_get(r, "curve"));
+    json_decref(r);
+    return curve;
+}
+
+TEST(the_curve_has_the_values_that_are_compared_with_limits)
+{
+    put("two.txt", "cpu,host=a usage=10 1577836800\ncpu,host=b usage=30 1577836800\n"
+                   "cpu,host=a usage=50 1577836860\ncpu,host=b usage=50 1577836860\ncpu,host=a usage=0 1577836920\n");
+    json_t *c = curve_of("|alert().warn(lambda: -5 > \"usage\")\n.crit(lambda: \"usage\" > limit)", NULL, "two.txt");
+    shows(c, "limits", "[{\"line\":3,\"value\":-5.0},{\"line\":4,\"value\":90.0}]");
+    shows(c, "values", "[[1577836800,10.0,20.0,30.0],[1577836860,50.0,50.0,50.0],[1577836920,0.0,0.0,0.0]]");
+    json_decref(c);
+    c = curve_of("|stateCount(lambda: \"usage\" > limit)\n|alert().crit(lambda: \"state_count\" > 2)", "host=b",
+                 "two.txt");
+    shows(c, "limits", "[{\"line\":3,\"value\":90.0}]");
+    shows(c, "values", "[[1577836800,30.0,30.0,30.0],[1577836860,50.0,50.0,50.0]]");
+    json_decref(c);
+    c = curve_of("|window().period(2m).every(2m)|alert().crit(lambda: sigma(\"usage\") > 3)", "host=a", "two.txt");
+    shows(c, "limits", "[]");
+    shows(c, "values", "[[1577836800,10.0,10.0,10.0],[1577836860,50.0,50.0,50.0]]");
+    json_decref(c);
+    assert_null(curve_of("|alert().crit(lambda: TRUE)", NULL, "two.txt"));
+    assert_null(curve_of("|log()", NULL, "two.txt"));
+}
+
+TEST(a_long_curve_keeps_its_extremes)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (int i = 0; i < 2000; i++)
+        kap_buf_addf(&text, "cpu,host=a usage=%d %d\n", i == 1000 ? 99 : 1, 1577836800 + i);
+    put("long.txt", text.p);
+    json_t *c = curve_of("|alert().crit(lambda: \"usage\" > limit)", NULL, "long.txt");
+    const json_t *values = json_object_get(c, "values"), *peak = json_array_get(values, 250);
+    shows(c, "step", "4");
+    assert_int_equal(json_array_size(values), 500);
+    assert_int_equal(json_integer_value(json_array_get(peak, 0)), 1577837800);
+    assert_true(json_real_value(json_array_get(peak, 1)) == 1 && json_real_value(json_array_get(peak, 3)) == 99);
+    json_decref(c);
+}
+
 TEST(two_rules_are_compared)
 {
     KAP_AUTO_FREE char *new = kap_asprintf(RULE("90"), folder);
@@ -111,9 +162,11 @@ TEST(two_rules_are_compared)
     shows(r, "longest-lost", "\"1m0s\"");
     shows(r, "new", "0");
     shows(r, "alerts",
-          "[{\"begin\":\"2020-01-01T00:06:00Z\",\"change\":\"lost\",\"duration\":\"1m0s\",\"id\":\"host=b\",\"level\":"
+          "[{\"begin\":\"2020-01-01T00:06:00Z\",\"change\":\"lost\",\"duration\":\"1m0s\",\"group\":\"host=b\",\"id\":"
+          "\"host=b\",\"level\":"
           "\"WARNING\",\"message\":\"host=b is WARNING\",\"notifications\":4,\"rule\":\"old\"},"
-          "{\"begin\":\"2020-01-01T00:03:00Z\",\"duration\":\"1m0s\",\"id\":\"host=a\",\"level\":\"WARNING\","
+          "{\"begin\":\"2020-01-01T00:03:00Z\",\"duration\":\"1m0s\",\"group\":\"host=a\",\"id\":\"host=a\",\"level\":"
+          "\"WARNING\","
           "\"message\":\"host=a is WARNING\",\"notifications\":4,\"rule\":\"new\"}]");
     shows(r, "var", "\"limit\"");
     const json_t *values = json_object_get(r, "values");
@@ -377,6 +430,8 @@ static int tear_down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_curve_has_the_values_that_are_compared_with_limits),
+        cmocka_unit_test(a_long_curve_keeps_its_extremes),
         cmocka_unit_test(two_rules_are_compared),
         cmocka_unit_test(values_around_the_first_limit),
         cmocka_unit_test(topics_have_handlers_with_conditions),
