@@ -131,6 +131,27 @@ class Answers(unittest.TestCase):
         self.assertEqual(self.browser.axe(), [])
         self.assertEqual(self.state('db-1'), before)
 
+    def test_a_personal_link_needs_no_name(self):
+        self.a.post('/oncall/people', {'id': 'eva', 'contacts': [{'kind': 'ntfy', 'options': {'topic': 'eva'}}]})
+        self.a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['eva']}]})
+        script = TASK.replace("measurement('disk')", "measurement('raid')").replace("topic('disk')", "onCall('db')")
+        self.a.post('/tasks', {'id': 'raids', 'type': 'stream', 'script': script, 'status': 'enabled'})
+        for member in self.cluster.members:
+            wait_for('the task runs', lambda m=member: m.get('/tasks/raids')['executing'])
+        for member in self.cluster.members:
+            host = f'raid-{member.hostname}'
+            self.a.write(f'raid,host={host} used=96.5 {time.time_ns()}\n', db='telegraf')
+            [sent] = wait_for('the phone rings', lambda h=host: self.phone.about(h))
+            link = path_of(sent['actions'][0]['url'])
+            wait_for('the member knows the alert', lambda m=member, to=link: m.request('GET', to)[0] == 200)
+            self.browser.open(member.url + link)
+            self.browser.sees('You answer as eva.')
+            self.assertIsNone(self.browser.eval('document.querySelector("[name=by]")'))
+            self.browser.click('button.main')
+            wait_for('it is acknowledged', lambda m=member, h=host: [
+                e.get('by', {}).get('name') for e in m.get(f'/alerts/events?filter={h}')['events']] == ['eva'])
+            self.assertEqual(member.request('POST', link), (200, 'Done: acknowledged by eva.\n'))  # the button of the app
+
     def test_buttons_answer_at_once(self):
         """As the app sends them, also from the page of another site."""
         take, silence, _ = [path_of(a['url']) for a in self.alert('db-2')['actions']]

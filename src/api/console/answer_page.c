@@ -108,15 +108,26 @@ static void add_button(enum answer_action a, const char *label, bool main, struc
                  actions[a].name, label ? label : actions[a].label);
 }
 
+static void add_name(const struct answer_view *v, struct kap_str name, struct kap_buf *out)
+{
+    if (v->person.n) {
+        kap_buf_adds(out, "<p>You answer as <b>");
+        kap_html_text(out, name);
+        kap_buf_adds(out, "</b>.</p>\n");
+        return;
+    }
+    kap_buf_adds(out, "<label>Your name, for the others\n<input name=\"by\" required maxlength=\"100\" "
+                      "autocomplete=\"name\" value=\"");
+    kap_html_text(out, name);
+    kap_buf_adds(out, "\"></label>\n");
+}
+
 static void add_form(const struct answer_view *v, enum answer_action first, struct kap_str name, struct kap_buf *out)
 {
     const enum answer_action silence = v->silenced ? ANSWER_END_SILENCE : ANSWER_SILENCE;
     kap_buf_addf(out, "<form method=\"post\">\n<input type=\"hidden\" name=\"seen\" value=\"%u.%u\">\n",
                  v->answers.taken, v->answers.silenced);
-    kap_buf_adds(out, "<label>Your name, for the others\n<input name=\"by\" required maxlength=\"100\" "
-                      "autocomplete=\"name\" value=\"");
-    kap_html_text(out, name);
-    kap_buf_adds(out, "\"></label>\n");
+    add_name(v, name, out);
     if (first == ANSWER_SILENCE)
         add_button(silence, NULL, true, out);
     add_button(ANSWER_TAKE, v->by.n ? "Take it over" : NULL, first != ANSWER_SILENCE, out);

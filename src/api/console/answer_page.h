@@ -19,6 +19,7 @@ struct answer_view {
     bool silenced;     /* by a link: this page can end it */
     struct kap_answer_state answers;
     struct kap_str receiver; /* the handler that sent the link; "": not known */
+    struct kap_str person;   /* who answers, if the link was sent to a contact of a person; else "" */
     int64_t now_ns;
 };
 

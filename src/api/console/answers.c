@@ -3,6 +3,7 @@
  *
  * A request states which state of the alert its sender has seen. If the alert was answered since, the request changes nothing:
  * it is a repetition, or another user was faster. */
+#include "alerts/state/topics.h"
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
 #include "base/duration.h"
@@ -76,6 +77,7 @@ static void describe(struct visit *v, const struct alert_selection *s, const str
                                     .since_ns = a->ended_ns ? a->ended_ns : a->level_ns,
                                     .by = kap_arena_str(arena, it.by),
                                     .receiver = KAP_STR(""),
+                                    .person = KAP_STR(""),
                                     .now_ns = s->now_ns };
     for (size_t i = 0; i < a->ntold; i++)
         if (kap_answer_receiver(kap_sym_str(a->told[i].handler)) == v->link.receiver)
@@ -87,6 +89,36 @@ static void describe(struct visit *v, const struct alert_selection *s, const str
         json_object_set_new(entry, "event", json_stringn(a->id.p, a->id.n));
         json_array_append_new(v->topics, entry);
     }
+}
+
+struct receiver_search {
+    const struct visit *v;
+    struct kap_str id;
+    bool is_ambiguous;
+};
+
+static void consider_receiver(void *ctx, const struct kap_topic_receiver *r)
+{
+    struct receiver_search *s = ctx;
+    if (kap_answer_receiver(r->id) != s->v->link.receiver)
+        return;
+    s->is_ambiguous |= s->id.n && !kap_str_eq(s->id, r->id);
+    s->id = kap_arena_str(kap_request_arena(s->v->rq), r->id);
+}
+
+/* A member may not know yet who was notified, but it has the handlers and contacts of the alert. The token has only a short hash of
+ * the receiver, so it names nobody if two of them have that hash. */
+static void find_receiver(struct visit *v)
+{
+    struct receiver_search s = { v, v->view.receiver, false };
+    for (size_t i = 0; i < json_array_size(v->topics); i++) {
+        const char *topic = json_string_value(json_object_get(json_array_get(v->topics, i), "topic"));
+        kap_topics_each_receiver(v->api->topics, kap_str(topic ? topic : ""), v->view.id, consider_receiver, &s);
+    }
+    v->view.receiver = s.is_ambiguous ? KAP_STR("") : s.id;
+    const char *slash = memchr(v->view.receiver.p, '/', v->view.receiver.n); /* a contact is "ann/ntfy" */
+    if (slash)
+        v->view.person = kap_strn(v->view.receiver.p, (size_t)(slash - v->view.receiver.p));
 }
 
 /* False: the alert ended more than an hour ago. */
@@ -103,6 +135,7 @@ static bool look(struct visit *v)
     alert_select_done(&s);
     if (!found.alert)
         return false;
+    find_receiver(v);
     kap_silences_each(silences, look_for_silence, v);
     v->view.answers = kap_answer_state(v->api->users, silences, v->view.topic, v->view.id, v->view.now_ns);
     return true;
@@ -132,12 +165,14 @@ static bool open_link(struct visit *v)
     return false;
 }
 
-/* Who is logged in on this browser, or has answered with it before. */
+/* Who is logged in on this browser, else the person to whom the link was sent, else who has answered with this browser before. */
 static struct kap_str known_name(struct visit *v)
 {
     struct kap_str name;
     if (kap_session_user(v->api->users, v->rq, v->view.now_ns, &name))
         return name;
+    if (v->view.person.n)
+        return v->view.person;
     return kap_unescaped(v->rq, kap_request_cookie(v->rq, NAME_COOKIE));
 }
 
@@ -211,7 +246,7 @@ static bool is_done(const struct answer_view *v, enum answer_action what, struct
     return false;
 }
 
-/* A notification's button sends no name: then it is that of the handler. */
+/* A notification's button sends no name: if none is known, it is that of the handler. */
 static struct kap_str name_of(struct visit *v)
 {
     KAP_AUTO_BUF struct kap_buf valid = { 0 };
