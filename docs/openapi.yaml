@@ -1430,6 +1430,25 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/kinds:
+    get:
+      operationId: listHandlerKinds
+      tags: [alerts]
+      summary: List the kinds of handlers with their options, and those of their sections of the configuration.
+      responses:
+        '200':
+          description: The kinds.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [kinds]
+                properties:
+                  kinds:
+                    type: array
+                    items: {$ref: '#/components/schemas/HandlerKind'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/test/{topic}/{handler}:
     parameters:
     - {$ref: '#/components/parameters/topic'}
@@ -1787,13 +1806,22 @@ paths:
                     type: array
                     items:
                       type: object
-                      required: [id, zone, on-call, next, overrides, problems]
+                      required: [id, zone, on-call, next, steps, overrides, problems]
                       properties:
                         id: {type: string}
                         zone: {type: string}
                         on-call: {type: array, items: {type: string}}
                         next: {type: array, items: {type: string}}
                         until: {type: string, format: date-time, description: When those in "next" begin.}
+                        steps:
+                          type: array
+                          items:
+                            type: object
+                            required: [notify, names, after-seconds]
+                            properties:
+                              notify: {type: string, enum: [on-call, next, everybody, people, schedule]}
+                              names: {type: array, items: {type: string}, description: 'The people, or the other schedule.'}
+                              after-seconds: {type: number}
                         overrides:
                           type: array
                           description: Those that have not ended.
@@ -3731,6 +3759,15 @@ components:
           type: array
           items: {$ref: '#/components/schemas/Dbrp'}
         type: {type: string, enum: [stream, batch, invalid]}
+        alerts:
+          type: array
+          description: The alert nodes of a script without errors.
+          items:
+            type: object
+            required: [topic, handlers]
+            properties:
+              topic: {type: string, description: Empty if it has none.}
+              handlers: {type: integer, description: 'Number of its handlers in the script, and of global ones.'}
     Word:
       type: object
       required: [name, arguments, about]
@@ -3920,6 +3957,7 @@ components:
         influxdb: {type: string, description: The name of the InfluxDB; the default one without it.}
         refresh: {type: boolean, description: 'Read the data from InfluxDB again, not from the cache.'}
         list: {type: boolean, description: List the notifications of the rule in the result.}
+        curve: {description: 'true: the result has the values that the rule compares with its limits. The group of an alert: only its values.'}
     BacktestLine:
       type: object
       properties:
@@ -3949,7 +3987,7 @@ components:
             properties:
               name: {type: string}
               notifications: {type: integer}
-              handlers: {type: object, description: 'Notifications by handler, also of those that get none.'}
+              handlers: {type: object, additionalProperties: {type: integer}, description: 'Notifications by handler, also of those that get none.'}
               events: {type: integer}
               alerts: {type: integer}
               long: {type: integer}
@@ -3983,17 +4021,38 @@ components:
           description: 'Lost ones, then those of the rule; 5000 at most.'
           items:
             type: object
-            required: [id, rule, level, message, begin, duration, notifications]
+            required: [id, group, rule, level, message, begin, duration, notifications]
             properties:
               id: {type: string}
+              group: {type: string}
               rule: {type: string}
               change: {type: string, enum: [lost, new]}
-              level: {type: string}
+              level: {type: string, enum: [INFO, WARNING, CRITICAL]}
               message: {type: string}
               begin: {type: string, format: date-time}
               duration: {type: string}
               open: {type: boolean}
               notifications: {type: integer}
+        curve:
+          type: object
+          description: On request, if a condition of the rule reads a field with numbers.
+          required: [field, step, limits, values]
+          properties:
+            field: {type: string}
+            step: {type: integer, description: Seconds that an item of values covers.}
+            limits:
+              type: array
+              description: The numbers that the field is compared with.
+              items:
+                type: object
+                required: [value, line]
+                properties:
+                  value: {type: number}
+                  line: {type: integer, description: Of the comparison.}
+            values:
+              type: array
+              description: 'At most 600 steps with values: the time in seconds since 1970, the lowest value, the mean and the highest value.'
+              items: {type: array, items: {type: number}, minItems: 4, maxItems: 4}
         var: {type: string}
         values:
           type: array
@@ -4078,6 +4137,38 @@ components:
             level:
               type: string
               enum: [OK, INFO, WARNING, CRITICAL]
+    HandlerOption:
+      type: object
+      required: [name, type, about, secret, needed]
+      properties:
+        name: {type: string}
+        type: {type: string, enum: [string, number, bool, duration, list, map], description: 'A duration of a handler is a number of nanoseconds.'}
+        about: {type: string}
+        secret: {type: boolean, description: The API does not return its value.}
+        needed: {type: boolean, description: An enabled section must have it.}
+    HandlerKind:
+      type: object
+      required: [kind, about, testable, more-options, options]
+      properties:
+        kind: {type: string}
+        about: {type: string}
+        gone: {type: string, description: A warning that the service has ended.}
+        testable: {type: boolean, description: It can send a test message.}
+        more-options: {type: boolean, description: 'It also has options that are not listed, such as lists of objects.'}
+        options:
+          type: array
+          items: {$ref: '#/components/schemas/HandlerOption'}
+        service:
+          type: object
+          description: Its section of the configuration.
+          required: [section, options]
+          properties:
+            section: {type: string}
+            key: {type: string, description: 'Of a section with several elements: the key that has the name of each.'}
+            named-by: {type: string, description: The option of the handler that selects the element.}
+            options:
+              type: array
+              items: {$ref: '#/components/schemas/HandlerOption'}
     HandlerDefinition:
       type: object
       required: [id, kind]

@@ -27,7 +27,7 @@ static void add_time(const char *text, struct kap_buf *out)
 {
     int64_t time_ns;
     if (kap_time_parse_rfc3339(kap_str(text), &time_ns, NULL) == KAP_OK)
-        kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 15:04"));
+        kap_local_format(out, time_ns, KAP_STR("Mon 2 Jan 15:04 MST"));
 }
 
 static int list(struct kap_client *c)

@@ -31,6 +31,7 @@ void kap_api_routes(struct kap_httpd *h, const struct kap_api *api)
                                             kap_routes_oncall,
                                             kap_routes_alert_why,
                                             kap_routes_answers,
+                                            kap_routes_handler_kinds,
                                             kap_routes_handler_test,
                                             kap_routes_session,
                                             kap_routes_changes,

@@ -5,6 +5,7 @@
 #include "alerts/oncall/read.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #define CHECKED_NS (30 * 24 * KAP_HOUR)
@@ -152,6 +153,30 @@ static void overrides_json(const struct kap_oncall *o, struct kap_str schedule, 
     kap_json_array_end(j);
 }
 
+static void steps_json(const struct kap_schedule *s, struct kap_json *j)
+{
+    static const char *const names[] = { [KAP_STEP_ON_CALL] = "on-call",
+                                         [KAP_STEP_NEXT] = "next",
+                                         [KAP_STEP_EVERYBODY] = "everybody",
+                                         [KAP_STEP_PEOPLE] = "people",
+                                         [KAP_STEP_SCHEDULE] = "schedule" };
+    kap_json_key(j, "steps");
+    kap_json_array(j);
+    for (size_t i = 0; i < s->nsteps; i++) {
+        const struct kap_step *step = &s->steps[i];
+        kap_json_object(j);
+        kap_json_member_cstr(j, "notify", names[step->who]);
+        if (step->who == KAP_STEP_SCHEDULE)
+            people_json(j, "names", &step->schedule, 1);
+        else
+            people_json(j, "names", step->people.v, step->people.n);
+        kap_json_key(j, "after-seconds");
+        kap_json_f64(j, (double)step->after_ns / KAP_S);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
 static void schedule_json(const struct kap_oncall *o, const struct plan *p, int64_t now_ns, struct kap_json *j)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
@@ -169,6 +194,7 @@ static void schedule_json(const struct kap_oncall *o, const struct plan *p, int6
     people_json(j, "next", people, n);
     if (n)
         time_json(j, "until", from_ns);
+    steps_json(p->schedule, j);
     overrides_json(o, p->schedule->id, now_ns, j);
     problems_json(o, p, overrides, now_ns, j);
     kap_json_object_end(j);

@@ -204,6 +204,7 @@ static const struct kap_route routes[] = {
     { "GET", "//tasks/", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//new", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//deliveries", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
+    { "GET", "//oncall", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//cluster", page, KAP_FOR_ANYBODY | KAP_FOR_LOGIN, 0, "*" },
     { "GET", "//console/", script, KAP_FOR_ANYBODY | KAP_FOR_LOGIN | KAP_ROUTE_INLINE | KAP_ROUTE_NO_GZIP, 0 },
     { 0 },

@@ -18,6 +18,7 @@ sources += files(
     'deliveries.c',
     'explain_warnings.c',
     'figures.c',
+    'handler_kinds.c',
     'handler_test.c',
     'history.c',
     'html.c',

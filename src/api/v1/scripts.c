@@ -2,8 +2,10 @@
 #include "api/v1/recording.h"
 
 #include "base/json_member.h"
+#include "alerts/state/topics.h"
 #include "base/mem.h"
 #include "lang/pipeline/graph.h"
+#include "stream/nodes/alert_needs.h"
 #include "tasks/task.h"
 #include "lang/tick/tick.h"
 
@@ -96,20 +98,43 @@ static void write_dbrps(struct kap_json *j, const struct kap_tick_script *script
     kap_json_array_end(j);
 }
 
-/* Writes the warnings; the error is returned. */
-static enum kap_status evaluate(struct checking *c, const struct kap_tasks *tasks, struct kap_tick_script *script,
+/* Where the events of each alert node go. */
+static void write_alerts(struct kap_json *j, struct kap_topics *topics, const struct kap_graph *g)
+{
+    kap_json_key(j, "alerts");
+    kap_json_array(j);
+    for (size_t i = 0; i < g->n; i++) {
+        const struct kap_graph_node *n = g->nodes[i];
+        bool changes_only = false;
+        if (!n->type->has_handlers)
+            continue;
+        kap_json_object(j);
+        kap_json_member_str(j, "topic", kap_alert_topic(n));
+        kap_json_member_u64(j, "handlers", n->nhandlers + (topics ? kap_topics_globals(topics, n, &changes_only) : 0));
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+/* Writes the warnings and the alert nodes; the error is returned. */
+static enum kap_status evaluate(struct checking *c, const struct kap_api *api, struct kap_tick_script *script,
                                 const json_t *body, struct kap_tick_hint *hint, struct kap_error *err)
 {
     struct kap_tick_vars vars = { 0 };
     KAP_TRY(kap_tick_vars_from_json(json_object_get(body, "vars"), &vars, err));
-    struct kap_tick_options opt = { .registry = kap_tasks_registry(tasks),
+    struct kap_tick_options opt = { .registry = kap_tasks_registry(api->tasks),
                                     .type = KAP_TASK_INVALID,
                                     .vars = &vars,
                                     .is_template = json_is_true(json_object_get(body, "template")),
                                     .warn = write_warning,
                                     .warn_ctx = c };
     struct kap_graph *graph = NULL;
+    kap_json_key(c->j, "warnings");
+    kap_json_array(c->j);
     const enum kap_status st = kap_tick_eval(script, &opt, &graph, NULL, hint, err);
+    kap_json_array_end(c->j);
+    if (st == KAP_OK)
+        write_alerts(c->j, api->topics, graph);
     kap_graph_unref(graph);
     kap_tick_vars_done(&vars);
     return st;
@@ -130,10 +155,7 @@ static void check_script(void *ctx, struct kap_request *rq)
     kap_json_object(&j);
     enum kap_status st = kap_tick_parse(c.script, &script, &err);
     if (st == KAP_OK) {
-        kap_json_key(&j, "warnings");
-        kap_json_array(&j);
-        st = evaluate(&c, api->tasks, script, body, &hint, &err);
-        kap_json_array_end(&j);
+        st = evaluate(&c, api, script, body, &hint, &err);
         write_values(&c, script, kap_request_arena(rq));
         write_dbrps(&j, script);
         kap_json_key(&j, "type");

@@ -14,6 +14,11 @@ struct kap_str kap_alert_category(const struct kap_graph_node *alert)
     return ((const struct config *)alert->config)->category;
 }
 
+struct kap_str kap_alert_topic(const struct kap_graph_node *alert)
+{
+    return ((const struct config *)alert->config)->topic;
+}
+
 void alert_expressions(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx)
 {
     const struct config *cfg = node->config;

@@ -8,5 +8,7 @@
 void kap_alert_only_fields(struct kap_graph_node *alert, const struct kap_columns *of_handlers);
 /* The category by which other alerts inhibit those of the node; "": none. */
 struct kap_str kap_alert_category(const struct kap_graph_node *alert);
+/* The named topic of the node; "": none. */
+struct kap_str kap_alert_topic(const struct kap_graph_node *alert);
 
 #endif

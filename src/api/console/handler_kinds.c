@@ -1,0 +1,111 @@
+/* GET /alerts/kinds: the descriptors of all handlers, from which the page makes its forms. */
+#include "api/console/routes.h"
+#include "api/v1/resource.h"
+#include "base/json_member.h"
+#include "lang/pipeline/handler.h"
+
+/* How the value is written in JSON. NULL: it cannot be. */
+static const char *type_name(const struct kap_prop *p)
+{
+    switch (p->kind) {
+    case KAP_PROP_INT:
+    case KAP_PROP_FLOAT: return "number";
+    case KAP_PROP_STRING: return "string";
+    case KAP_PROP_BOOL:
+    case KAP_PROP_FLAG: return "bool";
+    case KAP_PROP_DURATION: return "duration";
+    case KAP_PROP_STRINGS:
+    case KAP_PROP_STRINGS_ADD: return "list";
+    case KAP_PROP_CALL: return "map";
+    case KAP_PROP_END:
+    case KAP_PROP_LAMBDA:
+    case KAP_PROP_VALUES: break;
+    }
+    return NULL;
+}
+
+static void write_optional(struct kap_json *j, const char *key, const char *text)
+{
+    if (text)
+        kap_json_member_cstr(j, key, text);
+}
+
+static bool is_needed(const struct kap_handler_need *needs, const struct kap_prop *p)
+{
+    for (; needs && needs->option; needs++)
+        if (strcmp(needs->option, p->option) == 0)
+            return true;
+    return false;
+}
+
+static void write_options(struct kap_json *j, const struct kap_prop *props, const struct kap_handler_need *needs)
+{
+    kap_json_key(j, "options");
+    kap_json_array(j);
+    for (const struct kap_prop *p = props; p && p->kind != KAP_PROP_END; p++) {
+        if (!p->option || !type_name(p))
+            continue;
+        kap_json_object(j);
+        kap_json_member_cstr(j, "name", p->option);
+        kap_json_member_cstr(j, "type", type_name(p));
+        kap_json_member_cstr(j, "about", p->doc ? p->doc : "");
+        kap_json_member_bool(j, "secret", p->secret);
+        kap_json_member_bool(j, "needed", is_needed(needs, p));
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
+}
+
+/* The option of the handler that selects one of several elements of its section. */
+static const char *naming_option(const struct kap_handler_type *t)
+{
+    for (const struct kap_prop *p = t->props; t->config_name && p && p->kind != KAP_PROP_END; p++)
+        if (p->option && p->offset == t->named_by)
+            return p->option;
+    return NULL;
+}
+
+static void write_service(struct kap_json *j, const struct kap_handler_type *t)
+{
+    kap_json_key(j, "service");
+    kap_json_object(j);
+    kap_json_member_cstr(j, "section", t->section);
+    write_optional(j, "key", t->config_name);
+    write_optional(j, "named-by", naming_option(t));
+    write_options(j, t->config_props, t->config_needs);
+    kap_json_object_end(j);
+}
+
+static void write_kind(struct kap_json *j, const struct kap_handler_type *t)
+{
+    kap_json_object(j);
+    kap_json_member_cstr(j, "kind", t->kind);
+    kap_json_member_cstr(j, "about", t->doc);
+    write_optional(j, "gone", t->gone);
+    kap_json_member_bool(j, "testable", !t->internal && !t->escalates);
+    kap_json_member_bool(j, "more-options", t->option != NULL);
+    write_options(j, t->props, NULL);
+    if (t->section && t->config_props)
+        write_service(j, t);
+    kap_json_object_end(j);
+}
+
+static void list(void *ctx, struct kap_request *rq)
+{
+    const struct kap_api *api = ctx;
+    struct kap_json j;
+    kap_reply_json(rq, &j);
+    kap_json_object(&j);
+    kap_json_key(&j, "kinds");
+    kap_json_array(&j);
+    for (const struct kap_handler_type *const *t = api->handler_types; t && *t; t++)
+        write_kind(&j, *t);
+    kap_json_array_end(&j);
+    kap_json_object_end(&j);
+    kap_reply_body(rq, 200, NULL);
+}
+
+const struct kap_route kap_routes_handler_kinds[] = {
+    { "GET", "/alerts/kinds", list, KAP_FOR_API, 0 },
+    { 0 },
+};
