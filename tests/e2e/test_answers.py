@@ -108,7 +108,7 @@ class Answers(unittest.TestCase):
     def test_opening_links_changes_nothing(self):
         sent = self.alert('db-1')
         links = [sent['click'], *[a['url'] for a in sent['actions']]]
-        self.assertEqual([a['label'] for a in sent['actions']], ['I’m on it', 'Silence 2 h', f'at 127.0.0.1:{self.b.http}'])
+        self.assertEqual([a['label'] for a in sent['actions']], ['Acknowledge', 'Silence 2 h', f'at 127.0.0.1:{self.b.http}'])
         before = self.state('db-1')
         connection = self.a.connect(10)
         self.addCleanup(connection.close)
@@ -126,7 +126,7 @@ class Answers(unittest.TestCase):
         for link in links[1:3]:
             for _ in range(10):
                 self.browser.open(link)
-            self.browser.sees('db-1', '96.5 % used', 'nobody is on it', 'I’m on it', 'Silence 2 h')
+            self.browser.sees('db-1', '96.5 % used', 'not acknowledged', 'Acknowledge', 'Silence 2 h')
             self.assertEqual(self.browser.eval('document.scripts.length'), 0)
         self.assertEqual(self.browser.axe(), [])
         self.assertEqual(self.state('db-1'), before)
@@ -155,13 +155,13 @@ class Answers(unittest.TestCase):
     def test_buttons_answer_at_once(self):
         """As the app sends them, also from the page of another site."""
         take, silence, _ = [path_of(a['url']) for a in self.alert('db-2')['actions']]
-        self.assertEqual(self.a.request('POST', take, headers=FOREIGN), (200, 'Done: phone is on it.\n'))
+        self.assertEqual(self.a.request('POST', take, headers=FOREIGN), (200, 'Done: acknowledged by phone.\n'))
         wait_for('another member knows it', lambda: self.state('db-2', self.b)[:2] == ('taken', 'phone'))
         self.assertEqual(self.b.get('/alerts/events/disk/db-2')['by']['note'], 'by a link that phone was sent')
         after = self.state('db-2')
-        self.assertEqual(self.b.request('POST', take), (200, 'Done: phone is on it.\n'))  # it is repeated
+        self.assertEqual(self.b.request('POST', take), (200, 'Done: acknowledged by phone.\n'))  # it is repeated
         self.assertEqual(self.state('db-2'), after)
-        self.assertEqual(self.a.request('POST', silence), (200, 'Done: phone is on it, and it is silenced.\n'))
+        self.assertEqual(self.a.request('POST', silence), (200, 'Done: acknowledged by phone, and it is silenced.\n'))
         [made] = [s for s in self.a.get('/alerts/silences')['silences'] if s.get('kind') != 'on-it']
         self.assertEqual([a['event'] for a in made['alerts']], ['db-2'] * len(made['alerts']))
         # Somebody ends the silence: the repeated request does not begin it again.
@@ -176,19 +176,19 @@ class Answers(unittest.TestCase):
         b.click('input[name=by]')
         b.type('ann <b>')
         b.press('Enter')
-        b.sees('Done: ann <b> is on it.', 'Take it over', 'Let go')
+        b.sees('Done: acknowledged by ann <b>.', 'Take it over', 'Unacknowledge')
         self.assertEqual(self.state('db-3')[:2], ('taken', 'ann <b>'))
         # Somebody else takes it on the console. The same request again changes nothing.
         seen = b.eval('document.querySelector("[name=seen]").value')
         self.a.post('/alerts/take', {'alerts': [{'topic': 'disk', 'id': 'db-3'}], 'by': 'ben'})
         for form in ('do=take&by=ann', f'do=take&by=ann&seen={seen}', f'do=release&by=ann&seen={seen}'):
-            self.assertEqual(self.a.request('POST', path_of(link), form), (409, 'Nothing was changed: ben is on it.\n'))
+            self.assertEqual(self.a.request('POST', path_of(link), form), (409, 'Nothing was changed: acknowledged by ben.\n'))
         self.assertEqual(self.state('db-3')[:2], ('taken', 'ben'))
         b.open(link)
-        b.sees('ben is on it')
+        b.sees('acknowledged by ben')
         self.assertEqual(b.eval('document.querySelector("[name=by]").value'), 'ann <b>')
         b.click('button[value=release]')
-        b.sees('Done: nobody is on it.')
+        b.sees('Done: not acknowledged.')
         self.a.write(f'disk,host=db-3 used=1 {time.time_ns()}\n', db='telegraf')
         wait_for('it is OK', lambda: self.a.get('/alerts/events/disk/db-3')['level'] == 'OK')
         b.open(link)
@@ -255,7 +255,7 @@ class Answers(unittest.TestCase):
         wait_for('it knows the key', lambda: self.b.request('GET', path_of(other))[0] == 200)
         self.a.kill()
         self.addCleanup(self.a.start)
-        self.assertEqual(self.b.request('POST', path_of(other), 'do=take&by=ann'), (200, 'Done: ann is on it.\n'))
+        self.assertEqual(self.b.request('POST', path_of(other), 'do=take&by=ann'), (200, 'Done: acknowledged by ann.\n'))
         # The link of the other member is the first one from now on.
         wait_for('it is noticed', lambda: 'failed' in self.b.statuses().values(), 20)
         self.b.write(f'disk,host=db-10 used=96.5 {time.time_ns()}\n', db='telegraf')
@@ -286,7 +286,7 @@ class Login(unittest.TestCase):
         self.assertEqual(member.request('GET', '/kapacitor/v1/alerts/events')[0], 401)
         for headers in ({}, wrong, FOREIGN):
             self.assertEqual(member.request('GET', link, headers=headers | HTML)[0], 200)
-        self.assertEqual(member.request('POST', link, 'do=take&by=ann', FOREIGN), (200, 'Done: ann is on it.\n'))
+        self.assertEqual(member.request('POST', link, 'do=take&by=ann', FOREIGN), (200, 'Done: acknowledged by ann.\n'))
         self.assertEqual(member.request('POST', link, 'do=delete')[0], 400)
         self.assertEqual(member.request('DELETE', '/kapacitor/v1/alerts/links')[0], 401)
         # The answers are turned off.

@@ -211,7 +211,7 @@ class Console(unittest.TestCase):
     def test_without_javascript_there_is_the_list(self):
         self.browser.script(False)
         self.addCleanup(self.browser.script, True)
-        self.open('/', '2 critical alerts', 'db-07', 'Nobody is on it', script=False)
+        self.open('/', '2 critical alerts', 'db-07', 'Not acknowledged', script=False)
         self.shown('without-javascript', axe=False)  # which is a script
 
     def test_the_words(self):
@@ -221,7 +221,7 @@ class Console(unittest.TestCase):
     # --- alerts ---
 
     def test_alerts(self):
-        b = self.open('/', '2 critical alerts, nobody is on them', 'db-03', '88.2 % used <b>now</b>', HOSTILE)
+        b = self.open('/', '2 critical alerts, not acknowledged', 'db-03', '88.2 % used <b>now</b>', HOSTILE)
         self.assertIsNone(b.eval('window.hacked'))
         self.assertEqual(b.eval('document.querySelectorAll("main img, main b:not([class])").length'), 0)
         b.until('document.querySelector(".plot svg path")', 10)
@@ -237,14 +237,14 @@ class Console(unittest.TestCase):
         self.assertNotIn('Nothing is wrong', b.text())
 
     def test_an_alert_is_raised_taken_and_ends_by_keyboard(self):
-        b = self.open('/', 'Nobody is on it')
+        b = self.open('/', 'Not acknowledged')
         b.eval('localStorage.clear()')
         b.press('x', 'j', 'x')
         b.sees('2 rows marked')
         b.press('s')
         b.sees('2 open alerts would be silent')
         b.press('Escape')
-        b.sees('Nobody is on it')
+        b.sees('Not acknowledged')
         self.world.used['db-01'] = 99.0
         b.sees('db-01', seconds=10)
         b.press('f')
@@ -254,7 +254,7 @@ class Console(unittest.TestCase):
         b.sees('Your name')
         b.type('ann')
         b.press('Enter')
-        b.sees('Somebody is on it', 'You are on db-01.', 'ann is on it')
+        b.sees('Acknowledged', 'You acknowledged db-01.', 'acknowledged by ann')
         wait_for('another member knows it', lambda: any(e.get('by', {}).get('name') == 'ann' for e in self.b.get('/alerts/events')['events']))
         self.shown('taken')
         self.world.used['db-01'] = 40.0
@@ -262,12 +262,12 @@ class Console(unittest.TestCase):
         wait_for('the recovery is told', lambda: any(d.event['id'] == 'db-01' and d.event['level'] == 'OK' for d in self.sink.all()))
 
     def test_two_take_the_same_alert(self):
-        b = self.open('/alerts/disk/db-07', 'nobody is on it')
+        b = self.open('/alerts/disk/db-07', 'not acknowledged')
         b.eval('localStorage.setItem("name", "ann")')
         taken = {'alerts': [{'topic': 'disk', 'id': 'db-07'}], 'by': 'ben', 'if-free': True}
         self.a.post('/alerts/take', taken)
         b.press('a')
-        b.sees('ben is on', 'Take it over')
+        b.sees('acknowledged by ben', 'Take it over')
         status, _ = self.a.request('POST', '/kapacitor/v1/alerts/take', taken | {'by': 'ann'})
         self.assertEqual(status, 409)
 
@@ -346,7 +346,7 @@ class Console(unittest.TestCase):
         self.assertEqual(b.eval('window.copied'), [link, f'<a href="{link}">db-07</a>'])
         b.eval('getSelection().selectAllChildren(document.querySelector("article"))')
         text = b.eval('getSelection().toString()')
-        self.assertRegex(text, r'^Critical for .*, nobody is on it\s+since [\d:]+\s+db-07\s+96.1 % used <b>now</b>( used is 96.1 now)?\s+Runbook: disk')
+        self.assertRegex(text, r'^Critical for .*, not acknowledged\s+since [\d:]+\s+db-07\s+96.1 % used <b>now</b>( used is 96.1 now)?\s+Runbook: disk')
         self.assertNotIn('Copy link', text)
         b.devtools('Emulation.setEmulatedMedia', {'media': 'print'})
         self.addCleanup(b.devtools, 'Emulation.setEmulatedMedia', {'media': ''})
@@ -405,14 +405,14 @@ class Console(unittest.TestCase):
         b.until('new URLSearchParams(location.search).get("filter") && new URLSearchParams(location.search).get("fold")', 5)
         b.press('a')
         wait_for('three are taken', lambda: self.taken() == [('web-0', 'ann'), ('web-1', 'ann'), ('web-2', 'ann'), ('web-3', 'ben')])
-        b.sees('ann are on it')
+        b.sees('acknowledged by ben and ann')
         row = next(e for e in self.a.get('/alerts/events?fold=incident&state=taken')['events'] if e['count'] > 1)
         part = {'incident': row['incident']['id'], 'state': 'taken', 'taken-by': 'ann'}
         self.a.request('POST', '/kapacitor/v1/alerts/release', json.dumps(part | {'filter': 'host=web-0'}))
         self.assertEqual(self.taken(), [('web-1', 'ann'), ('web-2', 'ann'), ('web-3', 'ben')])
 
     def test_a_second_tap_does_nothing(self):
-        b = self.open('/alerts/disk/db-07', 'nobody is on it')
+        b = self.open('/alerts/disk/db-07', 'not acknowledged')
         b.eval('localStorage.setItem("name", "ann")')
         # The test moves the page's clock: on a busy machine the button changes late.
         b.eval("""window.clock = Date.now()
@@ -420,11 +420,11 @@ class Console(unittest.TestCase):
                   window.released = 0
                   window.fetch = ((ask) => (to, how) => { released += /release$/.test(to); return ask(to, how) })(window.fetch)
                   document.querySelector(".do .main").click()""")
-        b.sees('You are on db-07.', 'Let go')
+        b.sees('You acknowledged db-07.', 'Unacknowledge')
         b.eval('clock += 900; document.querySelector(".do .main").click()')
         self.assertEqual(b.eval('released'), 0)
         b.eval('clock += 200; document.querySelector(".do .main").click()')
-        b.sees('nobody is on it')
+        b.sees('not acknowledged')
 
     # --- silences ---
 
@@ -576,7 +576,7 @@ class Console(unittest.TestCase):
         b.sees('ann is on call')
 
     def test_find(self):
-        b = self.open('/', 'Nobody is on it')
+        b = self.open('/', 'Not acknowledged')
         b.press('/')
         b.type('db-07')
         b.sees('Open alerts', 'Silence host=db-07')
@@ -607,13 +607,13 @@ class Console(unittest.TestCase):
         b.screen(390, 300, True)
         b.eval('document.querySelector("main").scrollTop = 50')
         b.eval('document.querySelector(".row a[href$=db-07]").click()')
-        b.sees('I’m on it', 'Critical for')
+        b.sees('Acknowledge', 'Critical for')
         b.until('document.querySelector("main").scrollTop == 0', 5)
         b.click('.back')
         b.until('document.querySelector("main").scrollTop == 50', 5)
         b.screen(390, 844, True)
         b.eval('document.querySelector(".row a[href$=db-07]").click()')
-        b.sees('I’m on it', 'Critical for')
+        b.sees('Acknowledge', 'Critical for')
         self.shown('phone-alert')
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText.startsWith("Silence")).click()')
         b.sees('would be silent', 'only db-07')
@@ -768,7 +768,7 @@ class Login(unittest.TestCase):
             b.open(member.url + path)
             b.sees('read only', text)
             names = b.eval('[...document.querySelectorAll("main button")].map((b) => b.innerText)')
-            self.assertEqual([n for n in names if re.search('silence|Add|Remove|Stop|Send|on it', n)], [], path)
+            self.assertEqual([n for n in names if re.search('silence|Add|Remove|Stop|Send|cknowledge|New', n)], [], path)
         # What was sent is for those who see the options of handlers.
         root, eve = ({'Authorization': 'Basic ' + base64.b64encode(who).decode()} for who in (b'root:secret', b'eve:eve'))
         path = '/kapacitor/v1/'

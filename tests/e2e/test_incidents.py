@@ -80,12 +80,12 @@ class Incidents(unittest.TestCase):
         # The first page has one row for it. One key takes all of them.
         b = self.browser
         b.open(self.a.url)
-        b.sees('1 critical alert, nobody is on it', NAME, 'Within five minutes, 200 of 200 hosts with site=ams had an alert of the task silent.')
+        b.sees('1 critical alert, not acknowledged', NAME, 'Within five minutes, 200 of 200 hosts with site=ams had an alert of the task silent.')
         b.until('document.querySelectorAll(".row .id").length == 1 + 20', 10)
         self.assertEqual(b.axe(), [])
         b.eval('localStorage.setItem("name", "ann")')
         b.press('a')
-        b.sees('You are on', 'ann is on it')
+        b.sees('You acknowledged', 'acknowledged by ann')
         wait_for('all are taken', lambda: self.b.get('/alerts/events?state=taken&limit=1')['total'] == 200)
         self.b.post('/alerts/release', {'incident': one['id']})
         wait_for('none is taken', lambda: self.a.get('/alerts/events?state=taken')['total'] == 0)

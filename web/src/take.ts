@@ -1,4 +1,4 @@
-/* "I'm on it", and the name of the user. */
+/* Acknowledgements, and the name of the user. */
 
 import { ask } from './ask'
 import { keep, kept } from './cell'
@@ -18,7 +18,7 @@ function one(e: AlertRow) {
 export const ownName = (): string | undefined => (me.value?.['signed-in'] ? me.value.name : kept('name'))
 
 export async function myName(): Promise<string | undefined> {
-  const name = ownName() || (await ask('Your name', 'The others see it beside what you are on.'))
+  const name = ownName() || (await ask('Your name', 'The others see it beside what you acknowledge or change.'))
   if (name && !me.value?.['signed-in']) keep('name', name)
   return name
 }
@@ -28,7 +28,7 @@ async function check(made: Silence[], by: string): Promise<void> {
   const first = made[0]?.alerts?.[0]
   if (!first) return
   const now = await call<AlertRow>('GET', `/alerts/events${path(first.topic, first.event)}`)
-  if (now.by && now.by.name !== by) say(`${now.by.name} took ${alertName(now)} at the same moment, and is on it.`)
+  if (now.by && now.by.name !== by) say(`${now.by.name} acknowledged ${alertName(now)} at the same moment, and has it.`)
 }
 
 export async function take(rows: AlertRow[], note?: string): Promise<void> {
@@ -46,7 +46,7 @@ export async function take(rows: AlertRow[], note?: string): Promise<void> {
   }
   const name = rows.length > 1 ? `${rows.length} alerts` : rows[0] && alertName(rows[0])
   if (note) return say('The others see your note.')
-  say(`You are on ${name}.`, () => Promise.all(made.map((s) => drop(`/alerts/silences/${s.id}`))))
+  say(`You acknowledged ${name}.`, () => Promise.all(made.map((s) => drop(`/alerts/silences/${s.id}`))))
   setTimeout(() => check(made, by).catch(() => {}), 1500)
 }
 

@@ -1,7 +1,7 @@
 import { count, LEVELS, number } from './format'
 import type { AlertList, AlertRow } from './types'
 
-/* "3 critical alerts, nobody is on 2 of them": counts rows, or alerts if there are more rows than shown. */
+/* "3 critical alerts, 2 not acknowledged": counts rows, or alerts if there are more rows than shown. */
 export function verdict({ events, total, counts }: Pick<AlertList, 'events' | 'total' | 'counts'>, isPart = false): string {
   const rows = (state: AlertRow['state'], level: (typeof LEVELS)[number]): number =>
     total > events.length ? counts[state][level] : events.filter((e) => e.state === state && e.level === level).length
@@ -10,9 +10,6 @@ export function verdict({ events, total, counts }: Pick<AlertList, 'events' | 't
   const free = rows('free', level)
   const all = free + rows('taken', level)
   const what = { CRITICAL: 'critical alert', WARNING: 'warning', INFO: 'notice' }[level]
-  const one = all === 1
-  const who = !free
-    ? `somebody is on ${one ? 'it' : 'each'}`
-    : `nobody is on ${one ? 'it' : free === all ? 'them' : `${number(free)} of them`}`
+  const who = !free ? 'acknowledged' : `${free === all ? '' : `${number(free)} `}not acknowledged`
   return `${count(all, what)}, ${who}`
 }

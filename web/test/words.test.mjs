@@ -111,13 +111,13 @@ test('the head is the answer', () => {
   const row = (level, state) => ({ level, state, count: 1 })
   const [free, taken] = ['free', 'taken'].map((state) => row('CRITICAL', state))
   const head = (...events) => verdict({ events, total: events.length, counts })
-  assert.equal(head(free, free, taken, row('WARNING', 'free')), '3 critical alerts, nobody is on 2 of them')
-  assert.equal(head(free), '1 critical alert, nobody is on it')
-  assert.equal(head(taken, taken), '2 critical alerts, somebody is on each')
-  assert.equal(head(row('WARNING', 'free'), row('OK', 'ended')), '1 warning, nobody is on it')
+  assert.equal(head(free, free, taken, row('WARNING', 'free')), '3 critical alerts, 2 not acknowledged')
+  assert.equal(head(free), '1 critical alert, not acknowledged')
+  assert.equal(head(taken, taken), '2 critical alerts, acknowledged')
+  assert.equal(head(row('WARNING', 'free'), row('OK', 'ended')), '1 warning, not acknowledged')
   assert.equal(head(row('OK', 'ended'), row('CRITICAL', 'silenced')), 'Nothing is wrong')
   assert.equal(verdict({ events: [], total: 0, counts }, true), 'No open alert fits')
-  assert.equal(verdict({ events: [free], total: 100, counts }), '2,860 critical alerts, nobody is on 2,859 of them')
+  assert.equal(verdict({ events: [free], total: 100, counts }), '2,860 critical alerts, 2,859 not acknowledged')
 })
 
 test('a node says what it was made with', () => {

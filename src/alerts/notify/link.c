@@ -104,7 +104,7 @@ struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct
     ret.all[ret.n++] = (struct kap_link){ KAP_STR("Open"), ret.page };
     if (has_answers) {
         ret.anything = answer_at(consoles[0], token, "", arena);
-        ret.all[ret.n++] = (struct kap_link){ KAP_STR("I\xe2\x80\x99m on it"),
+        ret.all[ret.n++] = (struct kap_link){ KAP_STR("Acknowledge"),
                                               answer_at(consoles[0], token, "?do=take", arena) };
         ret.all[ret.n++] = (struct kap_link){ KAP_STR("Silence 2 h"),
                                               answer_at(consoles[0], token, "?do=silence", arena) };

@@ -26,9 +26,9 @@ static const struct {
     const char *name, *label;
 } actions[] = {
     [ANSWER_NONE] = { "", "" },
-    [ANSWER_TAKE] = { "take", "I\xe2\x80\x99m on it" },
+    [ANSWER_TAKE] = { "take", "Acknowledge" },
     [ANSWER_SILENCE] = { "silence", "Silence 2 h" },
-    [ANSWER_RELEASE] = { "release", "Let go" },
+    [ANSWER_RELEASE] = { "release", "Unacknowledge" },
     [ANSWER_END_SILENCE] = { "end-silence", "End the silence" },
 };
 
@@ -84,9 +84,9 @@ void answer_sentence(const struct answer_view *v, struct kap_buf *out)
     if (v->state == KAP_ALERT_ENDED)
         kap_buf_adds(out, "it is OK again");
     else if (v->by.n)
-        kap_buf_addf(out, "%.*s is on it%s", KAP_STR_ARG(v->by), silenced ? ", and it is silenced" : "");
+        kap_buf_addf(out, "acknowledged by %.*s%s", KAP_STR_ARG(v->by), silenced ? ", and it is silenced" : "");
     else
-        kap_buf_adds(out, silenced ? "it is silenced" : "nobody is on it");
+        kap_buf_adds(out, silenced ? "it is silenced" : "not acknowledged");
 }
 
 static void add_state(const struct answer_view *v, struct kap_buf *out)

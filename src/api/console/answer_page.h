@@ -23,7 +23,7 @@ struct answer_view {
     int64_t now_ns;
 };
 
-/* "ann is on it", "nobody is on it", "it is silenced", "it is OK again" */
+/* "acknowledged by ann", "not acknowledged", "it is silenced", "it is OK again" */
 void answer_sentence(const struct answer_view *v, struct kap_buf *out);
 /* `first`: the action that the link names; `name`: of the user, as far as it is known; `outcome`: of a request, or NULL. */
 void answer_page(const struct answer_view *v, enum answer_action first, struct kap_str name, const char *outcome,

@@ -82,7 +82,7 @@ static size_t how_many(const struct kap_alert_list *list, enum kap_alert_state s
     return n;
 }
 
-/* "3 critical alerts, nobody is on 2 of them", with the words of web/src/verdict.ts. */
+/* "3 critical alerts, 2 not acknowledged", with the words of web/src/verdict.ts. */
 static void verdict(struct kap_buf *out, const struct kap_alert_list *list, const char *nothing)
 {
     static const char *const names[] = { "", "notice", "warning", "critical alert" };
@@ -99,19 +99,16 @@ static void verdict(struct kap_buf *out, const struct kap_alert_list *list, cons
         return;
     }
     kap_buf_addf(out, "%zu %s%s, ", all, names[worst], all == 1 ? "" : "s");
-    if (nobody == 0)
-        kap_buf_addf(out, "somebody is on %s", all == 1 ? "it" : "each");
-    else if (nobody == all)
-        kap_buf_addf(out, "nobody is on %s", all == 1 ? "it" : "them");
-    else
-        kap_buf_addf(out, "nobody is on %zu of them", nobody);
+    if (nobody && nobody < all)
+        kap_buf_addf(out, "%zu ", nobody);
+    kap_buf_adds(out, nobody ? "not acknowledged" : "acknowledged");
 }
 
 void kap_console_list(struct kap_buf *out, const struct kap_alert_list *list, const char *root, const char *nothing,
                       int64_t now_ns)
 {
-    static const char *const sections[] = { [KAP_ALERT_FREE] = "Nobody is on it",
-                                            [KAP_ALERT_TAKEN] = "Somebody is on it",
+    static const char *const sections[] = { [KAP_ALERT_FREE] = "Not acknowledged",
+                                            [KAP_ALERT_TAKEN] = "Acknowledged",
                                             [KAP_ALERT_ENDED] = "OK again",
                                             [KAP_ALERT_SILENCED] = "Silenced" };
     kap_buf_adds(out, "<main><div class=\"verdict\"><h1>");

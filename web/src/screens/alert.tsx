@@ -1,4 +1,4 @@
-/* One alert, or many that are one row: what is wrong, and who is on it. All else is in more_alert.tsx. */
+/* One alert, or many that are one row: what is wrong, and who has acknowledged it. All else is in more_alert.tsx. */
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { cell } from '../cell'
@@ -42,7 +42,7 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
   const [note, setNote] = useState('')
   const more = useMore()
   const open = e.level !== 'OK'
-  const who = e.by ? `${e.by.name} is on it` : e['silenced-by']?.length ? 'silenced' : 'nobody is on it'
+  const who = e.by ? `acknowledged by ${e.by.name}` : e['silenced-by']?.length ? 'silenced' : 'not acknowledged'
   const from = open ? e['level-since'] : e.ended
   return (
     <div class="pad">
@@ -62,9 +62,9 @@ function Head({ e, name, text }: { e: AlertRow; name: string; text: string }) {
       {open && mayChange() && (
         <div class="acts do">
           {e.by?.name === ownName() ? (
-            <Button main label="Let go" act={() => act(() => release(e))} />
+            <Button main label="Unacknowledge" act={() => act(() => release(e))} />
           ) : (
-            <Button main hint="a" label={e.by ? 'Take it over' : 'I’m on it'} act={() => act(() => take([e]))} />
+            <Button main hint="a" label={e.by ? 'Take it over' : 'Acknowledge'} act={() => act(() => take([e]))} />
           )}
           <Button hint="s" label={e.fold ? `Silence ${number(e.count)}…` : 'Silence…'} act={() => go(silenceFrom([e]))} />
           <Button hint="y" label="Copy link" act={copyLink} />

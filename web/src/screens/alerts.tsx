@@ -61,8 +61,8 @@ function useBlind(): string {
 const sum = (counts?: ByLevel): number => (counts ? counts.CRITICAL + counts.WARNING + counts.INFO : 0)
 
 const SECTIONS: [Kind, string, [string, string]][] = [
-  ['free', 'Nobody is on it', ['for', 'notified']],
-  ['taken', 'Somebody is on it', ['for', 'who']],
+  ['free', 'Not acknowledged', ['for', 'notified']],
+  ['taken', 'Acknowledged', ['for', 'who']],
   ['ended', 'OK again', ['ended', 'was']],
   ['silenced', 'Silenced', ['for', 'who']]
 ]
@@ -153,7 +153,7 @@ export function Alerts({ wide }: { wide: boolean }) {
         {!wide && <Failing />}
         {views && <Disagreement views={views} />}
         <div class="verdict">
-          {views ? <h2 class="big">{head}</h2> : <h1 class={blind && 'bad'}>{wide ? head : head.replace(/ alerts?| of them/g, '')}</h1>}
+          {views ? <h2 class="big">{head}</h2> : <h1 class={blind && 'bad'}>{wide ? head : head.replace(/ alerts?/g, '')}</h1>}
           {fresh > 0 && <Button label={`${fresh} new`} act={takeIn} />}
         </div>
         <div class={filter || level ? 'filters' : 'filters idle'}>
@@ -220,7 +220,7 @@ export function Alerts({ wide }: { wide: boolean }) {
         <footer class="foot">
           {marked.size ? (
             <span>
-              <b>{count(marked.size, 'row')} marked:</b> <kbd>a</kbd> I’m on them <kbd>s</kbd> silence <kbd>Esc</kbd> none
+              <b>{count(marked.size, 'row')} marked:</b> <kbd>a</kbd> acknowledge <kbd>s</kbd> silence <kbd>Esc</kbd> none
             </span>
           ) : (
             list && (

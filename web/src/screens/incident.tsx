@@ -23,7 +23,7 @@ const names = (m: Moment): string => {
 
 const what = (m: Moment): string =>
   m.what === 'taken'
-    ? `${m.by} is on it${m.note ? `: “${m.note}”` : '.'}`
+    ? `${m.by} acknowledged it${m.note ? `: “${m.note}”` : '.'}`
     : m.what === 'ended'
       ? `${count(m.count ?? 0, 'alert')} ended: ${names(m)}.`
       : `${title(m.level ?? 'OK')}: ${names(m)}.`
@@ -87,9 +87,9 @@ function Actions({ e, alerts }: { e: AlertRow; alerts: AlertRow[] }) {
     <>
       <div class="acts do">
         {mine ? (
-          <Button main label="Let go" act={() => act(() => release(e))} />
+          <Button main label="Unacknowledge" act={() => act(() => release(e))} />
         ) : (
-          <Button main hint="a" label={e.by ? 'Take it over' : 'I’m on it'} act={() => act(() => take([e]))} />
+          <Button main hint="a" label={e.by ? 'Take it over' : 'Acknowledge'} act={() => act(() => take([e]))} />
         )}
         <Button hint="s" label="Silence…" act={() => go(silenceFrom(alerts.length > 1 && alerts.length <= REGEX ? alerts : [e]))} />
         <Button hint="y" label="Copy link" act={copyLink} />
@@ -130,7 +130,7 @@ export function Incident({ id, row }: { id: string; row: AlertRow | undefined })
   const alerts = rows.value?.events ?? []
   const open = alerts.filter((o) => o.state !== 'ended')
   const people = it?.by.map((b) => b.name) ?? []
-  const who = people.length ? `${list(people)} ${people.length > 1 ? 'are' : 'is'}` : 'nobody is'
+  const who = it?.state === 'taken' && people.length ? `acknowledged by ${list(people)}` : 'not acknowledged'
   return (
     <article>
       <Back />
@@ -143,7 +143,7 @@ export function Incident({ id, row }: { id: string; row: AlertRow | undefined })
               <span>
                 {it.ended
                   ? `Over for ${since(it.ended)}`
-                  : `${title(it.level)} for ${since(it.begun)}, ${it.state === 'silenced' ? 'silenced' : `${it.state === 'taken' ? who : 'nobody is'} on it`}`}
+                  : `${title(it.level)} for ${since(it.begun)}, ${it.state === 'silenced' ? 'silenced' : who}`}
               </span>
               <span class="muted">since {clock(it.ended ?? it.begun, true)}</span>
             </p>

@@ -11,7 +11,7 @@ const KEYS: [string, string][] = [
   ['Esc', 'back'],
   ['f', 'narrow the list down'],
   ['x', 'mark for an action on several'],
-  ['a', 'I’m on it'],
+  ['a', 'Acknowledge'],
   ['s', 'silence'],
   ['w', 'why?'],
   ['y', 'copy the link'],

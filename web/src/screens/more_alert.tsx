@@ -54,7 +54,7 @@ function told(all: Delivery[]): string[] {
 }
 
 function what(c: Change, deliveries: Delivery[]): string {
-  const by = c.by ? ` ${c.by.name}${c.by.note ? `: “${c.by.note}”` : ' was on it'}.` : ''
+  const by = c.by ? ` ${c.by.name}${c.by.note ? `: “${c.by.note}”` : ' acknowledged it'}.` : ''
   const text = c.level === 'OK' ? `OK after ${span(duration(c['open-for']))}.${by}` : `${title(c.level)}${c.message && `: ${c.message}`}.`
   const who = told(deliveries.filter((d) => d.time === c.time && d.level === c.level))
   return text + (c.silenced ? ' Silenced.' : who.length ? ` ${who.join(', ')}.` : '')

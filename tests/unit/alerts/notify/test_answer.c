@@ -104,7 +104,7 @@ TEST(links_lead_to_members_that_run)
     env.links.handler = KAP_STR("T");
     env.links.down = 1;
     has_links(&env, KAP_LEVEL_CRITICAL,
-              "Open=https://b/kap/alerts/disk/db%207%3A%2Fvar\nI\xe2\x80\x99m on it=https://b/kap/a/T?do=take\n"
+              "Open=https://b/kap/alerts/disk/db%207%3A%2Fvar\nAcknowledge=https://b/kap/a/T?do=take\n"
               "Silence 2 h=https://b/kap/a/T?do=silence\nat a:9092=http://a:9092/a/T\n");
     env.links.is_summary = true;
     has_links(&env, KAP_LEVEL_CRITICAL, "Open=https://b/kap/\nat a:9092=http://a:9092/\n");
