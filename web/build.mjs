@@ -7,7 +7,7 @@ import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/* Bytes of packed script: for the first view, and for the screens that change rules without their editor. */
+/* Bytes of packed script: for the first view, and for the screens that change rules without their editor and plotting library. */
 const LIMITS = { first: 40_000, rules: 30_000 }
 const here = dirname(fileURLToPath(import.meta.url))
 const file = (name) => join(here, name)
@@ -51,7 +51,7 @@ const withoutUnused = {
 const constructedStyles = {
   name: 'constructed styles',
   setup: ({ onLoad, esbuild }) => {
-    onLoad({ filter: /src\/rules\/.*\.css$/ }, async ({ path }) => {
+    onLoad({ filter: /(src\/rules|uplot)\/.*\.css$/ }, async ({ path }) => {
       const { code } = await esbuild.transform(readFileSync(path, 'utf8'), { loader: 'css', minify: true })
       const contents = `const sheet = new CSSStyleSheet()
 sheet.replaceSync(${JSON.stringify(code.trim())})
@@ -92,7 +92,7 @@ async function bundle() {
   const needed = [entry, ...outputs[entry].imports.filter((i) => i.kind === 'import-statement').map((i) => i.path)].map((o) => basename(o))
   const isRules = (o) =>
     Object.keys(outputs[o].inputs).some((i) => i.includes('src/rules/')) &&
-    !Object.keys(outputs[o].inputs).some((i) => i.includes('@codemirror/'))
+    !Object.keys(outputs[o].inputs).some((i) => /@codemirror\/|uplot\//.test(i))
   const rules = Object.keys(outputs)
     .filter(isRules)
     .map((o) => basename(o))

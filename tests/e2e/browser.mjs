@@ -26,6 +26,8 @@ const operations = {
     await page.setViewport({ width, height, isMobile: phone, hasTouch: phone })
     await page.emulateMediaFeatures([{ name: 'prefers-color-scheme', value: dark ? 'dark' : 'light' }])
   },
+  // Unlike a change to a phone's screen, this does not load the page again.
+  resize: (width, height) => page.setViewport({ ...page.viewport(), width, height }),
   script: (on) => page.setJavaScriptEnabled(on),
   // The clock of pages that are opened from now on is so many ms ahead.
   ahead: async (ms) => {
@@ -51,6 +53,19 @@ const operations = {
   },
   type: (text) => page.keyboard.type(text),
   click: (selector) => page.locator(selector).setTimeout(5000).click(),
+  select: async (selector, value) => {
+    const offers = (s, v) => [...(document.querySelector(s)?.options ?? [])].some((o) => o.value === v)
+    await page.waitForFunction(offers, { timeout: 5000, polling: 100 }, selector, value)
+    await page.select(selector, value)
+  },
+  // Down by so many pixels, with the mouse.
+  drag: async (selector, down) => {
+    const { x, y } = await (await page.waitForSelector(selector, { timeout: 5000 })).clickablePoint()
+    await page.mouse.move(x, y)
+    await page.mouse.down()
+    await page.mouse.move(x, y + down, { steps: 3 })
+    await page.mouse.up()
+  },
   eval: (text) => page.evaluate(text),
   until: (text, seconds) => page.waitForFunction(text, { timeout: seconds * 1000, polling: 100 }).then((v) => v.jsonValue()),
   // A call of Chromium's own protocol: other clocks, networks, media.

@@ -511,14 +511,12 @@ class Console(unittest.TestCase):
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText == "Change its settings").click()')
         b.until('document.querySelector(".settings input")?.value == "#old" && document.querySelector(".settings input[type=password]")', 10)
         self.shown('settings')
-        b.eval("""for (const [name, value] of [["channel", "#new"], ["token", "xoxb-1"]]) {
-                    const label = [...document.querySelectorAll(".settings label")].find((l) => l.innerText.trim() == name)
-                    const field = label.querySelector("input")
-                    field.value = value
-                    field.dispatchEvent(new Event("change", {bubbles: true}))
-                  }""")
+        for name, value in ('channel', '#new'), ('token', 'xoxb-1'):
+            b.click(f'.settings [name={name}]')
+            b.press('Control+a')
+            b.type(value)
         b.click('.settings button[type=submit]')
-        b.sees('tickets has new settings.')
+        b.sees('tickets is saved.')
         self.assertEqual(self.b.get(f'{where}/tickets')['options'], {'channel': '#new'})
         slack = wait_for('the token is set', lambda: self.a.get('/config/slack')['elements'][0]['options']['token'])
         self.assertIs(slack, True)
@@ -567,8 +565,7 @@ class Console(unittest.TestCase):
         b.eval('document.querySelector("form .main").click()')
         b.sees('ben is on call', 'ben takes over')
         time.sleep(1.1)  # a second tap within a second does nothing
-        b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText.includes("14 days")).click()')
-        b.sees('As a calendar')
+        b.until('document.querySelector(".weeks .on")?.innerText.startsWith("ben")', 10)
         self.shown('oncall')
         b.screen(390, 844, True)
         self.shown('phone-oncall')

@@ -230,8 +230,8 @@ class Rules(unittest.TestCase):
         self.shown('forms')
         b.click('a[href$="form=limit"]')
         b.sees('An alert for each')
-        b.eval('document.querySelector(".entries label:nth-of-type(3) input").select()')
-        b.type('busy')
+        b.select('select[name=field]', 'busy')  # InfluxDB has these data, and none have arrived here
+        b.click('[aria-label="Remove filter 1"]')
         b.sees('24 notifications')
         self.shown('form')
         b.press('Control+s')

@@ -53,10 +53,6 @@ export function clock(time: string | number | undefined, seconds = false): strin
   return away < 6 * DAY ? `${weekday().format(at)} ${short().format(at)}` : day().format(at)
 }
 
-const full = once(() => new Intl.DateTimeFormat('en-GB', { ...two, weekday: 'short', day: 'numeric', month: 'short' }))
-/* "Mon 4 Jan, 09:00" */
-export const dayAndTime = (time: string): string => full().format(new Date(time))
-
 export const wallClock = (): string => zoned().format(now())
 
 const whole = once(() => new Intl.NumberFormat('en'))

@@ -117,7 +117,9 @@ function Bar({ wide }: { wide: boolean }) {
 function Tabs() {
   place.use()
   const more = open.use() === 'more'
-  const rest = useScreens().slice(2)
+  const screens = useScreens()
+  const isNear = ([, where]: [string, string]) => ['', 'silences', 'oncall'].includes(where)
+  const rest = screens.filter((s) => !isNear(s))
   return (
     <nav class="tabs" aria-label="Screens, below">
       {more && (
@@ -135,12 +137,11 @@ function Tabs() {
           )}
         </div>
       )}
-      <a href="/" aria-current={isAt('') ? 'page' : undefined}>
-        Alerts
-      </a>
-      <a href="/silences" aria-current={isAt('silences') ? 'page' : undefined}>
-        Silences
-      </a>
+      {screens.filter(isNear).map(([title, where]) => (
+        <a key={title} href={`/${where}`} aria-current={isAt(where) ? 'page' : undefined}>
+          {title}
+        </a>
+      ))}
       <button type="button" onClick={() => open.set('find')}>
         Find
       </button>

@@ -8,7 +8,7 @@ import { call, drop, me, refresh } from './server'
 import { type AlertRow, isMany, type Silence } from './types'
 
 /* The row of an incident stands for what the list shows in it, no more. */
-function one(e: AlertRow) {
+export function named(e: AlertRow) {
   if (!isMany(e)) return { alerts: [{ topic: e.topic, id: e.id }] }
   const { filter = '', level = '' } = Object.fromEntries(place.value.query)
   return { incident: keyOf(e), filter, level, state: e.state, 'taken-by': e.by?.name ?? '' }
@@ -21,6 +21,13 @@ export async function myName(): Promise<string | undefined> {
   const name = ownName() || (await ask('Your name', 'The others see it beside what you acknowledge or change.'))
   if (name && !me.value?.['signed-in']) keep('name', name)
   return name
+}
+
+/* Who, for servers without users. Nothing: the question was cancelled. */
+export async function author(): Promise<{ by?: string } | undefined> {
+  if (me.value?.['signed-in']) return {}
+  const by = await myName()
+  return by ? { by } : undefined
 }
 
 /* At two members two people can take an alert at the same moment: the later one has it. */
@@ -36,7 +43,7 @@ export async function take(rows: AlertRow[], note?: string): Promise<void> {
   if (!by || !rows.length) return
   const made: Silence[] = []
   for (const e of rows) {
-    const body = { ...one(e), ...(me.value?.['signed-in'] ? {} : { by }), ...(note ? { note } : {}), 'if-free': !e.by }
+    const body = { ...named(e), ...(me.value?.['signed-in'] ? {} : { by }), ...(note ? { note } : {}), 'if-free': !e.by }
     try {
       made.push(...(await call<{ silences: Silence[] }>('POST', '/alerts/take', body)).silences)
     } catch (error) {
@@ -50,4 +57,4 @@ export async function take(rows: AlertRow[], note?: string): Promise<void> {
   setTimeout(() => check(made, by).catch(() => {}), 1500)
 }
 
-export const release = (e: AlertRow): Promise<unknown> => call('POST', '/alerts/release', one(e))
+export const release = (e: AlertRow): Promise<unknown> => call('POST', '/alerts/release', named(e))

@@ -1,9 +1,15 @@
 /* Short names for the server's responses. scripts/console-types generates their types from docs/openapi.yaml. */
 import type { Responses, Schemas } from '../generated/api'
 
-type Item<List extends unknown[] | undefined> = NonNullable<List>[number]
+export type { Responses, Schemas }
+export type Item<List extends unknown[] | undefined> = NonNullable<List>[number]
 
-export type AlertRow = Schemas['Alert']
+export interface Escalation {
+  schedule: string
+  paused: boolean
+  next: { step: number; people: string[]; time: string }[]
+}
+export type AlertRow = Schemas['Alert'] & { escalation?: Escalation[] }
 export type Level = AlertRow['level']
 export type State = AlertRow['state']
 export type ByLevel = Schemas['ByLevel']
@@ -34,6 +40,8 @@ export const SILENCES = '/alerts/silences?limit=100'
 
 export type Delivery = Schemas['Delivery']
 export type Handler = Schemas['HandlerState']
+export type HandlerKind = Schemas['HandlerKind']
+export type HandlerOption = Schemas['HandlerOption']
 
 export type Task = Schemas['Task']
 export type TaskRow = Schemas['TaskActivity']
@@ -49,4 +57,5 @@ export type Me = Schemas['Me']
 
 export type OnCallAnswer = Responses['showOnCall']
 export type Schedule = Item<OnCallAnswer['schedules']>
+export type Person = Item<OnCallAnswer['people']>
 export type Shift = Item<Responses['listShifts']['shifts']>

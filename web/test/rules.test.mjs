@@ -4,7 +4,8 @@ import { test } from 'node:test'
 import { build } from 'esbuild'
 
 const here = new URL('..', import.meta.url).pathname
-const contents = "export * from './src/rules/rule'; export * from './src/rules/forms'; export { merge } from './src/rules/diff'"
+const modules = ['rules/rule', 'rules/forms', 'rules/filter', 'rules/proposal', 'handlers/options', 'oncall/zone']
+const contents = `${modules.map((m) => `export * from './src/${m}';`).join('')} export { merge } from './src/rules/diff'`
 const { outputFiles } = await build({
   stdin: { contents, resolveDir: here },
   bundle: true,
@@ -20,6 +21,17 @@ const {
   around,
   asVar,
   change,
+  changesOf,
+  fit,
+  mixedTags,
+  mondayOf,
+  piecesOf,
+  propose,
+  readFilters,
+  timeOf,
+  valueInLine,
+  writeFilters,
+  zoneOf,
   durationText,
   FORMS,
   merge,
@@ -108,6 +120,7 @@ test('form, script, form gives the same', () => {
   for (const form of FORMS) {
     const entries = { ...usualEntries(form), more: 'https://wiki/cpu?a=1&b=$&', tags: 'host, dc', measurement: 'a.b (c)', digits: '' }
     if (form.entries.some((e) => e.name === 'side')) entries.side = 'below'
+    Object.assign(entries, { to: 'onCall', filter: `("dc" == 'a) b' OR "dc" == '\\C:') AND "role" != '"x"'` })
     const values = valuesIn(form.script).map((v) => v.replace(/^\d/, '7'))
     const script = write(form, entries, values)
     assert.ok(!/[«»]/.test(script), script)
@@ -122,4 +135,80 @@ test('form, script, form gives the same', () => {
   assert.ok(wrongWith(FORMS[0].entries[1], "it's"))
   assert.ok(wrongWith(FORMS[0].entries[0], 'telegraf'))
   assert.equal(wrongWith(FORMS[0].entries[1], 'cpu'), undefined)
+})
+
+test('a script that a form wrote without filters is still shown as that form', () => {
+  const script = write(FORMS[0], usualEntries(FORMS[0])).replace(/ +\.where.*\n/, '')
+  assert.equal(read(script)?.entries.filter, '')
+  assert.equal(read(script.replace('.topic(', '.log(')), undefined)
+})
+
+test('filters stay the same through their condition', () => {
+  let seed = 1
+  const pick = (all) => {
+    seed = (seed * 48271) % 2147483647
+    return all[seed % all.length]
+  }
+  const text = (letters) => Array.from({ length: pick([1, 2, 5]) }, () => pick(letters)).join('')
+  const sorted = (all) => all.map((f) => JSON.stringify(f)).sort()
+  for (let i = 0; i < 500; i++) {
+    const filter = () => ({
+      tag: text(['a', ' ', '(', '=']),
+      op: pick(['==', '!=']),
+      value: text(['a', '"', ' == ', ' AND ', ')', '\\C', ''])
+    })
+    const filters = Array.from({ length: pick([0, 1, 2, 4]) }, filter)
+    const script = write(FORMS[0], { ...usualEntries(FORMS[0]), filter: writeFilters(filters) })
+    assert.deepEqual(sorted(readFilters(read(script)?.entries.filter)), sorted(filters), script)
+  }
+})
+
+test('a form is fitted to the data', () => {
+  const tags = (all) => Object.entries(all).map(([name, values]) => ({ name, values, count: values.length }))
+  const of = (name, series, field, all) => ({
+    database: 'a.b.autogen',
+    name,
+    series,
+    fields: [{ name: field, type: 'float' }],
+    tags: tags(all)
+  })
+  const cores = of('cpu', 4, 'usage_idle', { cpu: ['cpu0', 'cpu1'], host: ['a', 'b'] })
+  const disk = of('disk', 4, 'free', { device: ['x', 'y'], host: ['a', 'b'], path: ['/', '/var'] })
+  const [limit] = FORMS
+  const entries = propose(limit, [disk, cores])
+  assert.deepEqual([entries.field, entries.filter, entries.tags], ['usage_idle', '', 'host, cpu'])
+  assert.match(write(limit, entries), /^dbrp "a.b"."autogen"/)
+  assert.equal(fit(limit, entries, disk).tags, 'host, path')
+  assert.deepEqual(mixedTags(limit, { tags: 'host' }, disk), ['path', 'device'])
+  assert.deepEqual(mixedTags(limit, { tags: 'host', filter: `"path" == '/'` }, disk), [])
+  assert.deepEqual(propose(limit, []), usualEntries(limit))
+})
+
+test('the limit of a curve is the value in its line', () => {
+  const [warn, crit] = [value('80.0'), value('95.0', 'float', { name: 'crit' })]
+  const script = '.warn(lambda: "warn" > crit)\n.crit(lambda: "x" > crit OR "x" < warn)'
+  assert.equal(valueInLine(script, [warn, crit], { line: 1, value: 0 }), crit)
+  assert.equal(valueInLine(script, [warn, crit], { line: 2, value: 80 }), warn)
+})
+
+test('typed options get the type of their descriptor', () => {
+  const all = ['string', 'number', 'bool', 'duration', 'list', 'map'].map((type) => ({ name: type, type }))
+  const typed = { string: ' ', number: '5', bool: false, duration: '1m30s', list: 'a, b\n\nc', map: 'X-Key: a: b' }
+  const wanted = { string: undefined, number: 5, bool: false, duration: 90e9, list: ['a, b', 'c'], map: { 'X-Key': 'a: b' } }
+  assert.deepEqual(changesOf(all, typed), wanted)
+  assert.deepEqual(changesOf(all, { duration: '30s' }, true), { duration: '30s' })
+  for (const wrong of [{ number: '5,5' }, { duration: '30' }, { map: 'a' }]) assert.throws(() => changesOf(all, wrong))
+})
+
+test('weeks follow the clocks of the zone across a change to summer time', () => {
+  const berlin = zoneOf('Europe/Berlin')
+  const monday = mondayOf(berlin.wall(Date.parse('2027-03-28T21:59:00Z')))
+  assert.equal(timeOf(monday), 'Mon 22 Mar 00:00')
+  assert.equal(berlin.instant(Date.parse('2027-03-28T01:30Z')), Date.parse('2027-03-28T00:30Z'))
+  assert.equal(berlin.instant(Date.parse('2027-03-28T09:00Z')), Date.parse('2027-03-28T07:00Z'))
+  const shifts = [{ people: ['ann'], from: '2027-03-22T08:00:00Z', to: '2027-03-29T07:00:00Z' }]
+  const times = (week) => piecesOf(shifts, berlin, week).map((p) => `${timeOf(p.from)} to ${timeOf(p.to)}`)
+  assert.deepEqual(times(monday), ['Mon 22 Mar 09:00 to Mon 29 Mar 00:00'])
+  assert.deepEqual(times(monday + 7 * 86_400_000), ['Mon 29 Mar 00:00 to Mon 29 Mar 09:00'])
+  assert.equal(zoneOf('Nowhere/Else').name, 'UTC')
 })

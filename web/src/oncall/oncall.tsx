@@ -1,14 +1,15 @@
 /* Who is on call, and who takes over. */
 import { useRef, useState } from 'preact/hooks'
-import { clock, dayAndTime, now } from '../format'
+import { count, now, span } from '../format'
 import { list } from '../members'
 import { Button, Mark, Refusal, Section, State, say, useAction, useTitle } from '../parts'
 import { path } from '../route'
-import { API, call, drop, mayChange, useAnswer } from '../server'
-import type { OnCallAnswer, Schedule, Shift } from '../types'
-
-const DAYS = 14
-const names = (people: string[]): string => (people.length ? list(people) : 'Nobody')
+import { call, drop, mayChange, useAnswer } from '../server'
+import type { OnCallAnswer, Schedule } from '../types'
+import { NewSchedule } from './new'
+import { People } from './people'
+import { names, Weeks } from './weeks'
+import { timeOf, type Zone, zoneOf } from './zone'
 
 function verdict({ schedules }: OnCallAnswer): string {
   const [first] = schedules
@@ -16,12 +17,13 @@ function verdict({ schedules }: OnCallAnswer): string {
   return schedules.length === 1 ? `${names(first['on-call'])} ${first['on-call'].length > 1 ? 'are' : 'is'} on call` : 'On call'
 }
 
-function Override({ of, people }: { of: Schedule; people: string[] }) {
+function Override({ of, people, zone }: { of: Schedule; people: string[]; zone: Zone }) {
   const form = useRef<HTMLFormElement>(null)
   const [act, error] = useAction()
   const save = async () => {
     const typed = new FormData(form.current as HTMLFormElement)
-    const time = (name: string) => (typed.get(name) ? { [name]: new Date(String(typed.get(name))).toISOString() } : {})
+    const time = (name: string) =>
+      typed.get(name) ? { [name]: new Date(zone.instant(Date.parse(`${typed.get(name)}Z`))).toISOString() } : {}
     const person = String(typed.get('person'))
     const { id } = await call<{ id: string }>('POST', '/oncall/overrides', { schedule: of.id, person, ...time('from'), ...time('to') })
     form.current?.reset()
@@ -36,7 +38,11 @@ function Override({ of, people }: { of: Schedule; people: string[] }) {
         act(save)
       }}
     >
-      <h2>Somebody else takes over</h2>
+      <h2>
+        <span>
+          Somebody else takes over <span class="muted">times in {zone.name}</span>
+        </span>
+      </h2>
       <div class="many">
         <label>
           Person{' '}
@@ -63,67 +69,84 @@ function Override({ of, people }: { of: Schedule; people: string[] }) {
   )
 }
 
+function whoOf({ notify, names: given }: Schedule['steps'][number], s: Schedule): string {
+  if (notify === 'on-call') return `Who is on call: ${list(s['on-call']) || 'nobody'}`
+  if (notify === 'next') return `Who is next: ${list(s.next) || 'nobody'}`
+  if (notify === 'schedule') return `Who is on call in ${list(given)}`
+  return notify === 'everybody' ? 'Everybody' : list(given)
+}
+
+/* The weeks show the times without anybody, which are many in a schedule for office hours. */
+function problemsOf(s: Schedule): string[] {
+  const isGap = (text: string) => text.startsWith('nobody is on call from')
+  const [first, ...later] = s.problems.filter(isGap)
+  return [...s.problems.filter((text) => !isGap(text)), ...(first ? [first + (later.length ? ', and at later times' : '')] : [])]
+}
+
 function OneSchedule({ s, people }: { s: Schedule; people: string[] }) {
-  const [all, setAll] = useState(false)
-  const shifts = useAnswer<{ shifts: Shift[] }>(all ? `/oncall${path('schedules', s.id, 'shifts')}` : '').value?.shifts
   const [act, error] = useAction()
+  const zone = zoneOf(s.zone)
+  const at = (time: string) => timeOf(zone.wall(Date.parse(time)))
   return (
     <section aria-label={s.id}>
-      <Section name={s.id} n={s.zone} />
-      {s.problems.map((text) => (
-        <p class="say" key={text}>
-          <Mark level="WARNING" plain />
-          <span>{text}</span>
-        </p>
-      ))}
-      <div class="part log two">
-        <div>
-          <span class="muted">Now</span>
-          <span>
-            <b>{names(s['on-call'])}</b> {s.until && `until ${clock(s.until)}`}
-          </span>
-        </div>
-        <div>
-          <span class="muted">Next</span>
-          <span>{s.next.length ? names(s.next) : 'Nobody else'}</span>
-        </div>
-        {s.overrides.map((o) => (
-          <div key={o.id}>
-            <span class="muted">Override</span>
-            <span>
-              {o.person} {Date.parse(o.from) > now() && `from ${clock(o.from)}`} until {clock(o.to)}
-              {o.by && `, set by ${o.by}`}{' '}
-              {mayChange() && <Button label={`End ${o.person}’s turn`} act={() => act(() => drop(`/oncall${path('overrides', o.id)}`))} />}
-            </span>
+      <Section name={s.id} n={`times in ${zone.name}`} />
+      <div class="split">
+        <div class="pane">
+          <div class="part log two">
+            <div>
+              <span class="muted">Now</span>
+              <span>
+                <b>{names(s['on-call'])}</b> {s.until && `until ${at(s.until)}`}
+              </span>
+            </div>
+            <div>
+              <span class="muted">Next</span>
+              <span>{s.next.length ? names(s.next) : 'Nobody else'}</span>
+            </div>
+            {s.overrides.map((o) => (
+              <div key={o.id}>
+                <span class="muted">Override</span>
+                <span>
+                  {o.person} {Date.parse(o.from) > now() && `from ${at(o.from)}`} until {at(o.to)}
+                  {o.by && `, set by ${o.by}`}{' '}
+                  {mayChange() && (
+                    <Button label={`End ${o.person}’s turn`} act={() => act(() => drop(`/oncall${path('overrides', o.id)}`))} />
+                  )}
+                </span>
+              </div>
+            ))}
           </div>
-        ))}
-      </div>
-      <Refusal error={error} />
-      <div class="part">
-        <Button label={`The next ${DAYS} days`} on={all} act={() => setAll(!all)} />
-        {shifts && (
-          <>
-            <div class="acts log two">
-              {shifts.map((t) => (
-                <div key={t.from}>
-                  <time dateTime={t.from}>{dayAndTime(t.from)}</time>
-                  <span class={t.people.length ? '' : 'bad'}>{names(t.people)}</span>
+          <Refusal error={error} />
+          {problemsOf(s).map((text) => (
+            <p class="say" key={text}>
+              <Mark level="WARNING" plain />
+              <span>{text}</span>
+            </p>
+          ))}
+          <Weeks schedule={s.id} zone={zone} />
+        </div>
+        <div class="pane">
+          <div class="part">
+            <h2>{count(s.steps.length, 'step')}, until somebody acknowledges</h2>
+            <div class="log two">
+              {s.steps.map((step, i) => (
+                <div key={i}>
+                  <span class="muted">{step['after-seconds'] ? `after ${span(step['after-seconds'] * 1000)}` : 'at once'}</span>
+                  <span>{whoOf(step, s)}</span>
                 </div>
               ))}
             </div>
-            <p>
-              <a href={`${API}/oncall${path('schedules', `${s.id}.ics`)}`}>As a calendar</a>
-            </p>
-          </>
-        )}
+          </div>
+          {mayChange() && people.length > 0 && <Override of={s} people={people} zone={zone} />}
+        </div>
       </div>
-      {mayChange() && people.length > 0 && <Override of={s} people={people} />}
     </section>
   )
 }
 
 export function OnCall() {
   const answer = useAnswer<OnCallAnswer>('/oncall', '', 10_000)
+  const [adds, setAdds] = useState(false)
   const all = answer.value
   useTitle('On call')
   return (
@@ -131,16 +154,19 @@ export function OnCall() {
       <State of={{ ...answer, value: undefined }} />
       <div class="verdict">
         <h1>{all ? verdict(all) : 'On call'}</h1>
+        {mayChange() && !!all?.people.length && <Button main={!all.schedules.length} label="New schedule…" act={() => setAdds(true)} />}
       </div>
       {all?.schedules.length === 0 && (
         <p class="pad">
-          A schedule names who is notified of an alert, and who is next if nobody answers. It is a file, loaded with{' '}
-          <code>kapacitor apply</code>.
+          A schedule names who is notified of an alert, and who is next if nobody acknowledges it. Add its people first. Schedules with
+          calendars or other steps are files, loaded with <code>kapacitor apply</code>.
         </p>
       )}
       {all?.schedules.map((s) => (
         <OneSchedule key={s.id} s={s} people={all.people.map((p) => p.id)} />
       ))}
+      {all && <People people={all.people} />}
+      {adds && all && <NewSchedule all={all} close={() => setAdds(false)} />}
     </main>
   )
 }

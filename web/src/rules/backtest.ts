@@ -1,76 +1,21 @@
 /* POST /backtests for a page: after a pause, and only the latest one. */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { now } from '../format'
+import { useTopicHandlers } from '../handlers/handler'
 import { ROOT } from '../route'
 import { API, Refused } from '../server'
-import type { Level } from '../types'
+import type { Item, Schemas } from '../types'
+import { type Range, timesOf } from './range'
 
-export interface Tried {
-  name: string
-  notifications: number
-  handlers: Record<string, number>
-  events: number
-  alerts: number
-  long: number
-  errors: number
-  error?: string
-}
-
-export interface TriedAlert {
-  id: string
-  rule: string
-  change?: 'lost' | 'new'
-  level: Level
-  message: string
-  begin: string
-  duration: string
-  open?: boolean
-}
-
-export interface TriedValue {
-  notifications: number
-  alerts: number
-  'long-lost': number
-  present?: boolean
-}
-
-export interface Result {
-  from: string
-  'shortened-from'?: string
-  to: string
-  points: number
-  source: string
-  rules: [Tried, Tried?]
-  'found-again'?: [number, number]
-  lost?: number
-  'long-lost'?: number
-  'longest-lost'?: string
-  new?: number
-  alerts: TriedAlert[]
-  values?: TriedValue[]
-  'left-out': { line: number; node: string; why: string }[] // line 0: not about the script
-}
-
-interface Line {
-  progress?: { done: number; points: number }
-  result?: Result
-  error?: string
-}
-
-export interface Question {
-  task?: string
-  name: string
-  script: string
-  vars: object
-  compare?: string
-  dbrps?: { db: string; rp: string }[]
-  values: string // "warn=78,80", or "none"
-}
+type Tried = Item<Schemas['BacktestResult']['rules']>
+export type Result = Omit<Schemas['BacktestResult'], 'rules'> & { rules: [Tried, Tried?] }
+export type TriedAlert = Item<Result['alerts']>
+type Line = Omit<Schemas['BacktestLine'], 'result'> & { result?: Result }
+export type Question = Omit<Schemas['BacktestRequest'], 'from' | 'to'> & { script: string; values: string }
 
 export interface Backtest {
   result?: Result
   question?: Question // of the result
-  days: number // of the result
+  range: Range // of the result
   at: number // when it came
   busy: boolean
   done: number // from 0 to 1
@@ -78,21 +23,20 @@ export interface Backtest {
 }
 
 export interface Running extends Backtest {
-  refresh: () => void // reads the data from InfluxDB again
+  refresh: () => void // reads the data again
 }
 
 const PAUSE = 300 // ms after the last change
 const SLOW = 3000 // then a day is answered first
-const DAY = 86_400_000
 
 async function run(
   question: Question & { refresh: boolean },
-  days: number,
+  range: Range,
   signal: AbortSignal,
   progress: (done: number) => void
 ): Promise<Result> {
-  const to = now()
-  const body = { ...question, from: new Date(to - days * DAY).toISOString(), to: new Date(to).toISOString(), long: '5m' }
+  const [from, to] = timesOf(range).map((time) => new Date(time).toISOString())
+  const body = { curve: true, ...question, from, to, long: '5m' }
   const answer = await fetch(`${ROOT}${API}/backtests`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
@@ -111,7 +55,7 @@ async function run(
     for (const line of lines.filter(Boolean)) {
       const found: Line = JSON.parse(line)
       if (found.error) throw new Refused(400, found.error)
-      if (found.progress) progress(found.progress.done)
+      if (found.progress) progress(found.progress.done ?? 0)
       if (found.result) return found.result
     }
     if (done) throw new Refused(0, 'The backtest ended without a result.')
@@ -119,12 +63,16 @@ async function run(
 }
 
 /* Nothing: the question has an error, and the last result stays. */
-export function useBacktest(question: Question | undefined, days: number): Running {
-  const [state, setState] = useState<Backtest>({ days: 0, at: 0, busy: false, done: 0 })
+export function useBacktest(question: Question | undefined, wanted: Range): Running {
+  const [state, setState] = useState<Backtest>({ range: 0, at: 0, busy: false, done: 0 })
   const took = useRef(SLOW)
   const asked = useRef(false)
   const [refreshes, setRefreshes] = useState(0)
   const refreshed = useRef(0)
+  const handlers =
+    useTopicHandlers()
+      ?.map((h) => `${h.topic}/${h.handler}`)
+      .sort() ?? [] // the result counts their notifications
   useEffect(() => {
     if (!question) return setState((s) => ({ ...s, busy: false }))
     const ended = new AbortController()
@@ -132,11 +80,11 @@ export function useBacktest(question: Question | undefined, days: number): Runni
     const start = async () => {
       update({ busy: true, done: 0 })
       try {
-        for (const range of days > 1 && took.current >= SLOW ? [1, days] : [days]) {
+        for (const range of typeof wanted === 'number' && wanted > 1 && took.current >= SLOW ? [1, wanted] : [wanted]) {
           const began = performance.now()
           const result = await run({ ...question, refresh: refreshed.current < refreshes }, range, ended.signal, (done) => update({ done }))
-          if (range === days) took.current = performance.now() - began
-          update({ result, question, days: range, at: Date.now(), busy: range !== days, done: 0, error: undefined })
+          if (range === wanted) took.current = performance.now() - began
+          update({ result, question, range, at: Date.now(), busy: range !== wanted, done: 0, error: undefined })
         }
         refreshed.current = refreshes
       } catch (error) {
@@ -149,6 +97,6 @@ export function useBacktest(question: Question | undefined, days: number): Runni
       clearTimeout(timer)
       ended.abort()
     }
-  }, [JSON.stringify(question), days, refreshes])
+  }, [JSON.stringify([question, wanted, handlers]), refreshes])
   return { ...state, refresh: () => setRefreshes((n) => n + 1) }
 }

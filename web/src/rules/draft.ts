@@ -1,10 +1,13 @@
 /* The rule that is being changed, and what it was. What was changed and not saved stands behind the "#" of the address: it survives a
  * reload, can be shared, and goes along to another member. The server does not see it. */
 import { useEffect, useState } from 'preact/hooks'
+import { taskOfTopic } from '../handlers/handler'
 import { path } from '../route'
 import { call, type Refused } from '../server'
+import type { OnCallAnswer, Responses, Schemas } from '../types'
 import { isSame } from './diff'
-import { FORMS, usualEntries, write } from './forms'
+import { databaseOf, type Entries, FORMS, SCRIPT, usualEntries, write } from './forms'
+import { measurementsOf, propose } from './proposal'
 import type { Rule, Version } from './rule'
 
 const PAUSE = 300 // browsers limit how often an address changes
@@ -51,18 +54,6 @@ const NOTHING: Version = {
   vars: {}
 }
 
-const SCRIPT = `dbrp "telegraf"."autogen"
-
-stream
-    |from()
-        .measurement('cpu')
-        .groupBy('host')
-    |alert()
-        .crit(lambda: "usage_user" > 90.0)
-        .stateChangesOnly()
-        .topic('ops')
-`
-
 /* The latest version, or the one that a draft began with. */
 async function loadVersion(id: string, number = 0): Promise<Version> {
   const all = `${path('tasks', id)}/versions`
@@ -73,14 +64,25 @@ async function loadVersion(id: string, number = 0): Promise<Version> {
   })
 }
 
-/* What a new rule begins with: a form, a template or a script. */
+/* An optional part of the beginning of a rule. */
+const ask = <T>(address: string): Promise<T | undefined> => call<T>('GET', address).catch(() => undefined)
+
+/* The usual topic if it has a handler, else any receiver that exists. */
+async function receiverOf(usual: Entries): Promise<Entries> {
+  const [handlers, onCall] = await Promise.all([ask<Responses['listAllHandlers']>('/alerts/handlers'), ask<OnCallAnswer>('/oncall')])
+  const topics = handlers?.handlers.map((h) => h.topic).filter((t) => t && !taskOfTopic(t)) ?? []
+  const topic = topics.find((t) => t === usual.topic) ?? topics[0]
+  const schedule = onCall?.schedules[0]?.id
+  return topic ? { topic } : schedule ? { to: 'onCall', topic: schedule } : {}
+}
+
+/* What a new rule begins with: a form, a template or a script, fitted to the data that arrive. */
 async function begin(form: string, template: string): Promise<{ base: Version; rule: Rule }> {
-  if (template) {
-    const { script } = await call<Rule>('GET', `${path('templates', template)}?script-format=raw`)
-    return { base: { ...NOTHING, 'template-id': template }, rule: { script, vars: {} } }
-  }
-  const f = FORMS.find((f) => f.id === form)
-  return { base: NOTHING, rule: { script: f ? write(f, usualEntries(f)) : SCRIPT, vars: {} } }
+  const f = FORMS.find((f) => f.id === form) ?? SCRIPT
+  const [schema, receiver] = await Promise.all([ask<Schemas['InputSchema']>('/input/schema'), receiverOf(usualEntries(f))])
+  const entries = { ...propose(f, measurementsOf(schema)), ...receiver }
+  const script = template ? (await call<Rule>('GET', `${path('templates', template)}?script-format=raw`)).script : write(f, entries)
+  return { base: { ...NOTHING, 'template-id': template, dbrps: [databaseOf(entries.database)] }, rule: { script, vars: {} } }
 }
 
 export interface Source {

@@ -5,19 +5,28 @@ import { count } from '../format'
 import { useKeys } from '../keys'
 import { Button, Refusal, useTitle } from '../parts'
 import { go, path } from '../route'
-import { mayChange } from '../server'
+import { mayChange, useAnswer } from '../server'
+import type { Responses } from '../types'
 import { useBacktest } from './backtest'
 import { useCheck } from './check'
 import { changedLines } from './diff'
 import { type Source, useDraft } from './draft'
 import { Effect } from './effect'
 import { FormEntries } from './entries'
-import { read } from './forms'
+import { databaseOf, type Entries, read, valuesIn, write } from './forms'
+import { Notify, useUnheard } from './notify'
+import type { Range } from './range'
 import { Review } from './review'
-import { Script } from './script'
+import { Script, textOf } from './script'
 import { useValues, Values } from './values'
+import { VarFields } from './vars'
+import { wrongFields } from './wrong'
 
-const DATABASE = 'telegraf.autogen'
+/* The server deletes a task whose file is gone, so a task that a file has defined once still has it. */
+function useFile(id: string): string | undefined {
+  const versions = useAnswer<Responses['listVersions']>(id && `${path('tasks', id)}/versions`).value?.versions
+  return versions?.find((v) => v.program.startsWith('file '))?.program
+}
 
 export function Edit(source: Source) {
   const { id } = source
@@ -25,23 +34,28 @@ export function Edit(source: Source) {
   const checked = useCheck(rule)
   const values = useValues(rule, base, checked, put)
   const [review, setReview] = useState(false)
-  const [days, setDays] = useState(Number(kept('days')) || 7)
+  const [range, setRange] = useState<Range>(Number(kept('days')) || 7)
   const [typedName, setName] = useState<string>()
-  const [database, setDatabase] = useState(DATABASE) // of a new rule whose script names none
+  const [typedDatabase, setDatabase] = useState<string>() // of a new rule whose script names none
+  const file = useFile(id)
+  const unheard = useUnheard(checked)
+  const hasWrongField = wrongFields.use() > 0
   useTitle(id ? `Edit ${id}` : 'New rule')
 
   const current = checked?.script === rule?.script ? checked : undefined
   const mistake = current?.errors[0]
   const needsDatabase = !id && current?.dbrps?.length === 0
-  const [db = '', rp = ''] = database.split(/\.(.*)/s)
-  const dbrps = needsDatabase ? { dbrps: [{ db, rp }] } : {}
+  const database = typedDatabase ?? base?.dbrps.map(({ db, rp }) => `${db}.${rp}`)[0] ?? ''
+  const dbrps = needsDatabase ? { dbrps: [databaseOf(database)] } : {}
   const written = rule && !values.fixed ? read(rule.script) : undefined
-  const name = typedName ?? (written ? `${written.entries.measurement}_${written.form.id}` : '')
+  const form = written &&
+    rule && { ...written, set: (entries: Entries) => put({ ...rule, script: write(written.form, entries, valuesIn(rule.script)) }) }
+  const name = typedName ?? (written ? `${written.entries.measurement}_${written.form.id}`.replace(/[^\p{L}\d._-]/gu, '_') : '')
   const question =
     mistake || !values.question
       ? undefined
       : { ...values.question, name: (!id && name) || 'new', ...(id ? { task: id, compare: id } : dbrps) }
-  const effect = useBacktest(question, days)
+  const effect = useBacktest(question, range)
 
   const home = id ? path('tasks', id) : '/new'
   const cancel = () => go(home)
@@ -51,7 +65,7 @@ export function Edit(source: Source) {
       main
       hint="Ctrl s"
       label={id ? 'Review and save' : 'Save'}
-      disabled={!isChanged || !!mistake || review}
+      disabled={!isChanged || !!mistake || hasWrongField || review}
       act={() => setReview(true)}
     />
   )
@@ -83,16 +97,24 @@ export function Edit(source: Source) {
         {mayChange() && <span class="wide-only">{save}</span>}
       </div>
       <Refusal error={error} />
-      {base?.program.startsWith('file ') && (
+      {file && (
         <p class="say">
-          This task is defined by the {base.program}. The next reload of the server replaces what is saved here: change the file, too.
+          This task is defined by the {file}. The next reload of the server replaces what is saved here: change the file, too.
         </p>
       )}
       {rule && base && (
         <div class="split flowing">
           <section class="pane" aria-label="Rule">
-            <Values of={values} disabled={!!mistake} />
-            {written && <FormEntries {...written} isNew={!id} script={rule.script} set={(script) => put({ ...rule, script })} />}
+            <Values of={values} disabled={!!mistake && !values.fixed} />
+            {form && <FormEntries {...form} />}
+            <VarFields template={base['template-id']} rule={rule} values={values.values} put={put} />
+            <Notify checked={checked} {...(form ? { form } : {})} />
+            {mistake && !(values.fixed && mistake.message.startsWith('missing value for var')) && (
+              <p class="say bad-w" role="alert">
+                {mistake.line ? `Line ${mistake.line}: ` : ''}
+                {textOf(mistake)}
+              </p>
+            )}
             <Script
               text={rule.script}
               changes={changes}
@@ -106,6 +128,8 @@ export function Edit(source: Source) {
               id={id}
               name={name}
               more={dbrps}
+              unheard={unheard}
+              disabled={!!mistake || hasWrongField}
               base={base}
               rule={rule}
               setBase={setBase}
@@ -115,11 +139,12 @@ export function Edit(source: Source) {
           ) : (
             <Effect
               of={effect}
-              days={days}
-              setDays={(n) => {
-                keep('days', `${n}`)
-                setDays(n)
+              range={range}
+              setRange={(to) => {
+                if (typeof to === 'number') keep('days', `${to}`)
+                setRange(to)
               }}
+              limits={values.limits}
               stale={mistake && `the error in ${mistake.line ? `line ${mistake.line}` : 'the script'}`}
               value={values.choice}
             />

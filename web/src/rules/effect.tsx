@@ -1,28 +1,31 @@
 /* What a rule would have sent, beside the saved one. */
 import { timeTicks } from 'd3-time'
+import { useState } from 'preact/hooks'
 import { clock, count, duration, number, span } from '../format'
 import { Button, Mark, Refusal } from '../parts'
 import type { Result, Running, TriedAlert } from './backtest'
+import { Curve, type Limits } from './curve'
+import { nameOf, type Range, RangeButtons } from './range'
 import { plain } from './rule'
-
-export const RANGES: [number, string][] = [
-  [1, '24 hours'],
-  [7, '7 days'],
-  [30, '30 days']
-]
-const rangeOf = (days: number): string => RANGES.find(([n]) => n === days)?.[1] ?? ''
+import { OneAlert } from './tried_alert'
 
 /* Where no handler is notified, alerts are counted. */
 const counted = ({ rules }: Result): 'notifications' | 'alerts' => (rules.some((r) => r?.notifications) ? 'notifications' : 'alerts')
 
 /* "66 fewer notifications in 7 days" */
-export function heading(r: Result, days: number): string {
+export function heading(r: Result, asked: Range): string {
   const [rule, other] = r.rules
   const what = counted(r)
   const fewer = other ? other[what] - rule[what] : 0
-  const range = `in ${r['shortened-from'] ? span(Date.parse(r.to) - Date.parse(r.from)) : rangeOf(days)}`
+  const range = `in ${r['shortened-from'] ? span(Date.parse(r.to) - Date.parse(r.from)) : nameOf(asked)}`
   if (!fewer) return `${count(rule[what], what.slice(0, -1))} ${range}${other ? ', as before' : ''}`
   return `${count(Math.abs(fewer), `${fewer > 0 ? 'fewer' : 'more'} ${what.slice(0, -1)}`)} ${range}`
+}
+
+/* Where the values begin, if that is long after the beginning of the range, as on a new server. */
+function lateStart(r: Result): number | undefined {
+  const [from, first] = [Date.parse(r.from), 1000 * (r.curve?.values[0]?.[0] ?? 0)]
+  return first - from > 0.1 * (Date.parse(r.to) - from) ? first : undefined
 }
 
 export function below(r: Result): string {
@@ -59,7 +62,7 @@ function Values({ of, texts, saved, label, take }: Choice & { of: Result; texts:
           {label} <span class="muted">{what} with other values; lost: alerts of 5 min or longer</span>
         </span>
       </h2>
-      <ul class="tries">
+      <ul class="tries scroll">
         {values.map((v, i) => {
           const text = texts[i] ?? ''
           return (
@@ -91,10 +94,13 @@ interface Row {
   rest: TriedAlert[]
 }
 
-const longest = (alerts: TriedAlert[]): string => span(Math.max(0, ...alerts.map((a) => duration(a.duration))))
+const longestOf = (alerts: TriedAlert[]): TriedAlert | undefined =>
+  alerts.toSorted((a, b) => duration(b.duration) - duration(a.duration))[0]
+const longest = (alerts: TriedAlert[]): string => span(duration(longestOf(alerts)?.duration))
 
 /* A line for each alert ID: above it what is still raised, below it what is not. */
-function Alerts({ of }: { of: Result }) {
+function Alerts({ of, open }: { of: Result; open: (a?: TriedAlert) => void }) {
+  const [shown, setShown] = useState(ROWS)
   const rows = new Map<string, Row>()
   for (const a of of.alerts) {
     const row = rows.get(a.id) ?? { id: a.id, lost: [], rest: [] }
@@ -102,7 +108,7 @@ function Alerts({ of }: { of: Result }) {
     row[a.change === 'lost' ? 'lost' : 'rest'].push(a)
   }
   const all = [...rows.values()].sort((a, b) => b.lost.length - a.lost.length || b.rest.length - a.rest.length)
-  const from = Date.parse(of.from)
+  const from = Math.max(Date.parse(of.from), Math.min(lateStart(of) ?? 0, ...of.alerts.map((a) => Date.parse(a.begin))))
   const to = Date.parse(of.to)
   const x = (time: number) => ((time - from) / (to - from)) * WIDE
   const marks = (alerts: TriedAlert[], y: number, lost: boolean) =>
@@ -135,9 +141,13 @@ function Alerts({ of }: { of: Result }) {
       </h2>
       <table class="strips">
         <tbody>
-          {all.slice(0, ROWS).map((r) => (
+          {all.slice(0, shown).map((r) => (
             <tr key={r.id}>
-              <th scope="row">{r.id}</th>
+              <th scope="row">
+                <button type="button" class="text" onClick={() => open(longestOf(r.lost.length ? r.lost : r.rest))}>
+                  {r.id}
+                </button>
+              </th>
               <td aria-hidden="true">
                 <svg viewBox={`0 0 ${WIDE} 20`} height="20" preserveAspectRatio="none">
                   <line class="grid" x2={WIDE} y1="10" y2="10" />
@@ -165,7 +175,7 @@ function Alerts({ of }: { of: Result }) {
           </tr>
         </tbody>
       </table>
-      {all.length > ROWS && <p class="muted">{count(all.length - ROWS, 'more')}</p>}
+      {all.length > shown && <Button label={`Show more of the ${number(all.length)} IDs`} act={() => setShown(shown * 5)} />}
     </section>
   )
 }
@@ -196,15 +206,15 @@ function Handlers({ of }: { of: Result }) {
 }
 
 function Remarks({ of, refresh }: { of: Result; refresh: () => void }) {
-  const [found, all] = of['found-again'] ?? [0, 0]
+  const [found = 0, all = 0] = of['found-again'] ?? []
   const failed = of.rules[0]
   return (
     <section class="part">
       <h2>How exact is this?</h2>
       {all > 0 && (
         <p>
-          {found < 0.95 * all && <Mark level="WARNING" plain />} Of {count(all, 'alert')} that were really raised, {number(found)} are found
-          again in these data.
+          {found < 0.95 * all && <Mark level="WARNING" plain />} The backtest finds {number(found)} of the {count(all, 'alert')} that the
+          server raised.
         </p>
       )}
       <p class="muted">
@@ -228,23 +238,35 @@ function Remarks({ of, refresh }: { of: Result; refresh: () => void }) {
 
 export function Effect({
   of,
-  days,
-  setDays,
+  range,
+  setRange,
   stale,
-  value
+  value,
+  limits
 }: {
   of: Running
-  days: number
-  setDays: (days: number) => void
+  range: Range
+  setRange: (range: Range) => void
   stale?: string | undefined // why the result is not that of the present script
   value?: Choice | undefined
+  limits?: Limits
 }) {
+  const [opened, open] = useState<TriedAlert>()
   const fails = of.error?.message.includes('fails for each point')
-  const r = fails ? undefined : of.result // an earlier result would hide it
-  const withoutResult = fails ? 'The rule fails for each point' : of.error ? 'The effect on past data is not known' : 'Reading past data…'
+  const isEmpty = of.error?.message.includes('no points')
+  const r = fails || isEmpty ? undefined : of.result // an earlier result would hide it
+  const withoutResult = fails
+    ? 'The rule fails for each point'
+    : isEmpty
+      ? 'No data in this range'
+      : of.error
+        ? 'The backtest failed'
+        : stale
+          ? 'No backtest yet'
+          : 'Backtesting…'
   const [name, texts = ''] = of.question?.values.split('=') ?? []
   return (
-    <section class="pane effect" aria-label="Effect" aria-busy={of.busy}>
+    <section class="pane effect" aria-label="Backtest" aria-busy={of.busy}>
       {stale && r && (
         <p class="say">
           From {span(Date.now() - of.at)} ago, before {stale}
@@ -252,27 +274,32 @@ export function Effect({
       )}
       <div class="pad">
         <div role="status">
-          <h2 class="big">{r ? heading(r, of.days) : withoutResult}</h2>
+          <h2 class="big">{r ? heading(r, of.range) : withoutResult}</h2>
         </div>
-        {r && <p class="muted">{below(r)}</p>}
-        <div class="acts" role="group" aria-label="Range">
-          {RANGES.map(([n, text]) => (
-            <Button key={n} label={text} on={n === days} act={() => setDays(n)} />
-          ))}
-        </div>
+        {r ? (
+          <p class="muted">
+            {below(r)} {lateStart(r) && `There are values only since ${clock(lateStart(r))}.`}
+          </p>
+        ) : (
+          stale && <p class="muted">It waits for the correction of {stale}.</p>
+        )}
+        <RangeButtons range={range} set={setRange} />
         {of.busy && <progress aria-label="Progress" {...(of.done ? { value: of.done } : {})} />}
       </div>
-      <Refusal error={of.error} />
-      {of.error && !fails && (
-        <p class="pad muted">
-          Past data are read from InfluxDB. Without one, <code>kapacitor backtest FILE -data RECORDING</code> runs a rule on a recording or
-          a file of line protocol. The rule can be saved in any case.
-        </p>
-      )}
+      {!isEmpty && <Refusal error={of.error} />}
+      {of.error && !fails && <p class="pad muted">The rule can be saved without a backtest.</p>}
       {r && (
         <>
+          {r.curve && (
+            <section class="part">
+              <Curve of={r.curve} limits={limits} alerts={r.alerts.filter((a) => a.change !== 'lost')} open={open} setRange={setRange} />
+            </section>
+          )}
+          {opened && of.question && (
+            <OneAlert a={opened} all={r.alerts} question={of.question} limits={limits} open={open} setRange={setRange} />
+          )}
           {value && value.name === name && <Values of={r} texts={texts.split(',')} {...value} />}
-          <Alerts of={r} />
+          <Alerts of={r} open={open} />
           <Handlers of={r} />
           <Remarks of={r} refresh={of.refresh} />
         </>

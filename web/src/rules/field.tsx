@@ -1,6 +1,7 @@
 /* A number or a duration, with a button on each side. */
 import { useState } from 'preact/hooks'
 import { labelOf, plain, readValue, stepped, type Value } from './rule'
+import { useWrong } from './wrong'
 
 const TYPES = { int: 'a whole number', float: 'a number', duration: 'a duration such as 5m or 1h' }
 
@@ -33,6 +34,7 @@ export function ValueField({
     set(stepped(v, by, saved))
   }
   const wrong = typed !== undefined && readValue(v.type, typed) === undefined
+  useWrong(wrong)
   const id = `value-${v.name ?? `${v.line}-${v.column}`}`
   return (
     <div class={on ? 'value on' : 'value'}>

@@ -1,11 +1,12 @@
 /* Ten common rules for people who do not know TICKscript. What a form writes is a plain script, and nothing marks it: a script is shown as a
  * form if the form writes the same bytes. */
+import { readFilters, writeFilters } from './filter'
 
 export interface Entry {
   name: string
   label: string
   usual: string
-  kind: 'database' | 'measurement' | 'field' | 'tag' | 'tags' | 'topic' | 'text' | 'choice'
+  kind: 'database' | 'measurement' | 'field' | 'tag' | 'value' | 'tags' | 'filter' | 'receiver' | 'text' | 'choice'
   choices?: [value: string, label: string][]
 }
 
@@ -15,6 +16,7 @@ export interface Form {
   example: string
   entries: Entry[]
   script: string
+  combinesSeries?: boolean // it does not matter how many series a group has
 }
 
 export type Entries = Record<string, string>
@@ -23,6 +25,9 @@ const database: Entry = { name: 'database', label: 'Database and retention polic
 const measurement = (usual: string): Entry => ({ name: 'measurement', label: 'Measurement', usual, kind: 'measurement' })
 const field = (usual: string, label = 'Field', name = 'field'): Entry => ({ name, label, usual, kind: 'field' })
 const tags = (usual = 'host'): Entry => ({ name: 'tags', label: 'An alert for each', usual, kind: 'tags' })
+const filter = (usual = ''): Entry => ({ name: 'filter', label: 'Only where', usual, kind: 'filter' })
+const cpu = [database, measurement('cpu'), field('usage_user')]
+const allCores = filter(`"cpu" == 'cpu-total'`)
 const side: Entry = {
   name: 'side',
   label: 'Alert when the value is',
@@ -34,25 +39,26 @@ const side: Entry = {
   ]
 }
 const ends: Entry[] = [
-  { name: 'topic', label: 'Topic, whose handlers are notified', usual: 'ops', kind: 'topic' },
+  { name: 'to', label: 'Notify', usual: 'topic', kind: 'receiver' }, // the method: topic or onCall
+  { name: 'topic', label: 'Notify', usual: 'ops', kind: 'receiver' },
   { name: 'more', label: 'Add to the message', usual: '', kind: 'text' }
 ]
 
-/* «name» is an entry. «id», «sign» and «digits» follow from others. */
+/* «name» is an entry. «id», «where», «sign» and «digits» follow from others. */
 const FROM = `stream
     |from()
-        .measurement('«measurement»')
+        .measurement('«measurement»')«where»
         .groupBy(«tags»)
 `
 const BEGIN = `dbrp "«db»"."«rp»"
 
 `
-const alert = (message: string, conditions: string, changes = '.stateChangesOnly()'): string => `    |alert()
+const alert = (message: string, conditions: string): string => `    |alert()
         .id('{{ .TaskName }}:«id»')
         .message('«id»: ${message}«more»')
         ${conditions}
-        ${changes}
-        .topic('«topic»')
+        .stateChangesOnly()
+        .«to»('«topic»')
 `
 
 export const FORMS: Form[] = [
@@ -60,7 +66,7 @@ export const FORMS: Form[] = [
     id: 'limit',
     title: 'Above or below a limit',
     example: 'CPU usage above 80 %',
-    entries: [database, measurement('cpu'), field('usage_user'), side, tags(), ...ends],
+    entries: [...cpu, side, allCores, tags(), ...ends],
     script: `${BEGIN}// Warning «side»
 var warn = 80.0
 
@@ -77,7 +83,7 @@ ${FROM}${alert(
     id: 'for_a_time',
     title: 'Above or below a limit for a time',
     example: 'CPU usage above 90 % for 5 minutes',
-    entries: [database, measurement('cpu'), field('usage_user'), side, tags(), ...ends],
+    entries: [...cpu, side, allCores, tags(), ...ends],
     script: `${BEGIN}// Critical «side»
 var crit = 90.0
 
@@ -93,7 +99,7 @@ ${alert('«field» is {{ .Level }}', '.crit(lambda: "held" >= int(least / 1s))')
     id: 'mean',
     title: 'Mean over a time',
     example: 'the mean of 10 minutes above 85 %',
-    entries: [database, measurement('cpu'), field('usage_user'), side, tags(), ...ends],
+    entries: [...cpu, side, allCores, tags(), ...ends],
     script: `${BEGIN}// Critical when the mean is «side»
 var crit = 85.0
 
@@ -112,7 +118,7 @@ ${alert('the mean of «field» is {{ index .Fields "mean" | printf "%.1f" }}', '
     id: 'rate',
     title: 'Rises fast',
     example: '1,000 errors more in a minute',
-    entries: [database, measurement('net'), field('err_in'), tags('host, interface'), ...ends],
+    entries: [database, measurement('net'), field('err_in'), filter(), tags('host, interface'), ...ends],
     script: `${BEGIN}// Critical when it rises in a minute by more than
 var crit = 1000.0
 
@@ -126,7 +132,8 @@ ${alert('«field» rises by {{ index .Fields "rate" | printf "%.0f" }} a minute'
     id: 'silent',
     title: 'No data',
     example: 'a host sends nothing for 5 minutes',
-    entries: [database, measurement('cpu'), tags(), ...ends],
+    entries: [database, measurement('cpu'), filter(), tags(), ...ends],
+    combinesSeries: true,
     script: `${BEGIN}// Critical when nothing came for
 var silent = 5m
 
@@ -134,19 +141,30 @@ ${FROM}    |deadman(0.0, silent)
         .id('{{ .TaskName }}:«id»')
         .message('«id»: {{ if eq .Level "OK" }}sends data again{{ else }}sends no data{{ end }}«more»')
         .stateChangesOnly()
-        .topic('«topic»')
+        .«to»('«topic»')
 `
   },
   {
     id: 'share',
     title: 'Share of two values',
-    example: '5 % of the requests fail',
+    example: '5 % of the packets are dropped',
     entries: [
       database,
-      measurement('http'),
-      field('errors', 'Field that is counted'),
-      field('requests', 'Field with all of them', 'all'),
-      tags(),
+      measurement('net'),
+      field('drop_in', 'Field that is counted'),
+      field('packets_recv', 'Field with all of them', 'all'),
+      {
+        name: 'total',
+        label: 'These fields are',
+        usual: 'spread',
+        kind: 'choice',
+        choices: [
+          ['spread', 'counters that only rise'],
+          ['sum', 'amounts of each point']
+        ]
+      },
+      filter(),
+      tags('host, interface'),
       ...ends
     ],
     script: `${BEGIN}// Critical when the share is above (percent)
@@ -161,11 +179,11 @@ var data = ${FROM}    |window()
         .align()
 
 var all = data
-    |sum('«all»')
+    |«total»('«all»')
         .as('value')
 
 var part = data
-    |sum('«field»')
+    |«total»('«field»')
         .as('value')
 
 part
@@ -179,24 +197,26 @@ ${alert('«field» is {{ index .Fields "share" | printf "%.1f" }} % of «all»',
     id: 'change',
     title: 'A value changes',
     example: 'the number of users is another one',
-    entries: [database, measurement('system'), field('n_users'), tags(), ...ends],
-    script: `${BEGIN}// Notified again after
-var pause = 10m
+    entries: [database, measurement('system'), field('n_users'), filter(), tags(), ...ends],
+    script: `${BEGIN}// Warning after a change for
+var span = 10m
 
-${FROM}    |difference('«field»')
+${FROM}    |window()
+        .period(span)
+        .every(1m)
+        .align()
+    |spread('«field»')
         .as('change')
 ${alert(
-  '«field» changed by {{ index .Fields "change" }}',
-  '.warn(lambda: "change" != 0)',
-  `.stateChangesOnly(pause)
-        .noRecoveries()`
+  '«field» {{ if eq .Level "OK" }}is steady again{{ else }}changed by {{ index .Fields "change" }}{{ end }}',
+  '.warn(lambda: "change" > 0)'
 )}`
   },
   {
     id: 'week_ago',
     title: 'Compared with a week ago',
-    example: 'half of the requests of last week',
-    entries: [database, measurement('http'), field('requests'), tags(), ...ends],
+    example: 'half of the connections of last week',
+    entries: [database, measurement('netstat'), field('tcp_established'), filter(), tags(), ...ends],
     script: `${BEGIN}// Critical when it is below this share of last week (percent)
 var crit = 50.0
 
@@ -227,34 +247,45 @@ ${alert('«field» is {{ index .Fields "share" | printf "%.0f" }} % of a week ag
     example: 'more than 5 errors in 10 minutes',
     entries: [
       database,
-      measurement('log'),
-      field('message'),
-      { name: 'where', label: 'Only where this tag', usual: 'severity', kind: 'tag' },
-      { name: 'is', label: 'has this value', usual: 'error', kind: 'text' },
-      tags(),
+      measurement('syslog'),
+      { name: 'tag', label: 'Count the points whose tag', usual: 'severity', kind: 'tag' },
+      { name: 'is', label: 'has this value', usual: 'err', kind: 'value' },
+      filter(),
+      tags('hostname'),
       ...ends
     ],
+    combinesSeries: true,
+    // Only a later point or a barrier closes a window. So the other points pass as zeros, and a barrier follows when there are none.
     script: `${BEGIN}// Critical when there are more than
 var crit = 5
 
 // Within
 var span = 10m
 
-${FROM}        .where(lambda: "«where»" == '«is»')
+${FROM}    |eval(lambda: if("«tag»" == '«is»', 1, 0))
+        .as('counted')
+    |barrier()
+        .idle(1m)
     |window()
         .period(span)
-        .every(1m)
+        .every(10s)
         .align()
-        .fillPeriod()
-    |count('«field»')
+    |sum('counted')
         .as('count')
-${alert('{{ index .Fields "count" }} of «where» «is»', '.crit(lambda: "count" > crit)')}`
+${alert('{{ index .Fields "count" }} of «tag» «is»', '.crit(lambda: "count" > crit)')}`
   },
   {
     id: 'full_soon',
     title: 'Full soon',
     example: 'a disk is full within 4 hours',
-    entries: [database, measurement('disk'), field('used_percent', 'Field with the used part in percent'), tags('host, path'), ...ends],
+    entries: [
+      database,
+      measurement('disk'),
+      field('used_percent', 'Field with the used part in percent'),
+      filter(),
+      tags('host, path'),
+      ...ends
+    ],
     script: `${BEGIN}// Critical when it is full within (hours)
 var crit = 4.0
 
@@ -282,32 +313,48 @@ ${alert(
 
 /* --- from entries to a script --- */
 
-const listOf = (text = ''): string[] =>
+export const listOf = (text = ''): string[] =>
   text
     .split(',')
     .map((t) => t.trim())
     .filter(Boolean)
 
-/* Names with quotes, backslashes and braces are for the editor. Nothing: the entry is right. */
+/* "telegraf.autogen". The name of a database may have dots, too. */
+export function databaseOf(text = ''): { db: string; rp: string } {
+  const [, db = text, rp = ''] = /^(.*)\.(.*)$/s.exec(text) ?? []
+  return { db, rp }
+}
+
+const wrongWithText = (text: string): string | undefined =>
+  /["'\\\n«»]|\{\{/.test(text) ? 'Quotes, backslashes and double braces need the editor.' : undefined
+
+/* Nothing: a form can write it. */
+export const wrongWithName = (text: string): string | undefined => (text.trim() ? wrongWithText(text) : 'This is needed.')
+
 export function wrongWith(e: Entry, text: string): string | undefined {
-  if (/["'\\\n«»]|\{\{/.test(text)) return 'Quotes, backslashes and double braces need the editor.'
-  if (e.name === 'more' || text.trim())
-    return e.kind === 'database' && !/^[^.]+\..+$/.test(text) ? 'Write both: telegraf.autogen' : undefined
-  return 'This is needed.'
+  if (e.kind === 'text' || e.kind === 'tags') return wrongWithText(text)
+  return wrongWithName(text) ?? (e.kind === 'database' && !/^.+\..+$/.test(text) ? 'Write both: telegraf.autogen' : undefined)
+}
+
+/* Telegraf writes some measurements as several points with different fields, so a rule takes only those that have its fields. Rules
+ * that were saved without this condition have the entry `unchecked`, and stay as they are. */
+function whereOf(form: Form, entries: Entries): string {
+  const fields = entries.unchecked ? [] : form.entries.filter((e) => e.kind === 'field')
+  const terms = [...fields.map((e) => `isPresent("${entries[e.name]}")`), entries.filter].filter(Boolean)
+  return terms.length ? `\n        .where(lambda: ${terms.join(' AND ')})` : ''
 }
 
 const VARS = /^(var \w+ = )(-?[\d.]+(?:ms|[uµsmhdw])?)$/gm
 
 /* `values`: those of the vars, in their order; without them the usual ones. */
 export function write(form: Form, entries: Entries, values: string[] = []): string {
-  const [db = '', rp = ''] = (entries.database ?? '').split(/\.(.*)/s)
   const names = listOf(entries.tags)
   const all: Entries = {
     ...entries,
-    db,
-    rp,
+    ...databaseOf(entries.database),
+    where: whereOf(form, entries),
     tags: names.map((t) => `'${t}'`).join(', '),
-    id: names.map((t) => `{{ index .Tags "${t}" }}`).join(':'),
+    id: names.map((t) => `{{ index .Tags "${t}" }}`).join(':') || (entries.measurement ?? ''),
     sign: entries.side === 'below' ? '<' : '>',
     digits: entries.digits ?? '',
     more: entries.more ? ` ${entries.more.trim()}` : ''
@@ -330,6 +377,7 @@ function readAs(form: Form, script: string): Entries | undefined {
       const name = /^«(.+)»$/.exec(part)?.[1]
       if (!name) return literal(part)
       if (name === '#') return '(-?[\\d.]+\\w*)'
+      if (name === 'where') return '(?<where>\\n +\\.where[^\\n]*)?'
       if (seen.has(name)) return `\\k<${name}>`
       seen.add(name)
       return `(?<${name}>[^\\n]*?)`
@@ -338,8 +386,12 @@ function readAs(form: Form, script: string): Entries | undefined {
   const found = new RegExp(`^${pattern}$`).exec(script)
   if (!found) return undefined
   for (const v of script.matchAll(VARS)) values.push(v[2] as string)
-  const { db, rp, tags: names = '', more = '', id: _id, sign: _sign, ...rest } = found.groups ?? {}
-  const entries = { ...rest, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
+  const { db, rp, tags: names = '', more = '', where = '', id: _id, sign: _sign, ...rest } = found.groups ?? {}
+  const entries: Entries = { ...rest, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
+  entries.filter = writeFilters(readFilters(where))
+  if (!where.includes('isPresent("')) entries.unchecked = 'yes'
+  if (form.entries.some((e) => e.choices?.every(([value]) => value !== entries[e.name]))) return undefined
+  if (entries.to !== 'topic' && entries.to !== 'onCall') return undefined
   return write(form, entries, values) === script ? entries : undefined
 }
 
@@ -349,6 +401,19 @@ export function read(script: string): { form: Form; entries: Entries } | undefin
     if (entries) return { form, entries }
   }
   return undefined
+}
+
+/* The beginning of a rule that is written in the editor. */
+export const SCRIPT: Form = {
+  id: 'script',
+  title: '',
+  example: '',
+  entries: [...cpu, allCores, tags(), ...ends],
+  script: `${BEGIN}${FROM}    |alert()
+        .crit(lambda: "«field»" > 90.0)
+        .stateChangesOnly()
+        .«to»('«topic»')
+`
 }
 
 export const usualEntries = (form: Form): Entries => Object.fromEntries(form.entries.map((e) => [e.name, e.usual]))

@@ -4,8 +4,9 @@ import { since } from '../format'
 import { Button, Refusal, say, useAction } from '../parts'
 import { go, path } from '../route'
 import { call, me, Refused } from '../server'
-import { myName } from '../take'
+import { author } from '../take'
 import { Difference, merge } from './diff'
+import { Unheard } from './notify'
 import type { Rule, Version } from './rule'
 
 export const whoOf = (v: Version): string => v.user || v.program || 'Somebody'
@@ -14,13 +15,6 @@ export const latestOf = async (id: string): Promise<Version> => {
   const all = `${path('tasks', id)}/versions`
   const [first] = (await call<{ versions: Version[] }>('GET', all)).versions
   return call('GET', `${all}/${first?.version}`)
-}
-
-/* Who, for servers without users. Nothing: the question was cancelled. */
-export async function author(): Promise<{ by?: string } | undefined> {
-  if (me.value?.['signed-in']) return {}
-  const by = await myName()
-  return by ? { by } : undefined
 }
 
 /* At two members two people can save at the same moment: one of the two versions is in use, the other one is in the list. */
@@ -46,6 +40,8 @@ export function Review({
   id,
   name,
   more,
+  unheard,
+  disabled,
   base,
   rule,
   setBase,
@@ -55,6 +51,8 @@ export function Review({
   id: string // empty: the rule is new
   name: string
   more: object // of a new task
+  unheard: string | undefined // the topic, if nobody would be notified
+  disabled: boolean
   base: Version
   rule: Rule
   setBase: (base: Version) => void
@@ -65,7 +63,7 @@ export function Review({
   const [newer, setNewer] = useState<Version>()
   const [act, error] = useAction()
   const save = async () => {
-    const by = await author()
+    const by = !disabled && (await author())
     if (!by) return
     const { script, vars } = rule
     if (!id) {
@@ -113,6 +111,7 @@ export function Review({
           <Button label="Discard mine" act={discard} />
         </div>
       )}
+      {unheard !== undefined && <Unheard topic={unheard} />}
       <div class="part">
         <h2>{newer ? `What ${whoOf(newer)} changed` : id ? 'What changes' : `The script of ${name}`}</h2>
         {id ? <Difference from={base} to={newer ?? rule} /> : <pre>{rule.script}</pre>}
@@ -129,7 +128,13 @@ export function Review({
           {id && <p class="muted">The task is reloaded. Nodes that do not change keep their state.</p>}
           <Refusal error={error} what="Not saved." />
           <div class="acts">
-            <Button main hint="Ctrl Enter" label={id ? 'Save' : 'Save and start'} disabled={!id && !name.trim()} act={() => act(save)} />
+            <Button
+              main
+              hint="Ctrl Enter"
+              label={id ? 'Save' : 'Save and start'}
+              disabled={disabled || (!id && !name.trim())}
+              act={() => act(save)}
+            />
             <Button label="Back" act={close} />
           </div>
         </form>

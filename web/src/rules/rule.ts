@@ -1,56 +1,13 @@
 /* A rule that is being changed: its script, and the vars that the task gives to it. */
+import type { Item, Schemas } from '../types'
 
-export interface Var {
-  type: string
-  value?: unknown
-  description?: string
-}
-export type Vars = Record<string, Var>
-
-export interface Rule {
-  script: string
-  vars: Vars
-}
-
-export interface Version extends Rule {
-  version: number
-  time: string
-  user: string
-  program: string
-  note: string
-  type: string
-  'template-id': string
-  dbrps: { db: string; rp: string }[]
-}
-
-/* Lines and columns count from 1. */
-interface Place {
-  line: number
-  column: number
-  length: number
-}
-
-export interface Value extends Place {
-  name?: string // of the var; without one it is a limit of a condition
-  level?: string
-  label: string
-  type: 'int' | 'float' | 'duration'
-  text: string
-}
-
-export interface Mistake extends Partial<Place> {
-  message: string
-  hint?: string
-  correction?: string
-}
-
-export interface Checked {
-  errors: Mistake[]
-  warnings?: Mistake[]
-  values?: Value[]
-  type?: string
-  dbrps?: { db: string; rp: string }[]
-}
+export type Var = Schemas['Var']
+export type Version = Schemas['VersionWithRule']
+export type Rule = Pick<Version, 'script' | 'vars'>
+export type Vars = Rule['vars']
+export type Checked = Schemas['CheckedScript']
+export type Value = Item<Checked['values']>
+export type Mistake = Schemas['ScriptMistake']
 
 const UNITS: [string, number][] = [
   ['w', 604800e9],
@@ -68,13 +25,32 @@ export function durationText(ns: number): string {
   return `${ns / size}${unit}`
 }
 
-const varText = (v: Var): string => (v.type === 'duration' && typeof v.value === 'number' ? durationText(v.value) : `${v.value}`)
+export const isSet = (v: Var | undefined): v is Var => v?.value !== undefined && v.value !== null
+
+export function varText(v: Var): string {
+  if (v.type === 'star') return '*'
+  if (Array.isArray(v.value)) return v.value.map(varText).join(', ')
+  return v.type === 'duration' && typeof v.value === 'number' ? durationText(v.value) : `${v.value ?? ''}`
+}
+
+/* The value of a var, as the API takes it. Nothing: the text is no value of that type. */
+export function readVar(type: Var['type'], text: string): unknown {
+  if (type === 'bool') return text === 'true'
+  if (type === 'star') return ''
+  if (type === 'list')
+    return text
+      .split(',')
+      .flatMap((t) => (t.trim() === '*' ? { type: 'star', value: '' } : t.trim() ? { type: 'string', value: t.trim() } : []))
+  if (type !== 'int' && type !== 'float' && type !== 'duration') return text
+  const value = readValue(type, text)
+  return value === undefined || type === 'duration' ? value : Number(value)
+}
 
 /* The vars of the task count more than those of the script. */
 export const valuesOf = (values: Value[], vars: Vars): Value[] =>
   values.map((v) => {
-    const given = v.name && vars[v.name]
-    return given && given.value !== undefined && given.value !== null ? { ...v, text: varText(given) } : v
+    const given = vars[v.name ?? '']
+    return isSet(given) ? { ...v, text: varText(given) } : v
   })
 
 /* As people write it: 80, not 80.0. */
@@ -171,6 +147,13 @@ export function change(rule: Rule, values: Value[], v: Value, text: string, fixe
         : o
   )
   return { rule: { ...rule, script }, values: after }
+}
+
+/* The value that a comparison in that line has as its limit. Of several in the line it is the one with that number. */
+export function valueInLine(script: string, values: Value[], limit: { line: number; value: number }): Value | undefined {
+  const words = (script.split('\n')[limit.line - 1] ?? '').replace(/"[^"]*"|'[^']*'|\w+\(/g, '').split(/\W+/)
+  const there = values.filter((v) => v.type !== 'duration' && (v.name ? words.includes(v.name) : v.line === limit.line))
+  return there.length === 1 ? there[0] : there.find((v) => Number(v.text) === limit.value)
 }
 
 /* For the backtest: a limit that stands in a condition becomes a var. Lines stay where they are. */

@@ -17,7 +17,7 @@ function words(): Promise<Words> {
 }
 
 /* "parser: unexpected = line 1 char 11 in "..". expected: .." stands at its place, and with a correction nobody needs a list. */
-function textOf(m: Mistake): string {
+export function textOf(m: Mistake): string {
   const text = m.message.replace(/^parser: /, '').replace(/ line \d+ char \d+ in ".*"\. expected: /s, ', expected ')
   if (m.correction) return text.replace(/, expected .*/s, '')
   return m.hint ? `${text}: ${m.hint}` : text
@@ -59,8 +59,9 @@ export function Script({
     return () => {
       ended = true
       open?.close()
+      setEditor(undefined)
     }
-  }, [fixed])
+  }, [fixed, wide.matches])
   useLayoutEffect(() => editor?.put(text), [changes])
   useEffect(() => editor?.mark(mistakes.map((m) => placeOf(m, text))), [editor, JSON.stringify(mistakes)])
   if (!wide.matches) return null

@@ -2,9 +2,10 @@
 import { useRef, useState } from 'preact/hooks'
 import type { Question } from './backtest'
 import { type Check, useCheck } from './check'
+import type { Limits } from './curve'
 import type { Choice } from './effect'
 import { ValueField } from './field'
-import { around, asVar, change, keyOf, labelOf, type Rule, type Value, type Version, valuesOf } from './rule'
+import { around, asVar, change, keyOf, labelOf, type Rule, type Value, type Version, valueInLine, valuesOf } from './rule'
 
 interface Known {
   values: Value[]
@@ -57,10 +58,25 @@ export function useValues(rule: Rule | undefined, base: Version | undefined, che
     saved: savedText(chosen) ?? '',
     take: (text) => set(chosen, text)
   }
-  return { values, fresh, fixed, chosen, pick, savedText, set, question, choice }
+  const limits: Limits = {
+    find: (found) =>
+      found.map((limit, i) => {
+        const v = valueInLine(rule?.script ?? '', values, limit)
+        const line = rule?.script.split('\n')[limit.line - 1] ?? ''
+        const level = /\.warn/.test(line) ? 'WARNING' : /\.info/.test(line) ? 'INFO' : 'CRITICAL'
+        const own = v && { label: labelOf(v).label, value: Number(v.text), ...(fixed && !v.name ? {} : { of: v }) }
+        return { key: `${i}`, label: '', level, value: limit.value, ...own }
+      }),
+    set: (v, text) => {
+      pick(keyOf(v))
+      set(v, text)
+    }
+  }
+  return { values, fresh, fixed, chosen, pick, savedText, set, question, choice, limits }
 }
 
 export function Values({ of, disabled }: { of: ReturnType<typeof useValues>; disabled: boolean }) {
+  if (of.fixed && !of.values.length) return null
   return (
     <div class="pad values">
       <h2>Values</h2>

@@ -5,22 +5,24 @@ import { useKeys } from '../keys'
 import { Button, Refusal, say, useAction, useTitle } from '../parts'
 import { go, path, place, withQuery } from '../route'
 import { call, mayChange, useAnswer } from '../server'
+import { author } from '../take'
 import type { History } from '../types'
 import { useBacktest } from './backtest'
 import { Difference, isSame } from './diff'
 import { Effect } from './effect'
-import { author, Reason, whoOf } from './review'
+import type { Range } from './range'
+import { Reason, whoOf } from './review'
 import type { Version } from './rule'
 
 function Back({ id, to, latest }: { id: string; to: Version; latest: Version }) {
   const [note, setNote] = useState(`version ${to.version} again`)
-  const [days, setDays] = useState(7)
+  const [range, setRange] = useState<Range>(7)
   const [act, error] = useAction()
   const { script, vars } = to
   const same = isSame(to, latest)
   const effect = useBacktest(
     same ? undefined : { task: id, name: `version ${to.version}`, script, vars, compare: id, values: 'none' },
-    days
+    range
   )
   const restore = async () => {
     const by = await author()
@@ -52,7 +54,7 @@ function Back({ id, to, latest }: { id: string; to: Version; latest: Version }) 
           </div>
         </form>
       )}
-      {!same && <Effect of={effect} days={days} setDays={setDays} />}
+      {!same && <Effect of={effect} range={range} setRange={setRange} />}
     </section>
   )
 }

@@ -135,7 +135,7 @@ export function Alerts({ wide }: { wide: boolean }) {
   const urgent = rows.filter((e) => e.state === 'free' && e.level !== 'INFO').length
   useTitle((away.use() ? 'No answer: ' : urgent ? `(${urgent}) ` : '') + (path.slice(2).join('/') || 'Alerts'))
 
-  const { Incident } = more.use() ?? {}
+  const { Incident, NextStep } = more.use() ?? {}
   const incident = selected ? isMany(selected) && keyOf(selected) : fold
   const detail = incident ? (
     Incident && <Incident key={incident} id={incident} row={selected} />
@@ -153,7 +153,11 @@ export function Alerts({ wide }: { wide: boolean }) {
         {!wide && <Failing />}
         {views && <Disagreement views={views} />}
         <div class="verdict">
-          {views ? <h2 class="big">{head}</h2> : <h1 class={blind && 'bad'}>{wide ? head : head.replace(/ alerts?/g, '')}</h1>}
+          {views ? (
+            <h2 class="big">{head}</h2>
+          ) : (
+            <h1 class={blind && 'bad'}>{wide ? head : head.replace(/critical alerts?/, 'critical')}</h1>
+          )}
           {fresh > 0 && <Button label={`${fresh} new`} act={takeIn} />}
         </div>
         <div class={filter || level ? 'filters' : 'filters idle'}>
@@ -173,6 +177,7 @@ export function Alerts({ wide }: { wide: boolean }) {
         </div>
         <Refusal error={error} />
         {list && !rows.some((e) => e.state !== 'ended' && e.state !== 'silenced') && <Proof filter={filter || level} />}
+        {list && !rows.length && !filter && !level && mayChange() && NextStep && <NextStep />}
         {SECTIONS.map(([kind, name, cols]) => {
           const here = rows.filter((e) => e.state === kind)
           const all = sum(list?.counts[kind])

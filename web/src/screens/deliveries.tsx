@@ -3,15 +3,16 @@ import { useRef, useState } from 'preact/hooks'
 import { confirm } from '../ask'
 import { Bars } from '../bars'
 import { clock, count, number, took } from '../format'
+import { useKinds } from '../handlers/fields'
+import { HandlerDialog, sendTest, taskOfTopic } from '../handlers/handler'
 import { nameOf } from '../members'
 import { Button, Mark, Refusal, Section, State, say, useAction, useTitle, wide } from '../parts'
 import { go, path, place, withQuery } from '../route'
 import { call, drop, isGone, mayChange, useAnswer, useMembers } from '../server'
 import type { Delivery, Handler, Missing } from '../types'
-import { Settings } from './settings'
 
 const SHOWN = 50
-const TESTABLE = /^(?!(aggregate|publish|stateChangesOnly)$)/ // the others send nothing themselves
+const TOPIC = 'ops' // that of new rules
 
 const STATES = { failing: 'refuses', slow: 'slow', works: 'works', idle: 'nothing to send yet' }
 
@@ -54,6 +55,8 @@ function together(handlers: Handler[]): (Handler & { topics: string[] })[] {
   }
   return [...rows.values()]
 }
+
+const settingsOf = ({ topic, handler }: { topic: string; handler: string }): string => withQuery({ topic, handler })
 
 const idOf = (d: Delivery): number => d['dead-letter'] ?? 0
 const keyOf = (d: Delivery): string => `${d.topic}/${d.handler}/${d.event}/${d.since}/${d.member}`
@@ -147,11 +150,11 @@ function Sent({ d }: { d: Delivery }) {
 function One({ d }: { d: Delivery }) {
   const members = useMembers()
   const by = members?.find((m) => m.id === d.member)
-  const [sets, setSets] = useState(false)
+  const testable = useKinds()?.find((k) => k.kind === d.kind)?.testable
   const [act, error] = useAction()
   const test = async () => {
-    const answer = await call<{ success: boolean; message: string }>('POST', `/alerts/test${path(d.topic, d.handler)}`, {})
-    say(answer.success ? `${d.handler} took a test message.` : `${d.handler}: ${answer.message}`)
+    await sendTest(d)
+    say(`${d.handler} accepted a test message.`)
   }
   return (
     <>
@@ -188,12 +191,11 @@ function One({ d }: { d: Delivery }) {
         <Refusal error={error} />
         {d.kind && mayChange() && (
           <div class="acts">
-            {TESTABLE.test(d.kind) && <Button label={`Try ${d.handler} with a test message`} act={() => act(test)} />}
-            <Button label="Change its settings" on={sets} act={() => setSets(!sets)} />
+            {testable && <Button label={`Try ${d.handler} with a test message`} act={() => act(test)} />}
+            <Button label="Change its settings" act={() => go(settingsOf(d), true)} />
           </div>
         )}
       </div>
-      {sets && <Settings d={d} close={() => setSets(false)} />}
       {d.error && d.answer && (
         <div class="part">
           <h2>What went wrong</h2>
@@ -202,6 +204,26 @@ function One({ d }: { d: Delivery }) {
       )}
       <Sent d={d} />
     </>
+  )
+}
+
+/* A row for several topics has a handler of each. */
+function Name({ h }: { h: Handler & { topics: string[] } }) {
+  const topics = mayChange() ? h.topics.filter((topic) => topic && !taskOfTopic(topic)) : []
+  const link = (topic: string, text: string) => (
+    <button key={topic} type="button" class="text go" onClick={() => go(settingsOf({ ...h, topic }), true)}>
+      {text}
+    </button>
+  )
+  if (!topics[0]) return <b>{h.handler}</b>
+  if (h.topics.length === 1) return <b>{link(topics[0], h.handler)}</b>
+  return (
+    <details>
+      <summary>
+        <b>{h.handler}</b>
+      </summary>
+      {topics.map((topic) => link(topic, `of ${topic}`))}
+    </details>
   )
 }
 
@@ -233,6 +255,8 @@ export function Deliveries() {
     setChanged(next)
   }
   const all = handlers.value?.handlers ?? []
+  const changing = all.find((h) => h.topic === query.get('topic') && h.handler === query.get('handler'))
+  const closeDialog = () => go(withQuery({ new: '', topic: '', handler: '' }), true)
   const behind = all.reduce((sum, h) => sum + (h.waiting ?? 0), 0)
   const rows = [...waiting, ...(lost.value?.deliveries ?? []), ...(sent.value?.deliveries ?? [])]
   const shown = rows.find((d) => keyOf(d) === query.get('one')) ?? letters[0] ?? sent.value?.deliveries[0]
@@ -256,7 +280,18 @@ export function Deliveries() {
       <State of={{ ...handlers, value: lost.value }} />
       <div class="verdict">
         <h1>{handlers.value ? verdict(all, handlers.value['dead-letters']) : 'Deliveries'}</h1>
+        {mayChange() && handlers.value && (
+          <Button main={!all.length} label="New handler…" act={() => go(withQuery({ new: TOPIC }), true)} />
+        )}
       </div>
+      {handlers.value && !all.length && (
+        <p class="pad">
+          A handler sends the alerts of a topic to a webhook, a chat, a mailbox or a pager. A <a href="/oncall">schedule</a> notifies the
+          people who are on call, one after the other.
+        </p>
+      )}
+      {mayChange() && query.has('new') && <HandlerDialog topic={query.get('new') ?? TOPIC} close={closeDialog} />}
+      {mayChange() && changing && <HandlerDialog key={settingsOf(changing)} of={changing} close={closeDialog} />}
       {all.length > 0 && !event && (
         <div>
           <table class="wide-rows">
@@ -277,12 +312,13 @@ export function Deliveries() {
               {together(all).map((h) => (
                 <tr key={`${h.topic}/${h.handler}`}>
                   <td>
-                    <b>{h.handler}</b>
+                    <Name h={h} />
                   </td>
                   <td class="desk muted">{h.kind}</td>
                   <td class="desk">{h.topics.length > 4 ? `${h.topics.length} topics` : h.topics.join(', ')}</td>
                   <td class={h.state === 'failing' ? 'bad' : 'muted'}>
-                    {STATES[h.state]} {h.state === 'failing' && `since ${clock(h['failing-since'])}`}
+                    {h.kind === 'oncall' && h.state === 'idle' ? <a href="/oncall">notifies a schedule</a> : STATES[h.state]}{' '}
+                    {h.state === 'failing' && `since ${clock(h['failing-since'])}`}
                   </td>
                   <td class="msg">{lastAnswer(h)}</td>
                   <td class="desk">{h.waiting ? `${h.waiting} wait` : ''}</td>

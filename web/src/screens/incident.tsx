@@ -11,6 +11,7 @@ import { ownName, release, take } from '../take'
 import { silenceFrom } from '../terms'
 import type { AlertList, AlertRow, Moment, OneIncident } from '../types'
 import { Back, Name } from './alert'
+import { Escalation } from './escalation'
 
 const FEW = 20 // alerts that are shown at first
 const SHOWN = 200 // all that the page has
@@ -154,6 +155,7 @@ export function Incident({ id, row }: { id: string; row: AlertRow | undefined })
             </p>
             {row && open.length > 0 && mayChange() && <Actions e={row} alerts={open} />}
           </div>
+          {row && <Escalation e={row} />}
           {it.alerts > 1 && <Opened of={it.curve} />}
           <Happened of={it} />
         </>

@@ -11,6 +11,7 @@ import { mayChange, useAnswer, useMembers } from '../server'
 import { asWord } from '../terms'
 import type { AlertList, AlertRow, Change, Delivery, Explanation, History, Receivers } from '../types'
 import { Away, linked } from './alert'
+import { Escalation } from './escalation'
 
 const DAYS = 86_400_000
 
@@ -37,12 +38,17 @@ function Details({ text = '' }: { text?: string | undefined }) {
   )
 }
 
-/* "pager and chat accepted it within 0.4 s" */
+/* "pager and chat accepted it within 0.4 s". The contacts of people are notified step by step, so each has its time. */
 function told(all: Delivery[]): string[] {
-  const sent = all.filter((d) => d.state === 'sent')
+  const isContact = (d: Delivery) => d.handler.includes('/')
+  const sent = all.filter((d) => d.state === 'sent' && !isContact(d))
   const slowest = Math.max(...sent.map((d) => duration(d.duration)))
   return [
     ...(sent.length ? [`${list([...new Set(sent.map((d) => d.handler))])} accepted it within ${took(`${slowest}ms`)}`] : []),
+    ...all
+      .filter((d) => d.state === 'sent' && isContact(d))
+      .reverse()
+      .map((d) => `${d.handler} accepted it at ${clock(d.ended, true)}`),
     ...new Set(
       all
         .filter((d) => d.state !== 'sent')
@@ -106,7 +112,12 @@ function Notified({ e }: { e: AlertRow }) {
   return (
     <div class="part">
       <h2>Who was notified?</h2>
-      {!value.receivers.length && <p class="muted">Nobody: its topics have no handlers.</p>}
+      {!value.receivers.length && (
+        <p class="muted">
+          Nobody: its topics have no handlers.{' '}
+          {mayChange() && !e.topic.startsWith('main:') && <a href={`/deliveries?${new URLSearchParams({ new: e.topic })}`}>New handler</a>}
+        </p>
+      )}
       <table class="plain">
         <tbody>
           {value.receivers.map((r) => (
@@ -232,6 +243,7 @@ export function OfAlert({ topic, id, e, details }: { topic: string; id: string; 
   if (!e) return <Happened e={{ topic, id }} />
   return (
     <>
+      <Escalation e={e} />
       <Details text={details} />
       <Values e={e} />
       <Notified e={e} />

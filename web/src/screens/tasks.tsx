@@ -8,6 +8,7 @@ import { Button, Mark, Narrow, Refusal, Section, useTitle } from '../parts'
 import { go, path, place, withQuery } from '../route'
 import { mayChange, useAnswer, useMembers } from '../server'
 import type { Explanation, TaskList, TaskRow } from '../types'
+import { NextStep } from './next_step'
 import { OneTask } from './task'
 
 const PAGE = 100
@@ -98,6 +99,7 @@ function List() {
         {mayChange() && <Button hint="n" label="New rule" act={() => go('/new')} />}
       </div>
       <Refusal error={answer.error} />
+      {list?.all === 0 && mayChange() && <NextStep />}
       {at && at.total > 0 && !filter && (
         <Section name="Look at these" n={at.total}>
           <table class="wide-rows look-at">

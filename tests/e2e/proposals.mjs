@@ -1,0 +1,12 @@
+/* Reads an answer of GET /input/schema, and prints the script that each form proposes for it. For test_forms.py. */
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+
+const web = new URL('../../web/', import.meta.url)
+const { build } = createRequire(web)('esbuild')
+
+const contents = "export * from './src/rules/forms'; export * from './src/rules/proposal'"
+const { outputFiles } = await build({ stdin: { contents, resolveDir: web.pathname }, bundle: true, write: false, format: 'esm' })
+const { FORMS, measurementsOf, propose, write } = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`)
+const all = measurementsOf(JSON.parse(readFileSync(0, 'utf8')))
+console.log(JSON.stringify(Object.fromEntries(FORMS.map((form) => [form.id, write(form, propose(form, all))]))))

@@ -1,0 +1,261 @@
+#!/usr/bin/env python3
+"""From an empty server to a notification, in Chromium, without InfluxDB: forms, the curve, handlers, templates and schedules.
+
+usage: test_first_rule.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
+       SHOTS=FOLDER keeps a picture of each screen there, as on a desktop and on a phone
+"""
+import json
+import os
+import pathlib
+import sys
+import time
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import Cluster, Sink, wait_for  # noqa: E402
+from telegraf import Host  # noqa: E402
+from test_console import CUT, chromium  # noqa: E402
+
+BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()
+SHOTS = os.environ.get('SHOTS')
+
+TEMPLATE = '''// What is watched
+var measurement string
+var crit lambda
+var groups = ['host']
+var floor float
+var period = 1m
+stream
+    |from()
+        .measurement(measurement)
+        .groupBy(groups)
+    |where(lambda: "used_percent" > floor)
+    |alert()
+        .crit(crit)
+        .stateChangesOnly(period)
+        .topic('ops')
+'''
+
+
+class Page(unittest.TestCase):
+    """Each test has an empty server."""
+
+    def setUp(self):
+        cluster = Cluster(BUILD, ('serverA',), '[backtest]\n  low-priority = false\n')
+        self.addCleanup(cluster.__exit__, None, None, None)
+        self.member, self.sink = cluster.start().members[0], Sink()
+        self.addCleanup(self.sink.close)
+        self.hosts = [Host('web-1'), Host('web-2')]
+        self.b, self.clicks = chromium(), 0
+        self.b.screen(1440, 900, False)
+
+    def tearDown(self):
+        self.assertEqual(self.b.complaints(), [])
+
+    def collect(self, *times):
+        self.member.write(''.join(h.collect(t) for t in times or [time.time()] for h in self.hosts), db='telegraf')
+
+    def write_past(self):
+        """Three hours, in which web-1 was at 85 % for 10 minutes, and web-2 at 97 %."""
+        now = time.time() // 60 * 60
+        for first, last, loads in (180, 120, (30, 40)), (120, 110, (85, 40)), (110, 60, (30, 45)), (60, 50, (35, 97)), (50, 0, (30, 40)):
+            for host, load in zip(self.hosts, loads):
+                host.cores = [load - 2.0, load + 2.0]
+            self.collect(*(now - 60 * age for age in range(first, last, -1)))
+        wait_for('the data are known', lambda: self.member.get('/input/schema')['databases'])
+
+    def open(self, path, *texts):
+        self.b.open(self.member.url + path)
+        self.b.until('document.querySelector("header.top")', 10)
+        self.b.sees(*texts)
+
+    def click(self, target):
+        """A selector, or the beginning of the text of a button or link."""
+        self.clicks += 1
+        if target[0] in '.[':
+            return self.b.click(target)
+        self.b.until(f'''(() => {{
+            document.querySelector("[data-target]")?.removeAttribute("data-target")
+            const all = (document.querySelector("dialog[open]") ?? document).querySelectorAll("a, button:enabled, summary")
+            const found = [...all].find((e) => e.checkVisibility() && e.innerText.startsWith({json.dumps(target)}))
+            found?.setAttribute("data-target", "")
+            return !!found
+        }})()''', 10)
+        return self.b.click('[data-target]')
+
+    def fill(self, name, text):
+        self.click(f'[name="{name}"]')
+        self.b.press('Control+a')
+        self.b.type(text)
+
+    def choose(self, name, value):
+        self.b.select(f'select[name="{name}"]', value)
+
+    def shown(self, name, phone=True):
+        """The screen is accessible and fits. It becomes that of a phone without a reload, so it keeps its state."""
+        for device, width, height in (('desktop', 1440, 900), ('phone', 390, 844))[:1 + phone]:
+            self.b.resize(width, height)
+            self.b.until(f'!!document.querySelector(".tabs") === {json.dumps(device == "phone")} && !document.querySelector("[aria-busy=true]")', 20)
+            self.assertEqual(self.b.axe(), [], name)
+            self.assertEqual(self.b.eval(CUT), [], f'{name} is cut on a {device}')
+            if SHOTS:
+                pathlib.Path(SHOTS).mkdir(parents=True, exist_ok=True)
+                self.b.shot(f'{SHOTS}/{name}-{device}.png')
+        self.b.resize(1440, 900)
+        self.b.until('!document.querySelector(".tabs")', 10)
+
+    def save(self, name):
+        self.click('Save')
+        self.click('Save and start')
+        self.b.sees('Your name')
+        self.b.type('ann\n')
+        self.b.sees(f'{name} runs.')
+        return self.member.get(f'/tasks/{name}?script-format=raw')
+
+
+class FirstRule(Page):
+    def test_from_an_empty_server_to_an_alert_at_a_webhook(self):
+        self.open('/', 'No data have arrived', 'outputs.influxdb')
+        self.shown('empty')
+        self.write_past()
+        self.b.sees('Data arrive')
+        self.click('New rule')
+        self.click('Above or below a limit')
+        self.b.sees('Nobody would be notified', '2 alerts')
+        self.click('New handler')
+        self.fill('url', self.sink.url)
+        self.shown('new-handler')
+        self.click('Save and send a test message')
+        self.b.sees('webhook is saved, and accepted a test message', '4 notifications')
+        self.assertEqual([d.event['id'] for d in self.sink.all()], ['test'])
+        self.assertNotIn('Nobody would be notified', self.b.text())
+        self.shown('form')
+        self.save('cpu_limit')
+        self.assertLessEqual(self.clicks, 12)
+        print(f'{self.clicks} clicks', end=' ', flush=True)
+
+        self.hosts[0].cores, self.hosts[1].cores = [100.0, 10.0], [99.0, 98.0]
+        self.collect()
+        self.hosts[1].cores = [20.0, 20.0]
+        self.collect(time.time() + 1)
+        wait_for('the end of the alert', lambda: self.sink.all()[-1].event['level'] == 'OK')
+        self.assertEqual([(d.event['id'], d.event['level']) for d in self.sink.all()[1:]], [('cpu_limit:web-2', 'CRITICAL'), ('cpu_limit:web-2', 'OK')])
+
+    def test_filters_and_the_curve(self):
+        self.write_past()
+        self.open('/new?form=limit', '2 alerts', 'usage_user 30 to 97')
+        self.click('[aria-label="Remove filter 1"]')
+        self.b.sees('Several series share one alert: they differ in cpu')
+        self.shown('several-series')
+        self.click('Add a filter')
+        self.b.sees('usage_user 30 to 97')
+        self.b.until('!document.body.innerText.includes("Several series") && !document.querySelector("[aria-busy=true]")', 10)
+
+        self.click('.marks .l-CRITICAL')
+        self.b.sees('web-2: usage_user is 97.0', 'usage_user 40 to 97')
+        self.shown('backtest-alert')
+        self.click('Backtest only this time')
+        self.b.sees('1 alert in 70 min from')
+        self.click('24 hours')
+        self.b.sees('2 alerts in 24 hours')
+
+        self.b.drag('.level.l-WARNING', -25)
+        self.b.sees('1 alert in 24 hours')
+        self.assertTrue(85 < float(self.b.eval('document.querySelector("#value-warn").value')) < 95)
+        self.click('[id=value-crit]')
+        self.b.type(',5')
+        self.b.sees('This must be a number')
+        self.assertTrue(self.b.eval('document.querySelector(".verdict .main").disabled'))
+        self.b.press('Backspace', 'Backspace')
+
+        self.choose('measurement', 'disk')
+        self.choose('field', 'used_percent')
+        self.b.sees('used_percent 12 to 40')
+        self.click('Save')
+        self.b.sees('The script of disk_limit', ".groupBy('host', 'path')")
+        self.assertIn('the topic ops has no handler', self.b.eval('document.querySelector("[aria-label=Review]").innerText'))
+
+    def test_each_var_of_a_template_has_a_field(self):
+        self.write_past()
+        self.member.post('/templates', {'id': 'generic', 'type': 'stream', 'script': TEMPLATE})
+        self.open('/new?template=generic', 'A value is missing for crit, floor and measurement', 'What is watched')
+        self.shown('template')
+        for name, text in ('measurement', 'disk'), ('crit', '"used_percent" > 30'), ('floor', '5'), ('groups', 'host, path'):
+            self.fill(f'var-{name}', text)
+        self.b.sees('2 alerts')
+        self.click('.name input')
+        self.b.type('disks')
+        given = {name: v['value'] for name, v in self.save('disks')['vars'].items()}
+        given['groups'] = [item['value'] for item in given['groups']]
+        self.assertEqual(given, {'measurement': 'disk', 'crit': '"used_percent" > 30', 'floor': 5, 'groups': ['host', 'path']})
+        self.open('/tasks/disks/edit', 'Template generic')
+        self.b.until('document.querySelector("[name=var-crit]")?.value === \'"used_percent" > 30\'', 10)
+
+
+class Receivers(Page):
+    def test_a_handler_is_made_changed_and_deleted(self):
+        self.open('/deliveries', 'There are no handlers')
+        self.shown('no-handlers')
+        self.click('New handler')
+        self.choose('kind', 'slack')
+        self.fill('channel', '#ops')
+        self.fill('url', self.sink.url)
+        self.shown('new-slack')
+        self.sink.status = 403
+        self.click('Save and send a test message')
+        self.b.sees('slack did not accept the test message', '403')
+        self.sink.status = 200
+        self.fill('channel', '#db')
+        self.click('Save and send a test message')
+        self.b.sees('slack is saved, and accepted a test message')
+        self.assertEqual([d.event['channel'] for d in self.sink.all()], ['#db'])
+        self.shown('handlers')
+
+        self.click('slack')
+        self.click('More options')
+        self.fill('match', 'level() == CRITICAL')
+        self.click('Save')
+        wait_for('it is changed', lambda: self.member.get('/alerts/topics/ops/handlers/slack')['match'])
+        self.assertEqual(self.member.get('/alerts/topics/ops/handlers/slack')['options'], {'channel': '#db'})
+        self.click('slack')
+        self.click('Delete')
+        self.click('.ask .main')
+        self.b.sees('slack is deleted', 'There are no handlers')
+
+    def test_each_kind_has_a_form(self):
+        kinds = self.member.get('/alerts/kinds')['kinds']
+        self.assertGreater(len(kinds), 30)
+        self.open('/deliveries?new=ops', 'Kind')
+        for kind in kinds:
+            self.choose('kind', kind['kind'])
+            service = kind.get('service', {'options': []})
+            has_switch = any(o['name'] == 'enabled' for o in service['options'])
+            names = [o['name'] for o in kind['options'] + service['options'] * has_switch if o['name'] != service.get('key')]
+            self.b.until(f'{json.dumps(names)}.every((name) => document.querySelector(`dialog [name="${{name}}"]`))', 10)
+
+    def test_a_schedule_is_made_and_notified(self):
+        self.write_past()
+        self.open('/oncall', 'There is no schedule')
+        for person in 'ann', 'ben':
+            self.click('New person')
+            self.fill('id', person)
+            self.choose('kind', 'post')
+            self.fill('url', self.sink.url)
+            self.click('Save')
+            self.b.sees(f'Test {person}’s contacts')
+        self.click('New schedule')
+        self.fill('zone', 'Asia/Tokyo')
+        self.click('Save')
+        self.b.sees('is on call', 'times in Asia/Tokyo', 'after 5 min', '09:00')
+        self.click('Test ben’s contacts')
+        self.b.sees('post: accepted the test message')
+        self.shown('oncall')
+        self.open('/new?form=limit', 'who is on call (schedule ops)')
+        self.assertIn(".onCall('ops')", self.save('cpu_limit')['script'])
+        self.hosts[0].cores = [99.0, 99.0]
+        self.collect()
+        wait_for('the person on call', lambda: [d.event['id'] for d in self.sink.all()] == ['test', 'cpu_limit:web-1'])
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + [a for a in sys.argv[1:] if not pathlib.Path(a).is_dir()], verbosity=2)

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""The ten forms of the page, as they are proposed for Telegraf's measurements: each with the problem that it is for, and with its end.
+
+usage: test_forms.py DEBUG_BUILD [unittest arguments]
+"""
+import datetime
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import ROOT, Cluster, wait_for  # noqa: E402
+from telegraf import Host  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+START = 1_700_002_800  # a full hour
+MINUTE = 60
+
+
+def minutes(duration):
+    return sum(float(n) * {'h': 60, 'm': 1, 's': 1 / 60}[unit] for n, unit in re.findall(r'([\d.]+)([hms])', duration))
+
+
+class Forms(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cluster = Cluster(BUILD, ('serverA',))
+        cls.addClassCleanup(cluster.__exit__, None, None, None)
+        cls.member, cls.folder = cluster.start().members[0], cluster.folder
+        cls.member.write(''.join(h.collect(START) + h.syslog(START, 'info') for h in (Host('a'), Host('b'))), db='telegraf')
+        schema = wait_for('the data are known', lambda: (s := cls.member.get('/input/schema'))['databases'] and s)
+        subprocess.run(['node', ROOT / 'web/build.mjs', '--install'], check=True)
+        cls.scripts = json.loads(subprocess.run(['node', ROOT / 'tests/e2e/proposals.mjs'], input=json.dumps(schema), text=True,
+                                                stdout=subprocess.PIPE, check=True, timeout=60).stdout)
+
+    def alerts(self, form, change, length=60, step=10, lines=lambda host, time_s: host.collect(time_s)):
+        """The alerts of the host a, which `change` sets for each minute, beside the healthy host b: level, minute of beginning and of end."""
+        a, b, text = Host('a'), Host('b'), []
+        for second in range(0, length * MINUTE, step):
+            is_silent = change(a, second / MINUTE) == 'silent'
+            text += ['' if is_silent else lines(a, START + second), b.collect(START + second)]
+        wanted = re.search(r"measurement\('(\w+)'\)", self.scripts[form])[1] + ','
+        script, data = self.folder / f'{form}.tick', self.folder / f'{form}.lp'
+        script.write_text(self.scripts[form])
+        data.write_text(''.join(line for line in ''.join(text).splitlines(True) if line.startswith((wanted, 'mem,'))))
+        result = json.loads(self.member.client('kapacitor', 'backtest', script, '-data', data, '-values', 'none', '-json')[1])
+        self.assertEqual((result['rules'][0]['errors'], result['rules'][0].get('error')), (0, None))
+        found = []
+        for alert in result['alerts']:
+            self.assertEqual((alert['id'].split(':')[:2], alert.get('open')), ([form, 'a'], None))
+            begin = (datetime.datetime.fromisoformat(alert['begin']).timestamp() - START) / MINUTE
+            found.append((alert['level'], round(begin, 1), round(begin + minutes(alert['duration']), 1)))
+        return found
+
+    def during(self, form, begin, end, length=60, step=10, **values):
+        """The host has these values between two minutes."""
+        def change(host, minute):
+            for name, value in values.items():
+                setattr(host, name, value if begin <= minute < end else getattr(Host('a'), name))
+        return self.alerts(form, change, length, step)
+
+    def test_each_form_has_a_test(self):
+        self.assertEqual([form for form in self.scripts if not hasattr(self, f'test_{form}')], [])
+
+    def test_limit(self):
+        self.assertEqual(self.during('limit', 10, 40, cores=[99.0, 97.0]), [('CRITICAL', 10, 40)])
+        self.assertEqual(self.during('limit', 10, 40, cores=[99.0, 10.0]), [], 'one busy core')
+
+    def test_for_a_time(self):
+        self.assertEqual(self.during('for_a_time', 10, 40, cores=[100.0, 85.0]), [('CRITICAL', 15, 40)])
+        self.assertEqual(self.during('for_a_time', 10, 14, cores=[99.0, 99.0]), [])
+
+    def test_mean(self):
+        self.assertEqual(self.during('mean', 10, 40, cores=[99.0, 99.0]), [('CRITICAL', 19, 42)])
+
+    def test_rate(self):
+        self.assertEqual(self.during('rate', 10, 20, errors_per_s=50), [('CRITICAL', 10, 20)])
+
+    def test_silent(self):
+        self.assertEqual(self.alerts('silent', lambda _, minute: 'silent' if 18 <= minute < 38 else None), [('CRITICAL', 25, 40)])
+
+    def test_share(self):
+        self.assertEqual(self.during('share', 10, 30, drops_per_s=200), [('CRITICAL', 12, 34)])
+
+    def test_change(self):
+        self.assertEqual(self.during('change', 20.5, 60, users=2), [('WARNING', 21, 31)])
+
+    def test_week_ago(self):
+        week = 7 * 24 * 60
+        self.assertEqual(self.during('week_ago', week + 30, week + 60, week + 120, 300, connections=50), [('CRITICAL', week + 40, week + 70)])
+
+    def test_count(self):
+        """Twenty errors from minute 10 on, one in 10 s. The host goes on with other lines, or has no more."""
+        def errors(others):
+            def lines(host, time_s):
+                is_error = 0 <= time_s - START - 10 * MINUTE < 200
+                return host.syslog(time_s, 'err') if is_error else host.syslog(time_s, 'info') if others else ''
+            return self.alerts('count', lambda *_: None, lines=lines)
+        self.assertEqual(errors(others=True), [('CRITICAL', 11, 22.5)])
+        self.assertEqual(errors(others=False), [('CRITICAL', 11, 23.3)])
+
+    def test_full_soon(self):
+        def change(host, minute):
+            host.disk = 60 + min(max(minute - 120, 0), 120) / 6  # 10 % an hour, for two hours
+        self.assertEqual(self.alerts('full_soon', change, 420, 60), [('CRITICAL', 180, 280)])
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + [a for a in sys.argv[1:] if not pathlib.Path(a).is_dir()], verbosity=2)

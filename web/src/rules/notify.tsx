@@ -1,0 +1,90 @@
+/* Who is notified of the alerts of a rule. */
+import { useState } from 'preact/hooks'
+import { useKinds } from '../handlers/fields'
+import { HandlerDialog, sendTest, useTopicHandlers } from '../handlers/handler'
+import { list, some } from '../members'
+import { Button, Refusal, say, useAction } from '../parts'
+import { mayChange, useAnswer } from '../server'
+import type { Handler, OnCallAnswer } from '../types'
+import { Warning } from './entries'
+import { type Entries, wrongWithName } from './forms'
+import { type Choice, Pick } from './pick'
+import type { Checked } from './rule'
+
+const SCHEDULE = 'onCall:' // before its name, in the list that also has the topics
+
+const namesOf = (all: Handler[], topic: string): string[] => all.filter((h) => h.topic === topic).map((h) => h.handler)
+
+/* The topic of an alert node that notifies nobody, "" if it has none. Nothing: all have a handler, or it is not known yet. */
+export function useUnheard(checked: Checked | undefined): string | undefined {
+  const handlers = useTopicHandlers()
+  return handlers && checked?.alerts?.find((a) => !a.handlers && !namesOf(handlers, a.topic).length)?.topic
+}
+
+export function Unheard({ topic }: { topic: string }) {
+  return (
+    <Warning>
+      <span>
+        <b>Nobody would be notified:</b>{' '}
+        {topic ? `the topic ${topic} has no handler.` : 'an alert of the script has no topic and no handler.'}
+      </span>
+    </Warning>
+  )
+}
+
+/* `form`: the receiver can be chosen. Else it stands in the script. */
+export function Notify({ checked, form }: { checked: Checked | undefined; form?: { entries: Entries; set: (entries: Entries) => void } }) {
+  const handlers = useTopicHandlers() ?? []
+  const schedules = useAnswer<OnCallAnswer>('/oncall').value?.schedules ?? []
+  const kinds = useKinds()
+  const unheard = useUnheard(checked)
+  const [adds, setAdds] = useState(false)
+  const [act, error] = useAction()
+  const { to, topic: name = '' } = form?.entries ?? {}
+  const topics = form ? (to === 'topic' ? [name] : []) : (checked?.alerts ?? []).map((a) => a.topic).filter(Boolean)
+  const own = handlers.filter((h) => topics.includes(h.topic))
+  const testable = own.filter((h) => kinds?.find((k) => k.kind === h.kind)?.testable)
+  const choices: Choice[] = [
+    ...[...new Set([...handlers.map((h) => h.topic), ...topics])].map(
+      (t): Choice => [t, `${some(namesOf(handlers, t)) || 'nobody'} (topic ${t})`]
+    ),
+    ...schedules.map((s): Choice => [SCHEDULE + s.id, `who is on call (schedule ${s.id})`])
+  ]
+  const choose = (value: string) =>
+    form?.set({ ...form.entries, to: value.startsWith(SCHEDULE) ? 'onCall' : 'topic', topic: value.replace(SCHEDULE, '') })
+  const test = async () => {
+    for (const h of testable) await sendTest(h)
+    say(`${list(testable.map((h) => h.handler))} accepted a test message.`)
+  }
+  if (!form && !topics.length) return unheard === undefined ? null : <Unheard topic={unheard} />
+  return (
+    <>
+      <div class="part notify">
+        {form ? (
+          <Pick
+            name="notify"
+            label="Notify"
+            value={to === 'topic' ? name : SCHEDULE + name}
+            choices={choices}
+            wrongWith={wrongWithName}
+            set={choose}
+          />
+        ) : (
+          <p>
+            <b>Notify</b> {some(own.map((h) => h.handler)) || 'no handler'} of the topic {list([...new Set(topics)])}
+          </p>
+        )}
+        {mayChange() && (
+          <div class="g">
+            <Button label="New handler…" act={() => setAdds(true)} />
+            {testable.length > 0 && <Button label="Send a test message" act={() => act(test)} />}
+            {form && !schedules.length && <a href="/oncall">New schedule</a>}
+          </div>
+        )}
+      </div>
+      <Refusal error={error} />
+      {unheard !== undefined && <Unheard topic={unheard} />}
+      {adds && <HandlerDialog topic={unheard || (form ? undefined : topics[0])} saved={choose} close={() => setAdds(false)} />}
+    </>
+  )
+}
