@@ -537,7 +537,7 @@ class Description(WithServer):
                                 ('/alerts/deliveries?done=true', '/alerts/deliveries'), ('/alerts/handlers', '/alerts/handlers'),
                                 ('/alerts/events?fold=true', '/alerts/events'), ('/alerts/why/cpu/a', '/alerts/why/{topic}/{event}'),
                                 ('/alerts/incidents', '/alerts/incidents'), ('/alerts/report', '/alerts/report'),
-                                ('/activity', '/activity'), ('/watching?filter=host%3Da', '/watching'),
+                                ('/alerts/kinds', '/alerts/kinds'), ('/activity', '/activity'), ('/watching?filter=host%3Da', '/watching'),
                                 ('/me', '/me'), ('/cluster/figures', '/cluster/figures'), ('/cluster/log', '/cluster/log'),
                                 ('/explain/cpu?event=a', '/explain/{task}'),
                                 ('/alerts/silences', '/alerts/silences'), ('/alerts/dead-letters', '/alerts/dead-letters'),
