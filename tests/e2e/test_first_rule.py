@@ -151,6 +151,7 @@ class FirstRule(Page):
         self.b.sees('usage_user 30 to 97')
         self.b.until('!document.body.innerText.includes("Several series") && !document.querySelector("[aria-busy=true]")', 10)
 
+        self.b.until('document.querySelector(".chart canvas")', 10)
         self.click('.marks .l-CRITICAL')
         self.b.sees('web-2: usage_user is 97.0', 'usage_user 40 to 97')
         self.shown('backtest-alert')
@@ -190,6 +191,22 @@ class FirstRule(Page):
         self.assertEqual(given, {'measurement': 'disk', 'crit': '"used_percent" > 30', 'floor': 5, 'groups': ['host', 'path']})
         self.open('/tasks/disks/edit', 'Template generic')
         self.b.until('document.querySelector("[name=var-crit]")?.value === \'"used_percent" > 30\'', 10)
+
+    def test_a_task_of_a_file_keeps_its_warning_and_an_error_is_text(self):
+        script = 'dbrp "telegraf"."autogen"\nvar limit = 5\nstream|from()|alert().crit(lambda: "n" > limit)\n'
+        folder = self.member.folder / 'load'
+        (folder / 'tasks').mkdir(parents=True)
+        (folder / 'tasks/filed.tick').write_text(script)
+        self.member.stop()
+        self.member.config.write_text(self.member.config.read_text().replace('[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{folder}"'))
+        self.member.start()
+        wait_for('it is loaded', lambda: self.member.get('/tasks/filed'))
+        self.assertEqual(self.member.request('PATCH', '/kapacitor/v1/tasks/filed', {'script': script.replace('5', '6')})[0], 200)
+        self.open('/tasks/filed/edit', 'filed.tick. The next reload', 'No data in this range', 'has no topic and no handler')
+        self.click('.cm-content')
+        self.b.press('Control+End')
+        self.b.type('|alrt')
+        self.b.sees('Line 4: ')
 
 
 class Receivers(Page):

@@ -36,12 +36,13 @@ class Forms(unittest.TestCase):
         cls.scripts = json.loads(subprocess.run(['node', ROOT / 'tests/e2e/proposals.mjs'], input=json.dumps(schema), text=True,
                                                 stdout=subprocess.PIPE, check=True, timeout=60).stdout)
 
-    def alerts(self, form, change, length=60, step=10, lines=lambda host, time_s: host.collect(time_s)):
+    def alerts(self, form, change, length=60, step=10, first=0, lines=lambda host, time_s: host.collect(time_s)):
         """The alerts of the host a, which `change` sets for each minute, beside the healthy host b: level, minute of beginning and of end."""
         a, b, text = Host('a'), Host('b'), []
         for second in range(0, length * MINUTE, step):
             is_silent = change(a, second / MINUTE) == 'silent'
-            text += ['' if is_silent else lines(a, START + second), b.collect(START + second)]
+            both = ('' if is_silent else lines(a, START + second)) + b.collect(START + second)
+            text.append(both if second >= first * MINUTE else f'mem,host=b used_percent=1 {START + second}000000000\n')
         wanted = re.search(r"measurement\('(\w+)'\)", self.scripts[form])[1] + ','
         script, data = self.folder / f'{form}.tick', self.folder / f'{form}.lp'
         script.write_text(self.scripts[form])
@@ -81,6 +82,10 @@ class Forms(unittest.TestCase):
 
     def test_silent(self):
         self.assertEqual(self.alerts('silent', lambda _, minute: 'silent' if 18 <= minute < 38 else None), [('CRITICAL', 25, 40)])
+
+    def test_silent_before_the_first_point(self):
+        """The rule runs from the first point of mem on. The hosts begin to send cpu 20 minutes later."""
+        self.assertEqual(self.alerts('silent', lambda *_: None, first=20), [])
 
     def test_share(self):
         self.assertEqual(self.during('share', 10, 30, drops_per_s=200), [('CRITICAL', 12, 34)])

@@ -30,6 +30,9 @@ const HEIGHT = 240
 const library = cell<typeof import('./chart') | undefined>(undefined)
 const dark = matchMedia('(prefers-color-scheme: dark)')
 const isDark = cell(dark.matches)
+/* Loaded while the first backtest runs. */
+const loading = import('./chart').then(library.set)
+loading.catch(() => {}) // a curve says so
 dark.addEventListener('change', () => isDark.set(dark.matches))
 
 const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 4 })
@@ -144,7 +147,7 @@ export function Curve({
   const lines = limits?.find(of.limits) ?? of.limits.map((l, i): Limit => ({ key: `${i}`, label: '', level: 'CRITICAL', value: l.value }))
   const { x, y } = scalesOf(of, lines)
   useEffect(() => {
-    import('./chart').then(library.set, () => setFailed(true))
+    loading.catch(() => setFailed(true))
     const watcher = new ResizeObserver(([e]) => e && setWidth(Math.floor(e.contentRect.width)))
     if (box.current) watcher.observe(box.current)
     return () => watcher.disconnect()

@@ -44,7 +44,7 @@ const ends: Entry[] = [
   { name: 'more', label: 'Add to the message', usual: '', kind: 'text' }
 ]
 
-/* «name» is an entry. «id», «where», «sign» and «digits» follow from others. */
+/* «name» is an entry. «id», «where», «known», «sign» and «digits» follow from others. */
 const FROM = `stream
     |from()
         .measurement('«measurement»')«where»
@@ -137,7 +137,7 @@ ${alert('«field» rises by {{ index .Fields "rate" | printf "%.0f" }} a minute'
     script: `${BEGIN}// Critical when nothing came for
 var silent = 5m
 
-${FROM}    |deadman(0.0, silent)
+${FROM}    |deadman(0.0, silent«known»)
         .id('{{ .TaskName }}:«id»')
         .message('«id»: {{ if eq .Level "OK" }}sends data again{{ else }}sends no data{{ end }}«more»')
         .stateChangesOnly()
@@ -353,6 +353,8 @@ export function write(form: Form, entries: Entries, values: string[] = []): stri
     ...entries,
     ...databaseOf(entries.database),
     where: whereOf(form, entries),
+    // Until the first point arrives, a deadman has a group without tags, whose alert would never end.
+    known: names[0] && !entries.unchecked ? `, lambda: isPresent("${names[0]}")` : '',
     tags: names.map((t) => `'${t}'`).join(', '),
     id: names.map((t) => `{{ index .Tags "${t}" }}`).join(':') || (entries.measurement ?? ''),
     sign: entries.side === 'below' ? '<' : '>',
@@ -386,10 +388,11 @@ function readAs(form: Form, script: string): Entries | undefined {
   const found = new RegExp(`^${pattern}$`).exec(script)
   if (!found) return undefined
   for (const v of script.matchAll(VARS)) values.push(v[2] as string)
-  const { db, rp, tags: names = '', more = '', where = '', id: _id, sign: _sign, ...rest } = found.groups ?? {}
+  const { db, rp, tags: names = '', more = '', where = '', known = '', id: _id, sign: _sign, ...rest } = found.groups ?? {}
   const entries: Entries = { ...rest, database: `${db}.${rp}`, tags: names.replace(/'/g, ''), more: more.slice(1) }
   entries.filter = writeFilters(readFilters(where))
-  if (!where.includes('isPresent("')) entries.unchecked = 'yes'
+  const hasChecks = !!names || form.entries.some((e) => e.kind === 'field')
+  if (hasChecks && !(where + known).includes('isPresent("')) entries.unchecked = 'yes'
   if (form.entries.some((e) => e.choices?.every(([value]) => value !== entries[e.name]))) return undefined
   if (entries.to !== 'topic' && entries.to !== 'onCall') return undefined
   return write(form, entries, values) === script ? entries : undefined

@@ -72,14 +72,14 @@ export function fit(form: Form, entries: Entries, m: Measurement): Entries {
   return withDigits(next, m)
 }
 
-/* What a new rule begins with: the measurement that the form is made for, else one that has its field, else any with numbers. */
+/* What a new rule begins with: the measurement that is most like the one that the form is made for, and of those the largest. */
 export function propose(form: Form, all: Measurement[]): Entries {
   const usual = usualEntries(form)
-  const named = all.filter((m) => m.name === usual.measurement)
-  const m =
-    named.find((o) => o.database === usual.database) ??
-    named[0] ??
-    all.find((o) => numbersOf(o).includes(usual.field ?? '')) ??
-    all.find((o) => numbersOf(o).length)
+  const likeness = (m: Measurement): number =>
+    (m.name === usual.measurement ? 8 : 0) +
+    (numbersOf(m).includes(usual.field ?? '') ? 4 : 0) +
+    (numbersOf(m).length ? 2 : 0) +
+    (m.database === usual.database ? 1 : 0)
+  const [m] = all.toSorted((a, b) => likeness(b) - likeness(a) || b.series - a.series)
   return m ? fit(form, usual, m) : usual
 }

@@ -189,11 +189,18 @@ function One({ d }: { d: Delivery }) {
           )}
         </div>
         <Refusal error={error} />
-        {d.kind && mayChange() && (
-          <div class="acts">
-            {testable && <Button label={`Try ${d.handler} with a test message`} act={() => act(test)} />}
-            <Button label="Change its settings" act={() => go(settingsOf(d), true)} />
-          </div>
+        {d.handler.includes('/') ? (
+          <a class="go" href="/oncall">
+            Test the contacts of {d.handler.split('/')[0]}
+          </a>
+        ) : (
+          d.kind &&
+          mayChange() && (
+            <div class="acts">
+              {testable && <Button label={`Try ${d.handler} with a test message`} act={() => act(test)} />}
+              <Button label="Change its settings" act={() => go(settingsOf(d), true)} />
+            </div>
+          )
         )}
       </div>
       {d.error && d.answer && (
@@ -327,8 +334,8 @@ export function Deliveries() {
                       <Bars values={h.day.hours.map(([a, b]) => a + b)} bad={h.day.hours.map(([, b]) => b)} label="Notifications an hour" />
                     ) : null}
                   </td>
-                  <td class="r desk">{number(h.day?.sent ?? 0)}</td>
-                  <td class={h.day?.['given-up'] ? 'r desk bad' : 'r desk'}>{number(h.day?.['given-up'] ?? 0)}</td>
+                  <td class="r desk">{h.kind !== 'oncall' && number(h.day?.sent ?? 0)}</td>
+                  <td class={h.day?.['given-up'] ? 'r desk bad' : 'r desk'}>{h.kind !== 'oncall' && number(h.day?.['given-up'] ?? 0)}</td>
                 </tr>
               ))}
             </tbody>
