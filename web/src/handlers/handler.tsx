@@ -115,7 +115,7 @@ export function HandlerDialog({
     </Labelled>
   )
   const title = exists ? `Settings of ${handler}` : 'New handler'
-  const isReady = kinds && kind && (!of || task || answer.value)
+  const isReady = kinds && kind && (!of || task || (answer.value && !answer.old))
   return (
     <Dialog label={title} close={close} wide>
       <form

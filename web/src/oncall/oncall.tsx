@@ -86,6 +86,7 @@ function problemsOf(s: Schedule): string[] {
 function OneSchedule({ s, people }: { s: Schedule; people: string[] }) {
   const [act, error] = useAction()
   const zone = zoneOf(s.zone)
+  const { steps = [] } = s // the browser may have stored the response of an earlier release
   const at = (time: string) => timeOf(zone.wall(Date.parse(time)))
   return (
     <section aria-label={s.id}>
@@ -127,9 +128,9 @@ function OneSchedule({ s, people }: { s: Schedule; people: string[] }) {
         </div>
         <div class="pane">
           <div class="part">
-            <h2>{count(s.steps.length, 'step')}, until somebody acknowledges</h2>
+            <h2>{count(steps.length, 'step')}, until somebody acknowledges</h2>
             <div class="log two">
-              {s.steps.map((step, i) => (
+              {steps.map((step, i) => (
                 <div key={i}>
                   <span class="muted">{step['after-seconds'] ? `after ${span(step['after-seconds'] * 1000)}` : 'at once'}</span>
                   <span>{whoOf(step, s)}</span>

@@ -55,7 +55,13 @@ export function Escalation({ e }: { e: AlertRow }) {
           {to && (
             <span class="g">
               <Button label="Hand over to" act={() => send('/alerts/take', { to }, `handed over to ${to}`)} />
-              <select class="field" aria-label="Person to hand over to" value={to} onChange={(ev) => pick(ev.currentTarget.value)}>
+              <select
+                name="to"
+                class="field"
+                aria-label="Person to hand over to"
+                value={to}
+                onChange={(ev) => pick(ev.currentTarget.value)}
+              >
                 {people.map((p) => (
                   <option key={p.id}>{p.id}</option>
                 ))}
