@@ -52,7 +52,6 @@ static void take_read(struct kap_worker *w, void *ctx)
 {
     struct taking *taking = ctx;
     const struct kap_task *t = kap_worker_task(w, taking->id, 0);
-    kap_already_read_expire(w, kap_clock_wall(w->engine->clock));
     if (t && t->read)
         taking->read = kap_point_set_ref(t->read);
 }
@@ -61,7 +60,7 @@ void kap_engine_take_read(struct kap_engine *e, struct kap_str id, size_t most, 
 {
     struct kap_worker *w = kap_task_worker(e, id);
     struct taking taking = { id, NULL };
-    if (w)
+    if (w && kap_clock_wall(e->clock) <= w->reads_until_ns) /* the call waits behind all input of the worker */
         kap_worker_call(w, take_read, &taking);
     if (taking.read && kap_point_set_len(taking.read) <= most)
         kap_point_set_write(taking.read, out);

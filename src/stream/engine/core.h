@@ -193,7 +193,7 @@ struct kap_worker {
     struct kap_lanes *waiting;          /* tasks whose points of it are worked off at its end, by several workers */
     struct kap_by_task by_task;         /* the others */
     struct kap_task *reads;             /* tasks with points that were read from InfluxDB a moment ago */
-    int64_t reads_until_ns;
+    _Atomic int64_t reads_until_ns;
     _Atomic uint32_t ntasks;
     /* outputs.c: a node waits for an answer from outside the process; its task does not change meanwhile */
     kap_mutex paused_lock;
