@@ -6,9 +6,11 @@
 #include "client/table.h"
 #include "incidents.h"
 
-static const char *by, *note, *state, *at, *last;
+static const char *by, *to, *lasts, *note, *state, *at, *last;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "by", &by, "With ack: who acknowledges. Default: the current user." },
+    { KAP_FLAG_STRING, "by", &by, "With ack and end: who does it. Default: the current user." },
+    { KAP_FLAG_STRING, "to", &to, "With ack: hands the alerts over to this person, who is notified." },
+    { KAP_FLAG_STRING, "for", &lasts, "With ack: the escalation begins again after this time. Default: never." },
     { KAP_FLAG_STRING, "note", &note, "With ack: a note that everybody sees." },
     { KAP_FLAG_STRING, "state", &state,
       "With list: free (not acknowledged), taken (acknowledged), silenced or ended, separated by commas. Default: "
@@ -104,6 +106,10 @@ static int change(struct kap_client *c, const struct kap_command *self, const ch
     json_object_set_new(body, "alerts", alerts);
     if (by)
         json_object_set_new(body, "by", json_string(by));
+    if (to)
+        json_object_set_new(body, "to", json_string(to));
+    if (lasts)
+        json_object_set_new(body, "for", json_string(lasts));
     if (note)
         json_object_set_new(body, "note", json_string(note));
     const enum kap_status st = kap_client_json(c, "POST", path, body, NULL, &err);
@@ -174,6 +180,10 @@ static int alerts(struct kap_client *c, const struct kap_command *self, char **a
         return change(c, self, "/alerts/take", args + 1, n - 1);
     if (n > 1 && strcmp(args[0], "release") == 0)
         return change(c, self, "/alerts/release", args + 1, n - 1);
+    if (n > 1 && strcmp(args[0], "escalate") == 0)
+        return change(c, self, "/alerts/escalate", args + 1, n - 1);
+    if (n > 1 && strcmp(args[0], "end") == 0)
+        return change(c, self, "/alerts/end", args + 1, n - 1);
     if (n == 2 && strcmp(args[0], "why") == 0)
         return why(c, self, args[1]);
     if (n == 1 && strcmp(args[0], "end-links") == 0)
@@ -182,18 +192,19 @@ static int alerts(struct kap_client *c, const struct kap_command *self, char **a
         return kap_alerts_report(c, last);
     if (n == 1 && strcmp(args[0], "incidents") == 0)
         return kap_alerts_incidents(c, last);
-    return kap_command_misused(
-        self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'release' or 'why' with alerts");
+    return kap_command_misused(self, "Must specify 'list', 'incidents', 'report' or 'end-links', or 'ack', 'release', "
+                                     "'escalate', 'end' or 'why' with alerts");
 }
 
 const struct kap_command kap_open_alert_commands[] = {
-    { "alerts", "List, acknowledge and explain open alerts.",
-      "list [options] [FILTER...]\n       kapacitor alerts ack|take [-by NAME] [-note TEXT] TOPIC/ID...\n       "
+    { "alerts", "List, acknowledge, end and explain open alerts.",
+      "list [options] [FILTER...]\n       kapacitor alerts ack|take [-by NAME | -to PERSON] [-for DURATION] [-note "
+      "TEXT] TOPIC/ID...\n       "
       "kapacitor "
-      "alerts release "
+      "alerts release|escalate|end "
       "TOPIC/ID...\n       kapacitor alerts why [-at TIME] TOPIC/ID\n       kapacitor alerts incidents [-last "
       "DURATION]\n       kapacitor alerts report [-last DURATION]\n       kapacitor alerts end-links\n\n       "
       "kapacitor alerts list host=db-* level=critical",
-      flags, alerts, "list ack take release why incidents report end-links" },
+      flags, alerts, "list ack take release escalate end why incidents report end-links" },
     { 0 },
 };

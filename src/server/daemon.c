@@ -59,7 +59,6 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
                                                 .data_dir = d->data_dir,
                                                 .hostname = d->root->hostname };
     KAP_TRY(kap_alerts_new(&options, &d->alerts, err));
-    kap_console_recall(d->console, kap_alerts_board(d->alerts));
     d->definitions = kap_catalog_definitions_new(d->loop);
     d->audit = kap_audit_new(&(struct kap_audit_options){ .data_dir = d->data_dir,
                                                           .server_id = d->identity.server_id,
@@ -71,8 +70,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->is_setting_up = kap_cluster_standing(d->cluster, NULL) != KAP_CLUSTER_WORKS;
     d->peers = kap_peers_new(d->loop, d->cluster);
     kap_crashes_connect(d->crashes, d->loop, d->peers, kap_daemon_quarantine_changed, d);
-    d->share = kap_console_share_new(d->loop, d->config, kap_alerts_board(d->alerts), kap_alerts_topics(d->alerts),
-                                     d->peers);
+    d->share = kap_console_share_new(d->loop, d->peers);
     kap_console_set_share(d->console, d->share);
     kap_catalog_definitions_connect(d->definitions, d->cluster);
     return KAP_OK;
@@ -209,9 +207,6 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     return kap_oncall_new(&(struct kap_oncall_options){ .clock = &kap_clock_system,
                                                         .definitions = kap_audit_definitions(d->audit),
                                                         .topics = kap_alerts_topics(d->alerts),
-                                                        .board = kap_alerts_board(d->alerts),
-                                                        .incidents = kap_console_incidents(d->console),
-                                                        .silences = kap_alerts_silences(d->alerts),
                                                         .data_dir = d->data_dir },
                           &d->oncall, err);
 }
@@ -318,7 +313,6 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     d->disk = kap_disk_new(&disk);
     d->api_subscriptions = (struct kap_api_subscriptions){ d, subscription_count, subscriptions_link };
     d->curve = kap_curve_new(d->loop, d->engine);
-    d->posted = kap_posted_alerts_new(d->loop, &kap_clock_system, d->alerts, d->data_dir);
     d->records = open_records(d);
     d->api = (struct kap_api){
         .tasks = d->tasks,
@@ -329,7 +323,6 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .handlers = d->handlers,
         .silences = d->silences,
         .oncall = d->oncall,
-        .board = kap_alerts_board(d->alerts),
         .changes = kap_console_changes(d->console),
         .history = kap_console_history(d->console),
         .incidents = kap_console_incidents(d->console),
@@ -349,7 +342,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .waits_ctx = d,
         .certificates = kap_certificates_each,
         .certificates_ctx = &d->certificates,
-        .posted = kap_posted_alerts_api(d->posted),
+        .commands = kap_alerts_commands(d->alerts),
         .cluster = &d->api_cluster,
         .subscriptions = &d->api_subscriptions,
         .try_discovery = try_element,
@@ -498,7 +491,6 @@ static void close_all(struct kap_daemon *d)
     if (d->influxdb)
         kap_influxdb_on_room(d->influxdb, NULL, NULL);
     kap_curve_close(d->curve);
-    kap_posted_alerts_close(d->posted);
     kap_disk_close(d->disk);
     kap_daemon_stop_step(d, "workers and UDFs");
     kap_engine_free(d->engine);
@@ -535,13 +527,11 @@ static void close_all(struct kap_daemon *d)
     kap_console_free(d->console);
     kap_console_share_free(d->share);
     kap_curve_free(d->curve);
-    kap_posted_alerts_free(d->posted);
     kap_disk_free(d->disk);
     kap_overrides_free(d->overrides);
     kap_audit_free(d->audit);
     kap_catalog_definitions_free(d->definitions);
     kap_outputs_free(d->outputs);
-    kap_daemon_services_done(&d->services);
     kap_crashes_free(d->crashes);
     kap_watchdog_free(d->watchdog);
     kap_daemon_stop_end(d);

@@ -12,7 +12,6 @@
 #include "cluster/history/console.h"
 #include "cluster/history/console_share.h"
 #include "cluster/history/curve.h"
-#include "cluster/alerts/posted_alerts.h"
 #include "server/crash/crashes.h"
 #include "server/crash/watchdog.h"
 #include "server/certificates.h"
@@ -72,7 +71,6 @@ struct kap_daemon {
     struct kap_console *console;
     struct kap_console_share *share;
     struct kap_curve *curve;
-    struct kap_posted_alerts *posted;
     struct kap_alerts *alerts;
     struct kap_disk *disk;
     struct kap_catalog_definitions *definitions;

@@ -1,6 +1,5 @@
 #include "server/services.h"
 
-#include "alerts/silences/inhibit.h"
 #include "cluster/membership/http_client.h"
 #include "cluster/forwarding/standby.h"
 #include "alerts/notify/httppost.h"
@@ -19,7 +18,28 @@
 static bool alert_restore(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret)
 {
     const struct kap_daemon_services *s = ctx;
-    return kap_topics_restore(kap_alerts_topics(s->alerts), who, ret);
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    bool continues;
+    const bool is_known = kap_topics_restore(kap_alerts_topics(s->alerts), who, ret, &continues);
+    if (continues) {
+        kap_command_continue(who, &command);
+        kap_alerts_command(s->alerts, kap_buf_str(&command));
+    }
+    return is_known;
+}
+
+static bool alert_is_inhibited(void *ctx, const struct kap_event *ev)
+{
+    const struct kap_daemon_services *s = ctx;
+    return kap_topics_is_inhibited(kap_alerts_topics(s->alerts), ev);
+}
+
+static void alert_end_group(void *ctx, const struct kap_alert_of *who, int64_t last_ns)
+{
+    const struct kap_daemon_services *s = ctx;
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_end_group(who, last_ns, &command);
+    kap_alerts_command(s->alerts, kap_buf_str(&command));
 }
 
 static void alert_collect(void *ctx, struct kap_event *ev)
@@ -224,9 +244,11 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
         .hostname = hostname,
         .server_id = kap_str(identity->server_id),
         .cluster_id = kap_str(identity->cluster_id),
-        .inhibitors = kap_inhibitors_new(),
         .alert_restore = alert_restore,
         .alert_collect = alert_collect,
+        .alert_is_inhibited = alert_is_inhibited,
+        .alert_end_group = alert_end_group,
+        .alert_ends = kap_topics_ends(kap_alerts_topics(s->alerts)),
         .alert_bundle = alert_bundle,
         .alert_globals = alert_globals,
         .alert_open = alert_open,
@@ -250,12 +272,6 @@ void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_cl
     };
     if (kap_is_shadow())
         kap_services_make_quiet(&s->api);
-}
-
-void kap_daemon_services_done(struct kap_daemon_services *s)
-{
-    kap_inhibitors_free(s->api.inhibitors);
-    s->api.inhibitors = NULL;
 }
 
 /* One alone is the default one. */

@@ -22,10 +22,9 @@ struct kap_daemon_services {
     struct kap_standby_service *standby; /* NULL: this member writes to InfluxDB whatever its tasks make */
 };
 
-/* Fills `api` from the other members, which are set before; kap_daemon_services_done() gives back what it made. */
+/* Fills `api` from the other members, which are set before. */
 void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_clock *clock, struct kap_str hostname,
                               const struct kap_identity *identity);
-void kap_daemon_services_done(struct kap_daemon_services *s);
 
 void kap_daemon_influxdb_stats(struct kap_influxdb *db, struct kap_api_stats *w); /* of each queue */
 /* What waits to be written is kept on disk from now on. */

@@ -824,7 +824,14 @@ static void look_at_silences(struct node *n)
         if (!(n->states[id] & UNSENT) || n->m->silent_until[id] > n->m->sim->now_ns)
             continue;
         snprintf(name, sizeof name, "i%d", id);
-        kap_delivery_send_latest(n->core, KAP_STR("t"), kap_str(name));
+        struct kap_str handlers[MEMBERS_HANDLERS];
+        for (int h = 0; h < MEMBERS_HANDLERS; h++)
+            handlers[h] = kap_str(handler_names[h]);
+        n->states[id] &= ~UNSENT;
+        const struct kap_delivery_event ev = { .topic = KAP_STR("t"),
+                                               .id = kap_str(name),
+                                               .form = latest(n, KAP_STR("t"), kap_str(name)) };
+        kap_delivery_notify(n->core, &ev, handlers, MEMBERS_HANDLERS);
         settle(n);
     }
 }

@@ -210,7 +210,7 @@ static void set_acknowledgement(struct problem *p, struct kap_str by, struct kap
 }
 
 /* See struct kap_problem. */
-static const struct kap_sym *find_host(const struct kap_board_alert *a, struct kap_str *ret)
+static const struct kap_sym *find_host(const struct kap_listed_alert *a, struct kap_str *ret)
 {
     static const struct kap_sym *host;
     host = host ? host : kap_sym_c("host");
@@ -228,7 +228,7 @@ static const struct kap_sym *find_host(const struct kap_board_alert *a, struct k
     return kap_sym_empty;
 }
 
-static struct alert alert_of(const struct kap_board_alert *a)
+static struct alert alert_of(const struct kap_listed_alert *a)
 {
     return (struct alert){ a->ntopics ? a->topics[0] : kap_sym_empty, kap_sym(a->task), kap_sym(a->node), a->id };
 }
@@ -243,7 +243,7 @@ static void make_open(struct kap_incidents *x, struct problem *p)
     p->is_guess = false;
 }
 
-static bool note(struct kap_incidents *x, const struct kap_board_alert *a, bool is_present)
+static bool note(struct kap_incidents *x, const struct kap_listed_alert *a, bool is_present)
 {
     const struct alert alert = alert_of(a);
     struct kap_str host;
@@ -269,12 +269,12 @@ static bool note(struct kap_incidents *x, const struct kap_board_alert *a, bool 
     return is_new;
 }
 
-bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a)
+bool kap_incidents_note(struct kap_incidents *x, const struct kap_listed_alert *a)
 {
     return note(x, a, false);
 }
 
-bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_board_alert *a)
+bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_listed_alert *a)
 {
     return note(x, a, true);
 }
@@ -497,7 +497,7 @@ void kap_incidents_unlock(struct kap_incidents *x)
     kap_unlock(&x->lock);
 }
 
-const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_board_alert *a)
+const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_listed_alert *a)
 {
     const struct alert alert = alert_of(a);
     const struct problem *p = find(x, &alert, a->open_ns);

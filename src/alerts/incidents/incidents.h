@@ -13,7 +13,7 @@
 #ifndef KAP_ALERTS_INCIDENTS_INCIDENTS_H
 #define KAP_ALERTS_INCIDENTS_INCIDENTS_H
 
-#include "alerts/state/board.h"
+#include "alerts/state/list.h"
 
 enum { KAP_INCIDENT_ID_LEN = 16, KAP_PROBLEM_PLACES = 8 };
 
@@ -55,9 +55,9 @@ void kap_incidents_free(struct kap_incidents *x); /* NULL is fine */
 
 /* The level of an alert has changed. Changes may be reported in any order, and more than once. True: a problem is
  * new. */
-bool kap_incidents_note(struct kap_incidents *x, const struct kap_board_alert *a);
+bool kap_incidents_note(struct kap_incidents *x, const struct kap_listed_alert *a);
 /* The same for the present state of an alert, which counts whatever the times of its earlier problems. */
-bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_board_alert *a);
+bool kap_incidents_note_present(struct kap_incidents *x, const struct kap_listed_alert *a);
 
 /* Ends open problems whose alerts do not exist any more, and whose end was not reported. exists() must not call this
  * module. */
@@ -78,7 +78,7 @@ void kap_incidents_unlock(struct kap_incidents *x);
 /* In the order in which they began. */
 const struct kap_incident *const *kap_incidents_all(const struct kap_incidents *x, size_t *ret_n);
 /* NULL: there is none. */
-const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_board_alert *a);
+const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_listed_alert *a);
 /* The incident of the problem that the event ID had at that time of the data. */
 const struct kap_incident *kap_incidents_at(const struct kap_incidents *x, struct kap_str id, int64_t time_ns);
 /* By its ID, also by one that it had before it became part of another one. */

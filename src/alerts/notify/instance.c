@@ -1,4 +1,5 @@
 #include "alerts/notify/instance.h"
+#include "alerts/notify/destination.h"
 #include "alerts/notify/event_template.h"
 #include <stdatomic.h>
 
@@ -8,10 +9,11 @@
 static struct kap_handler *make(const struct kap_handler_type *type, struct kap_str id,
                                 const struct kap_handler_env *env)
 {
-    struct kap_handler *h = kap_calloc(1, sizeof *h + id.n + 1);
+    struct kap_handler *h = kap_calloc(1, sizeof *h);
     atomic_init(&h->refs, 1);
     h->type = type;
-    h->id = kap_strn(memcpy(h + 1, id.p, id.n), id.n);
+    h->name = kap_sym(id);
+    h->id = kap_sym_str(h->name);
     h->concurrency = type->at_once;
     h->rules.deliver = type->deliver;
     h->disabled = env->disabled;
@@ -21,6 +23,14 @@ static struct kap_handler *make(const struct kap_handler_type *type, struct kap_
     if (type->state_size)
         h->state = kap_calloc(1, type->state_size);
     return h;
+}
+
+bool kap_handler_is_on(const struct kap_handler *h, int64_t wall_ns)
+{
+    bool is_on = h->rules.nhours == 0;
+    for (size_t i = 0; i < h->rules.nhours && !is_on; i++)
+        is_on = kap_window_holds(&h->rules.hours[i], h->zone, wall_ns);
+    return is_on;
 }
 
 struct kap_handler *kap_handler_ref(struct kap_handler *h)
@@ -63,6 +73,7 @@ static enum kap_status fill(struct kap_handler *h, const struct kap_handler_spec
     if (h->type->check)
         KAP_TRY(h->type->check(options, env, err));
     h->varies = kap_options_are_templates(h->type, options);
+    kap_destination_set(h, spec->options);
     return *spec->match ? kap_match_new(kap_str(spec->match), &h->match, err) : KAP_OK;
 }
 
@@ -90,6 +101,7 @@ enum kap_status kap_handler_new_inline(const struct kap_graph_handler *gh, struc
     h->options = gh->options;
     h->varies = kap_options_are_templates(gh->type, gh->options);
     h->graph = kap_graph_ref(graph);
+    kap_destination_set(h, NULL);
     *ret = h;
     return KAP_OK;
 }

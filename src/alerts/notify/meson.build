@@ -2,6 +2,7 @@ sources += files(
     'answer.c',
     'awaited.c',
     'burst.c',
+    'destination.c',
     'dispatch.c',
     'dispatch_retry.c',
     'dispatch_run.c',
@@ -19,4 +20,5 @@ sources += files(
     'sent.c',
     'service.c',
     'spec.c',
+    'steps.c',
 )

@@ -68,6 +68,7 @@ static void take_calendar(const struct calendars *c, const struct source *s, str
     if (p) {
         unused = p->calendar;
         p->calendar = calendar;
+        c->o->revision++;
         kap_roster_free(KAP_STEAL(p->roster));
     }
     kap_unlock(&c->o->lock);

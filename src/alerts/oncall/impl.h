@@ -44,11 +44,10 @@ struct plan { /* a schedule with all that decides who is on call */
 
 struct kap_oncall {
     struct kap_oncall_options opts;
-    struct kap_escalation escalation;
-    kap_mutex lock; /* all below. Not held while the topics, the board, the incidents or silences are asked */
+    _Atomic uint64_t revision; /* changes with each definition and calendar */
+    kap_mutex lock;            /* all below. It is taken with the lock of the topics held */
     struct kap_map *people, *schedules, *overrides;
     struct kap_directory *directory; /* see oncall_directory() */
-    struct kap_map *released;        /* turns.c: alerts that somebody was on, and when that ended */
     uint64_t changes;                /* counts the definitions of schedules */
     struct calendars *calendars;     /* calendars.c; NULL: its thread does not run */
 };
@@ -68,9 +67,8 @@ enum kap_status oncall_override_complete(struct kap_oncall *o, json_t *json, str
 /* The overrides of the schedule, in the order in which they were made. With the lock held. */
 struct kap_duties oncall_overrides_of(const struct kap_oncall *o, struct kap_str schedule, struct kap_arena *arena);
 
-/* turns.c */
-void oncall_turns_init(struct kap_oncall *o);
-void oncall_turns_done(struct kap_oncall *o);
+/* steps.c */
+struct kap_schedules oncall_schedules(struct kap_oncall *o);
 /* The people on call after those who are on call at that time. With the lock held. */
 size_t oncall_next(const struct plan *p, struct kap_duties overrides, int64_t time_ns, int64_t *ret_from_ns,
                    struct kap_str ret[KAP_ON_CALL_PEOPLE]);

@@ -17,6 +17,6 @@ sources += files(
     'series.c',
     'show.c',
     'source.c',
-    'turns.c',
+    'steps.c',
     'zones.c',
 )

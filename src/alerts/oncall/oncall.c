@@ -297,6 +297,7 @@ static void take(struct kap_oncall *o, const struct parsed *p, json_t *problems)
         remove_one(o, KAP_ONCALL_OVERRIDE, p->override->id);
         kap_map_put(o->overrides, p->override->id, p->override);
     }
+    o->revision++;
     kap_unlock(&o->lock);
 }
 
@@ -359,6 +360,7 @@ static void on_change(void *ctx, enum kap_definition_kind definition, struct kap
         return;
     kap_lock(&o->lock);
     remove_one(o, kind, id);
+    o->revision++;
     kap_unlock(&o->lock);
 }
 
@@ -495,7 +497,6 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
     o->schedules = kap_map_new();
     o->overrides = kap_map_new();
     kap_mutex_init(&o->lock, "oncall");
-    oncall_turns_init(o);
     enum kap_status st = opts->definitions->each(opts->definitions->ctx, KAP_DEFINITION_ON_CALL, load_one, o, err);
     if (st == KAP_OK)
         st = oncall_calendars_start(o, err);
@@ -505,7 +506,8 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
     }
     *ret = o;
     opts->definitions->watch(opts->definitions->ctx, KAP_DEFINITION_ON_CALL, on_change, o);
-    kap_topics_escalation(opts->topics, &o->escalation);
+    const struct kap_schedules schedules = oncall_schedules(o);
+    kap_topics_set_schedules(opts->topics, &schedules);
     return KAP_OK;
 }
 
@@ -522,7 +524,7 @@ void kap_oncall_free(struct kap_oncall *o)
     void *p;
     if (!o)
         return;
-    kap_topics_escalation(o->opts.topics, NULL);
+    kap_topics_set_schedules(o->opts.topics, NULL);
     for (size_t i = 0; kap_map_next(o->people, &i, NULL, &p);)
         free_person(p);
     for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &p);)
@@ -533,7 +535,6 @@ void kap_oncall_free(struct kap_oncall *o)
     kap_map_free(o->people);
     kap_map_free(o->schedules);
     kap_map_free(o->overrides);
-    oncall_turns_done(o);
     kap_mutex_destroy(&o->lock);
     kap_free(o);
 }

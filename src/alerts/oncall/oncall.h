@@ -6,10 +6,8 @@
 #ifndef KAP_ALERTS_ONCALL_ONCALL_H
 #define KAP_ALERTS_ONCALL_ONCALL_H
 
-#include "alerts/state/board.h"
 #include "alerts/state/topics.h"
-#include "config/definitions/silences.h"
-#include "alerts/incidents/incidents.h"
+#include "config/definitions/definitions.h"
 #include "lang/pipeline/host.h"
 
 struct kap_oncall;
@@ -18,9 +16,6 @@ struct kap_oncall_options {
     const struct kap_clock *clock;
     struct kap_definitions *definitions;
     struct kap_topics *topics;
-    struct kap_board *board;
-    struct kap_incidents *incidents; /* NULL: there are none */
-    struct kap_silences *silences;
     const char *data_dir; /* for copies of calendars */
 };
 

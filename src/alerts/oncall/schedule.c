@@ -161,9 +161,16 @@ static enum kap_status read_rotations(struct kap_schedule *s, const json_t *list
     return KAP_OK;
 }
 
+static enum kap_status read_repeat(struct kap_schedule *s, const json_t *v, struct kap_error *err)
+{
+    if (v && (kap_on_call_read_after(v, &s->repeat_ns, err) != KAP_OK || s->repeat_ns < KAP_S))
+        return kap_fail(err, KAP_EINVAL, "\"repeat\" must be a duration like \"30m\", of one second at least");
+    return KAP_OK;
+}
+
 static enum kap_status fill(struct kap_schedule *s, const json_t *json, struct kap_error *err)
 {
-    static const char *const known[] = { "id", "schedule", "zone", "calendar", "rotations", "steps", NULL };
+    static const char *const known[] = { "id", "schedule", "zone", "calendar", "rotations", "steps", "repeat", NULL };
     const json_t *id = json_object_get(json, "schedule");
     KAP_TRY(kap_on_call_members(json, known, err));
     if (kap_on_call_read_id(id ? id : json_object_get(json, "id"), s->arena, &s->id, err) != KAP_OK)
@@ -173,6 +180,7 @@ static enum kap_status fill(struct kap_schedule *s, const json_t *json, struct k
     if (kap_tz_new(s->zone, &s->tz, err) != KAP_OK)
         return kap_wrap(err, "\"zone\"");
     KAP_TRY(read_rotations(s, json_object_get(json, "rotations"), err));
+    KAP_TRY(read_repeat(s, json_object_get(json, "repeat"), err));
     return read_steps(s, json_object_get(json, "steps"), err);
 }
 

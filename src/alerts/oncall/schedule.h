@@ -8,12 +8,12 @@
 #ifndef KAP_ALERTS_ONCALL_SCHEDULE_H
 #define KAP_ALERTS_ONCALL_SCHEDULE_H
 
+#include "alerts/notify/steps.h"
 #include "alerts/silences/time_window.h"
 
 enum {
     KAP_ON_CALL_PEOPLE = 16, /* on call at the same time; notified by one step; of one rotation: 64 */
     KAP_ROTATION_PEOPLE = 64,
-    KAP_SCHEDULE_STEPS = 16,
     KAP_SCHEDULE_ROTATIONS = 32,
 };
 
@@ -36,7 +36,7 @@ struct kap_step {
     enum { KAP_STEP_ON_CALL, KAP_STEP_NEXT, KAP_STEP_EVERYBODY, KAP_STEP_PEOPLE, KAP_STEP_SCHEDULE } who;
     struct kap_people people;
     struct kap_str schedule; /* another one, whose people on call are notified */
-    int64_t after_ns;        /* the beginning of the incident */
+    int64_t after_ns;        /* the beginning of the round */
 };
 
 struct kap_schedule {
@@ -47,6 +47,7 @@ struct kap_schedule {
     size_t nrotations;
     struct kap_step *steps;
     size_t nsteps;
+    int64_t repeat_ns; /* from the last step to the next round; 0: there is none */
 };
 
 /* Somebody is on call until a certain time: an override, or an entry of a calendar. */

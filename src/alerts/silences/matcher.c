@@ -10,6 +10,11 @@
 
 static const char *const severities[] = { "ok", "info", "warning", "critical" };
 
+struct kap_str kap_level_label(enum kap_level level)
+{
+    return kap_str(severities[level]);
+}
+
 /* Labels that alerts of tasks have in lists come first. */
 enum own { ALERTNAME, ID, TOPIC, SEVERITY, LEVEL, OWN };
 static const char *const own_labels[OWN] = { "alertname", "id", "topic", "severity", KAP_LEVEL_LABEL };

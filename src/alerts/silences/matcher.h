@@ -41,4 +41,6 @@ struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena);
 void kap_event_labels(const struct kap_event *ev, void (*fn)(void *ctx, struct kap_str name, struct kap_str value),
                       void *ctx);
 
+struct kap_str kap_level_label(enum kap_level level); /* the value of the labels for a level: "critical" */
+
 #endif

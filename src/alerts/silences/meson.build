@@ -1,5 +1,4 @@
 sources += files(
-    'inhibit.c',
     'matcher.c',
     'silence.c',
     'silence_make.c',

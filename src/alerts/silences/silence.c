@@ -152,6 +152,10 @@ static enum kap_status read_alert(const json_t *v, struct kap_silence *s, struct
         return kap_fail(err, KAP_EINVAL, "silence: \"alerts\" must be a list of objects");
     KAP_TRY(read_text("topic", json_object_get(v, "topic"), s, &ret->topic, err));
     KAP_TRY(read_text("event", json_object_get(v, "event"), s, &ret->event, err));
+    if (json_object_get(v, "seen"))
+        KAP_TRY(read_time("seen", json_object_get(v, "seen"), s, &ret->seen_ns, err));
+    ret->covers_incident = json_is_true(json_object_get(v, "incident"));
+    ret->notifies = json_is_true(json_object_get(v, "notify"));
     ret->level = KAP_LEVEL_CRITICAL;
     if (!level)
         return KAP_OK;
@@ -296,6 +300,30 @@ static void text_member(struct kap_json *j, const char *key, struct kap_str text
     kap_json_str(j, text);
 }
 
+static void flag_member(struct kap_json *j, const char *key, bool is_set)
+{
+    if (!is_set)
+        return;
+    kap_json_key(j, key);
+    kap_json_bool(j, true);
+}
+
+void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *j)
+{
+    kap_json_object(j);
+    text_member(j, "topic", a->topic);
+    kap_json_key(j, "event"); /* which may be empty */
+    kap_json_str(j, a->event);
+    text_member(j, "level", kap_str(kap_level_name(a->level)));
+    if (a->seen_ns) {
+        kap_json_key(j, "seen");
+        kap_json_time(j, a->seen_ns);
+    }
+    flag_member(j, "incident", a->covers_incident);
+    flag_member(j, "notify", a->notifies);
+    kap_json_object_end(j);
+}
+
 /* Writes the windows and the alerts. */
 static void write_lists(const struct kap_silence *s, struct kap_json *j)
 {
@@ -311,14 +339,8 @@ static void write_lists(const struct kap_silence *s, struct kap_json *j)
         return;
     kap_json_key(j, "alerts");
     kap_json_array(j);
-    for (size_t i = 0; i < s->nalerts; i++) {
-        kap_json_object(j);
-        text_member(j, "topic", s->alerts[i].topic);
-        kap_json_key(j, "event"); /* which may be empty */
-        kap_json_str(j, s->alerts[i].event);
-        text_member(j, "level", kap_str(kap_level_name(s->alerts[i].level)));
-        kap_json_object_end(j);
-    }
+    for (size_t i = 0; i < s->nalerts; i++)
+        kap_silence_alert_json(&s->alerts[i], j);
     kap_json_array_end(j);
 }
 

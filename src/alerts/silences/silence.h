@@ -25,6 +25,9 @@ enum { KAP_SILENCE_TAGS = 64, KAP_SILENCE_WINDOWS = 64, KAP_SILENCE_ALERTS = 200
 struct kap_silence_alert {
     struct kap_str topic, event;
     enum kap_level level; /* the highest silenced one */
+    int64_t seen_ns;      /* "seen": the latest change of the alert that the author knew of; 0: not given */
+    bool covers_incident; /* "incident": alerts that join the incident of this one are acknowledged too */
+    bool notifies;        /* "notify": another user has handed the alert over, so the author is notified of it */
 };
 
 struct kap_silence {
@@ -58,6 +61,7 @@ enum kap_status kap_silence_make(const json_t *json, int64_t now_ns, struct kap_
 bool kap_silence_is_boundless(const struct kap_silence *s);
 void kap_silence_done(struct kap_silence *s);
 void kap_silence_json(const struct kap_silence *s, struct kap_json *j);
+void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *j);
 /* Appends its members to the open object. */
 void kap_silence_members_json(const struct kap_silence *s, struct kap_json *j);
 /* Whether the event matches, without regard to time and `alerts`. */
@@ -65,5 +69,11 @@ bool kap_silence_matches(const struct kap_silence *s, const struct kap_event *ev
 /* The same, without regard to the level. */
 bool kap_silence_matches_any_level(const struct kap_silence *s, const struct kap_event *ev);
 bool kap_silence_holds_at(const struct kap_silence *s, int64_t now_ns);
+
+/* For its alert with that index: see struct kap_alert_marks. */
+static inline int64_t kap_silence_seen_ns(const struct kap_silence *s, size_t i)
+{
+    return s->alerts[i].seen_ns ? s->alerts[i].seen_ns : s->created_ns;
+}
 
 #endif

@@ -7,24 +7,35 @@
 
 #include <stdatomic.h>
 
+enum { CHANGED_MAX = 4096 }; /* alerts that are noted for kap_silences_changes(); with more, all count as changed */
+
 struct entry {
     _Atomic uint32_t refs;
     struct kap_silence s;
-    size_t left;     /* alerts that have not ended */
-    int64_t over_ns; /* wall clock: when the last one ended */
 };
 
 /* An alert of a silence. An alert has a list of all its silences. */
 struct place {
     struct entry *e;
     uint32_t i;
-    bool ended;
-    bool exceeded; /* an acknowledged alert has got worse: the acknowledgement only says who was on it */
     struct place *next;
+};
+
+struct candidate {
+    const struct kap_silence *s;
+    const struct candidate *next;
+};
+
+/* The silences by pattern, by a value that an event must have to match them. */
+struct index {
+    struct kap_map *by_value; /* the first struct candidate */
+    const struct candidate *others;
+    struct candidate v[];
 };
 
 struct set { /* in byte order of the IDs */
     _Atomic uint32_t refs;
+    struct index *index; /* NULL: not made yet. Set with the lock held */
     size_t n;
     struct entry *v[];
 };
@@ -35,9 +46,18 @@ struct kap_silences {
     struct set *set;        /* replaced as a whole */
     struct kap_map *alerts; /* topic and event -> first struct place */
     struct kap_buf scratch;
-    uint64_t revision;
-    int64_t edge_ns; /* the next time that one begins or ends */
+    struct kap_map *changed; /* topic and event, for kap_silences_changes(); NULL: none */
+    bool all_changed;
+    int64_t looked_ns, edge_ns; /* its previous call; the next time that a silence begins or ends */
 };
+
+int64_t kap_alert_marks_latest(const struct kap_alert_marks *m)
+{
+    int64_t latest_ns = m->began_ns;
+    for (size_t i = 0; i < KAP_COUNT(m->reached_ns); i++)
+        latest_ns = KAP_MAX(latest_ns, m->reached_ns[i]);
+    return latest_ns;
+}
 
 /* --- reference counts --- */
 
@@ -69,6 +89,9 @@ static void set_unref(struct set *set)
         return;
     for (size_t i = 0; i < set->n; i++)
         entry_unref(set->v[i]);
+    if (set->index)
+        kap_map_free(set->index->by_value);
+    kap_free(set->index);
     kap_free(set);
 }
 
@@ -103,20 +126,12 @@ static struct place *places_of(struct kap_silences *ss, struct kap_str topic, st
     return kap_map_len(ss->alerts) ? kap_map_get(ss->alerts, alert_key(ss, topic, event)) : NULL;
 }
 
-/* Alerts that had ended for the replaced silence stay marked as ended. */
-static void add_places(struct kap_silences *ss, struct entry *e, const struct entry *old)
+static void add_places(struct kap_silences *ss, struct entry *e)
 {
-    e->left = e->s.nalerts;
     for (size_t i = 0; i < e->s.nalerts; i++) {
         const struct kap_silence_alert *a = &e->s.alerts[i];
-        struct place *p = KAP_NEW(struct place), *first = places_of(ss, a->topic, a->event);
-        *p = (struct place){ .e = e, .i = (uint32_t)i, .next = first };
-        for (const struct place *known = first; known && old; known = known->next) {
-            const bool is_same = known->e == old && old->s.created_ns == e->s.created_ns;
-            p->ended |= is_same && known->ended;
-            p->exceeded |= is_same && known->exceeded;
-        }
-        e->left -= p->ended;
+        struct place *p = KAP_NEW(struct place);
+        *p = (struct place){ e, (uint32_t)i, places_of(ss, a->topic, a->event) };
         (void)kap_map_put(ss->alerts, alert_key(ss, a->topic, a->event), p);
     }
 }
@@ -142,32 +157,113 @@ static void remove_places(struct kap_silences *ss, const struct entry *e)
     }
 }
 
-static void end_place(struct kap_silences *ss, struct place *p, int64_t now_ns)
+static bool is_of_occurrence(const struct place *p, const struct kap_alert_marks *marks)
 {
-    if (p->ended || !p->e->s.until_ok)
-        return;
-    p->ended = true;
-    if (--p->e->left == 0)
-        p->e->over_ns = now_ns;
-    ss->revision++;
+    return !marks || !p->e->s.until_ok || kap_silence_seen_ns(&p->e->s, p->i) >= marks->began_ns;
 }
 
-static void exceed_place(struct kap_silences *ss, struct place *p, enum kap_level level)
+/* An acknowledgement ends for good when its alert gets worse. */
+static bool is_exceeded(const struct place *p, const struct kap_alert_marks *marks)
 {
-    if (p->exceeded || !p->e->s.is_on_it || level <= p->e->s.alerts[p->i].level)
-        return;
-    p->exceeded = true;
-    ss->revision++;
+    for (int l = KAP_LEVEL_CRITICAL; marks && p->e->s.is_on_it && l > (int)p->e->s.alerts[p->i].level; l--)
+        if (marks->reached_ns[l] > kap_silence_seen_ns(&p->e->s, p->i))
+            return true;
+    return false;
 }
 
-static bool place_holds(const struct place *p, const struct kap_event *ev, int64_t now_ns)
+static bool place_holds(const struct place *p, enum kap_level level, const struct kap_alert_marks *marks,
+                        int64_t now_ns)
 {
     const struct kap_silence *s = &p->e->s;
-    return !p->ended && !p->exceeded && ev->level != KAP_LEVEL_OK && ev->level <= s->alerts[p->i].level &&
-           (s->levels == 0 || s->levels >> ev->level & 1) && kap_silence_holds_at(s, now_ns);
+    return level != KAP_LEVEL_OK && level <= s->alerts[p->i].level && (s->levels == 0 || s->levels >> level & 1) &&
+           is_of_occurrence(p, marks) && !is_exceeded(p, marks) && kap_silence_holds_at(s, now_ns);
+}
+
+/* --- by pattern --- */
+
+static bool is_literal(struct kap_str glob)
+{
+    for (size_t i = 0; i < glob.n; i++)
+        if (strchr("*?[\\", glob.p[i]))
+            return false;
+    return glob.n > 0;
+}
+
+/* A value that each matching event has; "": there is none. The topic comes last, as it tells the fewest silences apart. */
+static struct kap_str required_value(const struct kap_silence *s)
+{
+    if (is_literal(s->event))
+        return s->event;
+    for (size_t i = 0; i < s->ntags; i++)
+        if (is_literal(s->tags[i].value))
+            return s->tags[i].value;
+    for (size_t i = s->nmatchers; i-- > 0;)
+        if (s->matchers[i].is_equal && !s->matchers[i].regex && s->matchers[i].value.n)
+            return s->matchers[i].value;
+    return is_literal(s->topic) ? s->topic : KAP_STR("");
+}
+
+static struct index *index_new(const struct set *set)
+{
+    struct index *x = kap_calloc(1, sizeof *x + set->n * sizeof *x->v);
+    x->by_value = kap_map_new();
+    for (size_t i = set->n; i-- > 0;) {
+        struct candidate *c = &x->v[i];
+        c->s = &set->v[i]->s;
+        const struct kap_str value = required_value(c->s);
+        if (c->s->nalerts)
+            continue;
+        c->next = value.n ? kap_map_put(x->by_value, value, c) : x->others;
+        x->others = value.n ? x->others : c;
+    }
+    return x;
+}
+
+struct search {
+    const struct kap_event *ev;
+    int64_t now_ns;
+    void (*fn)(void *ctx, const struct kap_silence *s);
+    void *ctx;
+};
+
+static void search_list(const struct search *q, const struct candidate *c)
+{
+    for (; c; c = c->next)
+        if (kap_silence_holds_at(c->s, q->now_ns) && kap_silence_matches(c->s, q->ev))
+            q->fn(q->ctx, c->s);
+}
+
+enum { OWN_VALUES = 4 };
+
+static struct kap_str value_at(const struct kap_event *ev, size_t i)
+{
+    const struct kap_str own[OWN_VALUES] = { ev->id, ev->topic, ev->task, kap_level_label(ev->level) };
+    return i < OWN_VALUES ? own[i] : ev->tags->v[i - OWN_VALUES].val;
+}
+
+static void search_index(const struct search *q, const struct index *x)
+{
+    const size_t n = kap_map_len(x->by_value) ? OWN_VALUES + (q->ev->tags ? q->ev->tags->n : 0) : 0;
+    search_list(q, x->others);
+    for (size_t i = 0; i < n; i++) {
+        const struct kap_str value = value_at(q->ev, i);
+        const struct candidate *c = value.n ? kap_map_get(x->by_value, value) : NULL;
+        for (size_t k = 0; c && k < i; k++) /* an event may have a value several times */
+            c = kap_str_eq(value, value_at(q->ev, k)) ? NULL : c;
+        search_list(q, c);
+    }
 }
 
 /* --- changes --- */
+
+static void note_change(struct kap_silences *ss, const struct kap_silence *s)
+{
+    if (!ss->changed)
+        ss->changed = kap_map_new();
+    ss->all_changed |= s->nalerts == 0 || kap_map_len(ss->changed) + s->nalerts > CHANGED_MAX;
+    for (size_t i = 0; i < s->nalerts && !ss->all_changed; i++)
+        (void)kap_map_put(ss->changed, alert_key(ss, s->alerts[i].topic, s->alerts[i].event), ss);
+}
 
 /* The position of the ID, or the one at which to insert it. */
 static size_t find(const struct set *set, struct kap_str id, bool *found)
@@ -199,9 +295,12 @@ static void change(struct kap_silences *ss, size_t at, bool replaces, struct ent
         set_add(set, at, e);
     for (size_t i = at + replaces; i < old->n; i++)
         set_add(set, i - replaces + (e != NULL), old->v[i]);
+    if (replaces)
+        note_change(ss, &old->v[at]->s);
+    if (e)
+        note_change(ss, &e->s);
     ss->set = set;
     ss->any = set->n > 0;
-    ss->revision++;
     ss->edge_ns = INT64_MIN;
     set_unref(old);
 }
@@ -216,7 +315,7 @@ void kap_silences_put(struct kap_silences *ss, struct kap_silence *s)
     kap_lock(&ss->lock);
     const size_t at = find(ss->set, e->s.id, &found);
     const struct entry *old = found ? ss->set->v[at] : NULL;
-    add_places(ss, e, old);
+    add_places(ss, e);
     if (old)
         remove_places(ss, old);
     change(ss, at, found, e);
@@ -236,91 +335,73 @@ void kap_silences_drop(struct kap_silences *ss, struct kap_str id)
     kap_unlock(&ss->lock);
 }
 
-void kap_silences_end(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t now_ns)
+/* The next time after `now_ns` at which a silence may begin or end. Windows begin and end at full minutes. */
+static int64_t next_edge(const struct kap_silence *s, int64_t now_ns)
 {
-    kap_lock(&ss->lock);
-    for (struct place *p = places_of(ss, topic, event); p; p = p->next)
-        end_place(ss, p, now_ns);
-    kap_unlock(&ss->lock);
+    int64_t edge_ns = s->nwindows ? now_ns - now_ns % KAP_MINUTE + KAP_MINUTE : INT64_MAX;
+    if (s->starts_ns > now_ns)
+        edge_ns = KAP_MIN(edge_ns, s->starts_ns);
+    return s->expires_ns > now_ns ? KAP_MIN(edge_ns, s->expires_ns) : edge_ns;
 }
 
-void kap_silences_level(struct kap_silences *ss, struct kap_str topic, struct kap_str event, enum kap_level level,
-                        int64_t at_ns)
+static void note_edges(struct kap_silences *ss, int64_t now_ns)
 {
-    if (!ss->any)
-        return;
+    ss->edge_ns = INT64_MAX;
+    for (size_t i = 0; i < ss->set->n; i++) {
+        const struct kap_silence *s = &ss->set->v[i]->s;
+        if (kap_silence_holds_at(s, ss->looked_ns) != kap_silence_holds_at(s, now_ns))
+            note_change(ss, s);
+        ss->edge_ns = KAP_MIN(ss->edge_ns, next_edge(s, now_ns));
+    }
+}
+
+bool kap_silences_changes(struct kap_silences *ss, int64_t now_ns,
+                          void (*fn)(void *ctx, struct kap_str topic, struct kap_str event), void *ctx)
+{
+    struct kap_str key;
     kap_lock(&ss->lock);
-    for (struct place *p = places_of(ss, topic, event); p; p = p->next)
-        if (at_ns > p->e->s.created_ns)
-            exceed_place(ss, p, level);
+    if (now_ns >= ss->edge_ns || now_ns < ss->looked_ns)
+        note_edges(ss, now_ns);
+    ss->looked_ns = now_ns;
+    struct kap_map *changed = KAP_STEAL(ss->changed);
+    const bool all_changed = ss->all_changed;
+    ss->all_changed = false;
     kap_unlock(&ss->lock);
+    for (size_t i = 0; changed && kap_map_next(changed, &i, &key, NULL);) {
+        const size_t n = strnlen(key.p, key.n);
+        fn(ctx, kap_strn(key.p, n), kap_strn(key.p + n + 1, key.n - n - 1));
+    }
+    kap_map_free(changed);
+    return all_changed;
 }
 
 /* --- queries --- */
 
-/* Whether the event ends the silence of its alert. It does if it is OK, or if it begins a new problem: then the old one
- * had ended before the silence was known here. */
-static bool ends(const struct place *p, const struct kap_event *ev)
-{
-    if (ev->is_late || ev->replayed)
-        return false;
-    return ev->level == KAP_LEVEL_OK || (ev->previous == KAP_LEVEL_OK && ev->time_ns > p->e->s.created_ns);
-}
-
-bool kap_silences_match(struct kap_silences *ss, const struct kap_event *ev, int64_t now_ns)
-{
-    bool match = false;
-    if (!ss->any)
-        return false;
-    kap_lock(&ss->lock);
-    for (struct place *p = places_of(ss, ev->topic, ev->id); p; p = p->next) {
-        if (ends(p, ev))
-            end_place(ss, p, now_ns);
-        if (!ev->is_late && !ev->replayed)
-            exceed_place(ss, p, ev->level);
-        match = match || place_holds(p, ev, now_ns);
-    }
-    struct set *set = match || ss->set->n == 0 ? NULL : set_ref(ss);
-    kap_unlock(&ss->lock);
-    if (!set)
-        return match;
-    for (size_t i = 0; i < set->n && !match; i++) {
-        const struct kap_silence *s = &set->v[i]->s;
-        match = s->nalerts == 0 && kap_silence_holds_at(s, now_ns) && kap_silence_matches(s, ev);
-    }
-    set_unref(set);
-    return match;
-}
-
 enum { HOLDING = 16 }; /* maximum number of silences of a single alert that are reported */
 
-void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, int64_t now_ns,
-                          void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
+void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_marks *marks,
+                          int64_t now_ns, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx)
 {
-    struct entry *found[HOLDING];
+    const struct entry *found[HOLDING];
     size_t n = 0;
+    if (!ss->any)
+        return;
     kap_lock(&ss->lock);
-    for (const struct place *p = places_of(ss, ev->topic, ev->id); p && n < HOLDING; p = p->next) {
-        if (!place_holds(p, ev, now_ns))
-            continue;
-        atomic_fetch_add_explicit(&p->e->refs, 1, memory_order_relaxed);
-        found[n++] = p->e;
-    }
-    struct set *set = set_ref(ss);
+    for (const struct place *p = places_of(ss, ev->topic, ev->id); p && n < HOLDING; p = p->next)
+        if (place_holds(p, ev->level, marks, now_ns))
+            found[n++] = p->e;
+    struct set *set = set_ref(ss); /* it keeps the entries */
+    if (!set->index)
+        set->index = index_new(set);
     kap_unlock(&ss->lock);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n; i++)
         fn(ctx, &found[i]->s);
-        entry_unref(found[i]);
-    }
-    for (size_t i = 0; i < set->n; i++) {
-        const struct kap_silence *s = &set->v[i]->s;
-        if (s->nalerts == 0 && kap_silence_holds_at(s, now_ns) && kap_silence_matches(s, ev))
-            fn(ctx, s);
-    }
+    search_index(&(struct search){ ev, now_ns, fn, ctx }, set->index);
     set_unref(set);
 }
 
-bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t now_ns,
+bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                        const struct kap_alert_marks *marks, int64_t now_ns,
                         void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                         void *ctx)
 {
@@ -329,7 +410,8 @@ bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct ka
     kap_lock(&ss->lock);
     for (const struct place *p = places_of(ss, topic, event); p; p = p->next) {
         if (!p->e->s.is_on_it || (latest && latest->s.created_ns >= p->e->s.created_ns) ||
-            (now_ns && (p->ended || p->exceeded || !kap_silence_holds_at(&p->e->s, now_ns))))
+            !is_of_occurrence(p, marks) ||
+            (now_ns && (is_exceeded(p, marks) || !kap_silence_holds_at(&p->e->s, now_ns))))
             continue;
         latest = p->e;
         which = p->i;
@@ -365,56 +447,6 @@ size_t kap_silences_len(struct kap_silences *ss)
     return n;
 }
 
-#define OVER_NS (2 * KAP_S)
-
-size_t kap_silences_over(struct kap_silences *ss, int64_t now_ns, struct kap_arena *arena, struct kap_str **ret,
-                         int64_t *wait_ms)
-{
-    size_t n = 0;
-    *wait_ms = 0;
-    kap_lock(&ss->lock);
-    *ret = KAP_ARENA_ARRAY(arena, struct kap_str, ss->set->n + 1);
-    for (size_t i = 0; i < ss->set->n; i++) {
-        const struct entry *e = ss->set->v[i];
-        if (!e->s.until_ok || e->s.nalerts == 0 || e->left)
-            continue;
-        if (now_ns - e->over_ns >= OVER_NS)
-            (*ret)[n++] = kap_arena_str(arena, e->s.id);
-        else
-            *wait_ms = OVER_NS / KAP_MS;
-    }
-    kap_unlock(&ss->lock);
-    return n;
-}
-
-/* The next time after `now_ns` at which a silence may begin or end. Windows begin and end at full minutes. */
-static int64_t next_edge(const struct set *set, int64_t now_ns)
-{
-    int64_t edge = INT64_MAX;
-    for (size_t i = 0; i < set->n; i++) {
-        const struct kap_silence *s = &set->v[i]->s;
-        if (s->starts_ns > now_ns)
-            edge = KAP_MIN(edge, s->starts_ns);
-        if (s->expires_ns > now_ns)
-            edge = KAP_MIN(edge, s->expires_ns);
-        if (s->nwindows)
-            edge = KAP_MIN(edge, now_ns - now_ns % KAP_MINUTE + KAP_MINUTE);
-    }
-    return edge;
-}
-
-uint64_t kap_silences_revision(struct kap_silences *ss, int64_t now_ns)
-{
-    kap_lock(&ss->lock);
-    if (now_ns >= ss->edge_ns) {
-        ss->edge_ns = next_edge(ss->set, now_ns);
-        ss->revision++;
-    }
-    const uint64_t revision = ss->revision;
-    kap_unlock(&ss->lock);
-    return revision;
-}
-
 /* --- life --- */
 
 struct kap_silences *kap_silences_new(void)
@@ -435,6 +467,7 @@ void kap_silences_free(struct kap_silences *ss)
         remove_places(ss, ss->set->v[i]);
     set_unref(ss->set);
     kap_map_free(ss->alerts);
+    kap_map_free(ss->changed);
     kap_buf_done(&ss->scratch);
     kap_mutex_destroy(&ss->lock);
     kap_free(ss);

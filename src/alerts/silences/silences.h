@@ -1,5 +1,6 @@
-/* The registry of silences. Tells whether an event is silenced. Silences of single alerts are found by a hash of the
- * alert, so their number does not matter. All others are checked one by one.
+/* The registry of silences and acknowledgements. They are definitions: whether one applies to an alert follows from it, from
+ * the alert and from the time, so all members get the same result. An event is compared only with the silences that name
+ * one of its values, and with those that name none.
  * Ownership: the registry owns what it is given. Threads: all; event processing does not wait for readers. */
 #ifndef KAP_ALERTS_SILENCES_SILENCES_H
 #define KAP_ALERTS_SILENCES_SILENCES_H
@@ -7,6 +8,15 @@
 #include "alerts/silences/silence.h"
 
 enum { KAP_SILENCES_MAX = 10000 };
+
+/* When the level of an alert has changed, by the wall clock of the leader. The times of one alert increase, whatever the
+ * clocks do. An acknowledgement has the latest one that its author has seen (kap_silence_alert.seen_ns), so it never applies to
+ * a later occurrence, or after the alert has got worse. */
+struct kap_alert_marks {
+    int64_t began_ns;                           /* the present occurrence */
+    int64_t reached_ns[KAP_LEVEL_CRITICAL + 1]; /* the latest change to each level; 0: there was none */
+};
+int64_t kap_alert_marks_latest(const struct kap_alert_marks *m);
 
 struct kap_silences;
 
@@ -20,30 +30,20 @@ size_t kap_silences_len(struct kap_silences *ss);
 /* In byte order of the IDs, including expired ones. */
 void kap_silences_each(struct kap_silences *ss, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
 
-/* Whether a new event is silenced. An OK event ends the silences that last until its alert is OK. To be called once for
- * each event, in order. */
-bool kap_silences_match(struct kap_silences *ss, const struct kap_event *ev, int64_t now_ns);
-/* Calls fn for each silence that is active now and matches the event. */
-void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, int64_t now_ns,
-                          void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
-/* A number that changes whenever the results may change: a silence was added or removed, begins or ends. */
-uint64_t kap_silences_revision(struct kap_silences *ss, int64_t now_ns);
-
-/* Calls fn with the latest acknowledgement of an alert. False: there is none. `now_ns` 0: includes an acknowledgement
- * that has just ended with its alert, or whose alert has got worse. */
-bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t now_ns,
+/* Calls fn for each silence that is active at that time and matches the event. `marks`: of its alert; NULL: they are not
+ * known, and each silence that names the alert counts. */
+void kap_silences_holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_marks *marks,
+                          int64_t now_ns, void (*fn)(void *ctx, const struct kap_silence *s), void *ctx);
+/* Calls fn with the latest acknowledgement of the present occurrence. False: there is none. `now_ns` 0: includes one that has
+ * expired, or whose alert has got worse. */
+bool kap_silences_taken(struct kap_silences *ss, struct kap_str topic, struct kap_str event,
+                        const struct kap_alert_marks *marks, int64_t now_ns,
                         void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                         void *ctx);
-/* The alert is OK, as known from another source than kap_silences_match(). */
-void kap_silences_end(struct kap_silences *ss, struct kap_str topic, struct kap_str event, int64_t now_ns);
-/* The alert had this level at that time, as known from another source than kap_silences_match(). Earlier
- * acknowledgements of a lower level no longer count. */
-void kap_silences_level(struct kap_silences *ss, struct kap_str topic, struct kap_str event, enum kap_level level,
-                        int64_t at_ns);
-/* Returns the IDs of silences that lasted until alerts are OK, once all these alerts have been OK for two seconds.
- * During that time other members may still have to receive the end, and who had acknowledged the alerts. *wait_ms: when
- * to call again for further ones; 0: there are none. */
-size_t kap_silences_over(struct kap_silences *ss, int64_t now_ns, struct kap_arena *arena, struct kap_str **ret,
-                         int64_t *wait_ms);
+
+/* What has changed since the previous call, for the one caller that acts on it. Calls fn for each alert that an added,
+ * removed or expired silence names. True: other alerts may be affected too. */
+bool kap_silences_changes(struct kap_silences *ss, int64_t now_ns,
+                          void (*fn)(void *ctx, struct kap_str topic, struct kap_str event), void *ctx);
 
 #endif

@@ -408,12 +408,3 @@ bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_of *who)
     return !r.bad && version != 0 && version <= EVENT_VERSION_QUIET && is_or_unknown(texts[TASK], who->task) &&
            is_or_unknown(texts[GROUP], who->group);
 }
-
-bool kap_event_packed_task(struct kap_str data, struct kap_str *ret)
-{
-    struct kap_reader r = { .in = data };
-    const uint8_t version = kap_get_byte(&r, "version");
-    (void)kap_get_bytes(&r, "text"); /* the topic */
-    *ret = kap_get_bytes(&r, "text");
-    return !r.bad && version != 0 && version <= EVENT_VERSION_QUIET;
-}

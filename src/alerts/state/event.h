@@ -27,6 +27,7 @@ struct kap_event_state {
 struct kap_alert_of {
     struct kap_str anonymous, named; /* its topics; "": none */
     struct kap_str task, run, group, id;
+    const struct kap_sym *rule; /* alerts/state/rule.h */
 };
 
 struct kap_event {
@@ -41,7 +42,8 @@ struct kap_event {
     int64_t time_ns;
     enum kap_level level;
     uint32_t nth;
-    uint64_t sequence; /* order in the replica that raised it */
+    uint64_t sequence;          /* order in the replica that raised it */
+    const struct kap_sym *rule; /* of its alert node (alerts/state/rule.h); NULL: not known. Not in the binary form */
     /* content */
     enum kap_level previous; /* of the latest notification; */
     enum kap_level before;   /* of the topic, set there */
@@ -52,11 +54,11 @@ struct kap_event {
     bool recoverable;
     bool replayed; /* of a replay: ignored if the topic has a newer state */
     /* Its tags are those of its group, and the level of the group depends on no other data. Since the previous event no
-     * change of the level was suppressed by flapping or inhibition. */
+     * change of the level was suppressed by flapping. */
     bool tells_changes;
     bool no_external; /* update state, run only publish and aggregate */
     bool quiet;       /* a recovery without notification: update state, run only publish, which passes the flag on */
-    bool is_late;     /* the topic has a newer state of its ID: it is sent to handlers, and the state is not changed */
+    bool is_forced;   /* an end that the alert table has made, and not the node. Not in the binary form */
     /* The number of topics that it was published through. `previous` is the level of the last one if this topic has no
      * state of the ID yet. */
     uint8_t published;
@@ -79,6 +81,12 @@ struct kap_event {
 static inline bool kap_event_is_posted(const struct kap_event *ev)
 {
     return kap_str_is(ev->node, KAP_POSTED_RUN);
+}
+
+/* "main:TASK:alert2", the topic of an alert node's own handlers. */
+static inline bool kap_topic_is_anonymous(struct kap_str topic)
+{
+    return kap_str_has_prefix(topic, KAP_STR("main:")) && topic.n > 5 && memchr(topic.p + 5, ':', topic.n - 5);
 }
 
 struct kap_event *kap_event_new(void); /* with one reference and an arena, all else zero */
@@ -109,11 +117,10 @@ void kap_event_data_json(const struct kap_event *ev, struct kap_json *j);
  * and length-prefixed bytes. Decoding checks all input: KAP_EINVAL names the invalid part. */
 void kap_event_encode(const struct kap_event *ev, struct kap_buf *out);
 enum kap_status kap_event_decode(struct kap_str data, struct kap_event **ret, struct kap_error *err);
-/* Read single values of the binary form: the topic, and the run and the ID of the task that raised it. Borrowed from
+/* Read single values of the binary form: the topic, and the run of the task that raised it. Borrowed from
  * the data. */
 bool kap_event_packed_topic(struct kap_str data, struct kap_str *ret);
 bool kap_event_packed_run(struct kap_str data, struct kap_str *ret);
-bool kap_event_packed_task(struct kap_str data, struct kap_str *ret);
 /* Whether it was raised by an alert node of that task, for that group. */
 bool kap_event_packed_is_of(struct kap_str data, const struct kap_alert_of *who);
 

@@ -176,7 +176,7 @@ static bool value_fits(const struct term *w, struct kap_str value)
     return kap_regex_match(w->regex, value, &fits, NULL) == KAP_OK && fits;
 }
 
-static bool is_anywhere(const struct term *w, const struct kap_board_alert *a)
+static bool is_anywhere(const struct term *w, const struct kap_listed_alert *a)
 {
     if (contains(a->id, w->pattern) || contains(a->message, w->pattern) || contains(a->task, w->pattern))
         return true;
@@ -186,7 +186,7 @@ static bool is_anywhere(const struct term *w, const struct kap_board_alert *a)
     return false;
 }
 
-static bool holds(const struct term *w, const struct kap_board_alert *a)
+static bool holds(const struct term *w, const struct kap_listed_alert *a)
 {
     const struct kap_str *tag;
     switch (w->subject) {
@@ -205,7 +205,7 @@ static bool holds(const struct term *w, const struct kap_board_alert *a)
     return value_fits(w, tag ? *tag : KAP_STR(""));
 }
 
-bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_board_alert *a)
+bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_listed_alert *a)
 {
     for (size_t i = 0; i < f->n; i++)
         if (holds(&f->terms[i], a) != f->terms[i].is_equal)

@@ -7,7 +7,7 @@
 #ifndef KAP_ALERTS_STATE_FILTER_H
 #define KAP_ALERTS_STATE_FILTER_H
 
-#include "alerts/state/board.h"
+#include "alerts/state/list.h"
 
 enum { KAP_FILTER_WORDS = 64 };
 
@@ -16,7 +16,7 @@ struct kap_alert_filter;
 /* Errors name the invalid term. */
 enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filter **ret, struct kap_error *err);
 void kap_alert_filter_free(struct kap_alert_filter *f); /* NULL is fine */
-bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_board_alert *a);
+bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_listed_alert *a);
 
 /* '*' matches any text, '?' any byte, and other characters themselves. Case is ignored. */
 bool kap_text_fits(struct kap_str pattern, struct kap_str text);

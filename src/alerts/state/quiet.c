@@ -147,13 +147,9 @@ static struct kap_state *with_bytes(const struct kap_state *st, struct kap_str o
     struct kap_state *copy = kap_state_new(kap_state_id(st), other, 0);
     copy->time_ns = st->time_ns;
     copy->at_s = st->at_s;
-    copy->since_s = st->since_s;
-    copy->was_loaded = st->was_loaded;
     copy->level = st->level;
     copy->sent = st->sent;
     copy->fresh = st->fresh;
-    copy->is_unsent = st->is_unsent;
-    copy->is_listed = st->is_listed;
     return copy;
 }
 
@@ -186,7 +182,7 @@ static struct kap_state *packed(struct kap_topics *ts, struct kap_topic *t, cons
 
 static bool is_forgotten(const struct kap_topics *ts, const struct kap_state *st)
 {
-    return ts->opts.forget_after_ns > 0 && st->level == KAP_LEVEL_OK && st->sent == KAP_LEVEL_OK &&
+    return ts->opts.forget_after_ns > 0 && st->level == KAP_LEVEL_OK && (!st->occurrence || st->occurrence->is_ended) &&
            ts->quiet.now_ns / KAP_S - st->at_s > ts->opts.forget_after_ns / KAP_S;
 }
 
@@ -204,13 +200,13 @@ static bool look_at_topic(struct kap_topics *ts, struct kap_topic *t, struct kap
         --*looks;
         if (is_forgotten(ts, st)) {
             KAP_GROW(gone->v, gone->cap, gone->n + 1);
-            gone->v[gone->n].topic = kap_strdup(t->name);
+            gone->v[gone->n].topic = kap_strdup(t->name->s);
             gone->v[gone->n++].id = kap_strndup(kap_state_id(st).p, st->id_n);
-            kap_state_drop(t, st);
+            kap_state_drop(ts, t, st);
         } else if (st->fresh) {
             st->fresh = false; /* it is packed in the next round if it does not change */
             q->rounds = 2;
-        } else if (!st->pattern && !st->is_unsent && st->level == KAP_LEVEL_OK && st->n > 4 * SLACK) {
+        } else if (!st->pattern && st->level == KAP_LEVEL_OK && st->n > 4 * SLACK) {
             --*packs;
             if ((small = packed(ts, t, st)))
                 kap_state_put(t, small);

@@ -54,6 +54,9 @@ void kap_state_put(struct kap_topic *t, struct kap_state *st)
         if (!kap_str_eq(kap_state_id(old), kap_state_id(st)))
             continue;
         t->by_level[old->level]--;
+        st->occurrence = old->occurrence;
+        if (st->occurrence)
+            st->occurrence->state = st;
         kap_table_replace(&t->states, hash, old, st);
         kap_state_free(old);
         return;
@@ -61,58 +64,60 @@ void kap_state_put(struct kap_topic *t, struct kap_state *st)
     kap_table_add(&t->states, hash, st);
 }
 
-void kap_state_drop(struct kap_topic *t, struct kap_state *st)
+void kap_state_drop(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st)
 {
+    kap_occurrence_free(kap_row_detach(ts, st));
     kap_table_remove(&t->states, kap_str_hash(kap_state_id(st)), st);
     t->by_level[st->level]--;
     kap_state_free(st);
 }
 
-void kap_states_drop(struct kap_topic *t)
+void kap_states_drop(struct kap_topics *ts, struct kap_topic *t)
 {
     struct kap_state *st;
-    for (size_t i = 0; (st = kap_table_next(&t->states, &i));)
+    for (size_t i = 0; (st = kap_table_next(&t->states, &i));) {
+        kap_occurrence_free(kap_row_detach(ts, st));
         kap_state_free(st);
+    }
     kap_table_done(&t->states);
     memset(t->by_level, 0, sizeof t->by_level);
 }
 
-/* Whether the state has to be sent when its silence ends. Recoveries of a script with noRecoveries() are never sent. */
-static bool is_unsent(const struct kap_event *ev, const struct kap_state *st)
+/* Borrowed, until the lock is released. */
+static struct kap_str packed_of(struct kap_topics *ts, const struct kap_event *ev)
 {
-    return ev->quiet && st->level != st->sent && (st->level != KAP_LEVEL_OK || ev->recoverable);
+    if (ev->packed.n)
+        return ev->packed;
+    kap_buf_reset(&ts->packed);
+    kap_event_encode(ev, &ts->packed);
+    return kap_buf_str(&ts->packed);
 }
 
-struct kap_levels kap_state_set(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
-                                struct kap_str packed, enum kap_level unknown, enum kap_level sent, int64_t now_ns)
+struct kap_state *kap_state_replace(struct kap_topics *ts, struct kap_topic *t, struct kap_state *old,
+                                    const struct kap_event *ev, enum kap_level sent, int64_t now_ns)
 {
-    const uint32_t now_s = (uint32_t)(now_ns / KAP_S);
-    struct kap_state *old = kap_state_find(t, ev->id), *st = old;
-    const uint32_t since_s = old && old->level == ev->level ? old->since_s : now_s;
-    const struct kap_levels before = old ? (struct kap_levels){ old->level, old->sent, old->was_loaded }
-                                         : (struct kap_levels){ unknown, unknown, false };
+    const struct kap_str packed = packed_of(ts, ev);
     const bool fits = old && !old->pattern && packed.n <= old->room && packed.n >= old->room / 2;
+    struct kap_state *st = fits ? old : kap_state_new(ev->id, packed, SPARE_ROOM);
     if (fits) {
         memcpy(old->bytes + old->id_n, packed.p, packed.n);
         old->n = (uint32_t)packed.n;
         t->by_level[old->level]--;
         t->by_level[ev->level]++;
-    } else {
-        st = kap_state_new(ev->id, packed, SPARE_ROOM);
     }
     st->level = ev->level;
     st->sent = sent;
     st->time_ns = ev->time_ns;
     st->fresh = true;
-    st->at_s = now_s;
-    st->since_s = since_s;
-    st->was_loaded = false;
-    st->is_unsent = is_unsent(ev, st);
-    st->is_listed = old && old->is_listed;
+    st->at_s = (uint32_t)(now_ns / KAP_S);
     if (!fits)
         kap_state_put(t, st);
-    if (st->is_unsent)
-        kap_unsent_add(ts, t, st);
     kap_quiet_changed(ts);
-    return before;
+    return st;
+}
+
+struct kap_state *kap_state_set(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
+                                enum kap_level sent, int64_t now_ns)
+{
+    return kap_state_replace(ts, t, kap_state_find(t, ev->id), ev, sent, now_ns);
 }

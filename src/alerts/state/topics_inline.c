@@ -1,5 +1,6 @@
 /* The handlers in the scripts of alert nodes, and those that the configuration adds to all alert nodes. */
 #include "alerts/notify/service.h"
+#include "alerts/state/rule.h"
 #include "alerts/state/topics_internal.h"
 #include "base/mem.h"
 
@@ -105,19 +106,14 @@ static void put_inlines(struct kap_topics *ts, struct kap_topic *t, struct inlin
     kap_topics_retire_inlines(ts, t);
     t->inlines = made.v;
     t->ninlines = made.n;
-    for (size_t i = 0; i < made.n; i++)
-        kap_receiver_changed(&t->receivers, made.v[i]->id);
+    kap_topic_changed(ts, t);
 }
 
 /* The value of the node's property topic(); NULL: not set. */
 static const struct kap_sym *topic_of(const struct kap_graph_node *node)
 {
-    for (const struct kap_prop *p = node->type ? node->type->props : NULL; p && p->kind != KAP_PROP_END; p++)
-        if (p->kind == KAP_PROP_STRING && strcmp(p->name, "topic") == 0) {
-            const struct kap_str *topic = (const void *)((const char *)node->config + p->offset);
-            return topic->n ? kap_sym(*topic) : NULL;
-        }
-    return NULL;
+    const struct kap_str topic = kap_rule_topic_of(node);
+    return topic.n ? kap_sym(topic) : NULL;
 }
 
 enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, const struct kap_graph_node *node,
@@ -129,11 +125,11 @@ enum kap_status kap_topics_open(struct kap_topics *ts, struct kap_str topic, con
     struct kap_topic *t = kap_topics_make(ts, topic);
     put_inlines(ts, t, made);
     t->named = topic_of(node);
-    kap_topic_find_siblings(ts, t);
     t->shown = true;
     t->closed = false;
     t->recalled_ns = 0;
     kap_unlock(&ts->lock);
+    kap_table_call_driver(ts);
     return KAP_OK;
 }
 
@@ -144,7 +140,9 @@ enum kap_status kap_topics_recall(struct kap_topics *ts, struct kap_str topic, c
     KAP_TRY(make_all(ts, topic, node, &made, err));
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_make(ts, topic);
-    if (t->closed || t->ninlines == 0) {
+    if (t->ninlines == 0 && made.n == 0) {
+        t->recalled_ns = run_ns;
+    } else if (t->ninlines == 0 || (t->closed && run_ns > t->recalled_ns)) {
         put_inlines(ts, t, made);
         t->named = topic_of(node);
         t->closed = true;
@@ -156,11 +154,19 @@ enum kap_status kap_topics_recall(struct kap_topics *ts, struct kap_str topic, c
     return KAP_OK;
 }
 
-struct kap_str kap_topics_named(struct kap_topics *ts, struct kap_str anonymous)
+bool kap_topic_lacks_script(const struct kap_topic *t, struct kap_str run)
 {
+    int64_t run_ns;
+    return (t->closed || t->ninlines == 0) && kap_topic_is_anonymous(kap_sym_str(t->name)) &&
+           kap_str_to_i64(run, &run_ns) && run_ns > t->recalled_ns;
+}
+
+bool kap_topics_lacks_script(struct kap_topics *ts, const struct kap_event *ev)
+{
+    if (!kap_topic_is_anonymous(ev->topic))
+        return false;
     kap_lock(&ts->lock);
-    const struct kap_topic *t = kap_topics_find(ts, anonymous);
-    const struct kap_str named = t && t->named ? kap_sym_str(t->named) : KAP_STR("");
+    const bool lacks = kap_topic_lacks_script(kap_topics_make(ts, ev->topic), ev->run);
     kap_unlock(&ts->lock);
-    return named;
+    return lacks;
 }

@@ -85,11 +85,11 @@ static bool fits(struct kap_str pattern, struct kap_str name)
 
 static void topic_json(const struct kap_topic *t, struct kap_json *j)
 {
-    const struct kap_str name = kap_str(t->name), none = KAP_STR("");
+    const struct kap_str name = kap_sym_str(t->name), none = KAP_STR("");
     kap_json_object(j);
     topic_link(j, "link", "self", name, "", none);
     kap_json_key(j, "id");
-    kap_json_cstr(j, t->name);
+    kap_json_str(j, name);
     kap_json_key(j, "level");
     kap_json_cstr(j, kap_level_name(kap_topic_level(t)));
     kap_json_key(j, "collected");
@@ -354,9 +354,9 @@ void kap_topics_each_handler(struct kap_topics *ts,
     while (kap_map_next(ts->topics, &i, NULL, &value)) {
         const struct kap_topic *t = value;
         for (size_t k = 0; k < t->ndefined; k++)
-            fn(ctx, kap_str(t->name), t->defined[k].handler->id, t->defined[k].handler->type->kind);
+            fn(ctx, kap_sym_str(t->name), t->defined[k].handler->id, t->defined[k].handler->type->kind);
         for (size_t k = 0; k < t->ninlines && !t->closed; k++)
-            fn(ctx, kap_str(t->name), t->inlines[k]->id, t->inlines[k]->type->kind);
+            fn(ctx, kap_sym_str(t->name), t->inlines[k]->id, t->inlines[k]->type->kind);
     }
     kap_unlock(&ts->lock);
 }
@@ -378,7 +378,7 @@ void kap_topics_each_stats(struct kap_topics *ts, void (*fn)(void *ctx, const st
         const struct kap_topic *t = value;
         if (t->shown)
             v[n++] = (struct kap_topic_stats){
-                .topic = kap_arena_str(arena, kap_str(t->name)),
+                .topic = kap_sym_str(t->name),
                 .collected = t->collected,
                 .events = t->states.n,
                 .handlers = t->ndefined + t->ninlines,

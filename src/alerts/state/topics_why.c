@@ -1,5 +1,5 @@
 /* Why a handler is not sent the latest event of an ID. */
-#include "alerts/state/topics_internal.h"
+#include "alerts/state/table_internal.h"
 
 #include "base/mem.h"
 
@@ -19,19 +19,24 @@ struct view {
     const struct kap_topic *topic;
     const struct kap_event *ev;
     int64_t wall_ns;
-    bool is_past;
-    const struct kap_escalation *escalation;
+    struct kap_topics *ts;
+    const struct kap_occurrence *o; /* NULL: the event is of the past, or its row has none */
 };
 
 static enum kap_unsent_reason reason_of(const struct view *v, const struct kap_handler *h, const char *match)
 {
     if (h->disabled)
         return KAP_UNSENT_DISABLED;
-    if (!kap_receiver_is_on(h, v->wall_ns))
+    if (!kap_handler_is_on(h, v->wall_ns))
         return KAP_UNSENT_HOURS;
-    if (!v->is_past && kap_receiver_has_refused(&v->topic->receivers, h->id, v->ev->id))
+    const struct kap_alert_receipt *r = v->o ? kap_alert_receipt_find(v->o, h->name, h->destination.address) : NULL;
+    if (r && kap_owed_is_refused(r, h))
         return KAP_UNSENT_REFUSED;
-    return is_matched(match, v->ev) ? KAP_UNSENT_NO_REASON : KAP_UNSENT_MATCH;
+    if (!is_matched(match, v->ev))
+        return KAP_UNSENT_MATCH;
+    if (v->o && kap_inhibitors_hold(v->ts, v->ev))
+        return KAP_UNSENT_INHIBITED;
+    return v->o && v->o->level && kap_rule_is_stopped(v->ts, v->o->rule) ? KAP_UNSENT_STOPPED : KAP_UNSENT_NO_REASON;
 }
 
 struct contacts {
@@ -52,9 +57,9 @@ static void show_receiver(const struct view *v, const struct kap_handler *h, con
                           void (*fn)(void *ctx, const struct kap_topic_receiver *r), void *ctx)
 {
     const enum kap_unsent_reason reason = reason_of(v, h, match);
-    const struct kap_escalation *e = v->escalation;
+    const struct kap_schedules *e = &v->ts->schedules;
     struct contacts c = { fn, ctx, h->type->kind, KAP_UNSENT_TURN };
-    if (h->type->escalates && e && reason == KAP_UNSENT_NO_REASON)
+    if (h->type->escalates && e->contacts && reason == KAP_UNSENT_NO_REASON)
         e->contacts(e->ctx, *(const struct kap_str *)h->options, show_contact, &c);
     else
         fn(ctx, &(struct kap_topic_receiver){ h->id, h->type->kind, match, reason });
@@ -77,7 +82,7 @@ void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struc
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
     if (st && kap_event_decode(kap_state_event(ts, t, st), &ev, NULL) == KAP_OK)
-        each_receiver(&(struct view){ t, ev, kap_clock_wall(ts->opts.clock), false, ts->escalation }, fn, ctx);
+        each_receiver(&(struct view){ t, ev, kap_clock_wall(ts->opts.clock), ts, st->occurrence }, fn, ctx);
     kap_event_unref(ev);
     kap_unlock(&ts->lock);
 }
@@ -88,6 +93,6 @@ void kap_topics_each_past_receiver(struct kap_topics *ts, const struct kap_event
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, ev->topic);
     if (t)
-        each_receiver(&(struct view){ t, ev, wall_ns, true, ts->escalation }, fn, ctx);
+        each_receiver(&(struct view){ t, ev, wall_ns, ts, NULL }, fn, ctx);
     kap_unlock(&ts->lock);
 }

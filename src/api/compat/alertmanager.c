@@ -135,7 +135,9 @@ static void add_silencer(void *ctx, const struct kap_silence *s)
 static size_t silencers(const struct query *q, const struct kap_event *ev, struct kap_json *j)
 {
     struct silencers found = { .j = j };
-    kap_silences_holding(kap_stored_silences_registry(q->api->silences), ev, q->now_ns, add_silencer, &found);
+    struct kap_alert_marks marks;
+    (void)kap_topics_marks(q->api->topics, (struct kap_row_name){ ev->topic, ev->id }, &marks);
+    kap_silences_holding(kap_stored_silences_registry(q->api->silences), ev, &marks, q->now_ns, add_silencer, &found);
     return found.n;
 }
 
@@ -199,7 +201,7 @@ static void write_alert(const struct query *q, const struct kap_event *ev, struc
 {
     kap_json_object(j);
     if (kap_event_is_posted(ev)) {
-        kap_posted_alert_json(q->api, ev, j);
+        kap_posted_alert_json(ev, j);
     } else {
         kap_alertmanager_time(j, "updatedAt", ev->time_ns);
         write_own(q, ev, j);

@@ -37,6 +37,6 @@ void kap_filter_done(struct kap_filter *f);
 
 /* The members that a posted alert (kap_event_is_posted()) keeps as its sender gave them: annotations, endsAt, fingerprint, generatorURL and
  * labels, in the object that is open. */
-void kap_posted_alert_json(const struct kap_api *api, const struct kap_event *ev, struct kap_json *j);
+void kap_posted_alert_json(const struct kap_event *ev, struct kap_json *j);
 
 #endif

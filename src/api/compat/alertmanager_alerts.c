@@ -1,9 +1,8 @@
 /* POST /api/v2/alerts: alerts of Prometheus, Loki, Grafana, amtool and other clients of an Alertmanager. Each
- * becomes an event of the topic that its label `topic` names. All members get them, as any of them may have to end
- * the alert. */
-#include "api/v1/ask.h"
+ * becomes an event of the topic that its label `topic` names. The leader applies it to the alert table. */
 #include "api/compat/alertmanager.h"
 
+#include "alerts/state/topics.h"
 #include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
@@ -116,6 +115,11 @@ static void set_texts(struct kap_event *ev, json_t *annotations)
 
 /* --- one alert --- */
 
+struct posted {
+    struct kap_event *event;
+    int64_t starts_ns, ends_ns;
+};
+
 static enum kap_status read_time(const json_t *alert, const char *key, int64_t *ret_ns, struct kap_error *err)
 {
     const struct kap_str text = kap_json_get_str(alert, key);
@@ -132,8 +136,8 @@ static void put_time(json_t *alert, const char *key, int64_t time_ns)
     json_object_set_new(alert, key, json_stringn(text.p, text.n));
 }
 
-/* Fills in missing times, also for the members that get the alert next. */
-static enum kap_status read_times(json_t *alert, int64_t now_ns, struct kap_posted_alert *ret, struct kap_error *err)
+/* Fills in missing times. */
+static enum kap_status read_times(json_t *alert, int64_t now_ns, struct posted *ret, struct kap_error *err)
 {
     int64_t starts_ns = 0;
     KAP_TRY(read_time(alert, "startsAt", &starts_ns, err));
@@ -145,15 +149,32 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, struct kap_post
         starts_ns = ret->ends_ns ? KAP_MIN(ret->ends_ns, now_ns) : now_ns;
     if (ret->ends_ns == 0)
         ret->ends_ns = now_ns + ALERT_ENDS_NS;
-    put_time(alert, "startsAt", starts_ns);
+    ret->starts_ns = starts_ns;
     put_time(alert, "endsAt", ret->ends_ns);
-    put_time(alert, "updatedAt", now_ns);
     ret->event->time_ns = now_ns;
     ret->event->duration_ns = KAP_MAX(now_ns - starts_ns, 0);
     return KAP_OK;
 }
 
-static enum kap_status read_alert(json_t *alert, int64_t now_ns, struct kap_posted_alert *ret, struct kap_error *err)
+/* Many rules have a label "topic" that means something else, such as a topic of Kafka. */
+static struct kap_str topic_of(const struct kap_api *api, struct kap_str label)
+{
+    const bool is_meant = kap_str_is(label, KAP_TASK_ALERTS_TOPIC) || kap_topics_has_handlers(api->topics, label) ||
+                          !kap_topics_has_handlers(api->topics, KAP_STR(KAP_POSTED_TOPIC));
+    return label.n && is_meant ? label : KAP_STR(KAP_POSTED_TOPIC);
+}
+
+/* An open alert stays in its topic when handlers are defined or removed. */
+static void keep_topic(const struct kap_api *api, struct kap_event *ev, struct kap_str label)
+{
+    const struct kap_str other = kap_str_eq(ev->topic, label) ? KAP_STR(KAP_POSTED_TOPIC) : label;
+    struct kap_event_state state;
+    if (label.n && kap_topics_state(api->topics, other, ev->id, &state, NULL) && state.level != KAP_LEVEL_OK)
+        ev->topic = kap_arena_str(ev->arena, other);
+}
+
+static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int64_t now_ns, struct posted *ret,
+                                  struct kap_error *err)
 {
     json_t *labels = json_object_get(alert, "labels"), *v;
     struct kap_event *ev = ret->event;
@@ -171,13 +192,14 @@ static enum kap_status read_alert(json_t *alert, int64_t now_ns, struct kap_post
         return kap_fail(err, KAP_EINVAL, "at least one label pair required");
     KAP_TRY(read_times(alert, now_ns, ret, err));
     const struct kap_str topic = kap_json_get_str(labels, "topic"), alertname = kap_json_get_str(labels, "alertname");
-    ev->topic = kap_arena_str(ev->arena, topic.n ? topic : KAP_STR(KAP_POSTED_TOPIC));
+    ev->topic = kap_arena_str(ev->arena, topic_of(api, topic));
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
     ev->category = KAP_STR("");
     ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : level_of(kap_json_get_str(labels, "severity"));
     ev->recoverable = ev->tells_changes = true;
     set_labels(ev, labels);
+    keep_topic(api, ev, topic);
     set_fields(ev, alert);
     set_texts(ev, json_object_get(alert, "annotations"));
     return KAP_OK;
@@ -185,27 +207,15 @@ static enum kap_status read_alert(json_t *alert, int64_t now_ns, struct kap_post
 
 /* --- the request --- */
 
-/* A member that cannot be reached gets an alert when it is repeated. */
-static void report_others(const struct kap_api *api, const json_t *alerts)
-{
-    char *text = json_dumps(alerts, JSON_COMPACT);
-    if (!text)
-        return;
-    struct kap_member_answers all = kap_ask_all(api, NULL, KAP_STR("/api/v2/alerts"), kap_str(text));
-    kap_member_answers_done(&all);
-    free(text);
-}
-
 static enum kap_status take_one(const struct kap_api *api, json_t *json, int64_t now_ns, struct kap_error *err)
 {
-    struct kap_posted_alert alert = { .event = kap_event_new() };
-    const enum kap_status st = read_alert(json, now_ns, &alert, err);
-    char *text = st == KAP_OK ? json_dumps(json, JSON_COMPACT) : NULL;
-    if (text) {
-        alert.json = kap_str(text);
-        api->posted.take(api->posted.ctx, &alert);
+    struct posted alert = { .event = kap_event_new() };
+    const enum kap_status st = read_alert(api, json, now_ns, &alert, err);
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    if (st == KAP_OK) {
+        kap_command_post(alert.event, alert.starts_ns, alert.ends_ns, &command);
+        api->commands.send(api->commands.ctx, kap_buf_str(&command));
     }
-    free(text);
     kap_event_unref(alert.event);
     return st;
 }
@@ -223,35 +233,26 @@ static bool has_form(struct kap_request *rq, const json_t *alerts)
     return true;
 }
 
-/* Those that cannot be taken leave the list. */
 static void take_all(const struct kap_api *api, json_t *alerts, struct kap_buf *problems)
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
-    for (size_t i = 0; i < json_array_size(alerts);) {
-        struct kap_error err;
-        if (take_one(api, json_array_get(alerts, i), now_ns, &err) == KAP_OK) {
-            i++;
-        } else {
+    struct kap_error err;
+    for (size_t i = 0; i < json_array_size(alerts); i++)
+        if (take_one(api, json_array_get(alerts, i), now_ns, &err) != KAP_OK)
             kap_buf_addf(problems, "%s%s", problems->n ? "; " : "", err.msg);
-            json_array_remove(alerts, i);
-        }
-    }
 }
 
 void kap_api_post_alerts(const struct kap_api *api, json_t *alerts)
 {
     KAP_AUTO_BUF struct kap_buf problems = { 0 };
     take_all(api, alerts, &problems);
-    if (api->peers && json_array_size(alerts))
-        report_others(api, alerts);
 }
 
 static void take(const struct kap_api *api, struct kap_request *rq, json_t *alerts)
 {
     KAP_AUTO_BUF struct kap_buf problems = { 0 };
     take_all(api, alerts, &problems);
-    if (api->peers && !kap_request_is_inner(rq) && json_array_size(alerts))
-        report_others(api, alerts);
+    (void)api->commands.await(api->commands.ctx); /* without a leader they are pending here */
     if (problems.n)
         kap_alertmanager_refuse(rq, 400, problems.p); /* the others were taken */
     else

@@ -14,7 +14,6 @@ static void put_label(void *labels, struct kap_str name, struct kap_str value)
     json_object_setn_new(labels, name.p, name.n, json_stringn(value.p, value.n));
 }
 
-/* After a restart, until its sender repeats it: the event has all but the repetitions. */
 static json_t *from_event(const struct kap_event *ev)
 {
     static const char *const own[] = { "generatorURL", "endsAt" };
@@ -29,15 +28,6 @@ static json_t *from_event(const struct kap_event *ev)
     json_object_set_new(alert, "labels", labels);
     json_object_set_new(alert, "annotations", annotations);
     return alert;
-}
-
-static json_t *alert_of(const struct kap_api *api, const struct kap_event *ev)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    json_t *alert = NULL;
-    if (api->posted.latest && api->posted.latest(api->posted.ctx, ev->topic, ev->id, &text))
-        alert = json_loadb(text.p, text.n, 0, NULL);
-    return alert ? alert : from_event(ev);
 }
 
 /* --- showing --- */
@@ -90,9 +80,9 @@ static void write_time(const json_t *alert, const char *key, int64_t otherwise_n
     kap_alertmanager_time(j, key, time_ns);
 }
 
-void kap_posted_alert_json(const struct kap_api *api, const struct kap_event *ev, struct kap_json *j)
+void kap_posted_alert_json(const struct kap_event *ev, struct kap_json *j)
 {
-    json_t *alert = alert_of(api, ev), *v;
+    json_t *alert = from_event(ev), *v;
     const char *name;
     kap_json_key(j, "annotations");
     kap_json_object(j);

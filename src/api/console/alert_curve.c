@@ -7,7 +7,7 @@
 /* Before this the board does not know all. */
 static int64_t known_ns(const struct alert_curve *c)
 {
-    return c->now_ns - KAP_BOARD_ENDED_S * KAP_S;
+    return c->now_ns - KAP_LISTED_ENDED_S * KAP_S;
 }
 
 static size_t point_of(const struct alert_curve *c, int64_t time_ns)
@@ -18,7 +18,7 @@ static size_t point_of(const struct alert_curve *c, int64_t time_ns)
     return (size_t)KAP_MIN(i, (int64_t)ALERT_CURVE_POINTS);
 }
 
-static void add(struct alert_curve *c, const struct kap_board_alert *a, int64_t ended_ns)
+static void add(struct alert_curve *c, const struct kap_listed_alert *a, int64_t ended_ns)
 {
     if (!alert_is_there(&c->place, a))
         return;
@@ -27,7 +27,7 @@ static void add(struct alert_curve *c, const struct kap_board_alert *a, int64_t 
         c->changes[point_of(c, ended_ns)]--;
 }
 
-static void add_alert(void *ctx, const struct kap_board_alert *a)
+static void add_alert(void *ctx, const struct kap_listed_alert *a)
 {
     struct alert_curve *c = ctx;
     if (!a->ended_ns || a->ended_ns >= known_ns(c))
@@ -37,7 +37,7 @@ static void add_alert(void *ctx, const struct kap_board_alert *a)
 static bool add_past(void *ctx, const struct kap_api_change *change)
 {
     struct alert_curve *c = ctx;
-    const struct kap_board_alert *a = &change->alert;
+    const struct kap_listed_alert *a = &change->alert;
     if (a->level == KAP_LEVEL_OK && a->time_ns < known_ns(c))
         add(c, a, a->time_ns);
     return true;
@@ -47,12 +47,12 @@ static bool add_past(void *ctx, const struct kap_api_change *change)
 bool alert_curve_count(struct alert_curve *c, const struct alert_selection *s, struct kap_str key)
 {
     *c = (struct alert_curve){ .now_ns = s->now_ns };
-    if (!s->api->board || !alert_fold_place(key, s->arena, &c->place))
+    if (!alert_fold_place(key, s->arena, &c->place))
         return false;
     const int64_t age_ns = KAP_MIN(KAP_MAX(s->now_ns / KAP_S - c->place.began_s, 0), INT64_MAX / KAP_S / 4) * KAP_S;
     c->step_ns = KAP_MAX(age_ns / 2 * 5, 10 * KAP_MINUTE) / (ALERT_CURVE_POINTS - 1);
     c->from_ns = s->now_ns - c->step_ns * (ALERT_CURVE_POINTS - 1);
-    kap_board_each(s->api->board, add_alert, c);
+    kap_listing_each(s->listing, add_alert, c);
     return true;
 }
 

@@ -42,29 +42,28 @@ static void list_events(void *ctx, struct kap_request *rq)
 
 /* --- one --- */
 
-/* What the topic knows of an alert that the board has no more. */
-static struct kap_board_alert from_event(const struct kap_event *ev, uint64_t memo[2])
+/* What the topic knows of an alert that is no longer listed. */
+static struct kap_listed_alert from_event(const struct kap_event *ev)
 {
-    return (struct kap_board_alert){ .task = ev->task,
-                                     .node = ev->node,
-                                     .id = ev->id,
-                                     .level = ev->level,
-                                     .previous = ev->previous,
-                                     .worst = KAP_MAX(ev->level, ev->previous),
-                                     .time_ns = ev->time_ns,
-                                     .open_ns = ev->time_ns - ev->duration_ns,
-                                     .level_ns = ev->time_ns,
-                                     .ended_ns = ev->level == KAP_LEVEL_OK ? ev->time_ns : 0,
-                                     .tags = ev->tags,
-                                     .name = ev->name,
-                                     .message = ev->message,
-                                     .fields = ev->fields,
-                                     .nfields = ev->nfields,
-                                     .topics = { kap_sym(ev->topic) },
-                                     .ntopics = 1,
-                                     .by = KAP_STR(""),
-                                     .note = KAP_STR(""),
-                                     .memo = memo };
+    return (struct kap_listed_alert){ .task = ev->task,
+                                      .node = ev->node,
+                                      .id = ev->id,
+                                      .level = ev->level,
+                                      .previous = ev->previous,
+                                      .worst = KAP_MAX(ev->level, ev->previous),
+                                      .time_ns = ev->time_ns,
+                                      .open_ns = ev->time_ns - ev->duration_ns,
+                                      .level_ns = ev->time_ns,
+                                      .ended_ns = ev->level == KAP_LEVEL_OK ? ev->time_ns : 0,
+                                      .tags = ev->tags,
+                                      .name = ev->name,
+                                      .message = ev->message,
+                                      .fields = ev->fields,
+                                      .nfields = ev->nfields,
+                                      .topics = { kap_sym(ev->topic) },
+                                      .ntopics = 1,
+                                      .by = KAP_STR(""),
+                                      .note = KAP_STR("") };
 }
 
 static void show_event(void *ctx, struct kap_request *rq)
@@ -82,9 +81,8 @@ static void show_event(void *ctx, struct kap_request *rq)
     struct alert_selection s;
     struct kap_error err;
     if (alert_select(api, NULL, kap_request_arena(rq), &s, &err) == KAP_OK) {
-        uint64_t memo[2] = { 0 };
-        const struct kap_board_alert known = from_event(ev, memo);
-        const struct kap_board_alert *a = api->board ? kap_board_find(api->board, topic, id) : NULL;
+        const struct kap_listed_alert known = from_event(ev);
+        const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
         const struct kap_str details = kap_event_details(ev, kap_request_arena(rq));
         struct alert_item it = alert_item_of(&s, a ? a : &known);
         struct kap_json j;

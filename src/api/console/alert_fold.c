@@ -205,13 +205,13 @@ struct kinds { /* how many values each tag has */
 };
 
 /* Of tags with as many values the one that alerts are named by. */
-static bool is_in_name(const struct kap_board_alert *a, const struct kap_sym *tag)
+static bool is_in_name(const struct kap_listed_alert *a, const struct kap_sym *tag)
 {
     const struct kap_str *value = kap_tags_get(a->tags, tag);
     return value && value->n && memmem(a->id.p, a->id.n, value->p, value->n);
 }
 
-static bool reports_more(const struct kap_board_alert *a, const struct kap_sym *tag, const struct kap_sym *than)
+static bool reports_more(const struct kap_listed_alert *a, const struct kap_sym *tag, const struct kap_sym *than)
 {
     const bool named = is_in_name(a, tag), other = is_in_name(a, than);
     return named == other ? kap_sym_cmp(tag, than) < 0 : named;
@@ -312,7 +312,7 @@ bool alert_fold_place(struct kap_str key, struct kap_arena *arena, struct alert_
     return kap_str_to_i64(parts[PARTS - 1], &ret->began_s);
 }
 
-bool alert_is_there(const struct alert_place *place, const struct kap_board_alert *a)
+bool alert_is_there(const struct alert_place *place, const struct kap_listed_alert *a)
 {
     const struct kap_str *value = place->tag ? kap_tags_get(a->tags, place->tag) : NULL;
     return value && kap_str_eq(*value, place->value) && kap_str_eq(a->task, place->task);

@@ -4,14 +4,14 @@
 #ifndef KAP_API_CONSOLE_ALERT_FOLD_H
 #define KAP_API_CONSOLE_ALERT_FOLD_H
 
-#include "alerts/state/board.h"
+#include "alerts/state/list.h"
 #include "api/console/alert_list.h"
 
 struct alert_pair;   /* a tag with a value */
 struct kap_incident; /* alerts/incidents/incidents.h */
 
 struct alert_item {
-    const struct kap_board_alert *a;
+    const struct kap_listed_alert *a;
     enum kap_alert_state state;
     enum kap_level level;    /* of one that ended the highest that it had */
     struct kap_str by, note; /* the user who has taken it, now or before; "": none */
@@ -53,7 +53,7 @@ struct alert_place { /* what a key says */
 };
 bool alert_fold_place(struct kap_str key, struct kap_arena *arena, struct alert_place *ret);
 /* of that task, with that tag value */
-bool alert_is_there(const struct alert_place *place, const struct kap_board_alert *a);
+bool alert_is_there(const struct alert_place *place, const struct kap_listed_alert *a);
 /* Leaves the items that have what the key names, also those that another row shows. KAP_EINVAL: it is no key. */
 enum kap_status alert_fold_only(struct kap_str key, struct alert_item *items, size_t *n, struct kap_arena *arena,
                                 struct kap_error *err);

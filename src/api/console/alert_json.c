@@ -41,7 +41,7 @@ static void value(struct kap_json *j, const struct kap_value *v)
     }
 }
 
-static void fields(struct kap_json *j, const struct kap_board_alert *a)
+static void fields(struct kap_json *j, const struct kap_listed_alert *a)
 {
     kap_json_key(j, "fields");
     kap_json_object(j);
@@ -61,7 +61,7 @@ static void tags(struct kap_json *j, const struct kap_tags *t)
     kap_json_object_end(j);
 }
 
-void kap_alert_data_json(const struct kap_board_alert *a, struct kap_json *j)
+void kap_alert_data_json(const struct kap_listed_alert *a, struct kap_json *j)
 {
     tags(j, a->tags);
     fields(j, a);
@@ -69,15 +69,15 @@ void kap_alert_data_json(const struct kap_board_alert *a, struct kap_json *j)
 
 /* --- notifications, and the user who has taken the alert --- */
 
-static void told(const struct alert_selection *s, const struct kap_board_alert *a, struct kap_json *j)
+static void told(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
 {
     static const char *const results[] = {
-        [KAP_TOLD_SENT] = "sent", [KAP_TOLD_RETRYING] = "retrying", [KAP_TOLD_GIVEN_UP] = "given-up"
+        [KAP_RESULT_SENT] = "sent", [KAP_RESULT_RETRYING] = "retrying", [KAP_RESULT_REFUSED] = "given-up"
     };
     kap_json_key(j, "told");
     kap_json_array(j);
-    for (size_t i = 0; i < a->ntold; i++) {
-        const struct kap_board_told *t = &a->told[i];
+    for (size_t i = 0; i < a->nresults; i++) {
+        const struct kap_listed_result *t = &a->results[i];
         struct kap_handler *h = kap_topics_handler(s->api->topics, kap_sym_str(t->topic), kap_sym_str(t->handler));
         kap_json_object(j);
         text(j, "handler", kap_sym_str(t->handler));
@@ -102,17 +102,19 @@ static void write_taken(void *ctx, const struct kap_silence *silence, const stru
     if (silence->comment.n)
         text(j, "note", silence->comment);
     text(j, "silence", silence->id);
+    time_member(j, "until", silence->expires_ns == INT64_MAX ? 0 : silence->expires_ns);
     text(j, "up-to", kap_str(kap_level_name(a->level)));
     kap_json_object_end(j);
 }
 
 static void by(const struct alert_selection *s, const struct alert_item *it, struct kap_json *j)
 {
-    const struct kap_board_alert *a = it->a;
+    const struct kap_listed_alert *a = it->a;
     if (it->state == KAP_ALERT_TAKEN) {
         bool found = false;
-        for (size_t i = 0; i < a->ntopics && !found; i++)
-            found = kap_silences_taken(kap_stored_silences_registry(s->api->silences), kap_sym_str(a->topics[i]), a->id,
+        for (size_t i = 0; i < a->ntopics + (a->former_topic != NULL) && !found; i++)
+            found = kap_silences_taken(kap_stored_silences_registry(s->api->silences),
+                                       kap_sym_str(i < a->ntopics ? a->topics[i] : a->former_topic), a->id, &a->marks,
                                        s->now_ns, write_taken, j);
     } else if (it->state == KAP_ALERT_ENDED && a->by_ns) {
         kap_json_key(j, "by");
@@ -142,15 +144,54 @@ static void add_silencer(void *ctx, const struct kap_silence *silence)
     kap_json_str(found->j, silence->id);
 }
 
-static void silenced_by(const struct alert_selection *s, const struct kap_board_alert *a, struct kap_json *j)
+static void silenced_by(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
 {
     struct silencers found = { .j = j };
     for (size_t i = 0; i < a->ntopics && found.n == 0 && s->api->silences && !a->ended_ns; i++) {
         const struct kap_event ev = alert_as_event(a, a->topics[i]);
-        kap_silences_holding(kap_stored_silences_registry(s->api->silences), &ev, s->now_ns, add_silencer, &found);
+        kap_silences_holding(kap_stored_silences_registry(s->api->silences), &ev, &a->marks, s->now_ns, add_silencer,
+                             &found);
     }
     if (found.n)
         kap_json_array_end(j);
+}
+
+/* --- escalation --- */
+
+static void next_step(void *ctx, const struct kap_next_step *s)
+{
+    struct kap_json *j = ctx;
+    kap_json_object(j);
+    number(j, "step", s->step + 1);
+    kap_json_key(j, "people");
+    kap_json_array(j);
+    for (size_t i = 0; i < s->people->n; i++)
+        kap_json_str(j, s->people->v[i].id);
+    kap_json_array_end(j);
+    time_member(j, "time", s->time_ns);
+    kap_json_object_end(j);
+}
+
+static void escalations(const struct alert_selection *s, const struct kap_listed_alert *a, struct kap_json *j)
+{
+    if (a->nescalations == 0)
+        return;
+    kap_json_key(j, "escalation");
+    kap_json_array(j);
+    for (const struct kap_listed_escalation *e = a->escalations; e < a->escalations + a->nescalations; e++) {
+        kap_json_object(j);
+        text(j, "schedule", kap_sym_str(e->schedule));
+        number(j, "round", e->round);
+        number(j, "step", e->step + 1);
+        kap_json_key(j, "paused");
+        kap_json_bool(j, e->is_paused);
+        kap_json_key(j, "next");
+        kap_json_array(j);
+        kap_topics_each_next_step(s->api->topics, e, next_step, j);
+        kap_json_array_end(j);
+        kap_json_object_end(j);
+    }
+    kap_json_array_end(j);
 }
 
 /* --- the row --- */
@@ -231,7 +272,7 @@ void alert_row_json(const struct alert_selection *s, const struct alert_row *row
 {
     static const char *const states[] = { "free", "taken", "ended", "silenced" };
     const struct alert_item *it = &row->items[0];
-    const struct kap_board_alert *a = it->a;
+    const struct kap_listed_alert *a = it->a;
     kap_json_object(j);
     text(j, "topic", kap_sym_str(a->topics[0]));
     kap_json_key(j, "topics");
@@ -259,6 +300,11 @@ void alert_row_json(const struct alert_selection *s, const struct alert_row *row
     told(s, a, j);
     by(s, it, j);
     silenced_by(s, a, j);
+    if (a->is_inhibited) {
+        kap_json_key(j, "inhibited");
+        kap_json_bool(j, true);
+    }
+    escalations(s, a, j);
     number(j, "count", row->n);
     if (row->incident)
         incident(s, row, j);

@@ -13,7 +13,7 @@ enum { USUAL_ROWS = 50 };
 /* When the latest change was that moves a row to the front. An alert that comes back stays with its incident. */
 static int64_t changed_ns(const struct alert_row *r)
 {
-    const struct kap_board_alert *a = r->items->a;
+    const struct kap_listed_alert *a = r->items->a;
     return a->ended_ns ? a->ended_ns : r->incident ? r->incident->begun_ns : a->level_ns;
 }
 
@@ -34,8 +34,8 @@ static int row_cmp(const void *x, const void *y)
 /* In one folded row all began together: the latest first, in whatever state it is. */
 static int began_cmp(const void *x, const void *y)
 {
-    const struct kap_board_alert *a = ((const struct alert_row *)x)->items->a,
-                                 *b = ((const struct alert_row *)y)->items->a;
+    const struct kap_listed_alert *a = ((const struct alert_row *)x)->items->a,
+                                  *b = ((const struct alert_row *)y)->items->a;
     if (a->open_ns != b->open_ns)
         return a->open_ns > b->open_ns ? -1 : 1;
     return kap_str_cmp(a->id, b->id);
@@ -66,7 +66,7 @@ static enum kap_status make_rows(const struct kap_alert_query *q, struct alert_s
 static struct kap_alert_row describe(const struct alert_selection *s, const struct alert_row *row)
 {
     const struct alert_item *it = &row->items[0];
-    const struct kap_board_alert *a = it->a;
+    const struct kap_listed_alert *a = it->a;
     struct kap_alert_row r = { .state = it->state,
                                .level = a->level,
                                .was = a->worst,
@@ -84,11 +84,11 @@ static struct kap_alert_row describe(const struct alert_selection *s, const stru
                                .count = row->n,
                                .incident = KAP_STR(""),
                                .name = KAP_STR("") };
-    for (size_t i = 0; i < a->ntold; i++) {
-        if (a->told[i].result != KAP_TOLD_SENT || a->told[i].time_ns < r.told_ns)
+    for (size_t i = 0; i < a->nresults; i++) {
+        if (a->results[i].result != KAP_RESULT_SENT || a->results[i].time_ns < r.told_ns)
             continue;
-        r.told = kap_sym_str(a->told[i].handler);
-        r.told_ns = a->told[i].time_ns;
+        r.told = kap_sym_str(a->results[i].handler);
+        r.told_ns = a->results[i].time_ns;
     }
     if (row->n > 1 && row->incident) {
         KAP_AUTO_BUF struct kap_buf name = { 0 };

@@ -6,7 +6,7 @@
 #include "alerts/incidents/incidents.h"
 #include "tasks/task.h"
 
-struct kap_event alert_as_event(const struct kap_board_alert *a, const struct kap_sym *topic)
+struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic)
 {
     return (struct kap_event){
         .topic = kap_sym_str(topic), .task = a->task, .node = a->node, .id = a->id, .level = a->level, .tags = a->tags
@@ -39,47 +39,47 @@ static bool is_taken(const struct alert_selection *s, struct alert_item *it)
     bool taken = false;
     for (size_t i = 0; i < it->a->ntopics && !taken; i++)
         taken = kap_silences_taken(kap_stored_silences_registry(s->api->silences), kap_sym_str(it->a->topics[i]),
-                                   it->a->id, s->now_ns, note_who, &who);
+                                   it->a->id, &it->a->marks, s->now_ns, note_who, &who);
+    if (!taken && it->a->former_topic)
+        taken = kap_silences_taken(kap_stored_silences_registry(s->api->silences), kap_sym_str(it->a->former_topic),
+                                   it->a->id, &it->a->marks, s->now_ns, note_who, &who);
     return taken;
 }
 
 /* A silence of one of its topics holds for all of them. */
-static bool is_silenced(const struct alert_selection *s, const struct kap_board_alert *a)
+static bool is_silenced(const struct alert_selection *s, const struct kap_listed_alert *a)
 {
     bool silenced = false;
     for (size_t i = 0; i < a->ntopics && !silenced; i++) {
         const struct kap_event ev = alert_as_event(a, a->topics[i]);
         size_t n = 0;
-        kap_silences_holding(kap_stored_silences_registry(s->api->silences), &ev, s->now_ns, count, &n);
+        kap_silences_holding(kap_stored_silences_registry(s->api->silences), &ev, &a->marks, s->now_ns, count, &n);
         silenced = n > 0;
     }
     return silenced;
 }
 
-/* What silences say is known as long as neither they nor the alert change. */
-struct alert_item alert_item_of(const struct alert_selection *s, const struct kap_board_alert *a)
+struct alert_item alert_item_of(const struct alert_selection *s, const struct kap_listed_alert *a)
 {
     struct alert_item it = { .a = a, .level = a->level, .by = KAP_STR(""), .note = KAP_STR("") };
     if (a->ended_ns)
         return (struct alert_item){ a, KAP_ALERT_ENDED, a->worst, a->by, a->note, a->by_ns, NULL };
-    if (!s->api->silences)
-        return it;
-    if (a->memo[0] != s->revision || a->memo[1] == KAP_ALERT_TAKEN) {
-        a->memo[1] = is_taken(s, &it) ? KAP_ALERT_TAKEN : is_silenced(s, a) ? KAP_ALERT_SILENCED : KAP_ALERT_FREE;
-        a->memo[0] = s->revision;
-    }
-    it.state = (enum kap_alert_state)a->memo[1];
+    const bool has_silences = s->api->silences && kap_silences_any(kap_stored_silences_registry(s->api->silences));
+    if (has_silences && is_taken(s, &it))
+        it.state = KAP_ALERT_TAKEN;
+    else if (a->is_inhibited || (has_silences && is_silenced(s, a)))
+        it.state = KAP_ALERT_SILENCED;
     return it;
 }
 
 /* A disabled task raises and ends no alerts: those of its own handlers are over. */
-static bool is_shown(const struct alert_selection *s, const struct kap_board_alert *a)
+static bool is_shown(const struct alert_selection *s, const struct kap_listed_alert *a)
 {
     return a->ntopics && (!kap_topic_is_anonymous(kap_sym_str(a->topics[0])) || a->task.n == 0 || !s->api->tasks ||
                           kap_tasks_enabled_run(s->api->tasks, a->task) != 0);
 }
 
-static bool topic_fits(struct kap_str pattern, const struct kap_board_alert *a)
+static bool topic_fits(struct kap_str pattern, const struct kap_listed_alert *a)
 {
     for (size_t i = 0; i < a->ntopics; i++)
         if (kap_text_fits(pattern, kap_sym_str(a->topics[i])))
@@ -87,7 +87,7 @@ static bool topic_fits(struct kap_str pattern, const struct kap_board_alert *a)
     return pattern.n == 0;
 }
 
-static void consider(void *ctx, const struct kap_board_alert *a)
+static void consider(void *ctx, const struct kap_listed_alert *a)
 {
     struct alert_selection *s = ctx;
     if ((s->task.n && !kap_text_fits(s->task, a->task)) || !topic_fits(s->topic, a) ||
@@ -165,13 +165,9 @@ enum kap_status alert_select(const struct kap_api *api, const struct kap_alert_q
     struct alert_selection s = { .api = api, .arena = arena, .now_ns = kap_clock_wall(api->clock) };
     if (q)
         KAP_TRY(read_query(q, &s, err));
-    if (api->silences)
-        s.revision = kap_silences_revision(kap_stored_silences_registry(api->silences), s.now_ns);
-    if (api->board) {
-        kap_board_lock(api->board);
-        if (q)
-            kap_board_each(api->board, consider, &s);
-    }
+    s.listing = kap_listing_new(api->topics);
+    if (q)
+        kap_listing_each(s.listing, consider, &s);
     *ret = s;
     return KAP_OK;
 }
@@ -180,8 +176,7 @@ void alert_select_done(struct alert_selection *s)
 {
     if (s->has_incidents)
         kap_incidents_unlock(s->api->incidents);
-    if (s->api->board)
-        kap_board_unlock(s->api->board);
+    kap_listing_free(s->listing);
     kap_alert_filter_free(s->filter);
     kap_free(s->items);
 }

@@ -1,4 +1,4 @@
-/* Which alerts of the board a query means. The board is locked from alert_select() to alert_select_done().
+/* Which alerts a query means. They are valid from alert_select() to alert_select_done().
  * Ownership: the arena is the caller's. Threads: those of routes that may wait. */
 #ifndef KAP_API_CONSOLE_ALERT_SELECT_H
 #define KAP_API_CONSOLE_ALERT_SELECT_H
@@ -10,6 +10,7 @@
 struct alert_selection {
     const struct kap_api *api;
     struct kap_arena *arena;
+    struct kap_listing *listing;
     int64_t now_ns;
     struct alert_item *items;
     size_t n, cap;
@@ -18,7 +19,6 @@ struct alert_selection {
     struct kap_alert_filter *filter;
     struct kap_str task, topic;
     unsigned states, levels; /* bits */
-    uint64_t revision;       /* of the silences */
     bool has_incidents;      /* they are locked: see alert_incident.h */
 };
 
@@ -30,11 +30,11 @@ void alert_select_done(struct alert_selection *s);
 /* Whether the parameter `fold` is the key of one row. */
 bool alert_is_key(struct kap_str fold);
 
-/* Its state, and the user who has taken it. The board is locked. */
-struct alert_item alert_item_of(const struct alert_selection *s, const struct kap_board_alert *a);
+/* Its state, and the user who has taken it. */
+struct alert_item alert_item_of(const struct alert_selection *s, const struct kap_listed_alert *a);
 
 /* An event for silences and matchers. */
-struct kap_event alert_as_event(const struct kap_board_alert *a, const struct kap_sym *topic);
+struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct kap_sym *topic);
 
 /* Rows as JSON objects; `details`: those of one alert, or NULL. */
 void alert_row_json(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,

@@ -1,10 +1,12 @@
 /* /alerts/take and /alerts/release: a user takes alerts ("I'm on it"), or releases them. Taken alerts have a
- * silence of the kind "on-it" with the user's name. */
+ * silence of the kind "on-it" with the user's name. /alerts/end and /alerts/escalate name alerts in the same way. */
 #include "api/console/alert_take.h"
 
 #include "api/console/alert_incident.h"
 #include "api/v1/resource.h"
 
+#include "alerts/oncall/oncall.h"
+#include "base/duration.h"
 #include "base/gotime.h"
 #include "base/lock.h"
 #include "base/map.h"
@@ -24,9 +26,14 @@ static kap_mutex taking = KAP_MUTEX("console/alert_take");
 struct targets {
     const struct kap_api *api;
     struct kap_request *rq;
-    json_t *alerts;  /* as silences have them: an entry for each topic */
-    size_t n;        /* alerts */
-    int64_t open_ns; /* since when the latest of them is not OK */
+    json_t *alerts;                /* as silences have them: an entry for each topic */
+    size_t n;                      /* alerts */
+    int64_t open_ns;               /* since when the latest of them is not OK */
+    struct kap_silence_alert like; /* has the flags of the entries */
+    int64_t expires_ns;            /* of the acknowledgement; 0: it does not expire */
+    /* Called for each alert, if it is set. False: the alert does not count. */
+    bool (*act)(const struct targets *t, const struct kap_listed_alert *a);
+    struct kap_str by;
 };
 
 /* --- which alerts --- */
@@ -36,14 +43,16 @@ static json_t *text(struct kap_str s)
     return json_stringn(s.p, s.n);
 }
 
-static void add_target(struct targets *t, const struct kap_board_alert *a)
+static void add_target(struct targets *t, const struct kap_listed_alert *a)
 {
-    for (size_t i = 0; i < a->ntopics; i++) {
-        json_t *entry = json_object();
-        json_object_set_new(entry, "topic", text(kap_sym_str(a->topics[i])));
-        json_object_set_new(entry, "event", text(a->id));
-        json_object_set_new(entry, "level", json_string(kap_level_name(a->level)));
-        json_array_append_new(t->alerts, entry);
+    if (t->act && !t->act(t, a))
+        return;
+    kap_listed_alert_name(a, t->like, t->alerts);
+    if (a->former_topic) { /* an acknowledgement that is released or replaced may name it */
+        struct kap_listed_alert former = *a;
+        former.topics[0] = a->former_topic;
+        former.ntopics = 1;
+        kap_listed_alert_name(&former, t->like, t->alerts);
     }
     t->n++;
     t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
@@ -56,7 +65,7 @@ static struct kap_str member(const json_t *object, const char *key)
 }
 
 /* What is given, by topic and ID. False: answered. */
-static bool add_named(struct targets *t, const json_t *list, bool must_be_open)
+static bool add_named(struct targets *t, struct kap_listing *listing, const json_t *list, bool must_be_open)
 {
     const json_t *v;
     size_t i;
@@ -70,7 +79,7 @@ static bool add_named(struct targets *t, const json_t *list, bool must_be_open)
     json_array_foreach(list, i, v)
     {
         const struct kap_str topic = member(v, "topic"), id = member(v, "id");
-        const struct kap_board_alert *a = t->api->board ? kap_board_find(t->api->board, topic, id) : NULL;
+        const struct kap_listed_alert *a = kap_listing_find(listing, topic, id);
         if (a && !a->ended_ns) {
             add_target(t, a);
         } else if (must_be_open) {
@@ -92,7 +101,8 @@ static enum kap_status add_row(struct targets *t, struct alert_selection *s, con
         if (taken_by.n == 0 || kap_str_eq(s->items[i].by, taken_by))
             s->items[n++] = s->items[i];
     s->n = n;
-    if (alert_is_incident(fold) || member(body, "incident").n)
+    t->like.covers_incident = alert_is_incident(fold) || member(body, "incident").n;
+    if (t->like.covers_incident)
         KAP_TRY(alert_incident_only(s, fold, err));
     else
         KAP_TRY(alert_fold_row(fold, s->items, &s->n, s->arena, err));
@@ -100,6 +110,34 @@ static enum kap_status add_row(struct targets *t, struct alert_selection *s, con
         if (!s->items[i].a->ended_ns)
             add_target(t, s->items[i].a);
     return KAP_OK;
+}
+
+static bool end(const struct targets *t, const struct kap_listed_alert *a)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_end((struct kap_row_name){ kap_sym_str(a->topics[0]), a->id }, a->changed_ns, t->by, &command);
+    t->api->commands.send(t->api->commands.ctx, kap_buf_str(&command));
+    return true;
+}
+
+static void count_step(void *ctx, const struct kap_next_step *s)
+{
+    *(size_t *)ctx += s->step > 0;
+}
+
+static bool escalate(const struct targets *t, const struct kap_listed_alert *a)
+{
+    bool has_steps = false;
+    for (size_t i = 0; i < a->nescalations; i++) {
+        KAP_AUTO_BUF struct kap_buf command = { 0 };
+        size_t n = 0;
+        kap_topics_each_next_step(t->api->topics, &a->escalations[i], count_step, &n);
+        kap_command_escalate(a->id, &a->escalations[i], &command);
+        if (n)
+            t->api->commands.send(t->api->commands.ctx, kap_buf_str(&command));
+        has_steps |= n > 0;
+    }
+    return has_steps;
 }
 
 /* False: answered. */
@@ -122,14 +160,27 @@ static bool find_targets(struct targets *t, const json_t *body, bool must_be_ope
         kap_reply_failure(t->rq, err.status, &err);
         good = false;
     } else if (!fold.n) {
-        good = add_named(t, json_object_get(body, "alerts"), must_be_open);
+        good = add_named(t, s.listing, json_object_get(body, "alerts"), must_be_open);
     }
     alert_select_done(&s);
     if (good && t->n == 0 && must_be_open) {
-        kap_reply_error(t->rq, 404, "none of these alerts is open");
+        kap_reply_error(t->rq, 404,
+                        t->act == escalate ? "none of these alerts has a further step"
+                                           : "none of these alerts is open");
         good = false;
     }
     return good;
+}
+
+static void find_acknowledgement(const struct targets *t, const json_t *entry,
+                                 void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
+                                 void *ctx)
+{
+    const struct kap_row_name row = { member(entry, "topic"), member(entry, "event") };
+    struct kap_alert_marks marks;
+    (void)kap_topics_marks(t->api->topics, row, &marks);
+    (void)kap_silences_taken(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &marks,
+                             kap_clock_wall(t->api->clock), fn, ctx);
 }
 
 /* Another user was faster. */
@@ -156,8 +207,7 @@ static bool are_free(const struct targets *t, struct kap_str by)
     size_t i;
     json_array_foreach(t->alerts, i, v)
     {
-        (void)kap_silences_taken(kap_stored_silences_registry(t->api->silences), member(v, "topic"), member(v, "event"),
-                                 kap_clock_wall(t->api->clock), note_rival, &r);
+        find_acknowledgement(t, v, note_rival, &r);
     }
     return !r.found;
 }
@@ -311,8 +361,7 @@ static int64_t since_when(const struct targets *t, struct kap_str by, const json
     const json_t *first = json_array_get(alerts, 0);
     const int64_t now_ns = kap_clock_wall(t->api->clock);
     struct since since = { .by = by };
-    (void)kap_silences_taken(kap_stored_silences_registry(t->api->silences), member(first, "topic"),
-                             member(first, "event"), now_ns, note_since, &since);
+    find_acknowledgement(t, first, note_since, &since);
     return since.time_ns ? since.time_ns : now_ns;
 }
 
@@ -332,6 +381,11 @@ static json_t *silence_of(const struct targets *t, struct kap_str by, struct kap
     json_object_set_new(silence, "author", text(by));
     json_object_set_new(silence, "comment", text(note));
     json_object_set_new(silence, "alerts", some);
+    if (t->expires_ns) {
+        KAP_AUTO_BUF struct kap_buf expires = { 0 };
+        kap_time_rfc3339nano(&expires, t->expires_ns);
+        json_object_set_new(silence, "expires", text(kap_buf_str(&expires)));
+    }
     return silence;
 }
 
@@ -353,6 +407,36 @@ static enum kap_status take_all(const struct targets *t, struct kap_str by, stru
     return st;
 }
 
+static void skip_contact(void *ctx, struct kap_str contact)
+{
+}
+
+/* The person to whom the alerts are handed over, else the user who takes them. False: answered. */
+static bool read_taker(struct targets *t, const json_t *body, struct kap_str *ret)
+{
+    *ret = kap_str_trim(member(body, "to"));
+    t->like.notifies = ret->n > 0;
+    if (ret->n == 0)
+        return read_name(t->rq, body, ret);
+    if (t->api->oncall && kap_oncall_contacts(t->api->oncall, *ret, skip_contact, NULL))
+        return true;
+    kap_reply_error(t->rq, 404, "there is no person \"%.*s\"", KAP_STR_ARG(*ret));
+    return false;
+}
+
+/* False: answered. */
+static bool read_expiry(struct targets *t, const json_t *body)
+{
+    int64_t for_ns;
+    if (!json_object_get(body, "for"))
+        return true;
+    if (kap_duration_parse_influx(member(body, "for"), &for_ns, NULL) == KAP_OK && for_ns > 0 &&
+        !__builtin_add_overflow(kap_clock_wall(t->api->clock), for_ns, &t->expires_ns))
+        return true;
+    kap_reply_error(t->rq, 400, "\"for\" must be a duration like \"2h\"");
+    return false;
+}
+
 static void take(void *ctx, struct kap_request *rq)
 {
     struct targets t = { .api = ctx, .rq = rq, .alerts = json_array() };
@@ -360,7 +444,7 @@ static void take(void *ctx, struct kap_request *rq)
     struct kap_str by, note;
     struct kap_error err;
     kap_lock(&taking);
-    if (body && read_name(rq, body, &by) && find_targets(&t, body, true) &&
+    if (body && read_taker(&t, body, &by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
         (!json_is_true(json_object_get(body, "if-free")) || are_free(&t, by))) {
         note = member(body, "note");
         KAP_AUTO_BUF struct kap_buf shown = { 0 };
@@ -402,6 +486,35 @@ static void let_go(void *ctx, struct kap_request *rq)
     json_decref(t.alerts);
 }
 
+static void command(struct targets t)
+{
+    json_t *body = read_body(t.rq);
+    t.alerts = json_array();
+    t.by = kap_request_user(t.rq).n ? kap_request_user(t.rq) : kap_str_trim(member(body, "by"));
+    if (body && find_targets(&t, body, true)) {
+        const bool is_done = t.api->commands.await(t.api->commands.ctx);
+        struct kap_json j;
+        kap_reply_json(t.rq, &j);
+        kap_json_object(&j);
+        kap_json_key(&j, "alerts");
+        kap_json_u64(&j, t.n);
+        kap_json_object_end(&j);
+        kap_reply_body(t.rq, is_done ? 200 : 202, NULL);
+    }
+    json_decref(body);
+    json_decref(t.alerts);
+}
+
+static void end_alerts(void *ctx, struct kap_request *rq)
+{
+    command((struct targets){ .api = ctx, .rq = rq, .act = end });
+}
+
+static void escalate_alerts(void *ctx, struct kap_request *rq)
+{
+    command((struct targets){ .api = ctx, .rq = rq, .act = escalate });
+}
+
 /* --- a single alert --- */
 
 static enum kap_status find_one(struct targets *t, struct kap_str topic, struct kap_str id, struct kap_error *err)
@@ -409,7 +522,7 @@ static enum kap_status find_one(struct targets *t, struct kap_str topic, struct 
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct alert_selection s;
     KAP_TRY(alert_select(t->api, NULL, arena, &s, err));
-    const struct kap_board_alert *a = t->api->board ? kap_board_find(t->api->board, topic, id) : NULL;
+    const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
     if (a && !a->ended_ns)
         add_target(t, a);
     alert_select_done(&s);
@@ -442,7 +555,11 @@ enum kap_status kap_alert_release(const struct kap_api *api, struct kap_str topi
 
 const struct kap_route kap_routes_alert_take[] = {
     { "POST", "/alerts/take", take, KAP_FOR_API, 0, NULL,
-      "alerts incident fold filter state level taken-by by note if-free" },
+      "alerts incident fold filter state level taken-by by to for note if-free" },
+    { "POST", "/alerts/end", end_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
+      "alerts incident fold filter state level taken-by by" },
+    { "POST", "/alerts/escalate", escalate_alerts, KAP_FOR_API | KAP_ROUTE_WAITS, 0, NULL,
+      "alerts incident fold filter state level taken-by by" },
     { "POST", "/alerts/release", let_go, KAP_FOR_API, 0, NULL, "alerts incident fold filter state level taken-by" },
     { 0 },
 };

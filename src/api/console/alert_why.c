@@ -11,7 +11,7 @@
 
 struct answer {
     const struct kap_api *api;
-    const struct kap_board_alert *alert;
+    const struct kap_listed_alert *alert;
     const struct kap_sym *topic; /* the one whose handlers are shown */
     const struct kap_buf *silences;
     struct kap_json j;
@@ -28,20 +28,21 @@ static void add_silence(void *ctx, const struct kap_silence *s)
         kap_buf_addf(text, " (%.*s)", KAP_STR_ARG(s->comment));
 }
 
-void kap_alert_why_silences(const struct kap_api *api, const struct kap_board_alert *a, int64_t wall_ns,
+void kap_alert_why_silences(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
                             struct kap_buf *ret)
 {
     for (size_t i = 0; api->silences && i < a->ntopics; i++) {
         const struct kap_event ev = alert_as_event(a, a->topics[i]);
-        kap_silences_holding(kap_stored_silences_registry(api->silences), &ev, wall_ns, add_silence, ret);
+        kap_silences_holding(kap_stored_silences_registry(api->silences), &ev, a->marks.began_ns ? &a->marks : NULL,
+                             wall_ns, add_silence, ret);
     }
 }
 
-static const struct kap_board_told *reported_of(const struct answer *a, struct kap_str handler)
+static const struct kap_listed_result *reported_of(const struct answer *a, struct kap_str handler)
 {
-    for (size_t i = 0; i < a->alert->ntold; i++)
-        if (a->alert->told[i].topic == a->topic && kap_str_eq(kap_sym_str(a->alert->told[i].handler), handler))
-            return &a->alert->told[i];
+    for (size_t i = 0; i < a->alert->nresults; i++)
+        if (a->alert->results[i].topic == a->topic && kap_str_eq(kap_sym_str(a->alert->results[i].handler), handler))
+            return &a->alert->results[i];
     return NULL;
 }
 
@@ -52,6 +53,8 @@ static void add_reason(const struct kap_topic_receiver *r, struct kap_str silenc
         [KAP_UNSENT_DISABLED] = "disable-handlers contains its kind",
         [KAP_UNSENT_HOURS] = "outside the hours of the handler",
         [KAP_UNSENT_TURN] = "it is not this contact's turn",
+        [KAP_UNSENT_INHIBITED] = "another alert inhibits its category",
+        [KAP_UNSENT_STOPPED] = "its task is disabled",
         [KAP_UNSENT_REFUSED] = "the endpoint has refused it: see the dead letters",
     };
     if (r->reason == KAP_UNSENT_MATCH)
@@ -89,10 +92,10 @@ void kap_alert_why_receiver(struct kap_json *j, struct kap_str topic, const stru
 static void show_receiver(void *ctx, const struct kap_topic_receiver *r)
 {
     static const char *const results[] = {
-        [KAP_TOLD_SENT] = "sent", [KAP_TOLD_RETRYING] = "retrying", [KAP_TOLD_GIVEN_UP] = "refused"
+        [KAP_RESULT_SENT] = "sent", [KAP_RESULT_RETRYING] = "retrying", [KAP_RESULT_REFUSED] = "refused"
     };
     struct answer *a = ctx;
-    const struct kap_board_told *told = reported_of(a, r->id);
+    const struct kap_listed_result *told = reported_of(a, r->id);
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     if (told)
         kap_time_rfc3339nano(&time, told->time_ns);
@@ -100,7 +103,8 @@ static void show_receiver(void *ctx, const struct kap_topic_receiver *r)
     kap_alert_why_receiver(&a->j, kap_sym_str(a->topic), r, told ? &notified : NULL, kap_buf_str(a->silences));
 }
 
-static void show(struct kap_request *rq, const struct kap_api *api, const struct kap_board_alert *alert, int64_t now_ns)
+static void show(struct kap_request *rq, const struct kap_api *api, const struct kap_listed_alert *alert,
+                 int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf silences = { 0 };
     struct answer a = { .api = api, .alert = alert, .silences = &silences };
@@ -144,7 +148,7 @@ static void why(void *ctx, struct kap_request *rq)
         kap_reply_failure(rq, err.status, &err);
         return;
     }
-    const struct kap_board_alert *a = api->board ? kap_board_find(api->board, topic, id) : NULL;
+    const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
     if (a)
         show(rq, api, a, s.now_ns);
     else

@@ -15,7 +15,7 @@ struct kap_alert_notified {
 void kap_alert_why_receiver(struct kap_json *j, struct kap_str topic, const struct kap_topic_receiver *r,
                             const struct kap_alert_notified *notified, struct kap_str silences);
 /* Appends the silences that match the alert at a time, as text. */
-void kap_alert_why_silences(const struct kap_api *api, const struct kap_board_alert *a, int64_t wall_ns,
+void kap_alert_why_silences(const struct kap_api *api, const struct kap_listed_alert *a, int64_t wall_ns,
                             struct kap_buf *ret);
 
 /* Answers for the state that the alert had at a time of the past, from the history of all members. */

@@ -14,9 +14,9 @@ struct past {
     int64_t at_ns; /* the time asked for */
     struct kap_arena *arena;
     bool found, silenced;
-    struct kap_board_alert alert; /* as it was, in the arena */
-    int64_t since_ns;             /* wall clock: when it reached this level */
-    int64_t next_ns;              /* time of the data that changed the level again */
+    struct kap_listed_alert alert; /* as it was, in the arena */
+    int64_t since_ns;              /* wall clock: when it reached this level */
+    int64_t next_ns;               /* time of the data that changed the level again */
     struct kap_json notifications;
     size_t n;
 };
@@ -26,7 +26,7 @@ struct past {
 static bool find_state(void *ctx, const struct kap_api_change *c)
 {
     struct past *p = ctx;
-    const struct kap_board_alert *a = &c->alert;
+    const struct kap_listed_alert *a = &c->alert;
     if (c->at_ns > p->at_ns) {
         p->next_ns = a->time_ns;
         return true;
@@ -34,7 +34,7 @@ static bool find_state(void *ctx, const struct kap_api_change *c)
     p->found = true;
     p->silenced = c->silenced;
     p->since_ns = c->at_ns;
-    p->alert = (struct kap_board_alert){
+    p->alert = (struct kap_listed_alert){
         .task = kap_arena_str(p->arena, a->task),
         .node = kap_arena_str(p->arena, a->node),
         .id = kap_arena_str(p->arena, a->id),
@@ -152,7 +152,7 @@ static void show_others(struct answer *a)
 static void show(const struct kap_api *api, struct kap_request *rq, const struct past *p, json_t *notifications)
 {
     KAP_AUTO_BUF struct kap_buf silences = { 0 };
-    const struct kap_board_alert *alert = &p->alert;
+    const struct kap_listed_alert *alert = &p->alert;
     struct kap_event ev = alert_as_event(alert, alert->topics[0]);
     ev.before = ev.previous = alert->previous;
     ev.name = alert->name;

@@ -37,11 +37,11 @@ struct visit {
 
 struct search {
     uint64_t number;
-    const struct kap_board_alert *alert;
+    const struct kap_listed_alert *alert;
     const struct kap_sym *topic;
 };
 
-static void consider(void *ctx, const struct kap_board_alert *a)
+static void consider(void *ctx, const struct kap_listed_alert *a)
 {
     struct search *s = ctx;
     for (size_t i = 0; i < a->ntopics; i++) {
@@ -66,7 +66,7 @@ static void look_for_silence(void *ctx, const struct kap_silence *s)
 
 static void describe(struct visit *v, const struct alert_selection *s, const struct search *found)
 {
-    const struct kap_board_alert *a = found->alert;
+    const struct kap_listed_alert *a = found->alert;
     const struct alert_item it = alert_item_of(s, a);
     struct kap_arena *arena = kap_request_arena(v->rq);
     v->view = (struct answer_view){ .topic = kap_sym_str(found->topic),
@@ -79,9 +79,9 @@ static void describe(struct visit *v, const struct alert_selection *s, const str
                                     .receiver = KAP_STR(""),
                                     .person = KAP_STR(""),
                                     .now_ns = s->now_ns };
-    for (size_t i = 0; i < a->ntold; i++)
-        if (kap_answer_receiver(kap_sym_str(a->told[i].handler)) == v->link.receiver)
-            v->view.receiver = kap_sym_str(a->told[i].handler);
+    for (size_t i = 0; i < a->nresults; i++)
+        if (kap_answer_receiver(kap_sym_str(a->results[i].handler)) == v->link.receiver)
+            v->view.receiver = kap_sym_str(a->results[i].handler);
     json_array_clear(v->topics);
     for (size_t i = 0; i < a->ntopics; i++) {
         json_t *entry = json_object();
@@ -127,9 +127,9 @@ static bool look(struct visit *v)
     struct kap_silences *silences = kap_stored_silences_registry(v->api->silences);
     struct search found = { .number = v->link.alert };
     struct alert_selection s;
-    if (!v->api->board || alert_select(v->api, NULL, kap_request_arena(v->rq), &s, NULL) != KAP_OK)
+    if (alert_select(v->api, NULL, kap_request_arena(v->rq), &s, NULL) != KAP_OK)
         return false;
-    kap_board_each(v->api->board, consider, &found);
+    kap_listing_each(s.listing, consider, &found);
     if (found.alert)
         describe(v, &s, &found);
     alert_select_done(&s);
@@ -137,7 +137,8 @@ static bool look(struct visit *v)
         return false;
     find_receiver(v);
     kap_silences_each(silences, look_for_silence, v);
-    v->view.answers = kap_answer_state(v->api->users, silences, v->view.topic, v->view.id, v->view.now_ns);
+    v->view.answers = kap_answer_state(v->api->users, silences, v->api->topics, v->view.topic, v->view.id,
+                                       v->view.now_ns);
     return true;
 }
 

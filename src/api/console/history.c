@@ -49,7 +49,7 @@ static void text(struct kap_json *j, const char *key, struct kap_str s)
     kap_json_str(j, s);
 }
 
-static void write_end(struct kap_json *j, const struct kap_board_alert *a)
+static void write_end(struct kap_json *j, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf open_for = { 0 };
     kap_duration_format_go(&open_for, KAP_MAX(a->time_ns - a->open_ns, 0));
@@ -67,7 +67,7 @@ static void write_end(struct kap_json *j, const struct kap_board_alert *a)
 
 static void write_change(struct kap_json *j, const struct kap_api_change *c)
 {
-    const struct kap_board_alert *a = &c->alert;
+    const struct kap_listed_alert *a = &c->alert;
     kap_json_object(j);
     kap_json_key(j, "time");
     kap_json_time(j, a->time_ns);

@@ -10,6 +10,6 @@ bool kap_query_page(struct kap_request *rq, size_t *offset, size_t *limit);
 bool kap_query_range(const struct kap_api *api, struct kap_request *rq, int64_t *from_ns, int64_t *to_ns);
 
 /* Tags and fields: members of the object that is open. alert_json.c */
-void kap_alert_data_json(const struct kap_board_alert *a, struct kap_json *j);
+void kap_alert_data_json(const struct kap_listed_alert *a, struct kap_json *j);
 
 #endif

@@ -26,11 +26,11 @@ static void number(struct kap_json *j, const char *key, size_t n)
     kap_json_u64(j, n);
 }
 
-/* --- the alerts of the board --- */
+/* --- the listed alerts --- */
 
 static bool has_alert(void *ctx, const struct kap_problem *p)
 {
-    const struct kap_board_alert *a = kap_board_find(ctx, kap_sym_str(p->topic), p->id);
+    const struct kap_listed_alert *a = kap_listing_find(ctx, kap_sym_str(p->topic), p->id);
     return a && !a->ended_ns;
 }
 
@@ -39,8 +39,7 @@ void incident_view(const struct kap_api *api, struct kap_arena *arena, struct in
     const struct kap_alert_query every = { .state = KAP_STR("free,taken,ended,silenced") };
     *ret = (struct incident_view){ .n = 0 };
     (void)alert_select(api, &every, arena, &ret->alerts, NULL); /* cannot fail, as the query is right */
-    if (api->board)
-        kap_incidents_check(api->incidents, has_alert, api->board, ret->alerts.now_ns);
+    kap_incidents_check(api->incidents, has_alert, ret->alerts.listing, ret->alerts.now_ns);
     ret->rows = alert_by_incident(&ret->alerts, &ret->nrows);
     ret->all = kap_incidents_all(api->incidents, &ret->n);
 }

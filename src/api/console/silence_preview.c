@@ -15,7 +15,7 @@ const struct kap_alert_query silence_all_open = { .state = { "free,taken,silence
 
 enum fit { NO, ANY_LEVEL, YES };
 
-static enum fit fit_by_name(const struct kap_silence *s, const struct kap_board_alert *a, const struct kap_sym *topic)
+static enum fit fit_by_name(const struct kap_silence *s, const struct kap_listed_alert *a, const struct kap_sym *topic)
 {
     for (size_t i = 0; i < s->nalerts; i++)
         if (kap_str_eq(s->alerts[i].event, a->id) && kap_str_eq(s->alerts[i].topic, kap_sym_str(topic)))
@@ -23,7 +23,7 @@ static enum fit fit_by_name(const struct kap_silence *s, const struct kap_board_
     return NO;
 }
 
-static enum fit fit_of(const struct kap_silence *s, const struct kap_board_alert *a)
+static enum fit fit_of(const struct kap_silence *s, const struct kap_listed_alert *a)
 {
     enum fit best = NO;
     for (size_t i = 0; i < a->ntopics && best != YES; i++) {
@@ -47,16 +47,6 @@ size_t silence_hits(const struct kap_silence *s, const struct alert_selection *o
 
 /* --- until they are OK --- */
 
-static void name_alert(json_t *list, const struct kap_board_alert *a)
-{
-    for (size_t i = 0; i < a->ntopics; i++) {
-        json_t *entry = json_object();
-        json_object_set_new(entry, "topic", json_string(kap_sym_str(a->topics[i]).p));
-        json_object_set_new(entry, "event", json_stringn(a->id.p, a->id.n));
-        json_array_append_new(list, entry);
-    }
-}
-
 enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_silence *s, json_t *json,
                                     struct kap_arena *arena, struct kap_error *err)
 {
@@ -65,7 +55,7 @@ enum kap_status silence_name_alerts(const struct kap_api *api, const struct kap_
     json_t *list = json_array();
     for (size_t i = 0; i < open.n; i++)
         if (fit_of(s, open.items[i].a) == YES)
-            name_alert(list, open.items[i].a);
+            kap_listed_alert_name(open.items[i].a, (struct kap_silence_alert){ 0 }, list);
     alert_select_done(&open);
     const size_t n = json_array_size(list);
     json_object_set_new(json, "alerts", list);

@@ -35,7 +35,7 @@ static bool fits(void *ctx, const struct kap_tags *tags)
     const struct watching *w = ctx;
     const struct kap_str none = KAP_STR("");
     return kap_alert_filter_fits(w->filter,
-                                 &(struct kap_board_alert){ .id = none, .task = none, .message = none, .tags = tags });
+                                 &(struct kap_listed_alert){ .id = none, .task = none, .message = none, .tags = tags });
 }
 
 /* Several members may run it. */

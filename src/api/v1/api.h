@@ -4,7 +4,7 @@
 #ifndef KAP_API_V1_API_H
 #define KAP_API_V1_API_H
 
-#include "alerts/state/board.h"
+#include "alerts/state/list.h"
 #include "api/http/httpd.h"
 #include "base/clock.h"
 #include "base/members.h"
@@ -133,17 +133,12 @@ struct kap_api_forwarding {
     enum kap_status (*set)(void *ctx, struct kap_str database, bool on, struct kap_error *err);
 };
 
-/* An alert that another program raises, or ends. */
-struct kap_posted_alert {
-    struct kap_event *event; /* whole but for `previous` */
-    int64_t ends_ns;         /* unless it is repeated */
-    struct kap_str json;     /* as it was posted, with all of its times */
-};
-struct kap_api_posted {
+/* Commands for the leader's alert table: see alerts/state/table.h. */
+struct kap_api_commands {
     void *ctx;
-    void (*take)(void *ctx, const struct kap_posted_alert *alert);
-    /* Appends the JSON of the latest repetition; false: there was none since the start. */
-    bool (*latest)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *json);
+    void (*send)(void *ctx, struct kap_str command);
+    /* Waits until the leader has executed those that were sent. False: it has not within five seconds, and will do so later. */
+    bool (*await)(void *ctx);
 };
 
 /* A handler that has deliveries to make and makes none. Borrowed for the call. */
@@ -175,7 +170,7 @@ struct kap_api_dead_letters {
 
 /* A change of an alert's level, as it was then; the board's texts are borrowed for the call. */
 struct kap_api_change {
-    struct kap_board_alert alert;
+    struct kap_listed_alert alert;
     int64_t at_ns; /* wall clock */
     bool silenced; /* no notification was sent */
 };
@@ -283,7 +278,6 @@ struct kap_api {
     struct kap_topics *topics;
     struct kap_topic_handlers *handlers;
     struct kap_stored_silences *silences;
-    struct kap_board *board;         /* NULL: there is none */
     struct kap_changes *changes;     /* NULL: there is no stream of changes */
     struct kap_incidents *incidents; /* NULL: there are none */
     struct kap_oncall *oncall;
@@ -309,7 +303,7 @@ struct kap_api {
     void *waits_ctx;
     void (*certificates)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_certificate *c), void *fn_ctx);
     void *certificates_ctx; /* the function may be NULL */
-    struct kap_api_posted posted;
+    struct kap_api_commands commands;
     const struct kap_api_cluster *cluster;
     const struct kap_api_subscriptions *subscriptions; /* NULL: none are made */
     const struct kap_api_forwarding *forwarding;

@@ -1,5 +1,6 @@
 #include "api/v1/problems.h"
 
+#include "alerts/state/table.h"
 #include "api/v1/ask.h"
 #include "base/duration.h"
 #include "base/json_member.h"
@@ -345,9 +346,18 @@ static void add_crash_notice(void *ctx, const struct kap_crash_notice *notice)
     add_problem(ctx, notice->text, false);
 }
 
+static void add_unreached(void *ctx, const struct kap_unreached *u)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_unreached_text(u, &text);
+    add_problem(ctx, text.p, false);
+}
+
 /* What does not pass by itself. */
 static void look_longer(struct look *l)
 {
+    if (l->api->topics)
+        kap_topics_each_unreached(l->api->topics, add_unreached, l);
     if (l->api->damage)
         l->api->damage(add_damage, l);
     kap_crash_notices_each(add_crash_notice, l);

@@ -10,13 +10,9 @@
 #include "storage/alert_db.h"
 #include <pthread.h>
 
-#define ON_THE_WAY_MAX 128 /* most events queued for the loop, which processes them within milliseconds */
-#define BUNDLE 128         /* events that a worker passes on at a time */
-
 static void settle(void *arg);
-static void read_inbox(void *arg);
 
-static void touch(struct kap_alerts *a)
+void alerts_touch(struct kap_alerts *a)
 {
     if (a->touched || a->closed)
         return;
@@ -26,40 +22,13 @@ static void touch(struct kap_alerts *a)
 
 /* --- topic states in the format of the cluster and the store --- */
 
-enum { STATE_VERSION = 2 };
-
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret)
 {
     KAP_AUTO_BUF struct kap_buf event = { 0 };
-    kap_buf_addc(&event, STATE_VERSION);
-    kap_event_encode(last, &event);
+    kap_event_pack_row(last, &event);
     const uint64_t version = kap_str_hash(kap_buf_str(&event)); /* equal on all members with the same state */
     kap_buf_addn(ret, (const char *)&version, sizeof version);
     kap_buf_add(ret, kap_buf_str(&event));
-}
-
-bool alerts_state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
-{
-    const struct kap_alerts *a = ctx;
-    const size_t before = ret->n;
-    kap_buf_addc(ret, STATE_VERSION);
-    if (kap_topics_pack(a->topics, topic, id, ret))
-        return true;
-    ret->n = before;
-    return false;
-}
-
-void alerts_state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob)
-{
-    const struct kap_alerts *a = ctx;
-    struct kap_event *ev;
-    struct kap_error err;
-    if (blob.n == 0 || blob.p[0] != STATE_VERSION ||
-        kap_event_decode(kap_strn(blob.p + 1, blob.n - 1), &ev, &err) != KAP_OK)
-        return;
-    ev->id = kap_arena_str(ev->arena, id);
-    kap_topics_load(a->topics, topic, ev);
-    kap_event_unref(ev);
 }
 
 /* A topic that another member has deleted is deleted here without a message to the others. */
@@ -82,7 +51,7 @@ static void drop_on_loop(void *arg)
 {
     struct topic_call *call = arg;
     kap_delivery_drop_topic(call->a->delivery, kap_str(call->topic));
-    touch(call->a);
+    alerts_touch(call->a);
     kap_free(call->topic);
     kap_free(call);
 }
@@ -102,6 +71,11 @@ static void forget_handler(void *ctx, struct kap_str topic, struct kap_str id)
     kap_console_forget(a->opts.console, topic, id);
 }
 
+static void on_past(void *ctx, const struct kap_event *ev)
+{
+    kap_console_past_alert(((struct kap_alerts *)ctx)->opts.console, ev);
+}
+
 static bool all_delivered(void *ctx)
 {
     const struct kap_delivery_stats stats = kap_delivery_stats(((const struct kap_alerts *)ctx)->delivery);
@@ -118,65 +92,7 @@ static void on_topic_deleted(void *ctx, struct kap_str topic)
     kap_loop_post(a->opts.loop, drop_on_loop, call);
 }
 
-/* With the lock held. */
-static void post_inbox(struct kap_alerts *a)
-{
-    if (a->inbox.posted)
-        return;
-    a->inbox.posted = true;
-    kap_loop_post(a->opts.loop, read_inbox, a);
-}
-
-void alerts_announce(struct kap_alerts *a, const struct kap_event *ev, uint64_t order)
-{
-    for (size_t i = 0; i < a->matches.nin_order; i++) {
-        KAP_GROW(a->places, a->places_cap, a->nplaces + 1);
-        struct kap_dispatch_place *p = &a->places[a->nplaces++], *before = a->nplaces > 1 ? p - 1 : NULL;
-        const struct kap_str handler = a->matches.in_order[i];
-        const bool is_same = before && kap_str_eq(before->handler, handler) && kap_str_eq(before->topic, ev->topic);
-        *p = (struct kap_dispatch_place){ is_same ? before->topic : kap_arena_str(a->names, ev->topic),
-                                          is_same ? before->handler : kap_arena_str(a->names, handler), order };
-    }
-}
-
-/* --- outcomes from the dispatcher --- */
-
-static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
-{
-    if (o->verdict == KAP_RETRY)
-        kap_failing_add(a->failing, o->ev, o->handler, kap_clock_wall(a->opts.clock));
-    if (o->verdict == KAP_GIVE_UP)
-        kap_dead_letters_add(a->dead_letters, o->ev, o->handler, o->error, kap_clock_wall(a->opts.clock));
-    if (o->verdict != KAP_RETRY)
-        kap_topics_answered(a->topics, o->ev, o->handler, o->verdict == KAP_GIVE_UP);
-    alerts_delivery_outcome(a, o);
-}
-
-static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
-{
-    if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error))
-        report_outcome(a, o);
-    KAP_GROW(a->answered, a->answered_cap, a->nanswered + 1);
-    a->answered[a->nanswered++] = *o;
-}
-
-/* Called on a thread of the dispatcher. */
-static void on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n)
-{
-    struct kap_alerts *a = ctx;
-    for (size_t i = 0; i < n; i++) /* before taking the lock, on which others wait */
-        kap_event_ref(outcomes[i].ev);
-    kap_lock(&a->lock);
-    struct inbox *in = &a->inbox;
-    KAP_GROW(in->outcomes, in->outcomes_cap, in->noutcomes + n);
-    for (size_t i = 0; i < n; i++) {
-        struct kap_dispatch_outcome *o = &in->outcomes[in->noutcomes++];
-        *o = outcomes[i];
-        o->error = o->error ? kap_strdup(o->error) : NULL;
-    }
-    post_inbox(a);
-    kap_unlock(&a->lock);
-}
+/* --- the dispatcher --- */
 
 static void drop_answered(struct kap_alerts *a)
 {
@@ -203,147 +119,7 @@ void alerts_dispatch_all(struct kap_alerts *a)
     drop_answered(a);
 }
 
-/* --- from nodes --- */
-
-/* Processes and frees the outcomes. */
-static void process_outcomes(struct kap_alerts *a, struct kap_dispatch_outcome *outcomes, size_t n)
-{
-    kap_clock_hold();
-    for (size_t i = 0; i < n; i++) {
-        if (i + 1 < n)
-            kap_expect_change(outcomes[i + 1].ev);
-        process_outcome(a, &outcomes[i]);
-    }
-    kap_clock_let_go();
-    kap_free(outcomes);
-    if (n && !a->closed)
-        kap_delivery_tick(a->delivery); /* starts deliveries that waited for these outcomes */
-    alerts_dispatch_all(a);
-}
-
-/* Outcomes are sent to the other members before anything else is processed. If this member fails before that, the
- * events are delivered twice. */
-static void read_outcomes(struct kap_alerts *a)
-{
-    kap_lock(&a->lock);
-    struct inbox *in = &a->inbox;
-    struct kap_dispatch_outcome *outcomes = KAP_STEAL(in->outcomes);
-    const size_t n = in->noutcomes;
-    in->noutcomes = 0;
-    in->outcomes_cap = 0;
-    kap_unlock(&a->lock);
-    if (n)
-        process_outcomes(a, outcomes, n);
-    else
-        kap_free(outcomes);
-}
-
-/* Processes the events and releases their references. */
-static void process_events(struct kap_alerts *a, struct kap_event *first)
-{
-    kap_clock_hold();
-    kap_board_bundle(a->board, true);
-    for (struct kap_event *ev = first, *next; ev; ev = next) {
-        next = ev->next;
-        if (next)
-            kap_event_expect(next);
-        if (!a->closed)
-            alerts_delivery_submit(a, ev);
-        kap_event_unref(ev);
-    }
-    kap_board_bundle(a->board, false);
-    kap_clock_let_go();
-}
-
-static void read_inbox(void *arg)
-{
-    struct kap_alerts *a = arg;
-    kap_lock(&a->lock);
-    const struct inbox in = a->inbox;
-    a->inbox = (struct inbox){ 0 };
-    if (in.events.n >= ON_THE_WAY_MAX)
-        pthread_cond_broadcast(&a->room);
-    kap_unlock(&a->lock);
-    process_outcomes(a, in.outcomes, in.noutcomes); /* so that handlers continue while the events are processed */
-    process_events(a, in.events.first);
-    touch(a);
-}
-
-/* Adds an event; takes its reference. */
-static void events_add(struct events *to, struct kap_event *ev)
-{
-    ev->next = NULL;
-    if (to->n++)
-        to->last->next = ev;
-    else
-        to->first = ev;
-    to->last = kap_event_ref(ev);
-}
-
-/* Moves all events to the inbox. */
-static void queue_events(struct kap_alerts *a, struct events *from, bool may_wait)
-{
-    kap_lock(&a->lock);
-    struct events *to = &a->inbox.events;
-    while (may_wait && (to->n >= ON_THE_WAY_MAX || a->blocks_tasks) && !a->closed)
-        kap_cond_wait(&a->room, &a->lock);
-    if (to->n)
-        to->last->next = from->first;
-    else
-        to->first = from->first;
-    to->last = from->last;
-    to->n += from->n;
-    post_inbox(a);
-    kap_unlock(&a->lock);
-    *from = (struct events){ 0 };
-}
-
-/* Events that this worker has collected while it processes one message. */
-static _Thread_local struct bundle {
-    bool open;
-    struct events events;
-} bundle;
-
-void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev)
-{
-    events_add(&bundle.events, ev);
-    if (!bundle.open || bundle.events.n >= BUNDLE)
-        queue_events(a, &bundle.events, true);
-}
-
-void kap_alerts_bundle(struct kap_alerts *a, bool open)
-{
-    bundle.open = open;
-    if (!open && bundle.events.n)
-        queue_events(a, &bundle.events, true);
-}
-
-void kap_alerts_raise(struct kap_alerts *a, struct kap_event *ev)
-{
-    struct events one = { 0 };
-    events_add(&one, ev);
-    queue_events(a, &one, false);
-}
-
-bool kap_alerts_leads(const struct kap_alerts *a)
-{
-    return kap_delivery_stats(a->delivery).leads;
-}
-
-/* A publish handler sends an event to another topic. Every member creates this event, and it is accepted once. On the
- * loop's thread. */
-static void publish(void *ctx, struct kap_str topic, struct kap_event *ev)
-{
-    struct kap_alerts *a = ctx;
-    struct kap_event *derived = kap_event_derive(ev, topic);
-    kap_alerts_raise(a, derived); /* without blocking, as the loop itself empties the queue */
-    kap_event_unref(derived);
-}
-
-void kap_alerts_catch_up(struct kap_alerts *a)
-{
-    kap_loop_call(a->opts.loop, read_inbox, a);
-}
+/* --- tasks and handlers --- */
 
 struct forget_call {
     struct kap_alerts *a;
@@ -354,8 +130,9 @@ struct forget_call {
 static void forget_on_loop(void *arg)
 {
     const struct forget_call *c = arg;
-    read_inbox(c->a);                                 /* processes its last events */
-    if (!kap_topics_owes_ends(c->a->topics, c->task)) /* otherwise the topics are deleted later: see alerts_removed.c */
+    alerts_read_all(c->a); /* processes its last events */
+    if (!kap_topics_owes_ends(c->a->topics,
+                              c->task)) /* otherwise the topics are deleted later: see alerts/state/tasks.c */
         kap_topics_forget_task(c->a->topics, c->task, c->last_run_ns);
 }
 
@@ -372,7 +149,7 @@ static void handler_env(void *ctx, const struct kap_handler_type *type, struct k
                                      .cluster_id = kap_str(a->opts.identity->cluster_id),
                                      .has_peers = atomic_load(&a->members) > 1,
                                      .ctx = a,
-                                     .publish = publish };
+                                     .publish = alerts_publish };
     ret->api_url = kap_buf_str(&a->api_url);
     alerts_links_env(a, type, ret);
     const struct kap_config_root *root = kap_config_section(a->opts.config, "");
@@ -392,7 +169,7 @@ void kap_alerts_overrides(struct kap_alerts *a, const struct kap_overrides *over
 
 static void on_timer(uv_timer_t *timer)
 {
-    touch(timer->data);
+    alerts_touch(timer->data);
 }
 
 static void finish_drain(struct kap_alerts *a)
@@ -440,7 +217,7 @@ static void settle(void *arg)
     if (kap_topics_next(a->topics) <= now)
         kap_topics_tick(a->topics, now);
     finish_topics(a);
-    const int64_t later = alerts_send_later(a, now);
+    const int64_t delayed = alerts_submit_delayed(a, now), later = KAP_MIN(alerts_review(a, now), delayed);
     alerts_dispatch_all(a);
     const int64_t released = alerts_limit_tasks(a, now);
     set_owners(a);
@@ -477,16 +254,18 @@ static void make_topics(struct kap_alerts *a, bool persist)
                    .delete_topic = on_topic_deleted,
                    .forget = on_forgotten,
                    .forget_handler = forget_handler,
-                   .notified = alerts_notified,
+                   .past = on_past,
                    .all_delivered = all_delivered },
         .forget_after_ns = alert->forget_after_ns,
-        .board = a->board = alerts_board_new(a),
+        .driver = alerts_table_driver(a),
+        .silences = a->silences,
+        .changes = a->changes,
     };
     a->topics = kap_topics_new(&options);
     const struct kap_dispatch_options dispatch = { .topics = a->topics,
                                                    .clock = a->opts.clock,
                                                    .seed = kap_random_system_seed(),
-                                                   .done = on_outcomes,
+                                                   .done = alerts_on_outcomes,
                                                    .tried = alerts_tried,
                                                    .describe = alerts_describe,
                                                    .ctx = a,
@@ -523,8 +302,7 @@ enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap
     *ret = a; /* the caller closes it even if this function fails */
     a->opts = *opts;
     a->failing = kap_failing_new();
-    a->notified = kap_map_new();
-    a->contacts = kap_map_new();
+    a->is_woken = true;
     a->names = kap_arena_new_small();
     kap_mutex_init(&a->lock, "alerts");
     pthread_cond_init(&a->room, NULL);
@@ -537,6 +315,7 @@ enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap
 
     const struct kap_config_alert *alert = kap_config_section(opts->config, "alert");
     a->silences = kap_silences_new();
+    alerts_changes_new(a);
     make_topics(a, alert->persist_topics);
     alerts_delivery_new(a);
     return alerts_delivery_load(a, err);
@@ -546,7 +325,8 @@ void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster)
 {
     a->cluster = cluster;
     a->started = true;
-    touch(a);
+    a->is_woken = false;
+    alerts_touch(a);
 }
 
 static void on_drain_timer(uv_timer_t *timer)
@@ -563,13 +343,13 @@ void kap_alerts_detach(struct kap_alerts *a)
 void kap_alerts_stay(struct kap_alerts *a)
 {
     kap_delivery_stay(a->delivery);
-    touch(a);
+    alerts_touch(a);
 }
 
 void kap_alerts_renewed(struct kap_alerts *a)
 {
     kap_delivery_renewed(a->delivery);
-    touch(a);
+    alerts_touch(a);
 }
 
 struct took_call {
@@ -581,7 +361,7 @@ static void take_on_loop(void *arg)
 {
     const struct took_call *c = arg;
     kap_delivery_took_state(c->a->delivery, kap_str(c->member));
-    touch(c->a);
+    alerts_touch(c->a);
 }
 
 void kap_alerts_took_state(struct kap_alerts *a, const char *member)
@@ -595,14 +375,15 @@ void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *c
     a->drained = done;
     a->drained_ctx = ctx;
     a->finished = false;
+    alerts_read_all(a);
     kap_delivery_leave(a->delivery);
     uv_timer_start(&a->drain_timer, on_drain_timer, (uint64_t)(for_ns / 1000000), 0);
-    touch(a);
+    alerts_touch(a);
 }
 
 void kap_alerts_store(struct kap_alerts *a)
 {
-    read_inbox(a);
+    alerts_read_all(a);
     if (a->delivery && a->db)
         kap_delivery_save(a->delivery);
 }
@@ -620,15 +401,18 @@ void kap_alerts_close(struct kap_alerts *a)
         return;
     kap_lock(&a->lock);
     a->closed = true;
+    a->is_woken = true;
+    a->decides = false;
     a->tasks = NULL;
     pthread_cond_broadcast(&a->room);
     kap_unlock(&a->lock);
+    (void)alerts_submit_delayed(a, INT64_MAX);
     uv_close((uv_handle_t *)&a->timer, NULL);
     uv_close((uv_handle_t *)&a->drain_timer, NULL);
     if (a->dispatch)
         kap_dispatch_stop(a->dispatch);
     if (a->delivery && a->db) {
-        read_outcomes(a);
+        alerts_read_outcomes(a);
         kap_delivery_save(a->delivery);
     }
     kap_dispatch_free(a->dispatch);
@@ -643,10 +427,10 @@ void kap_alerts_free(struct kap_alerts *a)
     if (!a)
         return;
     alerts_dispatch_all(a);
-    kap_topic_matches_done(&a->matches);
+    alerts_changes_free(a);
+    kap_decision_done(&a->decision);
+    kap_free(a->delayed.due_ns);
     kap_map_free(a->pending_topics);
-    alerts_removed_done(a);
-    alerts_escalation_done(a);
     kap_free(a->deliveries);
     kap_free(a->places);
     kap_arena_free(a->names);
@@ -654,7 +438,6 @@ void kap_alerts_free(struct kap_alerts *a)
     alerts_links_free(a);
     kap_delivery_free(a->delivery);
     kap_topics_free(a->topics);
-    kap_board_free(a->board);
     kap_failing_free(a->failing);
     kap_silences_free(a->silences);
     kap_dead_letters_free(a->dead_letters);
@@ -675,22 +458,17 @@ struct kap_silences *kap_alerts_silences(struct kap_alerts *a)
     return a->silences;
 }
 
-struct kap_board *kap_alerts_board(struct kap_alerts *a)
-{
-    return a->board;
-}
-
 void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
 {
     atomic_store(&a->members, n);
     kap_delivery_members(a->delivery, members, n);
     alerts_links_members(a);
-    touch(a);
+    alerts_touch(a);
 }
 
 void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
 {
-    read_inbox(a); /* the member that has loaded the state also needs the events from before */
+    alerts_read_inbox(a); /* the member that has loaded the state also needs the events from before */
     kap_delivery_message(a->delivery, member, bytes);
-    touch(a);
+    alerts_touch(a);
 }

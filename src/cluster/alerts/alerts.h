@@ -6,7 +6,7 @@
 #define KAP_CLUSTER_ALERTS_ALERTS_H
 
 #include "alerts/notify/dispatch.h"
-#include "alerts/state/board.h"
+#include "alerts/state/topics.h"
 #include "alerts/silences/silences.h"
 #include "base/liveness.h"
 #include "config/config.h"
@@ -62,10 +62,10 @@ struct kap_api_outbox kap_alerts_outbox(struct kap_alerts *a);
 bool kap_alerts_store_fails(void *alerts); /* the store cannot be written at present; any thread, cheap */
 void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_api_dead_letters *ret);
 struct kap_silences *kap_alerts_silences(struct kap_alerts *a);
-struct kap_board *kap_alerts_board(struct kap_alerts *a);
+struct kap_api_commands kap_alerts_commands(struct kap_alerts *a);
 struct kap_stored_silences; /* config/definitions/silences.h */
-/* The store from which silences are removed that end with their alerts. NULL: stops that, and waits for a removal in
- * progress. To be called while the loop runs. */
+/* The store in which the leader removes silences that end with their alerts, and acknowledges alerts that join an
+ * acknowledged incident. NULL: stops that, and waits for a change in progress. To be called while the loop runs. */
 void kap_alerts_store_silences(struct kap_alerts *a, struct kap_stored_silences *stored);
 
 /* The users beside whom the keys of links in notifications are stored. NULL: notifications get no links to answer. */
@@ -74,9 +74,8 @@ void kap_alerts_answers(struct kap_alerts *a, struct kap_users *users);
 
 /* For nodes, on any worker. Blocks while too many events are pending. */
 void kap_alerts_collect(struct kap_alerts *a, struct kap_event *ev);
-/* The same for any thread, without blocking: for rare events. */
-void kap_alerts_raise(struct kap_alerts *a, struct kap_event *ev);
-bool kap_alerts_leads(const struct kap_alerts *a); /* whether this member delivers; the loop's thread */
+/* Passes a command (alerts/state/table.h) to the leader, after the events that this thread has collected. Does not block. */
+void kap_alerts_command(struct kap_alerts *a, struct kap_str command);
 /* While the bundle is open, events of this thread may be passed on in batches, the last one when the bundle is
  * closed. */
 void kap_alerts_bundle(struct kap_alerts *a, bool open);

@@ -1,12 +1,12 @@
 /* Connects src/protocol/delivery with topics, the dispatcher, the disk and the cluster. On the loop's thread. */
 #include "cluster/alerts/alerts_impl.h"
 
+#include "alerts/notify/destination.h"
 #include "base/mem.h"
 
 /* --- events --- */
 
-/* Describes an event for src/protocol/delivery; takes the reference. */
-static struct kap_delivery_event describe(struct kap_event *ev)
+struct kap_delivery_event alerts_delivery_event(struct kap_event *ev)
 {
     if (!ev->source[0])
         kap_event_source(ev, ev->source);
@@ -19,12 +19,13 @@ static struct kap_delivery_event describe(struct kap_event *ev)
                                         .previous = (int32_t)ev->previous,
                                         .tells_changes = ev->tells_changes && ev->recoverable && !derived,
                                         .derived = derived,
+                                        .note = ev->rule ? kap_sym_str(ev->rule) : KAP_STR(""),
                                         .form = ev };
 }
 
 void alerts_delivery_submit(struct kap_alerts *a, struct kap_event *ev)
 {
-    const struct kap_delivery_event e = describe(kap_event_ref(ev));
+    const struct kap_delivery_event e = alerts_delivery_event(kap_event_ref(ev));
     struct kap_error err;
     if (kap_delivery_submit(a->delivery, &e, &err) != KAP_OK)
         kap_log_often(KAP_LOG_ERROR, "alert", "an event was lost: too many are pending", kap_kv_n("topic", ev->topic),
@@ -60,7 +61,7 @@ static void *decode_to_deliver(void *ctx, const struct kap_delivery_event *e)
 {
     struct kap_event *ev = decode(ctx, e);
     if (ev)
-        (void)alerts_recall_script(ctx, ev);
+        alerts_recall_script(ctx, ev);
     return ev;
 }
 
@@ -69,13 +70,33 @@ static void *latest(void *ctx, struct kap_str topic, struct kap_str id)
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     struct kap_event *ev = NULL;
     struct kap_error err;
-    if (!alerts_state_get(ctx, topic, id, &state) ||
-        kap_event_decode(kap_strn(state.p + 1, state.n - 1), &ev, &err) != KAP_OK)
+    if (!kap_topics_pack(((struct kap_alerts *)ctx)->topics, topic, id, &state) ||
+        kap_event_decode(kap_buf_str(&state), &ev, &err) != KAP_OK)
         return NULL;
     ev->topic = kap_arena_str(ev->arena, topic); /* the state may have been copied from another topic */
     ev->id = kap_arena_str(ev->arena, id);
-    ev->is_late = true;
     return ev;
+}
+
+static bool state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
+{
+    const struct kap_alerts *a = ctx;
+    return kap_topics_pack_row(a->topics, (struct kap_row_name){ topic, id }, ret);
+}
+
+static void state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob)
+{
+    const struct kap_alerts *a = ctx;
+    kap_topics_load_row(a->topics, (struct kap_row_name){ topic, id }, blob, !a->loaded);
+    if (blob.n == 0 && a->db)
+        kap_alert_db_drop_state(a->db, topic, id);
+}
+
+static bool state_merge(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob,
+                        struct kap_delivery_merge how)
+{
+    const struct kap_alerts *a = ctx;
+    return kap_topics_merge_row(a->topics, (struct kap_row_name){ topic, id }, blob, how.is_newer, how.both_changed);
 }
 
 static void state_from_event(void *ctx, const struct kap_delivery_event *e)
@@ -105,28 +126,37 @@ static void release(void *ctx, void *form)
     kap_event_unref(form);
 }
 
-static bool is_held_back(struct kap_alerts *a, const struct kap_delivery_event *e, const struct kap_event *ev)
+/* Announces the event to the dispatcher, for the handlers that get all events in order. */
+static void announce(struct kap_alerts *a, const struct kap_event *ev, uint64_t order)
 {
-    return e->is_decided ? e->held_back : alerts_is_silenced(a, ev);
+    for (size_t i = 0; i < a->decision.nin_order; i++) {
+        KAP_GROW(a->places, a->places_cap, a->nplaces + 1);
+        struct kap_dispatch_place *p = &a->places[a->nplaces++], *before = a->nplaces > 1 ? p - 1 : NULL;
+        const struct kap_str handler = a->decision.in_order[i];
+        const bool is_same = before && kap_str_eq(before->handler, handler) && kap_str_eq(before->topic, ev->topic);
+        *p = (struct kap_dispatch_place){ is_same ? before->topic : kap_arena_str(a->names, ev->topic),
+                                          is_same ? before->handler : kap_arena_str(a->names, handler), order };
+    }
 }
 
-/* Updates the topic, and sets a->matches to the handlers that the event is sent to. */
-static void apply(struct kap_alerts *a, struct kap_event *ev, bool silenced)
+/* Also on a follower whose leader has release 0.2.0, which logs no decisions. */
+static void decide(struct kap_alerts *a, const struct kap_delivery_event *e, struct kap_event *ev,
+                   struct kap_delivery_handlers *ret)
 {
-    const int64_t now_ns = kap_clock_mono(a->opts.clock);
-    if (a->only.n) {
-        kap_topics_send_state(a->topics, ev, a->only, silenced, &a->matches);
-        return;
-    }
-    a->silenced += silenced;
-    if (silenced && ev->is_late)
-        kap_topics_hold_back(a->topics, ev);
-    if (silenced)
-        kap_topics_apply_silenced(a->topics, ev, now_ns, &a->matches);
-    else if (!ev->is_late || !kap_topics_release(a->topics, ev, now_ns, &a->matches))
-        kap_topics_apply(a->topics, ev, now_ns, &a->matches);
-    if (!silenced && a->matches.lacks_script && alerts_recall_script(a, ev))
-        kap_topics_match(a->topics, ev, &a->matches);
+    struct kap_decision *d = &a->decision;
+    d->note = kap_delivery_note(ret);
+    if (!ev->rule && e->note.n)
+        ev->rule = kap_sym(e->note);
+    if (e->again)
+        kap_topics_repeat(a->topics, ev, d);
+    else
+        kap_topics_apply(a->topics, ev, kap_clock_mono(a->opts.clock), d);
+    a->silenced += d->is_held;
+    if (d->is_held)
+        kap_delivery_hold_back(ret);
+    for (size_t i = 0; i < d->n; i++)
+        kap_delivery_add_handler(ret, d->ids[i]);
+    announce(a, ev, e->index);
 }
 
 static void *accept_event(void *ctx, const struct kap_delivery_event *e, struct kap_delivery_handlers *ret)
@@ -136,31 +166,44 @@ static void *accept_event(void *ctx, const struct kap_delivery_event *e, struct 
     if (!ev)
         return NULL;
     ev->packed = e->blob;
-    const bool silenced = is_held_back(a, e, ev);
-    if (silenced)
-        kap_delivery_hold_back(ret);
-    apply(a, ev, silenced);
+    if (e->is_decided && e->note.n) {
+        alerts_recall_script(a, ev); /* this member may have to deliver it */
+        kap_topics_follow(a->topics, ev, e->note, true, kap_clock_mono(a->opts.clock));
+        a->silenced += e->held_back;
+    } else {
+        decide(a, e, ev, ret);
+    }
     ev->packed = KAP_STR("");
-    for (size_t i = 0; i < a->matches.n; i++)
-        kap_delivery_add_handler(ret, a->matches.ids[i]);
-    alerts_announce(a, ev, e->index);
     return ev;
 }
 
-/* Called on followers when a state is sent again: topics note what was sent, and run internal handlers. */
+/* Called on followers when the leader sends a state to handlers without a new event. */
 static void accepted_again(void *ctx, const struct kap_delivery_event *e, const char *const *handlers, size_t n)
 {
     struct kap_alerts *a = ctx;
     struct kap_event *ev = decode(ctx, e);
-    if (!ev)
-        return;
-    ev->is_late = true;
-    if (n == 0 && is_held_back(a, e, ev))
-        kap_topics_hold_back(a->topics, ev);
-    else if (!kap_topics_release(a->topics, ev, kap_clock_mono(a->opts.clock), &a->matches))
-        for (size_t i = 0; i < n; i++)
-            kap_topics_was_sent(a->topics, ev, kap_str(handlers[i]));
+    if (ev && e->note.n)
+        kap_topics_follow(a->topics, ev, e->note, false, kap_clock_mono(a->opts.clock));
+    for (size_t i = 0; ev && e->note.n == 0 && i < n; i++)
+        if (kap_is_contact(kap_str(handlers[i])))
+            (void)kap_topics_convert_contact(a->topics, (struct kap_row_name){ e->topic, e->id }, kap_str(handlers[i]),
+                                             ev->level, kap_clock_wall(a->opts.clock));
     kap_event_unref(ev);
+}
+
+static void ended(void *ctx, const struct kap_delivery_event *e, struct kap_str handler,
+                  enum kap_delivery_verdict verdict, int64_t wall_ns)
+{
+    static const enum kap_send_result results[] = { [KAP_DELIVERY_SENT] = KAP_RESULT_SENT,
+                                                    [KAP_DELIVERY_GAVE_UP] = KAP_RESULT_REFUSED,
+                                                    [KAP_DELIVERY_DROPPED] = KAP_RESULT_NONE };
+    const enum kap_level level = (enum kap_level)(e->level & 3);
+    alerts_note_result(ctx, &(struct kap_notification_result){ { e->topic, e->id },
+                                                               handler,
+                                                               kap_notification_tag(e->time_ns, level, e->nth),
+                                                               level,
+                                                               results[verdict],
+                                                               wall_ns });
 }
 
 static enum kap_delivery_keeps keeps(void *ctx, struct kap_str topic, struct kap_str handler)
@@ -262,7 +305,7 @@ static void load_event(void *ctx, struct kap_alert_key key, struct kap_str meta,
         return;
     }
     alerts_note_pending(a, blob);
-    struct kap_delivery_event e = describe(ev);
+    struct kap_delivery_event e = alerts_delivery_event(ev);
     e.key = (struct kap_delivery_key){ key.hi, key.lo };
     e.nth = ev->nth;
     e.blob = blob;
@@ -276,18 +319,15 @@ static void load_state(void *ctx, struct kap_str topic, struct kap_str id, uint6
         kap_delivery_load_position(a->delivery, blob);
         return;
     }
-    if (kap_str_is(topic, ALERTS_NOTIFIED)) {
-        alerts_load_notified(a, id, blob);
-        return;
-    }
     struct kap_event *ev;
+    struct kap_str event;
     struct kap_error err;
-    if (blob.n <= sizeof(uint64_t))
+    if (alerts_note_old_record(a, topic, id, blob) || blob.n <= sizeof(uint64_t))
         return;
     blob = kap_strn(blob.p + sizeof(uint64_t), blob.n - sizeof(uint64_t));
-    if (kap_event_decode(kap_strn(blob.p + 1, blob.n - 1), &ev, &err) != KAP_OK)
+    if (!kap_packed_row_event(blob, &event) || kap_event_decode(event, &ev, &err) != KAP_OK)
         return;
-    struct kap_delivery_event latest = describe(ev);
+    struct kap_delivery_event latest = alerts_delivery_event(ev);
     latest.topic = topic;
     latest.id = id;
     kap_delivery_load_state(a->delivery, &latest, stamp, blob);
@@ -303,9 +343,12 @@ static void load_dead(void *ctx, const struct kap_alert_dead *letter)
 enum kap_status alerts_delivery_load(struct kap_alerts *a, struct kap_error *err)
 {
     const struct kap_alert_db_loader loader = { .event = load_event, .state = load_state, .dead = load_dead, .ctx = a };
-    KAP_TRY(kap_alert_db_load(a->db, &loader, err));
-    kap_delivery_loaded(a->delivery);
-    return KAP_OK;
+    const enum kap_status status = kap_alert_db_load(a->db, &loader, err);
+    a->loaded = status == KAP_OK;
+    if (a->loaded)
+        kap_delivery_loaded(a->delivery);
+    alerts_convert_old(a);
+    return status;
 }
 
 /* --- the cluster --- */
@@ -353,8 +396,11 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .release = release,
                                         .deliver = deliver,
                                         .withdraw = withdraw,
-                                        .state_get = alerts_state_get,
-                                        .state_set = alerts_state_set,
+                                        .state_get = state_get,
+                                        .state_set = state_set,
+                                        .state_merge = state_merge,
+                                        .ended = ended,
+                                        .executed = alerts_executed,
                                         .each_collected = each_collected,
                                         .take_collected = take_collected,
                                         .state_from_event = state_from_event,

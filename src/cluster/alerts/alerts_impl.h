@@ -1,5 +1,8 @@
-/* What the files of alerting/ share: alerts.c passes events from nodes to the dispatcher, alerts_delivery.c connects
- * src/protocol/delivery. */
+/* What the files of cluster/alerts share. They are the server's driver of the alert table (alerts/state/table.h).
+ *
+ *   alerts            the loop's timer, start and stop       alerts_inbox     events, commands and outcomes from other threads
+ *   alerts_delivery   src/protocol/delivery and the disk     alerts_table     what the table asks of the leader
+ *   alerts_changes    the thread for history and silences    alerts_upgrade   what release 0.2.0 has stored */
 #ifndef KAP_CLUSTER_ALERTS_ALERTS_IMPL_H
 #define KAP_CLUSTER_ALERTS_ALERTS_IMPL_H
 
@@ -17,9 +20,17 @@ struct events {
     size_t n;
 };
 
+struct command {
+    struct command *next;
+    size_t after; /* the number of events in the inbox that were collected before it */
+    size_t n;
+    char bytes[];
+};
+
 /* Queue from other threads to the loop, which takes all entries at once. */
 struct inbox {
     struct events events;
+    struct command *commands, *last_command;
     struct kap_dispatch_outcome *outcomes; /* with references and copies of errors */
     size_t noutcomes, outcomes_cap;
     bool posted;
@@ -33,27 +44,21 @@ struct kap_alerts {
     struct kap_alert_db *db;
     struct kap_topics *topics;
     struct kap_silences *silences;
-    struct kap_board *board;
+    struct kap_alert_changes *changes;
     kap_mutex stored_lock;              /* for the next two members */
     struct kap_stored_silences *stored; /* NULL: silences are not removed */
-    _Atomic bool sweeps;
+    _Atomic bool decides;               /* kap_delivery_decides() */
+    _Atomic bool is_woken;              /* for the table, or it cannot be any more */
+    struct cover *covers;               /* see alerts_changes.c; guarded by `lock` */
     struct kap_failing *failing;
     uint64_t silenced;
-    struct kap_str only;      /* the only handler that the latest state of an ID is sent to; "": all handlers */
-    struct kap_map *notified; /* alerts_escalation.c: what contacts were sent before the start */
-    struct kap_map *contacts; /* by topic: the set of contacts that have had a record there */
-    int64_t ends_at_ns;       /* wall clock: the next check for ends that were not sent before the start */
-    uint32_t looked_s;        /* monotonic: the latest check for due states, as leader; else 0 */
-    uint64_t seen_silences;   /* revision of the silences at the latest check of unsent states, as leader; 0: none */
     struct kap_delivery *delivery;
     uint64_t shown_views; /* number of views when the cluster was last given the present one */
     struct kap_dispatch *dispatch;
     struct kap_dead_letters *dead_letters;
     uv_timer_t timer, drain_timer;
-    bool touched, started, closed;
+    bool touched, loaded, started, closed;
     struct kap_tasks *tasks;        /* tasks with handlers in their scripts; NULL: not set yet */
-    struct kap_map *missing;        /* removed tasks with open alerts: see alerts_removed.c; NULL: never checked */
-    int64_t removed_at;             /* time of the next check for them */
     struct kap_map *pending_topics; /* topics of events that were pending at the start; NULL: none */
     struct kap_buf api_url;
     struct kap_str console_url; /* the first one */
@@ -67,8 +72,14 @@ struct kap_alerts {
         _Atomic bool has_new_key;
         int64_t again_ns; /* monotonic: when to store it */
     } links;
-    struct kap_topic_matches matches;
-    struct kap_buf blob; /* the encoded event, for the call */
+    struct kap_decision decision;
+    struct delayed {
+        struct events events;
+        int64_t *due_ns; /* monotonic: for each of them, from `first` on */
+        size_t first, cap;
+    } delayed;               /* see alerts_inbox.c */
+    struct old_records *old; /* see alerts_upgrade.c; NULL: there are none */
+    struct kap_buf blob;     /* the encoded event, for the call */
     void (*drained)(void *ctx);
     void *drained_ctx;
     bool finished; /* what internal handlers had collected was published since the drain began */
@@ -82,7 +93,8 @@ struct kap_alerts {
     kap_mutex lock; /* guards the inbox */
     pthread_cond_t room;
     struct inbox inbox;
-    bool blocks_tasks; /* the inbox takes no events of tasks */
+    uint64_t commanded, executed; /* numbers of this member's commands */
+    bool blocks_tasks;            /* the inbox takes no events of tasks */
     struct backpressure {
         bool outbox_is_full, is_at_risk, has_backlog;
         int64_t period_ends_ns;
@@ -90,19 +102,34 @@ struct kap_alerts {
     } backpressure;
 };
 
-/* Announces the event to the dispatcher, for the handlers that matched. */
-void alerts_announce(struct kap_alerts *a, const struct kap_event *ev, uint64_t order);
+/* alerts.c */
+void alerts_touch(struct kap_alerts *a); /* the loop's timer has to be set again */
 /* Passes the requested deliveries to the dispatcher. */
 void alerts_dispatch_all(struct kap_alerts *a);
-bool alerts_state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret);
-void alerts_state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
 void alerts_topic_drop(void *ctx, struct kap_str topic);
+
+/* alerts_inbox.c */
+void alerts_read_inbox(void *alerts);
+void alerts_read_all(void *alerts); /* also the events that wait for their inhibitors */
+void alerts_read_outcomes(struct kap_alerts *a);
+void alerts_on_outcomes(void *ctx, const struct kap_dispatch_outcome *outcomes, size_t n); /* any thread */
+void alerts_publish(void *ctx, struct kap_str topic, struct kap_event *ev);
+int64_t alerts_submit_delayed(struct kap_alerts *a, int64_t now_ns); /* returns when the next one is due */
+void alerts_executed(void *ctx, uint64_t number);
+
+/* alerts_table.c */
+struct kap_table_driver alerts_table_driver(struct kap_alerts *a);
+void alerts_execute(struct kap_alerts *a);                   /* the commands that this member has got as the leader */
+int64_t alerts_review(struct kap_alerts *a, int64_t now_ns); /* returns when to call it again */
+void alerts_note_result(struct kap_alerts *a, const struct kap_notification_result *r);
 
 /* alerts_backpressure.c: blocks or releases the tasks that raise events. Returns when to check again. */
 int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns);
 
-/* alerts_board.c */
-struct kap_board *alerts_board_new(struct kap_alerts *a);
+/* alerts_changes.c */
+void alerts_changes_new(struct kap_alerts *a);
+void alerts_changes_free(struct kap_alerts *a);
+void alerts_cover(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note, int64_t expires_ns);
 void alerts_tried(void *ctx, const struct kap_dispatch_try *t);
 void alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
 /* alerts_links.c */
@@ -115,29 +142,18 @@ int64_t alerts_links_store(struct kap_alerts *a);
 
 /* alerts_recall.c: notes an event that was read from the outbox, in binary form. */
 void alerts_note_pending(struct kap_alerts *a, struct kap_str packed);
-/* Finds the handlers of an event whose task does not run here. True: handlers were added. */
-bool alerts_recall_script(struct kap_alerts *a, const struct kap_event *ev);
+/* Finds the handlers in the script of a task that does not run here. */
+enum kap_status alerts_recall_topic(struct kap_alerts *a, struct kap_str topic, struct kap_error *err);
+void alerts_recall_script(struct kap_alerts *a, const struct kap_event *ev); /* if its topic lacks them */
 
-/* alerts_later.c */
-bool alerts_is_silenced(struct kap_alerts *a, const struct kap_event *ev);
-/* Sends the states that are due. Returns when to check again. */
-int64_t alerts_send_later(struct kap_alerts *a, int64_t now_ns);
-
-/* alerts_escalation.c: notifies the contacts whose turn it is, for those of the due states that are escalated. */
-void alerts_escalate(struct kap_alerts *a, const struct kap_topic_due *due, size_t n);
-void alerts_escalation_done(struct kap_alerts *a);
-#define ALERTS_NOTIFIED "/notified" /* the rows of contacts that were notified; no topic has that name */
-void alerts_notified(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str contact,
-                     const struct kap_contact_known *k);
-void alerts_load_notified(struct kap_alerts *a, struct kap_str key, struct kap_str blob);
-
-/* alerts_removed.c: returns when to check again. */
-int64_t alerts_end_removed(struct kap_alerts *a, bool leads, int64_t now_ns);
-void alerts_removed_done(struct kap_alerts *a);
+/* alerts_upgrade.c */
+bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str blob);
+void alerts_convert_old(struct kap_alerts *a); /* when all states are loaded */
 
 /* alerts_delivery.c */
 void alerts_delivery_new(struct kap_alerts *a);
 enum kap_status alerts_delivery_load(struct kap_alerts *a, struct kap_error *err);
+struct kap_delivery_event alerts_delivery_event(struct kap_event *ev); /* takes the reference */
 /* Takes no reference. */
 void alerts_delivery_submit(struct kap_alerts *a, struct kap_event *ev);
 void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o);

@@ -48,7 +48,7 @@ static bool make_token(void *ctx, struct kap_str handler, const struct kap_event
     struct kap_users *users = handler.n ? a->links.users : NULL;
     if (users) {
         answer.alert = kap_answer_alert(ev->topic, ev->id);
-        answer.state = kap_answer_state(users, a->silences, ev->topic, ev->id, now_ns);
+        answer.state = kap_answer_state(users, a->silences, a->topics, ev->topic, ev->id, now_ns);
         if (!kap_answer_sign(users, &answer, now_ns / KAP_S, ret))
             a->links.has_new_key = true;
     }

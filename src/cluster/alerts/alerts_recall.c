@@ -17,7 +17,7 @@ void alerts_note_pending(struct kap_alerts *a, struct kap_str packed)
 }
 
 /* topic: "main:TASK:NODE" */
-static enum kap_status recall(struct kap_alerts *a, struct kap_str topic, struct kap_error *err)
+enum kap_status alerts_recall_topic(struct kap_alerts *a, struct kap_str topic, struct kap_error *err)
 {
     const char *task = topic.p + 5, *end = topic.p + topic.n, *colon = memchr(task, ':', (size_t)(end - task));
     const struct kap_str node = kap_strn(colon + 1, (size_t)(end - colon - 1));
@@ -31,16 +31,13 @@ static enum kap_status recall(struct kap_alerts *a, struct kap_str topic, struct
     return status;
 }
 
-bool alerts_recall_script(struct kap_alerts *a, const struct kap_event *ev)
+void alerts_recall_script(struct kap_alerts *a, const struct kap_event *ev)
 {
     struct kap_error err;
-    if (!a->tasks || !kap_topics_lacks_script(a->topics, ev))
-        return false;
-    if (recall(a, ev->topic, &err) == KAP_OK)
-        return true;
-    kap_log_often(KAP_LOG_WARN, "alert", "received an alert of an unknown task", kap_kv_n("topic", ev->topic),
-                  kap_kv_s("err", err.msg));
-    return false;
+    if (a->tasks && kap_topics_lacks_script(a->topics, ev) && alerts_recall_topic(a, ev->topic, &err) != KAP_OK &&
+        ev->level != KAP_LEVEL_OK) /* the alerts of a deleted task are ended later */
+        kap_log_often(KAP_LOG_WARN, "alert", "received an alert of an unknown task", kap_kv_n("topic", ev->topic),
+                      kap_kv_s("err", err.msg));
 }
 
 void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks)
@@ -50,7 +47,7 @@ void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks)
     struct kap_error err;
     a->tasks = tasks;
     while (a->pending_topics && kap_map_next(a->pending_topics, &i, &topic, NULL))
-        if (recall(a, topic, &err) != KAP_OK)
+        if (alerts_recall_topic(a, topic, &err) != KAP_OK)
             kap_log(KAP_LOG_WARN, "alert", "alerts of a deleted task are pending", kap_kv_n("topic", topic),
                     kap_kv_s("err", err.msg));
     kap_map_free(a->pending_topics);

@@ -1,5 +1,6 @@
 #include "cluster/alerts/heartbeat.h"
 
+#include "alerts/state/table.h"
 #include "api/v1/ask.h"
 #include "base/activity.h"
 #include "base/duration.h"
@@ -197,6 +198,14 @@ static bool call(struct kap_heartbeat *h)
     return false;
 }
 
+/* Handlers that refuse alerts are found by their dead letters. */
+static void note_unreached(void *ctx, const struct kap_unreached *u)
+{
+    struct stuck *all = ctx;
+    if (u->why != KAP_UNREACHED_REFUSED && all->why.n == 0)
+        kap_unreached_text(u, &all->why);
+}
+
 /* False: another member tries. */
 static bool beat(void *ctx, struct kap_once_result *ret)
 {
@@ -208,6 +217,8 @@ static bool beat(void *ctx, struct kap_once_result *ret)
         ask_others(&all, KAP_HTTP_BASE "/cluster/status", note_theirs, &all);
     if (all.why.n == 0 && h->config->delivery_timeout_ns)
         find_refusing(&all);
+    if (h->api->topics && h->config->delivery_timeout_ns)
+        kap_topics_each_unreached(h->api->topics, note_unreached, &all);
     const bool works = all.why.n == 0;
     if (!works) {
         h->withheld++;

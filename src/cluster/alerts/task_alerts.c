@@ -1,5 +1,6 @@
 #include "cluster/alerts/task_alerts.h"
 
+#include "alerts/state/table.h"
 #include "api/compat/alertmanager.h"
 #include "base/duration.h"
 #include "base/gotime.h"
@@ -16,6 +17,7 @@
 #define LOOK_NS (10 * KAP_S)
 #define DOWN_NS (30 * KAP_S)  /* a task that has not run for this time counts as failed */
 #define FAILS_NS (60 * KAP_S) /* how long all points of a node must have failed */
+#define STUCK_NS (60 * KAP_S) /* how long a handler must have accepted nothing */
 #define LASTS_NS (60 * KAP_S) /* an alert that no member repeats ends after this time */
 enum {
     FAILURES_MIN = 3, /* failed starts in a row after which a task counts as failed */
@@ -41,7 +43,8 @@ struct kap_task_alerts {
     const struct kap_api *api;
     struct kap_map *tasks; /* struct watched, by ID */
     size_t nalerts;
-    bool has_common; /* the common alert is open */
+    json_t *unreached; /* the labels of the open alerts about handlers and schedules, by their values */
+    bool has_common;   /* the common alert is open */
     int64_t now_ns;
     struct kap_timer timer;
 };
@@ -195,6 +198,61 @@ static void add_notice(void *ctx, const struct kap_crash_notice *notice)
                                "annotations", "summary", notice->text, "endsAt", time_of(all->a->now_ns + LASTS_NS)));
 }
 
+/* --- alerts that reach nobody --- */
+
+/* An alert about the handlers of its own topic would keep itself open. */
+static void add_unreached(const struct notices *all, const char *alertname, struct kap_str topic, struct kap_str name,
+                          struct kap_str summary)
+{
+    KAP_AUTO_FREE char *key = kap_asprintf("%s %.*s/%.*s", alertname, KAP_STR_ARG(topic), KAP_STR_ARG(name));
+    if (kap_str_is(topic, KAP_TASK_ALERTS_TOPIC) || json_object_size(all->a->unreached) >= ALERTS_MAX ||
+        json_object_get(all->a->unreached, key))
+        return;
+    json_t *labels = json_pack("{s:s, s:s, s:s, s:s%, s:s%}", "alertname", alertname, "topic", KAP_TASK_ALERTS_TOPIC,
+                               "severity", "critical", "of", topic.p, topic.n,
+                               strcmp(alertname, "HandlerFails") == 0 ? "handler" : "schedule", name.p, name.n);
+    json_object_set_new(all->a->unreached, key, labels);
+    json_array_append_new(all->alerts, json_pack("{s:O, s:{s:s%}, s:o}", "labels", labels, "annotations", "summary",
+                                                 summary.p, summary.n, "endsAt", time_of(all->a->now_ns + LASTS_NS)));
+}
+
+static void note_unreached(void *ctx, const struct kap_unreached *u)
+{
+    KAP_AUTO_BUF struct kap_buf summary = { 0 };
+    kap_unreached_text(u, &summary);
+    add_unreached(ctx, u->why == KAP_UNREACHED_REFUSED ? "HandlerFails" : "NobodyReached", u->topic, u->name,
+                  kap_buf_str(&summary));
+}
+
+static void note_stuck(void *ctx, const struct kap_api_stuck *s)
+{
+    if (s->for_ns < STUCK_NS)
+        return;
+    KAP_AUTO_FREE char *summary = kap_asprintf("handler %.*s of topic %.*s accepts no alerts, %zu are pending",
+                                               KAP_STR_ARG(s->handler), KAP_STR_ARG(s->topic), s->waiting);
+    add_unreached(ctx, "HandlerFails", s->topic, s->handler, kap_str(summary));
+}
+
+static void look_at_handlers(struct kap_task_alerts *a, json_t *alerts)
+{
+    struct notices all = { a, alerts };
+    json_t *before = a->unreached, *labels;
+    const char *key;
+    a->unreached = json_object();
+    if (a->api->topics)
+        kap_topics_each_unreached(a->api->topics, note_unreached, &all);
+    if (a->api->outbox.stuck)
+        a->api->outbox.stuck(a->api->outbox.ctx, note_stuck, &all);
+    json_object_foreach(before, key, labels)
+    {
+        if (!json_object_get(a->unreached, key) && is_alone(a->api))
+            json_array_append_new(alerts,
+                                  json_pack("{s:O, s:{s:s}, s:o}", "labels", labels, "annotations", "summary",
+                                            "no open alert waits for it any more", "endsAt", time_of(a->now_ns)));
+    }
+    json_decref(before);
+}
+
 void kap_task_alerts_look(struct kap_task_alerts *a, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf names = { 0 };
@@ -221,6 +279,7 @@ void kap_task_alerts_look(struct kap_task_alerts *a, int64_t now_ns)
     }
     add_common(a, alerts, &names, more);
     kap_crash_notices_each(add_notice, &(struct notices){ a, alerts });
+    look_at_handlers(a, alerts);
     if (json_array_size(alerts))
         kap_api_post_alerts(a->api, alerts);
     json_decref(alerts);
@@ -261,5 +320,6 @@ void kap_task_alerts_free(struct kap_task_alerts *a)
     for (size_t i = 0; kap_map_next(a->tasks, &i, &id, &v);)
         forget(v);
     kap_map_free(a->tasks);
+    json_decref(a->unreached);
     kap_free(a);
 }

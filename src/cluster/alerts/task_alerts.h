@@ -1,5 +1,6 @@
 /* Alerts about the server's own tasks, in the topic KAP_TASK_ALERTS_TOPIC: a task cannot run, or one of its nodes fails
- * for all of its points. An alert ends when its task works again.
+ * for all of its points. An alert ends when its task works again. Handlers that fail and schedules that reach nobody
+ * are reported there too.
  *
  * Each member checks its own tasks. Its results are distributed like posted alerts of Alertmanager, so members with the
  * same result raise one alert.

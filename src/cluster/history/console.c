@@ -102,21 +102,6 @@ static void read_history(void *ctx, const struct kap_api_history_query *q, void 
         kap_history_read(c->history, &(struct kap_history_reader){ q, fn_ctx, change, delivery });
 }
 
-static bool recall(void *ctx, const struct kap_api_change *c)
-{
-    return kap_board_recall(ctx, &c->alert) > 0;
-}
-
-void kap_console_recall(struct kap_console *c, struct kap_board *board)
-{
-    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("history") });
-    const struct kap_board_alert nothing = { .topics = { kap_sym_empty }, .id = KAP_STR("") };
-    kap_board_lock(board);
-    if (kap_board_recall(board, &nothing) > 0)
-        read_history(c, &(struct kap_api_history_query){ .to_ns = INT64_MAX }, board, recall, NULL);
-    kap_board_unlock(board);
-}
-
 static int64_t known_since(void *ctx)
 {
     const struct kap_console *c = ctx;
@@ -137,7 +122,7 @@ static void keep_past(void *ctx, struct kap_str part)
 
 static bool count_change(void *ctx, const struct kap_api_change *c)
 {
-    const struct kap_board_alert *a = &c->alert;
+    const struct kap_listed_alert *a = &c->alert;
     kap_console_past_changed(ctx, a->task, a->level, c->at_ns, a->time_ns - a->open_ns);
     return true;
 }
@@ -233,7 +218,7 @@ struct kap_incidents *kap_console_incidents(struct kap_console *c)
     return c->incidents;
 }
 
-static void note_problem(struct kap_console *c, const struct kap_board_alert *a)
+static void note_problem(struct kap_console *c, const struct kap_listed_alert *a)
 {
     if (a->ntopics == 0 || !kap_incidents_note_present(c->incidents, a))
         return;
@@ -325,7 +310,7 @@ static void text(struct kap_json *j, const char *key, struct kap_str s)
     kap_json_str(j, s);
 }
 
-static void report_change(struct kap_console *c, const struct kap_board_alert *a)
+static void report_change(struct kap_console *c, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf entry = { 0 };
     struct kap_json j;
@@ -352,16 +337,13 @@ void kap_console_defined(struct kap_console *c, bool is_silence, bool is_handler
     kap_changes_add(c->changes, is_silence ? KAP_CHANGE_SILENCES : KAP_CHANGE_HANDLERS, kap_buf_str(&entry));
 }
 
-/* --- from the board --- */
+/* --- changes of alerts --- */
 
-void kap_console_changed(struct kap_console *c, const struct kap_board_alert *a, bool silenced, bool stored)
+void kap_console_changed(struct kap_console *c, const struct kap_listed_alert *a, bool silenced, bool stored)
 {
-    struct kap_console_share *share = atomic_load(&c->share);
     if (kap_changes_wanted(c->changes))
         report_change(c, a);
     note_problem(c, a);
-    if (share && !stored)
-        kap_console_share_changed(share, a);
     if (stored)
         kap_console_past_known(c->past, a->task, a->time_ns);
     else
@@ -371,26 +353,26 @@ void kap_console_changed(struct kap_console *c, const struct kap_board_alert *a,
     kap_history_change(c->history, a, silenced, a->changed_ns);
     if (!kap_console_past_is_due(c->past, a->changed_ns))
         return;
-    kap_history_end_chapter(c->history); /* the board is locked, so there is no change in between */
+    kap_history_end_chapter(c->history); /* changes are reported one at a time, so none comes in between */
     kap_console_past_write(c->past, a->changed_ns, keep_past, c);
 }
 
-void kap_console_told(struct kap_console *c, const struct kap_board_alert *a, const struct kap_board_told *t)
+bool kap_console_is_watched(struct kap_console *c)
+{
+    return kap_changes_wanted(c->changes);
+}
+
+void kap_console_notified(struct kap_console *c, struct kap_str id, const struct kap_listed_result *t)
 {
     static const char *const results[] = {
-        [KAP_TOLD_SENT] = "sent", [KAP_TOLD_RETRYING] = "retrying", [KAP_TOLD_GIVEN_UP] = "given-up"
+        [KAP_RESULT_SENT] = "sent", [KAP_RESULT_RETRYING] = "retrying", [KAP_RESULT_REFUSED] = "given-up"
     };
-    struct kap_console_share *share = atomic_load(&c->share);
-    if (share)
-        kap_console_share_notified(share, a, t);
-    if (!kap_changes_wanted(c->changes))
-        return;
     KAP_AUTO_BUF struct kap_buf entry = { 0 };
     struct kap_json j;
     kap_json_init(&j, &entry, false);
     kap_json_object(&j);
     text(&j, "topic", kap_sym_str(t->topic));
-    text(&j, "id", a->id);
+    text(&j, "id", id);
     text(&j, "handler", kap_sym_str(t->handler));
     text(&j, "result", kap_str(results[t->result]));
     kap_json_object_end(&j);

@@ -4,7 +4,7 @@
 #ifndef KAP_CLUSTER_HISTORY_CONSOLE_H
 #define KAP_CLUSTER_HISTORY_CONSOLE_H
 
-#include "alerts/state/board.h"
+#include "alerts/state/list.h"
 #include "alerts/notify/dispatch.h"
 #include "api/v1/api.h"
 #include "cluster/history/records.h"
@@ -17,12 +17,11 @@ struct kap_incidents; /* alerts/incidents/incidents.h */
 struct kap_console *kap_console_new(const struct kap_config *config, const struct kap_clock *clock,
                                     const char *data_dir, const char *self);
 void kap_console_free(struct kap_console *c); /* NULL is fine */
-/* At the start, after the board has loaded the stored states: sets since when alerts have their levels. */
-void kap_console_recall(struct kap_console *c, struct kap_board *board);
 
-/* Called by the board, see its options. */
-void kap_console_changed(struct kap_console *c, const struct kap_board_alert *a, bool silenced, bool stored);
-void kap_console_told(struct kap_console *c, const struct kap_board_alert *a, const struct kap_board_told *t);
+/* For the changes of alerts/state/changes.h, in their order. */
+void kap_console_changed(struct kap_console *c, const struct kap_listed_alert *a, bool silenced, bool stored);
+void kap_console_notified(struct kap_console *c, struct kap_str id, const struct kap_listed_result *t);
+bool kap_console_is_watched(struct kap_console *c); /* a web page has the stream of changes open; cheap */
 void kap_console_past_alert(struct kap_console *c, const struct kap_event *ev);
 /* Returns the milliseconds until the next call; 0: none. */
 int64_t kap_console_settled(struct kap_console *c);
@@ -34,7 +33,7 @@ void kap_console_forget(struct kap_console *c, struct kap_str topic, struct kap_
 /* A definition was changed, on this or another member. */
 void kap_console_defined(struct kap_console *c, bool is_silence, bool is_handler, struct kap_str id);
 
-/* `share` sends changes to the other members; NULL: they are not sent. */
+/* `share` sends the places of problems to the other members; NULL: they are not sent. */
 struct kap_console_share;
 void kap_console_set_share(struct kap_console *c, struct kap_console_share *share);
 

@@ -115,7 +115,7 @@ static char *put_all(char *to, const struct kap_str *texts, size_t n)
     return to;
 }
 
-static uint32_t number_of_node(struct kap_history *h, const struct kap_board_alert *a)
+static uint32_t number_of_node(struct kap_history *h, const struct kap_listed_alert *a)
 {
     const struct kap_str texts[] = { a->task, a->node, a->name };
     const uint32_t ntags = a->tags ? a->tags->n : 0;
@@ -174,7 +174,7 @@ static int64_t get_time(struct kap_reader *r, int64_t from_ns)
 enum { LEVEL_BITS = 2, LEVEL_MASK = 3, SILENCED = 1 << 6, IS_TAKEN = 1 << 7 }; /* flags after three levels */
 enum { SENT = 1 << 2, SAYS_MORE = 1 << 3 };                                    /* flags after one level */
 
-void kap_history_change(struct kap_history *h, const struct kap_board_alert *a, bool silenced, int64_t at_ns)
+void kap_history_change(struct kap_history *h, const struct kap_listed_alert *a, bool silenced, int64_t at_ns)
 {
     size_t room = (8 + (a->tags ? a->tags->n : 0)) * KAP_U64_BYTES + a->id.n + a->message.n + a->by.n + a->note.n;
     for (uint32_t i = 0; a->tags && i < a->tags->n; i++)
@@ -274,7 +274,7 @@ static bool read_change(const struct chapter *ch, struct kap_reader *names, stru
 {
     const struct kap_api_history_query *q = ch->rd->q;
     struct kap_api_change c = { .silenced = false };
-    struct kap_board_alert *a = &c.alert;
+    struct kap_listed_alert *a = &c.alert;
     const struct kap_str topic = kap_get_bytes(names, "topic");
     a->task = kap_get_bytes(names, "task");
     a->id = kap_get_bytes(own, "ID");

@@ -16,7 +16,7 @@ struct kap_history *kap_history_new(struct kap_journal *journal, struct kap_jour
 void kap_history_free(struct kap_history *h); /* writes the last chapter to the journal; NULL is fine */
 
 /* `at_ns`: wall clock. */
-void kap_history_change(struct kap_history *h, const struct kap_board_alert *a, bool silenced, int64_t at_ns);
+void kap_history_change(struct kap_history *h, const struct kap_listed_alert *a, bool silenced, int64_t at_ns);
 void kap_history_delivery(struct kap_history *h, const struct kap_api_delivery *d);
 /* Writes the present chapter to the journal. */
 void kap_history_end_chapter(struct kap_history *h);

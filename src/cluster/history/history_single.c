@@ -40,8 +40,8 @@ static const struct kap_tags *get_tags(struct kap_snap *r)
 static bool read_level(const struct kap_history_reader *rd, int64_t at_ns, struct kap_snap *r)
 {
     struct kap_api_change c = { .at_ns = at_ns };
-    struct kap_board_alert *a = &c.alert;
-    struct kap_field fields[KAP_BOARD_FIELDS];
+    struct kap_listed_alert *a = &c.alert;
+    struct kap_field fields[KAP_LISTED_FIELDS];
     const struct kap_str topic = kap_history_text(r);
     a->id = kap_history_text(r);
     a->task = kap_history_text(r);
@@ -60,7 +60,7 @@ static bool read_level(const struct kap_history_reader *rd, int64_t at_ns, struc
     a->message = kap_history_text(r);
     a->tags = get_tags(r);
     a->fields = fields;
-    for (size_t n = get_count(r); n > 0 && a->nfields < KAP_BOARD_FIELDS && !r->bad; n--) {
+    for (size_t n = get_count(r); n > 0 && a->nfields < KAP_LISTED_FIELDS && !r->bad; n--) {
         fields[a->nfields].key = kap_sym(kap_history_text(r));
         fields[a->nfields++].v = kap_snap_get_value(r);
     }

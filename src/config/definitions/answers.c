@@ -199,14 +199,16 @@ static void add_acknowledgement(void *ctx, const struct kap_silence *s, const st
     kap_buf_addf(ctx, "%.*s %lld", KAP_STR_ARG(s->id), (long long)s->created_ns);
 }
 
-struct kap_answer_state kap_answer_state(struct kap_users *u, struct kap_silences *silences, struct kap_str topic,
-                                         struct kap_str event, int64_t now_ns)
+struct kap_answer_state kap_answer_state(struct kap_users *u, struct kap_silences *silences, struct kap_topics *topics,
+                                         struct kap_str topic, struct kap_str event, int64_t now_ns)
 {
     KAP_AUTO_FREE char *id = count_id(kap_answer_alert(topic, event));
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     const struct counts counts = counts_of(u, id);
     kap_buf_addf(&text, "%u ", counts.taken);
-    (void)kap_silences_taken(silences, topic, event, now_ns, add_acknowledgement, &text);
+    struct kap_alert_marks marks;
+    if (kap_topics_marks(topics, (struct kap_row_name){ topic, event }, &marks))
+        (void)kap_silences_taken(silences, topic, event, &marks, now_ns, add_acknowledgement, &text);
     return (struct kap_answer_state){ (uint16_t)kap_str_hash(kap_buf_str(&text)), (uint8_t)counts.silenced };
 }
 

@@ -7,7 +7,7 @@
 #define KAP_CONFIG_DEFINITIONS_ANSWERS_H
 
 #include "alerts/notify/answer.h"
-#include "alerts/silences/silences.h"
+#include "alerts/state/table.h"
 #include "config/definitions/users.h"
 
 #define KAP_ANSWER_LASTS_S INT64_C(604800) /* a link is valid for 7 days */
@@ -22,8 +22,8 @@ enum kap_status kap_answer_keys_store(struct kap_users *u, int64_t now_s, struct
 enum kap_status kap_answer_keys_drop(struct kap_users *u, struct kap_error *err);
 
 /* Whether the alert was acknowledged, released or silenced since: it has another state then. */
-struct kap_answer_state kap_answer_state(struct kap_users *u, struct kap_silences *silences, struct kap_str topic,
-                                         struct kap_str event, int64_t now_ns);
+struct kap_answer_state kap_answer_state(struct kap_users *u, struct kap_silences *silences, struct kap_topics *topics,
+                                         struct kap_str topic, struct kap_str event, int64_t now_ns);
 /* A link was used to silence an alert, or to change who has acknowledged it. */
 enum kap_status kap_answer_count(struct kap_users *u, uint64_t alert, bool silenced, int64_t now_s,
                                  struct kap_error *err);

@@ -159,15 +159,25 @@ enum kap_status kap_stored_silences_drop(struct kap_stored_silences *st, struct 
     return status;
 }
 
-int64_t kap_stored_silences_sweep(struct kap_stored_silences *st, int64_t now_ns)
+struct sweep {
+    struct kap_stored_silences *st;
+    bool (*has_ended)(void *ctx, const struct kap_silence *s);
+    void *ctx;
+    size_t left;
+};
+
+static void sweep_one(void *ctx, const struct kap_silence *s)
 {
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct kap_str *ids;
-    int64_t wait_ms;
-    const size_t n = kap_silences_over(st->silences, now_ns, arena, &ids, &wait_ms);
-    for (size_t i = 0; i < n; i++)
-        (void)kap_stored_silences_drop(st, ids[i], NULL); /* else the next time; another member may have been quicker */
-    return wait_ms;
+    struct sweep *w = ctx;
+    w->left += s->until_ok && (!w->has_ended(w->ctx, s) || kap_stored_silences_drop(w->st, s->id, NULL) != KAP_OK);
+}
+
+size_t kap_stored_silences_sweep(struct kap_stored_silences *st,
+                                 bool (*has_ended)(void *ctx, const struct kap_silence *s), void *ctx)
+{
+    struct sweep w = { st, has_ended, ctx, 0 };
+    kap_silences_each(st->silences, sweep_one, &w);
+    return w.left;
 }
 
 struct kap_silences *kap_stored_silences_registry(struct kap_stored_silences *st)

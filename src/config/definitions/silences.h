@@ -18,9 +18,9 @@ enum kap_status kap_stored_silences_put(struct kap_stored_silences *st, struct k
                                         struct kap_error *err);
 /* KAP_ENOTFOUND: there is none. */
 enum kap_status kap_stored_silences_drop(struct kap_stored_silences *st, struct kap_str id, struct kap_error *err);
-/* Takes those away that were to hold until alerts are OK, which all of them are. Returns when to look again, in milliseconds; 0: not before
- * something has happened. */
-int64_t kap_stored_silences_sweep(struct kap_stored_silences *st, int64_t now_ns);
+/* Removes the silences that last until their alerts are OK, if has_ended() says so. Returns how many of them are left. */
+size_t kap_stored_silences_sweep(struct kap_stored_silences *st,
+                                 bool (*has_ended)(void *ctx, const struct kap_silence *s), void *ctx);
 struct kap_silences *kap_stored_silences_registry(struct kap_stored_silences *st);
 
 #endif

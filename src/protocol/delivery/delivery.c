@@ -57,6 +57,8 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
     case PART_TRY: route_on_try(d, from, &r); break;
     case PART_FAILED: route_on_failed(d, from, &r); break;
     case PART_DROP: lead_on_drop(d, bytes); break;
+    case PART_COMMAND: commands_on_command(d, from, &r); break;
+    case PART_EXECUTED: commands_on_executed(d, &r); break;
     case PART_STATE_TAKEN: transfer_on_taken(d, from, &r); break;
     case PART_STATE_CONFIRMED: transfer_on_confirmed(d, from, &r); break;
     default: join_on_item(d, from, part, &r);
@@ -82,6 +84,20 @@ void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct 
 
 /* ---- events ---- */
 
+static struct report next_report(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev)
+{
+    const struct report report = { .at = record_next(&s->own, ev->time_ns),
+                                   .level = ev->level,
+                                   .previous = ev->previous,
+                                   .tells_changes = ev->tells_changes && has_rule(d, KAP_DELIVERY_LEVEL),
+                                   .derived = ev->derived };
+    ev->nth = report.at.n - 1;
+    ev->blob = KAP_STR("");
+    d->stats.submitted++;
+    d->unseen = true;
+    return report;
+}
+
 enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_delivery_event *given,
                                     struct kap_error *err)
 {
@@ -94,24 +110,64 @@ enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_del
     }
     isolation_note_event(d);
     struct source *s = source_of(d, ev.source);
-    const struct report report = { .at = record_next(&s->own, ev.time_ns),
-                                   .level = ev.level,
-                                   .previous = ev.previous,
-                                   .tells_changes = ev.tells_changes && has_rule(d, KAP_DELIVERY_LEVEL),
-                                   .derived = ev.derived };
-    ev.nth = report.at.n - 1;
-    ev.blob = KAP_STR("");
-    d->stats.submitted++;
+    const struct report report = next_report(d, s, &ev);
     proposal_new(d, s, &ev, &report);
-    d->unseen = true;
     return KAP_OK;
 }
 
-void kap_delivery_send_latest(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
+void delivery_input(struct kap_delivery *d)
 {
     delivery_enter(d);
     d->unseen = true;
-    lead_send_latest(d, chain_of(d, topic, id));
+}
+
+/* Begins an input that only a leader takes. */
+static bool enter_as_leader(struct kap_delivery *d, void *form)
+{
+    delivery_input(d);
+    if (d->view.role != LEADS && form)
+        d->io.release(d->io.ctx, form);
+    return d->view.role == LEADS;
+}
+
+void kap_delivery_accept(struct kap_delivery *d, const struct kap_delivery_event *given)
+{
+    struct kap_delivery_event ev = *given;
+    if (!enter_as_leader(d, ev.form))
+        return;
+    struct source *s = source_of(d, ev.source);
+    const struct report report = next_report(d, s, &ev);
+    lead_accept(d, s, &ev, &report, d->replica, 0, 0);
+}
+
+void kap_delivery_notify(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct kap_str *handlers,
+                         size_t n)
+{
+    if (enter_as_leader(d, ev->form))
+        lead_notify(d, ev, handlers, n);
+}
+
+void kap_delivery_state_changed(struct kap_delivery *d, struct kap_str topic, struct kap_str id, int64_t time_ns)
+{
+    if (enter_as_leader(d, NULL))
+        lead_log_state(d, chain_of(d, topic, id), time_ns);
+}
+
+/* A leader that hands over leaves the states to its successor. */
+bool kap_delivery_decides(const struct kap_delivery *d)
+{
+    return d->view.role == LEADS && !(d->view.leaving && d->view.n > 1) && !join_is_receiving(d);
+}
+
+bool kap_delivery_has_pending(const struct kap_delivery *d, struct kap_str topic, struct kap_str id)
+{
+    const struct chain *c = chain_find(d, topic, id);
+    return c && c->queues;
+}
+
+void kap_delivery_store_state(struct kap_delivery *d, struct kap_str topic, struct kap_str id)
+{
+    chain_store(d, chain_of(d, topic, id));
 }
 
 bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, struct kap_str handler,
@@ -243,6 +299,7 @@ void kap_delivery_tick(struct kap_delivery *d)
     delivery_enter(d);
     link_tick(d);
     view_tick(d);
+    commands_tick(d);
     proposals_tick(d);
     commit(d);
     log_tick(d);
@@ -359,7 +416,9 @@ void kap_delivery_free(struct kap_delivery *d)
     }
     lead_done(d);
     sources_done(d);
+    commands_done(d);
     kap_free((void *)d->named.v);
+    kap_buf_done(&d->named.note);
     free_all(d->handlers);
     free_all(d->routes);
     kap_buf_done(&d->blob);

@@ -8,7 +8,7 @@
  * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings
  * its own events along when it joins the others again.
  *
- * Inputs: kap_delivery_submit (from a task of this member), _message, _outcome, _members, _tick. Outputs are calls
+ * Inputs: kap_delivery_submit (from a task of this member), _command, _message, _outcome, _members, _tick. Outputs are calls
  * of struct kap_delivery_io while an input is handled; they must not call inputs. Messages are sent by _tick, which
  * is due at once when there are some, so that many events share a message.
  * Time: mono_ns of the injected clock. Ownership: arguments are copied, except forms; what callbacks get is
@@ -43,6 +43,9 @@ struct kap_delivery_event {
     bool derived; /* made of accepted events, not of data: every member makes it, and the leader's is enough */
     bool again;   /* a repetition, as older events may have arrived after it: for handlers only */
     void *form;   /* the driver's, which frees it with release(); NULL: there is only the blob */
+    /* Bytes for the driver. Of a submitted event they reach accept() on the leader, and must live as long as the form. On
+     * followers they are those of kap_delivery_note(), which leaders of release 0.2.0 do not write. */
+    struct kap_str note;
     /* Set on followers: the leader has decided whether a silence holds the event back. */
     bool is_decided, held_back;
     /* Set when it is accepted: */
@@ -59,11 +62,14 @@ struct kap_delivery_event {
 struct kap_delivery_handlers;
 void kap_delivery_add_handler(struct kap_delivery_handlers *to, struct kap_str handler);
 void kap_delivery_hold_back(struct kap_delivery_handlers *to); /* a silence holds the event back */
+/* The buffer for what followers need to apply the leader's decision. NULL: this member follows, or no other reads the log. */
+struct kap_buf *kap_delivery_note(struct kap_delivery_handlers *to);
 
 enum kap_delivery_verdict {
     KAP_DELIVERY_SENT,    /* the endpoint accepted it */
     KAP_DELIVERY_FAILED,  /* an attempt failed; the driver will make another one */
     KAP_DELIVERY_GAVE_UP, /* it will never succeed */
+    KAP_DELIVERY_DROPPED, /* for ended() only: a newer event replaces it, or the other side of a partition has sent it */
 };
 
 enum kap_delivery_store_kind {
@@ -104,6 +110,11 @@ enum kap_delivery_keeps {
     KAP_DELIVERY_KEEPS_INCIDENT, /* the newest; none, if the alert is over and the endpoint was never sent a problem */
 };
 
+struct kap_delivery_merge {
+    bool is_newer;     /* the state of the joining member has the later event */
+    bool both_changed; /* the leader's state has changed too since both had the same log */
+};
+
 struct kap_delivery_io {
     void (*send)(void *ctx, struct kap_str member, struct kap_str bytes); /* the message may be lost */
     /* Appends the binary form of ev->form, including ev->nth. */
@@ -119,6 +130,9 @@ struct kap_delivery_io {
     /* On followers: the leader has accepted the latest event of an ID for these handlers, once more or after it was held
      * back. May be NULL. */
     void (*accepted_again)(void *ctx, const struct kap_delivery_event *ev, const char *const *handlers, size_t n);
+    /* On each member: a delivery has ended at this time of the leader's wall clock. May be NULL. */
+    void (*ended)(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler,
+                  enum kap_delivery_verdict verdict, int64_t wall_ns);
     enum kap_delivery_keeps (*keeps)(void *ctx, struct kap_str topic, struct kap_str handler); /* NULL: all */
     void (*release)(void *ctx, void *form);
     /* Makes attempts until one succeeds or the delivery is given up. Each result is passed to
@@ -128,7 +142,14 @@ struct kap_delivery_io {
     bool (*withdraw)(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler);
     /* Appends the state of an event ID, for members that lack it and for the disk. False: there is none. */
     bool (*state_get)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret);
+    /* An empty blob deletes the state. */
     void (*state_set)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob);
+    /* On the leader: combines the state of a joining member with its own. False: they are equal. If it is NULL, the
+     * newer state counts alone. */
+    bool (*state_merge)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob,
+                        struct kap_delivery_merge how);
+    /* The leader has executed this member's commands up to that number. May be NULL. */
+    void (*executed)(void *ctx, uint64_t number);
     /* Makes the event in ev->blob the state of its ID, without other effects. May be NULL. */
     void (*state_from_event)(void *ctx, const struct kap_delivery_event *ev);
     /* The leader lists what its internal handlers have collected, and a joining member takes each item at the same
@@ -195,9 +216,29 @@ void kap_delivery_loaded(struct kap_delivery *d); /* after all of that */
 /* The event and outcomes are processed by the next kap_delivery_tick(), which is due at once, so that one call
  * processes many. Takes the form, also on failure. KAP_ELIMIT: too many events are pending. */
 enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_delivery_event *ev, struct kap_error *err);
-/* Delivers the latest event of an ID to the handlers that accept() adds. For events that were held back. Does nothing on
- * a follower. */
-void kap_delivery_send_latest(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
+
+/* For the driver of a leader; they do nothing on other members. kap_delivery_accept() is kap_delivery_submit() for an event
+ * that no replica raises, and accepts it at once. Takes the form. */
+void kap_delivery_accept(struct kap_delivery *d, const struct kap_delivery_event *ev);
+/* Delivers the state of an ID to these handlers, under a key of its own. Followers get it by accepted_again(). Takes the
+ * form. */
+void kap_delivery_notify(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct kap_str *handlers,
+                         size_t n);
+/* The driver has changed or deleted a state without an event. `time_ns`: of its latest event. */
+void kap_delivery_state_changed(struct kap_delivery *d, struct kap_str topic, struct kap_str id, int64_t time_ns);
+
+/* Sends a command to the driver of the leader, and to each later leader until one has executed it. So commands must be
+ * idempotent. They keep their order. Returns its number for executed(); 0: too many are pending. */
+uint64_t kap_delivery_command(struct kap_delivery *d, struct kap_str command);
+/* On the leader: the next command, borrowed until kap_delivery_command_done(). False: there is none. */
+bool kap_delivery_next_command(struct kap_delivery *d, struct kap_str *ret);
+void kap_delivery_command_done(struct kap_delivery *d);
+
+/* Whether this member leads, and has no incomplete changes of a joining member. Only then may its driver act on states. */
+bool kap_delivery_decides(const struct kap_delivery *d);
+bool kap_delivery_is_read(const struct kap_delivery *d); /* other members read the log */
+bool kap_delivery_has_pending(const struct kap_delivery *d, struct kap_str topic, struct kap_str id);
+void kap_delivery_store_state(struct kap_delivery *d, struct kap_str topic, struct kap_str id); /* with the next ones */
 void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct kap_str bytes);
 /* False: other members lead, and this delivery is no longer wanted. The driver makes no other attempt. */
 bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, struct kap_str handler,

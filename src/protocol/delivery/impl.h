@@ -4,6 +4,7 @@
  *   log        the entries that the leader writes and all members apply
  *   pending    accepted events that are not delivered to all their handlers
  *   lead       what the leader does: accepts events, starts deliveries
+ *   commands   requests of any member to the driver of the leader
  *   route      which member reaches the endpoint of a handler
  *   view       the members that reach each other; leader and followers
  *   join       how a member joins a view
@@ -193,6 +194,7 @@ struct target {          /* an event that is to be delivered to one handler */
     bool replaces;       /* earlier events, which the endpoint did not accept */
     bool knows_problem;  /* then: the endpoint had accepted a problem before them */
     bool ended;          /* the delivery that the leader asked for has ended; the log does not have that yet */
+    bool gave_up;        /* then: the endpoint has refused it */
     bool settled;        /* UNDER_WAY, and delivered by another member: there is no other attempt */
     bool left_before;    /* UNDER_WAY, and sent before the present view began */
     enum { WAITS, UNDER_WAY, DONE } state;
@@ -251,6 +253,7 @@ struct kap_delivery_handlers {
     const char **v;
     size_t n, cap;
     bool held_back;
+    struct kap_buf note;
 };
 
 struct log_block { /* consecutive entries of the log */
@@ -318,6 +321,7 @@ struct lead {
     struct late { /* deliveries that ended after this member had stopped leading, and that no leader knows of yet */
         struct kap_delivery_key key;
         const char *handler;
+        bool gave_up;
     } * late;
     size_t nlate, late_cap;
     const char *const *only; /* handlers that the event being accepted may be delivered to; NULL: all */
@@ -361,6 +365,26 @@ struct pending_events {
     int64_t save_at;
 };
 
+struct command {
+    struct command *next;
+    uint64_t process, number; /* who has sent it, and its number there */
+    size_t n;
+    char bytes[];
+};
+
+struct command_queue {
+    struct command *first, *last;
+    size_t n;
+};
+
+struct commands {
+    struct command_queue own;      /* not executed yet */
+    struct command_queue received; /* by the leader, from other members */
+    const struct command *unsent;  /* the first own one that the leader was not sent; NULL: none */
+    uint64_t number;               /* of the latest own one */
+    uint64_t view;                 /* in which the own ones were sent */
+};
+
 struct sources {
     struct kap_table by_key;
     int64_t forget_at;  /* when sources without events are looked for next */
@@ -391,6 +415,7 @@ struct kap_delivery {
     struct proposals proposals;
     struct pending_events pending;
     struct sources sources;
+    struct commands commands;
 
     /* for all files */
     struct kap_delivery_stats stats;
@@ -430,6 +455,8 @@ enum part {
     PART_STATE_TAKEN,
     PART_STATE_CONFIRMED, /* the confirmation */
     PART_COLLECTED,       /* an event that an internal handler of the leader has collected; 0.1.0 ignores it */
+    PART_COMMAND,         /* to the leader; 0.2.0 ignores it */
+    PART_EXECUTED,        /* the answer, which follows the log entries that the command has caused */
 };
 
 enum log_kind { LOG_EVENT = 1, LOG_DELIVERED, LOG_VIEW, LOG_TOPIC, LOG_STATE, LOG_RECORD };
@@ -439,6 +466,7 @@ void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind,
                      const char *text);
 void delivery_new_replica(struct kap_delivery *d);
 void delivery_enter(struct kap_delivery *d); /* each input begins here */
+void delivery_input(struct kap_delivery *d); /* the same for one that makes a tick due */
 const char *handler_name(struct kap_delivery *d, struct kap_str name);
 
 /* sources.c */
@@ -552,7 +580,8 @@ struct pending *pending_new(struct kap_delivery *d, const struct kap_delivery_ev
 /* The same for an event that is certainly new, in its chain. */
 struct pending *pending_add(struct kap_delivery *d, struct chain *c, const struct kap_delivery_event *ev,
                             const struct report *report, uint64_t index, const char *const *handlers, size_t nhandlers);
-void pending_delivered(struct kap_delivery *d, struct pending *e, const char *handler, uint64_t index);
+void pending_delivered(struct kap_delivery *d, struct pending *e, const char *handler, uint64_t index,
+                       enum kap_delivery_verdict verdict, int64_t wall_ns);
 void pending_free(struct kap_delivery *d, struct pending *e);
 void pending_is_stored(struct kap_delivery *d, struct pending *e);
 struct target *target_find(const struct kap_delivery *d, struct kap_delivery_key key, const char *handler);
@@ -564,6 +593,7 @@ struct chain *chain_of(struct kap_delivery *d, struct kap_str topic, struct kap_
 void chain_free(struct kap_delivery *d, struct chain *c);
 void chains_fit(struct kap_delivery *d); /* returns the memory of freed ones */
 void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int64_t time_ns);
+void chain_store(struct kap_delivery *d, struct chain *c);           /* its state, with the next ones */
 void store_through(struct kap_delivery *d, const struct pending *e); /* this event and earlier ones, now */
 void store_position(struct kap_delivery *d);
 void store_soon(struct kap_delivery *d); /* states and position, at the next tick */
@@ -599,12 +629,20 @@ bool lead_deliver(struct kap_delivery *d, struct target *t);
 bool lead_withdraw(struct kap_delivery *d, struct target *t);  /* false: it was sent already, or not started */
 void lead_take_back(struct kap_delivery *d, struct target *t); /* the delivery, from the member that was asked for it */
 void lead_repeat(struct kap_delivery *d, struct chain *c);     /* delivers its latest event again */
-void lead_send_latest(struct kap_delivery *d, struct chain *c); /* the same, also behind pending events */
+void lead_notify(struct kap_delivery *d, const struct kap_delivery_event *given, const struct kap_str *handlers,
+                 size_t n);
+void lead_log_state(struct kap_delivery *d, struct chain *c, int64_t time_ns); /* as the driver has it now */
 /* The event was delivered elsewhere, except to the handlers in `but`. */
 void lead_settled(struct kap_delivery *d, struct pending *e, const char *const *but, size_t n);
 void lead_report_late(struct kap_delivery *d); /* to a new leader: deliveries that ended here */
 void lead_keep_late(struct kap_delivery *d);   /* for lead_report_late(), before pending events are dropped */
 void lead_drop_topic(struct kap_delivery *d, struct kap_str topic);
+
+/* commands.c */
+void commands_tick(struct kap_delivery *d);
+void commands_on_command(struct kap_delivery *d, const struct peer *from, struct reader *r);
+void commands_on_executed(struct kap_delivery *d, struct reader *r);
+void commands_done(struct kap_delivery *d);
 
 /* route.c */
 /* asks the member that reaches the endpoint; false: this member does */

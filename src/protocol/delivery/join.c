@@ -391,7 +391,6 @@ static void note_held_back(struct peer *from, const struct chain *c, int64_t tim
  * also delivered last. */
 static void merge_state(struct kap_delivery *d, struct peer *from, struct reader *r)
 {
-    const struct kap_str body = r->in;
     const struct kap_str topic = get_text(r), id = get_text(r);
     const int64_t time_ns = get_signed(r);
     const struct kap_str blob = get_text(r);
@@ -407,14 +406,21 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
     const bool ours_arrived_last = c->delivered > from->join.overlaps && time_ns <= c->time_ns;
     c->both_delivered |= was_delivered && !ours_arrived_last && c->delivered >= sync_apart_from(d, from->join.since) &&
                          c->delivered_key != delivered_key;
-    if (c->index && (index <= from->join.agreed || time_ns <= c->time_ns ||
-                     (from->join.kept_running && !from->join.has_unknown_events)))
-        return;
-    if (was_delivered)
+    const bool has_changed = index > from->join.agreed;
+    const struct kap_delivery_merge how = {
+        .is_newer = !c->index || (has_changed && time_ns > c->time_ns &&
+                                  (!from->join.kept_running || from->join.has_unknown_events)),
+        .both_changed = c->index > from->join.agreed,
+    };
+    if (how.is_newer && was_delivered)
         c->delivered_key = delivered_key;
-    log_append(d, LOG_STATE, body);
-    d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
-    chain_changed(d, c, d->log.last, time_ns);
+    bool differs = how.is_newer;
+    if (d->io.state_merge && (how.is_newer || has_changed || was_delivered))
+        differs |= d->io.state_merge(d->io.ctx, chain_topic(c), chain_id(c), blob, how);
+    else if (how.is_newer)
+        d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
+    if (differs)
+        lead_log_state(d, c, how.is_newer ? time_ns : c->time_ns);
 }
 
 static void send_newest_again(struct kap_delivery *d)

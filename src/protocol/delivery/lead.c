@@ -15,6 +15,11 @@ void kap_delivery_hold_back(struct kap_delivery_handlers *to)
     to->held_back = true;
 }
 
+struct kap_buf *kap_delivery_note(struct kap_delivery_handlers *to)
+{
+    return to->d->view.role == LEADS && kap_delivery_is_read(to->d) ? &to->note : NULL;
+}
+
 struct kap_delivery_key event_key(const struct kap_delivery_event *ev)
 {
     const int64_t parts[] = { (int64_t)ev->source.hi, (int64_t)ev->source.lo, ev->time_ns, ev->level, ev->nth };
@@ -49,25 +54,30 @@ bool lead_deliver(struct kap_delivery *d, struct target *t)
     return true;
 }
 
-static void end_pending_delivery(struct kap_delivery *d, struct pending *e, const char *handler)
+static void end_pending_delivery(struct kap_delivery *d, struct pending *e, const char *handler,
+                                 enum kap_delivery_verdict verdict)
 {
     struct chain *c = e->chain;
+    const int64_t wall_ns = kap_clock_wall(d->config.clock);
     struct kap_buf *entry = log_begin_entry(d, LOG_DELIVERED);
     if (entry) {
         put_key(entry, e->ev.key);
         put_text(entry, kap_str(handler));
+        put_number(entry, verdict);
+        put_word(entry, (uint64_t)wall_ns);
         log_end_entry(d);
     }
-    pending_delivered(d, e, handler, d->log.last);
+    pending_delivered(d, e, handler, d->log.last, verdict, wall_ns);
     if (c->queues) /* the next one has waited for missing members as long as this one */
         add_due(&d->lead.next, c, d->log.last, d->now);
 }
 
-static void end_delivery(struct kap_delivery *d, struct kap_delivery_key key, const char *handler)
+static void end_delivery(struct kap_delivery *d, struct kap_delivery_key key, const char *handler,
+                         enum kap_delivery_verdict verdict)
 {
     struct pending *e = pending_find(d, key);
     if (e)
-        end_pending_delivery(d, e, handler);
+        end_pending_delivery(d, e, handler, verdict);
 }
 
 /* A delivery starts when the members have the event, and know that the previous delivery has ended. A new leader
@@ -85,7 +95,7 @@ static void begin_attempts(struct kap_delivery *d, struct chain *c, int64_t wait
             continue;
         }
         if (t->settled) {
-            end_delivery(d, t->pending->ev.key, t->handler);
+            end_delivery(d, t->pending->ev.key, t->handler, KAP_DELIVERY_DROPPED);
             return; /* the delivery's end makes this chain due again */
         }
         if (!route_elsewhere(d, t))
@@ -220,10 +230,10 @@ void lead_end(struct kap_delivery *d)
     nothing_is_due(d);
 }
 
-static void note_late(struct kap_delivery *d, struct kap_delivery_key key, const char *handler)
+static void note_late(struct kap_delivery *d, struct kap_delivery_key key, const char *handler, bool gave_up)
 {
     KAP_GROW(d->lead.late, d->lead.late_cap, d->lead.nlate + 1);
-    d->lead.late[d->lead.nlate++] = (struct late){ key, handler };
+    d->lead.late[d->lead.nlate++] = (struct late){ key, handler, gave_up };
 }
 
 void lead_begin(struct kap_delivery *d)
@@ -243,23 +253,25 @@ void lead_begin(struct kap_delivery *d)
     proposals_again(d);
     lead_keep_late(d);
     for (size_t i = 0; i < d->lead.nlate; i++)
-        end_delivery(d, d->lead.late[i].key, d->lead.late[i].handler);
+        end_delivery(d, d->lead.late[i].key, d->lead.late[i].handler,
+                     d->lead.late[i].gave_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
     d->lead.nlate = 0;
 }
 
 /* A delivery ended after this member had stopped leading: the leader must know. */
-static void report_later(struct kap_delivery *d, struct kap_delivery_key key, const char *handler)
+static void report_later(struct kap_delivery *d, struct kap_delivery_key key, const char *handler, bool gave_up)
 {
     struct peer *leader = view_leader(d);
     if (!has_rule(d, KAP_DELIVERY_LATE_OUTCOME))
         return;
     if (!leader) {
-        note_late(d, key, handler);
+        note_late(d, key, handler, gave_up);
         return;
     }
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_key(&b, key);
     put_text(&b, kap_str(handler));
+    put_number(&b, gave_up);
     link_part(leader, PART_DELIVERED, kap_buf_str(&b));
 }
 
@@ -268,7 +280,7 @@ void lead_keep_late(struct kap_delivery *d)
     for (struct pending *e = d->pending.oldest; e; e = e->next)
         for (size_t i = 0; i < e->ntargets; i++)
             if (e->targets[i].ended)
-                note_late(d, e->ev.key, e->targets[i].handler);
+                note_late(d, e->ev.key, e->targets[i].handler, e->targets[i].gave_up);
 }
 
 void lead_report_late(struct kap_delivery *d)
@@ -277,19 +289,20 @@ void lead_report_late(struct kap_delivery *d)
     const size_t n = d->lead.nlate;
     d->lead.nlate = 0;
     for (size_t i = 0; i < n; i++)
-        report_later(d, d->lead.late[i].key, d->lead.late[i].handler);
+        report_later(d, d->lead.late[i].key, d->lead.late[i].handler, d->lead.late[i].gave_up);
 }
 
 void lead_on_delivered(struct kap_delivery *d, const struct peer *from, struct reader *r)
 {
     const struct kap_delivery_key key = get_key(r);
     const char *handler = handler_name(d, get_text(r));
+    const bool gave_up = r->in.n > 0 && get_number(r); /* Kapacitor 0.2.0 does not send it */
     struct target *t = target_find(d, key, handler);
     if (r->bad || !t || d->view.role != LEADS)
         return;
     route_succeeded(d, from, t);
     if (t->state == WAITS || is_elsewhere(d, t) || lead_withdraw(d, t))
-        end_delivery(d, key, handler);
+        end_delivery(d, key, handler, gave_up ? KAP_DELIVERY_GAVE_UP : KAP_DELIVERY_SENT);
     else
         t->settled = true;
 }
@@ -318,7 +331,7 @@ void lead_settled(struct kap_delivery *d, struct pending *e, const char *const *
             t->settled = true;
     }
     for (size_t i = 0; i < n; i++)
-        end_delivery(d, key, names[i]);
+        end_delivery(d, key, names[i], KAP_DELIVERY_DROPPED);
     d->stats.settled += n;
 }
 
@@ -357,7 +370,7 @@ static void keep_newest(struct kap_delivery *d, struct chain *c, const char *han
             t->next->knows_problem = knows_problem(t);
             t->next->replaces = true;
         }
-        end_pending_delivery(d, t->pending, handler);
+        end_pending_delivery(d, t->pending, handler, KAP_DELIVERY_DROPPED);
         t = first_target(c, handler);
     }
 }
@@ -396,11 +409,13 @@ bool lead_outcome(struct kap_delivery *d, struct kap_delivery_key key, const cha
         route_worked(d, t);
     *(verdict == KAP_DELIVERY_SENT ? &d->stats.delivered : &d->stats.gave_up) += 1;
     if (t && d->view.role == LEADS) {
-        end_pending_delivery(d, t->pending, handler);
+        end_pending_delivery(d, t->pending, handler, verdict);
     } else {
-        if (t)
+        if (t) {
             t->ended = true;
-        report_later(d, key, handler);
+            t->gave_up = verdict == KAP_DELIVERY_GAVE_UP;
+        }
+        report_later(d, key, handler, verdict == KAP_DELIVERY_GAVE_UP);
     }
     return true;
 }
@@ -428,6 +443,7 @@ static void write_event(struct kap_delivery *d, const struct kap_delivery_event 
     put_number(entry, d->named.n);
     for (size_t i = 0; i < d->named.n; i++)
         put_text(entry, kap_str(d->named.v[i]));
+    put_text(entry, ev->note);
     log_end_entry(d);
 }
 
@@ -446,7 +462,9 @@ static void decide(struct kap_delivery *d, struct kap_delivery_event *ev)
 {
     d->named.n = 0;
     d->named.held_back = ev->is_decided = ev->held_back = false;
+    kap_buf_reset(&d->named.note);
     ev->form = d->io.accept(d->io.ctx, ev, &d->named);
+    ev->note = kap_buf_str(&d->named.note);
     ev->is_decided = true;
     ev->held_back = d->named.held_back;
 }
@@ -509,49 +527,82 @@ static bool is_latest_pending(const struct chain *c, const char *handler)
     return t && t->pending->ev.time_ns >= c->time_ns;
 }
 
-/* Delivers the latest event of an ID with a key of its own, to handlers alone. */
-static void send_latest(struct kap_delivery *d, struct chain *c, bool also_behind_pending)
+/* Gives an event that repeats the state of its chain a key of its own, and its binary form in `blob`. */
+static void name_repetition(struct kap_delivery *d, const struct chain *c, struct kap_delivery_event *ev,
+                            struct kap_buf *blob)
 {
-    const struct report report = { .at = { c->time_ns, 1 } };
-    struct kap_delivery_event ev = { .source = { kap_random_u64(&d->random), kap_random_u64(&d->random) },
-                                     .topic = chain_topic(c),
-                                     .id = chain_id(c),
-                                     .time_ns = c->time_ns,
-                                     .again = true };
-    KAP_AUTO_BUF struct kap_buf blob = { 0 };
-    ev.form = d->io.latest(d->io.ctx, chain_topic(c), chain_id(c));
-    if (!ev.form)
-        return;
-    ev.key = event_key(&ev);
-    d->io.encode(d->io.ctx, &ev, &blob);
-    ev.blob = kap_buf_str(&blob);
-    decide(d, &ev);
-    size_t n = 0;
-    for (size_t i = 0; i < d->named.n; i++)
-        if (also_behind_pending || !is_latest_pending(c, d->named.v[i]))
-            d->named.v[n++] = d->named.v[i];
-    d->named.n = n;
-    if (n > 0 || ev.held_back) {
-        write_event(d, &ev, &report, 0, 0, 0);
-        chain_changed(d, c, d->log.last, c->time_ns);
-        c->held_back = ev.held_back;
-    }
-    if (pending_new(d, &ev, &report, d->log.last, d->named.v, n))
+    ev->source = (struct kap_delivery_key){ kap_random_u64(&d->random), kap_random_u64(&d->random) };
+    ev->topic = chain_topic(c);
+    ev->id = chain_id(c);
+    ev->time_ns = c->time_ns;
+    ev->again = true;
+    ev->key = event_key(ev);
+    d->io.encode(d->io.ctx, ev, blob);
+    ev->blob = kap_buf_str(blob);
+}
+
+/* For the handlers in d->named. */
+static void accept_repetition(struct kap_delivery *d, struct chain *c, const struct kap_delivery_event *ev)
+{
+    const struct report report = { .at = { c->time_ns, 1 }, .level = ev->level };
+    write_event(d, ev, &report, 0, 0, 0);
+    chain_changed(d, c, d->log.last, c->time_ns);
+    c->held_back = ev->held_back;
+    if (pending_new(d, ev, &report, d->log.last, d->named.v, d->named.n))
         add_due(&d->lead.due, c, d->log.last, d->now);
-    d->stats.repeated += n > 0;
+    d->stats.repeated += d->named.n > 0;
 }
 
 /* Two members delivered events of this ID independently, so it is not known which one arrived last. The newest is
  * delivered once more to handlers without a pending event. */
 void lead_repeat(struct kap_delivery *d, struct chain *c)
 {
-    send_latest(d, c, false);
+    KAP_AUTO_BUF struct kap_buf blob = { 0 };
+    struct kap_delivery_event ev = { .form = d->io.latest(d->io.ctx, chain_topic(c), chain_id(c)) };
+    if (!ev.form)
+        return;
+    name_repetition(d, c, &ev, &blob);
+    decide(d, &ev);
+    size_t n = 0;
+    for (size_t i = 0; i < d->named.n; i++)
+        if (!is_latest_pending(c, d->named.v[i]))
+            d->named.v[n++] = d->named.v[i];
+    d->named.n = n;
+    if (n > 0 || ev.held_back || ev.note.n)
+        accept_repetition(d, c, &ev);
+    else if (ev.form)
+        d->io.release(d->io.ctx, ev.form);
 }
 
-void lead_send_latest(struct kap_delivery *d, struct chain *c)
+void lead_notify(struct kap_delivery *d, const struct kap_delivery_event *given, const struct kap_str *handlers,
+                 size_t n)
 {
-    if (d->view.role == LEADS)
-        send_latest(d, c, true);
+    KAP_AUTO_BUF struct kap_buf blob = { 0 };
+    struct chain *c = chain_of(d, given->topic, given->id);
+    struct kap_delivery_event ev = *given;
+    ev.is_decided = true;
+    name_repetition(d, c, &ev, &blob);
+    d->named.n = 0;
+    for (size_t i = 0; i < n; i++)
+        kap_delivery_add_handler(&d->named, handlers[i]);
+    accept_repetition(d, c, &ev);
+}
+
+void lead_log_state(struct kap_delivery *d, struct chain *c, int64_t time_ns)
+{
+    const bool held_back = c->held_back && time_ns == c->time_ns;
+    struct kap_buf *entry = log_begin_entry(d, LOG_STATE);
+    if (entry) {
+        kap_buf_reset(&d->blob);
+        (void)d->io.state_get(d->io.ctx, chain_topic(c), chain_id(c), &d->blob);
+        put_text(entry, chain_topic(c));
+        put_text(entry, chain_id(c));
+        put_signed(entry, time_ns);
+        put_text(entry, kap_buf_str(&d->blob));
+        log_end_entry(d);
+    }
+    chain_changed(d, c, d->log.last, time_ns);
+    c->held_back = held_back;
 }
 
 void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
@@ -562,6 +613,7 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
     get_event(r, &ev, &report);
     const uint64_t view = get_number(r);
     const uint32_t after = (uint32_t)get_number(r);
+    ev.note = get_note(r);
     if (r->bad || d->view.role != LEADS || report.at.n == 0)
         return;
     if (view < d->view.leads_from)

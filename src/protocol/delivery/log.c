@@ -150,10 +150,15 @@ void log_send_after(struct kap_delivery *d, struct peer *to, enum part part, uin
         }
 }
 
+bool kap_delivery_is_read(const struct kap_delivery *d)
+{
+    return d->view.n > 1 || sync_is_under_way(d);
+}
+
 struct kap_buf *log_begin_entry(struct kap_delivery *d, enum log_kind kind)
 {
     d->log.last++;
-    if (d->view.n < 2 && !sync_is_under_way(d))
+    if (!kap_delivery_is_read(d))
         return NULL;
     kap_buf_reset(&d->log.entry);
     put_number(&d->log.entry, d->log.last);
@@ -241,6 +246,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
     const uint64_t replica = get_word(r), from = get_word(r), serial = get_number(r);
     const char *handlers[HANDLERS_MAX];
     const size_t n = get_handlers(d, r, handlers);
+    ev.note = get_note(r);
     if (r->bad)
         return;
     if (ev.again) {
@@ -279,9 +285,13 @@ static void take_delivered(struct kap_delivery *d, struct reader *r, uint64_t in
 {
     const struct kap_delivery_key key = get_key(r);
     const char *handler = handler_name(d, get_text(r));
+    const bool has_verdict = r->in.n > 0; /* Kapacitor 0.2.0 writes neither it nor the time */
+    const uint64_t verdict = has_verdict ? get_number(r) : KAP_DELIVERY_SENT;
+    const int64_t wall_ns = has_verdict ? (int64_t)get_word(r) : kap_clock_wall(d->config.clock);
     struct pending *e = pending_find(d, key);
     if (e)
-        pending_delivered(d, e, handler, index);
+        pending_delivered(d, e, handler, index,
+                          (enum kap_delivery_verdict)KAP_MIN(verdict, (uint64_t)KAP_DELIVERY_DROPPED), wall_ns);
 }
 
 static void take_view(struct kap_delivery *d, struct reader *r, uint64_t index)
@@ -307,8 +317,10 @@ static void take_state(struct kap_delivery *d, struct reader *r, uint64_t index)
     if (r->bad)
         return;
     struct chain *c = chain_of(d, topic, id);
+    const bool held_back = c->held_back && time_ns == c->time_ns;
     d->io.state_set(d->io.ctx, chain_topic(c), chain_id(c), blob);
     chain_changed(d, c, index, time_ns);
+    c->held_back = held_back;
 }
 
 static void take_record(struct kap_delivery *d, struct reader *r, uint64_t index)

@@ -1,4 +1,5 @@
 sources += files(
+    'commands.c',
     'delivery.c',
     'invariants.c',
     'isolation.c',

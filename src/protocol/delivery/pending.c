@@ -103,6 +103,7 @@ struct pending *pending_add(struct kap_delivery *d, struct chain *c, const struc
         .ev = *ev, .index = index, .report = *report, .since = d->now, .ntargets = nhandlers, .left = nhandlers
     };
     e->ev.index = index;
+    e->ev.note = KAP_STR("");
     memcpy(blob, ev->blob.p, ev->blob.n);
     e->ev.blob = kap_strn(blob, ev->blob.n);
     e->chain = c;
@@ -194,7 +195,8 @@ static void schedule_save(struct kap_delivery *d)
         d->pending.save_at = d->now + SAVE_EVERY_NS;
 }
 
-void pending_delivered(struct kap_delivery *d, struct pending *e, const char *handler, uint64_t index)
+void pending_delivered(struct kap_delivery *d, struct pending *e, const char *handler, uint64_t index,
+                       enum kap_delivery_verdict verdict, int64_t wall_ns)
 {
     struct target *t = NULL;
     for (size_t i = 0; i < e->ntargets; i++)
@@ -210,6 +212,10 @@ void pending_delivered(struct kap_delivery *d, struct pending *e, const char *ha
     e->chain->delivered_before = t->left_before && (e->chain->delivered_before || e->chain->delivered < view_from);
     e->chain->delivered = index;
     schedule_save(d);
+    if (d->io.ended) {
+        d->io.ended(d->io.ctx, &e->ev, kap_str(handler), verdict, wall_ns);
+        chain_store(d, e->chain);
+    }
     if (!e->ev.again) /* else it is the same event as before */
         e->chain->delivered_key = (uint32_t)e->ev.key.lo;
     struct kap_delivery_store op = {
@@ -273,6 +279,11 @@ void chain_changed(struct kap_delivery *d, struct chain *c, uint64_t index, int6
     c->index = index;
     c->time_ns = time_ns;
     c->held_back = false;
+    chain_store(d, c);
+}
+
+void chain_store(struct kap_delivery *d, struct chain *c)
+{
     if (c->dirty || !d->config.persist_states)
         return;
     c->dirty = true;

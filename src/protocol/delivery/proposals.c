@@ -101,6 +101,7 @@ static void offer(struct kap_delivery *d, struct proposal *p)
     put_event(&b, &ev, &p->report);
     put_number(&b, d->view.number);
     put_number(&b, goes_on(p->source, p) ? p->source->record.latest : 0);
+    put_text(&b, ev.note);
     link_part(leader, PART_OFFER, kap_buf_str(&b));
     d->stats.offered++;
 }

@@ -50,10 +50,12 @@ static void send_state(struct kap_delivery *d, struct peer *to, const struct cha
     /* Deliveries before a restart are not known: any event of this ID may have been delivered. */
     const bool was_delivered = (c->delivered >= apart && !c->delivered_before) ||
                                (d->log.restarted && c->index >= apart && c->index <= d->log.last);
-    if (c->index <= since && !was_delivered && since > 0)
+    const bool has_result = to->sync.admits && d->io.ended && c->delivered > since; /* which is part of the state */
+    if (c->index <= since && !was_delivered && !has_result && since > 0)
         return;
     kap_buf_reset(&d->blob);
-    if (!d->io.state_get(d->io.ctx, chain_topic(c), chain_id(c), &d->blob))
+    /* The leader also sends the deletion of a state, as an empty one. */
+    if (!d->io.state_get(d->io.ctx, chain_topic(c), chain_id(c), &d->blob) && !(to->sync.admits && c->index > since))
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_text(&b, chain_topic(c));

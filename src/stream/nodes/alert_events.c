@@ -1,6 +1,5 @@
 #include "stream/nodes/alert_impl.h"
 
-#include "alerts/silences/inhibit.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "stream/runtime/services.h"
@@ -71,6 +70,7 @@ struct kap_event *alert_make_event(struct kap_node *n, struct state *s, const st
     struct kap_event *ev = kap_alert_event(n, &s->compiled->texts, id, sub, v);
     ev->topic = kap_sym_str(s->compiled->topic);
     ev->category = kap_sym_str(s->compiled->category);
+    ev->rule = s->compiled->rule;
     ev->recoverable = !s->cfg->no_recoveries;
     ev->quiet = s->cfg->no_recoveries && v->level == KAP_LEVEL_OK;
     ev->rows = KAP_ARENA_ARRAY(ev->arena, struct kap_row *, 1);
@@ -104,15 +104,15 @@ static void log_event(const struct kap_node *n, const struct kap_event *ev)
 void alert_collect(struct kap_node *n, struct state *s, struct group *of, struct kap_event *ev)
 {
     const struct kap_services *sv = kap_node_services(n);
-    if (of->is == ALERTED)
+    if (of->is == ALERTED) {
         alert_know_id(s, of->alerted, ev->id);
-    if (sv->inhibitors && kap_inhibited(sv->inhibitors, ev->category, ev->tags)) {
-        kap_node_count(n, INHIBITED, 1);
-        return;
+        ev->tells_changes &= !of->alerted->was_ended; /* the previous event of this source has the same level */
+        of->alerted->was_ended = false;
     }
-    of->sent_level = ev->level & 3U;
     alert_forget_if_over(n, s, of);
-    if (!ev->quiet) {
+    if (ev->category.n && sv->alert_is_inhibited && sv->alert_is_inhibited(sv->ctx, ev)) {
+        kap_node_count(n, INHIBITED, 1);
+    } else if (!ev->quiet) {
         kap_node_count(n, TRIGGERED, 1);
         kap_node_count(n, OKS + (size_t)ev->level, 1);
         log_event(n, ev);

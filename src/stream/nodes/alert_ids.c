@@ -143,7 +143,7 @@ static bool is_as_new(const struct state *s, const struct group *g)
 {
     if (g->is != ALERTED)
         return g->is == FINE;
-    bool is_new = !g->alerted->flapping && g->event_level == KAP_LEVEL_OK && g->sent_level == KAP_LEVEL_OK;
+    bool is_new = !g->alerted->flapping && g->event_level == KAP_LEVEL_OK;
     for (size_t i = 0; i < s->history && is_new; i++)
         is_new = g->alerted->history[i] == KAP_LEVEL_OK;
     return is_new;
@@ -177,7 +177,7 @@ static void exchange(struct kap_node *n, struct state *s, struct group *g, const
         drop(n, s, known);
     } else {
         *g = (struct group){ 0 };
-        alert_state_open(n, s, g, kg);
+        alert_state_open(n, s, g);
     }
     g->has_others = has_others;
 }

@@ -66,7 +66,7 @@ struct compiled { /* expressions and templates */
     struct kap_lambda *when;
     struct kap_lambda_state *when_state;
     struct kap_alert_texts texts;
-    const struct kap_sym *topic, *category; /* of events */
+    const struct kap_sym *topic, *category, *rule; /* of events */
 };
 
 struct state {
@@ -84,15 +84,15 @@ struct state {
     bool keeps_level;  /* keepLevelOnError, likewise */
     bool constant_id;
     bool id_has_tags; /* the ID may differ between points of a group */
-    bool looks_back;  /* groups need more than their level: a history of levels, or inhibitors */
     size_t history;
+    const _Atomic uint32_t *ends; /* kap_services.alert_ends */
     struct kap_batch batch;
     bool annotates_tags, annotates_fields;
     struct kap_field_buf fields;
     struct kap_tag_buf tags;
 };
 
-/* The state of a group that is not OK, or whose node has `looks_back` set. */
+/* The state of a group that is not OK, or whose node detects flapping. */
 struct alerted {
     uint64_t id;   /* hash of the event ID; 0: unknown */
     char *id_text; /* of a group that may have several IDs, after its first event; else NULL */
@@ -101,8 +101,9 @@ struct alerted {
     bool is_inherited;         /* the level is from the topic or a snapshot, and no message was judged since */
     int64_t first_ns, last_ns; /* triggered */
     int64_t seen_ns;           /* data time of the latest message */
-    struct kap_inhibitor **inhibitors;
-    uint8_t history[]; /* levels, a ring */
+    uint32_t ends;             /* state.ends when its level was compared with the topic */
+    bool was_ended;            /* by the alert table, and the node has raised no event since */
+    uint8_t history[];         /* levels, a ring */
 };
 
 /* The state of an event ID, that of the group's latest message. There may be millions that are OK, which use no other
@@ -118,7 +119,6 @@ struct group {
     bool restored : 1;        /* from a snapshot */
     bool has_others : 1;      /* there are stored states of other IDs */
     unsigned event_level : 2; /* of its latest event */
-    unsigned sent_level : 2;  /* of its latest event that was not inhibited */
 };
 enum { FINE, RECOVERED, ALERTED }; /* FINE: has always been OK */
 enum { ID_BITS = (1 << 20) - 1 };
@@ -157,7 +157,7 @@ void alert_forget_if_over(struct kap_node *n, const struct state *s, struct grou
 void alert_group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg);
 void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg);
 /* alert_state_open() creates the state of an event ID without messages. alert_state_close() frees a state. */
-void alert_state_open(struct kap_node *n, const struct state *s, struct group *g, const struct kap_group *kg);
+void alert_state_open(struct kap_node *n, const struct state *s, struct group *g);
 void alert_state_close(struct kap_node *n, const struct state *s, struct group *g);
 /* alert_note_latest() notes an event that is sent to the topic. alert_start() handles the first message of an ID, whose
  * initial level is that of the topic. False: the topic is ahead of a message that is replayed, and the next one has to start. */
@@ -173,10 +173,9 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
 bool alert_is_recorded(struct kap_node *n, struct state *s, const struct kap_alert_subject *sub, int64_t time_ns);
 /* Notes the level. True: an event has to be sent, and *v is complete. */
 bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct kap_alert_verdict *v, bool is_batch);
-/* True: the latest event was inhibited, and the inhibition has ended. The present state has to be sent, and *v is
- * complete. */
-bool alert_is_owed(struct kap_node *n, struct state *s, struct group *of, const struct kap_tags *tags,
-                   struct kap_alert_verdict *v);
+/* Follows the alert table if that has ended the alert, as it does for a user. Call it before a message is evaluated. */
+void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, const struct kap_alert_subject *sub);
+bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in);
 
 /* alert_doubt.c */
 /* True: the point has a lower `level` than the inherited one only because a node above does not know the past. */

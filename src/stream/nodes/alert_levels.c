@@ -1,6 +1,5 @@
 #include "stream/nodes/alert_impl.h"
 
-#include "alerts/silences/inhibit.h"
 #include "base/mem.h"
 #include "stream/runtime/run.h"
 #include "stream/runtime/services.h"
@@ -104,15 +103,13 @@ static bool is_expired(const struct kap_node *n, const struct config *c, const s
            (time_ns - g->last_ns >= c->max_silence_ns || kap_was_ahead(n, g->last_ns, time_ns));
 }
 
-static void triggered(struct kap_node *n, const struct state *s, struct alerted *g, int64_t time_ns)
+static void triggered(const struct state *s, struct alerted *g, int64_t time_ns)
 {
     g->last_ns = time_ns;
     /* The first event of the alert may have been suppressed by flapping. */
     if (!g->triggered || g->history[(g->at + s->history - 1) % s->history] == KAP_LEVEL_OK || time_ns < g->first_ns)
         g->first_ns = time_ns;
     g->triggered = true;
-    for (size_t i = 0; g->inhibitors && i < s->cfg->ninhibits; i++)
-        kap_inhibitor_set(kap_node_services(n)->inhibitors, g->inhibitors[i], g->history[g->at] != KAP_LEVEL_OK);
 }
 
 static size_t alerted_bytes(const struct state *s)
@@ -123,6 +120,7 @@ static size_t alerted_bytes(const struct state *s)
 struct alerted *alert_new_alerted(const struct state *s, const struct group *g)
 {
     struct alerted *a = kap_calloc(1, alerted_bytes(s));
+    a->ends = s->ends ? *s->ends : 0;
     if (g->is == RECOVERED) {
         a->triggered = true;
         a->first_ns = a->last_ns = g->last_ns;
@@ -150,7 +148,8 @@ struct alerted *alert_alerted_of(struct kap_node *n, const struct state *s, stru
 /* If the alert has ended and its end was sent, only the time is kept. */
 void alert_forget_if_over(struct kap_node *n, const struct state *s, struct group *g)
 {
-    if (g->is != ALERTED || s->looks_back || alert_current_level(g) != KAP_LEVEL_OK || g->sent_level != KAP_LEVEL_OK)
+    if (g->is != ALERTED || s->cfg->use_flapping || alert_current_level(g) != KAP_LEVEL_OK ||
+        g->event_level != KAP_LEVEL_OK)
         return;
     struct alerted *a = g->alerted;
     g->last_ns = a->last_ns;
@@ -160,28 +159,10 @@ void alert_forget_if_over(struct kap_node *n, const struct state *s, struct grou
     kap_node_charge(n, -(int64_t)alerted_bytes(s));
 }
 
-void alert_state_open(struct kap_node *n, const struct state *s, struct group *of, const struct kap_group *kg)
+void alert_state_open(struct kap_node *n, const struct state *s, struct group *of)
 {
-    struct kap_inhibitors *registry = kap_node_services(n)->inhibitors;
     if (s->cfg->use_flapping)
         (void)alert_alerted_of(n, s, of);
-    if (!registry || s->cfg->ninhibits == 0)
-        return;
-    struct alerted *g = alert_alerted_of(n, s, of);
-    g->inhibitors = KAP_ARRAY(struct kap_inhibitor *, s->cfg->ninhibits);
-    for (size_t i = 0; i < s->cfg->ninhibits; i++) {
-        const struct inhibit *in = &s->cfg->inhibits[i];
-        struct kap_tag *tags = KAP_ARRAY(struct kap_tag, in->tags.n + 1);
-        for (size_t t = 0; t < in->tags.n; t++) {
-            tags[t].key = kap_sym(in->tags.v[t]);
-            const struct kap_str *v = kap_tags_get(kg->tags, tags[t].key);
-            tags[t].val = v ? *v : KAP_STR("");
-        }
-        const struct kap_tags *set = kap_tags_new(tags, in->tags.n);
-        g->inhibitors[i] = kap_inhibitors_add(registry, in->category, set);
-        kap_tags_unref(set);
-        kap_free(tags);
-    }
 }
 
 void alert_state_close(struct kap_node *n, const struct state *s, struct group *of)
@@ -189,9 +170,6 @@ void alert_state_close(struct kap_node *n, const struct state *s, struct group *
     if (of->is != ALERTED)
         return;
     struct alerted *g = of->alerted;
-    for (size_t i = 0; g->inhibitors && i < s->cfg->ninhibits; i++)
-        kap_inhibitors_remove(kap_node_services(n)->inhibitors, g->inhibitors[i]);
-    kap_free((void *)g->inhibitors);
     kap_free(g->id_text);
     kap_free(g);
     kap_node_charge(n, -(int64_t)alerted_bytes(s));
@@ -200,7 +178,7 @@ void alert_state_close(struct kap_node *n, const struct state *s, struct group *
 
 void alert_group_open(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
 {
-    alert_state_open(n, state, gs, kg);
+    alert_state_open(n, state, gs);
 }
 
 void alert_group_close(struct kap_node *n, void *state, void *gs, struct kap_group *kg)
@@ -229,17 +207,24 @@ void alert_note_latest(struct kap_node *n, struct state *s, const struct kap_eve
     s->latest[(id >> 32) % LATEST_SLOTS] = (struct latest){ id, ev->time_ns, ev->duration_ns, ev->level };
 }
 
+static struct kap_alert_of alert_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
+                                    struct kap_str event_id)
+{
+    return (struct kap_alert_of){ .anonymous = kap_str(s->anonymous ? s->anonymous : ""),
+                                  .named = s->cfg->topic,
+                                  .task = kap_node_task(n),
+                                  .run = kap_node_task_run(n),
+                                  .group = kap_group_id(kg),
+                                  .id = event_id,
+                                  .rule = s->compiled->rule };
+}
+
 /* The state of an ID in its topic, or after a later event that the topic does not have yet. OK: there is none. */
 static struct latest known_of(struct kap_node *n, const struct state *s, const struct kap_group *kg,
                               struct kap_str event_id)
 {
     const struct kap_services *sv = kap_node_services(n);
-    const struct kap_alert_of who = { .anonymous = kap_str(s->anonymous ? s->anonymous : ""),
-                                      .named = s->cfg->topic,
-                                      .task = kap_node_task(n),
-                                      .run = kap_node_task_run(n),
-                                      .group = kap_group_id(kg),
-                                      .id = event_id };
+    const struct kap_alert_of who = alert_of(n, s, kg, event_id);
     const uint64_t id = slot_of(event_id, who.group);
     struct latest known = { .time_ns = INT64_MIN };
     struct kap_event_state st;
@@ -267,8 +252,8 @@ bool alert_replay_event(struct kap_node *n, const struct state *s, struct group 
     const bool is_recorded = ev->time_ns <= known.time_ns;
     if (!is_recorded && n->shard->recovery == KAP_RECOVERY_RECENT)
         return false;
-    /* An old event that the topic lacks was inhibited or lost. The next live message makes up for it. */
-    of->event_level = of->sent_level = (is_recorded ? ev->level : known.level) & 3U;
+    /* An old event that the topic lacks was lost. The next live message makes up for it. */
+    of->event_level = (is_recorded ? ev->level : known.level) & 3U;
     if (of->is != ALERTED)
         return true;
     alert_know_id(s, of->alerted, ev->id);
@@ -295,11 +280,11 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     alert_know_id(s, g, id);
     g->seen_ns = known.time_ns;
     add_level(s, g, known.level);
-    triggered(n, s, g, known.time_ns);
+    triggered(s, g, known.time_ns);
     if (known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
         g->first_ns = known.time_ns - known.duration_ns; /* The alert goes on, and so does its duration. */
     g->is_inherited = true;
-    of->event_level = of->sent_level = known.level & 3U;
+    of->event_level = known.level & 3U;
     alert_forget_if_over(n, s, of);
     return true;
 }
@@ -311,7 +296,7 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
     if (of->is != ALERTED && v->level == KAP_LEVEL_OK)
         return false;
     struct alerted *g = alert_alerted_of(n, s, of);
-    v->previous = (enum kap_level)of->sent_level;
+    v->previous = (enum kap_level)of->event_level;
     g->seen_ns = v->time_ns;
     g->is_inherited = false;
     add_level(s, g, v->level);
@@ -320,21 +305,54 @@ bool alert_decide(struct kap_node *n, struct state *s, struct group *of, struct 
         return false;
     if (s->cfg->use_flapping && g->flapping && !(is_batch && is_ok)) /* the end of a batch's alert is always sent */
         return false;
-    triggered(n, s, g, v->time_ns);
+    triggered(s, g, v->time_ns);
     v->duration_ns = g->last_ns - g->first_ns;
     of->event_level = v->level & 3U;
     return true;
 }
 
-bool alert_is_owed(struct kap_node *n, struct state *s, struct group *of, const struct kap_tags *tags,
-                   struct kap_alert_verdict *v)
+/* --- ends that the node does not raise --- */
+
+void alert_follow_end(struct kap_node *n, struct state *s, struct group *of, const struct kap_alert_subject *sub)
 {
-    struct kap_inhibitors *registry = kap_node_services(n)->inhibitors;
-    if (of->is != ALERTED || of->sent_level == of->event_level || v->level != of->event_level ||
-        (registry && kap_inhibited(registry, kap_sym_str(s->compiled->category), tags)))
-        return false;
-    triggered(n, s, of->alerted, v->time_ns);
-    v->previous = (enum kap_level)of->sent_level;
-    v->duration_ns = of->alerted->last_ns - of->alerted->first_ns;
+    struct kap_str id;
+    if (of->is != ALERTED || of->event_level == KAP_LEVEL_OK || !s->ends || of->alerted->ends == *s->ends)
+        return;
+    struct alerted *g = of->alerted;
+    g->ends = *s->ends;
+    if (!alert_event_id(n, s, sub, &id))
+        return;
+    const struct latest known = known_of(n, s, sub->group, id);
+    if (known.level != KAP_LEVEL_OK || known.time_ns <= g->last_ns)
+        return;
+    add_level(s, g, KAP_LEVEL_OK);
+    of->event_level = KAP_LEVEL_OK;
+    g->was_ended = true;
+}
+
+static void note_open(void *ctx, const struct group *state)
+{
+    int64_t *last_ns = ctx;
+    if (state->is == ALERTED && state->event_level != KAP_LEVEL_OK)
+        *last_ns = KAP_MAX(*last_ns, state->alerted->last_ns);
+}
+
+/* No message of the group will end its alerts. */
+bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_group *kg, int in)
+{
+    struct state *s = state;
+    const struct kap_services *sv = kap_node_services(n);
+    int64_t last_ns = INT64_MIN;
+    if (gs) {
+        note_open(&last_ns, gs);
+        alert_ids_each(s, gs, kg, note_open, &last_ns);
+    }
+    if (last_ns != INT64_MIN && !s->compiled)
+        alert_make_ready(n, s);
+    if (last_ns != INT64_MIN && sv->alert_end_group) {
+        const struct kap_alert_of who = alert_of(n, s, kg, KAP_STR(""));
+        sv->alert_end_group(sv->ctx, &who, last_ns);
+    }
+    kap_emit_delete_group(n, kg);
     return true;
 }

@@ -1,5 +1,6 @@
 #include "stream/nodes/alert_impl.h"
 
+#include "alerts/state/rule.h"
 #include "base/mem.h"
 #include "stream/runtime/services.h"
 
@@ -44,7 +45,8 @@ static enum kap_status open_topic(struct kap_node *n, struct state *s, struct ka
     bool changes_only = false;
     const size_t globals = sv->alert_globals ? sv->alert_globals(sv->ctx, gn, &changes_only) : 0;
     s->changes_only = s->cfg->state_changes_only || changes_only;
-    if (gn->nhandlers + globals == 0)
+    if (gn->nhandlers + globals == 0 &&
+        (s->cfg->ninhibits == 0 || s->cfg->topic.n)) /* only alerts in a topic inhibit */
         return KAP_OK;
     const struct kap_str scope = sv->scope.n ? sv->scope : KAP_STR("main");
     s->anonymous = kap_asprintf("%.*s:%.*s:%s", KAP_STR_ARG(scope), KAP_STR_ARG(kap_node_task(n)), kap_node_name(n));
@@ -115,7 +117,7 @@ enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *er
     s->history = (size_t)KAP_MIN(KAP_MAX(c->history, 2), MAX_HISTORY);
     s->keeps_level = alert_keeps_level(kap_node_graph(n));
     s->id_has_tags = alert_id_has_tags(c->id);
-    s->looks_back = c->use_flapping || c->ninhibits > 0;
+    s->ends = kap_node_services(n)->alert_ends;
     s->annotates_tags = c->level_tag.n || c->id_tag.n;
     s->annotates_fields = c->level_field.n || c->id_field.n || c->duration_field.n || c->message_field.n;
     s->sequence = (uint64_t)kap_node_now(n); /* increases across restarts as well */
@@ -130,6 +132,19 @@ enum kap_status alert_open(struct kap_node *n, void *state, struct kap_error *er
     return KAP_OK;
 }
 
+static const struct kap_sym *rule_of(struct kap_node *n, const struct config *c)
+{
+    KAP_AUTO_BUF struct kap_buf inhibits = { 0 };
+    for (size_t i = 0; i < c->ninhibits; i++)
+        kap_rule_add_inhibit(&inhibits, c->inhibits[i].category, c->inhibits[i].tags);
+    return kap_rule_intern(&(struct kap_alert_rule){ .task = kap_node_task(n),
+                                                     .node = kap_str(kap_node_name(n)),
+                                                     .run = kap_node_task_run(n),
+                                                     .topic = c->topic,
+                                                     .hashes = kap_rule_hashes_of(kap_node_graph(n)),
+                                                     .inhibits = kap_buf_str(&inhibits) });
+}
+
 void alert_make_ready(struct kap_node *n, struct state *s)
 {
     const struct config *c = s->cfg;
@@ -141,6 +156,7 @@ void alert_make_ready(struct kap_node *n, struct state *s)
     }
     s->compiled->texts.topic = c->topic.n ? c->topic : kap_str(s->anonymous ? s->anonymous : "");
     s->compiled->topic = s->anonymous ? kap_sym_c(s->anonymous) : kap_sym(c->topic);
+    s->compiled->rule = rule_of(n, c);
     s->compiled->category = kap_sym(c->category);
     s->constant_id = kap_template_constant(s->compiled->texts.id, &id);
     open_judged(n, s);

@@ -58,6 +58,7 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
                         const struct kap_point *p)
 {
     struct kap_alert_verdict v = { .time_ns = p->time_ns };
+    alert_follow_end(n, s, g, sub);
     const bool is_ignored = !alert_level_of(n, s, p, alert_current_level(g), &v.level) &&
                             (s->keeps_level || continues_previous(g, p));
     if (is_ignored)
@@ -71,12 +72,11 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
     if (g->has_others)
         alert_ids_note(s, p->group, p->time_ns, v.level);
     struct kap_str id;
-    const bool is_due = alert_decide(n, s, g, &v, false);
-    if ((!is_due && !alert_is_owed(n, s, g, p->tags, &v)) || !alert_event_id(n, s, sub, &id))
+    if (!alert_decide(n, s, g, &v, false) || !alert_event_id(n, s, sub, &id))
         return;
     struct kap_event *ev = alert_make_event(n, s, sub, &v, id, p);
     send_event(n, s, g, sub->group, ev);
-    if (is_due && !ev->quiet)
+    if (!ev->quiet)
         alert_pass_point(n, s, p, ev);
     kap_event_unref(ev);
 }
@@ -188,6 +188,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     if (!alert_has_id(n, s, g, &sub, b->time_ns) || s->batch.n == 0)
         return;
     struct kap_alert_verdict v;
+    alert_follow_end(n, s, g, &sub);
     const struct kap_point *chosen = level_of_batch(n, s, g, &v.level);
     if (!chosen)
         return;
@@ -201,14 +202,13 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     if (kap_judged_wants(&s->judged, &judged))
         note_judged(n, s, &judged, v.level);
     struct kap_str id;
-    const bool is_due = alert_decide(n, s, g, &v, true);
-    if ((!is_due && !alert_is_owed(n, s, g, sub.tags, &v)) || !alert_event_id(n, s, &sub, &id))
+    if (!alert_decide(n, s, g, &v, true) || !alert_event_id(n, s, &sub, &id))
         return;
     sub.fields = chosen->fields;
     sub.nfields = chosen->nfields;
     struct kap_event *ev = alert_make_event(n, s, &sub, &v, id, NULL);
     send_event(n, s, g, sub.group, ev);
-    if (is_due && !ev->quiet)
+    if (!ev->quiet)
         alert_pass_batch(n, s, ev);
     kap_event_unref(ev);
 }
@@ -249,13 +249,14 @@ const struct kap_node_run alert_run = {
     .on_past = KAP_PAST_STOPS,
     .recovers = true,
     .drops = "no event: the level is OK and was so before, or the state did not "
-             "change (stateChangesOnly), is inhibited or flapping",
+             "change (stateChangesOnly), or is flapping",
     .state_size = sizeof(struct state),
     .group_size = sizeof(struct group),
     .open = alert_open,
     .close = alert_close,
     .group_open = alert_group_open,
     .group_close = alert_group_close,
+    .delete_group = alert_delete_group,
     .point = point,
     .rows = rows,
     .begin = begin,

@@ -1,14 +1,13 @@
 /* Snapshots: the states of event IDs, and that of the expressions. */
 #include "stream/nodes/alert_impl.h"
 
-#include "alerts/silences/inhibit.h"
 #include "base/mem.h"
 #include "stream/runtime/services.h"
 #include "stream/runtime/snapshot.h"
 
 #define SNAPSHOT_VERSION 2
 /* The format that members with earlier releases read. It is used for a group that always has the same event ID, and
- * whose latest event has the present level and was not inhibited. */
+ * whose latest event has the present level. */
 #define PLAIN_VERSION 1
 
 static void save_state(struct kap_snap *w, const struct state *s, const struct group *of)
@@ -27,7 +26,7 @@ static void save_state(struct kap_snap *w, const struct state *s, const struct g
     kap_snap_bytes(w, kap_str(g->id_text ? g->id_text : ""));
     kap_snap_i64(w, g->seen_ns);
     kap_snap_byte(w, of->event_level);
-    kap_snap_byte(w, of->sent_level);
+    kap_snap_byte(w, of->event_level); /* the level of the latest event that a topic has got */
 }
 
 struct saving {
@@ -52,7 +51,7 @@ static void save_group(const struct state *s, const struct group *of, const stru
     if (of->is == FINE && !of->has_others)
         return;
     const enum kap_level level = alert_current_level(of);
-    const bool is_plain = !s->id_has_tags && !of->has_others && of->event_level == level && of->sent_level == level;
+    const bool is_plain = !s->id_has_tags && !of->has_others && of->event_level == level;
     struct kap_snap w = kap_snap_writer(out, is_plain ? PLAIN_VERSION : SNAPSHOT_VERSION);
     struct saving to = { .w = &w, .s = s };
     save_state(&w, s, of);
@@ -90,18 +89,16 @@ static enum kap_status load_state(struct kap_node *n, const struct state *s, str
     g->last_ns = kap_snap_get_i64(r);
     g->seen_ns = g->last_ns;
     of->restored = g->is_inherited = true;
-    of->event_level = of->sent_level = g->history[g->at] & 3U;
+    of->event_level = g->history[g->at] & 3U;
     if (r->version != PLAIN_VERSION) {
         g->id = kap_snap_get_u64(r);
         const struct kap_str id = kap_snap_get_bytes(r);
         g->id_text = id.n ? kap_strndup(id.p, id.n) : NULL;
         g->seen_ns = kap_snap_get_i64(r);
         of->id = g->id & ID_BITS;
+        (void)kap_snap_get_byte(r); /* it differs from the next one if release 0.2.0 has inhibited the event */
         of->event_level = kap_snap_get_byte(r) & 3U;
-        of->sent_level = kap_snap_get_byte(r) & 3U;
     }
-    for (size_t i = 0; g->inhibitors && i < s->cfg->ninhibits; i++)
-        kap_inhibitor_set(kap_node_services(n)->inhibitors, g->inhibitors[i], alert_current_level(of) != KAP_LEVEL_OK);
     alert_forget_if_over(n, s, of);
     return KAP_OK;
 }
@@ -112,7 +109,7 @@ static enum kap_status load_others(struct kap_node *n, struct state *s, struct g
     alert_ids_begin(n, s, of, kg);
     for (uint64_t left = kap_snap_get_u64(r); left && !r->bad; left--) {
         struct group state = { 0 };
-        alert_state_open(n, s, &state, kg);
+        alert_state_open(n, s, &state);
         const enum kap_status status = load_state(n, s, &state, r, err);
         if (status != KAP_OK) {
             alert_state_close(n, s, &state);

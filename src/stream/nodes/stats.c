@@ -13,6 +13,7 @@ struct state {
     uint64_t ticks;        /* since the start */
     bool goes_on;          /* what was loaded is of this moment: there was no start in between */
     uint64_t ticks_before; /* of the run that ended before this start */
+    bool has_placeholder;  /* the latest report may have been that of report_nothing() */
 };
 
 struct group { /* that the source has emitted */
@@ -63,11 +64,29 @@ static void emit(struct kap_node *n, struct kap_group *g, int64_t time_ns, int64
 }
 
 /* A node that has emitted nothing has no groups, but is reported too: a deadman waits for exactly that. */
-static void report_nothing(struct kap_node *n, int64_t time_ns)
+static struct kap_group *placeholder(struct kap_node *n)
 {
     const struct kap_dims none = { 0 };
-    struct kap_group *g = kap_groups_get(kap_node_groups(n), &none, NULL, kap_tags_empty);
+    return kap_groups_get(kap_node_groups(n), &none, NULL, kap_tags_empty);
+}
+
+static void report_nothing(struct kap_node *n, int64_t time_ns)
+{
+    struct kap_group *g = placeholder(n);
     emit(n, g, time_ns, 0);
+    kap_group_unref(kap_node_groups(n), g);
+}
+
+/* No further point would end an alert about it. */
+static void delete_placeholder(struct kap_node *n)
+{
+    struct kap_group *g = placeholder(n), *kg;
+    bool is_real = false;
+    void *gs;
+    for (uint32_t i = 0; !is_real && kap_node_next_group(n, &i, &kg, &gs);)
+        is_real = kg == g;
+    if (!is_real)
+        kap_emit_delete_group(n, g);
     kap_group_unref(kap_node_groups(n), g);
 }
 
@@ -85,6 +104,9 @@ static void timer(struct kap_node *n, void *state, uint64_t id, int64_t now_ns)
         emit(n, kg, time_ns, ((const struct group *)gs)->points);
     if (!told)
         report_nothing(n, time_ns);
+    else if (s->has_placeholder)
+        delete_placeholder(n);
+    s->has_placeholder = !told;
     next_tick(n);
 }
 
@@ -119,6 +141,7 @@ static enum kap_status load_state(struct kap_node *n, struct state *s, struct ka
     const int64_t interval_ns = ((const struct config *)kap_node_config(n))->interval_ns;
     const int64_t saved_ns = kap_snap_get_i64(r);
     s->ticks_before = kap_snap_get_u64(r);
+    s->has_placeholder = true;
     s->goes_on = kap_stats_go_on(interval_ns, saved_ns, kap_node_now(n));
     if (s->goes_on) {
         s->ticks = s->ticks_before;

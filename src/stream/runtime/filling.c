@@ -166,10 +166,12 @@ static void close_services(struct kap_services *s)
 {
     const struct kap_services *none = &kap_services_none;
     s->clock = NULL; /* the rig's */
-    s->inhibitors = NULL;
     s->hurries = true;
     s->alert_restore = none->alert_restore;
     s->alert_collect = none->alert_collect;
+    s->alert_is_inhibited = NULL;
+    s->alert_end_group = NULL;
+    s->alert_ends = NULL;
     s->alert_bundle = NULL;
     s->alert_globals = NULL;
     s->alert_open = none->alert_open;

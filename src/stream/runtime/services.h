@@ -52,7 +52,6 @@ struct kap_services {
     struct kap_str hostname, server_id, cluster_id; /* template data of alerts */
     struct kap_str console_url;                     /* for links to them */
     struct kap_str scope;                           /* in front of anonymous topics; "": "main". A replay's is its ID */
-    struct kap_inhibitors *inhibitors; /* alerts/silences/inhibit.h; NULL: alerts do not inhibit each other */
     bool influxdb_keeps; /* what influxdb_write() is given in parts is safe before the request is complete */
     bool hurries;        /* the clock runs as fast as data can be had: nothing is to be sent because time has passed */
     bool publish_on_request; /* httpOut publishes when its wake() is called, for who asks; else as it changes */
@@ -61,6 +60,10 @@ struct kap_services {
     bool (*alert_restore)(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret);
     /* An event for a topic; a reference is taken. */
     void (*alert_collect)(void *ctx, struct kap_event *ev);
+    /* These three may be NULL. See kap_topics_is_inhibited(), kap_command_end_group() and kap_topics_ends(). */
+    bool (*alert_is_inhibited)(void *ctx, const struct kap_event *ev);
+    void (*alert_end_group)(void *ctx, const struct kap_alert_of *who, int64_t last_ns);
+    const _Atomic uint32_t *alert_ends;
     /* A worker begins and ends a message: what it collects in between may be handed over together. May be NULL. */
     void (*alert_bundle)(void *ctx, bool open);
     /* The number of handlers that the configuration adds to an alert node, and whether it limits the node to

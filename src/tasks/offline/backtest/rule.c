@@ -1,7 +1,6 @@
 /* One rule on its rig, and a record of what it would have sent. */
 #include "tasks/offline/backtest/internal.h"
 
-#include "alerts/silences/inhibit.h"
 #include "tasks/offline/backtest/curve.h"
 #include "tasks/offline/backtest/messages.h"
 #include "tasks/offline/backtest/topics.h"
@@ -26,7 +25,6 @@ struct kap_rule {
     const struct kap_backtest *b;
     struct kap_graph *graph;
     struct kap_services services;
-    struct kap_inhibitors *inhibitors;
     struct kap_rule_topics *topics;
     struct kap_rig *rig;
     struct kap_rule_curve *curve;
@@ -168,8 +166,9 @@ static void on_alert(void *ctx, struct kap_event *ev)
 {
     struct kap_rule *r = ctx;
     const bool ends = ev->level == KAP_LEVEL_OK;
-    r->result.events += !ev->origin;
-    if (!ev->origin && !ends)
+    const bool is_own = !ev->origin && !kap_rule_topics_inhibit(r->topics, ev);
+    r->result.events += is_own;
+    if (is_own && !ends)
         note_alert(r, ev);
     kap_rule_topics_collect(r->topics, ev, kap_rig_now(r->rig));
     if (!ev->origin && ends)
@@ -274,7 +273,6 @@ static void set_services(struct kap_rule *r)
     r->services.ctx = r;
     r->services.hostname = r->b->hostname.n ? r->b->hostname : KAP_STR("localhost");
     r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
-    r->services.inhibitors = r->inhibitors;
     r->services.hurries = true;
     r->services.alert_collect = on_alert;
     r->services.alert_globals = alert_globals;
@@ -291,7 +289,6 @@ enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quie
     r->b = b;
     r->lanes = kap_map_new();
     r->graph = kap_graph_ref(graph);
-    r->inhibitors = kap_inhibitors_new();
     r->arena = kap_arena_new();
     r->open = kap_map_new();
     r->log = kap_log_subscribe(on_log, r);
@@ -320,7 +317,6 @@ void kap_rule_free(struct kap_rule *r)
     kap_rule_curve_free(r->curve);
     kap_rule_topics_free(r->topics);
     kap_log_unsubscribe(r->log);
-    kap_inhibitors_free(r->inhibitors);
     kap_graph_unref(r->graph);
     void *lane;
     for (size_t i = 0; kap_map_next(r->lanes, &i, NULL, &lane);) {

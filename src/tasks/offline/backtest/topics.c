@@ -1,5 +1,6 @@
 #include "tasks/offline/backtest/topics.h"
 
+#include "alerts/state/rule.h"
 #include "alerts/state/topics.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -8,14 +9,14 @@
 
 struct kap_rule_topics {
     struct kap_topics *topics;
-    struct kap_topic_matches matches;
+    struct kap_decision decision;
     struct kap_map *reached; /* the names of topics that get events of the rule */
     const struct kap_backtest *b;
     kap_rule_topics_fn fn;
     void *ctx;
     struct kap_clock clock; /* of the data, for the hours of handlers */
     int64_t now_ns, next_ns;
-    uint32_t looked_s; /* when states that are sent later were looked for */
+    int64_t review_ns; /* when rows are due */
     unsigned depth;    /* events that publish others */
 };
 
@@ -53,13 +54,17 @@ static enum kap_status put_handlers(struct kap_rule_topics *t, struct kap_error 
     return KAP_OK;
 }
 
+static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note);
+
 enum kap_status kap_rule_topics_new(const struct kap_backtest *b, const struct kap_handler_type *const *types,
                                     kap_rule_topics_fn fn, void *ctx, struct kap_rule_topics **ret,
                                     struct kap_error *err)
 {
     struct kap_rule_topics *t = KAP_NEW(struct kap_rule_topics);
     t->clock = (struct kap_clock){ time_of_data, time_of_data, t };
-    const struct kap_topics_options options = { .types = types, .env = env, .env_ctx = t, .clock = &t->clock };
+    const struct kap_topics_options options = {
+        .types = types, .env = env, .env_ctx = t, .clock = &t->clock, .driver = { .ctx = t, .notify = notify }
+    };
     t->reached = kap_map_new();
     t->b = b;
     t->fn = fn;
@@ -79,7 +84,7 @@ void kap_rule_topics_free(struct kap_rule_topics *t)
     if (!t)
         return;
     kap_topics_free(t->topics);
-    kap_topic_matches_done(&t->matches);
+    kap_decision_done(&t->decision);
     kap_map_free(t->reached);
     kap_free(t);
 }
@@ -136,7 +141,17 @@ static void call(struct kap_rule_topics *t, const struct kap_event *ev, struct k
 static void report(struct kap_rule_topics *t, const struct kap_event *ev, struct kap_str id)
 {
     call(t, ev, ev->topic, id);
-    kap_topics_answered(t->topics, ev, id, false);
+    const struct kap_notification_result sent = {
+        { ev->topic, ev->id }, id,       kap_notification_tag(ev->time_ns, ev->level, ev->nth), ev->level,
+        KAP_RESULT_SENT,       t->now_ns
+    };
+    (void)kap_topics_result(t->topics, &sent);
+}
+
+static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
+{
+    if (handler.n)
+        report(ctx, ev, handler);
 }
 
 /* --- the handlers that can be reached --- */
@@ -202,7 +217,7 @@ void kap_rule_topics_list(struct kap_rule_topics *t)
 
 void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, int64_t now_ns)
 {
-    struct kap_topic_matches own = { 0 }, *m = t->depth ? &own : &t->matches;
+    struct kap_decision own = { 0 }, *m = t->depth ? &own : &t->decision;
     t->now_ns = now_ns;
     t->depth++;
     kap_topics_apply(t->topics, ev, now_ns, m);
@@ -211,7 +226,13 @@ void kap_rule_topics_collect(struct kap_rule_topics *t, struct kap_event *ev, in
         report(t, ev, m->ids[i]);
     if (json_array_size(t->b->handlers)) /* only topics have handlers that wait */
         t->next_ns = kap_topics_next(t->topics);
-    kap_topic_matches_done(&own);
+    t->review_ns = now_ns;
+    kap_decision_done(&own);
+}
+
+bool kap_rule_topics_inhibit(struct kap_rule_topics *t, const struct kap_event *ev)
+{
+    return kap_topics_is_inhibited(t->topics, ev);
 }
 
 size_t kap_rule_topics_globals(struct kap_rule_topics *t, const struct kap_graph_node *node, bool *changes_only)
@@ -223,7 +244,7 @@ enum kap_status kap_rule_topics_open(struct kap_rule_topics *t, struct kap_str t
                                      struct kap_error *err)
 {
     KAP_TRY(kap_topics_open(t->topics, topic, node, err));
-    const struct kap_str named = kap_topics_named(t->topics, topic);
+    const struct kap_str named = kap_rule_topic_of(node);
     kap_map_put(t->reached, topic, t);
     if (named.n)
         kap_map_put(t->reached, named, t);
@@ -235,40 +256,16 @@ void kap_rule_topics_close(struct kap_rule_topics *t, struct kap_str topic)
     kap_topics_close(t->topics, topic);
 }
 
-/* The latest event of an ID, for one handler. */
-static void send_state(struct kap_rule_topics *t, const struct kap_topic_due *due)
-{
-    KAP_AUTO_BUF struct kap_buf state = { 0 };
-    struct kap_event *ev;
-    if (!kap_topics_pack(t->topics, due->topic, due->id, &state) ||
-        kap_event_decode(kap_buf_str(&state), &ev, NULL) != KAP_OK)
-        return;
-    ev->topic = kap_arena_str(ev->arena, due->topic);
-    ev->is_late = true;
-    kap_topics_send_state(t->topics, ev, due->handler, false, &t->matches);
-    for (size_t i = 0; i < t->matches.n; i++)
-        report(t, ev, t->matches.ids[i]);
-    kap_event_unref(ev);
-}
-
-/* Repetitions, and what handlers are sent when their hours begin. */
-static void send_later(struct kap_rule_topics *t)
-{
-    const uint32_t now_s = (uint32_t)(t->now_ns / 1000000000), since_s = t->looked_s;
-    t->looked_s = now_s;
-    if (now_s == since_s || !kap_topics_may_be_due(t->topics))
-        return;
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
-    size_t n = 0;
-    const struct kap_topic_due *due = kap_topics_due(t->topics, since_s, now_s, arena, &n);
-    for (size_t i = 0; i < n; i++)
-        send_state(t, &due[i]);
-}
-
 void kap_rule_topics_tick(struct kap_rule_topics *t, int64_t now_ns)
 {
     t->now_ns = now_ns;
     if (now_ns >= t->next_ns)
         t->next_ns = kap_topics_tick(t->topics, now_ns);
-    send_later(t);
+    while (now_ns >= t->review_ns) {
+        t->review_ns = INT64_MAX;
+        t->depth++; /* reviews may publish events */
+        const int64_t wait_ns = kap_topics_run(t->topics, true);
+        t->depth--;
+        t->review_ns = KAP_MIN(t->review_ns, wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns);
+    }
 }

@@ -1,7 +1,6 @@
 /* A replay: a private run of a task, fed from a recording or from answers to queries. */
 #include "tasks/offline/replay/internal.h"
 
-#include "alerts/silences/inhibit.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -24,7 +23,6 @@ struct run {
     struct kap_job *job;
     struct kap_services services; /* the real ones but for a few; ctx is this */
     const struct kap_services *real;
-    struct kap_inhibitors *inhibitors; /* its own: a replay keeps no live alert quiet */
     struct kap_rig *rig;
     bool recording_time, real_clock, started;
     int64_t zero_ns;      /* when it began */
@@ -49,6 +47,15 @@ static void alert_collect(void *ctx, struct kap_event *ev)
     const struct run *r = ctx;
     ev->replayed = true;
     r->real->alert_collect(r->real->ctx, ev);
+}
+
+/* Only alerts of the same replay count. */
+static bool alert_is_inhibited(void *ctx, const struct kap_event *ev)
+{
+    const struct run *r = ctx;
+    struct kap_event replayed = kap_event_borrow(ev);
+    replayed.replayed = true;
+    return r->real->alert_is_inhibited && r->real->alert_is_inhibited(r->real->ctx, &replayed);
 }
 
 static enum kap_status alert_open(void *ctx, struct kap_str topic, const struct kap_graph_node *node,
@@ -155,7 +162,7 @@ static size_t alert_globals(void *ctx, const struct kap_graph_node *node, bool *
 
 /* One by one: a service that is not named here would get the wrong context. A new member of struct kap_services
  * must be thought about here, and then counted. */
-_Static_assert(sizeof(struct kap_services) == 34 * sizeof(void *), "name the new service in set_services()");
+_Static_assert(sizeof(struct kap_services) == 36 * sizeof(void *), "name the new service in set_services()");
 static void set_services(struct run *r)
 {
     const struct kap_services *real = r->real;
@@ -167,11 +174,11 @@ static void set_services(struct run *r)
         .server_id = real->server_id,
         .cluster_id = real->cluster_id,
         .scope = r->job->replay.id,
-        .inhibitors = r->inhibitors,
         .hurries = !r->real_clock,
         .publish_on_request = true,
         .alert_restore = alert_restore,
         .alert_collect = alert_collect,
+        .alert_is_inhibited = alert_is_inhibited,
         .alert_globals = alert_globals,
         .alert_open = alert_open,
         .alert_close = alert_close,
@@ -431,13 +438,11 @@ enum kap_status kap_job_replay(struct kap_job *job, struct kap_buf *stats, struc
     r->recording_time = job->replay.recording_time;
     r->real_clock = job->replay.real_clock;
     r->zero_ns = kap_clock_wall(job->owner->opt.clock);
-    r->inhibitors = kap_inhibitors_new();
     set_services(r);
     find_queries(r);
     const enum kap_status st = play_to_end(r, stats, err);
     show_rig(r, NULL);
     kap_rig_free(r->rig);
-    kap_inhibitors_free(r->inhibitors);
     kap_free((void *)r->queries);
     job->rest = r;
     return st;

@@ -2,7 +2,7 @@
 #include "tasks/offline/test/internal.h"
 
 #include "alerts/state/event.h"
-#include "alerts/silences/inhibit.h"
+#include "alerts/state/topics.h"
 #include "base/gotime.h"
 #include "base/duration.h"
 #include "base/json.h"
@@ -15,6 +15,7 @@
 struct run {
     const struct kap_trial_case *c;
     struct kap_graph *graph;
+    struct kap_topics *topics; /* for inhibition */
     struct kap_trial_outputs *out;
     struct kap_services services;
     struct kap_rig *rig;
@@ -183,11 +184,23 @@ static size_t all_have_handlers(void *ctx, const struct kap_graph_node *node, bo
     return 1;
 }
 
+/* The output has the levels that the node has seen, so the table gets a copy of the event. */
+static bool is_held(struct run *r, struct kap_event *ev)
+{
+    struct kap_event *copy = kap_event_derive(ev, ev->topic);
+    struct kap_decision decision = { 0 };
+    kap_topics_apply(r->topics, copy, 0, &decision);
+    const bool is_inhibited = decision.is_held;
+    kap_decision_done(&decision);
+    kap_event_unref(copy);
+    return is_inhibited;
+}
+
 /* An event of that topic, and then, for a node with .topic(), the same one on it. */
 static void on_alert(void *ctx, struct kap_event *ev)
 {
     struct run *r = ctx;
-    if (ev->quiet)
+    if (is_held(r, ev) || ev->quiet)
         return;
     struct kap_buf *b = text_of(r, KAP_TRIAL_ALERTS, KAP_STR(""));
     if (ev->origin) {
@@ -333,13 +346,12 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
 
 /* --- the whole --- */
 
-static void set_services(struct run *r, struct kap_inhibitors *inhibitors)
+static void set_services(struct run *r)
 {
     r->services = kap_services_none;
     r->services.ctx = r;
     r->services.hostname = KAP_STR("localhost");
     r->services.server_id = r->services.cluster_id = KAP_STR("00000000-0000-4000-8000-000000000000");
-    r->services.inhibitors = inhibitors;
     r->services.alert_collect = on_alert;
     r->services.alert_globals = all_have_handlers;
     r->services.publish = on_publish;
@@ -366,17 +378,16 @@ static enum kap_status play(struct run *r, struct kap_error *err)
 enum kap_status kap_trial_run(const struct kap_trial_case *c, struct kap_graph *graph, struct kap_trial_outputs *ret,
                               struct kap_error *err)
 {
-    struct kap_inhibitors *inhibitors = kap_inhibitors_new();
-    struct run r = { .c = c, .graph = graph, .out = ret };
+    struct run r = { .c = c, .graph = graph, .out = ret, .topics = kap_topics_new(&(struct kap_topics_options){ 0 }) };
     *ret = (struct kap_trial_outputs){ .arena = kap_arena_new() };
     for (size_t i = 0; i < c->nexpect; i++)
         (void)output_of(ret, c->expect[i].kind, c->expect[i].key);
-    set_services(&r, inhibitors);
+    set_services(&r);
     const int handle = kap_log_subscribe(on_log, &r);
     const enum kap_status st = play(&r, err);
     kap_rig_free(r.rig);
     kap_log_unsubscribe(handle);
-    kap_inhibitors_free(inhibitors);
+    kap_topics_free(r.topics);
     kap_free(r.fields);
     return st;
 }

@@ -25,25 +25,26 @@ static int rack_of(int h)
 
 /* --- alerts of a deadman node: their places are known from elsewhere --- */
 
-static struct kap_board_alert alert_of(const char *rule, const char *host, int64_t begun_s, const struct kap_tags *tags)
+static struct kap_listed_alert alert_of(const char *rule, const char *host, int64_t begun_s,
+                                        const struct kap_tags *tags)
 {
-    return (struct kap_board_alert){ .task = kap_str(rule),
-                                     .node = KAP_STR("alert2"),
-                                     .id = kap_str(host),
-                                     .level = KAP_LEVEL_CRITICAL,
-                                     .worst = KAP_LEVEL_CRITICAL,
-                                     .open_ns = (NOON_S + begun_s) * KAP_S,
-                                     .time_ns = (NOON_S + begun_s) * KAP_S,
-                                     .tags = tags,
-                                     .topics = { kap_sym_c("t") },
-                                     .ntopics = 1 };
+    return (struct kap_listed_alert){ .task = kap_str(rule),
+                                      .node = KAP_STR("alert2"),
+                                      .id = kap_str(host),
+                                      .level = KAP_LEVEL_CRITICAL,
+                                      .worst = KAP_LEVEL_CRITICAL,
+                                      .open_ns = (NOON_S + begun_s) * KAP_S,
+                                      .time_ns = (NOON_S + begun_s) * KAP_S,
+                                      .tags = tags,
+                                      .topics = { kap_sym_c("t") },
+                                      .ntopics = 1 };
 }
 
 static bool note(struct kap_incidents *x, const char *rule, const char *host, int64_t begun_s, int64_t ended_s)
 {
     const struct kap_tag tag = { kap_sym_c("host"), kap_str(host) };
     const struct kap_tags *tags = kap_tags_new(&tag, 1);
-    struct kap_board_alert a = alert_of(rule, host, begun_s, tags);
+    struct kap_listed_alert a = alert_of(rule, host, begun_s, tags);
     if (ended_s) {
         a.level = KAP_LEVEL_OK;
         a.time_ns = (NOON_S + ended_s) * KAP_S;
@@ -395,7 +396,7 @@ static const struct kap_incident *incident_of(struct kap_incidents *x, int i)
 {
     char host[8];
     name_host(alerts[i].host, host);
-    const struct kap_board_alert a = alert_of(rules[alerts[i].rule], host, alerts[i].s, kap_tags_empty);
+    const struct kap_listed_alert a = alert_of(rules[alerts[i].rule], host, alerts[i].s, kap_tags_empty);
     return kap_incidents_of(x, &a);
 }
 

@@ -3,7 +3,7 @@
 #include "bytes.h"
 #include "sample.h"
 
-#include "alerts/state/board.h"
+#include "alerts/state/list.h"
 #include "alerts/state/filter.h"
 
 #include <pthread.h>
@@ -22,7 +22,7 @@ struct calls {
     const struct kap_sym *topic; /* of the latest */
 };
 
-static void changed(void *ctx, const struct kap_board_alert *a, bool silenced, bool stored)
+static void changed(void *ctx, const struct kap_listed_alert *a, bool silenced, bool stored)
 {
     struct calls *h = ctx;
     h->topic = a->topics[0];
@@ -59,7 +59,7 @@ static void raise_event(struct kap_board *b, struct sample s)
     kap_event_unref(ev);
 }
 
-static void count(void *ctx, const struct kap_board_alert *a)
+static void count(void *ctx, const struct kap_listed_alert *a)
 {
     ++*(size_t *)ctx;
 }
@@ -83,7 +83,7 @@ TEST(stores_start_and_worst_level)
     raise_event(b, (struct sample){ "t", "x", KAP_LEVEL_CRITICAL, KAP_LEVEL_WARNING, 30 });
     raise_event(b, (struct sample){ "t", "x", KAP_LEVEL_WARNING, KAP_LEVEL_WARNING, 40 });
     kap_board_lock(b);
-    const struct kap_board_alert *a = kap_board_find(b, KAP_STR("t"), KAP_STR("x"));
+    const struct kap_listed_alert *a = kap_board_find(b, KAP_STR("t"), KAP_STR("x"));
     assert_non_null(a);
     assert_int_equal(a->open_ns, now_ns);
     assert_int_equal(a->level_ns, now_ns + 30 * KAP_S);
@@ -110,7 +110,7 @@ TEST(topics_share_an_alert)
     assert_int_equal(size_of(b), 1);
     STR_EQ(kap_sym_str(h.topic), "cpu");
     kap_board_lock(b);
-    const struct kap_board_alert *a = kap_board_find(b, KAP_STR("main:t:alert2"), KAP_STR("x"));
+    const struct kap_listed_alert *a = kap_board_find(b, KAP_STR("main:t:alert2"), KAP_STR("x"));
     assert_ptr_equal(a, kap_board_find(b, KAP_STR("cpu"), KAP_STR("x")));
     assert_int_equal(a->ntopics, 2);
     STR_EQ(kap_sym_str(a->topics[0]), "cpu"); /* the named topic */
@@ -133,7 +133,7 @@ TEST(ended_alerts_are_kept_for_an_hour_with_acknowledgement)
     raise_event(b, (struct sample){ "t", "taken", KAP_LEVEL_WARNING, KAP_LEVEL_OK, 60 });
     assert_int_equal(size_of(b), 1);
     kap_board_lock(b);
-    const struct kap_board_alert *a = kap_board_find(b, KAP_STR("t"), KAP_STR("taken"));
+    const struct kap_listed_alert *a = kap_board_find(b, KAP_STR("t"), KAP_STR("taken"));
     assert_int_equal(a->ended_ns, now_ns + 60 * KAP_S);
     STR_EQ(a->by, "ann");
     STR_EQ(a->note, "a note");
@@ -161,18 +161,18 @@ TEST(lists_notifications_of_the_level)
                      *crit = sample_event("t", "x", KAP_LEVEL_CRITICAL);
     crit->time_ns++;
     kap_board_event(b, warn, KAP_LEVEL_OK, false, false);
-    kap_board_told(b, warn, KAP_STR("chat"), KAP_TOLD_RETRYING);
-    kap_board_told(b, warn, KAP_STR("chat"), KAP_TOLD_SENT);
-    kap_board_told(b, warn, KAP_STR("chat"), KAP_TOLD_GIVEN_UP); /* repeats a delivered notification */
+    kap_board_told(b, warn, KAP_STR("chat"), KAP_RESULT_RETRYING);
+    kap_board_told(b, warn, KAP_STR("chat"), KAP_RESULT_SENT);
+    kap_board_told(b, warn, KAP_STR("chat"), KAP_RESULT_REFUSED); /* repeats a delivered notification */
     kap_board_lock(b);
-    const struct kap_board_alert *a = kap_board_find(b, KAP_STR("t"), KAP_STR("x"));
-    assert_int_equal(a->ntold, 1);
-    assert_int_equal(a->told[0].result, KAP_TOLD_SENT);
+    const struct kap_listed_alert *a = kap_board_find(b, KAP_STR("t"), KAP_STR("x"));
+    assert_int_equal(a->nresults, 1);
+    assert_int_equal(a->results[0].result, KAP_RESULT_SENT);
     kap_board_unlock(b);
     kap_board_event(b, crit, KAP_LEVEL_WARNING, false, false);
-    kap_board_told(b, warn, KAP_STR("late"), KAP_TOLD_SENT);
+    kap_board_told(b, warn, KAP_STR("late"), KAP_RESULT_SENT);
     kap_board_lock(b);
-    assert_int_equal(kap_board_find(b, KAP_STR("t"), KAP_STR("x"))->ntold, 0);
+    assert_int_equal(kap_board_find(b, KAP_STR("t"), KAP_STR("x"))->nresults, 0);
     kap_board_unlock(b);
     kap_event_unref(warn);
     kap_event_unref(crit);
@@ -190,12 +190,12 @@ TEST(the_start_loads_times_of_levels)
     ev->previous = KAP_LEVEL_CRITICAL; /* a repeat */
     kap_board_event(b, ev, KAP_LEVEL_OK, false, true);
     kap_event_unref(ev);
-    struct kap_board_alert change = { .topics = { kap_sym_c("t") },
-                                      .id = KAP_STR("other"),
-                                      .level = KAP_LEVEL_CRITICAL,
-                                      .previous = KAP_LEVEL_WARNING,
-                                      .time_ns = now_ns - 10 * KAP_S,
-                                      .open_ns = now_ns - 100 * KAP_S };
+    struct kap_listed_alert change = { .topics = { kap_sym_c("t") },
+                                       .id = KAP_STR("other"),
+                                       .level = KAP_LEVEL_CRITICAL,
+                                       .previous = KAP_LEVEL_WARNING,
+                                       .time_ns = now_ns - 10 * KAP_S,
+                                       .open_ns = now_ns - 100 * KAP_S };
     kap_board_lock(b);
     assert_int_equal(kap_board_find(b, KAP_STR("t"), KAP_STR("x"))->level_ns, now_ns - 100 * KAP_S);
     assert_int_equal(kap_board_recall(b, &change), 1);
@@ -226,7 +226,7 @@ TEST(events_count_in_the_order_of_their_topic)
         kap_board_event_of_others(b, late);
         kap_event_unref(late);
         kap_board_lock(b);
-        const struct kap_board_alert *a = kap_board_find(b, KAP_STR("published"), KAP_STR("x"));
+        const struct kap_listed_alert *a = kap_board_find(b, KAP_STR("published"), KAP_STR("x"));
         assert_int_equal(a->level, levels[i]);
         assert_int_equal(a->ended_ns, levels[i] == KAP_LEVEL_OK ? a->open_ns : 0);
         kap_board_unlock(b);
@@ -276,7 +276,7 @@ struct settling {
     sem_t called;
 };
 
-static void count_change(void *ctx, const struct kap_board_alert *a, bool silenced, bool stored)
+static void count_change(void *ctx, const struct kap_listed_alert *a, bool silenced, bool stored)
 {
     ((struct settling *)ctx)->changes++;
 }
@@ -310,7 +310,7 @@ TEST(notes_that_a_reader_applies_are_settled_by_the_thread)
 
 /* --- alerts are packed after their end --- */
 
-static void describe(void *ctx, const struct kap_board_alert *a)
+static void describe(void *ctx, const struct kap_listed_alert *a)
 {
     struct kap_buf *b = ctx;
     kap_buf_addf(b, "%.*s|%.*s|%.*s|%.*s|%.*s|", KAP_STR_ARG(a->task), KAP_STR_ARG(a->node), KAP_STR_ARG(a->id),
@@ -332,9 +332,9 @@ static void describe(void *ctx, const struct kap_board_alert *a)
     }
     for (size_t i = 0; i < a->ntopics; i++)
         kap_buf_addf(b, "|%s", a->topics[i]->s);
-    for (size_t i = 0; i < a->ntold; i++)
-        kap_buf_addf(b, "|%s %s %d %lld %d", a->told[i].topic->s, a->told[i].handler->s, (int)a->told[i].result,
-                     (long long)a->told[i].time_ns, a->told[i].by_others);
+    for (size_t i = 0; i < a->nresults; i++)
+        kap_buf_addf(b, "|%s %s %d %lld %d", a->results[i].topic->s, a->results[i].handler->s,
+                     (int)a->results[i].result, (long long)a->results[i].time_ns, a->results[i].by_others);
     kap_buf_addc(b, '\n');
 }
 
@@ -359,7 +359,7 @@ static void raise_and_end(struct kap_board *b, const char *id)
     ev->duration_ns = 50 * KAP_S;
     ev->previous = KAP_LEVEL_CRITICAL;
     kap_board_event(b, ev, KAP_LEVEL_CRITICAL, false, false);
-    kap_board_told(b, ev, KAP_STR("chat"), KAP_TOLD_SENT);
+    kap_board_told(b, ev, KAP_STR("chat"), KAP_RESULT_SENT);
     kap_event_unref(ev);
 }
 
@@ -377,14 +377,14 @@ TEST(packed_alerts_are_unchanged)
     assert_string_equal(before.p, after.p);
 
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_OK);
-    kap_board_told(b, ev, KAP_STR("late"), KAP_TOLD_SENT);
+    kap_board_told(b, ev, KAP_STR("late"), KAP_RESULT_SENT);
     kap_event_unref(ev);
     kap_board_lock(b);
-    assert_int_equal(kap_board_find(b, KAP_STR("t"), KAP_STR("x"))->ntold, 2);
+    assert_int_equal(kap_board_find(b, KAP_STR("t"), KAP_STR("x"))->nresults, 2);
     kap_board_unlock(b);
     raise_event(b, (struct sample){ "t", "taken", KAP_LEVEL_OK, KAP_LEVEL_INFO, 120 }); /* again */
     kap_board_lock(b);
-    const struct kap_board_alert *a = kap_board_find(b, KAP_STR("t"), KAP_STR("taken"));
+    const struct kap_listed_alert *a = kap_board_find(b, KAP_STR("t"), KAP_STR("taken"));
     assert_int_equal(a->ended_ns, 0);
     assert_int_equal(a->worst, KAP_LEVEL_INFO);
     assert_int_equal(a->by.n, 0);
@@ -431,12 +431,12 @@ static bool fits(const char *text)
     const struct kap_tag tags[] = { { kap_sym_c("host"), KAP_STR("DB-07") },
                                     { kap_sym_c("path"), KAP_STR("/var/log") },
                                     { kap_sym_c("topic"), KAP_STR("orders") } };
-    struct kap_board_alert a = { .task = KAP_STR("disk_filling"),
-                                 .id = KAP_STR("db-07:/var"),
-                                 .message = KAP_STR("96 % used"),
-                                 .level = KAP_LEVEL_CRITICAL,
-                                 .topics = { kap_sym_c("disk") },
-                                 .ntopics = 1 };
+    struct kap_listed_alert a = { .task = KAP_STR("disk_filling"),
+                                  .id = KAP_STR("db-07:/var"),
+                                  .message = KAP_STR("96 % used"),
+                                  .level = KAP_LEVEL_CRITICAL,
+                                  .topics = { kap_sym_c("disk") },
+                                  .ntopics = 1 };
     struct kap_alert_filter *f;
     struct kap_error err;
     a.tags = kap_tags_new(tags, KAP_COUNT(tags));

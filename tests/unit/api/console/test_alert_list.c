@@ -1,7 +1,7 @@
 /* The list of alerts: order, folding, acknowledgements, silences. */
 #include "test.h"
 
-#include "alerts/state/board.h"
+#include "alerts/state/list.h"
 #include "alerts/state/topics.h"
 #include "api/console/alert_list.h"
 #include "base/duration.h"
@@ -23,7 +23,7 @@ static struct kap_definitions *definitions;
 static struct kap_silences *registry;
 static struct kap_api api;
 
-static void note_change(void *ctx, const struct kap_board_alert *a, bool silenced, bool stored)
+static void note_change(void *ctx, const struct kap_listed_alert *a, bool silenced, bool stored)
 {
     (void)kap_incidents_note(api.incidents, a);
 }

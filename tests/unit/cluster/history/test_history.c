@@ -23,7 +23,7 @@ struct sample {
     char id[32], message[64];
     struct kap_field fields[2];
     const struct kap_tags *tags;
-    struct kap_board_alert alert;
+    struct kap_listed_alert alert;
 };
 
 static void make(struct sample *s, int i)
@@ -33,24 +33,24 @@ static void make(struct sample *s, int i)
     s->tags = kap_tags_new(&(struct kap_tag){ kap_sym_c("host"), kap_str(s->id) }, 1);
     s->fields[0] = (struct kap_field){ kap_sym_c("value"), kap_value_f(i * 0.5) };
     s->fields[1] = (struct kap_field){ kap_sym_c("text"), kap_value_s(kap_str(s->message)) };
-    s->alert = (struct kap_board_alert){ .task = KAP_STR("cpu"),
-                                         .node = KAP_STR("alert2"),
-                                         .id = kap_str(s->id),
-                                         .level = (enum kap_level)(i % 4),
-                                         .previous = (enum kap_level)((i + 1) % 4),
-                                         .worst = KAP_LEVEL_CRITICAL,
-                                         .time_ns = NOW - KAP_HOUR + i * KAP_S,
-                                         .open_ns = NOW - 2 * KAP_HOUR,
-                                         .tags = s->tags,
-                                         .name = KAP_STR("cpu_load"),
-                                         .message = kap_str(s->message),
-                                         .fields = s->fields,
-                                         .nfields = 2,
-                                         .topics = { kap_sym_c("main:cpu:alert2") },
-                                         .ntopics = 1,
-                                         .by = i % 7 ? KAP_STR("") : KAP_STR("ann"),
-                                         .note = i % 7 ? KAP_STR("") : KAP_STR("looks at it"),
-                                         .by_ns = i % 7 ? 0 : NOW - i };
+    s->alert = (struct kap_listed_alert){ .task = KAP_STR("cpu"),
+                                          .node = KAP_STR("alert2"),
+                                          .id = kap_str(s->id),
+                                          .level = (enum kap_level)(i % 4),
+                                          .previous = (enum kap_level)((i + 1) % 4),
+                                          .worst = KAP_LEVEL_CRITICAL,
+                                          .time_ns = NOW - KAP_HOUR + i * KAP_S,
+                                          .open_ns = NOW - 2 * KAP_HOUR,
+                                          .tags = s->tags,
+                                          .name = KAP_STR("cpu_load"),
+                                          .message = kap_str(s->message),
+                                          .fields = s->fields,
+                                          .nfields = 2,
+                                          .topics = { kap_sym_c("main:cpu:alert2") },
+                                          .ntopics = 1,
+                                          .by = i % 7 ? KAP_STR("") : KAP_STR("ann"),
+                                          .note = i % 7 ? KAP_STR("") : KAP_STR("looks at it"),
+                                          .by_ns = i % 7 ? 0 : NOW - i };
 }
 
 static struct kap_api_delivery delivery(const struct sample *s, int i)
@@ -86,7 +86,7 @@ static bool see_change(void *ctx, const struct kap_api_change *c)
     struct seen *seen = ctx;
     struct sample s;
     make(&s, seen->next);
-    const struct kap_board_alert *a = &c->alert, *want = &s.alert;
+    const struct kap_listed_alert *a = &c->alert, *want = &s.alert;
     assert_int_equal(c->at_ns, NOW + seen->next * KAP_MS);
     assert_int_equal(c->silenced, seen->next % 3 == 0);
     same(a->task, want->task);
@@ -190,7 +190,7 @@ static void old_change(struct kap_journal *j, uint8_t version, int i)
     struct kap_snap w = kap_snap_writer(&out, version);
     struct sample s;
     make(&s, i);
-    const struct kap_board_alert *a = &s.alert;
+    const struct kap_listed_alert *a = &s.alert;
     kap_snap_byte(&w, 1);
     const struct kap_str names[] = { kap_sym_str(a->topics[0]), a->id, a->task, a->node };
     for (size_t k = 0; k < KAP_COUNT(names); k++)

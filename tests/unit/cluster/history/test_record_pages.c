@@ -65,17 +65,17 @@ static void raise_event(const struct member *members, int event, unsigned presen
 {
     static char message[5000]; /* so that there are several pages */
     memset(message, 'm', sizeof message);
-    const struct kap_board_alert alert = { .topics = { kap_sym(KAP_STR("t")) },
-                                           .ntopics = 1,
-                                           .id = KAP_STR("a"),
-                                           .task = KAP_STR("task"),
-                                           .node = KAP_STR("alert2"),
-                                           .name = KAP_STR("m"),
-                                           .message = kap_strn(message, sizeof message),
-                                           .by = KAP_STR(""),
-                                           .note = KAP_STR(""),
-                                           .level = KAP_LEVEL_CRITICAL,
-                                           .time_ns = event };
+    const struct kap_listed_alert alert = { .topics = { kap_sym(KAP_STR("t")) },
+                                            .ntopics = 1,
+                                            .id = KAP_STR("a"),
+                                            .task = KAP_STR("task"),
+                                            .node = KAP_STR("alert2"),
+                                            .name = KAP_STR("m"),
+                                            .message = kap_strn(message, sizeof message),
+                                            .by = KAP_STR(""),
+                                            .note = KAP_STR(""),
+                                            .level = KAP_LEVEL_CRITICAL,
+                                            .time_ns = event };
     const struct kap_api_delivery d = { .topic = KAP_STR("t"),
                                         .event = alert.id,
                                         .handler = KAP_STR("h"),

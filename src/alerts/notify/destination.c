@@ -1,0 +1,194 @@
+#include "alerts/notify/destination.h"
+
+#include "alerts/notify/event_template.h"
+#include "base/mem.h"
+
+#include <strings.h>
+
+/* Options that say who gets a notification, in all kinds of handlers. The first ones are keys of services with incidents,
+ * and count with their value for the event. The others count as they are written, because a template in a URL or in a
+ * name may contain the level or the message. */
+static const char *const addresses[] = {
+    "routing-key", "service-key",  "app-key",     "url",   "endpoint", "address",    "path",
+    "workspace",   "channel",      "channel-url", "room",  "chat-id",  "token",      "user-key",
+    "to",          "to-templates", "to-field",    "topic", "cluster",  "teams-list", "recipients-list",
+};
+enum { KEYS = 3 };
+
+static bool is_among(const struct kap_prop *p, size_t n)
+{
+    for (size_t i = 0; i < n && p->option; i++)
+        if (strcmp(p->option, addresses[i]) == 0)
+            return true;
+    return false;
+}
+
+static const void *member_of(const void *options, const struct kap_prop *p)
+{
+    return (const char *)options + p->offset;
+}
+
+static uint64_t add_hash(uint64_t hash, struct kap_str s)
+{
+    return hash * UINT64_C(0x9e3779b97f4a7c15) + kap_str_hash(s);
+}
+
+/* `keys`: the same options with their templates rendered. */
+static uint64_t address_of(const struct kap_handler_type *type, const void *options, const void *keys)
+{
+    uint64_t hash = kap_str_hash(kap_str(type->kind));
+    for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END; p++) {
+        if (!is_among(p, KAP_COUNT(addresses)))
+            continue;
+        const void *member = member_of(is_among(p, KEYS) ? keys : options, p);
+        const struct kap_strings *list = p->kind == KAP_PROP_STRINGS || p->kind == KAP_PROP_STRINGS_ADD ? member : NULL;
+        if (p->kind == KAP_PROP_STRING)
+            hash = add_hash(hash, *(const struct kap_str *)member);
+        for (size_t i = 0; list && i < list->n; i++)
+            hash = add_hash(hash, list->v[i]);
+    }
+    return hash;
+}
+
+static json_t *text_json(struct kap_str s)
+{
+    return json_stringn(s.n ? s.p : "", s.n);
+}
+
+static json_t *list_json(const struct kap_strings *list)
+{
+    json_t *ret = json_array();
+    for (size_t i = 0; i < list->n; i++)
+        json_array_append_new(ret, text_json(list->v[i]));
+    return ret;
+}
+
+/* NULL: the option is not set, or has no member of its own. */
+static json_t *value_json(const struct kap_prop *p, const void *member)
+{
+    switch (p->kind) {
+    case KAP_PROP_STRING:
+        return ((const struct kap_str *)member)->n ? text_json(*(const struct kap_str *)member) : NULL;
+    case KAP_PROP_STRINGS:
+    case KAP_PROP_STRINGS_ADD: return ((const struct kap_strings *)member)->n ? list_json(member) : NULL;
+    case KAP_PROP_BOOL:
+    case KAP_PROP_FLAG: return json_boolean(*(const bool *)member);
+    case KAP_PROP_INT:
+    case KAP_PROP_DURATION: return *(const int64_t *)member ? json_integer(*(const int64_t *)member) : NULL;
+    default: return NULL;
+    }
+}
+
+/* The options of a handler in a script, as a definition has them. */
+static json_t *options_json(const struct kap_handler *h)
+{
+    json_t *ret = json_object();
+    for (const struct kap_prop *p = h->type->props; p && p->kind != KAP_PROP_END; p++) {
+        json_t *value = p->option ? value_json(p, member_of(h->options, p)) : NULL;
+        if (value)
+            json_object_set_new(ret, p->option, value);
+    }
+    return ret;
+}
+
+/* Takes the options. The caller frees the result with free(). */
+static char *definition_text(const char *kind, json_t *options)
+{
+    json_t *both = json_pack("{s:s, s:o}", "kind", kind, "options", options);
+    char *text = json_dumps(both, JSON_COMPACT | JSON_SORT_KEYS);
+    json_decref(both);
+    return text;
+}
+
+void kap_destination_set(struct kap_handler *h, const json_t *given)
+{
+    char *text = definition_text(h->type->kind, json_is_object(given) ? json_deep_copy(given) : options_json(h));
+    const bool is_pinned = kap_is_contact(h->id) || h->rules.deliver == KAP_DELIVER_INCIDENT;
+    h->destination.address = address_of(h->type, h->options, h->options);
+    h->destination.options = is_pinned && text && !h->type->internal && !h->type->escalates ? kap_sym_c(text) : NULL;
+    h->version = (uint32_t)kap_str_hash(kap_str(text ? text : ""));
+    free(text);
+}
+
+/* A rendered key is stored among options that are rendered again. It may come from a tag, and has to stay text. */
+static json_t *literal_json(struct kap_str s)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    for (size_t i = 0; i < s.n; i++) {
+        const bool opens = s.p[i] == '{' && i + 1 < s.n && s.p[i + 1] == '{';
+        kap_buf_add(&text, opens ? KAP_STR("{{\"{{\"}}") : kap_strn(s.p + i, 1));
+        i += opens;
+    }
+    return text_json(kap_buf_str(&text));
+}
+
+static void replace_option(json_t *options, const char *name, json_t *value)
+{
+    const char *key;
+    json_t *v;
+    void *next;
+    json_object_foreach_safe(options, next, key, v)
+    {
+        if (strcasecmp(key, name) == 0)
+            json_object_del(options, key);
+    }
+    json_object_set_new(options, name, value);
+}
+
+static json_t *definition_of(const struct kap_sym *options)
+{
+    return json_loadb(options->s, options->n, JSON_ALLOW_NUL, NULL);
+}
+
+static const struct kap_sym *with_keys(const struct kap_handler *h, const void *rendered)
+{
+    json_t *definition = definition_of(h->destination.options);
+    json_t *options = json_incref(json_object_get(definition, "options"));
+    json_decref(definition);
+    for (const struct kap_prop *p = h->type->props; p->kind != KAP_PROP_END; p++)
+        if (p->kind == KAP_PROP_STRING && is_among(p, KEYS))
+            replace_option(options, p->option, literal_json(*(const struct kap_str *)member_of(rendered, p)));
+    char *text = definition_text(h->type->kind, options);
+    const struct kap_sym *ret = text ? kap_sym_c(text) : h->destination.options;
+    free(text);
+    return ret;
+}
+
+struct kap_destination kap_destination_of(const struct kap_handler *h, const struct kap_event *ev,
+                                          const struct kap_handler_env *env)
+{
+    if (!h->varies || !h->destination.options)
+        return h->destination;
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    const void *rendered;
+    struct kap_error err;
+    if (kap_options_render(h->type, h->options, ev, env, arena, &rendered, &err) != KAP_OK)
+        return h->destination; /* the delivery fails in the same way, and reports it */
+    const uint64_t address = address_of(h->type, h->options, rendered);
+    return address == h->destination.address ? h->destination
+                                             : (struct kap_destination){ address, with_keys(h, rendered) };
+}
+
+const char *kap_destination_kind(const struct kap_sym *options, struct kap_arena *arena)
+{
+    json_t *definition = definition_of(options);
+    const char *kind = json_string_value(json_object_get(definition, "kind"));
+    kind = kap_arena_printf(arena, "%s", kind ? kind : "");
+    json_decref(definition);
+    return kind;
+}
+
+enum kap_status kap_destination_open(const struct kap_sym *options, const struct kap_handler_type *type,
+                                     struct kap_str id, const struct kap_handler_env *env, struct kap_handler **ret,
+                                     struct kap_error *err)
+{
+    KAP_AUTO_FREE char *name = kap_strndup(id.p, id.n);
+    json_t *definition = definition_of(options);
+    char none[] = "";
+    const struct kap_handler_spec spec = {
+        .topic = none, .id = name, .kind = none, .match = none, .options = json_object_get(definition, "options")
+    };
+    const enum kap_status status = kap_handler_new(type, &spec, env, ret, err);
+    json_decref(definition);
+    return status;
+}

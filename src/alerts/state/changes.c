@@ -1,0 +1,142 @@
+#include "alerts/state/changes.h"
+
+#include "base/clock.h"
+#include "base/duration.h"
+#include "base/lock.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+#include <stdatomic.h>
+
+#define GATHER_NS (50 * KAP_MS) /* the pause of the thread after its work, so that it reports many changes at a time */
+enum {
+    GATHERED = 512, /* with so many changes the pause ends */
+    KEPT = 2048,    /* the largest array that is reused */
+    /* Each change holds an event. So many are reported by the thread that adds them; at the start there may be a million. */
+    STORED_MAX = 4096,
+    CHANGES_MAX = 65536,
+};
+
+struct queue {
+    struct kap_alert_change *v;
+    size_t n, cap;
+};
+
+struct kap_alert_changes {
+    struct kap_alert_changes_options opts;
+    _Atomic bool is_woken; /* settled() has to be called */
+    kap_mutex lock;        /* the loop waits for it: held only to add a change or to take all */
+    pthread_cond_t some;
+    struct queue inbox;
+    bool ends;
+    kap_mutex report_lock; /* keeps the order; guards `taken` */
+    struct queue taken;    /* its memory is the next inbox */
+    pthread_t thread;
+    bool has_thread;
+};
+
+void kap_alert_changes_wake(struct kap_alert_changes *q)
+{
+    if (atomic_load_explicit(&q->is_woken, memory_order_relaxed) || atomic_exchange(&q->is_woken, true))
+        return;
+    kap_lock(&q->lock);
+    pthread_cond_signal(&q->some);
+    kap_unlock(&q->lock);
+}
+
+void kap_alert_changes_flush(struct kap_alert_changes *q)
+{
+    kap_lock(&q->report_lock);
+    kap_lock(&q->lock);
+    const struct queue all = q->inbox;
+    q->inbox = q->taken;
+    kap_unlock(&q->lock);
+    for (size_t i = 0; i < all.n; i++) {
+        if (i + 1 < all.n && all.v[i + 1].ev)
+            kap_event_expect(all.v[i + 1].ev);
+        q->opts.changed(q->opts.ctx, &all.v[i]);
+        kap_event_unref(all.v[i].ev);
+        kap_free(all.v[i].texts);
+    }
+    q->taken = (struct queue){ all.v, 0, all.cap };
+    if (all.cap > KEPT) { /* it has grown in a burst */
+        kap_free(all.v);
+        q->taken = (struct queue){ 0 };
+    }
+    kap_unlock(&q->report_lock);
+}
+
+void kap_alert_changes_add(struct kap_alert_changes *q, const struct kap_alert_change *c)
+{
+    kap_lock(&q->lock);
+    KAP_GROW(q->inbox.v, q->inbox.cap, q->inbox.n + 1);
+    q->inbox.v[q->inbox.n++] = *c;
+    const size_t n = q->inbox.n;
+    if (!atomic_exchange(&q->is_woken, true) || n == GATHERED)
+        pthread_cond_signal(&q->some);
+    kap_unlock(&q->lock);
+    if (n >= (size_t)(c->is_stored ? STORED_MAX : CHANGES_MAX))
+        kap_alert_changes_flush(q);
+}
+
+/* With the lock held. Signals for the first change are left for after the pause. */
+static void pause_after_work(struct kap_alert_changes *q)
+{
+    const int64_t until_ns = kap_clock_mono(&kap_clock_system) + GATHER_NS;
+    for (int64_t left_ns = GATHER_NS; left_ns > 0 && !q->ends && q->inbox.n < GATHERED;
+         left_ns = until_ns - kap_clock_mono(&kap_clock_system))
+        (void)kap_cond_wait_for(&q->some, &q->lock, left_ns);
+}
+
+static void *work(void *arg)
+{
+    struct kap_alert_changes *q = arg;
+    int64_t again_ms = 0;
+    kap_lock(&q->lock);
+    while (!q->ends) {
+        if (!q->is_woken && again_ms == 0) {
+            kap_cond_wait(&q->some, &q->lock);
+            continue;
+        }
+        if (!q->is_woken)
+            (void)kap_cond_wait_for(&q->some, &q->lock, again_ms * KAP_MS);
+        q->is_woken = false;
+        kap_unlock(&q->lock);
+        kap_alert_changes_flush(q);
+        again_ms = q->opts.settled ? q->opts.settled(q->opts.ctx) : 0;
+        kap_lock(&q->lock);
+        pause_after_work(q);
+    }
+    kap_unlock(&q->lock);
+    return NULL;
+}
+
+struct kap_alert_changes *kap_alert_changes_new(const struct kap_alert_changes_options *opts)
+{
+    struct kap_alert_changes *q = KAP_NEW(struct kap_alert_changes);
+    q->opts = *opts;
+    kap_mutex_init(&q->lock, "state/changes");
+    kap_mutex_init(&q->report_lock, "state/changes:report");
+    pthread_cond_init(&q->some, NULL);
+    q->has_thread = kap_thread_start(&q->thread, "alert history", work, q) == 0; /* else readers report the changes */
+    return q;
+}
+
+void kap_alert_changes_free(struct kap_alert_changes *q)
+{
+    if (!q)
+        return;
+    kap_lock(&q->lock);
+    q->ends = true;
+    pthread_cond_signal(&q->some);
+    kap_unlock(&q->lock);
+    if (q->has_thread)
+        kap_thread_join(q->thread);
+    kap_alert_changes_flush(q);
+    kap_free(q->inbox.v);
+    kap_free(q->taken.v);
+    kap_mutex_destroy(&q->lock);
+    kap_mutex_destroy(&q->report_lock);
+    pthread_cond_destroy(&q->some);
+    kap_free(q);
+}

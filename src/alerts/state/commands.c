@@ -1,0 +1,396 @@
+/* Commands: what nodes, users and other programs ask of the leader. A command is its kind, followed by the texts and numbers of
+ * its function below. One that cannot be read, or whose row has changed since, does nothing. */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/state/encoding.h"
+#include "base/mem.h"
+
+enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST };
+
+static void add_group(enum command kind, const struct kap_alert_of *who, struct kap_buf *out)
+{
+    const struct kap_str texts[] = { who->anonymous, who->named, who->group, who->id };
+    add_number(out, kind);
+    add_sym(out, who->rule);
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        add_text(out, texts[i]);
+}
+
+static struct kap_alert_of get_group(struct kap_reader *r)
+{
+    struct kap_alert_of who = { .rule = get_sym(r) };
+    struct kap_str *const texts[] = { &who.anonymous, &who.named, &who.group, &who.id };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        *texts[i] = kap_get_bytes(r, "group");
+    if (!who.rule)
+        kap_reader_fail(r, "rule");
+    const struct kap_alert_rule rule = kap_rule_read(who.rule ? who.rule : kap_sym_empty);
+    who.task = rule.task;
+    who.run = rule.run;
+    return who;
+}
+
+static struct kap_occurrence *get_row(struct kap_topics *ts, struct kap_reader *r)
+{
+    const struct kap_str topic = kap_get_bytes(r, "topic");
+    return kap_row_find(ts, topic, kap_get_bytes(r, "event"));
+}
+
+struct rows {
+    struct kap_occurrence **v;
+    size_t n, cap;
+};
+
+/* The open rows of a group. They are collected first, as each may be changed. */
+static struct rows rows_of(struct kap_topics *ts, uint64_t key)
+{
+    struct rows rows = { 0 };
+    struct kap_occurrence *o;
+    for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
+        size_t i = 0;
+        while (i < rows.n && rows.v[i] != o)
+            i++;
+        if (i < rows.n || o->is_published)
+            continue;
+        KAP_GROW(rows.v, rows.cap, rows.n + 1);
+        rows.v[rows.n++] = o;
+    }
+    return rows;
+}
+
+struct ending {                 /* of some sources of a row */
+    uint64_t key;               /* 0: all */
+    const struct kap_sym *rule; /* NULL: any */
+    int64_t last_ns;            /* no source whose event is later */
+    const char *reason;
+};
+
+static const char *reason_of(void *ctx, const struct kap_source *s)
+{
+    const struct ending *e = ctx;
+    return (!e->key || s->key == e->key) && (!e->rule || s->rule == e->rule) && s->time_ns <= e->last_ns ? e->reason
+                                                                                                         : NULL;
+}
+
+/* --- a changed task --- */
+
+void kap_command_continue(const struct kap_alert_of *who, struct kap_buf *out)
+{
+    add_group(CONTINUE, who, out);
+}
+
+static bool is_of_run(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_str run)
+{
+    struct kap_str its;
+    return st && kap_event_packed_run(kap_state_event(ts, t, st), &its) && kap_str_eq(its, run);
+}
+
+/* Gives the alert to another topic of its node. If the node has raised an event there already, only the receipts and the
+ * steps are added. */
+static void copy_row(struct kap_topics *ts, const struct kap_occurrence *from, struct kap_str topic,
+                     const struct kap_alert_of *who, bool moves, struct kap_effects *effects)
+{
+    KAP_AUTO_BUF struct kap_buf cells = { 0 };
+    kap_occurrence_encode(from, &cells);
+    struct kap_occurrence *copy = kap_occurrence_decode(kap_buf_str(&cells));
+    struct kap_topic *t = kap_topics_for_event(ts, topic);
+    struct kap_state *st = kap_state_find(t, who->id);
+    if (!moves) {
+        copy->nreceipts = copy->nescalations = 0;
+        copy->is_assumed = !ts->opts.persist; /* then the states of anonymous topics go with each run */
+        copy->assumed = copy->level;
+    }
+    if (st && (is_of_run(ts, t, st, who->run) || (st->occurrence && st->occurrence->level != KAP_LEVEL_OK))) {
+        kap_occurrence_merge(kap_row_occurrence(ts, t, st, who->rule), copy, copy);
+        kap_occurrence_free(copy);
+    } else {
+        struct kap_event *ev = kap_row_event(from, kap_state_event(ts, from->topic, from->state));
+        ev->topic = kap_sym_str(t->name);
+        ev->node = kap_rule_read(who->rule).node;
+        st = kap_table_put(ts, t, ev, copy, from->state->sent);
+        kap_event_unref(ev);
+    }
+    struct kap_source *s = kap_source_find(st->occurrence, who->rule, kap_source_key(who->task, who->group));
+    if (s)
+        kap_source_set_rule(ts, st->occurrence, s, who->rule);
+    st->occurrence->former_topic = moves && from->former_topic ? from->former_topic : from->topic->name;
+    kap_effects_changed(ts, effects, st->occurrence);
+    kap_row_wake(ts, st->occurrence, 0);
+}
+
+static void move_row(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_alert_of *who,
+                     struct kap_effects *effects)
+{
+    copy_row(ts, o, who->anonymous.n ? who->anonymous : who->named, who, true, effects);
+    kap_effects_add(effects, KAP_EFFECT_CHANGED, kap_row_name_of(o))->time_ns = o->state->time_ns;
+    kap_state_drop(ts, o->topic, o->state);
+}
+
+/* `name` empty: any node. A naming that is not known fits each. */
+static bool has_node(const struct kap_task_rules *t, struct kap_str name, uint64_t naming)
+{
+    for (size_t i = 0; i < t->nnodes; i++)
+        if ((name.n == 0 || kap_str_eq(kap_sym_str(t->nodes[i].name), name)) &&
+            (naming == 0 || t->nodes[i].hashes.naming == naming))
+            return true;
+    return false;
+}
+
+/* Whether a row in the anonymous topic of a former node is that of this node, which has another number or no handlers now. */
+static bool is_renumbered(const struct kap_alert_rule *was, const struct kap_alert_rule *is,
+                          const struct kap_task_rules *t)
+{
+    if (was->hashes.naming && was->hashes.naming != is->hashes.naming)
+        return false;
+    return kap_str_eq(was->node, is->node) || !t || !has_node(t, was->node, was->hashes.naming);
+}
+
+static void continue_row(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_alert_of *who,
+                         const struct kap_task_rules *t, struct kap_effects *effects)
+{
+    struct kap_source *s = kap_source_find(o, who->rule, kap_source_key(who->task, who->group));
+    if (!s || s->rule == who->rule)
+        return;
+    const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(who->rule);
+    const struct kap_row_name row = kap_row_name_of(o);
+    const bool has_id = kap_str_eq(row.id, who->id);
+    int64_t was_ns, is_ns;
+    if (kap_str_to_i64(was.run, &was_ns) && kap_str_to_i64(is.run, &is_ns) && was_ns > is_ns)
+        return; /* the replica runs an earlier definition */
+    if (has_id && (kap_str_eq(row.topic, who->anonymous) || kap_str_eq(row.topic, who->named))) {
+        kap_source_set_rule(ts, o, s, who->rule);
+        kap_effects_changed(ts, effects, o);
+        kap_row_wake(ts, o, 0);
+        if (who->named.n && was.hashes.naming && !kap_str_eq(was.topic, who->named))
+            copy_row(ts, o, who->named, who, false, effects);
+        return;
+    }
+    if (kap_str_eq(was.run, is.run))
+        return;
+    const bool is_ours = has_id && kap_topic_is_anonymous(row.topic) && is_renumbered(&was, &is, t);
+    if (is_ours && (who->anonymous.n || who->named.n))
+        move_row(ts, o, who, effects);
+    else if (is_ours || (t && was.hashes.naming && !has_node(t, KAP_STR(""), was.hashes.naming)))
+        kap_sources_end(ts, o, effects, reason_of,
+                        &(struct ending){ s->key, s->rule, INT64_MAX, "its rule was changed" });
+}
+
+/* The script has got its first handlers. */
+static void add_anonymous_row(struct kap_topics *ts, const struct kap_alert_of *who, struct kap_effects *effects)
+{
+    const struct kap_occurrence *named = who->anonymous.n ? kap_row_find(ts, who->named, who->id) : NULL;
+    if (!named || !kap_source_find(named, who->rule, kap_source_key(who->task, who->group)))
+        return;
+    const struct kap_topic *t = kap_topics_find(ts, who->anonymous);
+    const struct kap_state *st = t ? kap_state_find(t, who->id) : NULL;
+    if (!st || (!(st->occurrence && st->occurrence->level) && !is_of_run(ts, t, st, who->run)))
+        copy_row(ts, named, who->anonymous, who, false, effects);
+}
+
+static void continue_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_alert_of who = get_group(r);
+    int64_t run_ns;
+    if (r->bad || !kap_str_to_i64(who.run, &run_ns))
+        return;
+    kap_unlock(&ts->lock);
+    kap_tasks_refresh(ts, who.task, true);
+    kap_lock(&ts->lock);
+    const struct kap_task_rules *t = kap_task_rules_of(ts, who.task);
+    const struct rows rows = rows_of(ts, kap_source_key(who.task, who.group));
+    for (size_t i = 0; i < rows.n; i++)
+        continue_row(ts, rows.v[i], &who, t && t->has_nodes && t->facts.run_ns == run_ns ? t : NULL, effects);
+    kap_free((void *)rows.v);
+    add_anonymous_row(ts, &who, effects);
+}
+
+/* --- ends --- */
+
+void kap_command_end_group(const struct kap_alert_of *who, int64_t last_ns, struct kap_buf *out)
+{
+    add_group(END_GROUP, who, out);
+    add_time(out, last_ns);
+}
+
+static void end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_alert_of who = get_group(r);
+    struct ending e = { kap_source_key(who.task, who.group), NULL, (int64_t)get_word(r), "its group was deleted" };
+    const struct rows rows = r->bad ? (struct rows){ 0 } : rows_of(ts, e.key);
+    for (size_t i = 0; i < rows.n; i++) {
+        const struct kap_source *s = kap_source_find(rows.v[i], who.rule, e.key);
+        const struct kap_str topic = kap_sym_str(rows.v[i]->topic->name);
+        e.rule = s ? s->rule : NULL;
+        if (s && (kap_str_eq(topic, who.anonymous) || kap_str_eq(topic, who.named)))
+            kap_sources_end(ts, rows.v[i], effects, reason_of, &e);
+    }
+    kap_free((void *)rows.v);
+}
+
+void kap_command_end(struct kap_row_name row, int64_t seen_ns, struct kap_str by, struct kap_buf *out)
+{
+    add_number(out, END);
+    add_text(out, row.topic);
+    add_text(out, row.id);
+    add_time(out, seen_ns);
+    add_text(out, by);
+}
+
+/* Topics that the alert is published to get the end by their publish handler. */
+static void end_alert(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct kap_occurrence *other, *o = get_row(ts, r);
+    const int64_t seen_ns = get_wall_time(r);
+    const struct kap_str by = kap_get_bytes(r, "user");
+    KAP_AUTO_FREE char *reason = kap_asprintf("ended by %.*s", KAP_STR_ARG(by.n ? by : KAP_STR("a user")));
+    struct rows rows[2] = { { 0 }, { 0 } }; /* those of the node itself, and published ones */
+    for (size_t at = 0; o && !r->bad && (other = kap_row_next_of_alert(ts, o, &at));) {
+        struct rows *to = &rows[other->is_published];
+        if (other->level == KAP_LEVEL_OK || other->marks.began_ns > seen_ns)
+            continue;
+        KAP_GROW(to->v, to->cap, to->n + 1);
+        to->v[to->n++] = other;
+    }
+    const struct rows *ended = &rows[rows[0].n == 0];
+    for (size_t i = 0; i < ended->n; i++)
+        kap_sources_end(ts, ended->v[i], effects, reason_of,
+                        &(struct ending){ .last_ns = INT64_MAX, .reason = reason });
+    kap_free((void *)rows[0].v);
+    kap_free((void *)rows[1].v);
+}
+
+/* --- the next step --- */
+
+void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation *from, struct kap_buf *out)
+{
+    add_number(out, ESCALATE);
+    add_sym(out, from->topic);
+    add_text(out, id);
+    add_sym(out, from->schedule);
+    add_number(out, from->round);
+    add_number(out, from->step);
+}
+
+static void escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct kap_occurrence *o = get_row(ts, r);
+    const struct kap_str schedule = kap_get_bytes(r, "schedule");
+    const uint64_t round = kap_get_u64(r, "round"), step = kap_get_u64(r, "step");
+    struct kap_escalation *e = o && !r->bad ? kap_escalation_find(o, schedule) : NULL;
+    if (e && e->round == round && e->step == step && kap_escalation_advance(ts, o, e, kap_clock_wall(ts->opts.clock)))
+        kap_effects_changed(ts, effects, o);
+}
+
+/* --- posted alerts ---
+ * Several servers may post the same alert, each with its own start. It is open while one of these firings is. */
+
+void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t ends_ns, struct kap_buf *out)
+{
+    add_number(out, POST);
+    add_time(out, starts_ns);
+    add_time(out, ends_ns);
+    kap_event_encode(ev, out);
+}
+
+struct post {
+    struct kap_event *ev;
+    int64_t starts_ns, ends_ns;
+};
+
+static struct kap_source *firing_of(const struct kap_occurrence *o, int64_t starts_ns)
+{
+    for (size_t i = 0; i < o->nsources; i++)
+        if (o->sources[i].expires_ns && o->sources[i].time_ns == starts_ns)
+            return &o->sources[i];
+    return NULL;
+}
+
+/* `first`: the firing that the event of this post has just opened. */
+static void repeat_firing(struct kap_topics *ts, struct kap_occurrence *o, const struct post *p,
+                          struct kap_source *first, struct kap_effects *effects)
+{
+    struct kap_source *s = first ? first : firing_of(o, p->starts_ns);
+    if (!s && o->nsources == KAP_SOURCES_MAX)
+        kap_source_drop(ts, o, o->sources);
+    *(s ? s : kap_source_add(o)) = (struct kap_source){
+        .rule = o->rule, .key = 1, .time_ns = p->starts_ns, .expires_ns = KAP_MAX(p->ends_ns, 1), .level = o->level
+    };
+    if (!first && p->ev->time_ns > o->state->time_ns) { /* lists show its newest texts */
+        p->ev->previous = o->level;
+        (void)kap_state_set(ts, o->topic, p->ev, o->state->sent, kap_clock_mono(ts->opts.clock));
+    }
+    kap_effects_changed(ts, effects, o);
+    kap_row_wake(ts, o, p->ends_ns);
+}
+
+/* An end applies to the firing with its start. If there is none, its sender does not keep starts, and it applies to all that
+ * began before it. True: the row ends. */
+static bool end_firing(struct kap_topics *ts, struct kap_occurrence *o, const struct post *p,
+                       struct kap_effects *effects)
+{
+    const struct kap_source *own = firing_of(o, p->starts_ns);
+    size_t ending = 0, open = 0;
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < o->nsources; i++) {
+            struct kap_source *s = &o->sources[i];
+            const bool ends = s->level != KAP_LEVEL_OK && (own ? s == own : s->time_ns <= p->ends_ns);
+            ending += ends && pass == 0;
+            open += s->level != KAP_LEVEL_OK && pass == 0;
+            s->level = ends && pass == 1 ? KAP_LEVEL_OK : s->level;
+        }
+        if (ending == 0 || ending == open)
+            return ending > 0;
+    }
+    kap_effects_changed(ts, effects, o);
+    return false;
+}
+
+static void raise_posted(struct kap_topics *ts, const struct post *p, enum kap_level previous,
+                         struct kap_effects *effects)
+{
+    struct kap_event *ev = kap_event_derive(p->ev, p->ev->topic);
+    ev->previous = previous;
+    ev->tells_changes = true;
+    kap_effects_add(effects, KAP_EFFECT_RAISE, (struct kap_row_name){ ev->topic, ev->id })->ev = ev;
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, effects);
+    kap_lock(&ts->lock);
+}
+
+static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct post p = { .starts_ns = (int64_t)get_word(r) };
+    p.ends_ns = (int64_t)get_word(r);
+    if (r->bad || kap_event_decode(r->in, &p.ev, NULL) != KAP_OK)
+        return;
+    struct kap_occurrence *o = kap_row_find(ts, p.ev->topic, p.ev->id);
+    const bool is_open = o && o->level != KAP_LEVEL_OK, fires = p.ev->level != KAP_LEVEL_OK;
+    if (fires && is_open) {
+        repeat_firing(ts, o, &p, NULL, effects);
+    } else if (fires) {
+        raise_posted(ts, &p, KAP_LEVEL_OK, effects);
+        o = kap_row_find(ts, p.ev->topic, p.ev->id);
+        if (o && o->nsources && o->sources[0].expires_ns)
+            repeat_firing(ts, o, &p, &o->sources[0], effects);
+    } else if (is_open && end_firing(ts, o, &p, effects)) {
+        if (__builtin_sub_overflow(p.ev->time_ns, o->open_ns, &p.ev->duration_ns) || p.ev->duration_ns < 0)
+            p.ev->duration_ns = 0;
+        raise_posted(ts, &p, o->level, effects);
+    }
+    kap_event_unref(p.ev);
+}
+
+void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
+{
+    static void (*const functions[])(struct kap_topics * ts, struct kap_reader * r, struct kap_effects * effects) = {
+        [CONTINUE] = continue_group, [END_GROUP] = end_group, [END] = end_alert, [ESCALATE] = escalate, [POST] = post,
+    };
+    struct kap_effects effects = { 0 };
+    struct kap_reader r = { .in = command };
+    const uint64_t kind = kap_get_u64(&r, "command");
+    kap_lock(&ts->lock);
+    if (kind < KAP_COUNT(functions) && functions[kind])
+        functions[kind](ts, &r, &effects);
+    kap_unlock(&ts->lock);
+    kap_effects_run(ts, &effects);
+}

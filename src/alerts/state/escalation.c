@@ -1,0 +1,458 @@
+/* What people are owed. An open row has an escalation for each schedule that a handler of its topic sends it to. A *round*
+ * begins when such a handler first matches, when the level exceeds that of the round, when a hold ends, and when `repeat` has
+ * passed. It takes one step at a time: after the distance between two steps, or at once if the step has reached nobody.
+ *
+ * A contact is due if it was not sent the present level since its turn came. Ends are sent by owed.c. */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/notify/destination.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+#define FAILS_NS (20 * KAP_S)   /* a contact has failed when all attempts have failed for so long.. */
+#define FAILED_NS (60 * KAP_S)  /* ..and the latest one is not older than this */
+#define INCIDENT_NS KAP_S       /* by then the incident of a new alert is known */
+#define COVERING_NS (5 * KAP_S) /* by then the acknowledgement of an incident is copied */
+
+/* --- steps and failures, which this member keeps for itself --- */
+
+void kap_escalation_forget_steps(struct kap_topics *ts)
+{
+    struct kap_str name;
+    for (size_t i = 0; kap_map_next(ts->table.steps, &i, &name, NULL);)
+        kap_steps_free(kap_map_del(ts->table.steps, name));
+}
+
+const struct kap_steps *kap_escalation_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns)
+{
+    const struct kap_schedules *all = &ts->schedules;
+    if (!all->steps)
+        return NULL;
+    const uint64_t revision = all->revision(all->ctx);
+    if (revision != ts->table.steps_revision)
+        kap_escalation_forget_steps(ts);
+    ts->table.steps_revision = revision;
+    struct kap_steps *steps = kap_map_get(ts->table.steps, schedule);
+    if (steps && wall_ns < steps->until_ns)
+        return steps;
+    kap_steps_free(kap_map_del(ts->table.steps, schedule));
+    steps = all->steps(all->ctx, schedule, wall_ns);
+    if (steps)
+        (void)kap_map_put(ts->table.steps, schedule, steps);
+    return steps;
+}
+
+struct failure {
+    int64_t first_ns, latest_ns;
+};
+
+/* A service that is down is tried with one alert at a time, so the failure counts for all alerts of the topic. */
+void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r)
+{
+    struct failure *f = t->failures ? kap_map_get(t->failures, r->handler) : NULL;
+    if (r->result != KAP_RESULT_RETRYING) {
+        if (f && r->result != KAP_RESULT_NONE)
+            kap_free(kap_map_del(t->failures, r->handler));
+        return;
+    }
+    if (!t->failures)
+        t->failures = kap_map_new();
+    if (!f)
+        (void)kap_map_put(t->failures, r->handler, f = KAP_NEW(struct failure));
+    if (r->wall_ns - f->latest_ns > FAILED_NS) {
+        f->first_ns = r->wall_ns;
+        kap_topic_changed(ts, t);
+    }
+    f->latest_ns = r->wall_ns;
+}
+
+static bool has_failed(struct kap_review *v, const struct kap_alert_receipt *r)
+{
+    const struct kap_map *failures = v->o->topic->failures;
+    const struct failure *f = failures ? kap_map_get(failures, kap_sym_str(r->handler)) : NULL;
+    if (!f || !kap_alert_receipt_is_pending(r))
+        return r->result == KAP_RESULT_REFUSED;
+    if (v->now_ns - f->first_ns < FAILS_NS)
+        kap_review_again(v, f->first_ns + FAILS_NS);
+    return v->now_ns - f->first_ns >= FAILS_NS &&
+           (f->latest_ns >= r->queued_ns || v->now_ns - f->latest_ns <= FAILED_NS);
+}
+
+/* --- contacts --- */
+
+static bool applies(struct kap_review *v, struct kap_handler *h)
+{
+    return !h->disabled && kap_owed_is_on(v, h) && kap_owed_matches(v, h, v->o->previous);
+}
+
+static bool is_due(const struct kap_review *v, const struct kap_alert_receipt *r, const struct kap_handler *h,
+                   int64_t since_ns)
+{
+    if (r->queued_ns < since_ns)
+        return true;
+    if (r->result == KAP_RESULT_REFUSED)
+        return !kap_owed_is_refused(r, h);
+    return !r->is_open || r->is_unsure || r->level != v->o->level ||
+           (h->rules.repeat_ns && v->now_ns - r->queued_ns >= h->rules.repeat_ns);
+}
+
+/* False: the contact has failed, or does not apply. */
+static bool notify_contact(struct kap_review *v, struct kap_handler *h, int64_t since_ns)
+{
+    if (!applies(v, h))
+        return false;
+    struct kap_alert_receipt *r = kap_owed_receipt(v, h);
+    if (is_due(v, r, h, since_ns))
+        kap_owed_send(v, r, h, r->level == v->o->level ? KAP_LEVEL_OK : r->level);
+    if (h->rules.repeat_ns && r->is_open)
+        kap_review_again(v, r->queued_ns + h->rules.repeat_ns);
+    return !has_failed(v, r);
+}
+
+/* A contact follows after its `after`, or at once when the one before has failed. False: all have failed. */
+static bool notify_person(struct kap_review *v, const struct kap_step_person *p, int64_t start_ns, int64_t since_ns)
+{
+    bool reaches = false, follows = false;
+    for (size_t i = 0; i < p->n; i++) {
+        const int64_t at_ns = start_ns + (follows ? 0 : p->contacts[i].after_ns);
+        if (at_ns > v->now_ns) {
+            kap_review_again(v, at_ns);
+            return true;
+        }
+        follows = !notify_contact(v, p->contacts[i].handler, since_ns);
+        reaches |= !follows;
+    }
+    return reaches;
+}
+
+/* Those who were notified get the changes of the level, also when it is no longer their turn. */
+static void update_contacts(struct kap_review *v)
+{
+    for (size_t i = 0; i < v->o->nreceipts; i++) {
+        struct kap_alert_receipt *r = &v->o->receipts[i];
+        const bool differs = (r->is_open && r->level != v->o->level) || r->is_unsure;
+        struct kap_handler *h = differs && kap_is_contact(kap_sym_str(r->handler))
+                                    ? kap_topics_contact(v->ts, kap_sym_str(r->handler))
+                                    : NULL;
+        if (h && h->destination.address == r->destination.address && !kap_owed_is_refused(r, h) && applies(v, h))
+            kap_owed_send(v, r, h, r->level == v->o->level ? KAP_LEVEL_OK : r->level);
+        kap_handler_unref(h);
+    }
+}
+
+/* --- steps --- */
+
+static int64_t start_of(const struct kap_escalation *e, const struct kap_steps *steps, size_t step)
+{
+    return e->round_ns + (step ? e->steps_ms[step] * KAP_MS : steps->v[0].after_ns);
+}
+
+/* A person whom several steps name is notified once in a round, unless a step is there to do that. The person who begins a
+ * shift gets the alert anew; the next one after that person does not. */
+static bool notify_step(struct kap_review *v, const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
+{
+    const struct kap_step_people *step = &steps->v[i];
+    int64_t start_ns = start_of(e, steps, i), since_ns = step->repeats ? start_ns : e->round_ns;
+    if (step->are == KAP_PEOPLE_NEXT && e->shift_ns > start_ns)
+        return true;
+    if (step->are == KAP_PEOPLE_ON_CALL) {
+        start_ns = KAP_MAX(start_ns, e->shift_ns);
+        since_ns = KAP_MAX(since_ns, e->shift_ns);
+    }
+    bool reaches = false;
+    for (size_t k = 0; k < step->n; k++)
+        reaches |= notify_person(v, &step->v[k], start_ns, since_ns);
+    return reaches;
+}
+
+static void take_step(struct kap_escalation *e, int64_t wall_ns)
+{
+    e->step++;
+    e->steps_ms[e->step] = (uint32_t)KAP_MIN(KAP_MAX(wall_ns - e->round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
+}
+
+static void take_steps(struct kap_review *v, struct kap_escalation *e, const struct kap_steps *steps)
+{
+    bool reaches = false, any_reaches = false;
+    for (size_t i = 0; i <= e->step; i++)
+        any_reaches |= reaches = notify_step(v, e, steps, i);
+    while ((size_t)e->step + 1 < steps->n) {
+        const int64_t due_ns = start_of(e, steps, e->step) + steps->v[e->step + 1].after_ns -
+                               steps->v[e->step].after_ns;
+        if (reaches && due_ns > v->now_ns) {
+            kap_review_again(v, due_ns);
+            break;
+        }
+        take_step(e, v->now_ns);
+        any_reaches |= reaches = notify_step(v, e, steps, e->step);
+    }
+    e->reached_nobody = !any_reaches;
+}
+
+bool kap_escalation_advance(struct kap_topics *ts, struct kap_occurrence *o, struct kap_escalation *e, int64_t wall_ns)
+{
+    const struct kap_steps *steps = kap_escalation_steps(ts, kap_sym_str(e->schedule), wall_ns);
+    if (!steps || e->is_paused || (size_t)e->step + 1 >= steps->n)
+        return false;
+    take_step(e, wall_ns);
+    kap_row_wake(ts, o, 0);
+    return true;
+}
+
+/* --- acknowledgements and incidents --- */
+
+struct acknowledgement {
+    struct kap_arena *arena;
+    struct kap_str by, note;
+    int64_t created_ns, expires_ns;
+    struct kap_silence_alert of; /* without its strings */
+};
+
+static void copy_acknowledgement(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    struct acknowledgement *ret = ctx;
+    *ret = (struct acknowledgement){ ret->arena,
+                                     kap_arena_str(ret->arena, s->author),
+                                     kap_arena_str(ret->arena, s->comment),
+                                     s->created_ns,
+                                     s->expires_ns,
+                                     *a };
+}
+
+/* A new shift is sent an acknowledged alert, and so is a person to whom it is handed over. No steps follow. */
+static void review_acknowledged(struct kap_review *v, struct kap_escalation *e, const struct kap_steps *steps)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct acknowledgement a = { .arena = arena };
+    for (size_t i = 0; i <= e->step && e->shift_ns >= e->acknowledged_ns; i++)
+        for (size_t k = 0; k < steps->v[i].n && steps->v[i].are == KAP_PEOPLE_ON_CALL; k++)
+            for (size_t c = 0; c < steps->v[i].v[k].n; c++) {
+                struct kap_handler *h = steps->v[i].v[k].contacts[c].handler;
+                const struct kap_alert_receipt *r = kap_alert_receipt_find(v->o, h->name, h->destination.address);
+                if (r && r->queued_ns >= e->shift_ns ? r->result != KAP_RESULT_REFUSED
+                                                     : notify_contact(v, h, e->shift_ns))
+                    break;
+            }
+    if (!kap_owed_acknowledgement(v->ts, v->o, v->now_ns, copy_acknowledgement, &a) || !a.of.notifies ||
+        a.created_ns == e->handed_ns)
+        return;
+    e->handed_ns = a.created_ns;
+    struct kap_steps *person = v->ts->schedules.person(v->ts->schedules.ctx, a.by);
+    for (size_t c = 0; person->v[0].n && c < person->v[0].v[0].n; c++)
+        if (notify_contact(v, person->v[0].v[0].contacts[c].handler, v->now_ns))
+            break;
+    kap_steps_free(person);
+}
+
+bool kap_escalation_asks_for_elders(const struct kap_occurrence *o, int64_t wall_ns)
+{
+    for (size_t i = 0; i < o->nescalations; i++) {
+        const struct kap_escalation *e = &o->escalations[i];
+        if (e->round == 1 && !e->is_paused && !e->covered_ns && wall_ns - e->round_ns >= INCIDENT_NS)
+            return true;
+    }
+    return false;
+}
+
+static bool cover(struct kap_review *v, struct kap_escalation *e, const struct kap_occurrence *elder)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct acknowledgement a = { .arena = arena };
+    if (!kap_owed_acknowledgement(v->ts, elder, v->now_ns, copy_acknowledgement, &a) || !a.of.covers_incident ||
+        a.of.level < v->o->level || v->o->marks.began_ns < a.of.seen_ns)
+        return false;
+    struct kap_effect *to = kap_effects_add(v->effects, KAP_EFFECT_COVER, kap_row_name_of(v->o));
+    to->by = kap_arena_str(v->effects->arena, a.by);
+    to->note = kap_arena_str(v->effects->arena, a.note);
+    to->time_ns = a.expires_ns;
+    e->covered_ns = v->now_ns;
+    return true;
+}
+
+static void join(struct kap_review *v, struct kap_escalation *e, const struct kap_occurrence *elder)
+{
+    const struct kap_escalation *theirs = kap_escalation_find(elder, kap_sym_str(e->schedule));
+    if (!theirs || theirs->is_paused || elder->level < v->o->level || theirs->round_ns >= e->round_ns ||
+        theirs->step < e->step)
+        return;
+    e->round_ns = theirs->round_ns;
+    e->step = theirs->step;
+    memcpy(e->steps_ms, theirs->steps_ms, sizeof e->steps_ms);
+}
+
+/* The person on call is notified of each alert at once. An alert that joins an incident then follows the steps or the
+ * acknowledgement of that. */
+static void follow_incident(struct kap_review *v, struct kap_escalation *e)
+{
+    if (e->round != 1 || e->covered_ns)
+        return;
+    if (v->now_ns - e->round_ns < INCIDENT_NS && v->ts->opts.driver.elders)
+        kap_review_again(v, e->round_ns + INCIDENT_NS);
+    for (size_t i = 0; i < v->nelders; i++) {
+        const struct kap_occurrence *other, *elder = kap_row_find(v->ts, v->elders[i].topic, v->elders[i].id);
+        if (!elder || elder->level == KAP_LEVEL_OK)
+            continue;
+        if (cover(v, e, elder))
+            return;
+        for (size_t at = 0; (other = kap_row_next_of_alert(v->ts, elder, &at));)
+            if (other != v->o)
+                join(v, e, other);
+    }
+}
+
+/* --- rounds --- */
+
+struct sending { /* what the handlers of the topic with one schedule say */
+    bool matches, is_on, ignores_silences;
+    int64_t repeat_ns;
+};
+
+static void begin_round(struct kap_review *v, struct kap_escalation *e)
+{
+    e->round++;
+    e->round_ns = v->now_ns;
+    e->step = 0;
+    e->level = v->o->level;
+    e->is_paused = false;
+}
+
+static int64_t next_round_ns(const struct kap_escalation *e, const struct kap_steps *steps, const struct sending *s)
+{
+    const int64_t repeat_ns = s->repeat_ns ? s->repeat_ns : steps->repeat_ns;
+    return repeat_ns && (size_t)e->step + 1 == steps->n ? start_of(e, steps, e->step) + repeat_ns : INT64_MAX;
+}
+
+static void note_shift(struct kap_review *v, struct kap_escalation *e, const struct kap_steps *steps)
+{
+    if (e->shift != steps->shift && (e->round || e->acknowledged_ns))
+        e->shift_ns = v->now_ns;
+    e->shift = steps->shift;
+    e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
+    kap_review_again(v, steps->until_ns);
+}
+
+/* True: people are notified now. */
+static bool escalate(struct kap_review *v, struct kap_escalation *e, const struct sending *s)
+{
+    const unsigned holds = kap_review_holds(v) & (s->ignores_silences ? ~(unsigned)KAP_HELD_SILENCE : ~0U);
+    const struct kap_steps *steps = kap_escalation_steps(v->ts, kap_sym_str(e->schedule), v->now_ns);
+    const bool is_wanted = s->matches && !kap_rule_is_stopped(v->ts, v->o->rule);
+    if (steps)
+        note_shift(v, e, steps);
+    e->acknowledged_ns = !(holds & KAP_HELD_ACKNOWLEDGED) ? 0 : e->acknowledged_ns ? e->acknowledged_ns : v->now_ns;
+    e->is_paused |= holds || !s->is_on;
+    e->reached_nobody = !steps && is_wanted && !holds && s->is_on;
+    if (steps && is_wanted && s->is_on && holds == KAP_HELD_ACKNOWLEDGED)
+        review_acknowledged(v, e, steps);
+    if (!steps || !is_wanted || holds || !s->is_on)
+        return false;
+    if (e->is_paused || v->o->level > e->level || next_round_ns(e, steps, s) <= v->now_ns)
+        begin_round(v, e);
+    follow_incident(v, e);
+    if (e->covered_ns && v->now_ns - e->covered_ns < COVERING_NS && e->round == 1) {
+        kap_review_again(v, e->covered_ns + COVERING_NS);
+        return false;
+    }
+    e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
+    take_steps(v, e, steps);
+    kap_review_again(v, next_round_ns(e, steps, s));
+    return true;
+}
+
+static struct kap_str schedule_of(const struct kap_handler *h)
+{
+    return h->type->escalates && !h->disabled ? *(const struct kap_str *)h->options : KAP_STR("");
+}
+
+/* False: an earlier handler than the one at `first` has this schedule. */
+static bool read_handlers(struct kap_review *v, size_t first, struct kap_str schedule, struct sending *ret)
+{
+    struct kap_handler *h;
+    *ret = (struct sending){ 0 };
+    for (size_t i = 0; (h = kap_topic_handler_at(v->o->topic, i)); i++) {
+        if (!kap_str_eq(schedule_of(h), schedule))
+            continue;
+        if (i < first)
+            return false;
+        const bool is_on = kap_owed_is_on(v, h), matches = kap_owed_matches(v, h, v->o->previous);
+        if ((matches && is_on) || !ret->matches)
+            *ret = (struct sending){ matches, is_on || !matches, h->rules.ignores_silences, h->rules.repeat_ns };
+    }
+    return true;
+}
+
+static bool has_handler(const struct kap_topic *t, const struct kap_sym *schedule)
+{
+    const struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(t, i)); i++)
+        if (kap_str_eq(schedule_of(h), kap_sym_str(schedule)))
+            return true;
+    return false;
+}
+
+void kap_escalation_review(struct kap_review *v)
+{
+    struct kap_occurrence *o = v->o;
+    const struct kap_handler *h;
+    bool notifies = false;
+    if (o->level == KAP_LEVEL_OK || !v->ts->schedules.steps)
+        return;
+    for (size_t i = 0; i < o->nescalations; i++) /* it continues if the handler comes back */
+        o->escalations[i].reached_nobody &= has_handler(o->topic, o->escalations[i].schedule);
+    for (size_t i = 0; (h = kap_topic_handler_at(o->topic, i)); i++) {
+        const struct kap_str schedule = schedule_of(h);
+        struct sending s;
+        if (schedule.n == 0 || kap_review_latest(v)->no_external || !read_handlers(v, i, schedule, &s))
+            continue;
+        struct kap_escalation *e = kap_escalation_find(o, schedule);
+        if (!e && s.matches)
+            e = kap_escalation_add(o, kap_sym(schedule));
+        notifies |= e && escalate(v, e, &s);
+    }
+    if (notifies)
+        update_contacts(v);
+}
+
+/* --- rows of release 0.2.0 --- */
+
+/* When the first contact of the step was notified that no earlier step names; 0: none was. */
+static int64_t converted_start(struct kap_review *v, const struct kap_step_people *step)
+{
+    int64_t start_ns = 0;
+    for (size_t k = 0; k < step->n; k++)
+        for (size_t c = 0; c < step->v[k].n; c++) {
+            const struct kap_handler *h = step->v[k].contacts[c].handler;
+            const struct kap_alert_receipt *r = kap_alert_receipt_find(v->o, h->name, 0) ? kap_owed_receipt(v, h)
+                                                                                         : NULL;
+            if (r && (!start_ns || r->queued_ns < start_ns))
+                start_ns = r->queued_ns;
+        }
+    return start_ns;
+}
+
+/* That release has stored what each contact was sent. The escalation continues at the last step that this shows. */
+void kap_escalation_convert(struct kap_review *v)
+{
+    const struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(v->o->topic, i)) && v->o->level != KAP_LEVEL_OK; i++) {
+        const struct kap_str schedule = schedule_of(h);
+        const struct kap_steps *steps = schedule.n ? kap_escalation_steps(v->ts, schedule, v->now_ns) : NULL;
+        struct kap_escalation e = { .round = 1, .level = v->o->level, .round_ns = INT64_MAX };
+        int64_t starts_ns[KAP_SCHEDULE_STEPS] = { 0 };
+        for (size_t k = 0; steps && k < steps->n; k++) {
+            starts_ns[k] = converted_start(v, &steps->v[k]);
+            e.round_ns = starts_ns[k] ? KAP_MIN(e.round_ns, starts_ns[k]) : e.round_ns;
+            e.step = starts_ns[k] ? (uint8_t)k : e.step;
+        }
+        struct kap_escalation *to = e.round_ns < INT64_MAX && !kap_escalation_find(v->o, schedule)
+                                        ? kap_escalation_add(v->o, kap_sym(schedule))
+                                        : NULL;
+        if (!to)
+            continue;
+        e.schedule = to->schedule;
+        e.shift = steps->shift;
+        for (size_t k = 1; k <= e.step; k++)
+            e.steps_ms[k] = (uint32_t)KAP_MIN(KAP_MAX(starts_ns[k] - e.round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
+        *to = e;
+    }
+}

@@ -1,0 +1,319 @@
+#include "alerts/state/list.h"
+
+#include "alerts/state/table_internal.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+#include <stdatomic.h>
+
+#define SHARED_NS (250 * KAP_MS)
+enum {
+    AT_ONCE = 1000, /* rows that are copied while the loop may have to wait */
+    LARGE = 2000,
+    ROWS_MAX = 32, /* of one alert */
+};
+
+struct copy {
+    struct kap_listed_alert alert;
+    struct kap_str event; /* in binary form, until it is decoded */
+    bool has_category;
+    struct copy *next;
+};
+
+struct kap_listed_alerts {
+    _Atomic uint32_t refs;
+    struct kap_arena *arena;
+    struct copy *first;
+    size_t n;
+    uint64_t revision; /* of the table */
+    int64_t made_ns;   /* monotonic */
+};
+
+struct kap_listing {
+    struct kap_topics *ts;
+    struct kap_listed_alerts *all, *found; /* each may be NULL */
+};
+
+static struct kap_listed_alerts *copies_new(void)
+{
+    struct kap_listed_alerts *c = KAP_NEW(struct kap_listed_alerts);
+    atomic_init(&c->refs, 1);
+    c->arena = kap_arena_new();
+    return c;
+}
+
+void kap_listed_alerts_unref(struct kap_listed_alerts *all)
+{
+    if (!all || atomic_fetch_sub_explicit(&all->refs, 1, memory_order_acq_rel) != 1)
+        return;
+    for (const struct copy *c = all->first; c; c = c->next)
+        kap_tags_unref(c->alert.tags);
+    kap_arena_free(all->arena);
+    kap_free(all);
+}
+
+/* --- the rows of an alert; with the lock held --- */
+
+static bool is_listed(const struct kap_occurrence *o, int64_t now_ns)
+{
+    return o->level != KAP_LEVEL_OK ||
+           (o->worst != KAP_LEVEL_OK && now_ns - o->marks.reached_ns[KAP_LEVEL_OK] <= KAP_LISTED_ENDED_S * KAP_S);
+}
+
+/* The main row is in the named topic of the alert node, else in its own one, else in one that it is published to. */
+static bool goes_before(const struct kap_occurrence *a, const struct kap_occurrence *b)
+{
+    if (a->is_published != b->is_published)
+        return b->is_published;
+    const bool a_is_own = kap_topic_is_anonymous(kap_sym_str(a->topic->name));
+    if (a_is_own != kap_topic_is_anonymous(kap_sym_str(b->topic->name)))
+        return !a_is_own;
+    const int64_t a_ns = kap_alert_marks_latest(&a->marks), b_ns = kap_alert_marks_latest(&b->marks);
+    if (!a->is_published && a->rule != b->rule && a_ns != b_ns)
+        return a_ns > b_ns; /* the node has got another topic */
+    return kap_sym_cmp(a->topic->name, b->topic->name) < 0;
+}
+
+/* The main one first. Rows that belong to an earlier occurrence than the main one are left out. */
+static size_t rows_of(struct kap_topics *ts, const struct kap_occurrence *o, int64_t now_ns,
+                      const struct kap_occurrence *ret[ROWS_MAX])
+{
+    size_t n = 0, kept = 1;
+    const struct kap_occurrence *other;
+    for (size_t at = 0; n < ROWS_MAX && (other = kap_row_next_of_alert(ts, o, &at));) {
+        if (!is_listed(other, now_ns))
+            continue;
+        size_t i = n++;
+        for (; i > 0 && goes_before(other, ret[i - 1]); i--)
+            ret[i] = ret[i - 1];
+        ret[i] = other;
+    }
+    for (size_t i = 1; i < n; i++)
+        if (ret[i]->level != KAP_LEVEL_OK || ret[i]->marks.reached_ns[KAP_LEVEL_OK] >= ret[0]->marks.began_ns)
+            ret[kept++] = ret[i];
+    return KAP_MIN(n, kept);
+}
+
+void kap_listed_alert_facts(struct kap_listed_alert *a, const struct kap_occurrence *o)
+{
+    const struct kap_alert_rule rule = kap_rule_read(o->rule);
+    *a = (struct kap_listed_alert){ .task = rule.task,
+                                    .node = rule.node,
+                                    .level = o->level,
+                                    .previous = o->previous,
+                                    .worst = o->worst,
+                                    .open_ns = o->open_ns,
+                                    .level_ns = o->level_ns,
+                                    .ended_ns = o->ended_ns,
+                                    .changed_ns = kap_alert_marks_latest(&o->marks),
+                                    .marks = o->marks,
+                                    .topics = { o->topic->name },
+                                    .ntopics = 1,
+                                    .by = KAP_STR(""),
+                                    .note = KAP_STR("") };
+}
+
+static void add_row(struct kap_listed_alert *a, const struct kap_occurrence *o, struct kap_arena *arena)
+{
+    if (o->topic->name != a->topics[0] && a->ntopics < KAP_LISTED_TOPICS)
+        a->topics[a->ntopics++] = o->topic->name;
+    if (o->level == a->level)
+        a->changed_ns = KAP_MAX(a->changed_ns, kap_alert_marks_latest(&o->marks));
+    a->former_topic = a->former_topic ? a->former_topic : o->former_topic;
+    for (size_t i = 0; i < o->nreceipts && o->level == a->level; i++) {
+        const struct kap_alert_receipt *r = &o->receipts[i];
+        if (!r->shown)
+            continue;
+        a->results = KAP_ARENA_ROOM(arena, a->results, a->nresults);
+        a->results[a->nresults++] = (struct kap_listed_result){ o->topic->name, r->handler, r->shown, r->shown_ns };
+    }
+    for (size_t i = 0; i < o->nescalations; i++) {
+        const struct kap_escalation *e = &o->escalations[i];
+        a->escalations = KAP_ARENA_ROOM(arena, a->escalations, a->nescalations);
+        a->escalations[a->nescalations++] = (struct kap_listed_escalation){
+            o->topic->name, e->schedule, e->round, e->step, e->round_ns, e->round_ns + e->steps_ms[e->step] * KAP_MS,
+            e->is_paused
+        };
+    }
+}
+
+static struct copy *add_copy(struct kap_topics *ts, struct kap_listed_alerts *to, const struct kap_occurrence **rows,
+                             size_t n)
+{
+    const struct kap_occurrence *o = rows[0];
+    struct copy *c = KAP_ARENA_NEW(to->arena, struct copy);
+    kap_listed_alert_facts(&c->alert, o);
+    c->alert.id = kap_arena_str(to->arena, kap_state_id(o->state));
+    for (size_t i = 0; i < n; i++)
+        add_row(&c->alert, rows[i], to->arena);
+    if (o->acknowledged) {
+        c->alert.by = kap_arena_str(to->arena, o->acknowledged->by);
+        c->alert.note = kap_arena_str(to->arena, o->acknowledged->note);
+        c->alert.by_ns = o->acknowledged->since_ns;
+    }
+    c->event = kap_arena_str(to->arena, kap_row_shown_bytes(ts, o));
+    c->has_category = o->has_category && o->level != KAP_LEVEL_OK;
+    c->next = to->first;
+    to->first = c;
+    to->n++;
+    return c;
+}
+
+/* --- events; without the lock --- */
+
+void kap_listed_alert_describe(struct kap_listed_alert *a, const struct kap_event *ev)
+{
+    a->id = ev->id;
+    a->time_ns = ev->time_ns;
+    a->tags = ev->tags;
+    a->name = ev->name;
+    a->message = kap_utf8_cut(ev->message, KAP_LISTED_MESSAGE);
+    a->fields = ev->fields;
+    a->nfields = KAP_MIN(ev->nfields, (size_t)KAP_LISTED_FIELDS);
+}
+
+void kap_listed_alert_name(const struct kap_listed_alert *a, struct kap_silence_alert like, json_t *entries)
+{
+    like.event = a->id;
+    like.level = a->level;
+    like.seen_ns = a->changed_ns;
+    for (size_t i = 0; i < a->ntopics; i++) {
+        struct kap_json_tree tree;
+        struct kap_json j;
+        like.topic = kap_sym_str(a->topics[i]);
+        kap_json_tree_init(&j, &tree);
+        kap_silence_alert_json(&like, &j);
+        json_array_append_new(entries, kap_json_tree_done(&j));
+    }
+}
+
+static void decode(struct kap_topics *ts, struct copy *c, struct kap_arena *arena)
+{
+    struct kap_listed_alert *a = &c->alert;
+    const struct kap_str id = a->id;
+    struct kap_event *ev;
+    if (kap_event_decode(c->event, &ev, NULL) != KAP_OK)
+        ev = kap_event_new();
+    kap_listed_alert_describe(a, ev);
+    a->id = id;
+    a->tags = kap_tags_ref(ev->tags);
+    a->name = kap_arena_str(arena, a->name);
+    a->message = kap_arena_str(arena, a->message);
+    a->fields = KAP_ARENA_ARRAY(arena, struct kap_field, a->nfields + 1);
+    for (size_t i = 0; i < a->nfields; i++) {
+        a->fields[i] = ev->fields[i];
+        if (ev->fields[i].v.type == KAP_STRING)
+            a->fields[i].v.s = kap_arena_str(arena, kap_utf8_cut(ev->fields[i].v.s, KAP_LISTED_MESSAGE));
+    }
+    a->is_inhibited = c->has_category && kap_topics_is_inhibited(ts, ev);
+    kap_event_unref(ev);
+}
+
+/* --- all alerts --- */
+
+/* The lock is released in between. If the index was rebuilt meanwhile, its rows are at other places, and all are copied at
+ * once. */
+static struct kap_listed_alerts *copy_all(struct kap_topics *ts)
+{
+    const struct kap_table *index = &ts->table.by_alert;
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    const struct kap_occurrence *o, *rows[ROWS_MAX];
+    struct kap_listed_alerts *all = copies_new();
+    const uint32_t rebuilt = index->rebuilt;
+    bool pauses = true;
+    all->revision = ts->table.revision;
+    for (size_t i = 0, looked = 1; (o = kap_table_next(index, &i)); looked++) {
+        const size_t n = is_listed(o, now_ns) ? rows_of(ts, o, now_ns, rows) : 0;
+        if (n && rows[0] == o)
+            (void)add_copy(ts, all, rows, n);
+        if (!pauses || looked % AT_ONCE)
+            continue;
+        kap_unlock(&ts->lock);
+        kap_lock(&ts->lock);
+        if (index->rebuilt == rebuilt)
+            continue;
+        pauses = false;
+        i = all->n = 0;
+        all->first = NULL;
+    }
+    return all;
+}
+
+/* With the lock held. Ended alerts leave the list by time alone, so no copies are used for longer than a second. */
+static struct kap_listed_alerts *shared(struct kap_topics *ts, int64_t now_ns)
+{
+    struct kap_listed_alerts *all = ts->table.listed;
+    const int64_t age_ns = all ? now_ns - all->made_ns : INT64_MAX;
+    if (age_ns > KAP_S || (all->revision != ts->table.revision && (all->n <= LARGE || age_ns > SHARED_NS)))
+        return NULL;
+    atomic_fetch_add_explicit(&all->refs, 1, memory_order_relaxed);
+    return all;
+}
+
+static struct kap_listed_alerts *all_alerts(struct kap_topics *ts)
+{
+    kap_lock(&ts->lock);
+    struct kap_listed_alerts *known = shared(ts, kap_clock_mono(ts->opts.clock)), *all = known ? NULL : copy_all(ts);
+    kap_unlock(&ts->lock);
+    if (known)
+        return known;
+    for (struct copy *c = all->first; c; c = c->next)
+        decode(ts, c, all->arena);
+    all->made_ns = kap_clock_mono(ts->opts.clock);
+    atomic_init(&all->refs, 2);
+    kap_lock(&ts->lock);
+    known = ts->table.listed;
+    ts->table.listed = all;
+    kap_unlock(&ts->lock);
+    kap_listed_alerts_unref(known);
+    kap_table_call_driver(ts); /* it frees the copies */
+    return all;
+}
+
+struct kap_listed_alerts *kap_listed_alerts_expire(struct kap_topics *ts, int64_t now_ns)
+{
+    return ts->table.listed && now_ns - ts->table.listed->made_ns > KAP_S ? KAP_STEAL(ts->table.listed) : NULL;
+}
+
+void kap_listing_each(struct kap_listing *l, void (*fn)(void *ctx, const struct kap_listed_alert *a), void *ctx)
+{
+    if (!l->all)
+        l->all = all_alerts(l->ts);
+    for (const struct copy *c = l->all->first; c; c = c->next)
+        fn(ctx, &c->alert);
+}
+
+const struct kap_listed_alert *kap_listing_find(struct kap_listing *l, struct kap_str topic, struct kap_str id)
+{
+    struct kap_topics *ts = l->ts;
+    const int64_t now_ns = kap_clock_wall(ts->opts.clock);
+    const struct kap_occurrence *rows[ROWS_MAX];
+    if (!l->found)
+        l->found = copies_new();
+    kap_lock(&ts->lock);
+    const struct kap_occurrence *o = kap_row_find(ts, topic, id);
+    const size_t n = o && is_listed(o, now_ns) ? rows_of(ts, o, now_ns, rows) : 0;
+    struct copy *c = n ? add_copy(ts, l->found, rows, n) : NULL;
+    kap_unlock(&ts->lock);
+    if (c)
+        decode(ts, c, l->found->arena);
+    return c ? &c->alert : NULL;
+}
+
+struct kap_listing *kap_listing_new(struct kap_topics *ts)
+{
+    struct kap_listing *l = KAP_NEW(struct kap_listing);
+    l->ts = ts;
+    if (ts->opts.changes)
+        kap_alert_changes_flush(ts->opts.changes);
+    return l;
+}
+
+void kap_listing_free(struct kap_listing *l)
+{
+    if (!l)
+        return;
+    kap_listed_alerts_unref(l->all);
+    kap_listed_alerts_unref(l->found);
+    kap_free(l);
+}

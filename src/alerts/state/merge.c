@@ -1,0 +1,67 @@
+/* Combines the versions of a row from both sides of a partition. In doubt, a destination is notified once too often. */
+#include "alerts/state/occurrence.h"
+
+#include "base/mem.h"
+
+static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_receipt *theirs, bool take,
+                          bool both_changed)
+{
+    struct kap_alert_receipt *r = kap_alert_receipt_find(o, theirs->handler, theirs->destination.address);
+    const bool is_new = !r;
+    if (is_new)
+        r = kap_alert_receipt_add(o, theirs->handler, theirs->destination);
+    const struct kap_alert_receipt ours = *r;
+    const bool is_same = !is_new && ours.delivery == theirs->delivery && ours.level == theirs->level;
+    /* Of one notification, the result is kept, whichever side has it. */
+    if (is_same ? kap_alert_receipt_is_pending(&ours) && !kap_alert_receipt_is_pending(theirs)
+                : is_new || take || (both_changed && theirs->queued_ns > ours.queued_ns))
+        *r = *theirs;
+    r->is_unsure |= both_changed && !is_new && ours.is_open != theirs->is_open;
+    r->is_unsure |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
+    r->is_behind |= r->level != o->level;
+}
+
+static bool is_further(const struct kap_escalation *a, const struct kap_escalation *b)
+{
+    if (a->round != b->round)
+        return a->round > b->round;
+    return a->step != b->step ? a->step > b->step : a->round_ns < b->round_ns;
+}
+
+static void merge_escalation(struct kap_occurrence *o, const struct kap_escalation *theirs)
+{
+    struct kap_escalation *e = kap_escalation_find(o, kap_sym_str(theirs->schedule));
+    if (!e)
+        e = kap_escalation_add(o, theirs->schedule);
+    else if (!is_further(theirs, e))
+        return;
+    if (!e)
+        return;
+    const int64_t later_ns = e->round == theirs->round ? e->round_ns : INT64_MAX;
+    *e = *theirs;
+    /* Both sides have notified the people of this round, each after its own beginning. */
+    e->round_ns = KAP_MIN(e->round_ns, later_ns);
+}
+
+/* Both sides have noted the same changes at slightly different times. An acknowledgement of either side has to apply. */
+static void merge_marks(struct kap_alert_marks *m, const struct kap_alert_marks *theirs, bool same_level)
+{
+    m->began_ns = KAP_MIN(m->began_ns, theirs->began_ns);
+    for (size_t i = 0; i < KAP_COUNT(m->reached_ns) && same_level; i++)
+        if (m->reached_ns[i] && theirs->reached_ns[i])
+            m->reached_ns[i] = KAP_MIN(m->reached_ns[i], theirs->reached_ns[i]);
+}
+
+void kap_occurrence_merge(struct kap_occurrence *o, const struct kap_occurrence *other,
+                          const struct kap_occurrence *trusted)
+{
+    if (trusted == o)
+        return;
+    for (size_t i = 0; i < other->nreceipts; i++)
+        merge_receipt(o, &other->receipts[i], trusted == other, !trusted);
+    if (o->level == KAP_LEVEL_OK || other->level == KAP_LEVEL_OK || o->open_ns != other->open_ns)
+        return;
+    merge_marks(&o->marks, &other->marks, o->level_ns == other->level_ns);
+    for (size_t i = 0; i < other->nescalations; i++)
+        merge_escalation(o, &other->escalations[i]);
+}

@@ -1,0 +1,140 @@
+#include "alerts/state/occurrence.h"
+
+#include "base/mem.h"
+#include "base/small.h"
+
+struct kap_occurrence *kap_occurrence_new(void)
+{
+    return kap_small_calloc(sizeof(struct kap_occurrence));
+}
+
+void kap_occurrence_free(struct kap_occurrence *o)
+{
+    if (!o)
+        return;
+    while (o->nsources)
+        kap_source_remove(o, &o->sources[o->nsources - 1]);
+    kap_free(o->sources);
+    kap_free(o->receipts);
+    kap_free(o->escalations);
+    kap_free(o->acknowledged);
+    kap_small_free(o);
+}
+
+bool kap_occurrence_owes(const struct kap_occurrence *o)
+{
+    for (const struct kap_alert_receipt *r = o->receipts; r && r < o->receipts + o->nreceipts; r++) {
+        const bool lacks_end = r->destination.options ? r->is_open : r->is_behind && r->level != KAP_LEVEL_OK;
+        if ((r->result != KAP_RESULT_REFUSED && (lacks_end || r->is_unsure)) ||
+            (r->is_late && kap_alert_receipt_is_pending(r)))
+            return true;
+    }
+    return o->is_assumed && o->assumed != KAP_LEVEL_OK;
+}
+
+/* Nothing of an earlier occurrence counts, except what a destination still has to be sent. */
+static void begin(struct kap_occurrence *o, int64_t mark_ns)
+{
+    for (size_t i = o->nreceipts; i-- > 0;) {
+        const struct kap_alert_receipt *r = &o->receipts[i];
+        if (r->level == KAP_LEVEL_OK && !r->is_open && !r->is_unsure &&
+            !(r->is_late && kap_alert_receipt_is_pending(r)))
+            kap_alert_receipt_remove(o, &o->receipts[i]);
+    }
+    kap_free(KAP_STEAL(o->acknowledged));
+    o->marks = (struct kap_alert_marks){ .began_ns = mark_ns };
+    o->former_topic = NULL;
+    o->worst = KAP_LEVEL_OK;
+    o->ended_ns = 0;
+}
+
+void kap_occurrence_set_level(struct kap_occurrence *o, enum kap_level level, int64_t time_ns, int64_t wall_ns)
+{
+    const int64_t mark_ns = KAP_MAX(wall_ns, kap_alert_marks_latest(&o->marks) + 1);
+    if (o->level == KAP_LEVEL_OK)
+        begin(o, mark_ns);
+    o->previous = o->level;
+    o->level = level;
+    o->worst = level > o->worst ? level : o->worst;
+    o->level_ns = time_ns;
+    o->marks.reached_ns[level] = mark_ns;
+    for (size_t i = 0; i < o->nreceipts; i++)
+        o->receipts[i].shown = KAP_RESULT_NONE;
+    if (level != KAP_LEVEL_OK)
+        return;
+    o->ended_ns = KAP_MAX(time_ns, o->open_ns);
+    kap_free(KAP_STEAL(o->escalations));
+    o->nescalations = 0;
+}
+
+void kap_occurrence_set_acknowledged(struct kap_occurrence *o, struct kap_str by, struct kap_str note, int64_t since_ns)
+{
+    struct kap_acknowledged *a = kap_alloc(sizeof *a + by.n + note.n + 1);
+    *a = (struct kap_acknowledged){ kap_strn(a->text, by.n), kap_strn(a->text + by.n, note.n), since_ns };
+    (void)kap_put_bytes(kap_put_bytes(a->text, by.p, by.n), note.p, note.n);
+    kap_free(o->acknowledged);
+    o->acknowledged = a;
+}
+
+/* Most rows have one element in each array, and keep their memory when they open again. */
+static void *with_room(void *v, size_t n, size_t size)
+{
+    return v && (n == 0 || (n & (n - 1)) != 0) ? v : kap_realloc(v, KAP_MAX(2 * n, (size_t)1) * size);
+}
+
+struct kap_source *kap_source_add(struct kap_occurrence *o)
+{
+    o->sources = with_room(o->sources, o->nsources, sizeof *o->sources);
+    o->sources[o->nsources] = (struct kap_source){ 0 };
+    return &o->sources[o->nsources++];
+}
+
+void kap_source_remove(struct kap_occurrence *o, struct kap_source *s)
+{
+    kap_free(s->event);
+    kap_free(s->inhibits);
+    o->nsources--;
+    memmove(s, s + 1, (size_t)(o->sources + o->nsources - s) * sizeof *s);
+}
+
+struct kap_alert_receipt *kap_alert_receipt_add(struct kap_occurrence *o, const struct kap_sym *handler,
+                                                struct kap_destination to)
+{
+    if (o->nreceipts == KAP_RECEIPTS_MAX)
+        kap_alert_receipt_remove(o, o->receipts);
+    o->receipts = with_room(o->receipts, o->nreceipts, sizeof *o->receipts);
+    o->receipts[o->nreceipts] = (struct kap_alert_receipt){ .handler = handler, .destination = to };
+    return &o->receipts[o->nreceipts++];
+}
+
+void kap_alert_receipt_remove(struct kap_occurrence *o, struct kap_alert_receipt *r)
+{
+    o->nreceipts--;
+    memmove(r, r + 1, (size_t)(o->receipts + o->nreceipts - r) * sizeof *r);
+}
+
+struct kap_alert_receipt *kap_alert_receipt_find(const struct kap_occurrence *o, const struct kap_sym *handler,
+                                                 uint64_t address)
+{
+    for (size_t i = 0; i < o->nreceipts; i++)
+        if (o->receipts[i].handler == handler && o->receipts[i].destination.address == address)
+            return &o->receipts[i];
+    return NULL;
+}
+
+struct kap_escalation *kap_escalation_add(struct kap_occurrence *o, const struct kap_sym *schedule)
+{
+    if (o->nescalations == KAP_ESCALATIONS_MAX)
+        return NULL;
+    o->escalations = with_room(o->escalations, o->nescalations, sizeof *o->escalations);
+    o->escalations[o->nescalations] = (struct kap_escalation){ .schedule = schedule, .is_paused = true };
+    return &o->escalations[o->nescalations++];
+}
+
+struct kap_escalation *kap_escalation_find(const struct kap_occurrence *o, struct kap_str schedule)
+{
+    for (size_t i = 0; i < o->nescalations; i++)
+        if (kap_str_eq(kap_sym_str(o->escalations[i].schedule), schedule))
+            return &o->escalations[i];
+    return NULL;
+}

@@ -1,0 +1,298 @@
+/* Rows in binary form, for the disk, for joining members and for changes without an event.
+ *
+ *   version 3   3, the level that was sent last, the occurrence (cells.c) with its length before it, the event (event.h)
+ *   version 2   2, the event. If that is marked as quiet, its previous level is the one that was sent last */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/state/encoding.h"
+#include "base/duration.h"
+#include "base/gotime.h"
+#include "base/mem.h"
+
+enum { EVENT_VERSION = 2, ROW_VERSION = 3 };
+/* After a start, posted alerts that have expired get this time for a repetition. Prometheus repeats them each minute. */
+#define REPEATED_NS (120 * KAP_S)
+
+static void pack(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st, struct kap_buf *out)
+{
+    kap_buf_reset(&ts->packed);
+    if (st->occurrence)
+        kap_occurrence_encode(st->occurrence, &ts->packed);
+    kap_buf_addc(out, ROW_VERSION);
+    kap_buf_addc(out, (char)st->sent);
+    add_text(out, kap_buf_str(&ts->packed));
+    kap_buf_add(out, kap_state_event(ts, t, st));
+}
+
+bool kap_topics_pack_row(struct kap_topics *ts, struct kap_row_name row, struct kap_buf *out)
+{
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, row.topic);
+    const struct kap_state *st = t ? kap_state_find(t, row.id) : NULL;
+    if (st)
+        pack(ts, t, st, out);
+    kap_unlock(&ts->lock);
+    return st;
+}
+
+void kap_event_pack_row(const struct kap_event *ev, struct kap_buf *out)
+{
+    kap_buf_addc(out, EVENT_VERSION);
+    kap_event_encode(ev, out);
+}
+
+struct parts {
+    bool has_cells; /* else they are to be made from the event */
+    enum kap_level sent;
+    struct kap_str cells, event;
+};
+
+static bool split(struct kap_str packed, struct parts *ret)
+{
+    struct kap_reader r = { .in = packed };
+    const uint8_t version = kap_get_byte(&r, "version");
+    *ret = (struct parts){ .has_cells = version == ROW_VERSION };
+    if (ret->has_cells) {
+        ret->sent = (enum kap_level)(kap_get_byte(&r, "level") & 3);
+        ret->cells = kap_get_bytes(&r, "cells");
+    }
+    ret->event = r.in;
+    return !r.bad && (version == EVENT_VERSION || version == ROW_VERSION);
+}
+
+bool kap_packed_row_event(struct kap_str packed, struct kap_str *ret)
+{
+    struct parts p;
+    const bool is_good = split(packed, &p);
+    *ret = p.event;
+    return is_good;
+}
+
+/* --- loading --- */
+
+struct kap_state *kap_table_put(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
+                                struct kap_occurrence *o, enum kap_level sent)
+{
+    struct kap_state *st = kap_state_set(ts, t, ev, sent, kap_clock_mono(ts->opts.clock));
+    kap_occurrence_free(kap_row_detach(ts, st));
+    if (o) {
+        kap_row_attach(ts, t, st, o);
+        kap_row_changed(ts, o);
+    }
+    return st;
+}
+
+static int64_t posted_end(const struct kap_event *ev)
+{
+    int64_t ends_ns = 1;
+    for (size_t i = 0; i < ev->nfields; i++)
+        if (kap_str_is(kap_sym_str(ev->fields[i].key), "endsAt") && ev->fields[i].v.type == KAP_STRING)
+            (void)kap_time_parse_rfc3339(ev->fields[i].v.s, &ends_ns, NULL);
+    return KAP_MAX(ends_ns, 1);
+}
+
+/* The row gets the event without a decision. Its times of change are those of the data. Acknowledgements that exist apply to an
+ * occurrence that is new here, as it is not known when that began. */
+static void convert(struct kap_topics *ts, struct kap_topic *t, struct kap_event *ev, int64_t wall_ns)
+{
+    const enum kap_level sent = ev->quiet ? ev->previous : ev->level;
+    const int64_t at_ns = KAP_MIN(KAP_MAX(ev->time_ns, 1), wall_ns);
+    struct kap_state *st = kap_state_find(t, ev->id);
+    struct kap_occurrence *o = st ? st->occurrence : NULL;
+    const bool is_new = !o, is_ok = ev->level == KAP_LEVEL_OK;
+    ev->rule = kap_table_rule_of(t, ev);
+    if (o)
+        kap_sources_prepare(ts, o, ev);
+    st = kap_state_set(ts, t, ev, sent, kap_clock_mono(ts->opts.clock));
+    const bool owes_end = sent != KAP_LEVEL_OK && ev->recoverable;
+    if (is_new && is_ok &&
+        (ev->previous == KAP_LEVEL_OK || (wall_ns - at_ns > KAP_LISTED_ENDED_S * KAP_S && !owes_end)))
+        return;
+    o = kap_row_occurrence(ts, t, st, ev->rule);
+    if (is_new && ev->previous != KAP_LEVEL_OK) {
+        struct kap_event before = kap_event_borrow(ev);
+        before.level = ev->previous;
+        kap_sources_note(ts, o, &before, at_ns);
+        o->level_ns = o->open_ns;
+    }
+    kap_sources_note(ts, o, ev, at_ns);
+    o->marks.began_ns = is_new ? 1 : o->marks.began_ns;
+    if (o->nsources && o->sources[0].expires_ns)
+        o->sources[0].expires_ns = posted_end(ev);
+    o->is_assumed = !is_ok || owes_end || !is_new;
+    o->assumed = is_ok && !owes_end ? KAP_LEVEL_OK : sent;
+    kap_row_changed(ts, o);
+}
+
+struct loading {
+    struct kap_topics *ts;
+    struct kap_topic *t;
+    struct kap_event *ev;
+    struct parts parts;
+    struct kap_occurrence *o; /* NULL: the row has none, or they are to be made */
+    enum kap_level level;     /* of the row that is replaced */
+    bool was_known;
+};
+
+/* Takes the lock, if the row can be read. Cells that cannot be read are made from the event. */
+static bool begin_loading(struct loading *l, struct kap_row_name row, struct kap_str packed)
+{
+    if (!l->ev && (!split(packed, &l->parts) || kap_event_decode(l->parts.event, &l->ev, NULL) != KAP_OK))
+        return false;
+    l->ev->topic = kap_arena_str(l->ev->arena, row.topic); /* release 0.2.0 has copied states between topics */
+    l->ev->id = kap_arena_str(l->ev->arena, row.id);
+    l->o = l->parts.cells.n ? kap_occurrence_decode(l->parts.cells) : NULL;
+    l->parts.has_cells &= l->o || (l->parts.cells.n == 0 && l->ev->level == KAP_LEVEL_OK);
+    kap_lock(&l->ts->lock);
+    l->t = kap_topics_for_event(l->ts, row.topic);
+    const struct kap_occurrence *old = kap_row_find(l->ts, row.topic, row.id);
+    l->was_known = old != NULL;
+    l->level = old ? old->level : KAP_LEVEL_OK;
+    return true;
+}
+
+static void replace(struct loading *l, int64_t wall_ns)
+{
+    if (l->parts.has_cells)
+        (void)kap_table_put(l->ts, l->t, l->ev, KAP_STEAL(l->o), l->parts.sent);
+    else
+        convert(l->ts, l->t, l->ev, wall_ns);
+}
+
+/* Releases the lock. */
+static void finish_loading(struct loading *l, int64_t wall_ns)
+{
+    struct kap_topics *ts = l->ts;
+    struct kap_alert_change change;
+    struct kap_occurrence *o = kap_state_find(l->t, l->ev->id)->occurrence;
+    const bool is_recent = o && (o->level || wall_ns - kap_alert_marks_latest(&o->marks) <= KAP_LISTED_ENDED_S * KAP_S);
+    const bool reports = o && o->worst && (l->was_known ? o->level != l->level : is_recent) &&
+                         kap_table_describe_change(ts, o, l->ev, &change);
+    if (o && !o->is_ended)
+        kap_row_wake(ts, o, 0);
+    ts->table.ends += l->level != KAP_LEVEL_OK && (!o || o->level == KAP_LEVEL_OK);
+    kap_rows_expire(ts, wall_ns);
+    kap_unlock(&ts->lock);
+    if (reports) {
+        change.is_stored = true;
+        kap_alert_changes_add(ts->opts.changes, &change);
+    } else if (!is_recent && !l->was_known && l->ev->previous != KAP_LEVEL_OK && ts->opts.store.past) {
+        ts->opts.store.past(ts->opts.store.ctx, l->ev);
+    }
+    kap_occurrence_free(l->o);
+    kap_event_unref(l->ev);
+}
+
+static void delete_row(struct kap_topics *ts, struct kap_row_name row)
+{
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_find(ts, row.topic);
+    struct kap_state *st = t ? kap_state_find(t, row.id) : NULL;
+    if (st)
+        kap_state_drop(ts, t, st);
+    kap_unlock(&ts->lock);
+}
+
+static void allow_repetition(struct kap_source *s, int64_t wall_ns)
+{
+    if (s->expires_ns && s->expires_ns <= wall_ns)
+        s->expires_ns = wall_ns + REPEATED_NS;
+}
+
+void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool from_disk)
+{
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    struct loading l = { .ts = ts };
+    if (packed.n == 0)
+        delete_row(ts, row);
+    if (!begin_loading(&l, row, packed))
+        return;
+    replace(&l, wall_ns);
+    const struct kap_occurrence *o = kap_state_find(l.t, row.id)->occurrence;
+    for (size_t i = 0; o && (from_disk || !l.parts.has_cells) && i < o->nsources; i++)
+        allow_repetition(&o->sources[i], wall_ns);
+    finish_loading(&l, wall_ns);
+}
+
+void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_event *last)
+{
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    struct loading l = { .ts = ts, .ev = kap_event_ref(last) };
+    (void)begin_loading(&l, (struct kap_row_name){ topic, last->id }, KAP_STR(""));
+    replace(&l, wall_ns);
+    finish_loading(&l, wall_ns);
+}
+
+/* --- merging --- */
+
+static void merge(struct loading *l, struct kap_state *st, bool is_newer, bool both_changed)
+{
+    struct kap_topics *ts = l->ts;
+    if (is_newer) {
+        struct kap_occurrence *ours = kap_row_detach(ts, st);
+        st = kap_table_put(ts, l->t, l->ev, KAP_STEAL(l->o), l->parts.sent);
+        l->o = ours;
+    }
+    if (!l->o || (is_newer && !both_changed))
+        return;
+    struct kap_occurrence *o = kap_row_occurrence(ts, l->t, st, l->o->rule);
+    kap_occurrence_merge(o, l->o, both_changed ? NULL : l->o);
+    kap_row_changed(ts, o);
+}
+
+bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool is_newer,
+                          bool both_changed)
+{
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    KAP_AUTO_BUF struct kap_buf ours = { 0 };
+    struct loading l = { .ts = ts };
+    const bool is_known = kap_topics_pack_row(ts, row, &ours);
+    if (kap_str_eq(kap_buf_str(&ours), packed) || (!is_known && !is_newer) || !begin_loading(&l, row, packed))
+        return false;
+    struct kap_state *st = kap_state_find(l.t, row.id);
+    if (st && l.parts.has_cells)
+        merge(&l, st, is_newer, both_changed);
+    else if (!st || is_newer)
+        replace(&l, wall_ns);
+    finish_loading(&l, wall_ns);
+    return true;
+}
+
+/* --- what release 0.2.0 has stored beside the states --- */
+
+bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, struct kap_str contact,
+                                enum kap_level level, int64_t wall_ns)
+{
+    kap_lock(&ts->lock);
+    struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
+    if (o) {
+        struct kap_alert_receipt *r = NULL;
+        for (size_t i = 0; i < o->nreceipts; i++)
+            r = kap_str_eq(kap_sym_str(o->receipts[i].handler), contact) ? &o->receipts[i] : r;
+        if (!r)
+            r = kap_alert_receipt_add(o, kap_sym(contact), (struct kap_destination){ .options = kap_sym_c("{}") });
+        r->level = r->confirmed = level;
+        r->is_open = level != KAP_LEVEL_OK;
+        o->assumed = o->is_assumed ? o->assumed : o->state->sent;
+        o->is_assumed = true;
+        r->result = KAP_RESULT_SENT;
+        r->shown = level == o->level ? KAP_RESULT_SENT : KAP_RESULT_NONE;
+        r->queued_ns = r->shown_ns = wall_ns;
+        kap_row_changed(ts, o);
+    }
+    kap_unlock(&ts->lock);
+    return o;
+}
+
+bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, int64_t ends_ns)
+{
+    kap_lock(&ts->lock);
+    const struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
+    const bool converts = o && o->is_assumed && o->nsources == 1 && o->sources[0].expires_ns && ends_ns > 0;
+    if (converts) {
+        o->sources[0].expires_ns = ends_ns;
+        allow_repetition(&o->sources[0], kap_clock_wall(ts->opts.clock));
+    }
+    kap_unlock(&ts->lock);
+    return converts;
+}

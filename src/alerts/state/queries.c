@@ -1,0 +1,228 @@
+/* What threads of nodes and of the API ask the alert table. */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/notify/destination.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+#define UNKNOWN_NS KAP_MINUTE /* by then the table has the alert of a new silence, if there is one */
+
+/* --- the state with which a group begins --- */
+
+struct place {
+    const struct kap_topic *topic;
+    const struct kap_state *state;
+    const struct kap_source *source; /* NULL: the group has the state, and is OK or not known as a source */
+};
+
+static struct place find_in(struct kap_topics *ts, struct kap_str topic, const struct kap_alert_of *who, uint64_t key)
+{
+    const struct kap_topic *t = topic.n ? kap_topics_find(ts, topic) : NULL;
+    const struct kap_state *st = t ? kap_state_find(t, who->id) : NULL;
+    const struct kap_source *s = st && st->occurrence ? kap_source_find(st->occurrence, who->rule, key) : NULL;
+    if (s || (st && kap_event_packed_is_of(kap_state_event(ts, t, st), who)))
+        return (struct place){ t, st, s };
+    return (struct place){ 0 };
+}
+
+/* The number of a node changes if another one is inserted above it. Rows of the present run belong to other nodes. */
+static struct place find_renumbered(struct kap_topics *ts, const struct kap_alert_of *who, uint64_t key)
+{
+    const struct kap_occurrence *o;
+    for (size_t at = 0; (o = kap_row_next_of_task(ts, who->task, who->id, &at));) {
+        const struct kap_source *s = kap_source_find(o, who->rule, key);
+        if (s && kap_topic_is_anonymous(kap_sym_str(o->topic->name)) &&
+            !kap_str_eq(kap_rule_read(s->rule).run, who->run))
+            return (struct place){ o->topic, o->state, s };
+    }
+    return (struct place){ 0 };
+}
+
+static struct kap_event_state state_at(struct kap_topics *ts, struct place at)
+{
+    struct kap_event_state ret = kap_state_view(at.state, NULL);
+    const struct kap_occurrence *o = at.state->occurrence;
+    if (at.source) {
+        ret.level = at.source->level;
+        ret.time_ns = at.source->time_ns;
+    }
+    if (ret.level == KAP_LEVEL_OK || !o)
+        return ret;
+    struct kap_event *ev = at.source ? kap_source_event(ts, o, at.source)
+                                     : kap_row_event(o, kap_state_event(ts, at.topic, at.state));
+    ret.duration_ns = ev ? ev->duration_ns : 0;
+    kap_event_unref(ev);
+    return ret;
+}
+
+static bool has_earlier_rows(struct kap_topics *ts, const struct kap_alert_of *who, uint64_t key)
+{
+    const struct kap_occurrence *o;
+    for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
+        const struct kap_source *s = o->is_published ? NULL : kap_source_find(o, who->rule, key);
+        if (s && s->rule != who->rule)
+            return true;
+    }
+    return false;
+}
+
+bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, struct kap_event_state *ret,
+                        bool *ret_continues)
+{
+    kap_lock(&ts->lock);
+    const uint64_t key = ts->table.nopen ? kap_source_key(who->task, who->group) : 0;
+    const struct place own = find_in(ts, who->anonymous, who, key);
+    struct place found = own.state ? own : find_in(ts, who->named, who, key);
+    if (!found.state && key)
+        found = find_renumbered(ts, who, key);
+    if (found.state)
+        *ret = state_at(ts, found);
+    *ret_continues = key && (has_earlier_rows(ts, who, key) || (found.source && who->anonymous.n && !own.state));
+    kap_unlock(&ts->lock);
+    return found.state;
+}
+
+const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts)
+{
+    return &ts->table.ends;
+}
+
+/* --- silences --- */
+
+bool kap_topics_marks(struct kap_topics *ts, struct kap_row_name row, struct kap_alert_marks *ret)
+{
+    kap_lock(&ts->lock);
+    const struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
+    *ret = o ? o->marks : (struct kap_alert_marks){ 0 };
+    kap_unlock(&ts->lock);
+    return o;
+}
+
+static const struct kap_occurrence *moved_row(struct kap_topics *ts, const struct kap_silence_alert *a)
+{
+    if (!kap_topic_is_anonymous(a->topic))
+        return NULL;
+    const char *task = a->topic.p + strlen("main:"), *colon = memchr(task, ':', a->topic.n - strlen("main:"));
+    const struct kap_occurrence *o;
+    for (size_t at = 0; (o = kap_row_next_of_task(ts, kap_strn(task, (size_t)(colon - task)), a->event, &at));)
+        if (o->former_topic && kap_str_eq(kap_sym_str(o->former_topic), a->topic))
+            return o;
+    return NULL;
+}
+
+/* A row that has not changed since the silence was made may be older than what its author has seen. */
+bool kap_topics_have_ended(struct kap_topics *ts, const struct kap_silence *s)
+{
+    const bool is_old = kap_clock_wall(ts->opts.clock) - s->created_ns > UNKNOWN_NS;
+    bool have_ended = s->until_ok && s->nalerts;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; i < s->nalerts && have_ended; i++) {
+        const struct kap_occurrence *o = kap_row_find(ts, s->alerts[i].topic, s->alerts[i].event);
+        const int64_t seen_ns = kap_silence_seen_ns(s, i);
+        o = o ? o : moved_row(ts, &s->alerts[i]);
+        have_ended = o && o->level != KAP_LEVEL_OK ? o->marks.began_ns > seen_ns
+                                                   : is_old || (o && kap_alert_marks_latest(&o->marks) > seen_ns);
+    }
+    kap_unlock(&ts->lock);
+    return have_ended;
+}
+
+/* --- people --- */
+
+void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_escalation *e,
+                               void (*fn)(void *ctx, const struct kap_next_step *s), void *ctx)
+{
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    kap_lock(&ts->lock);
+    const struct kap_steps *steps = e->is_paused ? NULL : kap_escalation_steps(ts, kap_sym_str(e->schedule), wall_ns);
+    int64_t at_ns = !steps ? 0 : e->step ? e->step_ns : e->round_ns + steps->v[0].after_ns;
+    if (steps && e->step == 0 && at_ns > wall_ns)
+        fn(ctx, &(struct kap_next_step){ 0, at_ns, &steps->v[0] });
+    for (uint32_t i = e->step + 1; steps && i < steps->n; i++) {
+        at_ns += steps->v[i].after_ns - steps->v[i - 1].after_ns;
+        fn(ctx, &(struct kap_next_step){ i, at_ns, &steps->v[i] });
+    }
+    kap_unlock(&ts->lock);
+}
+
+struct unreached {
+    struct kap_arena *arena;
+    struct kap_map *all;
+};
+
+static void count(struct unreached *u, const struct kap_occurrence *o, int why, const struct kap_sym *name)
+{
+    const void *key[] = { o->topic->name, name, why == KAP_UNREACHED_REFUSED ? NULL : u };
+    struct kap_unreached *one = kap_map_get(u->all, kap_strn((const char *)key, sizeof key));
+    const struct kap_str id = kap_state_id(o->state);
+    if (!one) {
+        one = KAP_ARENA_NEW(u->arena, struct kap_unreached);
+        *one = (struct kap_unreached){ why, kap_sym_str(o->topic->name), kap_sym_str(name) };
+        (void)kap_map_put(u->all, kap_strn((const char *)key, sizeof key), one);
+    }
+    if (one->n++ == 0 || kap_str_cmp(id, one->id) < 0) /* the same one on all members */
+        one->id = kap_arena_str(u->arena, id);
+}
+
+static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_occurrence *o, int64_t wall_ns)
+{
+    for (size_t i = 0; i < o->nreceipts; i++) {
+        const struct kap_alert_receipt *r = &o->receipts[i];
+        const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_handler(o->topic, r->handler) : NULL;
+        if (h && !r->is_open && (h->varies || h->destination.address == r->destination.address))
+            count(u, o, KAP_UNREACHED_REFUSED, r->handler);
+    }
+    for (size_t i = 0; i < o->nescalations; i++) {
+        const struct kap_escalation *e = &o->escalations[i];
+        if (e->reached_nobody)
+            count(u, o,
+                  kap_escalation_steps(ts, kap_sym_str(e->schedule), wall_ns) ? KAP_UNREACHED_PEOPLE
+                                                                              : KAP_UNREACHED_NO_SCHEDULE,
+                  e->schedule);
+    }
+}
+
+void kap_topics_each_unreached(struct kap_topics *ts, void (*fn)(void *ctx, const struct kap_unreached *u), void *ctx)
+{
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct unreached u = { arena, kap_map_new() };
+    const struct kap_occurrence *o;
+    void *one;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; ts->table.nopen && (o = kap_table_next(&ts->table.by_alert, &i));)
+        if (o->level != KAP_LEVEL_OK)
+            count_row(ts, &u, o, wall_ns);
+    kap_unlock(&ts->lock);
+    for (size_t i = 0; kap_map_next(u.all, &i, NULL, &one);)
+        fn(ctx, one);
+    kap_map_free(u.all);
+}
+
+void kap_unreached_text(const struct kap_unreached *u, struct kap_buf *out)
+{
+    if (u->why == KAP_UNREACHED_REFUSED)
+        kap_buf_addf(out, "handler %.*s has refused ", KAP_STR_ARG(u->name));
+    else if (u->why == KAP_UNREACHED_PEOPLE)
+        kap_buf_addf(out, "nobody in the schedule %.*s was reached for ", KAP_STR_ARG(u->name));
+    else
+        kap_buf_addf(out, "the schedule %.*s does not exist, so nobody was notified of ", KAP_STR_ARG(u->name));
+    kap_buf_addf(out, "the open alert %.*s", KAP_STR_ARG(u->id));
+    if (u->n > 1)
+        kap_buf_addf(out, " and %zu more", u->n - 1);
+    kap_buf_addf(out, " in topic %.*s", KAP_STR_ARG(u->topic));
+}
+
+bool kap_topics_owes_ends(struct kap_topics *ts, struct kap_str task)
+{
+    KAP_AUTO_BUF struct kap_buf prefix = { 0 };
+    const struct kap_occurrence *o;
+    bool owes = false;
+    kap_buf_addf(&prefix, "main:%.*s:", KAP_STR_ARG(task));
+    kap_lock(&ts->lock);
+    for (size_t i = 0; !owes && (o = kap_table_next(&ts->table.by_alert, &i));)
+        owes = (o->is_pinned || o->is_assumed) && !o->is_ended &&
+               kap_str_has_prefix(kap_sym_str(o->topic->name), kap_buf_str(&prefix));
+    kap_unlock(&ts->lock);
+    return owes;
+}

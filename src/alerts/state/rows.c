@@ -1,0 +1,256 @@
+/* Occurrences in the table: their indexes, and how long they are kept. */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/state/encoding.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+void kap_alert_table_init(struct kap_topics *ts)
+{
+    struct kap_alert_table *table = &ts->table;
+    struct kap_map **const maps[] = { &table->tasks, &table->steps, &table->formers, &table->inhibited };
+    for (size_t i = 0; i < KAP_COUNT(maps); i++)
+        *maps[i] = kap_map_new();
+    kap_table_timers_init(ts);
+}
+
+void kap_alert_table_free(struct kap_topics *ts)
+{
+    struct kap_alert_table *table = &ts->table;
+    void *v;
+    kap_tasks_forget_all(ts);
+    kap_escalation_forget_steps(ts);
+    for (size_t i = 0; kap_map_next(table->formers, &i, NULL, &v);) {
+        kap_handler_unref(((struct kap_former *)v)->handler);
+        kap_free(v);
+    }
+    struct kap_map *const maps[] = { table->tasks, table->steps, table->formers, table->inhibited };
+    for (size_t i = 0; i < KAP_COUNT(maps); i++)
+        kap_map_free(maps[i]);
+    kap_table_done(&table->by_alert);
+    kap_table_done(&table->by_source);
+    kap_table_done(&table->pinned);
+    kap_heap_done(&table->timers);
+    kap_free(table->inhibits);
+    kap_listed_alerts_unref(table->listed);
+    kap_buf_done(&table->before);
+    kap_buf_done(&table->after);
+}
+
+struct kap_occurrence *kap_row_find(struct kap_topics *ts, struct kap_str topic, struct kap_str id)
+{
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    const struct kap_state *st = t ? kap_state_find(t, id) : NULL;
+    return st ? st->occurrence : NULL;
+}
+
+struct kap_row_name kap_row_name_of(const struct kap_occurrence *o)
+{
+    return (struct kap_row_name){ kap_sym_str(o->topic->name), kap_state_id(o->state) };
+}
+
+/* --- by task and event ID --- */
+
+static uint64_t alert_hash(struct kap_str task, struct kap_str id)
+{
+    return mix(kap_str_hash(task), kap_str_hash(id));
+}
+
+struct kap_occurrence *kap_row_next_of_task(const struct kap_topics *ts, struct kap_str task, struct kap_str id,
+                                            size_t *at)
+{
+    const uint64_t hash = alert_hash(task, id);
+    struct kap_occurrence *o;
+    while ((o = kap_table_match(&ts->table.by_alert, hash, at)))
+        if (o->alert == hash && kap_str_eq(kap_state_id(o->state), id))
+            return o;
+    return NULL;
+}
+
+/* The number of a node may differ between runs. Events without a task, which are those of `aggregate`, are told apart by
+ * their topic. */
+static bool is_same_alert(const struct kap_occurrence *a, const struct kap_occurrence *b)
+{
+    const struct kap_alert_rule x = kap_rule_read(a->rule), y = kap_rule_read(b->rule);
+    if (x.task.n == 0 && !a->is_published && !b->is_published)
+        return false;
+    return kap_str_eq(x.node, y.node) ||
+           (x.hashes.naming && x.hashes.naming == y.hashes.naming && !kap_str_eq(x.run, y.run));
+}
+
+struct kap_occurrence *kap_row_next_of_alert(const struct kap_topics *ts, const struct kap_occurrence *o, size_t *at)
+{
+    struct kap_occurrence *other;
+    while ((other = kap_table_match(&ts->table.by_alert, o->alert, at)))
+        if (other == o || (other->alert == o->alert && is_same_alert(o, other)))
+            return other;
+    return NULL;
+}
+
+void kap_row_set_rule(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_sym *rule)
+{
+    if (o->rule == rule)
+        return;
+    const uint64_t hash = alert_hash(kap_rule_read(rule).task, kap_state_id(o->state));
+    o->rule = rule;
+    if (hash == o->alert)
+        return;
+    kap_table_remove(&ts->table.by_alert, o->alert, o);
+    kap_table_add(&ts->table.by_alert, o->alert = hash, o);
+}
+
+const struct kap_sym *kap_row_other_topic(const struct kap_occurrence *o)
+{
+    const struct kap_alert_rule rule = kap_rule_read(o->rule);
+    if (kap_topic_is_anonymous(kap_sym_str(o->topic->name)))
+        return rule.topic.n ? kap_sym(rule.topic) : o->topic->named;
+    if (rule.task.n == 0 || kap_str_is(rule.node, KAP_POSTED_RUN))
+        return NULL;
+    KAP_AUTO_BUF struct kap_buf name = { 0 };
+    kap_buf_addf(&name, "main:%.*s:%.*s", KAP_STR_ARG(rule.task), KAP_STR_ARG(rule.node));
+    return kap_sym_find(kap_buf_str(&name)); /* a topic that exists has a symbol */
+}
+
+/* --- ended ones --- */
+
+static void unlist(struct kap_alert_table *table, struct kap_occurrence *o)
+{
+    if (!o->is_ended)
+        return;
+    *(o->prev_ended ? &o->prev_ended->next_ended : &table->ended) = o->next_ended;
+    *(o->next_ended ? &o->next_ended->prev_ended : &table->last_ended) = o->prev_ended;
+    o->next_ended = o->prev_ended = NULL;
+    o->is_ended = false;
+    table->nended--;
+}
+
+static int64_t expires_ns(const struct kap_occurrence *o)
+{
+    return o->marks.reached_ns[KAP_LEVEL_OK] + KAP_LISTED_ENDED_S * KAP_S;
+}
+
+/* At the start they come in any order. One that is older than the first goes before it, so that it does not displace newer
+ * ones. */
+static void list(struct kap_alert_table *table, struct kap_occurrence *o)
+{
+    if (table->ended && expires_ns(o) < expires_ns(table->ended)) {
+        o->next_ended = table->ended;
+        table->ended = table->ended->prev_ended = o;
+    } else {
+        o->prev_ended = table->last_ended;
+        *(table->last_ended ? &table->last_ended->next_ended : &table->ended) = o;
+        table->last_ended = o;
+    }
+    o->is_ended = true;
+    table->nended++;
+}
+
+int64_t kap_rows_expire_at(const struct kap_topics *ts)
+{
+    return ts->table.ended ? expires_ns(ts->table.ended) : INT64_MAX;
+}
+
+void kap_rows_expire(struct kap_topics *ts, int64_t wall_ns)
+{
+    while (ts->table.nended > KAP_LISTED_ENDED || kap_rows_expire_at(ts) <= wall_ns)
+        kap_occurrence_free(kap_row_detach(ts, ts->table.ended->state));
+}
+
+/* --- changes --- */
+
+static bool has_pinned(const struct kap_occurrence *o)
+{
+    for (size_t i = 0; i < o->nreceipts; i++)
+        if (o->receipts[i].destination.options)
+            return true;
+    return false;
+}
+
+void kap_row_changed(struct kap_topics *ts, struct kap_occurrence *o)
+{
+    ts->table.revision++;
+    if (!o->is_pinned && has_pinned(o)) {
+        kap_table_add(&ts->table.pinned, kap_str_hash(kap_state_id(o->state)), o);
+        o->is_pinned = true;
+    }
+    for (size_t i = 0; i < o->nreceipts && o->is_pinned; i++)
+        if (o->receipts[i].is_former && kap_alert_receipt_is_pending(&o->receipts[i]))
+            kap_table_note_former(ts, &o->receipts[i], NULL);
+    if (o->level != KAP_LEVEL_OK || kap_occurrence_owes(o))
+        unlist(&ts->table, o);
+    else if (!o->is_ended)
+        list(&ts->table, o);
+}
+
+void kap_row_set_level(struct kap_topics *ts, struct kap_occurrence *o, enum kap_level level, int64_t time_ns,
+                       int64_t wall_ns)
+{
+    ts->table.nopen += (size_t)(level != KAP_LEVEL_OK) - (size_t)(o->level != KAP_LEVEL_OK);
+    kap_occurrence_set_level(o, level, time_ns, wall_ns);
+}
+
+void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st, struct kap_occurrence *o)
+{
+    o->topic = t;
+    o->state = st;
+    st->occurrence = o;
+    o->alert = alert_hash(kap_rule_read(o->rule).task, kap_state_id(st));
+    kap_table_add(&ts->table.by_alert, o->alert, o);
+    ts->table.nopen += o->level != KAP_LEVEL_OK;
+    for (size_t i = 0; i < o->nsources; i++)
+        kap_source_index(ts, o, &o->sources[i]);
+}
+
+struct kap_occurrence *kap_row_detach(struct kap_topics *ts, struct kap_state *st)
+{
+    struct kap_occurrence *o = KAP_STEAL(st->occurrence);
+    if (!o)
+        return NULL;
+    for (size_t i = 0; i < o->nsources; i++)
+        kap_source_unindex(ts, o, &o->sources[i]);
+    if (o->is_pinned)
+        kap_table_remove(&ts->table.pinned, kap_str_hash(kap_state_id(st)), o);
+    kap_table_remove(&ts->table.by_alert, o->alert, o);
+    kap_row_sleep(ts, o);
+    unlist(&ts->table, o);
+    ts->table.nopen -= o->level != KAP_LEVEL_OK;
+    ts->table.revision++;
+    o->is_pinned = false;
+    o->topic = NULL;
+    o->state = NULL;
+    return o;
+}
+
+struct kap_occurrence *kap_row_occurrence(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st,
+                                          const struct kap_sym *rule)
+{
+    if (!st->occurrence) {
+        struct kap_occurrence *o = kap_occurrence_new();
+        o->rule = rule;
+        kap_row_attach(ts, t, st, o);
+    }
+    return st->occurrence;
+}
+
+/* --- events --- */
+
+struct kap_str kap_row_shown_bytes(struct kap_topics *ts, const struct kap_occurrence *o)
+{
+    for (size_t i = o->nsources; i-- > 0 && o->state->level != o->level;)
+        if (o->sources[i].level == o->level && o->sources[i].event)
+            return kap_strn(o->sources[i].event, o->sources[i].nevent);
+    return kap_state_event(ts, o->topic, o->state);
+}
+
+/* Release 0.2.0 has marked events in a silence as quiet, and has copied states between topics. */
+struct kap_event *kap_row_event(const struct kap_occurrence *o, struct kap_str bytes)
+{
+    struct kap_event *ev;
+    if (kap_event_decode(bytes, &ev, NULL) != KAP_OK)
+        ev = kap_event_new();
+    ev->topic = kap_sym_str(o->topic->name);
+    ev->id = kap_arena_str(ev->arena, kap_state_id(o->state));
+    ev->rule = o->rule;
+    ev->quiet = false;
+    return ev;
+}

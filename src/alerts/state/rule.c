@@ -1,0 +1,106 @@
+#include "alerts/state/rule.h"
+
+#include "alerts/state/encoding.h"
+#include "base/duration.h"
+#include "base/mem.h"
+#include "lang/pipeline/graph.h"
+
+static struct kap_str text_prop(const struct kap_graph_node *node, const char *name)
+{
+    for (const struct kap_prop *p = node->type ? node->type->props : NULL; p && p->kind != KAP_PROP_END; p++)
+        if (p->kind == KAP_PROP_STRING && strcmp(p->name, name) == 0)
+            return *(const struct kap_str *)(const void *)((const char *)node->config + p->offset);
+    return KAP_STR("");
+}
+
+struct kap_str kap_rule_topic_of(const struct kap_graph_node *alert)
+{
+    return text_prop(alert, "topic");
+}
+
+/* Calls fn once for each node from which data reach this one. Parents are made before their children. */
+static void each_above(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_graph_node *n),
+                       void *ctx)
+{
+    const struct kap_graph *g = node->graph;
+    KAP_AUTO_FREE bool *is_above = KAP_ARRAY(bool, g->n + 1);
+    for (size_t i = node->index + 1; i-- > 0 && i < g->n;) {
+        const struct kap_graph_node *n = g->nodes[i];
+        if (is_above[i])
+            fn(ctx, n);
+        for (size_t k = 0; (is_above[i] || n == node) && k < n->nparents; k++)
+            is_above[n->parents[k]->index] = true;
+    }
+}
+
+static void add_selection(void *ctx, const struct kap_graph_node *n)
+{
+    static const char *const selecting[] = { "from", "query", "queryFlux", "where", "groupBy" };
+    for (size_t i = 0; i < KAP_COUNT(selecting) && n->type->name; i++)
+        if (strcmp(n->type->name, selecting[i]) == 0)
+            *(uint64_t *)ctx += n->lineage;
+}
+
+struct kap_rule_hashes kap_rule_hashes_of(const struct kap_graph_node *alert)
+{
+    struct kap_rule_hashes h = { mix(kap_str_hash(text_prop(alert, "id")), kap_str_hash(kap_rule_topic_of(alert))) |
+                                 1 };
+    each_above(alert, add_selection, &h.selection);
+    return h;
+}
+
+static void note_durations(void *ctx, const struct kap_graph_node *n)
+{
+    int64_t *longest_ns = ctx;
+    for (const struct kap_prop *p = n->type->props; p && p->kind != KAP_PROP_END; p++)
+        if (p->kind == KAP_PROP_DURATION)
+            *longest_ns = KAP_MAX(*longest_ns, *(const int64_t *)(const void *)((const char *)n->config + p->offset));
+}
+
+int64_t kap_rule_silence_of(const struct kap_graph_node *alert)
+{
+    int64_t longest_ns = 0;
+    each_above(alert, note_durations, &longest_ns);
+    return 2 * KAP_MIN(longest_ns, 365 * 24 * KAP_HOUR);
+}
+
+void kap_rule_add_inhibit(struct kap_buf *inhibits, struct kap_str category, struct kap_strings tags)
+{
+    KAP_AUTO_BUF struct kap_buf keys = { 0 };
+    for (size_t i = 0; i < tags.n; i++)
+        add_text(&keys, tags.v[i]);
+    add_text(inhibits, category);
+    add_text(inhibits, kap_buf_str(&keys));
+}
+
+bool kap_rule_next_inhibit(struct kap_str *inhibits, struct kap_inhibit *ret)
+{
+    struct kap_reader r = { .in = *inhibits };
+    ret->category = kap_get_bytes(&r, "category");
+    ret->tags = kap_get_bytes(&r, "tags");
+    *inhibits = r.in;
+    return !r.bad;
+}
+
+const struct kap_sym *kap_rule_intern(const struct kap_alert_rule *r)
+{
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    const struct kap_str texts[] = { r->task, r->node, r->run, r->topic, r->inhibits };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        add_text(&b, texts[i]);
+    add_word(&b, r->hashes.naming);
+    add_word(&b, r->hashes.selection);
+    return kap_sym(kap_buf_str(&b));
+}
+
+struct kap_alert_rule kap_rule_read(const struct kap_sym *rule)
+{
+    struct kap_reader in = { .in = kap_sym_str(rule) };
+    struct kap_alert_rule r;
+    struct kap_str *const texts[] = { &r.task, &r.node, &r.run, &r.topic, &r.inhibits };
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        *texts[i] = kap_get_bytes(&in, "rule");
+    r.hashes.naming = get_word(&in);
+    r.hashes.selection = get_word(&in);
+    return r;
+}

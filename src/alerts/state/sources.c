@@ -1,0 +1,239 @@
+/* The groups that are not OK in a row. Usually there is one. The row is OK when the last one is. */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/state/encoding.h"
+#include "base/duration.h"
+#include "base/mem.h"
+
+#define POSTED_NS (5 * KAP_MINUTE) /* a posted alert lasts this long, unless its sender has said when it ends */
+
+/* Alerts of Kapacitor 1.5 have neither a task nor a group. */
+uint64_t kap_source_key(struct kap_str task, struct kap_str group)
+{
+    return task.n || group.n ? mix(kap_str_hash(task), kap_str_hash(group)) | 1 : 0;
+}
+
+/* A node of a later run continues the source of its group, also if its number has changed. */
+struct kap_source *kap_source_find(const struct kap_occurrence *o, const struct kap_sym *rule, uint64_t key)
+{
+    struct kap_source *other = NULL;
+    for (size_t i = 0; i < o->nsources; i++)
+        if (o->sources[i].key == key && o->sources[i].rule == rule)
+            return &o->sources[i];
+    for (size_t i = 0; i < o->nsources; i++) {
+        struct kap_source *s = &o->sources[i];
+        if (s->key != key && s->key != 0)
+            continue;
+        const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(rule);
+        if (kap_str_eq(was.node, is.node))
+            return s;
+        if (was.node.n == 0 || !kap_str_eq(was.run, is.run))
+            other = s;
+    }
+    return other;
+}
+
+void kap_source_index(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s)
+{
+    if (s->expires_ns || !s->key)
+        return;
+    kap_tasks_note_rule(ts, s->rule);
+    kap_table_add(&ts->table.by_source, s->key, o);
+    kap_inhibitor_count(ts, s, true);
+}
+
+void kap_source_unindex(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s)
+{
+    if (s->expires_ns || !s->key)
+        return;
+    kap_table_remove(&ts->table.by_source, s->key, o);
+    kap_inhibitor_count(ts, s, false);
+}
+
+void kap_source_drop(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s)
+{
+    kap_source_unindex(ts, o, s);
+    kap_source_remove(o, s);
+}
+
+static size_t kept_events(const struct kap_occurrence *o)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < o->nsources; i++)
+        n += o->sources[i].event != NULL;
+    return n;
+}
+
+void kap_sources_prepare(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev)
+{
+    const struct kap_source *own = o->nsources ? kap_source_find(o, ev->rule, kap_source_key(ev->task, ev->group))
+                                               : NULL;
+    for (size_t i = 0; i < o->nsources; i++) {
+        struct kap_source *s = &o->sources[i];
+        if (!s->is_latest || s == own)
+            continue;
+        s->is_latest = false;
+        if (s->expires_ns || kept_events(o) >= KAP_SOURCE_EVENTS)
+            continue;
+        const struct kap_str bytes = kap_state_event(ts, o->topic, o->state);
+        s->event = memcpy(kap_alloc(bytes.n + 1), bytes.p, bytes.n);
+        s->nevent = (uint32_t)bytes.n;
+    }
+}
+
+static void set_source(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s,
+                       const struct kap_event *ev, uint64_t key)
+{
+    const bool is_same = s->rule == ev->rule && s->key == key;
+    if (!is_same && s->rule)
+        kap_source_unindex(ts, o, s);
+    kap_free(KAP_STEAL(s->event));
+    s->nevent = 0;
+    s->rule = ev->rule;
+    s->key = key;
+    s->level = ev->level;
+    s->is_latest = true;
+    s->time_ns = ev->time_ns;
+    if (is_same)
+        return;
+    kap_inhibitor_set(s, ev);
+    kap_source_index(ts, o, s);
+}
+
+static int64_t began_ns(const struct kap_event *ev)
+{
+    return ev->duration_ns > 0 && ev->time_ns > INT64_MIN + ev->duration_ns ? ev->time_ns - ev->duration_ns
+                                                                            : ev->time_ns;
+}
+
+/* The firings of a posted alert are changed by commands. Its events only begin and end the row. */
+static void note_posted(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev, int64_t wall_ns)
+{
+    while (o->nsources && ev->level == KAP_LEVEL_OK)
+        kap_source_drop(ts, o, &o->sources[o->nsources - 1]);
+    if (ev->level != KAP_LEVEL_OK && o->nsources == 0)
+        *kap_source_add(o) = (struct kap_source){
+            .rule = ev->rule, .time_ns = began_ns(ev), .expires_ns = wall_ns + POSTED_NS, .level = ev->level, .key = 1
+        };
+}
+
+static void note_group(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev)
+{
+    const uint64_t key = kap_source_key(ev->task, ev->group);
+    struct kap_source *s = kap_source_find(o, ev->rule, key);
+    if (ev->level == KAP_LEVEL_OK) {
+        if (s)
+            kap_source_drop(ts, o, s);
+        return;
+    }
+    if (!s && o->nsources == KAP_SOURCES_MAX)
+        kap_source_drop(ts, o, o->sources);
+    set_source(ts, o, s ? s : kap_source_add(o), ev, key);
+}
+
+static enum kap_level highest_level(const struct kap_occurrence *o)
+{
+    enum kap_level level = KAP_LEVEL_OK;
+    for (size_t i = 0; i < o->nsources; i++)
+        level = KAP_MAX(level, o->sources[i].level);
+    return level;
+}
+
+void kap_sources_note(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev, int64_t wall_ns)
+{
+    kap_row_set_rule(ts, o, ev->rule);
+    o->is_published = ev->published > 0;
+    o->has_category = ev->category.n > 0;
+    if (kap_event_is_posted(ev))
+        note_posted(ts, o, ev, wall_ns);
+    else
+        note_group(ts, o, ev);
+    const enum kap_level level = highest_level(o);
+    if (level == o->level)
+        return;
+    if (o->level == KAP_LEVEL_OK)
+        o->open_ns = began_ns(ev);
+    kap_row_set_level(ts, o, level, ev->time_ns, wall_ns);
+}
+
+struct kap_event *kap_source_event(struct kap_topics *ts, const struct kap_occurrence *o, const struct kap_source *s)
+{
+    if (!s->is_latest && !s->event)
+        return NULL;
+    struct kap_event *ev = kap_row_event(o, s->event ? kap_strn(s->event, s->nevent)
+                                                     : kap_state_event(ts, o->topic, o->state));
+    ev->rule = s->rule;
+    return ev;
+}
+
+void kap_source_set_rule(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s,
+                         const struct kap_sym *rule)
+{
+    kap_source_unindex(ts, o, s);
+    s->rule = rule;
+    struct kap_event *ev = kap_source_event(ts, o, s);
+    if (ev)
+        kap_inhibitor_set(s, ev);
+    kap_event_unref(ev);
+    kap_source_index(ts, o, s);
+    if (s->is_latest)
+        kap_row_set_rule(ts, o, rule);
+}
+
+/* --- ends that no node raises --- */
+
+/* The end has a source of its own in the log, so that later events of the node are not taken for older ones. */
+static void raise_end(struct kap_topics *ts, const struct kap_occurrence *o, struct kap_effects *effects,
+                      struct kap_event *ev, const char *reason)
+{
+    const int64_t last_ns = ev->time_ns, open_ns = began_ns(ev);
+    ev->previous = ev->level;
+    ev->level = KAP_LEVEL_OK;
+    ev->time_ns = KAP_MAX(kap_clock_wall(ts->opts.clock), KAP_MIN(last_ns, INT64_MAX - 1) + 1);
+    if (__builtin_sub_overflow(ev->time_ns, open_ns, &ev->duration_ns))
+        ev->duration_ns = INT64_MAX;
+    ev->nth = 0;
+    ev->is_forced = true;
+    ev->quiet = !ev->recoverable && ev->task.n;
+    ev->tells_changes = ev->replayed = false;
+    if (*reason)
+        ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s: %s", KAP_STR_ARG(ev->id), reason));
+    kap_event_source(ev, ev->source);
+    ev->source[1] ^= !kap_event_is_posted(ev);
+    kap_effects_add(effects, KAP_EFFECT_RAISE, kap_row_name_of(o))->ev = ev;
+}
+
+/* Handlers that get each event get the end of each source whose event is kept. Other sources go without one, unless the
+ * row ends with them. */
+void kap_sources_end(struct kap_topics *ts, struct kap_occurrence *o, struct kap_effects *effects,
+                     const char *(*reason)(void *ctx, const struct kap_source *s), void *ctx)
+{
+    const char *last = NULL; /* the reason of a source that went without an event */
+    const enum kap_level level = o->level;
+    for (size_t i = o->nsources; i-- > 0;) {
+        const char *why = o->sources[i].is_latest || o->sources[i].event ? NULL : reason(ctx, &o->sources[i]);
+        if (why)
+            kap_source_drop(ts, o, &o->sources[i]);
+        last = why ? why : last;
+    }
+    if (last && highest_level(o) == KAP_LEVEL_OK) {
+        struct kap_event *ev = kap_row_event(o, kap_state_event(ts, o->topic, o->state));
+        ev->level = level;
+        if (kap_event_is_posted(ev))
+            *kap_source_add(o) = (struct kap_source){ .rule = o->rule, .key = 1, .expires_ns = 1, .level = level };
+        else
+            note_group(ts, o, ev);
+        kap_effects_changed(ts, effects, o);
+        raise_end(ts, o, effects, ev, last);
+        return;
+    }
+    if (last && highest_level(o) != level)
+        kap_row_set_level(ts, o, highest_level(o), o->state->time_ns, kap_clock_wall(ts->opts.clock));
+    if (last)
+        kap_effects_changed(ts, effects, o);
+    for (size_t i = 0; i < o->nsources; i++) {
+        const char *why = o->sources[i].is_latest || o->sources[i].event ? reason(ctx, &o->sources[i]) : NULL;
+        if (why)
+            raise_end(ts, o, effects, kap_source_event(ts, o, &o->sources[i]), why);
+    }
+}

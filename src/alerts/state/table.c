@@ -1,0 +1,403 @@
+/* Entries of the log: events, the leader's notes, and the results of deliveries.
+ *
+ *   note   flags (enum note), the previous level for handlers, the level before, the level that was sent last; the rule and the
+ *          leader's time if the event is new; the internal handlers that get it; the decisions (cells.c) if the row has cells */
+#include "alerts/state/table_internal.h"
+
+#include "alerts/notify/destination.h"
+#include "alerts/state/encoding.h"
+#include "base/mem.h"
+
+enum note { IS_HELD = 1, HAS_CELLS = 2, IS_OUTDATED = 4, IS_ENDED_BY_TABLE = 8 };
+enum { INTERNALS_MAX = 64 };
+
+void kap_decision_done(struct kap_decision *d)
+{
+    kap_free(d->ids);
+    kap_free(d->in_order);
+    *d = (struct kap_decision){ 0 };
+}
+
+struct internals { /* to be run after the lock was released */
+    struct kap_handler *v[INTERNALS_MAX];
+    size_t n;
+};
+
+static void run_internals(struct kap_topics *ts, const struct internals *in, struct kap_event *ev, int64_t now_ns)
+{
+    for (size_t i = 0; i < in->n; i++) {
+        kap_topics_run_internal(ts, in->v[i], ev, now_ns);
+        kap_handler_unref(in->v[i]);
+    }
+}
+
+static void add_handler(struct kap_decision *d, struct internals *in, struct kap_handler *h)
+{
+    if (h->type->internal) {
+        if (in->n < INTERNALS_MAX)
+            in->v[in->n++] = kap_handler_ref(h);
+        return;
+    }
+    KAP_GROW(d->ids, d->cap, d->n + 1);
+    d->ids[d->n++] = h->id;
+    if (!h->type->send_many)
+        return;
+    KAP_GROW(d->in_order, d->in_order_cap, d->nin_order + 1);
+    d->in_order[d->nin_order++] = h->id;
+}
+
+/* Events of `aggregate`, of other programs and of release 0.2.0 have no rule. */
+const struct kap_sym *kap_table_rule_of(const struct kap_topic *t, const struct kap_event *ev)
+{
+    if (ev->rule)
+        return ev->rule;
+    const bool is_anonymous = kap_topic_is_anonymous(ev->topic);
+    const struct kap_alert_rule rule = {
+        .task = ev->task,
+        .node = ev->node,
+        .run = ev->run,
+        .topic = is_anonymous && t->named ? kap_sym_str(t->named) : KAP_STR(""),
+    };
+    return kap_rule_intern(&rule);
+}
+
+/* --- what all members do with a new event --- */
+
+struct applied {
+    struct kap_state *state;
+    enum kap_level before, sent; /* of the state before the event */
+    bool was_open, has_changed;  /* the level of the row */
+};
+
+static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, struct kap_state *old,
+                                const struct kap_event *ev, int64_t wall_ns, int64_t now_ns)
+{
+    struct kap_occurrence *o = old ? old->occurrence : NULL;
+    const enum kap_level unknown = ev->published ? ev->previous : KAP_LEVEL_OK, level = o ? o->level : KAP_LEVEL_OK;
+    struct applied a = { .before = old ? old->level : unknown, .sent = old ? old->sent : unknown, .was_open = level };
+    if (!old && ev->quiet)
+        a.sent = ev->previous;
+    t->collected += !ev->quiet;
+    if (o)
+        kap_sources_prepare(ts, o, ev);
+    a.state = kap_state_replace(ts, t, old, ev, a.sent, now_ns);
+    if (!o && ev->level == KAP_LEVEL_OK)
+        return a;
+    o = kap_row_occurrence(ts, t, a.state, ev->rule);
+    kap_sources_note(ts, o, ev, wall_ns);
+    a.has_changed = o->level != level;
+    return a;
+}
+
+/* Whether the event of a replay is older than the state of its ID. States of the same replay do not count, as groups
+ * that share an ID are replayed one after the other. */
+static bool is_outdated(struct kap_topics *ts, const struct kap_topic *t, const struct kap_state *st,
+                        const struct kap_event *ev)
+{
+    struct kap_str run;
+    return ev->replayed && st && st->time_ns > ev->time_ns &&
+           !(kap_event_packed_run(kap_state_event(ts, t, st), &run) && kap_str_eq(run, ev->run));
+}
+
+bool kap_table_describe_change(struct kap_topics *ts, const struct kap_occurrence *o, struct kap_event *ev,
+                               struct kap_alert_change *ret)
+{
+    if (!ts->opts.changes || o->is_published)
+        return false;
+    const struct kap_str named = kap_rule_read(o->rule).topic;
+    if (named.n && !kap_str_eq(named, kap_sym_str(o->topic->name)))
+        return false; /* the row in the named topic reports the alert */
+    *ret = (struct kap_alert_change){ 0 };
+    ret->ev = ev->level == o->level ? kap_event_ref(ev) : kap_row_event(o, kap_row_shown_bytes(ts, o));
+    kap_listed_alert_facts(&ret->alert, o);
+    kap_listed_alert_describe(&ret->alert, ret->ev);
+    const struct kap_occurrence *other;
+    for (size_t at = 0; ret->alert.ntopics < KAP_LISTED_TOPICS && (other = kap_row_next_of_alert(ts, o, &at));)
+        if (other != o && (other->level != KAP_LEVEL_OK || other->marks.reached_ns[KAP_LEVEL_OK] >= o->marks.began_ns))
+            ret->alert.topics[ret->alert.ntopics++] = other->topic->name;
+    if (!o->acknowledged)
+        return true;
+    const struct kap_acknowledged *a = o->acknowledged;
+    char *texts = ret->texts = kap_alloc(a->by.n + a->note.n + 1);
+    memcpy(texts, a->text, a->by.n + a->note.n);
+    ret->alert.by = kap_strn(texts, a->by.n);
+    ret->alert.note = kap_strn(texts + a->by.n, a->note.n);
+    ret->alert.by_ns = a->since_ns;
+    return true;
+}
+
+/* Releases the lock. */
+static void finish_event(struct kap_topics *ts, const struct applied *a, struct kap_event *ev, bool is_held,
+                         int64_t wall_ns)
+{
+    struct kap_alert_change change;
+    struct kap_occurrence *o = a->state->occurrence;
+    const bool reports = a->has_changed && kap_table_describe_change(ts, o, ev, &change);
+    if (o)
+        kap_row_changed(ts, o);
+    kap_rows_expire(ts, wall_ns);
+    kap_unlock(&ts->lock);
+    if (!reports)
+        return;
+    change.is_held = is_held;
+    kap_alert_changes_add(ts->opts.changes, &change);
+}
+
+/* --- notes --- */
+
+static void add_head(struct kap_buf *out, unsigned flags, const struct kap_event *ev, const struct kap_state *st)
+{
+    const char head[] = { (char)(flags | (st && st->occurrence ? HAS_CELLS : 0)),
+                          (char)(ev->previous | ev->before << 2 | (st ? st->sent : 0) << 4) };
+    kap_buf_addn(out, head, sizeof head);
+}
+
+static void add_decisions(struct kap_buf *out, const struct internals *in, const struct kap_state *st)
+{
+    add_number(out, in->n);
+    for (size_t i = 0; i < in->n; i++)
+        add_sym(out, in->v[i]->name);
+    if (st && st->occurrence)
+        kap_decisions_encode(st->occurrence, out);
+}
+
+void kap_table_note_of_review(const struct kap_occurrence *o, const struct kap_effect *e, struct kap_buf *out)
+{
+    add_head(out, 0, e->ev, o->state);
+    add_decisions(out, &(struct internals){ { e->internal }, e->internal != NULL }, o->state);
+}
+
+/* --- the leader --- */
+
+static void note_acknowledged(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a)
+{
+    kap_occurrence_set_acknowledged(ctx, s->author, s->comment, s->created_ns);
+}
+
+static void assume(struct kap_topics *ts, struct kap_occurrence *o, int64_t wall_ns)
+{
+    struct kap_review v = { .ts = ts, .o = o, .now_ns = wall_ns };
+    kap_owed_assume(&v);
+    kap_review_done(&v);
+    kap_row_wake(ts, o, 0);
+}
+
+/* Takes the lock. */
+static struct kap_topic *topic_with_handlers(struct kap_topics *ts, const struct kap_event *ev)
+{
+    const struct kap_table_driver *d = &ts->opts.driver;
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_for_event(ts, ev->topic);
+    if (!d->recall || !kap_topic_lacks_script(t, ev->run))
+        return t;
+    kap_unlock(&ts->lock);
+    d->recall(d->ctx, ev->topic);
+    kap_lock(&ts->lock);
+    return kap_topics_for_event(ts, ev->topic);
+}
+
+/* The previous level of an event is that of the latest one that was not held back. After a recovery that noRecoveries()
+ * suppresses, Kapacitor has the level before it. */
+static void set_previous(const struct applied *a, struct kap_event *ev, bool is_held)
+{
+    ev->before = a->before;
+    ev->previous = is_held && a->before == KAP_LEVEL_OK && !ev->recoverable ? KAP_LEVEL_OK : a->sent;
+    a->state->sent = is_held || ev->quiet ? ev->previous : ev->level;
+}
+
+void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_ns, struct kap_decision *ret)
+{
+    struct internals in;
+    struct kap_new_event e = { .topic = topic_with_handlers(ts, ev),
+                               .ev = ev,
+                               .wall_ns = kap_clock_wall(ts->opts.clock) };
+    struct kap_state *old = kap_state_find(e.topic, ev->id);
+    in.n = ret->n = ret->nin_order = 0;
+    ret->is_held = false;
+    if (is_outdated(ts, e.topic, old, ev)) {
+        e.topic->collected += !ev->quiet;
+        if (ret->note)
+            add_head(ret->note, IS_OUTDATED, ev, NULL);
+        kap_unlock(&ts->lock);
+        return;
+    }
+    if (old && old->occurrence && old->occurrence->is_assumed)
+        assume(ts, old->occurrence, e.wall_ns);
+    ev->rule = kap_table_rule_of(e.topic, ev);
+    const struct applied a = set_state(ts, e.topic, old, ev, e.wall_ns, now_ns);
+    e.o = a.state->occurrence;
+    e.was_open = a.was_open;
+    e.has_changed = a.has_changed;
+    e.holds = kap_owed_holds(ts, e.o, ev, e.wall_ns);
+    ret->is_held = e.holds != 0;
+    set_previous(&a, ev, ret->is_held);
+    struct kap_handler *h;
+    for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
+        if (kap_owed_event(ts, &e, h))
+            add_handler(ret, &in, h);
+    if (e.o && a.has_changed && e.o->level == KAP_LEVEL_OK)
+        (void)kap_owed_acknowledgement(ts, e.o, 0, note_acknowledged, e.o);
+    if (e.o)
+        kap_owed_after_event(&e);
+    if (e.o && e.needs_review)
+        kap_row_wake(ts, e.o, 0);
+    ts->table.ends += ev->is_forced;
+    if (ret->note) {
+        add_head(ret->note, (ret->is_held ? IS_HELD : 0) | (ev->is_forced ? IS_ENDED_BY_TABLE : 0), ev, a.state);
+        add_sym(ret->note, ev->rule);
+        add_time(ret->note, e.wall_ns);
+        add_decisions(ret->note, &in, a.state);
+    }
+    finish_event(ts, &a, ev, ret->is_held, e.wall_ns);
+    run_internals(ts, &in, ev, now_ns);
+}
+
+void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_decision *ret)
+{
+    struct internals in = { .n = 0 };
+    struct kap_new_event e = { .topic = topic_with_handlers(ts, ev),
+                               .ev = ev,
+                               .wall_ns = kap_clock_wall(ts->opts.clock) };
+    struct kap_state *st = kap_state_find(e.topic, ev->id);
+    struct kap_handler *h;
+    ret->n = ret->nin_order = 0;
+    e.o = st ? st->occurrence : NULL;
+    if (e.o && e.o->is_assumed)
+        assume(ts, e.o, e.wall_ns);
+    ev->before = ev->previous;
+    ev->quiet &= ev->level == KAP_LEVEL_OK && !ev->recoverable;
+    e.holds = kap_owed_holds(ts, e.o, ev, e.wall_ns);
+    ret->is_held = e.holds != 0;
+    for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
+        if (kap_owed_repetition(ts, &e, h))
+            add_handler(ret, &in, h);
+    if (e.o) {
+        kap_row_changed(ts, e.o);
+        kap_row_wake(ts, e.o, 0);
+    }
+    if (ret->note) {
+        add_head(ret->note, 0, ev, st);
+        add_decisions(ret->note, &in, st);
+    }
+    kap_unlock(&ts->lock);
+}
+
+/* --- followers --- */
+
+void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_str note, bool is_new, int64_t now_ns)
+{
+    struct internals in;
+    struct kap_reader r = { .in = note };
+    const unsigned flags = kap_get_byte(&r, "flags"), levels = kap_get_byte(&r, "levels");
+    in.n = 0;
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_for_event(ts, ev->topic);
+    struct applied a = { .state = kap_state_find(t, ev->id) };
+    t->collected += flags & IS_OUTDATED && !ev->quiet;
+    if (r.bad || flags & IS_OUTDATED || (!is_new && !a.state)) {
+        kap_unlock(&ts->lock);
+        return;
+    }
+    ev->rule = is_new ? get_sym(&r) : a.state->occurrence ? a.state->occurrence->rule : NULL;
+    ev->rule = kap_table_rule_of(t, ev);
+    const int64_t wall_ns = is_new ? get_wall_time(&r) : kap_clock_wall(ts->opts.clock);
+    if (is_new)
+        a = set_state(ts, t, a.state, ev, wall_ns, now_ns);
+    ev->previous = (enum kap_level)(levels & 3);
+    ev->before = (enum kap_level)(levels >> 2 & 3);
+    a.state->sent = (enum kap_level)(levels >> 4 & 3);
+    for (size_t left = kap_get_count(&r, "handlers"); left > 0 && !r.bad; left--) {
+        struct kap_handler *h = kap_topic_handler(t, get_sym(&r));
+        if (h && h->type->internal && in.n < INTERNALS_MAX)
+            in.v[in.n++] = kap_handler_ref(h);
+    }
+    if (flags & HAS_CELLS)
+        kap_decisions_decode(kap_row_occurrence(ts, t, a.state, ev->rule), &r);
+    ts->table.ends += (flags & IS_ENDED_BY_TABLE) != 0;
+    finish_event(ts, &a, ev, flags & IS_HELD, wall_ns);
+    run_internals(ts, &in, ev, now_ns);
+}
+
+/* --- results --- */
+
+#define FORMER_FORMAT "%.*s@%016llx"
+
+void kap_table_note_former(struct kap_topics *ts, const struct kap_alert_receipt *r, struct kap_buf *name)
+{
+    KAP_AUTO_BUF struct kap_buf own = { 0 };
+    name = name ? name : &own;
+    kap_buf_addf(name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)), (unsigned long long)r->destination.address);
+    if (!r->destination.options || kap_map_get(ts->table.formers, kap_buf_str(name)))
+        return;
+    struct kap_former *f = KAP_NEW(struct kap_former);
+    f->options = r->destination.options;
+    (void)kap_map_put(ts->table.formers, kap_buf_str(name), f);
+}
+
+/* Of the receipts of a handler, one has the notification. If a later one has replaced it, the newest counts. */
+static struct kap_alert_receipt *receipt_with(const struct kap_occurrence *o, const struct kap_notification_result *n)
+{
+    struct kap_alert_receipt *found = NULL;
+    for (size_t i = 0; i < o->nreceipts; i++) {
+        struct kap_alert_receipt *r = &o->receipts[i];
+        KAP_AUTO_BUF struct kap_buf name = { 0 };
+        if (r->is_former)
+            kap_buf_addf(&name, FORMER_FORMAT, KAP_STR_ARG(kap_sym_str(r->handler)),
+                         (unsigned long long)r->destination.address);
+        if (!kap_str_eq(r->is_former ? kap_buf_str(&name) : kap_sym_str(r->handler), n->handler))
+            continue;
+        if (r->delivery == n->tag)
+            return r;
+        found = found && found->queued_ns > r->queued_ns ? found : r;
+    }
+    return found;
+}
+
+/* True: the row has to be reviewed. */
+static bool note_result(struct kap_alert_receipt *r, const struct kap_notification_result *n)
+{
+    const bool is_latest = r->delivery == n->tag && kap_alert_receipt_is_pending(r);
+    if (n->result == KAP_RESULT_SENT || (n->result == KAP_RESULT_NONE && is_latest && !r->is_late))
+        r->confirmed = n->level;
+    if (!is_latest)
+        return false;
+    r->result = n->result;
+    r->is_unsure |= n->result == KAP_RESULT_NONE && r->is_late;
+    if (n->result == KAP_RESULT_REFUSED) {
+        r->level = r->confirmed;
+        r->is_open = r->confirmed != KAP_LEVEL_OK;
+    }
+    return r->is_unsure || n->result == KAP_RESULT_REFUSED;
+}
+
+/* The first success at a level is kept. A failure may be followed by a success. */
+static bool show_result(const struct kap_occurrence *o, struct kap_alert_receipt *r,
+                        const struct kap_notification_result *n)
+{
+    if (n->level != o->level || n->result == KAP_RESULT_NONE || r->shown == KAP_RESULT_SENT || r->shown == n->result)
+        return false;
+    r->shown = n->result;
+    r->shown_ns = n->wall_ns;
+    return true;
+}
+
+bool kap_topics_result(struct kap_topics *ts, const struct kap_notification_result *n)
+{
+    kap_lock(&ts->lock);
+    struct kap_topic *t = kap_topics_find(ts, n->row.topic);
+    const struct kap_state *st = t ? kap_state_find(t, n->row.id) : NULL;
+    struct kap_occurrence *o = st ? st->occurrence : NULL;
+    struct kap_alert_receipt *r = o ? receipt_with(o, n) : NULL;
+    const bool is_shown = r && show_result(o, r, n);
+    if (t && kap_is_contact(n->handler))
+        kap_escalation_note_attempt(ts, t, n);
+    /* A failed attempt reaches followers only as a change of the row, and so changes nothing else. */
+    if (r && (is_shown || n->result != KAP_RESULT_RETRYING)) {
+        const bool needs_review = note_result(r, n);
+        if (needs_review || (o->level == KAP_LEVEL_OK && r->is_open && r->destination.options))
+            kap_row_wake(ts, o, 0);
+        kap_row_changed(ts, o);
+    }
+    kap_unlock(&ts->lock);
+    return is_shown;
+}

@@ -1,0 +1,188 @@
+/* What the files of the alert table share. Unless a function says otherwise, it is called with the lock of the topics held.
+ *
+ *   table        events, results and rows in binary form        rows         occurrences in the table, and their indexes
+ *   sources      the groups that share an event ID              inhibitors   what open alerts inhibit
+ *   owed         what a handler is to be sent                   escalation   what people are to be sent
+ *   review       the timers of rows, and the driver             tasks        what has become of the rules of open alerts
+ *   commands     requests of nodes, users and other programs    queries      for threads of nodes and of the API */
+#ifndef KAP_ALERTS_STATE_TABLE_INTERNAL_H
+#define KAP_ALERTS_STATE_TABLE_INTERNAL_H
+
+#include "alerts/state/rule.h"
+#include "alerts/state/topics_internal.h"
+
+enum kap_hold { KAP_HELD_SILENCE = 1, KAP_HELD_ACKNOWLEDGED = 2, KAP_HELD_INHIBITED = 4 };
+
+/* --- what the driver is to do when the lock was released --- */
+
+struct kap_effect {
+    enum { KAP_EFFECT_NOTIFY, KAP_EFFECT_CHANGED, KAP_EFFECT_RAISE, KAP_EFFECT_COVER } kind;
+    struct kap_event *ev;         /* a reference; for NOTIFY and RAISE */
+    struct kap_handler *internal; /* a reference; NULL: `handler` is an external one */
+    struct kap_str handler, by, note;
+    struct kap_row_name row;
+    int64_t time_ns;
+};
+
+struct kap_effects {
+    struct kap_effect *v;
+    size_t n, cap;
+    struct kap_arena *arena; /* of the strings; NULL: there are none */
+};
+
+/* The leader's look at one row. */
+struct kap_review {
+    struct kap_topics *ts;
+    struct kap_occurrence *o;
+    struct kap_effects *effects;
+    int64_t now_ns;  /* wall clock; later than all times in the receipts and escalations */
+    int64_t wake_ns; /* when the result may change by time alone */
+    const struct kap_row_name *elders;
+    size_t nelders;
+    /* made when they are needed */
+    struct kap_event *latest, *shown;
+    unsigned holds;
+    bool has_holds;
+};
+
+/* rows.c */
+struct kap_occurrence *kap_row_find(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
+struct kap_row_name kap_row_name_of(const struct kap_occurrence *o);
+void kap_row_attach(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st, struct kap_occurrence *o);
+/* The occurrence of the state; an empty one if it has none. */
+struct kap_occurrence *kap_row_occurrence(struct kap_topics *ts, struct kap_topic *t, struct kap_state *st,
+                                          const struct kap_sym *rule);
+void kap_row_set_rule(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_sym *rule);
+void kap_row_set_level(struct kap_topics *ts, struct kap_occurrence *o, enum kap_level level, int64_t time_ns,
+                       int64_t wall_ns);
+void kap_row_changed(struct kap_topics *ts, struct kap_occurrence *o); /* after each change of its cells */
+void kap_rows_expire(struct kap_topics *ts, int64_t wall_ns);          /* frees occurrences that have ended */
+int64_t kap_rows_expire_at(const struct kap_topics *ts);
+/* Iterates over the rows of the same alert, `o` among them, and over all with this task and ID. *at is 0 at first. */
+struct kap_occurrence *kap_row_next_of_alert(const struct kap_topics *ts, const struct kap_occurrence *o, size_t *at);
+struct kap_occurrence *kap_row_next_of_task(const struct kap_topics *ts, struct kap_str task, struct kap_str id,
+                                            size_t *at);
+/* The event that has the level of the row; until the next call. It is the latest one, unless the ID is shared. */
+struct kap_str kap_row_shown_bytes(struct kap_topics *ts, const struct kap_occurrence *o);
+struct kap_event *kap_row_event(const struct kap_occurrence *o, struct kap_str bytes); /* owned, never NULL */
+const struct kap_sym *kap_row_other_topic(const struct kap_occurrence *o); /* of its alert node; NULL: none */
+
+/* sources.c */
+uint64_t kap_source_key(struct kap_str task, struct kap_str group);
+struct kap_source *kap_source_find(const struct kap_occurrence *o, const struct kap_sym *rule, uint64_t key);
+void kap_source_index(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s);
+void kap_source_unindex(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s);
+void kap_source_drop(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s);
+/* Before and after the event replaces the state. */
+void kap_sources_prepare(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev);
+void kap_sources_note(struct kap_topics *ts, struct kap_occurrence *o, const struct kap_event *ev, int64_t wall_ns);
+struct kap_event *kap_source_event(struct kap_topics *ts, const struct kap_occurrence *o,
+                                   const struct kap_source *s); /* owned; NULL: it is not kept */
+void kap_source_set_rule(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s,
+                         const struct kap_sym *rule);
+/* Ends the sources for which `reason` returns a text, which becomes the message after the ID; "": the message stays. */
+void kap_sources_end(struct kap_topics *ts, struct kap_occurrence *o, struct kap_effects *effects,
+                     const char *(*reason)(void *ctx, const struct kap_source *s), void *ctx);
+
+/* inhibitors.c */
+void kap_inhibitor_set(struct kap_source *s, const struct kap_event *ev); /* one that is not counted */
+void kap_inhibitor_count(struct kap_topics *ts, struct kap_source *s, bool is_open);
+bool kap_inhibitors_hold(const struct kap_topics *ts, const struct kap_event *ev);
+
+/* owed.c */
+/* `o` NULL: the row has no occurrence. */
+unsigned kap_owed_holds(struct kap_topics *ts, const struct kap_occurrence *o, const struct kap_event *ev,
+                        int64_t wall_ns);
+/* Calls fn with the acknowledgement that the row has in any topic of its alert node. `wall_ns`: see kap_silences_taken(). */
+bool kap_owed_acknowledgement(struct kap_topics *ts, const struct kap_occurrence *o, int64_t wall_ns,
+                              void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
+                              void *ctx);
+struct kap_new_event {
+    struct kap_topic *topic;
+    struct kap_occurrence *o; /* NULL: the row has none */
+    struct kap_event *ev;
+    unsigned holds;
+    int64_t wall_ns;
+    bool was_open, has_changed; /* the level of the row, before the event and by it */
+    bool needs_review;          /* a result */
+};
+bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_handler *h);
+void kap_owed_after_event(struct kap_new_event *e);
+bool kap_owed_repetition(struct kap_topics *ts, const struct kap_new_event *e, struct kap_handler *h);
+void kap_owed_review(struct kap_review *v);
+void kap_owed_assume(struct kap_review *v);
+/* For contacts as well. */
+struct kap_alert_receipt *kap_owed_receipt(struct kap_review *v, const struct kap_handler *h);
+bool kap_owed_matches(struct kap_review *v, struct kap_handler *h, enum kap_level previous);
+bool kap_owed_is_refused(const struct kap_alert_receipt *r, const struct kap_handler *h);
+void kap_owed_send(struct kap_review *v, struct kap_alert_receipt *r, struct kap_handler *h, enum kap_level previous);
+bool kap_owed_is_on(struct kap_review *v, const struct kap_handler *h);
+
+/* escalation.c */
+void kap_escalation_review(struct kap_review *v);
+void kap_escalation_convert(struct kap_review *v);
+bool kap_escalation_asks_for_elders(const struct kap_occurrence *o, int64_t wall_ns);
+bool kap_escalation_advance(struct kap_topics *ts, struct kap_occurrence *o, struct kap_escalation *e, int64_t wall_ns);
+const struct kap_steps *kap_escalation_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns);
+void kap_escalation_forget_steps(struct kap_topics *ts);
+void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r);
+
+/* review.c */
+void kap_row_wake(struct kap_topics *ts, struct kap_occurrence *o, int64_t at_ns); /* 0: now */
+void kap_row_sleep(struct kap_topics *ts, struct kap_occurrence *o);
+void kap_table_timers_init(struct kap_topics *ts);
+struct kap_event *kap_review_latest(struct kap_review *v);
+struct kap_event *kap_review_shown(struct kap_review *v);
+unsigned kap_review_holds(struct kap_review *v);
+void kap_review_done(struct kap_review *v);
+static inline void kap_review_again(struct kap_review *v, int64_t at_ns)
+{
+    v->wake_ns = at_ns < v->wake_ns ? at_ns : v->wake_ns;
+}
+struct kap_effect *kap_effects_add(struct kap_effects *all, int kind, struct kap_row_name row);
+void kap_effects_changed(struct kap_topics *ts, struct kap_effects *all, struct kap_occurrence *o);
+void kap_effects_run(struct kap_topics *ts, struct kap_effects *all); /* without the lock; empties them */
+
+/* tasks.c */
+struct kap_task_node {
+    const struct kap_sym *name;
+    struct kap_rule_hashes hashes;
+};
+struct kap_task_rules {
+    struct kap_task_facts facts;
+    int64_t since_ns;      /* wall clock: when this member saw them first; 0: not yet */
+    int64_t oldest_run_ns; /* of its sources */
+    bool is_stopped;       /* it has not run for a moment */
+    bool has_nodes;        /* of the present run */
+    struct kap_task_node *nodes;
+    size_t nnodes;
+    int64_t silence_ns; /* see kap_rule_silence_of() */
+};
+void kap_tasks_note_rule(struct kap_topics *ts, const struct kap_sym *rule);
+const struct kap_task_rules *kap_task_rules_of(const struct kap_topics *ts, struct kap_str task); /* NULL: not known */
+bool kap_rule_is_stopped(const struct kap_topics *ts, const struct kap_sym *rule);
+void kap_tasks_review(struct kap_review *v);
+void kap_tasks_forget_all(struct kap_topics *ts);
+/* Without the lock: ask the driver. kap_tasks_poll() returns when to call it again, by the wall clock. */
+void kap_tasks_refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes);
+int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns);
+
+/* table.c */
+/* False: another row reports the alert, or nobody wants changes. */
+bool kap_table_describe_change(struct kap_topics *ts, const struct kap_occurrence *o, struct kap_event *ev,
+                               struct kap_alert_change *ret);
+void kap_table_note_of_review(const struct kap_occurrence *o, const struct kap_effect *e, struct kap_buf *out);
+void kap_table_note_former(struct kap_topics *ts, const struct kap_alert_receipt *r,
+                           struct kap_buf *name); /* name may be NULL */
+/* Gives the row of that topic these cells, which may be NULL, and the event. Takes the cells. */
+struct kap_state *kap_table_put(struct kap_topics *ts, struct kap_topic *t, const struct kap_event *ev,
+                                struct kap_occurrence *o, enum kap_level sent);
+const struct kap_sym *kap_table_rule_of(const struct kap_topic *t, const struct kap_event *ev);
+
+/* list.c */
+void kap_listed_alert_facts(struct kap_listed_alert *a,
+                            const struct kap_occurrence *o); /* without those of its event */
+void kap_listed_alerts_unref(struct kap_listed_alerts *all);
+struct kap_listed_alerts *kap_listed_alerts_expire(struct kap_topics *ts, int64_t now_ns); /* a reference, or NULL */
+
+#endif

@@ -1,0 +1,236 @@
+/* What has become of the tasks whose alerts are open. An alert that nothing can end any more is ended by the table: its task was
+ * deleted, no node of the task has its rule, or its sender has not repeated it. */
+#include "alerts/state/table_internal.h"
+
+#include "base/duration.h"
+#include "base/mem.h"
+
+#define POLL_NS KAP_S
+#define STOPPED_NS (2 * KAP_S)     /* a task that is defined again is disabled for a shorter time */
+#define ORPHAN_NS (5 * KAP_MINUTE) /* a task that is defined again within this time continues with its alerts */
+#define FOLLOWS_NS (10 * KAP_S)    /* published alerts wait this much longer, as their end is usually published too */
+
+static int64_t run_of(const struct kap_alert_rule *rule)
+{
+    int64_t run_ns;
+    return kap_str_to_i64(rule->run, &run_ns) ? run_ns : 0;
+}
+
+void kap_tasks_note_rule(struct kap_topics *ts, const struct kap_sym *text)
+{
+    if (text == ts->table.latest_rule)
+        return;
+    const struct kap_alert_rule rule = kap_rule_read(text);
+    ts->table.latest_rule = text;
+    if (rule.task.n == 0)
+        return;
+    struct kap_task_rules *t = kap_map_get(ts->table.tasks, rule.task);
+    if (!t) {
+        t = KAP_NEW(struct kap_task_rules);
+        t->oldest_run_ns = INT64_MAX;
+        (void)kap_map_put(ts->table.tasks, rule.task, t);
+    }
+    t->oldest_run_ns = KAP_MIN(t->oldest_run_ns, run_of(&rule));
+}
+
+const struct kap_task_rules *kap_task_rules_of(const struct kap_topics *ts, struct kap_str task)
+{
+    const struct kap_task_rules *t = kap_map_get(ts->table.tasks, task);
+    return t && t->since_ns ? t : NULL;
+}
+
+/* Posted alerts and replays do not need a task that runs. */
+bool kap_rule_is_stopped(const struct kap_topics *ts, const struct kap_sym *text)
+{
+    const struct kap_alert_rule rule = kap_rule_read(text);
+    const struct kap_task_rules *t = run_of(&rule) ? kap_task_rules_of(ts, rule.task) : NULL;
+    return t && t->is_stopped;
+}
+
+static void forget(struct kap_topics *ts, struct kap_str task)
+{
+    struct kap_task_rules *t = kap_map_del(ts->table.tasks, task);
+    ts->table.latest_rule = NULL;
+    if (t)
+        kap_free(t->nodes);
+    kap_free(t);
+}
+
+void kap_tasks_forget_all(struct kap_topics *ts)
+{
+    struct kap_str task;
+    for (size_t i = 0; kap_map_next(ts->table.tasks, &i, &task, NULL);)
+        forget(ts, task);
+}
+
+/* --- asking the driver --- */
+
+static void set_nodes(struct kap_task_rules *t, const struct kap_graph *g)
+{
+    kap_free(t->nodes);
+    t->nodes = KAP_ARRAY(struct kap_task_node, g->n + 1);
+    t->nnodes = 0;
+    t->silence_ns = 0;
+    t->has_nodes = true;
+    for (size_t i = 0; i < g->n; i++) {
+        if (!g->nodes[i]->type->has_handlers)
+            continue;
+        t->nodes[t->nnodes++] = (struct kap_task_node){ kap_sym_c(g->nodes[i]->name), kap_rule_hashes_of(g->nodes[i]) };
+        t->silence_ns = KAP_MAX(t->silence_ns, kap_rule_silence_of(g->nodes[i]));
+    }
+}
+
+/* True: its rows may be owed something else now. */
+static bool set_facts(struct kap_task_rules *t, struct kap_task_facts facts, int64_t wall_ns)
+{
+    const bool differs = !t->since_ns || facts.status != t->facts.status || facts.run_ns != t->facts.run_ns;
+    const bool was_stopped = t->is_stopped;
+    if (differs || wall_ns < t->since_ns)
+        t->since_ns = wall_ns;
+    t->has_nodes &= !differs;
+    t->facts = facts;
+    t->is_stopped = facts.status != KAP_TASK_RUNS && (was_stopped || wall_ns - t->since_ns >= STOPPED_NS);
+    return t->is_stopped != was_stopped || (differs && facts.status == KAP_TASK_IS_DELETED);
+}
+
+static bool refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes, int64_t wall_ns)
+{
+    const struct kap_table_driver *d = &ts->opts.driver;
+    struct kap_task_facts facts;
+    if (!d->task || !d->task(d->ctx, task, &facts))
+        return false;
+    kap_lock(&ts->lock);
+    struct kap_task_rules *t = kap_map_get(ts->table.tasks, task);
+    const bool has_changed = t && set_facts(t, facts, wall_ns);
+    needs_nodes = t && facts.status == KAP_TASK_RUNS && !t->has_nodes &&
+                  (needs_nodes || t->oldest_run_ns != facts.run_ns);
+    kap_unlock(&ts->lock);
+    struct kap_graph *g = needs_nodes ? d->graph(d->ctx, task) : NULL;
+    if (!g)
+        return has_changed;
+    kap_lock(&ts->lock);
+    set_nodes(t, g); /* only this thread removes it */
+    kap_unlock(&ts->lock);
+    kap_graph_unref(g);
+    return true;
+}
+
+static void review_rows(struct kap_topics *ts, const struct kap_map *tasks)
+{
+    struct kap_occurrence *o;
+    kap_lock(&ts->lock);
+    for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));)
+        for (size_t k = 0; k < o->nsources; k++) {
+            struct kap_source *s = &o->sources[k];
+            if (s->expires_ns || !kap_map_get(tasks, kap_rule_read(s->rule).task))
+                continue;
+            kap_inhibitor_count(ts, s, true);
+            kap_row_wake(ts, o, 0);
+        }
+    kap_unlock(&ts->lock);
+}
+
+void kap_tasks_refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes)
+{
+    if (!refresh(ts, task, needs_nodes, kap_clock_wall(ts->opts.clock)))
+        return;
+    struct kap_map *one = kap_map_new();
+    (void)kap_map_put(one, task, ts);
+    review_rows(ts, one);
+    kap_map_free(one);
+}
+
+/* A deleted task is known until its alerts have ended. Then its own topics go. */
+static bool is_over(const struct kap_task_rules *t, int64_t wall_ns)
+{
+    return t->facts.status == KAP_TASK_IS_DELETED && wall_ns - t->since_ns > ORPHAN_NS + 3 * FOLLOWS_NS;
+}
+
+static bool has_rows(const struct kap_topics *ts, struct kap_str task)
+{
+    const struct kap_occurrence *o;
+    for (size_t i = 0; (o = kap_table_next(&ts->table.by_alert, &i));)
+        for (size_t k = 0; k < o->nsources; k++)
+            if (!o->sources[k].expires_ns && kap_str_eq(kap_rule_read(o->sources[k].rule).task, task))
+                return true;
+    return false;
+}
+
+/* Without open alerts only deleted tasks are of interest. The others are noted again with their next alert. */
+static void forget_unused(struct kap_topics *ts, struct kap_str task, int64_t wall_ns)
+{
+    kap_lock(&ts->lock);
+    const struct kap_task_rules *t = kap_map_get(ts->table.tasks, task);
+    const bool is_deleted = t->facts.status == KAP_TASK_IS_DELETED;
+    const bool goes = is_deleted ? is_over(t, wall_ns) && !has_rows(ts, task) : ts->table.nopen == 0;
+    kap_unlock(&ts->lock);
+    if (!goes || (is_deleted && kap_topics_owes_ends(ts, task)))
+        return;
+    if (is_deleted)
+        kap_topics_forget_task(ts, task, INT64_MAX);
+    kap_lock(&ts->lock);
+    forget(ts, task);
+    kap_unlock(&ts->lock);
+}
+
+int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
+{
+    struct kap_alert_table *table = &ts->table;
+    struct kap_str task;
+    if (!ts->opts.driver.task || kap_map_len(table->tasks) == 0) /* only this thread changes the map */
+        return INT64_MAX;
+    if (wall_ns < table->polled_ns + POLL_NS && wall_ns >= table->polled_ns)
+        return table->polled_ns + POLL_NS;
+    table->polled_ns = wall_ns;
+    struct kap_map *changed = kap_map_new();
+    for (size_t i = 0; kap_map_next(table->tasks, &i, &task, NULL);) {
+        if (refresh(ts, task, false, wall_ns))
+            (void)kap_map_put(changed, task, ts);
+        forget_unused(ts, task, wall_ns);
+    }
+    if (kap_map_len(changed))
+        review_rows(ts, changed);
+    kap_map_free(changed);
+    return wall_ns + POLL_NS;
+}
+
+/* --- ends --- */
+
+static bool has_rule(const struct kap_task_rules *t, const struct kap_alert_rule *rule)
+{
+    for (size_t i = 0; i < t->nnodes; i++)
+        if (memcmp(&t->nodes[i].hashes, &rule->hashes, sizeof rule->hashes) == 0)
+            return true;
+    return false;
+}
+
+struct orphans {
+    struct kap_review *v;
+    char reason[256];
+};
+
+static const char *reason_to_end(void *ctx, const struct kap_source *s)
+{
+    struct orphans *all = ctx;
+    struct kap_review *v = all->v;
+    const struct kap_alert_rule rule = kap_rule_read(s->rule);
+    const struct kap_task_rules *t = s->expires_ns ? NULL : kap_task_rules_of(v->ts, rule.task);
+    int64_t at_ns = s->expires_ns && s->level != KAP_LEVEL_OK ? s->expires_ns : INT64_MAX;
+    *all->reason = '\0';
+    if (t && t->facts.status == KAP_TASK_IS_DELETED) {
+        at_ns = t->since_ns + ORPHAN_NS + (v->o->is_published ? FOLLOWS_NS : 0);
+        snprintf(all->reason, sizeof all->reason, "the task %.*s was removed", KAP_STR_ARG(rule.task));
+    } else if (t && t->has_nodes && !v->o->is_published && rule.hashes.naming && run_of(&rule) < t->facts.run_ns &&
+               !has_rule(t, &rule)) {
+        at_ns = t->since_ns + ORPHAN_NS + t->silence_ns;
+        snprintf(all->reason, sizeof all->reason, "the task %.*s no longer has this alert", KAP_STR_ARG(rule.task));
+    }
+    if (at_ns > v->now_ns)
+        kap_review_again(v, at_ns);
+    return at_ns <= v->now_ns ? all->reason : NULL;
+}
+
+void kap_tasks_review(struct kap_review *v)
+{
+    kap_sources_end(v->ts, v->o, v->effects, reason_to_end, &(struct orphans){ .v = v });
+}

@@ -1,0 +1,170 @@
+/* What the alert table asks of the server: entries of the log, and facts about tasks and incidents. On the loop's thread. */
+#include "cluster/alerts/alerts_impl.h"
+
+#include "alerts/incidents/incidents.h"
+#include "base/mem.h"
+#include "tasks/task.h"
+
+#include <stdatomic.h>
+
+/* --- entries of the log --- */
+
+static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
+{
+    const struct kap_alerts *a = ctx;
+    struct kap_delivery_event e = alerts_delivery_event(kap_event_ref(ev));
+    e.nth = ev->nth;
+    e.note = note;
+    kap_delivery_notify(a->delivery, &e, &handler, handler.n > 0);
+}
+
+static void changed(void *ctx, struct kap_row_name row, int64_t time_ns)
+{
+    const struct kap_alerts *a = ctx;
+    struct kap_event_state state;
+    kap_delivery_state_changed(a->delivery, row.topic, row.id, time_ns);
+    if (a->db && !kap_topics_state(a->topics, row.topic, row.id, &state, NULL))
+        kap_alert_db_drop_state(a->db, row.topic, row.id);
+}
+
+static void raise_event(void *ctx, struct kap_event *ev)
+{
+    const struct kap_alerts *a = ctx;
+    const struct kap_delivery_event e = alerts_delivery_event(kap_event_ref(ev));
+    kap_delivery_accept(a->delivery, &e);
+}
+
+static bool has_followers(void *ctx)
+{
+    return kap_delivery_is_read(((const struct kap_alerts *)ctx)->delivery);
+}
+
+static bool has_pending(void *ctx, struct kap_row_name row)
+{
+    return kap_delivery_has_pending(((const struct kap_alerts *)ctx)->delivery, row.topic, row.id);
+}
+
+static void report_result(const struct kap_alerts *a, const struct kap_notification_result *r)
+{
+    char *id = kap_strndup(r->row.id.p, r->row.id.n);
+    kap_alert_changes_add(
+        a->changes,
+        &(struct kap_alert_change){ .alert.id = kap_str(id),
+                                    .texts = id,
+                                    .result = { kap_sym(r->row.topic), kap_sym(r->handler), r->result, r->wall_ns } });
+}
+
+void alerts_note_result(struct kap_alerts *a, const struct kap_notification_result *r)
+{
+    struct kap_event_state state;
+    if (!kap_topics_result(a->topics, r))
+        return;
+    if (kap_console_is_watched(a->opts.console))
+        report_result(a, r);
+    if (r->result == KAP_RESULT_RETRYING && kap_topics_state(a->topics, r->row.topic, r->row.id, &state, NULL))
+        kap_delivery_state_changed(a->delivery, r->row.topic, r->row.id, state.time_ns);
+}
+
+/* --- tasks and incidents --- */
+
+static void recall(void *ctx, struct kap_str topic)
+{
+    struct kap_alerts *a = ctx;
+    struct kap_error err;
+    if (a->tasks)
+        (void)alerts_recall_topic(a, topic, &err); /* the rows of a deleted task know where their ends go */
+}
+
+static bool task(void *ctx, struct kap_str id, struct kap_task_facts *ret)
+{
+    const struct kap_alerts *a = ctx;
+    if (!a->tasks)
+        return false;
+    ret->run_ns = kap_tasks_enabled_run(a->tasks, id);
+    ret->status = ret->run_ns                     ? KAP_TASK_RUNS
+                  : kap_task_exists(a->tasks, id) ? KAP_TASK_IS_DISABLED
+                                                  : KAP_TASK_IS_DELETED;
+    return true;
+}
+
+static struct kap_graph *graph(void *ctx, struct kap_str id)
+{
+    const struct kap_alerts *a = ctx;
+    struct kap_task_copy copy;
+    struct kap_error err;
+    if (kap_task_copy(a->tasks, id, &copy, &err) != KAP_OK)
+        return NULL;
+    struct kap_graph *g = kap_graph_ref(copy.graph);
+    kap_task_copy_done(&copy);
+    return g;
+}
+
+static size_t elders(void *ctx, const struct kap_listed_alert *alert, struct kap_arena *arena, struct kap_row_name *ret,
+                     size_t most)
+{
+    struct kap_incidents *all = kap_console_incidents(((const struct kap_alerts *)ctx)->opts.console);
+    size_t n = 0;
+    kap_incidents_lock(all);
+    const struct kap_incident *in = kap_incidents_at(all, alert->id, alert->open_ns);
+    for (const struct kap_problem *p = in ? in->first : NULL; p && n < most && p->begun_ns <= alert->open_ns;
+         p = p->next)
+        if (!p->ended_ns && !kap_str_eq(p->id, alert->id))
+            ret[n++] = (struct kap_row_name){ kap_sym_str(p->topic), kap_arena_str(arena, p->id) };
+    kap_incidents_unlock(all);
+    return n;
+}
+
+/* --- reviews --- */
+
+static void on_woken(void *arg)
+{
+    struct kap_alerts *a = arg;
+    a->is_woken = a->closed;
+    alerts_touch(a);
+}
+
+static void wake(void *ctx)
+{
+    struct kap_alerts *a = ctx;
+    if (!atomic_exchange(&a->is_woken, true))
+        kap_loop_post(a->opts.loop, on_woken, a);
+}
+
+void alerts_execute(struct kap_alerts *a)
+{
+    struct kap_str command;
+    while (kap_delivery_next_command(a->delivery, &command)) {
+        kap_topics_execute(a->topics, command);
+        kap_delivery_command_done(a->delivery);
+    }
+}
+
+int64_t alerts_review(struct kap_alerts *a, int64_t now_ns)
+{
+    const bool decides = kap_delivery_decides(a->delivery);
+    if (decides != a->decides) {
+        a->decides = decides;
+        kap_alert_changes_wake(a->changes);
+    }
+    if (!decides && !kap_delivery_stats(a->delivery).leads)
+        kap_topics_follows(a->topics);
+    alerts_execute(a);
+    const int64_t wait_ns = kap_topics_run(a->topics, decides);
+    return wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns;
+}
+
+struct kap_table_driver alerts_table_driver(struct kap_alerts *a)
+{
+    return (struct kap_table_driver){ .ctx = a,
+                                      .notify = notify,
+                                      .changed = changed,
+                                      .raise = raise_event,
+                                      .has_followers = has_followers,
+                                      .has_pending = has_pending,
+                                      .wake = wake,
+                                      .recall = recall,
+                                      .task = task,
+                                      .graph = graph,
+                                      .elders = elders,
+                                      .cover = alerts_cover };
+}

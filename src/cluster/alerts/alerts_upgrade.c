@@ -1,0 +1,121 @@
+/* Release 0.2.0 has stored two things beside the states of topics: what contacts were sent, under the topic "/notified", and the
+ * times at which posted alerts expire, in the file "posted-alerts". The first start moves both into the rows of the table. */
+#include "cluster/alerts/alerts_impl.h"
+
+#include "base/activity.h"
+#include "base/map.h"
+#include "base/mem.h"
+#include "storage/damage.h"
+#include "stream/runtime/snapshot.h"
+
+#include <unistd.h>
+
+#define NOTIFIED "/notified"
+#define BEGAN "/began" /* this contact has the beginning of the present occurrence */
+enum { NOTIFIED_VERSION = 1, ENDS_VERSION = 1, ENDS_BYTES = 256 << 20 };
+
+struct old_record {
+    enum kap_level level;
+    int64_t at_ns;
+};
+
+struct old_records {
+    struct kap_arena *arena;
+    struct kap_map
+        *by_key; /* struct old_record by "TOPIC\nEVENT\nCONTACT"; only the event ID may contain a line break */
+};
+
+bool alerts_note_old_record(struct kap_alerts *a, struct kap_str topic, struct kap_str key, struct kap_str blob)
+{
+    struct kap_snap r;
+    if (!kap_str_is(topic, NOTIFIED))
+        return false;
+    if (!a->old) {
+        a->old = KAP_NEW(struct old_records);
+        *a->old = (struct old_records){ kap_arena_new(), kap_map_new() };
+    }
+    struct old_record *one = KAP_ARENA_NEW(a->old->arena, struct old_record);
+    if (kap_snap_reader(&r, blob, NOTIFIED_VERSION, NULL) == KAP_OK) {
+        one->level = (enum kap_level)(kap_snap_get_byte(&r) & 3);
+        one->at_ns = kap_snap_get_i64(&r);
+    }
+    (void)kap_map_put(a->old->by_key, key, one);
+    return true;
+}
+
+static void convert_contact(struct kap_alerts *a, struct kap_str key, const struct old_record *one)
+{
+    const char *first = memchr(key.p, '\n', key.n), *last = memrchr(key.p, '\n', key.n);
+    if (first == last || one->level == KAP_LEVEL_OK)
+        return;
+    const struct kap_row_name row = { kap_strn(key.p, (size_t)(first - key.p)),
+                                      kap_strn(first + 1, (size_t)(last - first - 1)) };
+    const struct kap_str contact = kap_strn(last + 1, key.n - (size_t)(last + 1 - key.p));
+    KAP_AUTO_BUF struct kap_buf began_key = { 0 };
+    kap_buf_addn(&began_key, key.p, key.n - contact.n);
+    kap_buf_adds(&began_key, BEGAN);
+    const struct old_record *began = kap_map_get(a->old->by_key, kap_buf_str(&began_key));
+    if (one != began && (!began || one->at_ns >= began->at_ns) &&
+        kap_topics_convert_contact(a->topics, row, contact, one->level, one->at_ns))
+        kap_delivery_store_state(a->delivery, row.topic, row.id);
+}
+
+/* The store keeps the order of its changes, so the records go only when the rows are on disk. */
+static void convert_contacts(struct kap_alerts *a)
+{
+    struct kap_str key;
+    void *one;
+    for (size_t i = 0; kap_map_next(a->old->by_key, &i, &key, &one);)
+        convert_contact(a, key, one);
+    kap_delivery_save(a->delivery);
+    kap_alert_db_drop_topic(a->db, KAP_STR(NOTIFIED));
+}
+
+/* False: the file is damaged. */
+static bool convert_ends(struct kap_alerts *a, struct kap_str data)
+{
+    struct kap_snap r;
+    if (kap_snap_reader(&r, data, ENDS_VERSION, NULL) != KAP_OK)
+        return false;
+    while (r.in.n && !r.bad) {
+        const struct kap_str topic = kap_snap_get_bytes(&r), id = kap_snap_get_bytes(&r);
+        const int64_t ends_ns = kap_snap_get_i64(&r);
+        if (!r.bad && kap_topics_convert_expiry(a->topics, (struct kap_row_name){ topic, id }, ends_ns))
+            kap_delivery_store_state(a->delivery, topic, id);
+    }
+    return !r.bad;
+}
+
+static void convert_file(struct kap_alerts *a)
+{
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("posted-alerts") });
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/posted-alerts", a->opts.data_dir);
+    KAP_AUTO_BUF struct kap_buf all = { 0 };
+    struct kap_error err;
+    FILE *f = fopen(path, "re");
+    if (!f)
+        return;
+    for (size_t n = 1; n > 0 && all.n < ENDS_BYTES; all.n += n)
+        n = fread(kap_buf_reserve(&all, 65536), 1, 65536, f);
+    (void)fclose(f);
+    const bool is_whole = convert_ends(a, kap_buf_str(&all));
+    kap_delivery_save(a->delivery);
+    if (!is_whole)
+        kap_damage_move(
+            path, "end times of alerts that other programs have posted are lost, until these programs repeat them");
+    else if (kap_alert_db_flush(a->db, &err) == KAP_OK)
+        (void)unlink(path);
+}
+
+void alerts_convert_old(struct kap_alerts *a)
+{
+    if (a->loaded)
+        convert_file(a);
+    if (!a->old)
+        return;
+    if (a->loaded)
+        convert_contacts(a);
+    kap_map_free(a->old->by_key);
+    kap_arena_free(a->old->arena);
+    kap_free(KAP_STEAL(a->old));
+}
