@@ -84,6 +84,9 @@ static int check(struct kap_client *c)
     const json_t *schedules = json_object_get(answer, "schedules");
     add_problems(schedules, "", &out);
     add_problems(json_object_get(answer, "people"), "person ", &out);
+    const json_t *others = json_object_get(answer, "problems");
+    for (size_t i = 0; i < json_array_size(others); i++)
+        kap_buf_addf(&out, "%s\n", json_string_value(json_array_get(others, i)));
     const bool has_problems = out.n > 0;
     if (!has_problems)
         kap_buf_addf(&out, "%zu schedules: somebody is on call at any time of the next 30 days\n",

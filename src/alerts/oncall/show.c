@@ -109,6 +109,9 @@ static void problems_json(const struct kap_oncall *o, const struct plan *plan, s
     }
     add_calendar_problems(&p, now_ns);
     oncall_everybody(plan, if_unknown, &p);
+    for (size_t i = 0; i < overrides.n; i++)
+        if (overrides.v[i].to_ns > now_ns)
+            if_unknown(&p, overrides.v[i].person);
     add_unknown_schedules(&p);
     /* The gaps are last: they may be many, and the problems above are often their cause. */
     kap_schedule_each_shift(plan->schedule, oncall_calendar_of(plan), overrides, now_ns, now_ns + CHECKED_NS, if_gap,
@@ -218,6 +221,44 @@ static void person_json(const struct person *p, struct kap_json *j)
     kap_json_object_end(j);
 }
 
+struct handlers {
+    struct kap_arena *arena;
+    struct kap_str (*v)[2]; /* topic and ID */
+    size_t n;
+};
+
+static void note_handler(void *ctx, struct kap_str topic, struct kap_str id, const char *kind)
+{
+    struct handlers *all = ctx;
+    if (strcmp(kind, "oncall") != 0)
+        return;
+    all->v = KAP_ARENA_ROOM(all->arena, all->v, all->n);
+    all->v[all->n][0] = kap_arena_str(all->arena, topic);
+    all->v[all->n++][1] = kap_arena_str(all->arena, id);
+}
+
+/* Handlers that name no schedule. Without the lock, which stands below that of the topics. */
+static void handlers_json(struct kap_oncall *o, struct kap_json *j)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    struct handlers all = { .arena = arena };
+    kap_topics_each_handler(o->opts.topics, note_handler, &all);
+    kap_json_key(j, "problems");
+    kap_json_array(j);
+    for (size_t i = 0; i < all.n; i++) {
+        struct kap_handler *h = kap_topics_handler(o->opts.topics, all.v[i][0], all.v[i][1]);
+        const struct kap_str *schedule = h && h->type->escalates ? h->options : NULL;
+        kap_lock(&o->lock);
+        const bool is_missing = schedule && !kap_map_get(o->schedules, *schedule);
+        kap_unlock(&o->lock);
+        if (is_missing)
+            kap_json_cstr(j, kap_arena_printf(arena, "handler %.*s of topic %.*s: there is no schedule \"%.*s\"",
+                                              KAP_STR_ARG(h->id), KAP_STR_ARG(all.v[i][0]), KAP_STR_ARG(*schedule)));
+        kap_handler_unref(h);
+    }
+    kap_json_array_end(j);
+}
+
 void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
 {
     const int64_t now_ns = kap_clock_wall(o->opts.clock);
@@ -234,8 +275,9 @@ void kap_oncall_json(struct kap_oncall *o, struct kap_json *j)
     for (size_t i = 0; kap_map_next(o->schedules, &i, NULL, &v);)
         schedule_json(o, v, now_ns, j);
     kap_json_array_end(j);
-    kap_json_object_end(j);
     kap_unlock(&o->lock);
+    handlers_json(o, j);
+    kap_json_object_end(j);
 }
 
 /* ---- shifts ---- */
