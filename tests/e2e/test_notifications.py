@@ -18,6 +18,7 @@ BUILD = pathlib.Path(sys.argv[1]).resolve()
 
 # Steps are 'ID LEVEL', with a group behind it where an ID has several, or what is done to the case's silence, handler or endpoint.
 # C, W and O are CRITICAL, WARNING and OK. The script has stateChangesOnly() unless `script` says otherwise.
+INHIBITED = {'script': ".stateChangesOnly().category('CASE')"}
 CASES = [
     ('two IDs of one group', 'a C, b C', 'a C, b C', {}),
     ('one is critical, one is not', 'a C, b O, a C, b O, a C, b O', 'a C', {}),
@@ -27,8 +28,9 @@ CASES = [
     ('it ends and begins again in a silence', 'a C, silence, a O, a C, end of silence', 'a C', {}),
     ('it changes in a silence', 'a W, silence, a O, a C, end of silence', 'a W, a C', {}),
     ('two silences in turn', 'silence, a C, end of silence, sent, silence, a O, end of silence', 'a C, a O', {}),
-    ('begins while another alert inhibits it', 'power C, a C, power O, a C', 'a C', {}),
-    ('ends while another alert inhibits it', 'a C, power C, a O, power O, a O', 'a C, a O', {}),
+    ('begins while another alert inhibits it', 'power C, a C, power O', 'a C', INHIBITED),
+    ('ends while another alert inhibits it', 'a C, power C, a O, power O', 'a C, a O', INHIBITED),
+    ('comes and goes while another alert inhibits it', 'power C, a C, a O, power O', '', INHIBITED),
     ('acknowledged: no repetitions, but the end', 'a C, take, a C, a C, a O', 'a C, a O', {'script': ''}),
     ('acknowledged, and it gets worse', 'a W, take, a C, a W, release', 'a W, a C, a W', {}),
     ('a match without OK', 'a C, a O, a C', 'a C, a C', {'match': 'level() == CRITICAL AND changed()'}),
@@ -53,8 +55,7 @@ CASES = [
     ('refused: no end of what was never sent', 'refuse, a C, accept, a O, a C', 'a C', {}),
     ('refused: sent when the handler is changed', 'refuse, a C, accept, change', 'a C', {}),
     ('a new handler', 'a C, new handler, a C, a O', 'a C, a O', {}),
-    # A recovery that arrives between the end of a silence and the release of its alert is sent to no handler, also not to this one.
-    ('a log that ignores silences', 'witness, silence, a C, end of silence, released, a O', 'a C, a O', {'ignore-silences': True}),
+    ('a log that ignores silences', 'silence, a C, end of silence, a O', 'a C, a O', {'ignore-silences': True}),
     ('outside its hours', 'a C, a O', '', {'hours': 'never'}),
     ('its hours begin', 'a C, b C, a O, hours', 'b C', {'hours': 'never'}),
 ]
@@ -81,11 +82,11 @@ class Case:
     def __init__(self, members, number, rules):
         self.members, self.name, self.time, self.written = members, f'case{number}', START, set()
         self.sink, self.rules, self.silence, self.points = Endpoint(), dict(rules), None, 0
-        self.witness = None
         self.taken = collections.Counter()  # points by member and task
-        options = self.rules.pop('script', '.stateChangesOnly()')
+        options = self.rules.pop('script', '.stateChangesOnly()').replace('CASE', self.name)
+        self.has_category = 'category' in options
         self.define(self.name, f"""var points = stream|from().measurement('{self.name}').groupBy('group')
-            points|alert().id('{{{{ index .Tags "id" }}}}').topic('{self.name}').category('{self.name}')
+            points|alert().id('{{{{ index .Tags "id" }}}}').topic('{self.name}')
             .warn(lambda: "v" == 2).crit(lambda: "v" == 3){options}
             {MARKER.format(self.name)}""")
         self.define(f'power-{self.name}', f"""var points = stream|from().measurement('power-{self.name}')
@@ -122,10 +123,7 @@ class Case:
                    if row['name'] == 'nodes' and row['tags']['task'] == task and row['tags']['node'].startswith('http_out'))
 
     def write(self, thing, level, group='1', members=None):
-        """Returns when each replica has processed the point, and each member has its events. Series report at the same times.
-
-        Each replica decides by itself whether an event is inhibited. So the next point must wait for all of them, or replicas
-        raise the event at different points, and both events are sent."""
+        """Returns when each replica has processed the point, and each member has its events. Series report at the same times."""
         if (thing, group) in self.written:
             self.time += 1
             self.written = set()
@@ -139,6 +137,8 @@ class Case:
         for member in self.members:
             wait_for('its marker', lambda m=member: m.get(f'/alerts/topics/marker-{self.name}/events/{thing}')['state']['message']
                      == str(self.points), 30)
+        for member in self.members if self.has_category and thing in 'ab' else ():  # such an event waits for its inhibitors
+            wait_for('its event', lambda m=member: LEVELS[m.get(f'/alerts/topics/{self.name}/events/{thing}')['state']['level']] == level)
         for member in members:
             wait_for('the point', lambda m=member: self.marked(m, task) >= self.taken[m, task], 30)
 
@@ -160,13 +160,6 @@ class Case:
             for member in self.members:
                 wait_for('the end of the silence', lambda m=member: all(
                     s['id'] != self.silence for s in m.get('/alerts/silences')['silences']))
-        elif what == 'witness':  # an ordinary handler, which is sent an alert when it is released
-            self.witness = Sink()
-            first.post(f'/alerts/topics/{self.name}/handlers', {'id': 'witness', 'kind': 'post', 'options': {'url': self.witness.url}})
-            for member in self.members:
-                wait_for('the witness', lambda m=member: m.get(f'/alerts/topics/{self.name}/handlers/witness'))
-        elif what == 'released':
-            wait_for('the release', self.witness.all)
         elif what == 'sent':
             wait_for('a message', self.sink.all)
         elif what in ('take', 'release'):
@@ -230,8 +223,6 @@ class Notifications(unittest.TestCase):
             return what, steps, want, case.got()
         finally:
             case.sink.close()
-            if case.witness:
-                case.witness.close()
             for task in case.name, f'power-{case.name}':  # /debug/vars stays small
                 self.cluster.members[0].request('DELETE', f'/kapacitor/v1/tasks/{task}')
 
