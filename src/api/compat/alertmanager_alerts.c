@@ -50,6 +50,7 @@ static size_t names_of(json_t *object, struct kap_arena *arena, const char ***re
 }
 
 /* DiskFull{host="web1",severity="critical"}: its labels are what an alert is known by. */
+/* The label "topic" is a tag, unless it names another topic than the usual one and the event is in that. */
 static void set_labels(struct kap_event *ev, json_t *labels)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 }, group = { 0 };
@@ -59,18 +60,20 @@ static void set_labels(struct kap_event *ev, json_t *labels)
     size_t ntags = 0;
     for (size_t i = 0; i < n; i++) {
         const struct kap_str name = kap_str(names[i]), value = kap_json_get_str(labels, names[i]);
-        if (kap_str_is(name, "alertname") || kap_str_is(name, "topic"))
+        if (kap_str_is(name, "alertname") || (kap_str_is(name, "topic") && !kap_str_is(ev->topic, KAP_POSTED_TOPIC)))
             continue;
         tags[ntags++] = (struct kap_tag){ kap_sym(name), value };
-        kap_buf_addf(&id, "%s%s=", ntags > 1 ? "," : "{", names[i]);
+        if (kap_str_is(name, "topic") && kap_str_eq(value, ev->topic))
+            continue;
+        kap_buf_addf(&id, "%s%s=", id.n ? "," : "{", names[i]);
         kap_buf_addq(&id, value);
-        kap_buf_addf(&group, "%s%s=%.*s", ntags > 1 ? "," : "", names[i], KAP_STR_ARG(value));
+        kap_buf_addf(&group, "%s%s=%.*s", group.n ? "," : "", names[i], KAP_STR_ARG(value));
     }
     kap_tags_unref(ev->tags);
     ev->tags = kap_tags_new(tags, ntags);
     ev->id = kap_str(kap_arena_printf(ev->arena, "%.*s%.*s%s", KAP_STR_ARG(ev->task), KAP_STR_ARG(kap_buf_str(&id)),
-                                      ntags ? "}" : ""));
-    ev->group = kap_arena_str(ev->arena, ntags ? kap_buf_str(&group) : KAP_STR("nil"));
+                                      id.n ? "}" : ""));
+    ev->group = kap_arena_str(ev->arena, group.n ? kap_buf_str(&group) : KAP_STR("nil"));
 }
 
 /* What templates find in .Fields: its annotations, and where it came from. */
@@ -164,13 +167,20 @@ static struct kap_str topic_of(const struct kap_api *api, struct kap_str label)
     return label.n && is_meant ? label : KAP_STR(KAP_POSTED_TOPIC);
 }
 
-/* An open alert stays in its topic when handlers are defined or removed. */
-static void keep_topic(const struct kap_api *api, struct kap_event *ev, struct kap_str label)
+static bool is_open_in(const struct kap_api *api, struct kap_str topic, struct kap_event *ev, json_t *labels)
 {
-    const struct kap_str other = kap_str_eq(ev->topic, label) ? KAP_STR(KAP_POSTED_TOPIC) : label;
     struct kap_event_state state;
-    if (label.n && kap_topics_state(api->topics, other, ev->id, &state, NULL) && state.level != KAP_LEVEL_OK)
-        ev->topic = kap_arena_str(ev->arena, other);
+    ev->topic = kap_arena_str(ev->arena, topic);
+    set_labels(ev, labels);
+    return kap_topics_state(api->topics, topic, ev->id, &state, NULL) && state.level != KAP_LEVEL_OK;
+}
+
+/* Sets the topic, the ID and the tags. An open alert stays in its topic when handlers are defined or removed. */
+static void set_place(const struct kap_api *api, struct kap_event *ev, json_t *labels)
+{
+    const struct kap_str label = kap_json_get_str(labels, "topic"), topic = topic_of(api, label);
+    if (label.n == 0 || !is_open_in(api, kap_str_eq(topic, label) ? KAP_STR(KAP_POSTED_TOPIC) : label, ev, labels))
+        (void)is_open_in(api, topic, ev, labels);
 }
 
 static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int64_t now_ns, struct posted *ret,
@@ -191,15 +201,13 @@ static enum kap_status read_alert(const struct kap_api *api, json_t *alert, int6
     if (nlabels == 0)
         return kap_fail(err, KAP_EINVAL, "at least one label pair required");
     KAP_TRY(read_times(alert, now_ns, ret, err));
-    const struct kap_str topic = kap_json_get_str(labels, "topic"), alertname = kap_json_get_str(labels, "alertname");
-    ev->topic = kap_arena_str(ev->arena, topic_of(api, topic));
+    const struct kap_str alertname = kap_json_get_str(labels, "alertname");
     ev->task = ev->name = kap_arena_str(ev->arena, alertname);
     ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
     ev->category = KAP_STR("");
     ev->level = ret->ends_ns <= ev->time_ns ? KAP_LEVEL_OK : level_of(kap_json_get_str(labels, "severity"));
     ev->recoverable = ev->tells_changes = true;
-    set_labels(ev, labels);
-    keep_topic(api, ev, topic);
+    set_place(api, ev, labels);
     set_fields(ev, alert);
     set_texts(ev, json_object_get(alert, "annotations"));
     return KAP_OK;
