@@ -200,6 +200,7 @@ class OnCall(unittest.TestCase):
         self.write('a', 99)
         wait_for('all are notified', lambda: all(self.levels(person) == ['CRITICAL'] for person in self.pagers))
         self.a.client('kapacitor', 'oncall', 'remove', 'override', override)  # eva is no longer in the schedule
+        wait_for('ann begins her shift with the open alert', lambda: self.levels('ann') == ['CRITICAL'] * 2)
         self.write('a', 7)
         wait_for('both steps name ann', lambda: 'WARNING' in self.levels('ann') and 'WARNING' in self.levels('ben'))
         self.a.post('/alerts/silences', {'tags': {'host': 'a'}, 'duration': '1h', 'id': 'quiet'})
@@ -209,7 +210,7 @@ class OnCall(unittest.TestCase):
         self.a.start()
         self.assertEqual(self.a.request('DELETE', '/kapacitor/v1/alerts/silences/quiet')[0], 204)
         wait_for('all are sent the end', lambda: all(self.levels(person)[-1] == 'OK' for person in self.pagers))
-        self.assertEqual((self.levels('ann'), self.levels('eva')), (['CRITICAL', 'WARNING', 'OK'], ['CRITICAL', 'OK']))
+        self.assertEqual((self.levels('ann'), self.levels('eva')), (['CRITICAL', 'CRITICAL', 'WARNING', 'OK'], ['CRITICAL', 'WARNING', 'OK']))
 
     def test_services_that_are_down_and_repetitions(self):
         """One test, as both take their time: 20 s until a contact has failed, and a minute until a repetition."""
