@@ -12,8 +12,7 @@
 enum {
     GATHERED = 512, /* with so many changes the pause ends */
     KEPT = 2048,    /* the largest array that is reused */
-    /* Each change holds an event. So many are reported by the thread that adds them; at the start there may be a million. */
-    STORED_MAX = 4096,
+    /* Each change holds an event. So many are reported by the thread that adds them, unless that one reads the store. */
     CHANGES_MAX = 65536,
 };
 
@@ -75,7 +74,7 @@ void kap_alert_changes_add(struct kap_alert_changes *q, const struct kap_alert_c
     if (!atomic_exchange(&q->is_woken, true) || n == GATHERED)
         pthread_cond_signal(&q->some);
     kap_unlock(&q->lock);
-    if (n >= (size_t)(c->is_stored ? STORED_MAX : CHANGES_MAX))
+    if (n >= CHANGES_MAX && !c->is_stored)
         kap_alert_changes_flush(q);
 }
 

@@ -71,9 +71,12 @@ static void forget_handler(void *ctx, struct kap_str topic, struct kap_str id)
     kap_console_forget(a->opts.console, topic, id);
 }
 
+/* The store is being read, so the history gets it by the queue, as a change without a topic. */
 static void on_past(void *ctx, const struct kap_event *ev)
 {
-    kap_console_past_alert(((struct kap_alerts *)ctx)->opts.console, ev);
+    const struct kap_alert_change c = { .alert = { .task = kap_sym_str(kap_sym(ev->task)), .time_ns = ev->time_ns },
+                                        .is_stored = true };
+    kap_alert_changes_add(((struct kap_alerts *)ctx)->changes, &c);
 }
 
 static bool all_delivered(void *ctx)

@@ -144,11 +144,6 @@ static bool recall_past(void *ctx, int64_t at_ns, struct kap_str record)
     return kap_history_read_record(&(struct kap_history_reader){ &all, c->past, count_change, NULL }, at_ns, record);
 }
 
-void kap_console_past_alert(struct kap_console *c, const struct kap_event *ev)
-{
-    kap_console_past_known(c->past, ev->task, ev->time_ns);
-}
-
 /* --- incidents --- */
 
 enum { PROBLEMS_MAX = 20000 }; /* that are read at the start */
@@ -316,7 +311,7 @@ static void report_change(struct kap_console *c, const struct kap_listed_alert *
     struct kap_json j;
     kap_json_init(&j, &entry, false);
     kap_json_object(&j);
-    text(&j, "topic", a->ntopics ? kap_sym_str(a->topics[0]) : KAP_STR(""));
+    text(&j, "topic", kap_sym_str(a->topics[0]));
     text(&j, "id", a->id);
     text(&j, "task", a->task);
     text(&j, "level", kap_str(kap_level_name(a->level)));
@@ -341,7 +336,7 @@ void kap_console_defined(struct kap_console *c, bool is_silence, bool is_handler
 
 void kap_console_changed(struct kap_console *c, const struct kap_listed_alert *a, bool silenced, bool stored)
 {
-    if (kap_changes_wanted(c->changes))
+    if (a->ntopics && kap_changes_wanted(c->changes))
         report_change(c, a);
     note_problem(c, a);
     if (stored)

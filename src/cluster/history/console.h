@@ -22,7 +22,6 @@ void kap_console_free(struct kap_console *c); /* NULL is fine */
 void kap_console_changed(struct kap_console *c, const struct kap_listed_alert *a, bool silenced, bool stored);
 void kap_console_notified(struct kap_console *c, struct kap_str id, const struct kap_listed_result *t);
 bool kap_console_is_watched(struct kap_console *c); /* a web page has the stream of changes open; cheap */
-void kap_console_past_alert(struct kap_console *c, const struct kap_event *ev);
 /* Returns the milliseconds until the next call; 0: none. */
 int64_t kap_console_settled(struct kap_console *c);
 /* An attempt to deliver has ended. */
