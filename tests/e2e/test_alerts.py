@@ -659,7 +659,7 @@ class WrongClock(Alerts):
         second.start()
         self.write('disk', 'web', 5, member=second)
         wait_for('a new start, too', lambda: seen(sink)[-1] == ('web', 'OK'), 20)
-        self.assertEqual(len(seen(sink)), 4)
+        self.assertEqual(len(seen(sink)), 4, [(d.event['level'], d.event['time']) for d in sink.deliveries])
 
 
 class DeadLetters(Alerts):
