@@ -309,7 +309,8 @@ paths:
       operationId: amPostAlerts
       tags: [alerts]
       summary: Raise alerts, repeat or end them.
-      description: 'In the format of Prometheus. Each alert becomes an event of the topic in its label topic, or of the topic alertmanager.'
+      description: 'In the format of Prometheus. Each alert becomes an event of the topic in its label topic. It goes to the topic
+        alertmanager if it has no such label, or if only that topic has handlers.'
       requestBody:
         required: true
         content:
@@ -1542,6 +1543,8 @@ paths:
                 level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
                 taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
                 by: {type: string, description: The user who takes the alerts; by default the user of the request.}
+                to: {type: string, description: 'Instead of by: the person to whom the alerts are handed over, who is notified of those with a schedule. 404 if there is no such person.'}
+                for: {type: string, example: 4h, description: 'The acknowledgement expires after this time. Default: never.'}
                 note: {type: string}
                 if-free: {type: boolean, description: 'Fails with 409, which names the user, if another user has taken one of them.'}
       responses:
@@ -1585,6 +1588,58 @@ paths:
                 taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
       responses:
         '204': {description: The alerts are released.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/end:
+    post:
+      operationId: endAlerts
+      tags: [alerts]
+      summary: End open alerts.
+      description: 'Handlers receive a recovery that names the user. If the problem lasts, its next point opens the alert again.'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/AlertCommand'}
+      responses:
+        '200':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AlertCount'}
+        '202':
+          description: The leader has not executed the request within 5 s. The member keeps it in memory until one does.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AlertCount'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+  /kapacitor/v1/alerts/escalate:
+    post:
+      operationId: escalateAlerts
+      tags: [alerts]
+      summary: Take the next step of the escalation of alerts at once.
+      description: 'Alerts without a further step, and those whose escalation is paused, are left out. 404 if none remains.'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/AlertCommand'}
+      responses:
+        '200':
+          description: The leader has executed the request.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AlertCount'}
+        '202':
+          description: The leader has not executed the request within 5 s. The member keeps it in memory until one does.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/AlertCount'}
+        '404': {$ref: '#/components/responses/NotFound'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -1793,6 +1848,7 @@ paths:
                 type: object
                 required: [people, schedules]
                 properties:
+                  problems: {type: array, items: {type: string}, description: Handlers that name a schedule which does not exist.}
                   people:
                     type: array
                     items:
@@ -4250,6 +4306,9 @@ components:
               topic: {type: string}
               event: {type: string}
               level: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest that is silent.}
+              seen: {type: string, format: date-time, description: 'The latest change of the alert that the author knew of; by default created. With until, an alert that began later is not silent.'}
+              incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
+              notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
     SilencePreview:
       type: object
       required: [hits, events, loud, loud-events, others]
@@ -4292,6 +4351,24 @@ components:
       properties:
         topic: {type: string}
         id: {type: string}
+    AlertCommand:
+      type: object
+      properties:
+        alerts:
+          type: array
+          items: {$ref: '#/components/schemas/AlertName'}
+        incident: {type: string, description: 'Instead of alerts: the ID of an incident.'}
+        fold: {type: string, description: 'Instead of alerts: the key of a folded row.'}
+        filter: {type: string, description: 'With incident or fold: the filter of the list that shows the row, as GET /alerts/events has it.'}
+        state: {type: string, description: 'With incident or fold: the states that the row shows.'}
+        level: {type: string, description: 'With incident or fold: the levels that the list shows.'}
+        taken-by: {type: string, description: 'With incident or fold: only what this person has acknowledged.'}
+        by: {type: string, description: 'Who ends the alerts, if the request has no user.'}
+    AlertCount:
+      type: object
+      required: [alerts]
+      properties:
+        alerts: {type: integer, description: Number of alerts.}
     Alert:
       type: object
       required: [topic, id, state, level, count, message]
@@ -4339,7 +4416,30 @@ components:
             since: {type: string, format: date-time}
             note: {type: string}
             silence: {type: string}
+            until: {type: string, format: date-time, description: When the acknowledgement expires.}
             up-to: {type: string, description: The level at which it was taken.}
+        inhibited: {type: boolean, description: 'Only if true: another alert inhibits this one. Its state is silenced, unless it is taken.'}
+        escalation:
+          type: array
+          description: One for each schedule that the alert goes to.
+          items:
+            type: object
+            required: [schedule, round, step, paused, next]
+            properties:
+              schedule: {type: string}
+              round: {type: integer, description: 'From 1; 0: none has begun.'}
+              step: {type: integer, description: 'The present one, from 1.'}
+              paused: {type: boolean, description: 'The alert is acknowledged, silenced or inhibited, or the handler is outside its hours.'}
+              next:
+                type: array
+                description: The steps that are still to come in this round.
+                items:
+                  type: object
+                  required: [step, people, time]
+                  properties:
+                    step: {type: integer}
+                    people: {type: array, items: {type: string}}
+                    time: {type: string, format: date-time}
         silenced-by:
           type: array
           items: {type: string}
@@ -4428,6 +4528,9 @@ components:
               topic: {type: string}
               event: {type: string}
               level: {type: string, enum: [INFO, WARNING, CRITICAL], description: The highest that is silent.}
+              seen: {type: string, format: date-time, description: 'The latest change of the alert that the author knew of; by default created. With until, an alert that began later is not silent.'}
+              incident: {type: boolean, description: Alerts that join the incident of this one are acknowledged too.}
+              notify: {type: boolean, description: 'The alert was handed over to the author, who is notified of it.'}
     ByLevel:
       type: object
       description: Numbers of alerts. In a member's figures, its open alerts without silences.
