@@ -33,7 +33,6 @@ struct kap_steps {
     size_t n;
     int64_t repeat_ns; /* after the last step, until the next round; 0: there is none */
     int64_t until_ns;  /* wall clock: then other people may be on call */
-    uint32_t shift;    /* a hash of the people on call */
 };
 
 struct kap_steps *kap_steps_new(void);

@@ -97,8 +97,6 @@ static void add_by_shift(struct adding *a, const struct plan *p, bool is_next, i
     const struct kap_duties overrides = oncall_overrides_of(a->o, p->schedule->id, a->steps->arena);
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     size_t n = kap_schedule_at(p->schedule, calendar, overrides, now_ns, people);
-    for (size_t i = 0; i < n && !is_next; i++)
-        a->steps->shift = a->steps->shift * 31 + (uint32_t)kap_str_hash(people[i]);
     if (is_next)
         n = next_available(p, overrides, now_ns, people);
     a->steps->until_ns = KAP_MIN(a->steps->until_ns,

@@ -94,7 +94,14 @@ static void encode_escalation(const struct kap_escalation *e, struct kap_buf *ou
     add_sym(out, e->schedule);
     add_number(out, b.v);
     add_number(out, e->round);
-    add_number(out, e->shift);
+    unsigned on_call = 0;
+    for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++)
+        on_call |= (e->people[i] != 0) << i;
+    add_number(out, e->shifted);
+    add_number(out, on_call);
+    for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++)
+        if (e->people[i])
+            add_number(out, e->people[i]);
     const int64_t times[] = { e->round_ns, e->shift_ns, e->acknowledged_ns, e->handed_ns, e->covered_ns };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         add_time(out, times[i]);
@@ -116,7 +123,10 @@ static void decode_escalation(struct kap_occurrence *o, struct kap_reader *r)
     e->is_paused = take_bits(&v, 1);
     e->reached_nobody = take_bits(&v, 1);
     e->round = (uint32_t)kap_get_u64(r, "round");
-    e->shift = (uint32_t)kap_get_u64(r, "shift");
+    e->shifted = (uint16_t)kap_get_u64(r, "shifts");
+    const uint64_t on_call = kap_get_u64(r, "shifts");
+    for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++)
+        e->people[i] = on_call >> i & 1 ? (uint16_t)kap_get_u64(r, "people") : 0;
     int64_t *const times[] = { &e->round_ns, &e->shift_ns, &e->acknowledged_ns, &e->handed_ns, &e->covered_ns };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         *times[i] = get_wall_time(r);

@@ -147,15 +147,21 @@ static int64_t start_of(const struct kap_escalation *e, const struct kap_steps *
     return e->round_ns + (step ? e->steps_ms[step] * KAP_MS : steps->v[0].after_ns);
 }
 
+/* The step has named the person who has begun a shift since. */
+static bool is_passed(const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
+{
+    return steps->v[i].are == KAP_PEOPLE_NEXT && e->shift_ns > start_of(e, steps, i);
+}
+
 /* A person whom several steps name is notified once in a round, unless a step is there to do that. The person who begins a
  * shift gets the alert anew; the next one after that person does not. */
 static bool notify_step(struct kap_review *v, const struct kap_escalation *e, const struct kap_steps *steps, size_t i)
 {
     const struct kap_step_people *step = &steps->v[i];
     int64_t start_ns = start_of(e, steps, i), since_ns = step->repeats ? start_ns : e->round_ns;
-    if (step->are == KAP_PEOPLE_NEXT && e->shift_ns > start_ns)
+    if (is_passed(e, steps, i))
         return true;
-    if (step->are == KAP_PEOPLE_ON_CALL) {
+    if (e->shifted >> i & 1) {
         start_ns = KAP_MAX(start_ns, e->shift_ns);
         since_ns = KAP_MAX(since_ns, e->shift_ns);
     }
@@ -174,8 +180,10 @@ static void take_step(struct kap_escalation *e, int64_t wall_ns)
 static void take_steps(struct kap_review *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
     bool reaches = false, any_reaches = false;
-    for (size_t i = 0; i <= e->step; i++)
-        any_reaches |= reaches = notify_step(v, e, steps, i);
+    for (size_t i = 0; i <= e->step; i++) {
+        reaches = notify_step(v, e, steps, i);
+        any_reaches |= reaches && !is_passed(e, steps, i);
+    }
     while ((size_t)e->step + 1 < steps->n) {
         const int64_t due_ns = start_of(e, steps, e->step) + steps->v[e->step + 1].after_ns -
                                steps->v[e->step].after_ns;
@@ -225,7 +233,7 @@ static void review_acknowledged(struct kap_review *v, struct kap_escalation *e, 
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
     struct acknowledgement a = { .arena = arena };
     for (size_t i = 0; i <= e->step && e->shift_ns >= e->acknowledged_ns; i++)
-        for (size_t k = 0; k < steps->v[i].n && steps->v[i].are == KAP_PEOPLE_ON_CALL; k++)
+        for (size_t k = 0; k < steps->v[i].n && e->shifted >> i & 1; k++)
             for (size_t c = 0; c < steps->v[i].v[k].n; c++) {
                 struct kap_handler *h = steps->v[i].v[k].contacts[c].handler;
                 const struct kap_alert_receipt *r = kap_alert_receipt_find(v->o, h->name, h->destination.address);
@@ -322,11 +330,29 @@ static int64_t next_round_ns(const struct kap_escalation *e, const struct kap_st
     return repeat_ns && (size_t)e->step + 1 == steps->n ? start_of(e, steps, e->step) + repeat_ns : INT64_MAX;
 }
 
+static uint16_t hash_of_people(const struct kap_steps *steps, size_t i)
+{
+    uint64_t hash = 0;
+    if (i >= steps->n || steps->v[i].are != KAP_PEOPLE_ON_CALL)
+        return 0;
+    for (size_t k = 0; k < steps->v[i].n; k++)
+        hash += kap_str_hash(steps->v[i].v[k].id);
+    return (uint16_t)(hash % UINT16_MAX + 1);
+}
+
+/* Only the steps with other people are notified again, so a handover in a second schedule does not wake the first one. */
 static void note_shift(struct kap_review *v, struct kap_escalation *e, const struct kap_steps *steps)
 {
-    if (e->shift != steps->shift && (e->round || e->acknowledged_ns))
+    unsigned shifted = 0;
+    for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++) {
+        const uint16_t people = hash_of_people(steps, i);
+        shifted |= (unsigned)(people && e->people[i] && people != e->people[i]) << i;
+        e->people[i] = people;
+    }
+    if (shifted && (e->round || e->acknowledged_ns)) {
         e->shift_ns = v->now_ns;
-    e->shift = steps->shift;
+        e->shifted = (uint16_t)shifted;
+    }
     e->step = (uint8_t)KAP_MIN((size_t)e->step, steps->n - 1);
     kap_review_again(v, steps->until_ns);
 }
@@ -450,7 +476,6 @@ void kap_escalation_convert(struct kap_review *v)
         if (!to)
             continue;
         e.schedule = to->schedule;
-        e.shift = steps->shift;
         for (size_t k = 1; k <= e.step; k++)
             e.steps_ms[k] = (uint32_t)KAP_MIN(KAP_MAX(starts_ns[k] - e.round_ns, 0) / KAP_MS, (int64_t)UINT32_MAX);
         *to = e;

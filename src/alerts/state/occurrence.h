@@ -58,7 +58,8 @@ struct kap_escalation {
     int64_t acknowledged_ns;               /* since when the row is acknowledged; 0: it is not */
     int64_t handed_ns;                     /* the creation of the latest hand-over that was notified */
     int64_t covered_ns;                    /* when the acknowledgement of its incident was copied; 0: never */
-    uint32_t shift;                        /* kap_steps.shift */
+    uint16_t people[KAP_SCHEDULE_STEPS];   /* a hash of those on call in each step; 0: it is no such step */
+    uint16_t shifted;                      /* bits of the steps in which they have changed at shift_ns */
     uint32_t round;                        /* from 1; 0: none has begun */
     uint8_t step;                          /* the present one, from 0 */
     enum kap_level level : 2;              /* the highest of this round */
