@@ -1,6 +1,7 @@
 /* Combines the versions of a row from both sides of a partition. In doubt, a destination is notified once too often. */
 #include "alerts/state/occurrence.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 
 static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_receipt *theirs, bool take,
@@ -40,7 +41,10 @@ static void merge_escalation(struct kap_occurrence *o, const struct kap_escalati
     const int64_t later_ns = e->round == theirs->round ? e->round_ns : INT64_MAX;
     *e = *theirs;
     /* Both sides have notified the people of this round, each after its own beginning. */
+    const int64_t by_ms = later_ns < e->round_ns ? (e->round_ns - later_ns) / KAP_MS : 0;
     e->round_ns = KAP_MIN(e->round_ns, later_ns);
+    for (size_t i = 1; i <= e->step; i++) /* the steps keep their times */
+        e->steps_ms[i] = (uint32_t)KAP_MIN(e->steps_ms[i] + by_ms, (int64_t)UINT32_MAX);
 }
 
 /* Both sides have noted the same changes at slightly different times. An acknowledgement of either side has to apply. */
