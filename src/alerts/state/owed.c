@@ -262,6 +262,15 @@ static bool owed_end_event(struct kap_topics *ts, const struct kap_new_event *e,
     return sends;
 }
 
+/* Another group with this event ID has a higher level. An incident has that of the row, which a review sends. */
+static bool owed_other_level(struct kap_new_event *e, const struct kap_handler *h)
+{
+    for (size_t i = 0; i < e->o->nreceipts && e->has_changed; i++)
+        e->o->receipts[i].is_behind |= e->o->receipts[i].handler == h->name;
+    e->needs_review |= e->has_changed;
+    return false;
+}
+
 static bool matches_end(const struct kap_alert_receipt *r, const struct kap_handler *h, bool matches)
 {
     const bool has_missed_it = r->level == KAP_LEVEL_OK && !r->is_unsure &&
@@ -278,6 +287,8 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
         return false;
     if (ev->quiet || (is_ok && !e->was_open)) /* nothing is to be remembered of these */
         return (!ev->quiet || h->type->passes_states) && !is_held_now(e, h) && kap_topic_matches_event(e->topic, h, ev);
+    if (is_pinned(h) && e->o->level != KAP_LEVEL_OK && e->o->level != ev->level)
+        return owed_other_level(e, h);
     if (is_ok && is_pinned(h))
         return owed_end_event(ts, e, h);
     struct kap_alert_receipt *r = receipt_of(e->o, h, destination_of(ts, h, ev), e->was_open);

@@ -169,7 +169,7 @@ static void count_row(struct kap_topics *ts, struct unreached *u, const struct k
     for (size_t i = 0; i < o->nreceipts; i++) {
         const struct kap_alert_receipt *r = &o->receipts[i];
         const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_handler(o->topic, r->handler) : NULL;
-        if (h && !r->is_open && (h->varies || h->destination.address == r->destination.address))
+        if (h && r->confirmed != o->level && (h->varies || h->destination.address == r->destination.address))
             count(u, o, KAP_UNREACHED_REFUSED, r->handler);
     }
     for (size_t i = 0; i < o->nescalations; i++) {

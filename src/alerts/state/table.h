@@ -6,7 +6,7 @@
  * its timer is due or a definition has changed: it compares the row with what each destination was sent, and sends the
  * difference (owed.c). Every catch-up, repetition, step of an escalation and late end comes from there.
  *
- * The table does no I/O. The server, the backtest and the simulator are three drivers of it, each with its own clock.
+ * The table does no I/O. The server, the backtest and the tests are drivers of it, each with its own clock.
  * Threads: what changes rows, on one thread, the driver's; functions that say so, on any. The driver is called without the lock. */
 #ifndef KAP_ALERTS_STATE_TABLE_H
 #define KAP_ALERTS_STATE_TABLE_H
