@@ -317,6 +317,8 @@ static void repeat_firing(struct kap_topics *ts, struct kap_occurrence *o, const
     };
     if (!first && p->ev->time_ns > o->state->time_ns) { /* lists show its newest texts */
         p->ev->previous = o->level;
+        if (p->starts_ns == 0 && __builtin_sub_overflow(p->ev->time_ns, o->open_ns, &p->ev->duration_ns))
+            p->ev->duration_ns = 0;
         (void)kap_state_set(ts, o->topic, p->ev, o->state->sent, kap_clock_mono(ts->opts.clock));
     }
     kap_effects_changed(ts, effects, o);

@@ -87,7 +87,7 @@ static void set_fields(struct kap_event *ev, json_t *alert)
     for (size_t i = 0; i < n + KAP_COUNT(own); i++) {
         const char *name = i < n ? names[i] : own[i - n];
         const struct kap_str value = kap_json_get_str(i < n ? annotations : alert, name);
-        if (value.n && !(i >= n && json_object_get(annotations, name)))
+        if (i < n || (value.n && !json_object_get(annotations, name)))
             ev->fields[ev->nfields++] = (struct kap_field){ kap_sym_c(name),
                                                             kap_value_s(kap_arena_str(ev->arena, value)) };
     }
@@ -148,11 +148,11 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, struct posted *
     KAP_TRY(read_time(alert, "updatedAt", &now_ns, err));
     if (starts_ns && ret->ends_ns && ret->ends_ns < starts_ns)
         return kap_fail(err, KAP_EINVAL, "start time must be before end time");
+    ret->starts_ns = starts_ns; /* posts without one repeat each other */
     if (starts_ns == 0)
         starts_ns = ret->ends_ns ? KAP_MIN(ret->ends_ns, now_ns) : now_ns;
     if (ret->ends_ns == 0)
         ret->ends_ns = now_ns + ALERT_ENDS_NS;
-    ret->starts_ns = starts_ns;
     put_time(alert, "endsAt", ret->ends_ns);
     ret->event->time_ns = now_ns;
     ret->event->duration_ns = KAP_MAX(now_ns - starts_ns, 0);
@@ -260,8 +260,9 @@ static void take(const struct kap_api *api, struct kap_request *rq, json_t *aler
 {
     KAP_AUTO_BUF struct kap_buf problems = { 0 };
     take_all(api, alerts, &problems);
-    (void)api->commands.await(api->commands.ctx); /* without a leader they are pending here */
-    if (problems.n)
+    if (!api->commands.await(api->commands.ctx))
+        kap_alertmanager_refuse_form(rq, 503, 503, "the leader of the cluster has not confirmed the alerts yet");
+    else if (problems.n)
         kap_alertmanager_refuse(rq, 400, problems.p); /* the others were taken */
     else
         kap_reply(rq, 200);

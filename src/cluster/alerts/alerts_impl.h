@@ -22,7 +22,8 @@ struct events {
 
 struct command {
     struct command *next;
-    size_t after; /* the number of events in the inbox that were collected before it */
+    size_t after;    /* the number of events in the inbox that were collected before it */
+    bool is_of_node; /* it also follows the events that wait for their inhibitors */
     size_t n;
     char bytes[];
 };

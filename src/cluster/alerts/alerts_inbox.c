@@ -153,11 +153,12 @@ static void submit(struct kap_alerts *a, struct kap_event *ev)
 
 static void pass_command(struct kap_alerts *a, const struct command *c)
 {
-    (void)alerts_submit_delayed(a, INT64_MAX);
+    if (c->is_of_node)
+        (void)alerts_submit_delayed(a, INT64_MAX);
     const uint64_t number = kap_delivery_command(a->delivery, kap_strn(c->bytes, c->n));
     if (number == 0)
         kap_log_often(KAP_LOG_ERROR, "alert", "a posted alert or a request was lost: too many wait for the leader");
-    a->commanded = KAP_MAX(a->commanded, number);
+    a->commanded = number ? number : UINT64_MAX;
     if (a->started)
         alerts_execute(a);
 }
@@ -263,10 +264,10 @@ void kap_alerts_catch_up(struct kap_alerts *a)
 
 /* --- commands --- */
 
-void kap_alerts_command(struct kap_alerts *a, struct kap_str command)
+static void queue_command(struct kap_alerts *a, struct kap_str command, bool is_of_node)
 {
     struct command *c = kap_alloc(sizeof *c + command.n);
-    *c = (struct command){ .n = command.n };
+    *c = (struct command){ .is_of_node = is_of_node, .n = command.n };
     memcpy(c->bytes, command.p, command.n);
     if (bundle.events.n)
         queue_events(a, &bundle.events, false);
@@ -277,6 +278,11 @@ void kap_alerts_command(struct kap_alerts *a, struct kap_str command)
     in->last_command = c;
     post_inbox(a);
     kap_unlock(&a->lock);
+}
+
+void kap_alerts_command(struct kap_alerts *a, struct kap_str command)
+{
+    queue_command(a, command, true);
 }
 
 void alerts_executed(void *ctx, uint64_t number)
@@ -318,7 +324,7 @@ static bool await_commands(void *ctx)
 
 static void send_command(void *ctx, struct kap_str command)
 {
-    kap_alerts_command(ctx, command);
+    queue_command(ctx, command, false);
 }
 
 struct kap_api_commands kap_alerts_commands(struct kap_alerts *a)
