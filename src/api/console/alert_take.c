@@ -76,18 +76,23 @@ static bool add_named(struct targets *t, struct kap_listing *listing, const json
             "the key of a row");
         return false;
     }
+    KAP_AUTO_FREE const struct kap_listed_alert **open = KAP_ARRAY(const struct kap_listed_alert *,
+                                                                   json_array_size(list));
+    size_t n = 0;
     json_array_foreach(list, i, v)
     {
         const struct kap_str topic = member(v, "topic"), id = member(v, "id");
         const struct kap_listed_alert *a = kap_listing_find(listing, topic, id);
         if (a && !a->ended_ns) {
-            add_target(t, a);
+            open[n++] = a;
         } else if (must_be_open) {
             kap_reply_error(t->rq, 404, "there is no open alert \"%.*s\" in topic \"%.*s\"", KAP_STR_ARG(id),
                             KAP_STR_ARG(topic));
             return false;
         }
     }
+    for (i = 0; i < n; i++)
+        add_target(t, open[i]);
     return true;
 }
 
