@@ -1,10 +1,12 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/util.h"
 
+#include "alerts/state/table.h"
 #include "base/map.h"
 
 /* Collects the events of each group (`group-by`) from the first event to the end of the interval. All members do this.
- * The interval begins with an event and not at a time of the member's clock, so their results contain the same events. */
+ * The interval begins with an event and not at a time of the member's clock, so their results contain the same events.
+ * A result has the highest level of the alerts that are open at the end of the interval, whether they had events in it or not. */
 
 struct options {
     struct kap_str id, topic, message;
@@ -23,6 +25,7 @@ struct window { /* of one group */
 
 struct state {
     struct kap_map *windows;     /* by group; NULL: none yet */
+    struct kap_map *alerts;      /* by group: the set of IDs that may be open. The alert table has their levels */
     struct window *first, *last; /* in the order in which they opened, which is that of their ends */
     size_t n;                    /* events in all of them */
 };
@@ -150,6 +153,22 @@ static void free_window(struct window *w)
     kap_free(w);
 }
 
+static enum kap_level open_level(struct state *s, const struct window *w, struct kap_topics *topics)
+{
+    struct kap_map *ids = kap_map_get(s->alerts, kap_str(w->group));
+    enum kap_level highest = KAP_LEVEL_OK;
+    struct kap_str id;
+    for (size_t i = 0; ids && kap_map_next(ids, &i, &id, NULL);) {
+        const enum kap_level level = kap_topics_level(topics, (struct kap_row_name){ w->events[0]->topic, id });
+        highest = KAP_MAX(highest, level);
+        if (level == KAP_LEVEL_OK)
+            (void)kap_map_del(ids, id);
+    }
+    if (highest == KAP_LEVEL_OK)
+        kap_map_free(kap_map_del(s->alerts, kap_str(w->group)));
+    return highest;
+}
+
 /* Closes the oldest window and publishes what is in it. */
 static void flush(const struct options *o, struct state *s, const struct kap_handler_env *env)
 {
@@ -160,6 +179,8 @@ static void flush(const struct options *o, struct state *s, const struct kap_han
     s->n -= w->n;
     kap_map_del(s->windows, kap_str(w->group));
     struct kap_event *agg = gather(o, w);
+    if (env->topics)
+        agg->level = open_level(s, w, env->topics);
     free_window(w);
     env->publish(env->ctx, agg->topic, agg);
     kap_event_unref(agg);
@@ -181,13 +202,39 @@ static const struct kap_tags *group_tags(const struct options *o, const struct k
     return set;
 }
 
+static void add_group(const struct options *o, const struct kap_event *ev, struct kap_buf *out)
+{
+    for (size_t i = 0; i < o->group_by.n; i++) {
+        const struct kap_str value = tag_of(ev, o->group_by.v[i]);
+        kap_buf_addf(out, "%s%.*s=%.*s", i ? "," : "", KAP_STR_ARG(o->group_by.v[i]), KAP_STR_ARG(value));
+    }
+}
+
+static void note_alert(struct state *s, struct kap_str group, struct kap_str id)
+{
+    struct kap_map *ids = kap_map_get(s->alerts, group);
+    if (!ids)
+        (void)kap_map_put(s->alerts, group, ids = kap_map_new());
+    (void)kap_map_put(ids, id, s);
+}
+
+struct recalling {
+    const struct options *o;
+    struct state *s;
+};
+
+static void recall_alert(void *ctx, const struct kap_event *ev)
+{
+    const struct recalling *r = ctx;
+    KAP_AUTO_BUF struct kap_buf group = { 0 };
+    add_group(r->o, ev, &group);
+    note_alert(r->s, kap_buf_str(&group), ev->id);
+}
+
 static struct window *window_of(const struct options *o, struct state *s, const struct kap_event *ev, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf group = { 0 };
-    for (size_t i = 0; i < o->group_by.n; i++) {
-        const struct kap_str value = tag_of(ev, o->group_by.v[i]);
-        kap_buf_addf(&group, "%s%.*s=%.*s", i ? "," : "", KAP_STR_ARG(o->group_by.v[i]), KAP_STR_ARG(value));
-    }
+    add_group(o, ev, &group);
     if (!s->windows)
         s->windows = kap_map_new();
     struct window *w = kap_map_get(s->windows, kap_buf_str(&group));
@@ -209,6 +256,13 @@ static int64_t collect(const void *options, void *state, const struct kap_handle
     const struct options *o = options;
     struct state *s = state;
     struct window *w = window_of(o, s, ev, now_ns);
+    if (!s->alerts) {
+        s->alerts = kap_map_new();
+        if (env->topics) /* alerts may be open since before the start, or a change of the handler */
+            kap_topics_each_sent(env->topics, ev->topic, o, recall_alert, &(struct recalling){ o, s });
+    }
+    if (ev->level != KAP_LEVEL_OK)
+        note_alert(s, kap_str(w->group), ev->id);
     KAP_GROW(w->events, w->cap, w->n + 1);
     w->events[w->n++] = kap_event_ref(ev);
     if (++s->n >= MAX_EVENTS)
@@ -242,6 +296,10 @@ static void state_close(void *state)
         s->first = w->next;
         free_window(w);
     }
+    void *ids;
+    for (size_t i = 0; s->alerts && kap_map_next(s->alerts, &i, NULL, &ids);)
+        kap_map_free(ids);
+    kap_map_free(s->alerts);
     kap_map_free(s->windows);
 }
 

@@ -87,6 +87,44 @@ const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts)
     return &ts->table.ends;
 }
 
+/* --- for `aggregate` --- */
+
+enum kap_level kap_topics_level(struct kap_topics *ts, struct kap_row_name row)
+{
+    kap_lock(&ts->lock);
+    const struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
+    const enum kap_level level = o ? o->level : KAP_LEVEL_OK;
+    kap_unlock(&ts->lock);
+    return level;
+}
+
+static bool was_sent(const struct kap_occurrence *o, const void *options)
+{
+    for (size_t i = 0; i < o->nreceipts; i++) {
+        const struct kap_handler *h = o->receipts[i].is_open ? kap_topic_handler(o->topic, o->receipts[i].handler)
+                                                             : NULL;
+        if (h && h->options == options)
+            return true;
+    }
+    return false;
+}
+
+void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const void *options,
+                          void (*fn)(void *ctx, const struct kap_event *ev), void *ctx)
+{
+    const struct kap_state *st;
+    kap_lock(&ts->lock);
+    const struct kap_topic *t = kap_topics_find(ts, topic);
+    for (size_t i = 0; t && (st = kap_table_next(&t->states, &i));) {
+        if (!st->occurrence || !was_sent(st->occurrence, options))
+            continue;
+        struct kap_event *ev = kap_row_event(st->occurrence, kap_row_shown_bytes(ts, st->occurrence));
+        fn(ctx, ev);
+        kap_event_unref(ev);
+    }
+    kap_unlock(&ts->lock);
+}
+
 /* --- silences --- */
 
 bool kap_topics_marks(struct kap_topics *ts, struct kap_row_name row, struct kap_alert_marks *ret)

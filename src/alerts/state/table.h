@@ -133,6 +133,10 @@ bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, s
 /* Counts the alerts that the table has ended, and not their nodes. A node then compares its levels with the table. */
 const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts);
 bool kap_topics_is_inhibited(struct kap_topics *ts, const struct kap_event *ev);
+enum kap_level kap_topics_level(struct kap_topics *ts, struct kap_row_name row);
+/* Calls fn with each open alert of the topic that was sent to the handler with these options. fn must not call the registry. */
+void kap_topics_each_sent(struct kap_topics *ts, struct kap_str topic, const void *options,
+                          void (*fn)(void *ctx, const struct kap_event *ev), void *ctx);
 bool kap_topics_marks(struct kap_topics *ts, struct kap_row_name row,
                       struct kap_alert_marks *ret); /* false: it has none */
 /* Whether the silence lasted until its alerts are OK, and the table shows that all of them have been. */

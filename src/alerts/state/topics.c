@@ -101,11 +101,12 @@ enum kap_level kap_topic_level(const struct kap_topic *t)
     return KAP_LEVEL_OK;
 }
 
-void kap_topics_env(const struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret)
+void kap_topics_env(struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret)
 {
     *ret = (struct kap_handler_env){ 0 };
     if (ts->opts.env)
         ts->opts.env(ts->opts.env_ctx, type, ret);
+    ret->topics = ts;
 }
 
 void kap_topics_set_schedules(struct kap_topics *ts, const struct kap_schedules *schedules)

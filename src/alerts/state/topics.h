@@ -122,7 +122,7 @@ bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, stru
 /* A reference to the instance, for delivery: a contact, the defined handler, a retired one (alerts/notify/retired.h), or
  * a former destination that is owed an end. NULL: there is none. */
 struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
-void kap_topics_env(const struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret);
+void kap_topics_env(struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret);
 
 /* ---- responses of the API; statuses: KAP_EINVAL 400, KAP_ENOTFOUND 404, others 500 ---- */
 

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 
 /* The configuration that a handler without options uses, if it is enabled and global; else NULL. */
-static const void *global_config(const struct kap_topics *ts, const struct kap_handler_type *type)
+static const void *global_config(struct kap_topics *ts, const struct kap_handler_type *type)
 {
     struct kap_handler_env env;
     kap_topics_env(ts, type, &env);

@@ -53,6 +53,8 @@ struct kap_link_env {
     bool (*token)(void *ctx, struct kap_str handler, const struct kap_event *ev, char *ret);
 };
 
+struct kap_topics; /* alerts/state/topics.h */
+
 struct kap_handler_env { /* what a handler may use beside its options */
     /* Its section's structs, an array of config_size elements; for build() and send() the one that is meant and enabled. */
     const void *config;
@@ -62,7 +64,8 @@ struct kap_handler_env { /* what a handler may use beside its options */
     struct kap_str api_url;     /* "http://localhost:9092/kapacitor/v1" */
     struct kap_str console_url; /* of {{ .Link }} */
     struct kap_link_env links;
-    void *ctx; /* of the dispatcher, for publish, aggregate and links */
+    struct kap_topics *topics; /* that has the handler; NULL: it is being tested */
+    void *ctx;                 /* of the dispatcher, for publish, aggregate and links */
     void (*publish)(void *ctx, struct kap_str topic, struct kap_event *ev);
     /* send() asks when it has reached the endpoint, right before the event leaves, and now and then while it waits to be taken. False:
      * other members may deliver it, and it must not arrive from here: KAP_RETRY. NULL: it may always. */
