@@ -60,11 +60,11 @@ static void *take(void *ctx, const struct kap_delivery_event *e, struct kap_deli
 {
     struct bench *b = ctx;
     struct kap_event *ev = e->form;
-    struct kap_topic_matches matches = { 0 };
+    struct kap_decision decision = { 0 };
     ev->packed = e->blob;
-    kap_topics_apply(b->topics, ev, 0, &matches);
+    kap_topics_apply(b->topics, ev, 0, &decision);
     ev->packed = KAP_STR("");
-    kap_topic_matches_done(&matches);
+    kap_decision_done(&decision);
     kap_delivery_add_handler(ret, KAP_STR("pager"));
     return ev;
 }
@@ -158,21 +158,21 @@ static double state_cost(int64_t states)
 {
     const struct kap_topics_options options = { .persist = false };
     struct kap_topics *topics = kap_topics_new(&options);
-    struct kap_topic_matches matches = { 0 };
+    struct kap_decision decision = { 0 };
     struct kap_event *ev = NULL;
     for (int64_t i = 0; i < states; i++) {
         kap_event_unref(ev);
         ev = event(i);
-        kap_topics_apply(topics, ev, 0, &matches);
+        kap_topics_apply(topics, ev, 0, &decision);
     }
     const double start = cpu_s();
     for (int i = 0; i < ROUNDS; i++) {
         ev->level = i % 2 ? KAP_LEVEL_OK : KAP_LEVEL_CRITICAL;
-        kap_topics_apply(topics, ev, 0, &matches);
+        kap_topics_apply(topics, ev, 0, &decision);
     }
     const double took = cpu_s() - start;
     kap_event_unref(ev);
-    kap_topic_matches_done(&matches);
+    kap_decision_done(&decision);
     kap_topics_free(topics);
     return took / ROUNDS * 1e9;
 }

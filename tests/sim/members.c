@@ -430,7 +430,10 @@ static bool state_get(void *ctx, struct kap_str topic, struct kap_str id, struct
 static void state_set(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str blob)
 {
     const struct node *n = ctx;
-    memcpy(&n->states[id_number(id)], blob.p, sizeof *n->states);
+    if (blob.n)
+        memcpy(&n->states[id_number(id)], blob.p, sizeof *n->states);
+    else
+        n->states[id_number(id)] = 0;
 }
 
 static void topic_drop(void *ctx, struct kap_str topic)

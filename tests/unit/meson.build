@@ -33,8 +33,8 @@ unit_tests = {
         'time_window',
     ],
     'alerts/state': [
-        'board',
         'event',
+        'list',
         'topics',
     ],
     'api/console': [

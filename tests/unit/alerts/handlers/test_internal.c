@@ -57,12 +57,12 @@ static enum kap_status define(struct world *w, const char *yaml, struct kap_erro
 static void apply(struct world *w, const char *topic, const char *id, enum kap_level level, int64_t time_ns,
                   int64_t now_ns)
 {
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     struct kap_event *ev = sample_event(topic, id, level);
     ev->time_ns = time_ns;
     kap_topics_apply(w->topics, ev, now_ns, &m);
     assert_int_equal(m.n, 0);
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
     kap_event_unref(ev);
 }
 
@@ -95,7 +95,7 @@ static void a_circle_ends(void **state)
     assert_int_equal(define(&w, "{topic: a, id: pub, kind: publish, options: {topics: [a]}}", &err), KAP_OK);
     apply(&w, "a", "x", KAP_LEVEL_CRITICAL, 1, 0);
     for (; w.n; rounds++) {
-        struct kap_topic_matches m = { 0 };
+        struct kap_decision m = { 0 };
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
         struct kap_event *ev;
         kap_event_encode(w.published[0], &bytes);
@@ -103,7 +103,7 @@ static void a_circle_ends(void **state)
         kap_event_unref(w.published[0]);
         w.n = 0;
         kap_topics_apply(w.topics, ev, 0, &m);
-        kap_topic_matches_done(&m);
+        kap_decision_done(&m);
         kap_event_unref(ev);
     }
     assert_int_equal(rounds, KAP_PUBLISHED_MAX);
@@ -158,13 +158,13 @@ static void aggregates_groups_apart(void **state)
                             &err),
                      KAP_OK);
     for (int i = 0; i < 4; i++) {
-        struct kap_topic_matches m = { 0 };
+        struct kap_decision m = { 0 };
         struct kap_event *ev = sample_event("in", "x", KAP_LEVEL_CRITICAL);
         const struct kap_tag tag = { kap_sym_c("host"), i % 3 ? KAP_STR("b") : KAP_STR("a") };
         kap_tags_unref(ev->tags);
         ev->tags = kap_tags_new(&tag, 1);
         kap_topics_apply(w.topics, ev, 1000 + 10 * i, &m);
-        kap_topic_matches_done(&m);
+        kap_decision_done(&m);
         kap_event_unref(ev);
     }
     assert_int_equal(kap_topics_next(w.topics), 1100);

@@ -23,6 +23,24 @@ static struct kap_silence silence(const char *text)
     return s;
 }
 
+static void count(void *ctx, const struct kap_silence *s)
+{
+    ++*(int *)ctx;
+}
+
+static int holding(struct kap_silences *ss, const struct kap_event *ev, const struct kap_alert_marks *marks,
+                   int64_t now_ns)
+{
+    int n = 0;
+    kap_silences_holding(ss, ev, marks, now_ns, count, &n);
+    return n;
+}
+
+static bool is_silenced(struct kap_silences *ss, const struct kap_event *ev, int64_t now_ns)
+{
+    return holding(ss, ev, NULL, now_ns) > 0;
+}
+
 static void round_trip(void **state)
 {
     struct kap_silence s = silence(
@@ -71,12 +89,12 @@ static void matchers_and_start_time(void **state)
     ev.level = KAP_LEVEL_CRITICAL;
     struct kap_silences *all = kap_silences_new();
     kap_silences_put(all, &s);
-    assert_false(kap_silences_match(all, &ev, 3599 * KAP_S));
-    assert_true(kap_silences_match(all, &ev, 3600 * KAP_S));
-    assert_false(kap_silences_match(all, &ev, 7200 * KAP_S));
+    assert_false(is_silenced(all, &ev, 3599 * KAP_S));
+    assert_true(is_silenced(all, &ev, 3600 * KAP_S));
+    assert_false(is_silenced(all, &ev, 7200 * KAP_S));
     kap_tags_unref(ev.tags);
     ev.tags = kap_tags_new(&db, 1);
-    assert_false(kap_silences_match(all, &ev, 3600 * KAP_S)); /* the expression must match the whole value */
+    assert_false(is_silenced(all, &ev, 3600 * KAP_S)); /* the expression must match the whole value */
     kap_tags_unref(ev.tags);
     kap_silences_free(all);
 }
@@ -161,24 +179,24 @@ static void matches_until_it_expires(void **state)
     struct kap_event *warn = sample_event("cpu_load", "x", KAP_LEVEL_WARNING);
     struct kap_event *ok = sample_event("cpu_load", "x", KAP_LEVEL_OK);
     const int64_t start = 1000 * KAP_S, end = start + KAP_HOUR;
-    assert_false(kap_silences_match(ss, warn, start));
+    assert_false(is_silenced(ss, warn, start));
     struct kap_silence s = silence(
         "{\"id\": \"a\", \"topic\": \"cpu*\", \"levels\": [\"WARNING\"], \"duration\": \"1h\"}");
     kap_silences_put(ss, &s);
-    assert_true(kap_silences_match(ss, warn, end - 1));
-    assert_false(kap_silences_match(ss, warn, end));
-    assert_false(kap_silences_match(ss, ok, start));
+    assert_true(is_silenced(ss, warn, end - 1));
+    assert_false(is_silenced(ss, warn, end));
+    assert_false(is_silenced(ss, ok, start));
     s = silence("{\"id\": \"a\", \"event\": \"y\", \"duration\": \"1h\"}"); /* replaces */
     kap_silences_put(ss, &s);
-    assert_false(kap_silences_match(ss, warn, start));
+    assert_false(is_silenced(ss, warn, start));
     s = silence("{\"id\": \"0\", \"tags\": {\"nosuch\": \"\"}, \"duration\": \"1h\"}");
     kap_silences_put(ss, &s);
-    assert_true(kap_silences_match(ss, warn, start));
+    assert_true(is_silenced(ss, warn, start));
     assert_int_equal(kap_silences_len(ss), 2);
     kap_silences_drop(ss, KAP_STR("0"));
     kap_silences_drop(ss, KAP_STR("0"));
     assert_int_equal(kap_silences_len(ss), 1);
-    assert_false(kap_silences_match(ss, warn, start));
+    assert_false(is_silenced(ss, warn, start));
     kap_event_unref(warn);
     kap_event_unref(ok);
     kap_silences_free(ss);
@@ -242,34 +260,20 @@ static void acknowledgements_last_until_ok(void **state)
     struct kap_event *warn = sample_event("t", "x/*", KAP_LEVEL_WARNING),
                      *other = sample_event("t", "x/1", KAP_LEVEL_WARNING);
     struct kap_event *crit = sample_event("t", "x/*", KAP_LEVEL_CRITICAL), *ok = sample_event("t", "x/*", KAP_LEVEL_OK);
-    struct kap_event *last = sample_event("t", "y", KAP_LEVEL_OK);
-    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
-    struct kap_str *over;
-    int64_t wait_ms;
-    struct kap_silence s = silence(taken);
+    struct kap_event *last = sample_event("t", "y", KAP_LEVEL_WARNING);
+    struct kap_silence s = silence(taken); /* created after 1000 s */
     kap_silences_put(ss, &s);
     const int64_t now = 2000 * KAP_S;
-    assert_true(kap_silences_match(ss, warn, now));
-    assert_false(kap_silences_match(ss, other, now)); /* an ID is not a pattern */
-    crit->is_late = true;                             /* it does not change the state */
-    assert_false(kap_silences_match(ss, crit, now));
-    assert_true(kap_silences_match(ss, warn, now));
-    ok->is_late = true;
-    assert_false(kap_silences_match(ss, ok, now));
-    assert_true(kap_silences_match(ss, warn, now));
-    ok->is_late = false;
-    assert_false(kap_silences_match(ss, ok, now));
-    assert_false(kap_silences_match(ss, warn, now));
-    assert_int_equal(kap_silences_over(ss, now, arena, &over, &wait_ms), 0); /* the other one is open */
-    assert_int_equal(wait_ms, 0);
-    s = silence(taken); /* as received from another member */
+    const struct kap_alert_marks first = { .began_ns = 900 * KAP_S }, next = { .began_ns = 1100 * KAP_S };
+    assert_true(holding(ss, warn, &first, now));
+    assert_false(holding(ss, other, &first, now)); /* an ID is not a pattern */
+    assert_false(holding(ss, crit, &first, now));
+    assert_false(holding(ss, ok, &first, now));
+    assert_false(holding(ss, warn, &next, now));
+    assert_true(holding(ss, last, &first, now)); /* the other one is open */
+    s = silence(taken);                          /* as received from another member */
     kap_silences_put(ss, &s);
-    assert_false(kap_silences_match(ss, warn, now));
-    assert_false(kap_silences_match(ss, last, now));
-    assert_int_equal(kap_silences_over(ss, now, arena, &over, &wait_ms), 0); /* others may not have it yet */
-    assert_int_equal(wait_ms, 2000);
-    assert_int_equal(kap_silences_over(ss, now + 2 * KAP_S, arena, &over, &wait_ms), 1);
-    STR_EQ(over[0], "a");
+    assert_false(holding(ss, warn, &next, now));
     kap_silences_drop(ss, KAP_STR("a"));
     assert_int_equal(kap_silences_len(ss), 0);
     struct kap_event *const all[] = { warn, other, crit, ok, last };
@@ -294,20 +298,22 @@ static void acknowledgements_end_when_the_alert_gets_worse(void **state)
     struct kap_event *warn = sample_event("t", "x", KAP_LEVEL_WARNING),
                      *crit = sample_event("t", "x", KAP_LEVEL_CRITICAL);
     struct kap_silence s = silence(taken);
-    warn->previous = crit->previous = KAP_LEVEL_WARNING;
+    struct kap_alert_marks marks = { 900 * KAP_S, { [KAP_LEVEL_WARNING] = 900 * KAP_S } };
     kap_silences_put(ss, &s);
-    assert_true(kap_silences_match(ss, warn, now));
-    assert_false(kap_silences_match(ss, crit, now));
+    assert_true(holding(ss, warn, &marks, now));
+    marks.reached_ns[KAP_LEVEL_CRITICAL] = 1300 * KAP_S;
+    assert_false(holding(ss, crit, &marks, now));
     s = silence(taken); /* as received from another member */
     kap_silences_put(ss, &s);
-    assert_false(kap_silences_match(ss, warn, now));
-    assert_false(kap_silences_taken(ss, t, x, now, ignore, NULL));
-    assert_true(kap_silences_taken(ss, t, x, 0, ignore, NULL));
+    marks.reached_ns[KAP_LEVEL_WARNING] = 1400 * KAP_S;
+    assert_false(holding(ss, warn, &marks, now));
+    assert_false(kap_silences_taken(ss, t, x, &marks, now, ignore, NULL));
+    assert_true(kap_silences_taken(ss, t, x, &marks, 0, ignore, NULL));
 
-    kap_silences_level(ss, t, y, KAP_LEVEL_CRITICAL, 1000 * KAP_S); /* before it was acknowledged */
-    assert_true(kap_silences_taken(ss, t, y, now, ignore, NULL));
-    kap_silences_level(ss, t, y, KAP_LEVEL_CRITICAL, now);
-    assert_false(kap_silences_taken(ss, t, y, now, ignore, NULL));
+    marks.reached_ns[KAP_LEVEL_CRITICAL] = 1000 * KAP_S; /* before it was acknowledged */
+    assert_true(kap_silences_taken(ss, t, y, &marks, now, ignore, NULL));
+    marks.reached_ns[KAP_LEVEL_CRITICAL] = now;
+    assert_false(kap_silences_taken(ss, t, y, &marks, now, ignore, NULL));
     kap_event_unref(warn);
     kap_event_unref(crit);
     kap_silences_free(ss);

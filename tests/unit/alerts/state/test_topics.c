@@ -74,9 +74,17 @@ static const struct kap_handler_type in_type = {
 };
 static const struct kap_handler_type *const types[] = { &out_type, &in_type, NULL };
 
+static int64_t wall_ns = 1000 * KAP_HOUR;
+
+static int64_t wall(void *ctx)
+{
+    return wall_ns;
+}
+static const struct kap_clock test_clock = { .wall_ns = wall, .mono_ns = wall };
+
 static struct kap_topics *open_topics(bool persist)
 {
-    const struct kap_topics_options opts = { .types = types, .persist = persist };
+    const struct kap_topics_options opts = { .types = types, .persist = persist, .clock = &test_clock };
     return kap_topics_new(&opts);
 }
 
@@ -114,7 +122,7 @@ static const char *apply(struct kap_topics *ts, const char *topic, const char *i
                          enum kap_level *previous)
 {
     static char text[256];
-    static struct kap_topic_matches m;
+    static struct kap_decision m;
     struct kap_event *ev = sample_event(topic, id, level);
     kap_topics_apply(ts, ev, 100, &m);
     text[0] = '\0';
@@ -124,7 +132,7 @@ static const char *apply(struct kap_topics *ts, const char *topic, const char *i
     if (previous)
         *previous = ev->previous;
     kap_event_unref(ev);
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
     return text;
 }
 
@@ -141,17 +149,35 @@ static const char *apply(struct kap_topics *ts, const char *topic, const char *i
         shown; \
     })
 
+static struct kap_silences *silences;
+
 /* Applies a silenced event. */
 static void silence(struct kap_topics *ts, const char *id, enum kap_level level)
 {
-    struct kap_event *ev = sample_event("t", id, level);
-    kap_topics_apply(ts, ev, 100, NULL);
-    kap_event_unref(ev);
+    struct kap_silence s;
+    struct kap_error err;
+    json_t *json = json_pack("{s:s, s:s, s:s}", "id", "s", "topic", "t", "duration", "1h");
+    assert_int_equal(kap_silence_read(json, wall_ns, &s, &err), KAP_OK);
+    json_decref(json);
+    kap_silences_put(silences, &s);
+    assert_string_equal(apply(ts, "t", id, level, NULL), "");
+    kap_silences_drop(silences, KAP_STR("s"));
+}
+
+/* As a restart does. */
+static void copy_row(struct kap_topics *from, struct kap_topics *to, const char *id)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    const struct kap_row_name row = { KAP_STR("t"), kap_str(id) };
+    assert_true(kap_topics_pack_row(from, row, &packed));
+    kap_topics_load_row(to, row, kap_buf_str(&packed), true);
 }
 
 static void ends_of_unsent_problems_are_not_sent(void **state)
 {
-    struct kap_topics *ts = open_topics(true);
+    silences = kap_silences_new();
+    struct kap_topics *ts = kap_topics_new(
+        &(struct kap_topics_options){ .types = types, .persist = true, .clock = &test_clock, .silences = silences });
     enum kap_level previous;
     put(ts, "{\"id\": \"h\", \"topic\": \"t\", \"kind\": \"out\"}");
     silence(ts, "a", KAP_LEVEL_WARNING);
@@ -166,17 +192,13 @@ static void ends_of_unsent_problems_are_not_sent(void **state)
     assert_int_equal(previous, KAP_LEVEL_OK);
 
     silence(ts, "c", KAP_LEVEL_WARNING); /* across a restart as well */
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
-    struct kap_event *stored;
-    assert_true(kap_topics_pack(ts, KAP_STR("t"), KAP_STR("c"), &packed));
-    assert_int_equal(kap_event_decode(kap_buf_str(&packed), &stored, NULL), KAP_OK);
     struct kap_topics *later = open_topics(true);
     put(later, "{\"id\": \"h\", \"topic\": \"t\", \"kind\": \"out\"}");
-    kap_topics_load(later, KAP_STR("t"), stored);
+    copy_row(ts, later, "c");
     assert_string_equal(apply(later, "t", "c", KAP_LEVEL_OK, NULL), "");
-    kap_event_unref(stored);
     kap_topics_free(later);
     kap_topics_free(ts);
+    kap_silences_free(silences);
 }
 
 static void states_and_levels(void **state)
@@ -207,38 +229,18 @@ static void states_and_levels(void **state)
     kap_topics_free(ts);
 }
 
-static void late_events_are_sent_and_do_not_change_the_state(void **state)
-{
-    struct kap_topics *ts = open_topics(true);
-    put(ts, "{topic: t, id: changed, kind: out, match: 'changed() == TRUE'}");
-    apply(ts, "t", "a", KAP_LEVEL_OK, NULL);
-    struct kap_event *ev = sample_event("t", "a", KAP_LEVEL_CRITICAL);
-    ev->is_late = true;
-    ev->previous = KAP_LEVEL_WARNING;
-    struct kap_topic_matches m = { 0 };
-    kap_topics_apply(ts, ev, 100, &m);
-    assert_int_equal(m.n, 1);
-    assert_int_equal(ev->previous, KAP_LEVEL_WARNING);
-    struct kap_event_state st;
-    assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("a"), &st, NULL));
-    assert_int_equal(st.level, KAP_LEVEL_OK);
-    kap_event_unref(ev);
-    kap_topic_matches_done(&m);
-    kap_topics_free(ts);
-}
-
 /* A published event keeps the previous level of the other topic, until this topic has a state of the ID. */
 static void published_events(void **state)
 {
     struct kap_topics *ts = open_topics(true);
     for (int known = 0; known <= 1; known++) {
-        struct kap_topic_matches m = { 0 };
+        struct kap_decision m = { 0 };
         struct kap_event *ev = sample_event("t", "a", KAP_LEVEL_CRITICAL);
         ev->published = 1;
         ev->previous = KAP_LEVEL_WARNING;
         kap_topics_apply(ts, ev, 0, &m);
         assert_int_equal(ev->previous, known ? KAP_LEVEL_CRITICAL : KAP_LEVEL_WARNING);
-        kap_topic_matches_done(&m);
+        kap_decision_done(&m);
         kap_event_unref(ev);
     }
     kap_topics_free(ts);
@@ -321,11 +323,11 @@ static void internal_handlers_run_here_and_tick(void **state)
     assert_int_equal(ticked_at, 110);
     struct kap_event *ev = sample_event("t", "y", KAP_LEVEL_INFO);
     ev->no_external = true;
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     kap_topics_apply(ts, ev, 200, &m);
     assert_int_equal(m.n, 0);
     assert_int_equal(collected_at, 200);
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
     kap_event_unref(ev);
     kap_topics_free(ts);
 }
@@ -568,7 +570,7 @@ static void restored_states(void **state)
 
 static size_t apply_at(struct kap_topics *ts, int64_t time_ns, enum kap_level level, bool replayed)
 {
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     struct kap_event *ev = sample_event("t", "x", level);
     ev->time_ns = time_ns;
     ev->replayed = replayed;
@@ -576,7 +578,7 @@ static size_t apply_at(struct kap_topics *ts, int64_t time_ns, enum kap_level le
     kap_topics_apply(ts, ev, 100, &m);
     const size_t n = m.n;
     kap_event_unref(ev);
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
     return n;
 }
 
@@ -585,7 +587,7 @@ static size_t apply_at(struct kap_topics *ts, int64_t time_ns, enum kap_level le
 static void unsent_recoveries_change_the_state(void **state)
 {
     struct kap_topics *ts = open_topics(true), *later = open_topics(true);
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     struct kap_event_state st;
     put(ts, "{topic: t, id: h, kind: out, match: 'changed() == TRUE'}");
     put(later, "{topic: t, id: h, kind: out, match: 'changed() == TRUE'}");
@@ -598,19 +600,13 @@ static void unsent_recoveries_change_the_state(void **state)
     assert_int_equal(m.n, 0);
     assert_true(kap_topics_state(ts, KAP_STR("t"), KAP_STR("x"), &st, NULL));
     assert_int_equal(st.level, KAP_LEVEL_OK);
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
-    struct kap_event *stored;
-    struct kap_error err;
-    assert_true(kap_topics_pack(ts, KAP_STR("t"), KAP_STR("x"), &packed));
-    assert_int_equal(kap_event_decode(kap_buf_str(&packed), &stored, &err), KAP_OK);
-    kap_topics_load(later, KAP_STR("t"), stored);
+    copy_row(ts, later, "x");
     for (int i = 0; i < 2; i++) {
         assert_string_equal(apply(i ? later : ts, "t", "x", KAP_LEVEL_CRITICAL, &previous), "h");
         assert_int_equal(previous, KAP_LEVEL_CRITICAL);
     }
-    kap_event_unref(stored);
     kap_event_unref(ev);
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
     kap_topics_free(ts);
     kap_topics_free(later);
 }
@@ -645,14 +641,14 @@ static void forgotten(void *ctx, struct kap_str topic, struct kap_str id)
 
 static void take(struct kap_topics *ts, int n, enum kap_level level, const char *name)
 {
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     struct kap_event *ev = sample_event("t", "x", level);
     ev->id = kap_str(kap_arena_printf(ev->arena, "pod-%d", n));
     ev->message = kap_str(
         kap_arena_printf(ev->arena, "%s of pod-%d is as it is, which takes some words to say", name, n));
     kap_topics_apply(ts, ev, 0, &m);
     kap_event_unref(ev);
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
 }
 
 static void compressed_states_are_unchanged(void **state)
@@ -701,6 +697,8 @@ static void compressed_states_use_little_memory(void **state)
         take(ts, i, KAP_LEVEL_CRITICAL, "cpu");
         take(ts, i, KAP_LEVEL_OK, "cpu");
     }
+    wall_ns += (KAP_LISTED_ENDED_S + 1) * KAP_S; /* the list of alerts has them until then */
+    (void)kap_topics_run(ts, false);
     for (int64_t now = 1; now != INT64_MAX;)
         now = kap_topics_tick(ts, now);
     assert_in_range((ALLOCATED_BYTES() - before) / IDS, 0, BYTES);
@@ -744,7 +742,7 @@ enum { FEW = 10, MANY = 1000000, CHANGES = 2000, TIMES = 25 };
 static struct kap_topics *topic_of(int events, struct kap_event **last)
 {
     struct kap_topics *ts = open_topics(false);
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     for (int i = 0; i < events; i++) {
         struct kap_event *ev = kap_event_new();
         ev->topic = KAP_STR("cpu");
@@ -755,7 +753,7 @@ static struct kap_topics *topic_of(int events, struct kap_event **last)
         kap_event_unref(*last);
         *last = ev;
     }
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
     return ts;
 }
 
@@ -763,14 +761,14 @@ static struct kap_topics *topic_of(int events, struct kap_event **last)
 static int64_t change(struct kap_topics *ts, struct kap_event *ev)
 {
     struct timespec from, to;
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &from);
     for (int i = 0; i < CHANGES; i++) {
         ev->level = i % 2 ? KAP_LEVEL_OK : KAP_LEVEL_CRITICAL;
         kap_topics_apply(ts, ev, 0, &m);
     }
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &to);
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
     return (to.tv_sec - from.tv_sec) * KAP_S + to.tv_nsec - from.tv_nsec;
 }
 
@@ -796,7 +794,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ends_of_unsent_problems_are_not_sent),
         cmocka_unit_test(states_and_levels),
-        cmocka_unit_test(late_events_are_sent_and_do_not_change_the_state),
         cmocka_unit_test(published_events),
         cmocka_unit_test(invalid_handlers),
         cmocka_unit_test(matches),

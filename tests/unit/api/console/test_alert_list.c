@@ -21,11 +21,12 @@ static const struct kap_clock clock_of_test = { .wall_ns = now, .mono_ns = now }
 
 static struct kap_definitions *definitions;
 static struct kap_silences *registry;
+static struct kap_alert_changes *changes;
 static struct kap_api api;
 
-static void note_change(void *ctx, const struct kap_listed_alert *a, bool silenced, bool stored)
+static void note_change(void *ctx, const struct kap_alert_change *c)
 {
-    (void)kap_incidents_note(api.incidents, a);
+    (void)kap_incidents_note(api.incidents, &c->alert);
 }
 
 static int start(void **cmocka_state)
@@ -35,8 +36,9 @@ static int start(void **cmocka_state)
     registry = kap_silences_new();
     api = (struct kap_api){ .clock = &clock_of_test };
     api.incidents = kap_incidents_new();
-    api.board = kap_board_new(&(struct kap_board_options){ .clock = &clock_of_test, .changed = note_change });
-    api.topics = kap_topics_new(&(struct kap_topics_options){ .board = api.board });
+    changes = kap_alert_changes_new(&(struct kap_alert_changes_options){ .changed = note_change });
+    api.topics = kap_topics_new(
+        &(struct kap_topics_options){ .clock = &clock_of_test, .silences = registry, .changes = changes });
     OK(kap_stored_silences_new(definitions, registry, &api.silences, &err), &err);
     return 0;
 }
@@ -46,7 +48,7 @@ static int stop(void **cmocka_state)
     kap_stored_silences_free(api.silences);
     kap_silences_free(registry);
     kap_topics_free(api.topics);
-    kap_board_free(api.board);
+    kap_alert_changes_free(changes);
     kap_incidents_free(api.incidents);
     kap_definitions_memory_free(definitions);
     return 0;
@@ -72,9 +74,9 @@ static void raise_alert(const char *task, const char *id, enum kap_level level, 
     ev->message = KAP_STR("<b>m</b>");
     ev->level = level;
     ev->time_ns = NOW_NS - ago_s * KAP_S;
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     kap_topics_apply(api.topics, ev, 0, &m);
-    kap_topic_matches_done(&m);
+    kap_decision_done(&m);
     kap_event_unref(ev);
 }
 

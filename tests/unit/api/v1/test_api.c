@@ -258,10 +258,19 @@ static int64_t test_time(void *ctx)
     return time_of_test;
 }
 
-static void note_alert(void *ctx, const struct kap_posted_alert *alert)
+static struct kap_topics *posted; /* executes the commands */
+
+static void execute(void *ctx, struct kap_str command)
 {
-    const struct kap_event *ev = alert->event;
+    kap_topics_execute(posted, command);
+}
+
+static void note_alert(void *ctx, struct kap_event *ev)
+{
+    struct kap_decision d = { 0 };
     kap_buf_addf(ctx, "%.*s: %.*s %d\n", KAP_STR_ARG(ev->topic), KAP_STR_ARG(ev->id), (int)ev->level);
+    kap_topics_apply(posted, ev, time_of_test, &d);
+    kap_decision_done(&d);
 }
 
 /* What comes to a task, and then whether it is an alert a minute later. */
@@ -281,7 +290,9 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     KAP_AUTO_BUF struct kap_buf alerts = { 0 };
     time_of_test = kap_clock_wall(&kap_clock_system);
     api.clock = &clock;
-    api.posted = (struct kap_api_posted){ &alerts, note_alert };
+    posted = kap_topics_new(
+        &(struct kap_topics_options){ .clock = &clock, .driver = { .ctx = &alerts, .raise = note_alert } });
+    api.commands = (struct kap_api_commands){ .send = execute };
     struct kap_task_alerts *a = kap_task_alerts_idle(&api);
     check_json("POST", BASE "/tasks",
                "{\"id\": \"e\", \"status\": \"enabled\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}],"
@@ -294,7 +305,8 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     kap_task_alerts_free(a);
     CALLS(port, "DELETE", BASE "/tasks/e", NULL, NULL, 204, "");
     api.clock = &kap_clock_system;
-    api.posted = (struct kap_api_posted){ 0 };
+    api.commands = (struct kap_api_commands){ 0 };
+    kap_topics_free(posted);
 }
 
 static int64_t points_taken(void)

@@ -1,6 +1,8 @@
 /* Keys of links, and the state of an alert that links refer to. */
 #include "test.h"
+#include "alerts/state/sample.h"
 
+#include "alerts/state/topics.h"
 #include "base/log.h"
 #include "config/definitions/answers.h"
 
@@ -9,10 +11,17 @@
 static struct kap_definitions *definitions;
 static struct kap_users *users;
 static struct kap_silences *silences;
+static struct kap_topics *topics;
 static struct kap_arena *arena;
 static struct kap_error err;
 static char token[KAP_ANSWER_TOKEN + 1];
 static struct kap_answer answer, got;
+
+static int64_t now(void *ctx)
+{
+    return 1;
+}
+static const struct kap_clock clock_of_test = { .wall_ns = now, .mono_ns = now };
 
 static int start(void **cmocka_state)
 {
@@ -20,6 +29,7 @@ static int start(void **cmocka_state)
     definitions = kap_definitions_memory();
     arena = kap_arena_new();
     silences = kap_silences_new();
+    topics = kap_topics_new(&(struct kap_topics_options){ .clock = &clock_of_test });
     answer = (struct kap_answer){ .alert = 7 };
     OK(kap_users_new(definitions, 4, &users, &err), &err);
     return 0;
@@ -28,6 +38,7 @@ static int start(void **cmocka_state)
 static int stop(void **cmocka_state)
 {
     kap_users_free(users);
+    kap_topics_free(topics);
     kap_silences_free(silences);
     kap_arena_free(arena);
     kap_definitions_memory_free(definitions);
@@ -82,13 +93,16 @@ TEST(all_links_can_be_ended)
 
 static struct kap_answer_state state(void)
 {
-    return kap_answer_state(users, silences, KAP_STR("disk"), KAP_STR("db"), 100 * INT64_C(1000000000));
+    return kap_answer_state(users, silences, topics, KAP_STR("disk"), KAP_STR("db"), 100 * INT64_C(1000000000));
 }
 
 /* Also by users of the console, and when the alert is released again. */
 TEST(each_answer_changes_the_state)
 {
     const uint64_t alert = kap_answer_alert(KAP_STR("disk"), KAP_STR("db"));
+    struct kap_event *ev = sample_event("disk", "db", KAP_LEVEL_CRITICAL);
+    kap_topics_apply(topics, ev, 0, &(struct kap_decision){ 0 });
+    kap_event_unref(ev);
     struct kap_answer_state was = state();
     json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:[{s:s, s:s}]}", "id", "x", "kind", "on-it", "until", "ok",
                              "author", "ann", "alerts", "topic", "disk", "event", "db");

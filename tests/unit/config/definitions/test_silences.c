@@ -15,6 +15,11 @@ static void take_line(void *ctx, enum kap_log_level level, int64_t time_ns, cons
         kap_buf_add(ctx, line);
 }
 
+static void take_id(void *ctx, const struct kap_silence *s)
+{
+    kap_buf_add(ctx, s->id);
+}
+
 TEST(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning)
 {
     struct kap_definitions *store = kap_definitions_memory();
@@ -38,7 +43,9 @@ TEST(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning)
     assert_non_null(strstr(warned.p, "silence=wide"));
     assert_null(strstr(warned.p, "silence=works"));
     struct kap_event *ev = sample_event("t", "x", KAP_LEVEL_WARNING);
-    assert_true(kap_silences_match(all, ev, kap_clock_wall(&kap_clock_system)));
+    KAP_AUTO_BUF struct kap_buf holding = { 0 };
+    kap_silences_holding(all, ev, NULL, kap_clock_wall(&kap_clock_system), take_id, &holding);
+    STR_EQ(kap_buf_str(&holding), "wide");
     kap_event_unref(ev);
     kap_stored_silences_free(silences);
     kap_silences_free(all);

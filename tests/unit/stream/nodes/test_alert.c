@@ -1,6 +1,5 @@
 /* The alert node over the rig. Expectations are those of the golden cases of the same name in tests/golden/cases/alert,
  * where there is one. */
-#include "alerts/silences/inhibit.h"
 #include "alerts/state/topics.h"
 #include "base/duration.h"
 #include "base/mem.h"
@@ -29,21 +28,35 @@ struct world {
 static void collect(void *ctx, struct kap_event *ev)
 {
     struct world *w = ctx;
-    struct kap_topic_matches m = { 0 };
+    struct kap_decision m = { 0 };
     if (!w->slow)
         kap_topics_apply(w->topics, ev, 0, &m);
-    kap_topic_matches_done(&m);
+    const bool is_held = m.is_held;
+    kap_decision_done(&m);
     if (ev->quiet)
         return;
-    kap_buf_addf(&w->events, "%s %s %lld %lld\n", kap_level_name(ev->level), kap_level_name(ev->previous),
-                 (long long)(ev->time_ns / KAP_S), (long long)(ev->duration_ns / KAP_S));
+    kap_buf_addf(&w->events, "%s %s %lld %lld%s\n", kap_level_name(ev->level), kap_level_name(ev->previous),
+                 (long long)(ev->time_ns / KAP_S), (long long)(ev->duration_ns / KAP_S), is_held ? " held" : "");
     kap_event_unref(w->last);
     w->last = kap_event_ref(ev);
 }
 
 static bool restore(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret)
 {
-    return kap_topics_restore(((struct world *)ctx)->topics, who, ret);
+    struct kap_topics *topics = ((struct world *)ctx)->topics;
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    bool continues;
+    const bool is_known = kap_topics_restore(topics, who, ret, &continues);
+    if (continues) {
+        kap_command_continue(who, &command);
+        kap_topics_execute(topics, kap_buf_str(&command));
+    }
+    return is_known;
+}
+
+static bool is_inhibited(void *ctx, const struct kap_event *ev)
+{
+    return kap_topics_is_inhibited(((struct world *)ctx)->topics, ev);
 }
 
 static enum kap_status open_topic(void *ctx, struct kap_str topic, const struct kap_graph_node *node,
@@ -66,9 +79,9 @@ static void world_open(struct world *w)
         .hostname = KAP_STR("localhost"),
         .server_id = KAP_STR("s"),
         .cluster_id = KAP_STR("c"),
-        .inhibitors = kap_inhibitors_new(),
         .alert_restore = restore,
         .alert_collect = collect,
+        .alert_is_inhibited = is_inhibited,
         .alert_open = open_topic,
         .alert_close = close_topic,
     };
@@ -77,7 +90,6 @@ static void world_open(struct world *w)
 static void world_close(struct world *w)
 {
     kap_event_unref(w->last);
-    kap_inhibitors_free(w->services.inhibitors);
     kap_topics_free(w->topics);
     kap_buf_done(&w->events);
 }
@@ -481,7 +493,7 @@ static void inhibition(void **state)
     expect(&w, "CRITICAL OK 2 0\n");
     feed(cpu, "cpu,h=a", 3, "21");
     feed(cpu, "cpu,h=b", 3, "21");
-    expect(&w, "CRITICAL CRITICAL 3 2\n");
+    expect(&w, "CRITICAL CRITICAL 3 2 held\nCRITICAL CRITICAL 3 2\n");
     feed(host, "host,h=a", 4, "up=1i");
     feed(cpu, "cpu,h=a", 5, "22");
     expect(&w, "OK CRITICAL 4 2\nCRITICAL CRITICAL 5 4\n");
