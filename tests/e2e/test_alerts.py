@@ -648,8 +648,9 @@ class WrongClock(Alerts):
         first, second = self.cluster.members
         wait_for('both run it', lambda: all(m.get('/tasks/task-disk')['executing'] for m in (first, second)))
         for v in (20, 5):  # the last that the cluster knows is from tomorrow
+            point = f'disk,host=web v={v} {time.time_ns() + 86400 * 10**9}\n'
             for member in (first, second):
-                member.write(f'disk,host=web v={v} {time.time_ns() + 86400 * 10**9}\n')
+                member.write(point)
             wait_for('it is told', lambda v=v: seen(sink)[-1:] == [('web', 'CRITICAL' if v > 10 else 'OK')])
         wait_for('both know that', lambda: not any(m.stats('kapacitor_alerts')['pending'] for m in (first, second)))
         first.kill()
