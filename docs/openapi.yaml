@@ -330,6 +330,7 @@ paths:
         '200': {description: All alerts were accepted.}
         '400': {description: 'Some alerts are invalid; the others were accepted.', content: {application/json: {schema: {type: string}}}}
         '422': {description: An alert has no labels; no alert was accepted.}
+        '503': {description: 'The member takes no data, or the leader has not confirmed the alerts within 5 s.'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /api/v2/alerts/groups:
