@@ -34,7 +34,7 @@ static int by_name(const void *a, const void *b)
 }
 
 /* Names of members that are not empty, in order. */
-static size_t names_of(json_t *object, struct kap_arena *arena, const char ***ret)
+static size_t names_of(json_t *object, bool with_empty, struct kap_arena *arena, const char ***ret)
 {
     const char *name;
     json_t *v;
@@ -42,20 +42,19 @@ static size_t names_of(json_t *object, struct kap_arena *arena, const char ***re
     *ret = KAP_ARENA_ARRAY(arena, const char *, json_object_size(object) + 1);
     json_object_foreach(object, name, v)
     {
-        if (kap_json_text(v).n)
+        if (kap_json_text(v).n || with_empty)
             (*ret)[n++] = name;
     }
     qsort(*ret, n, sizeof **ret, by_name);
     return n;
 }
 
-/* DiskFull{host="web1",severity="critical"}: its labels are what an alert is known by. */
-/* The label "topic" is a tag, unless it names another topic than the usual one and the event is in that. */
+/* DiskFull{host="web1",severity="critical"}: its labels are what an alert is known by. The label "topic" is a tag, unless it names another topic than the usual one and the event is in that. */
 static void set_labels(struct kap_event *ev, json_t *labels)
 {
     KAP_AUTO_BUF struct kap_buf id = { 0 }, group = { 0 };
     const char **names;
-    const size_t n = names_of(labels, ev->arena, &names);
+    const size_t n = names_of(labels, false, ev->arena, &names);
     struct kap_tag *tags = KAP_ARENA_ARRAY(ev->arena, struct kap_tag, n + 1);
     size_t ntags = 0;
     for (size_t i = 0; i < n; i++) {
@@ -82,7 +81,7 @@ static void set_fields(struct kap_event *ev, json_t *alert)
     static const char *const own[] = { "generatorURL", "endsAt" };
     json_t *annotations = json_object_get(alert, "annotations");
     const char **names;
-    const size_t n = names_of(annotations, ev->arena, &names);
+    const size_t n = names_of(annotations, true, ev->arena, &names);
     ev->fields = KAP_ARENA_ARRAY(ev->arena, struct kap_field, n + KAP_COUNT(own));
     for (size_t i = 0; i < n + KAP_COUNT(own); i++) {
         const char *name = i < n ? names[i] : own[i - n];
