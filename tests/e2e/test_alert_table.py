@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""What users ask of the leader's alert table, on any member of a cluster, and what it reports when nobody is reached.
+
+usage: test_alert_table.py DEBUG_BUILD [RELEASE_BUILD]
+"""
+import pathlib
+import sys
+import time
+import unittest
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
+from cluster import Cluster, Sink, wait_for  # noqa: E402
+
+BUILD = pathlib.Path(sys.argv[1]).resolve()
+RULE = """dbrp "machine"."autogen"
+stream|from().measurement('m').groupBy('host')%s|alert().id('{{ index .Tags "host" }}').stateChangesOnly().crit(lambda: "v" > 10).topic('t')"""
+
+
+class Table(unittest.TestCase):
+    def begin(self, names):
+        self.cluster = Cluster(BUILD, names, '[alert]\n  single-messages = 0\n')
+        self.addCleanup(self.cluster.__exit__, None, None, None)
+        self.cluster.start()
+        if len(names) > 1:
+            self.cluster.join()
+        self.members, self.sinks = self.cluster.members, {}
+
+    def url(self, name):
+        self.sinks[name] = Sink()
+        self.addCleanup(self.sinks[name].close)
+        return self.sinks[name].url
+
+    def handler(self, topic, name, kind, options, **more):
+        self.members[0].post(f'/alerts/topics/{topic}/handlers', {'id': name, 'kind': kind, 'options': options, **more})
+
+    def rule(self, more=''):
+        self.members[0].post('/tasks', {'id': 't', 'type': 'stream', 'status': 'enabled', 'script': RULE % more})
+        for member in self.members:
+            wait_for('the task runs', lambda m=member: 't' in m.running())
+
+    def on_call(self, *people):
+        for person in people:
+            self.members[0].post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.url(person)}}]})
+        self.members[0].post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': [people[0]]}], 'steps': [
+            {'notify': 'on-call'}, *({'notify': [person], 'after': f'{n}h'} for n, person in enumerate(people[1:], 1))]})
+        self.handler('t', 'page', 'oncall', {'schedule': 'db'})
+
+    def write(self, host, value):
+        line = f'm,host={host} v={value} {time.time_ns()}\n'
+        for member in self.members:
+            member.write(line)
+
+    def levels(self, name):
+        return [d.event['level'] for d in self.sinks[name].all()]
+
+    def on_all(self, what, condition):
+        for member in self.members:
+            wait_for(what, lambda m=member: condition(m.get('/alerts/events/t/a')))
+
+
+class Commands(Table):
+    def test_escalate_hand_over_and_end_on_three_members(self):
+        self.begin(('serverA', 'serverB', 'serverC'))
+        self.on_call('ann', 'ben', 'eva')
+        self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')
+        self.rule()
+        self.write('a', 99)
+        self.on_all('the coming steps', lambda a: [s['people'] for e in a.get('escalation', []) for s in e['next']] == [['ben'], ['eva']])
+
+        self.members[1].client('kapacitor', 'alerts', 'escalate', 't/a')
+        wait_for('the second step', lambda: self.levels('ben') == ['CRITICAL'])
+        self.members[2].client('kapacitor', 'alerts', 'ack', '-to', 'eva', 't/a')
+        wait_for('the hand-over', lambda: self.levels('eva') == ['CRITICAL'])
+        self.on_all('eva has it', lambda a: a['state'] == 'taken' and a['by']['name'] == 'eva' and a['escalation'][0]['paused'])
+        self.assertIn('further step', self.members[0].client('kapacitor', 'alerts', 'escalate', 't/a', check=False)[1])
+        self.assertIn('no open alert "b"', self.members[0].client('kapacitor', 'alerts', 'end', 't/a', 't/b', check=False)[1])
+
+        self.members[1].client('kapacitor', 'alerts', 'end', '-by', 'eva', 't/a')
+        self.on_all('it has ended', lambda a: (a['state'], a['message']) == ('ended', 'a: ended by eva'))
+        wait_for('all get the end', lambda: all(self.levels(name) == ['CRITICAL', 'OK'] for name in self.sinks))
+
+        self.write('a', 99)  # the problem lasts, and is a new occurrence without the acknowledgement
+        wait_for('the first step again', lambda: self.levels('ann') == self.levels('pager') == ['CRITICAL', 'OK', 'CRITICAL'])
+        self.on_all('it is free', lambda a: a['state'] == 'free')
+        self.members[0].client('kapacitor', 'alerts', 'ack', '-by', 'ann', '-for', '2s', 't/a')
+        wait_for('the acknowledgement expires', lambda: len(self.levels('ann')) == 4)
+        self.assertEqual((self.levels('ben'), self.levels('eva')), (['CRITICAL', 'OK'],) * 2)
+
+
+class Ends(Table):
+    def test_a_deleted_group_ends_its_alert(self):
+        self.begin(('serverA',))
+        self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')
+        self.rule('|barrier().idle(1s).delete(TRUE)')
+        self.write('a', 99)
+        wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'])
+        self.assertEqual(self.sinks['pager'].all()[1].event['message'], 'a: its group was deleted')
+
+    def test_aggregate_has_the_level_of_the_open_alerts_after_a_restart(self):
+        self.begin(('serverA',))
+        self.handler('t', 'sum', 'aggregate', {'id': 'sum', 'topic': 'sum', 'interval': 200_000_000})
+        self.handler('sum', 'post', 'post', {'url': self.url('sum')})
+        self.rule()
+        self.members[0].write('m,host=a v=99\nm,host=b v=99\n')
+        wait_for('both are counted', lambda: sum(len(d.event['data']['series']) for d in self.sinks['sum'].all()) == 2)
+        self.members[0].stop()
+        self.members[0].start()
+        before = len(self.levels('sum'))
+        self.write('a', 0)
+        wait_for('one is left', lambda: self.levels('sum')[before:] == ['CRITICAL'])
+        self.write('b', 0)
+        wait_for('none is left', lambda: self.levels('sum')[before:] == ['CRITICAL', 'OK'])
+
+
+class NobodyReached(Table):
+    def test_it_is_an_alert_and_a_problem(self):
+        self.begin(('serverA',))
+        self.on_call('ann')
+        self.sinks['ann'].status = 403
+        self.handler('kapacitor', 'self', 'post', {'url': self.url('self')})
+        self.handler('other', 'page', 'oncall', {'schedule': 'dbb'})
+        self.rule()
+        self.write('a', 99)
+        text = 'nobody in the schedule db was reached for the open alert a in topic t'
+        wait_for('the alert', lambda: [d.event['message'] for d in self.sinks['self'].all()] == [text], 30)
+        self.assertIn(text, self.members[0].get('/cluster/status')['problems'])
+        self.assertIn('there is no schedule "dbb"', self.members[0].client('kapacitor', 'oncall', 'check', check=False)[1])
+
+
+if __name__ == '__main__':
+    unittest.main(argv=sys.argv[:1] + sys.argv[3:], verbosity=2)
