@@ -17,6 +17,7 @@ from cluster import Cluster, Failed, Sink, duplicates, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PROTOCOL_1, PROTOCOL_2 = 'a56c9abb', '4fb04b61'  # commits of Kapacitor 0.1.0
+RELEASE_2 = '1e1b6e5e'  # 0.2.0
 SCRIPT = '''dbrp "d"."r"
 stream
     |from()
@@ -93,6 +94,39 @@ class Upgrade(unittest.TestCase):
             wait_for(f'{member.hostname} says Health: ok', lambda: self.status(member)[0] == 0, 30)
         except Failed:
             self.fail(self.status(member)[1])
+
+    def test_escalations_and_posted_alerts_continue(self):
+        self.begin(RELEASE_2)
+        first, people = self.cluster.members[0], {'ann': Sink(), 'ben': Sink(), 'eva': Sink()}
+        for name, sink in people.items():
+            self.addCleanup(sink.close)
+            first.post('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': sink.url}}]})
+        first.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}], 'steps': [
+            {'notify': 'on-call'}, {'notify': ['ben'], 'after': '1s'}, {'notify': ['eva'], 'after': '1h'}]})
+        first.post('/alerts/topics/paged/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
+        alert = {'labels': {'alertname': 'Full', 'topic': 'paged'}, 'endsAt': '2100-01-01T00:00:00Z'}
+        self.assertEqual(first.request('POST', '/api/v2/alerts', [alert])[0], 200)
+        wait_for('two steps', lambda: people['ben'].all(), 30)
+        self.replace_members()
+        last = self.cluster.members[-1]
+        wait_for('the third step is next', lambda: last.get('/alerts/events/paged/Full')['escalation'][0]['step'] == 2)
+        last.post('/alerts/escalate', {'alerts': [{'topic': 'paged', 'id': 'Full'}]})
+        wait_for('the third step', people['eva'].all)
+        self.assertEqual(last.request('POST', '/api/v2/alerts', [alert | {'endsAt': '2020-01-01T00:00:00Z'}])[0], 200)
+        wait_for('the end', lambda: all(sink.all()[-1].event['level'] == 'OK' for sink in people.values()))
+        self.assertEqual([[d.event['level'] for d in sink.all()] for sink in people.values()], [['CRITICAL', 'OK']] * 3)
+
+    def replace_members(self):
+        for member in self.cluster.members:
+            self.send(30)
+            self.assertEqual(member.stop(), 0)
+            self.send(30)
+            member.build = BUILD
+            member.start()
+            self.send(30)
+            self.wait_defined(member)
+            self.wait_healthy(member)
+        self.wait_all()
 
     def test_member_by_member(self):
         self.begin(PROTOCOL_2)
