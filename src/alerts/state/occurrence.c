@@ -65,6 +65,8 @@ void kap_occurrence_set_level(struct kap_occurrence *o, enum kap_level level, in
     o->ended_ns = KAP_MAX(time_ns, o->open_ns);
     kap_free(KAP_STEAL(o->escalations));
     o->nescalations = 0;
+    if (o->nsources == 0) /* it stays in the list for an hour */
+        kap_free(KAP_STEAL(o->sources));
 }
 
 void kap_occurrence_set_acknowledged(struct kap_occurrence *o, struct kap_str by, struct kap_str note, int64_t since_ns)
@@ -76,7 +78,7 @@ void kap_occurrence_set_acknowledged(struct kap_occurrence *o, struct kap_str by
     o->acknowledged = a;
 }
 
-/* Most rows have one element in each array, and keep their memory when they open again. */
+/* Most rows have one element in each array. */
 static void *with_room(void *v, size_t n, size_t size)
 {
     return v && (n == 0 || (n & (n - 1)) != 0) ? v : kap_realloc(v, KAP_MAX(2 * n, (size_t)1) * size);
