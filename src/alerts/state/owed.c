@@ -199,18 +199,18 @@ static bool is_of_same_alert(const struct kap_topics *ts, const struct kap_occur
     return false;
 }
 
-/* Such a service has one incident for an event ID, whichever topics and tasks report it. The last row sends the end. */
-static bool is_open_elsewhere(const struct kap_topics *ts, const struct kap_occurrence *o,
-                              const struct kap_alert_receipt *r)
+/* Such a service has one incident for an event ID, whichever topics and tasks report it. The last row sends the end. `o` NULL:
+ * the row has no occurrence. */
+static bool is_open_elsewhere(const struct kap_topics *ts, const struct kap_occurrence *o, struct kap_str id,
+                              uint64_t address)
 {
-    const struct kap_str id = kap_state_id(o->state);
     const struct kap_occurrence *other;
     for (size_t at = 0; (other = kap_table_match(&ts->table.pinned, kap_str_hash(id), &at));) {
         if (other->level == KAP_LEVEL_OK || !kap_str_eq(kap_state_id(other->state), id))
             continue;
         for (size_t i = 0; i < other->nreceipts; i++)
-            if (other->receipts[i].is_open && other->receipts[i].destination.address == r->destination.address &&
-                !is_of_same_alert(ts, o, other))
+            if (other->receipts[i].is_open && other->receipts[i].destination.address == address &&
+                !(o && is_of_same_alert(ts, o, other)))
                 return true;
     }
     return false;
@@ -234,7 +234,7 @@ static bool wants_end(struct kap_topics *ts, const struct kap_occurrence *o, con
         return false;
     if (h && !kap_is_contact(h->id) && h->rules.end != KAP_END_ALWAYS && !kap_topic_matches_event(o->topic, h, ev))
         return false;
-    return !has_incidents(ts, r, h) || !is_open_elsewhere(ts, o, r);
+    return !has_incidents(ts, r, h) || !is_open_elsewhere(ts, o, kap_state_id(o->state), r->destination.address);
 }
 
 /* --- new events --- */
@@ -286,7 +286,9 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
     if (!is_candidate(ts, h, ev))
         return false;
     if (ev->quiet || (is_ok && !e->was_open)) /* nothing is to be remembered of these */
-        return (!ev->quiet || h->type->passes_states) && !is_held_now(e, h) && kap_topic_matches_event(e->topic, h, ev);
+        return (!ev->quiet || h->type->passes_states) && !is_held_now(e, h) &&
+               kap_topic_matches_event(e->topic, h, ev) &&
+               !(is_pinned(h) && is_open_elsewhere(ts, e->o, ev->id, destination_of(ts, h, ev).address));
     if (is_pinned(h) && e->o->level != KAP_LEVEL_OK && e->o->level != ev->level)
         return owed_other_level(e, h);
     if (is_ok && is_pinned(h))
