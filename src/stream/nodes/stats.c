@@ -14,6 +14,7 @@ struct state {
     bool goes_on;          /* what was loaded is of this moment: there was no start in between */
     uint64_t ticks_before; /* of the run that ended before this start */
     bool has_placeholder;  /* the latest report may have been that of report_nothing() */
+    bool kept_placeholder; /* the snapshot says so */
 };
 
 struct group { /* that the source has emitted */
@@ -123,11 +124,14 @@ static bool prepare(struct kap_node *n, void *state)
     return true;
 }
 
+/* The later version has the same contents. It says that the latest report was that of the placeholder. */
+enum { VERSION = 2, PLACEHOLDER_VERSION = 3 };
+
 static void save(struct kap_node *n, void *state, void *gs, struct kap_group *kg, struct kap_buf *out)
 {
     const struct state *s = state;
     const struct group *g = gs;
-    struct kap_snap w = kap_snap_writer(out, 2);
+    struct kap_snap w = kap_snap_writer(out, !kg && s->has_placeholder ? PLACEHOLDER_VERSION : VERSION);
     if (kg) {
         kap_snap_i64(&w, g->points);
         kap_snap_byte(&w, g->silent);
@@ -141,8 +145,10 @@ static enum kap_status load_state(struct kap_node *n, struct state *s, struct ka
     const int64_t interval_ns = ((const struct config *)kap_node_config(n))->interval_ns;
     const int64_t saved_ns = kap_snap_get_i64(r);
     s->ticks_before = kap_snap_get_u64(r);
-    s->has_placeholder = true;
     s->goes_on = kap_stats_go_on(interval_ns, saved_ns, kap_node_now(n));
+    s->kept_placeholder = r->version == PLACEHOLDER_VERSION;
+    s->has_placeholder = s->kept_placeholder ||
+                         !s->goes_on; /* it may have been reported since, unless there are groups */
     if (s->goes_on) {
         s->ticks = s->ticks_before;
         kap_node_set_timer(n, TICK, kap_time_truncate(saved_ns, interval_ns) + interval_ns);
@@ -156,9 +162,10 @@ static enum kap_status load(struct kap_node *n, void *state, void *gs, struct ka
     struct state *s = state;
     struct group *g = gs;
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader_since(&r, data, 1, 2, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, 1, PLACEHOLDER_VERSION, err));
     if (!kg)
         return load_state(n, s, &r, err);
+    s->has_placeholder = s->kept_placeholder;
     g->points = kap_snap_get_i64(&r);
     g->silent = r.version > 1 && kap_snap_get_byte(&r) != 0;
     if (!s->goes_on && g->silent && s->ticks_before >= REPORTED_TICKS)

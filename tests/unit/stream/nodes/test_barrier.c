@@ -141,7 +141,7 @@ static void stats_report_of_nothing(void **state)
     kap_buf_reset(&out);
     script_write(rig, "m,g=a v=1 1\n");
     kap_rig_advance(rig, INT64_C(1200000000));
-    assert_string_equal(out.p, "point stats g=a {g=a} {emitted=1i} 1200000000\n");
+    assert_string_equal(out.p, "point stats g=a {g=a} {emitted=1i} 1200000000\ndelete nil\n");
     kap_rig_free(rig);
 }
 
