@@ -108,6 +108,7 @@ static bool refresh(struct kap_topics *ts, struct kap_str task, bool needs_nodes
     struct kap_graph *g = needs_nodes ? d->graph(d->ctx, task) : NULL;
     if (!g)
         return has_changed;
+    kap_graph_settle(g); /* the hashes of rules need the lineages, which a graph that has not run lacks */
     kap_lock(&ts->lock);
     set_nodes(t, g); /* only this thread removes it */
     kap_unlock(&ts->lock);
