@@ -473,6 +473,8 @@ static void repeat(struct kap_review *v, struct kap_alert_receipt *r, struct kap
 static void review_handler(struct kap_review *v, struct kap_handler *h)
 {
     const enum kap_level level = is_pinned(h) ? v->o->level : v->o->state->level;
+    /* If the clock was set back, each refusal would seem older than the handler, and be followed by another attempt. */
+    h->replaces_ns = KAP_MIN(h->replaces_ns, v->now_ns);
     if (h->disabled || h->type->escalates || (is_pinned(h) && level == KAP_LEVEL_OK))
         return;
     const bool repeats = h->rules.repeat_ns && level != KAP_LEVEL_OK && !h->type->internal;
