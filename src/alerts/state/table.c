@@ -334,7 +334,8 @@ void kap_table_note_former(struct kap_topics *ts, const struct kap_alert_receipt
     (void)kap_map_put(ts->table.formers, kap_buf_str(name), f);
 }
 
-/* Of the receipts of a handler, one has the notification. If a later one has replaced it, the newest counts. */
+/* Of the receipts of a handler, one waits for the notification. That of a former address may have had one with the same tag. If
+ * a later notification has replaced it, the newest receipt counts. */
 static struct kap_alert_receipt *receipt_with(const struct kap_occurrence *o, const struct kap_notification_result *n)
 {
     struct kap_alert_receipt *found = NULL;
@@ -346,7 +347,7 @@ static struct kap_alert_receipt *receipt_with(const struct kap_occurrence *o, co
                          (unsigned long long)r->destination.address);
         if (!kap_str_eq(r->is_former ? kap_buf_str(&name) : kap_sym_str(r->handler), n->handler))
             continue;
-        if (r->delivery == n->tag)
+        if (r->delivery == n->tag && kap_alert_receipt_is_pending(r))
             return r;
         found = found && found->queued_ns > r->queued_ns ? found : r;
     }
