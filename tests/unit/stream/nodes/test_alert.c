@@ -22,6 +22,7 @@ struct world {
     struct kap_services services;
     struct kap_buf events; /* "TOPIC-LESS: level previous time duration" by line */
     struct kap_event *last;
+    int runs;
     bool slow; /* events do not reach their topics during the test */
 };
 
@@ -104,7 +105,10 @@ static enum kap_status start_task(struct world *w, const char *script, struct ka
     kap_tick_script_free(s);
     if (status != KAP_OK)
         return status;
-    const struct kap_rig_options rig = { .task = KAP_STR("t"), .services = &w->services, .now_ns = KAP_HOUR };
+    KAP_AUTO_FREE char *run = kap_asprintf("%d", ++w->runs);
+    const struct kap_rig_options rig = {
+        .task = KAP_STR("t"), .run = kap_sym_str(kap_sym_c(run)), .services = &w->services, .now_ns = KAP_HOUR
+    };
     status = kap_rig_new(g, &rig, ret, err);
     kap_graph_unref(g);
     return status;
