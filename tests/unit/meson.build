@@ -33,8 +33,12 @@ unit_tests = {
         'time_window',
     ],
     'alerts/state': [
+        'commands',
+        'escalation',
         'event',
         'list',
+        'owed',
+        'packed_row',
         'topics',
     ],
     'api/console': [

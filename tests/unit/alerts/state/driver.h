@@ -230,19 +230,19 @@ static inline void enqueue(struct world *w, const struct kap_event *ev, struct k
         w->on_queued(w, &w->last);
 }
 
-static inline void log_event(struct world *w, const struct kap_event *ev, struct kap_str note, bool is_new)
+static inline void log_event(struct world *w, const struct kap_buf *packed, struct kap_str note, bool is_new)
 {
-    KAP_AUTO_BUF struct kap_buf packed = { 0 };
     struct kap_event *copy;
-    kap_event_encode(ev, &packed);
-    assert_int_equal(kap_event_decode(kap_buf_str(&packed), &copy, NULL), KAP_OK);
+    assert_int_equal(kap_event_decode(kap_buf_str(packed), &copy, NULL), KAP_OK);
     kap_topics_follow(follower(w), copy, note, is_new, w->now_ns);
     kap_event_unref(copy);
 }
 
 static inline void log_notification(void *ctx, struct kap_event *ev, struct kap_str handler, struct kap_str note)
 {
-    log_event(ctx, ev, note, false);
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    kap_event_encode(ev, &packed);
+    log_event(ctx, &packed, note, false);
     enqueue(ctx, ev, handler, true);
 }
 
@@ -257,11 +257,12 @@ static inline void log_row(void *ctx, struct kap_row_name row, int64_t time_ns)
 static inline void accept_event(void *ctx, struct kap_event *ev)
 {
     struct world *w = ctx;
-    KAP_AUTO_BUF struct kap_buf note = { 0 };
+    KAP_AUTO_BUF struct kap_buf packed = { 0 }, note = { 0 };
     struct kap_decision d = { .note = &note };
     note_row(w, (struct kap_row_name){ ev->topic, ev->id });
+    kap_event_encode(ev, &packed);
     kap_topics_apply(leader(w), ev, w->now_ns, &d);
-    log_event(w, ev, kap_buf_str(&note), true);
+    log_event(w, &packed, kap_buf_str(&note), true);
     for (size_t i = 0; i < d.n; i++)
         enqueue(w, ev, d.ids[i], false);
     kap_decision_done(&d);
@@ -452,7 +453,7 @@ static inline void check_same_rows(const struct world *w, struct kap_topics *a, 
 /* Does all that is due now. Returns when more will be. */
 static inline int64_t run_due(struct world *w)
 {
-    for (int turns = 0;; turns++) {
+    for (int turns = 0;; turns++, w->now_ns += KAP_US) {
         assert_in_range(turns, 0, 100);
         const int64_t wait_ns = kap_topics_run(leader(w), true);
         if (!deliver(w) && wait_ns > 0)
@@ -475,7 +476,7 @@ static inline void advance(struct world *w, int64_t by_ns)
     const int64_t until_ns = w->now_ns + by_ns;
     for (int64_t wait_ns = run_due(w); wait_ns <= until_ns - w->now_ns; wait_ns = run_due(w))
         w->now_ns += wait_ns;
-    w->now_ns = until_ns;
+    w->now_ns = KAP_MAX(w->now_ns, until_ns);
     check_same_rows(w, leader(w), follower(w));
 }
 
@@ -600,17 +601,18 @@ static inline void drop_silence(struct world *w, const char *id)
     settle(w);
 }
 
-/* The silence has the ID of the event. `like`: see kap_listed_alert_name(). */
+/* The silence has the ID "TOPIC-ID". `like`: see kap_listed_alert_name(). */
 static inline void acknowledge(struct world *w, struct kap_row_name row, const char *by, struct kap_silence_alert like)
 {
     struct kap_listing *l = kap_listing_new(leader(w));
     const struct kap_listed_alert *a = kap_listing_find(l, row.topic, row.id);
+    KAP_AUTO_FREE char *id = kap_asprintf("%.*s-%.*s", KAP_STR_ARG(row.topic), KAP_STR_ARG(row.id));
     json_t *alerts = json_array();
     assert_non_null(a);
     kap_listed_alert_name(a, like, alerts);
     kap_listing_free(l);
-    put_silence(w, json_pack("{s:s%, s:s, s:s, s:s, s:s, s:o}", "id", row.id.p, row.id.n, "kind", "on-it", "until",
-                             "ok", "author", by, "comment", "a note", "alerts", alerts));
+    put_silence(w, json_pack("{s:s, s:s, s:s, s:s, s:s, s:o}", "id", id, "kind", "on-it", "until", "ok", "author", by,
+                             "comment", "a note", "alerts", alerts));
 }
 
 /* --- results --- */

@@ -134,7 +134,7 @@ WORLD_TEST(ended_alerts_are_kept_for_an_hour_with_acknowledgement)
     raise_at(w, "t", "taken", KAP_LEVEL_WARNING, 0);
     acknowledge(w, row_of("t", "taken"), "ann", (struct kap_silence_alert){ 0 });
     raise_at(w, "t", "taken", KAP_LEVEL_OK, 60);
-    drop_silence(w, "taken");
+    drop_silence(w, "t-taken");
     assert_int_equal(size_of(leader(w)), 1);
     const struct kap_listed_alert *a = find(w, "t", "taken");
     assert_int_equal(a->ended_ns, START_NS + 60 * KAP_S);

@@ -1,0 +1,312 @@
+/* Alerts that their nodes do not end: commands, and what has become of tasks. */
+#include "driver.h"
+
+#include "alerts/handlers/handlers.h"
+#include "lang/tick/tick.h"
+#include "stream/nodes/nodes.h"
+
+#define ALERT "|alert().id('x').topic('t').crit(lambda: \"v\" > 1)"
+#define SCRIPT "stream|from().measurement('cpu')" ALERT
+#define MESSAGE(w, text) STR_EQ(kap_buf_str(&(w)->message), (text))
+
+static struct kap_graph *graph_of(const char *script)
+{
+    static const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
+    struct kap_tick_script *s;
+    struct kap_graph *g;
+    struct kap_error err;
+    OK(kap_tick_parse(kap_str(script), &s, &err), &err);
+    OK(kap_tick_eval(s, &(struct kap_tick_options){ .registry = &registry }, &g, NULL, NULL, &err), &err);
+    kap_tick_script_free(s);
+    return g;
+}
+
+/* Begins a run of the task t, and returns its group host=a at the last node. `has_handlers`: in its script. As in the server,
+ * the table gets another graph than the one that runs. */
+static struct kap_alert_of run_task(struct world *w, const char *script, bool has_handlers)
+{
+    struct kap_graph *running = graph_of(script);
+    kap_graph_settle(running);
+    kap_graph_unref(w->graph);
+    w->graph = graph_of(script);
+    w->task = (struct kap_task_facts){ KAP_TASK_RUNS, w->now_ns };
+    const struct kap_graph_node *node = running->nodes[running->n - 1];
+    KAP_AUTO_FREE char *run = kap_asprintf("%lld", (long long)w->now_ns), *own = kap_asprintf("main:t:%s", node->name);
+    const struct kap_sym *text = kap_rule_intern(&(struct kap_alert_rule){
+        KAP_STR("t"), kap_str(node->name), kap_str(run), kap_rule_topic_of(node), kap_rule_hashes_of(node) });
+    const struct kap_alert_rule rule = kap_rule_read(text);
+    kap_graph_unref(running);
+    return (struct kap_alert_of){ kap_sym_str(kap_sym_c(has_handlers ? own : "")),
+                                  rule.topic,
+                                  rule.task,
+                                  rule.run,
+                                  KAP_STR("host=a"),
+                                  KAP_STR("x"),
+                                  text };
+}
+
+static void raise_of(struct world *w, const struct kap_alert_of *who, enum kap_level level)
+{
+    const struct kap_str topics[] = { who->anonymous, who->named };
+    for (size_t i = 0; i < KAP_COUNT(topics); i++) {
+        if (topics[i].n == 0)
+            continue;
+        struct kap_event *ev = event_now(w, "", who->id.p, level);
+        ev->topic = topics[i];
+        ev->node = kap_rule_read(who->rule).node;
+        ev->run = who->run;
+        ev->group = who->group;
+        ev->rule = who->rule;
+        submit(w, ev);
+    }
+}
+
+/* As a node does with the first message of a group. Returns the level with which that begins. */
+static enum kap_level begin_group(struct world *w, const struct kap_alert_of *who)
+{
+    struct kap_event_state state = { 0 };
+    bool continues;
+    (void)kap_topics_restore(follower(w), who, &state, &continues);
+    for (int repeated = 0; continues && repeated < 2; repeated++) {
+        struct kap_buf command = { 0 };
+        kap_command_continue(who, &command);
+        execute(w, &command);
+    }
+    return state.level;
+}
+
+static struct kap_alert_of open_alert(struct world *w)
+{
+    const struct kap_alert_of who = run_task(w, SCRIPT, false);
+    add_handler(w, "pager", ", repeat: 1h");
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    advance(w, 2 * KAP_S);
+    SENT(w, "pager:CRITICAL");
+    return who;
+}
+
+/* --- tasks --- */
+
+WORLD_TEST(alerts_of_a_deleted_task_end_after_five_minutes)
+{
+    (void)open_alert(w);
+    w->task = (struct kap_task_facts){ KAP_TASK_IS_DELETED };
+    advance(w, 5 * KAP_MINUTE - KAP_S);
+    SENT(w, "");
+    advance(w, 3 * KAP_S);
+    SENT(w, "pager:OK");
+    MESSAGE(w, "x: the task t was removed");
+}
+
+WORLD_TEST(a_task_that_is_defined_again_in_time_keeps_its_alerts)
+{
+    (void)open_alert(w);
+    w->task = (struct kap_task_facts){ KAP_TASK_IS_DELETED };
+    advance(w, 4 * KAP_MINUTE);
+    const struct kap_alert_of who = run_task(w, SCRIPT, false);
+    advance(w, 10 * KAP_MINUTE);
+    assert_int_equal(begin_group(w, &who), KAP_LEVEL_CRITICAL);
+    SENT(w, "");
+}
+
+WORLD_TEST(alerts_of_a_disabled_task_stay_open_without_repetitions_and_steps)
+{
+    (void)open_alert(w);
+    add_handler(w, "oncall", "");
+    w->task = (struct kap_task_facts){ KAP_TASK_IS_DISABLED };
+    advance(w, 5 * KAP_S);
+    jump(w, 2 * KAP_HOUR);
+    SENT(w, "ann/chat:CRITICAL");
+    assert_int_equal(listed(leader(w), row_of("t", "x")).level, KAP_LEVEL_CRITICAL);
+    (void)run_task(w, SCRIPT, false);
+    advance(w, 2 * KAP_S);
+    SENT(w, "pager:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL");
+}
+
+WORLD_TEST(a_new_threshold_ends_nothing)
+{
+    (void)open_alert(w);
+    (void)run_task(w, SCRIPT ".warn(lambda: \"v\" > 0)", false);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "");
+}
+
+WORLD_TEST(an_alert_that_no_node_selects_ends_after_five_minutes)
+{
+    (void)open_alert(w);
+    (void)run_task(w, "stream|from().measurement('disk')" ALERT, false);
+    advance(w, 5 * KAP_MINUTE - KAP_S);
+    SENT(w, "");
+    advance(w, 3 * KAP_S);
+    SENT(w, "pager:OK");
+    MESSAGE(w, "x: the task t no longer has this alert");
+}
+
+WORLD_TEST(a_group_that_the_new_rule_selects_keeps_its_alert)
+{
+    (void)open_alert(w);
+    const struct kap_alert_of who = run_task(w, "stream|from()" ALERT, false);
+    assert_int_equal(begin_group(w, &who), KAP_LEVEL_CRITICAL);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "");
+}
+
+WORLD_TEST(a_group_with_a_new_id_ends_its_alert_at_once)
+{
+    (void)open_alert(w);
+    struct kap_alert_of who = run_task(w, SCRIPT ".id('y')", false);
+    who.id = KAP_STR("y");
+    assert_int_equal(begin_group(w, &who), KAP_LEVEL_OK);
+    SENT(w, "pager:OK");
+    MESSAGE(w, "x: its rule was changed");
+}
+
+WORLD_TEST(an_alert_moves_with_the_number_of_its_node)
+{
+    define(w, "main:t:alert2", "h", "pager", "pager", "");
+    define(w, "main:t:alert3", "h", "pager", "pager", ", repeat: 1m");
+    struct kap_alert_of who = run_task(w, "stream|from()|alert().id('x')", true);
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    acknowledge(w, row_of("main:t:alert2", "x"), "ann", (struct kap_silence_alert){ 0 });
+    who = run_task(w, "stream|from()|default()|alert().id('x')", true);
+    assert_int_equal(begin_group(w, &who), KAP_LEVEL_CRITICAL);
+    assert_int_equal(listed(leader(w), row_of("main:t:alert2", "x")).level, KAP_LEVEL_OK);
+    assert_int_equal(listed(leader(w), row_of("main:t:alert3", "x")).level, KAP_LEVEL_CRITICAL);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "pager:CRITICAL");
+    raise_of(w, &who, KAP_LEVEL_OK);
+    SENT(w, "pager:OK");
+}
+
+/* --- ends --- */
+
+static void end_group(struct world *w, const struct kap_alert_of *who, int64_t last_ns)
+{
+    struct kap_buf command = { 0 };
+    kap_command_end_group(who, last_ns, &command);
+    execute(w, &command);
+}
+
+WORLD_TEST(a_deleted_group_ends_its_alert_unless_it_has_come_back)
+{
+    const struct kap_alert_of who = open_alert(w);
+    const int64_t last_ns = w->now_ns;
+    end_group(w, &who, last_ns);
+    SENT(w, "pager:OK");
+    MESSAGE(w, "x: its group was deleted");
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    end_group(w, &who, last_ns);
+    SENT(w, "pager:CRITICAL");
+}
+
+WORLD_TEST(a_deleted_group_leaves_an_id_open_that_it_shares)
+{
+    const struct kap_alert_of first = open_alert(w);
+    struct kap_alert_of second = first;
+    second.group = KAP_STR("host=b");
+    raise_of(w, &second, KAP_LEVEL_WARNING);
+    end_group(w, &first, w->now_ns);
+    assert_int_equal(listed(leader(w), row_of("t", "x")).level, KAP_LEVEL_WARNING);
+    SENT(w, "pager:WARNING");
+    end_group(w, &second, w->now_ns);
+    SENT(w, "pager:OK");
+}
+
+static void end_alert(struct world *w, int64_t seen_ns)
+{
+    struct kap_buf command = { 0 };
+    kap_command_end(row_of("t", "x"), seen_ns, KAP_STR("ann"), &command);
+    execute(w, &command);
+}
+
+WORLD_TEST(a_user_ends_one_occurrence_in_all_of_its_topics)
+{
+    const struct kap_alert_of who = run_task(w, SCRIPT, true);
+    define(w, "main:t:alert2", "h", "log", "own", "");
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    const int64_t seen_ns = listed(leader(w), row_of("t", "x")).changed_ns;
+    const uint32_t ends = *kap_topics_ends(follower(w));
+    end_alert(w, seen_ns);
+    SENT(w, "own:CRITICAL own:OK");
+    MESSAGE(w, "x: ended by ann");
+    assert_int_equal(listed(leader(w), row_of("t", "x")).level, KAP_LEVEL_OK);
+    assert_int_not_equal(*kap_topics_ends(follower(w)), ends);
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    end_alert(w, seen_ns);
+    SENT(w, "own:CRITICAL");
+}
+
+/* --- posted alerts --- */
+
+/* `lasts_ns` 0: it has ended. */
+static void post(struct world *w, int64_t starts_ns, int64_t lasts_ns)
+{
+    struct kap_buf command = { 0 };
+    struct kap_event *ev = event_now(w, "t", "x", lasts_ns ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK);
+    ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
+    kap_command_post(ev, starts_ns, w->now_ns + lasts_ns, &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+WORLD_TEST(a_posted_alert_ends_unless_it_is_repeated)
+{
+    add_handler(w, "log", "");
+    post(w, START_NS, 4 * KAP_MINUTE);
+    advance(w, 3 * KAP_MINUTE);
+    post(w, START_NS, 4 * KAP_MINUTE);
+    change_leader(w);
+    advance(w, 4 * KAP_MINUTE - KAP_S);
+    SENT(w, "log:CRITICAL");
+    advance(w, KAP_S);
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(a_posted_alert_is_open_while_one_of_its_senders_says_so)
+{
+    add_handler(w, "log", "");
+    post(w, START_NS, KAP_HOUR);
+    post(w, START_NS + 1, KAP_HOUR);
+    post(w, START_NS, 0);
+    post(w, START_NS, 0);
+    SENT(w, "log:CRITICAL");
+    post(w, START_NS + 1, 0);
+    post(w, START_NS + 1, 0);
+    SENT(w, "log:OK");
+}
+
+WORLD_TEST(a_sender_has_time_to_repeat_its_alerts_after_a_start)
+{
+    add_handler(w, "log", "");
+    post(w, START_NS, KAP_MINUTE);
+    w->now_ns += KAP_HOUR;
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    assert_true(kap_topics_pack_row(leader(w), row_of("t", "x"), &packed));
+    for (size_t i = 0; i < MEMBERS; i++)
+        kap_topics_load_row(w->members[i], row_of("t", "x"), kap_buf_str(&packed), true);
+    advance(w, 2 * KAP_MINUTE - KAP_S);
+    SENT(w, "log:CRITICAL");
+    advance(w, 2 * KAP_S);
+    SENT(w, "log:OK");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        IN_WORLD(alerts_of_a_deleted_task_end_after_five_minutes),
+        IN_WORLD(a_task_that_is_defined_again_in_time_keeps_its_alerts),
+        IN_WORLD(alerts_of_a_disabled_task_stay_open_without_repetitions_and_steps),
+        IN_WORLD(a_new_threshold_ends_nothing),
+        IN_WORLD(an_alert_that_no_node_selects_ends_after_five_minutes),
+        IN_WORLD(a_group_that_the_new_rule_selects_keeps_its_alert),
+        IN_WORLD(a_group_with_a_new_id_ends_its_alert_at_once),
+        IN_WORLD(an_alert_moves_with_the_number_of_its_node),
+        IN_WORLD(a_deleted_group_ends_its_alert_unless_it_has_come_back),
+        IN_WORLD(a_deleted_group_leaves_an_id_open_that_it_shares),
+        IN_WORLD(a_user_ends_one_occurrence_in_all_of_its_topics),
+        IN_WORLD(a_posted_alert_ends_unless_it_is_repeated),
+        IN_WORLD(a_posted_alert_is_open_while_one_of_its_senders_says_so),
+        IN_WORLD(a_sender_has_time_to_repeat_its_alerts_after_a_start),
+    };
+    return RUN_TESTS(tests);
+}

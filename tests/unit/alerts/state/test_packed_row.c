@@ -1,0 +1,250 @@
+/* Rows that come from elsewhere: those of version 2, and those of the other side of a partition. */
+#include "driver.h"
+
+#define X row_of("t", "x")
+
+/* --- version 2 --- */
+
+/* Takes the event. Release 0.2.0 has marked it as quiet if handlers were not sent it. */
+static void load_old(struct world *w, struct kap_event *ev)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    kap_event_pack_row(ev, &packed);
+    assert_int_equal(packed.p[0], 2);
+    note_row(w, (struct kap_row_name){ ev->topic, ev->id });
+    for (size_t i = 0; i < MEMBERS; i++)
+        kap_topics_load_row(w->members[i], (struct kap_row_name){ ev->topic, ev->id }, kap_buf_str(&packed), true);
+    kap_event_unref(ev);
+}
+
+static void convert_contact(struct world *w, const char *contact, int64_t ago_ns)
+{
+    for (size_t i = 0; i < MEMBERS; i++)
+        assert_true(
+            kap_topics_convert_contact(w->members[i], X, kap_str(contact), KAP_LEVEL_CRITICAL, w->now_ns - ago_ns));
+}
+
+WORLD_TEST(converted_rows_notify_nobody)
+{
+    add_handler(w, "chat", "");
+    add_handler(w, "log", "");
+    add_handler(w, "pager", "");
+    for (enum kap_level previous = KAP_LEVEL_OK; previous <= KAP_LEVEL_CRITICAL; previous++)
+        for (enum kap_level level = KAP_LEVEL_OK; level <= KAP_LEVEL_CRITICAL; level++) {
+            KAP_AUTO_FREE char *id = kap_asprintf("%d to %d", (int)previous, (int)level);
+            struct kap_event *ev = event_now(w, "t", id, level);
+            ev->previous = previous;
+            load_old(w, ev);
+            assert_int_equal(listed(leader(w), row_of("t", id)).level, level);
+        }
+    settle(w);
+    restart(w, w->leader);
+    change_leader(w);
+    jump(w, 48 * KAP_HOUR);
+    SENT(w, "");
+    undefine(w, "t", "pager");
+    submit(w, event_now(w, "t", "0 to 3", KAP_LEVEL_OK));
+    SENT(w, "chat:OK log:OK pager:OK");
+}
+
+WORLD_TEST(an_event_may_come_before_the_first_review)
+{
+    add_handler(w, "pager", "");
+    load_old(w, event_now(w, "t", "x", KAP_LEVEL_CRITICAL));
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "pager:OK");
+}
+
+WORLD_TEST(what_a_silence_has_held_back_is_sent_after_it)
+{
+    add_handler(w, "chat", "");
+    silence(w, "{id: s, topic: t, duration: 1h}");
+    for (int ended = 0; ended < 2; ended++) {
+        struct kap_event *ev = event_now(w, "t", ended ? "y" : "x", ended ? KAP_LEVEL_OK : KAP_LEVEL_CRITICAL);
+        ev->previous = KAP_LEVEL_WARNING;
+        ev->quiet = true;
+        load_old(w, ev);
+        w->now_ns += KAP_S;
+    }
+    settle(w);
+    SENT(w, "");
+    drop_silence(w, "s");
+    SENT(w, "chat:CRITICAL chat:OK");
+}
+
+WORLD_TEST(an_acknowledgement_outlasts_the_conversion)
+{
+    add_handler(w, "oncall", "");
+    silence(w, "{id: a, kind: on-it, until: ok, author: ann, alerts: [{topic: t, event: x, level: CRITICAL}]}");
+    load_old(w, event_now(w, "t", "x", KAP_LEVEL_CRITICAL));
+    convert_contact(w, "ann/chat", KAP_MINUTE);
+    settle(w);
+    jump(w, KAP_HOUR);
+    SENT(w, "");
+}
+
+WORLD_TEST(an_escalation_continues_at_the_step_that_its_contacts_show)
+{
+    add_handler(w, "oncall", "");
+    load_old(w, event_now(w, "t", "x", KAP_LEVEL_CRITICAL));
+    convert_contact(w, "ann/chat", 15 * KAP_MINUTE);
+    convert_contact(w, "ann/pager", 13 * KAP_MINUTE);
+    convert_contact(w, "bob/chat", 5 * KAP_MINUTE);
+    convert_contact(w, "bob/pager", 3 * KAP_MINUTE);
+    advance(w, 5 * KAP_MINUTE - KAP_S);
+    SENT(w, "");
+    advance(w, 2 * KAP_S);
+    SENT(w, "dan/chat:CRITICAL");
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "dan/chat:OK bob/pager:OK bob/chat:OK ann/pager:OK ann/chat:OK");
+}
+
+WORLD_TEST(a_converted_posted_alert_keeps_its_expiry)
+{
+    struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_CRITICAL);
+    add_handler(w, "log", "");
+    ev->node = ev->run = KAP_STR(KAP_POSTED_RUN);
+    load_old(w, ev);
+    assert_true(kap_topics_convert_expiry(leader(w), X, w->now_ns + 10 * KAP_MINUTE));
+    advance(w, 10 * KAP_MINUTE - KAP_S);
+    SENT(w, "");
+    advance(w, KAP_S);
+    SENT(w, "log:OK");
+}
+
+/* --- partitions --- */
+
+/* The other side, with the same handlers, rows and time. */
+static struct world *split(struct world *w)
+{
+    struct world *other = world_new(NULL);
+    for (size_t i = 0; i < w->nhandlers; i++)
+        add_handler(other, w->handlers[i].kind, "");
+    other->now_ns = w->now_ns;
+    other->nth = w->nth;
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    (void)kap_topics_pack_row(leader(w), X, &packed);
+    for (size_t i = 0; i < MEMBERS; i++)
+        kap_topics_load_row(other->members[i], X, kap_buf_str(&packed), false);
+    kap_buf_reset(&w->sent);
+    return other;
+}
+
+/* Forgets what was sent before. */
+static bool merge(struct world *w, const struct world *other, bool is_newer, bool both_changed)
+{
+    KAP_AUTO_BUF struct kap_buf packed = { 0 };
+    kap_buf_reset(&w->sent);
+    w->now_ns = KAP_MAX(w->now_ns, other->now_ns);
+    assert_true(kap_topics_pack_row(leader(other), X, &packed));
+    const bool differs = kap_topics_merge_row(leader(w), X, kap_buf_str(&packed), is_newer, both_changed);
+    log_row(w, X, 0);
+    settle(w);
+    return differs;
+}
+
+WORLD_TEST(what_only_the_other_side_has_done_is_not_done_again)
+{
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    struct world *other = split(w);
+    assert_false(merge(w, other, false, false));
+    raise_level(other, KAP_LEVEL_CRITICAL);
+    assert_true(merge(w, other, true, false));
+    SENT(w, "");
+    assert_int_equal(listed(leader(w), X).level, KAP_LEVEL_CRITICAL);
+    world_free(other);
+}
+
+WORLD_TEST(what_both_sides_have_sent_is_not_sent_again)
+{
+    add_handler(w, "chat", "");
+    add_handler(w, "oncall", "");
+    struct world *other = split(w);
+    struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_CRITICAL);
+    other->now_ns += 3 * KAP_S;
+    submit(other, kap_event_derive(ev, ev->topic));
+    submit(w, ev);
+    assert_true(merge(w, other, false, true));
+    SENT(w, "");
+    world_free(other);
+}
+
+WORLD_TEST(a_destination_that_may_have_another_level_gets_the_present_one)
+{
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    struct world *other = split(w);
+    raise_level(other, KAP_LEVEL_CRITICAL);
+    jump(w, KAP_S);
+    raise_level(w, KAP_LEVEL_OK);
+    assert_true(merge(w, other, false, true));
+    SENT(w, "pager:OK");
+    change_leader(w);
+    SENT(w, "");
+    world_free(other);
+}
+
+WORLD_TEST(people_whom_only_the_other_side_has_notified_get_the_end)
+{
+    add_handler(w, "oncall", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    struct world *other = split(w);
+    jump(other, STEP_NS);
+    raise_level(w, KAP_LEVEL_OK);
+    assert_true(merge(w, other, false, true));
+    SENT(w, "bob/chat:OK ann/pager:OK ann/chat:OK");
+    world_free(other);
+}
+
+WORLD_TEST(the_further_step_counts_on_either_side)
+{
+    add_handler(w, "oncall", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    struct world *ahead = split(w), *behind = split(w);
+    jump(ahead, STEP_NS);
+    (void)merge(w, ahead, false, true);
+    (void)merge(ahead, behind, false, true);
+    SENT(w, "");
+    SENT(ahead, "");
+    const struct kap_listed_escalation ours = listed(leader(w), X).escalation,
+                                       theirs = listed(leader(ahead), X).escalation;
+    assert_int_equal(ours.step, 1);
+    assert_int_equal(theirs.step, 1);
+    assert_int_equal(ours.step_ns / KAP_S, theirs.step_ns / KAP_S);
+    world_free(ahead);
+    world_free(behind);
+}
+
+WORLD_TEST(the_steps_of_another_occurrence_are_dropped)
+{
+    add_handler(w, "oncall", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    struct world *other = split(w);
+    jump(other, STEP_NS);
+    raise_level(w, KAP_LEVEL_OK);
+    jump(w, STEP_NS);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    (void)merge(w, other, false, true);
+    assert_int_equal(listed(leader(w), X).escalation.step, 0);
+    world_free(other);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        IN_WORLD(converted_rows_notify_nobody),
+        IN_WORLD(an_event_may_come_before_the_first_review),
+        IN_WORLD(what_a_silence_has_held_back_is_sent_after_it),
+        IN_WORLD(an_acknowledgement_outlasts_the_conversion),
+        IN_WORLD(an_escalation_continues_at_the_step_that_its_contacts_show),
+        IN_WORLD(a_converted_posted_alert_keeps_its_expiry),
+        IN_WORLD(what_only_the_other_side_has_done_is_not_done_again),
+        IN_WORLD(what_both_sides_have_sent_is_not_sent_again),
+        IN_WORLD(a_destination_that_may_have_another_level_gets_the_present_one),
+        IN_WORLD(people_whom_only_the_other_side_has_notified_get_the_end),
+        IN_WORLD(the_further_step_counts_on_either_side),
+        IN_WORLD(the_steps_of_another_occurrence_are_dropped),
+    };
+    return RUN_TESTS(tests);
+}
