@@ -312,10 +312,26 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
     return sends;
 }
 
+/* A destination that has no handler misses the change, and has to catch up if it gets one again. Only a pinned one needs its
+ * receipt for that. */
+static void note_missed(struct kap_occurrence *o)
+{
+    for (size_t i = o->nreceipts; i-- > 0;) {
+        struct kap_alert_receipt *r = &o->receipts[i];
+        const enum kap_level level = r->destination.options ? o->level : o->state->level;
+        if (r->level == level || kap_is_contact(kap_sym_str(r->handler)) || !is_orphan(o, r))
+            continue;
+        r->is_behind = true;
+        if (!r->destination.options)
+            kap_alert_receipt_remove(o, r);
+    }
+}
+
 void kap_owed_after_event(struct kap_new_event *e)
 {
     struct kap_occurrence *o = e->o;
     if (o->level != KAP_LEVEL_OK) {
+        note_missed(o);
         e->needs_review |= e->has_changed && (o->nescalations || o->sources[0].expires_ns);
         return;
     }

@@ -268,6 +268,19 @@ WORLD_TEST(a_new_handler_gets_open_alerts_unless_it_gets_each_event)
     SENT(w, "chat:CRITICAL pager:CRITICAL");
 }
 
+WORLD_TEST(a_handler_that_comes_back_gets_what_it_has_missed)
+{
+    add_handler(w, "chat", "");
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    undefine(w, "t", "chat");
+    undefine(w, "t", "pager");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    add_handler(w, "chat", "");
+    add_handler(w, "pager", "");
+    SENT(w, "chat:WARNING pager:WARNING chat:CRITICAL pager:CRITICAL");
+}
+
 WORLD_TEST(a_handler_that_has_the_level_needs_no_catch_up)
 {
     add_handler(w, "chat", "");
@@ -419,6 +432,7 @@ int main(void)
         IN_WORLD(a_refusal_counts_after_the_clock_was_set_back),
         IN_WORLD(a_refused_problem_has_no_end),
         IN_WORLD(a_new_handler_gets_open_alerts_unless_it_gets_each_event),
+        IN_WORLD(a_handler_that_comes_back_gets_what_it_has_missed),
         IN_WORLD(a_handler_that_has_the_level_needs_no_catch_up),
         IN_WORLD(a_catch_up_that_the_next_leader_lacks_is_sent_again),
         IN_WORLD(an_open_alert_is_repeated_from_the_latest_notification),
