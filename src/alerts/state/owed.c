@@ -304,7 +304,7 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
         sends = matches_end(r, h, sends);
     if (sends)
         note_sent(r, h, e->o, ev, e->wall_ns);
-    else if (!is_ok && (r->is_behind || r->is_unsure))
+    else if (!is_ok && (r->is_behind || r->is_unsure || r->result == KAP_RESULT_REFUSED))
         e->needs_review = true; /* for this handler the level may have changed, which changed() does not show here */
     else
         note_level(r, ev->level, e->o);

@@ -246,6 +246,18 @@ WORLD_TEST(a_refusal_counts_after_the_clock_was_set_back)
     SENT(w, "chat:CRITICAL chat:CRITICAL"); /* the second one, because the change may have come after the first */
 }
 
+WORLD_TEST(an_event_that_does_not_match_leaves_a_refused_alert_owed)
+{
+    add_handler(w, "chat", ", match: 'changed() == TRUE'");
+    w->refusing = "chat";
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    SENT(w, "chat:CRITICAL");
+    w->refusing = NULL;
+    add_handler(w, "chat", ", match: 'changed() == TRUE'");
+    SENT(w, "chat:CRITICAL");
+}
+
 WORLD_TEST(a_refused_problem_has_no_end)
 {
     add_handler(w, "chat", "");
@@ -430,6 +442,7 @@ int main(void)
         IN_WORLD(the_end_of_a_missed_problem_is_not_sent),
         IN_WORLD(a_handler_that_refuses_is_left_alone_until_it_is_changed),
         IN_WORLD(a_refusal_counts_after_the_clock_was_set_back),
+        IN_WORLD(an_event_that_does_not_match_leaves_a_refused_alert_owed),
         IN_WORLD(a_refused_problem_has_no_end),
         IN_WORLD(a_new_handler_gets_open_alerts_unless_it_gets_each_event),
         IN_WORLD(a_handler_that_comes_back_gets_what_it_has_missed),
