@@ -295,7 +295,8 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
         return owed_end_event(ts, e, h);
     struct kap_alert_receipt *r = receipt_of(e->o, h, destination_of(ts, h, ev), e->was_open);
     if (is_held_now(e, h)) {
-        e->needs_review |= !r->is_behind && h->rules.nhours;
+        /* A review during a hold sets no timer for the hours, and this event may have ended that hold. */
+        e->needs_review |= h->rules.nhours && (!r->is_behind || e->has_changed || !e->o->timer);
         r->is_behind = true;
         return false;
     }

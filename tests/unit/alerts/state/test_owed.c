@@ -174,6 +174,17 @@ WORLD_TEST(a_handler_waits_for_its_hours)
     SENT(w, "chat:CRITICAL");
 }
 
+WORLD_TEST(an_alert_that_outgrows_its_acknowledgement_waits_for_the_hours)
+{
+    add_handler(w, "chat", DAYTIME);
+    raise_level(w, KAP_LEVEL_WARNING);
+    acknowledge(w, row_of("t", "x"), "ann", (struct kap_silence_alert){ 0 });
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    SENT(w, "");
+    jump(w, 8 * KAP_HOUR);
+    SENT(w, "chat:CRITICAL");
+}
+
 WORLD_TEST(an_acknowledgement_holds_one_occurrence_until_it_gets_worse)
 {
     add_handler(w, "chat", "");
@@ -437,6 +448,7 @@ int main(void)
         IN_WORLD(no_recoveries_sends_no_end),
         IN_WORLD(a_silence_holds_all_but_those_that_ignore_it),
         IN_WORLD(a_handler_waits_for_its_hours),
+        IN_WORLD(an_alert_that_outgrows_its_acknowledgement_waits_for_the_hours),
         IN_WORLD(an_acknowledgement_holds_one_occurrence_until_it_gets_worse),
         IN_WORLD(each_event_that_matches_is_sent),
         IN_WORLD(the_end_of_a_missed_problem_is_not_sent),
