@@ -103,6 +103,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
 
     computing = {'churn': f'{b.release}/tests/soak/soak_churn 1000000',
                  'moving-states': f'KAP_SEED={seed} KAP_SEEDS=2000 {b.debug}/tests/unit/test_engine_moving',
+                 'alert-table': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.debug}/tests/unit/test_state_model',
                  **{f'sim/{name}': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.release}/tests/sim/sim_{name}' for name in SIMULATORS},
                  'sim/sanitizers': f'meson test -C {b.debug} --no-rebuild --print-errorlogs --suite sim --num-processes 1 '
                                    '--timeout-multiplier 8',

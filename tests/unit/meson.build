@@ -37,6 +37,7 @@ unit_tests = {
         'escalation',
         'event',
         'list',
+        'model',
         'owed',
         'packed_row',
         'topics',
