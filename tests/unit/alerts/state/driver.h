@@ -464,6 +464,7 @@ static inline int64_t run_due(struct world *w)
 /* After an input, which takes a millisecond. */
 static inline void settle(struct world *w)
 {
+    w->now_ns += KAP_US;
     (void)run_due(w);
     w->now_ns += KAP_MS;
     (void)run_due(w);
