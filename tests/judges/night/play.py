@@ -134,7 +134,8 @@ class Night:
             if 'rare' in self.has and alert.host in ('h2', 'h12') and self.steady[alert.id] >= STEADY:
                 continue
             trait, off = self.r.choice([('late', -self.r.uniform(1, 4)), ('ahead', self.r.uniform(1, 8))])
-            if trait not in self.has or resting or self.r.random() > (.1 if alert.phases[-1].start == now else .003):
+            # stateCount() goes by the times of the data, in which a point that is dated ahead comes between later ones.
+            if trait not in self.has or resting or (trait == 'ahead' and alert.rule.counts) or self.r.random() > (.1 if alert.phases[-1].start == now else .003):
                 off = 0
             else:
                 self.record.note(alert.id, f'the point is dated {off:+.1f} s')
