@@ -263,6 +263,12 @@ class ManyAtOnce(unittest.TestCase):
         self.assertRegex(messages[0], r'^ping: 200 of 200 hosts\. 200 alerts \(200 CRITICAL\): web-\d+, .* and 190 more$')
         self.assertFalse(member.get('/alerts/deliveries')['deliveries'])
 
+        member.write(f'ping,host=late ok=0i {START}000000000\n')
+        wait_for('it waits for the pause', lambda: len(sinks['all'].all()) == 201)
+        member.request('POST', '/api/v2/alerts', [{'labels': {'alertname': 'Unrelated', 'topic': 'ping'}}])
+        wait_for('an unrelated alert', lambda: len(sinks['newest'].all()) > 1)
+        self.assertEqual(sinks['newest'].all()[1].event['message'], 'Unrelated')
+
 
 class OpenAlerts(unittest.TestCase):
     """1,000 alerts are open: neither a restart nor a new handler sends them."""

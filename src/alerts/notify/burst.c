@@ -34,6 +34,21 @@ int64_t kap_burst_next(const struct kap_burst *b, unsigned limit, size_t waiting
     return KAP_MAX(oldest_ns + GATHER_NS, now_ns);
 }
 
+bool kap_burst_is_apart(struct kap_burst *b, struct kap_str task, bool others_wait, int64_t now_ns)
+{
+    const uint64_t hash = kap_str_hash(task);
+    const bool pauses = came_in_pause(b, now_ns);
+    if (!pauses && !others_wait)
+        b->ntasks = 0;
+    for (unsigned i = 0; i < b->ntasks; i++)
+        if (b->tasks[i] == hash)
+            return false;
+    if (b->ntasks == KAP_BURST_TASKS)
+        return false;
+    b->tasks[b->ntasks++] = hash;
+    return pauses;
+}
+
 void kap_burst_sent(struct kap_burst *b, size_t alerts, int64_t oldest_ns, int64_t now_ns)
 {
     const bool went_on = came_in_pause(b, oldest_ns);

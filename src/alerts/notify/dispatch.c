@@ -63,6 +63,8 @@ void dispatch_wake_set(struct kap_dispatch *d, struct wake *w, int64_t at_ns)
 static int by_order(const void *a, const void *b)
 {
     const struct delivery *x = ((const struct queue *)a)->first, *y = ((const struct queue *)b)->first;
+    if (x->is_apart != y->is_apart)
+        return x->is_apart ? -1 : 1;
     if (x->order != y->order)
         return x->order < y->order ? -1 : 1;
     return x->seq < y->seq ? -1 : x->seq > y->seq;
@@ -154,6 +156,9 @@ void dispatch_make_ready(struct kap_dispatch *d, struct queue *q)
     if (q->ready_place || q->running || !q->first)
         return;
     q->track = q->attempts || q->first->failed ? &q->lane->again : &q->lane->first;
+    if (d->opts.single_messages && q->track == &q->lane->first && q->first->ev->level != KAP_LEVEL_OK)
+        q->first->is_apart |= kap_burst_is_apart(&q->lane->burst, q->first->ev->task, q->track->ready.n > 0,
+                                                 dispatch_now(d));
     q->ready_seq = ++d->seq;
     kap_heap_push(&q->track->ready, q);
 }
@@ -387,16 +392,18 @@ static bool start_next(struct kap_dispatch *d, struct lane *l, struct kap_handle
         at = KAP_MAX(at, l->held_ns);
     if (at > atomic_load(&d->lease_ns))
         at = KAP_MAX(at, dispatch_now(d) + LOOK_AGAIN_NS);
-    const int64_t oldest_ns = ((const struct queue *)kap_heap_peek(&t->ready))->first->born_ns;
+    const struct delivery *next = ((const struct queue *)kap_heap_peek(&t->ready))->first;
+    const int64_t oldest_ns = next->born_ns;
+    const bool combines = combines_alerts(d, h) && !(next->is_apart && t == &l->first);
     size_t most = max_deliveries(t, h);
-    if (combines_alerts(d, h))
+    if (combines)
         at = KAP_MAX(at,
                      kap_burst_next(&l->burst, d->opts.single_messages, t->ready.n, oldest_ns, dispatch_now(d), &most));
     if (dispatch_now(d) < at) {
         dispatch_wake_set(d, &l->wake, at);
         return false;
     }
-    if (combines_alerts(d, h))
+    if (combines)
         kap_burst_sent(&l->burst, most, oldest_ns, dispatch_now(d));
     l->tokens -= h && h->rate_limit > 0;
     if (t == &l->first)

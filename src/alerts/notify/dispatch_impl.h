@@ -31,6 +31,7 @@ struct delivery {
     struct kap_event *ev;
     uint64_t order, seq; /* the requested position; the order of queueing */
     unsigned failed;     /* attempts before it was queued */
+    bool is_apart;       /* see kap_burst_is_apart() */
     int64_t born_ns;     /* monotonic, when the event arrived */
 };
 
