@@ -96,6 +96,17 @@ class Ends(Table):
         wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'])
         self.assertEqual(self.sinks['pager'].all()[1].event['message'], 'a: its group was deleted')
 
+    def test_a_sender_that_is_behind_does_not_open_a_posted_alert_again(self):
+        self.begin(('serverA',))
+        self.handler('alertmanager', 'post', 'post', {'url': self.url('post')})
+        now = time.time()
+        for starts, ends in (-60, 240), (-60, -1), (-55, 240), (-55, -1), (0, 240):
+            times = [time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(now + s)) for s in (starts, ends)]
+            alert = {'labels': {'alertname': 'Full'}, 'startsAt': times[0], 'endsAt': times[1]}
+            self.assertEqual(self.members[0].request('POST', '/api/v2/alerts', [alert])[0], 200)
+        self.assertEqual(self.members[0].get('/alerts/topics/alertmanager')['collected'], 3)
+        wait_for('two episodes', lambda: self.levels('post') == ['CRITICAL', 'OK', 'CRITICAL'])
+
     def test_aggregate_has_the_level_of_the_open_alerts_after_a_restart(self):
         self.begin(('serverA',))
         self.handler('t', 'sum', 'aggregate', {'id': 'sum', 'topic': 'sum', 'interval': 200_000_000})

@@ -3,7 +3,10 @@
 #include "alerts/state/table_internal.h"
 
 #include "alerts/state/encoding.h"
+#include "base/duration.h"
 #include "base/mem.h"
+
+#define BEHIND_NS (15 * KAP_S) /* how much later a second sender may notice the end of an alert */
 
 enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST };
 
@@ -359,6 +362,14 @@ static void raise_posted(struct kap_topics *ts, const struct post *p, enum kap_l
     kap_lock(&ts->lock);
 }
 
+/* A second server that is some seconds behind still reports the episode that has just ended. If it continues to, its next
+ * repetition opens the alert. */
+static bool is_behind(struct kap_topics *ts, const struct kap_occurrence *o, const struct post *p)
+{
+    return o && p->starts_ns && p->starts_ns != o->open_ns && p->starts_ns < o->ended_ns - BEHIND_NS &&
+           kap_clock_wall(ts->opts.clock) - o->marks.reached_ns[KAP_LEVEL_OK] < BEHIND_NS;
+}
+
 static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     struct post p = { .starts_ns = (int64_t)get_word(r) };
@@ -369,7 +380,7 @@ static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects
     const bool is_open = o && o->level != KAP_LEVEL_OK, fires = p.ev->level != KAP_LEVEL_OK;
     if (fires && is_open) {
         repeat_firing(ts, o, &p, NULL, effects);
-    } else if (fires) {
+    } else if (fires && !is_behind(ts, o, &p)) {
         raise_posted(ts, &p, KAP_LEVEL_OK, effects);
         o = kap_row_find(ts, p.ev->topic, p.ev->id);
         if (o && o->nsources && o->sources[0].expires_ns)
