@@ -130,6 +130,10 @@ static bool look(struct visit *v)
     if (alert_select(v->api, NULL, kap_request_arena(v->rq), &s, NULL) != KAP_OK)
         return false;
     kap_listing_each(s.listing, consider, &found);
+    /* An alert that comes back within an hour continues its incident. A link from before that is about another problem. */
+    if (found.alert &&
+        found.alert->marks.began_ns / KAP_S > v->link.expires_s - KAP_ANSWER_LASTS_S + KAP_LISTED_ENDED_S)
+        found.alert = NULL;
     if (found.alert)
         describe(v, &s, &found);
     alert_select_done(&s);
