@@ -14,7 +14,7 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Sink, wait_for  # noqa: E402
 from telegraf import Host  # noqa: E402
-from test_console import CUT, chromium  # noqa: E402
+from test_console import CUT, TASK, chromium  # noqa: E402
 
 BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()
 SHOTS = os.environ.get('SHOTS')
@@ -272,6 +272,25 @@ class Receivers(Page):
         self.hosts[0].cores = [99.0, 99.0]
         self.collect()
         wait_for('the person on call', lambda: [d.event['id'] for d in self.sink.all()] == ['test', 'cpu_limit:web-1'])
+
+    def test_an_alert_is_escalated_and_handed_over(self):
+        for person in 'ann', 'ben', 'eva':
+            self.member.post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]})
+        steps = [{'notify': ['ann']}, {'notify': ['ben'], 'after': '30m'}, {'notify': ['eva'], 'after': '1h'}]
+        self.member.post('/oncall/schedules', {'id': 'ops', 'rotations': [{'people': ['ann']}], 'steps': steps})
+        self.member.post('/alerts/topics/disk/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'ops'}})
+        self.member.post('/tasks', {'id': 'disks', 'type': 'stream', 'script': TASK, 'status': 'enabled'})
+        self.member.write(f'disk,host=db-1 used=99 {time.time_ns()}', db='telegraf')
+        wait_for('the first step', self.sink.all)
+        self.open('/alerts/disk/db-1', 'Who is next?', 'ben in 30 min', 'eva in 60 min')
+        self.b.eval('localStorage.setItem("name", "ann")')
+        self.shown('escalation')
+        self.click('Escalate now')
+        self.b.sees('db-1 is escalated', 'ben/post accepted it at')
+        self.assertNotIn('ben in ', self.b.text())
+        self.choose('to', 'eva')
+        self.click('Hand over to')
+        self.b.sees('db-1 is handed over to eva', 'acknowledged by eva')
 
 
 if __name__ == '__main__':

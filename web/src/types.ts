@@ -4,12 +4,8 @@ import type { Responses, Schemas } from '../generated/api'
 export type { Responses, Schemas }
 export type Item<List extends unknown[] | undefined> = NonNullable<List>[number]
 
-export interface Escalation {
-  schedule: string
-  paused: boolean
-  next: { step: number; people: string[]; time: string }[]
-}
-export type AlertRow = Schemas['Alert'] & { escalation?: Escalation[] }
+export type AlertRow = Schemas['Alert']
+export type Escalation = Item<AlertRow['escalation']>
 export type Level = AlertRow['level']
 export type State = AlertRow['state']
 export type ByLevel = Schemas['ByLevel']

@@ -51,7 +51,11 @@ export function Escalation({ e }: { e: AlertRow }) {
       <Refusal error={error} what="Not done." />
       {mayChange() && (
         <div class="acts">
-          <Button label="Escalate now" act={() => send('/alerts/escalate', {}, 'escalated')} />
+          <Button
+            label="Escalate now"
+            disabled={!all.some((of) => !of.paused && of.next.length)}
+            act={() => send('/alerts/escalate', {}, 'escalated')}
+          />
           {to && (
             <span class="g">
               <Button label="Hand over to" act={() => send('/alerts/take', { to }, `handed over to ${to}`)} />
