@@ -254,7 +254,9 @@ static bool owed_end_event(struct kap_topics *ts, const struct kap_new_event *e,
 {
     struct kap_alert_receipt *r = e->o->level == KAP_LEVEL_OK ? known_receipt(e->o, h, destination_of(ts, h, e->ev))
                                                               : NULL;
-    const bool sends = r && wants_end(ts, e->o, r, h, e->ev);
+    struct kap_event ev = kap_event_borrow(e->ev);
+    ev.before = e->o->previous; /* the event before may have been the end of another group */
+    const bool sends = r && wants_end(ts, e->o, r, h, &ev);
     if (sends)
         note_sent(r, h, e->o, e->ev, e->wall_ns);
     else if (r)
@@ -262,7 +264,8 @@ static bool owed_end_event(struct kap_topics *ts, const struct kap_new_event *e,
     return sends;
 }
 
-/* Another group with this event ID has a higher level. An incident has that of the row, which a review sends. */
+/* Another group with this event ID has a higher level, or has had this one, so that changed() misses the change of the row. An
+ * incident has the level of the row, which a review sends. */
 static bool owed_other_level(struct kap_new_event *e, const struct kap_handler *h)
 {
     for (size_t i = 0; i < e->o->nreceipts && e->has_changed; i++)
@@ -289,7 +292,8 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
         return (!ev->quiet || h->type->passes_states) && !is_held_now(e, h) &&
                kap_topic_matches_event(e->topic, h, ev) &&
                !(is_pinned(h) && is_open_elsewhere(ts, e->o, ev->id, destination_of(ts, h, ev).address));
-    if (is_pinned(h) && e->o->level != KAP_LEVEL_OK && e->o->level != ev->level)
+    if (is_pinned(h) && e->o->level != KAP_LEVEL_OK &&
+        (e->o->level != ev->level || (e->has_changed && e->was_open && ev->before == ev->level)))
         return owed_other_level(e, h);
     if (is_ok && is_pinned(h))
         return owed_end_event(ts, e, h);

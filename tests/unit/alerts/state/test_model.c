@@ -242,9 +242,7 @@ static void put_handlers(struct world *w, size_t t)
 
 static void change_handlers(struct world *w, struct kap_random *random, size_t t)
 {
-#define RULES \
-    "", "", ", repeat: 4h", ", hours: ['mon-sun 08:00-18:00'], zone: UTC", \
-        ", match: 'changed() == TRUE', always-end: true"
+#define RULES "", "", ", repeat: 4h", ", hours: ['mon-sun 08:00-18:00'], zone: UTC", ", match: 'changed() == TRUE'"
     m.handlers[t].chat = ONE_OF(random, "chat1", "chat1", "chat1", "chat2", NULL);
     m.handlers[t].pager = ONE_OF(random, "pager1", "pager1", "pager1", "pager2", NULL);
     m.handlers[t].chat_rules = ONE_OF(random, RULES);
@@ -366,10 +364,10 @@ static void check_levels(void)
             const char *chat = m.handlers[t].chat, *pager = m.handlers[t].pager;
             if (chat && r->latest != KAP_LEVEL_OK)
                 assert_int_equal(r->at[url_number(kap_sym_c(chat))].accepted, r->latest);
-            if (pager && r->level != KAP_LEVEL_OK)
-                assert_int_not_equal(m.incidents[url_number(kap_sym_c(pager))][i], KAP_LEVEL_OK);
-            if (pager && r->level != KAP_LEVEL_OK && i == 0)
-                assert_int_equal(r->at[url_number(kap_sym_c(pager))].accepted, r->level);
+            if (!pager || r->level == KAP_LEVEL_OK)
+                continue;
+            assert_int_not_equal(m.incidents[url_number(kap_sym_c(pager))][i], KAP_LEVEL_OK);
+            assert_int_equal(r->at[url_number(kap_sym_c(pager))].accepted, r->level);
         }
 }
 

@@ -123,6 +123,18 @@ WORLD_TEST(the_last_group_with_an_id_ends_the_incident)
     SENT(w, "log:OK pager:OK");
 }
 
+WORLD_TEST(changed_tells_a_pager_of_the_row_and_not_of_the_latest_group)
+{
+    add_handler(w, "pager", ", match: 'changed() == TRUE'");
+    raise_of_group(w, "host=a", KAP_LEVEL_CRITICAL);
+    raise_of_group(w, "host=b", KAP_LEVEL_WARNING);
+    raise_of_group(w, "host=a", KAP_LEVEL_WARNING);
+    SENT(w, "pager:CRITICAL pager:WARNING");
+    raise_of_group(w, "host=a", KAP_LEVEL_OK);
+    raise_of_group(w, "host=b", KAP_LEVEL_OK);
+    SENT(w, "pager:OK");
+}
+
 WORLD_TEST(an_end_that_does_not_match_needs_always_end)
 {
     define(w, "t", "a", "pager", "plain", ", match: 'level() == CRITICAL'");
@@ -444,6 +456,7 @@ int main(void)
         IN_WORLD(a_renamed_handler_repeats_nothing),
         IN_WORLD(the_last_alert_with_an_id_ends_the_incident),
         IN_WORLD(the_last_group_with_an_id_ends_the_incident),
+        IN_WORLD(changed_tells_a_pager_of_the_row_and_not_of_the_latest_group),
         IN_WORLD(an_end_that_does_not_match_needs_always_end),
         IN_WORLD(no_recoveries_sends_no_end),
         IN_WORLD(a_silence_holds_all_but_those_that_ignore_it),
