@@ -219,7 +219,7 @@ static bool is_open_elsewhere(const struct kap_topics *ts, const struct kap_occu
 static bool has_incidents(const struct kap_topics *ts, const struct kap_alert_receipt *r, const struct kap_handler *h)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = h ? NULL : kap_arena_new_small();
-    if (!kap_is_contact(kap_sym_str(r->handler)))
+    if (!kap_is_contact(kap_sym_str(r->handler)) || !r->destination.options) /* only damaged cells lack them */
         return true;
     const struct kap_handler_type *type = h ? h->type
                                             : kap_topics_type(ts, kap_destination_kind(r->destination.options, arena));
