@@ -219,7 +219,9 @@ static void end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_ef
 {
     const struct kap_alert_of who = get_group(r);
     struct ending e = { kap_source_key(who.task, who.group), NULL, (int64_t)get_word(r), "its group was deleted" };
-    const struct rows rows = r->bad ? (struct rows){ 0 } : rows_of(ts, e.key);
+    if (r->bad)
+        return;
+    const struct rows rows = rows_of(ts, e.key);
     for (size_t i = 0; i < rows.n; i++) {
         const struct kap_source *s = kap_source_find(rows.v[i], who.rule, e.key);
         const struct kap_str topic = kap_sym_str(rows.v[i]->topic->name);
