@@ -505,12 +505,14 @@ static void review_handler(struct kap_review *v, struct kap_handler *h)
     if (!r || kap_owed_is_refused(r, h))
         return;
     inherit(v->o, r);
-    const bool is_due = r->is_behind || r->is_unsure || r->result == KAP_RESULT_REFUSED;
+    if (r->result == KAP_RESULT_REFUSED) { /* also during a hold, as a restart forgets that the handler was replaced */
+        r->result = KAP_RESULT_NONE;
+        r->is_behind = true;
+    }
+    const bool is_due = r->is_behind || r->is_unsure;
     if ((!is_due && !repeats) || !is_candidate(v->ts, h, kap_review_latest(v)) || is_held(h, kap_review_holds(v)) ||
         !kap_owed_is_on(v, h) || (level != KAP_LEVEL_OK && kap_rule_is_stopped(v->ts, v->o->rule)))
         return;
-    if (r->result == KAP_RESULT_REFUSED)
-        r->result = KAP_RESULT_NONE;
     if (is_due)
         catch_up(v, r, h, level);
     if (repeats)
