@@ -129,18 +129,19 @@ static int64_t expires_ns(const struct kap_occurrence *o)
     return o->marks.reached_ns[KAP_LEVEL_OK] + KAP_LISTED_ENDED_S * KAP_S;
 }
 
-/* At the start they come in any order. One that is older than the first goes before it, so that it does not displace newer
- * ones. */
+/* A row that is replaced, or was owed something, comes back behind newer ones. It goes to its place if that is near, so that
+ * members forget it at the same time. At the start they come in any order. One that is older than the first goes before it, so
+ * that it does not displace newer ones. */
 static void list(struct kap_alert_table *table, struct kap_occurrence *o)
 {
-    if (table->ended && expires_ns(o) < expires_ns(table->ended)) {
-        o->next_ended = table->ended;
-        table->ended = table->ended->prev_ended = o;
-    } else {
-        o->prev_ended = table->last_ended;
-        *(table->last_ended ? &table->last_ended->next_ended : &table->ended) = o;
-        table->last_ended = o;
-    }
+    enum { NEAR = 64 };
+    struct kap_occurrence *before = table->ended && expires_ns(o) < expires_ns(table->ended) ? NULL : table->last_ended;
+    for (int i = 0; i < NEAR && before && expires_ns(before) > expires_ns(o); i++)
+        before = before->prev_ended;
+    o->prev_ended = before;
+    o->next_ended = before ? before->next_ended : table->ended;
+    *(before ? &before->next_ended : &table->ended) = o;
+    *(o->next_ended ? &o->next_ended->prev_ended : &table->last_ended) = o;
     o->is_ended = true;
     table->nended++;
 }
