@@ -345,6 +345,7 @@ void kap_owed_after_event(struct kap_new_event *e)
         if (e->ev->quiet) /* noRecoveries(): the next problem is a new one for all */
             note_level(r, KAP_LEVEL_OK, o);
         e->needs_review |= r->is_open && (r->destination.options || !r->is_behind);
+        e->needs_review |= r->is_behind && is_orphan(o, r); /* else its receipt would keep the row for ever */
     }
 }
 
