@@ -17,6 +17,10 @@ static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_recei
     if (is_same ? kap_alert_receipt_is_pending(&ours) && !kap_alert_receipt_is_pending(theirs)
                 : is_new || take || (both_changed && theirs->queued_ns > ours.queued_ns))
         *r = *theirs;
+    if (!r->destination.options) { /* the protocol sends such a handler the newest event again, if that is needed */
+        r->is_behind |= r->level != o->level && (ours.is_behind || theirs->is_behind);
+        return;
+    }
     r->is_unsure |= both_changed && !is_new && ours.is_open != theirs->is_open;
     r->is_unsure |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
     r->is_behind |= r->level != o->level;
