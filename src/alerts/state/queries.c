@@ -202,12 +202,24 @@ static void count(struct unreached *u, const struct kap_occurrence *o, int why, 
         one->id = kap_arena_str(u->arena, id);
 }
 
+/* Whether a destination in any topic of the alert has accepted its level, or may still. */
+static bool reaches_any(const struct kap_topics *ts, const struct kap_occurrence *o)
+{
+    const struct kap_occurrence *row;
+    for (size_t at = 0; (row = kap_row_next_of_alert(ts, o, &at));)
+        for (size_t i = 0; i < row->nreceipts; i++)
+            if (row->receipts[i].confirmed == row->level || kap_alert_receipt_is_pending(&row->receipts[i]))
+                return true;
+    return false;
+}
+
 static void count_row(struct kap_topics *ts, struct unreached *u, const struct kap_occurrence *o, int64_t wall_ns)
 {
     for (size_t i = 0; i < o->nreceipts; i++) {
         const struct kap_alert_receipt *r = &o->receipts[i];
         const struct kap_handler *h = r->result == KAP_RESULT_REFUSED ? kap_topic_handler(o->topic, r->handler) : NULL;
-        if (h && r->confirmed != o->level && (h->varies || h->destination.address == r->destination.address))
+        if (h && r->confirmed != o->level && (h->varies || h->destination.address == r->destination.address) &&
+            !reaches_any(ts, o))
             count(u, o, KAP_UNREACHED_REFUSED, r->handler);
     }
     for (size_t i = 0; i < o->nescalations; i++) {

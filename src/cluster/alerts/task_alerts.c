@@ -200,9 +200,9 @@ static void add_notice(void *ctx, const struct kap_crash_notice *notice)
 
 /* --- alerts that reach nobody --- */
 
-/* An alert about the handlers of its own topic would keep itself open. */
+/* An alert about the handlers of its own topic would keep itself open. `is_of_all`: each member sees the same, so any may end it. */
 static void add_unreached(const struct notices *all, const char *alertname, struct kap_str topic, struct kap_str name,
-                          struct kap_str summary)
+                          struct kap_str summary, bool is_of_all)
 {
     KAP_AUTO_FREE char *key = kap_asprintf("%s %.*s/%.*s", alertname, KAP_STR_ARG(topic), KAP_STR_ARG(name));
     if (kap_str_is(topic, KAP_TASK_ALERTS_TOPIC) || json_object_size(all->a->unreached) >= ALERTS_MAX ||
@@ -211,7 +211,7 @@ static void add_unreached(const struct notices *all, const char *alertname, stru
     json_t *labels = json_pack("{s:s, s:s, s:s, s:s%, s:s%}", "alertname", alertname, "topic", KAP_TASK_ALERTS_TOPIC,
                                "severity", "critical", "of", topic.p, topic.n,
                                strcmp(alertname, "HandlerFails") == 0 ? "handler" : "schedule", name.p, name.n);
-    json_object_set_new(all->a->unreached, key, labels);
+    json_object_set_new(all->a->unreached, key, json_pack("[o, b]", labels, is_of_all));
     json_array_append_new(all->alerts, json_pack("{s:O, s:{s:s%}, s:o}", "labels", labels, "annotations", "summary",
                                                  summary.p, summary.n, "endsAt", time_of(all->a->now_ns + LASTS_NS)));
 }
@@ -221,7 +221,7 @@ static void note_unreached(void *ctx, const struct kap_unreached *u)
     KAP_AUTO_BUF struct kap_buf summary = { 0 };
     kap_unreached_text(u, &summary);
     add_unreached(ctx, u->why == KAP_UNREACHED_REFUSED ? "HandlerFails" : "NobodyReached", u->topic, u->name,
-                  kap_buf_str(&summary));
+                  kap_buf_str(&summary), true);
 }
 
 static void note_stuck(void *ctx, const struct kap_api_stuck *s)
@@ -230,22 +230,23 @@ static void note_stuck(void *ctx, const struct kap_api_stuck *s)
         return;
     KAP_AUTO_FREE char *summary = kap_asprintf("handler %.*s of topic %.*s accepts no alerts, %zu are pending",
                                                KAP_STR_ARG(s->handler), KAP_STR_ARG(s->topic), s->waiting);
-    add_unreached(ctx, "HandlerFails", s->topic, s->handler, kap_str(summary));
+    add_unreached(ctx, "HandlerFails", s->topic, s->handler, kap_str(summary), false);
 }
 
 static void look_at_handlers(struct kap_task_alerts *a, json_t *alerts)
 {
     struct notices all = { a, alerts };
-    json_t *before = a->unreached, *labels;
+    json_t *before = a->unreached, *one;
     const char *key;
     a->unreached = json_object();
     if (a->api->topics)
         kap_topics_each_unreached(a->api->topics, note_unreached, &all);
     if (a->api->outbox.stuck)
         a->api->outbox.stuck(a->api->outbox.ctx, note_stuck, &all);
-    json_object_foreach(before, key, labels)
+    json_object_foreach(before, key, one)
     {
-        if (!json_object_get(a->unreached, key) && is_alone(a->api))
+        json_t *labels = json_array_get(one, 0);
+        if (!json_object_get(a->unreached, key) && (json_is_true(json_array_get(one, 1)) || is_alone(a->api)))
             json_array_append_new(alerts,
                                   json_pack("{s:O, s:{s:s}, s:o}", "labels", labels, "annotations", "summary",
                                             "no open alert waits for it any more", "endsAt", time_of(a->now_ns)));
