@@ -182,7 +182,7 @@ class Damage(unittest.TestCase):
 
     def kinds(self):
         """The kinds of files that a crash leaves, and those that only a stop leaves."""
-        self.crash_with({'checkpoints/loaded.checkpoint', 'posted-alerts'})
+        self.crash_with({'checkpoints/loaded.checkpoint'})
         running = self.files().keys() | {'catalog.db-wal', 'alert.db-wal', 'replay.db-wal'}
         self.hurt.start()
         self.is_whole()
