@@ -261,6 +261,7 @@ class Release(Faults):
         report = json.loads(self.crash_lines()[0])
         self.assertEqual((report['lvl'], report['cause'], report['work']), ('error', 'SIGSEGV', 'task/bad'))
         self.assertRegex(report['stack'], r'^planted_crash.* < kap_worker_input')
+        self.armed.unlink()  # the start processes the point of the input log again
         self.first.start()
 
     def test_systemd_is_sent_signs_of_life(self):
