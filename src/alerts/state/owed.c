@@ -264,8 +264,8 @@ static bool owed_end_event(struct kap_topics *ts, const struct kap_new_event *e,
     return sends;
 }
 
-/* Another group with this event ID has a higher level, or has had this one, so that changed() misses the change of the row. An
- * incident has the level of the row, which a review sends. */
+/* Groups share the event ID. As in Kapacitor, an incident is sent the problems of each. A review sends it the level that is left
+ * when one of them recovers, and a change of the row that changed() would miss. */
 static bool owed_other_level(struct kap_new_event *e, const struct kap_handler *h)
 {
     for (size_t i = 0; i < e->o->nreceipts && e->has_changed; i++)
@@ -293,7 +293,7 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
                kap_topic_matches_event(e->topic, h, ev) &&
                !(is_pinned(h) && is_open_elsewhere(ts, e->o, ev->id, destination_of(ts, h, ev).address));
     if (is_pinned(h) && e->o->level != KAP_LEVEL_OK &&
-        (e->o->level != ev->level || (e->has_changed && e->was_open && ev->before == ev->level)))
+        (is_ok || (e->has_changed && e->was_open && h->match && (e->o->level != ev->level || ev->before == ev->level))))
         return owed_other_level(e, h);
     if (is_ok && is_pinned(h))
         return owed_end_event(ts, e, h);

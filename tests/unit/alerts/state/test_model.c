@@ -367,7 +367,8 @@ static void check_levels(void)
             if (!pager || r->level == KAP_LEVEL_OK)
                 continue;
             assert_int_not_equal(m.incidents[url_number(kap_sym_c(pager))][i], KAP_LEVEL_OK);
-            assert_int_equal(r->at[url_number(kap_sym_c(pager))].accepted, r->level);
+            /* A pager is also sent the lower problems of groups that share the ID. */
+            assert_in_range(r->at[url_number(kap_sym_c(pager))].accepted, i ? KAP_LEVEL_INFO : r->level, r->level);
         }
 }
 
