@@ -112,7 +112,7 @@ class Upgrade(unittest.TestCase):
         wait_for('the third step is next', lambda: last.get('/alerts/events/paged/Full')['escalation'][0]['step'] == 2)
         last.post('/alerts/escalate', {'alerts': [{'topic': 'paged', 'id': 'Full'}]})
         wait_for('the third step', people['eva'].all)
-        self.assertEqual(last.request('POST', '/api/v2/alerts', [alert | {'endsAt': '2020-01-01T00:00:00Z'}])[0], 200)
+        self.assertEqual(last.request('POST', '/api/v2/alerts', [alert | {'endsAt': time.strftime('%FT%TZ', time.gmtime())}])[0], 200)
         wait_for('the end', lambda: all(sink.all()[-1].event['level'] == 'OK' for sink in people.values()))
         self.assertEqual([[d.event['level'] for d in sink.all()] for sink in people.values()], [['CRITICAL', 'OK']] * 3)
 
