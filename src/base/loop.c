@@ -18,7 +18,8 @@ struct kap_loop {
     kap_mutex lock;
     pthread_cond_t finished;
     struct call *first, **last;
-    bool stopped; /* guarded by the lock, as the next one */
+    bool stopped; /* guarded by the lock, as the next two */
+    bool ended;   /* kap_loop_run() has returned */
     bool awake;   /* it will check the calls again before it sleeps, so it need not be woken */
 };
 
@@ -97,6 +98,11 @@ void kap_loop_run(struct kap_loop *l)
 {
     kap_set_on_loop(true);
     uv_run(&l->uv, UV_RUN_DEFAULT);
+    /* The loop's thread next waits for other threads to end, so none of them may wait for the loop any longer. */
+    kap_lock(&l->lock);
+    l->ended = true;
+    kap_unlock(&l->lock);
+    on_wake(&l->wake);
     kap_set_on_loop(false);
 }
 
@@ -130,7 +136,7 @@ static bool enqueue(struct kap_loop *l, kap_loop_fn fn, void *arg, bool *done, b
     struct call *c = KAP_NEW(struct call);
     *c = (struct call){ .fn = fn, .arg = arg, .done = done, .ran = ran };
     kap_lock(&l->lock);
-    const bool open = !l->stopped;
+    const bool open = !l->stopped && !(l->ended && done);
     if (open) {
         *l->last = c;
         l->last = &c->next;

@@ -16,7 +16,7 @@ typedef void (*kap_loop_fn)(void *arg);
 struct kap_loop *kap_loop_new(void);
 void kap_loop_free(struct kap_loop *l); /* NULL is fine; every handle must have been closed */
 uv_loop_t *kap_loop_uv(struct kap_loop *l);
-void kap_loop_run(struct kap_loop *l);   /* until kap_loop_stop() */
+void kap_loop_run(struct kap_loop *l);   /* once, until kap_loop_stop() */
 void kap_loop_stop(struct kap_loop *l);  /* any thread */
 void kap_loop_drain(struct kap_loop *l); /* the loop's thread, after run: until no handle is open any more */
 /* Runs fn(arg) on the loop, soon. */

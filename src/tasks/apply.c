@@ -59,8 +59,10 @@ static void apply(struct kap_tasks *t, enum kap_definition_kind kind, struct kap
     const struct kap_definitions *d = t->opt.definitions;
     struct kap_definition *def = NULL;
     struct kap_error err;
-    if (d->get(d->ctx, kind, id, &json, NULL) == KAP_OK &&
-        kap_definition_decode(id, kap_buf_str(&json), &def, &err) != KAP_OK) {
+    const enum kap_status st = d->get(d->ctx, kind, id, &json, NULL);
+    if (st != KAP_OK && st != KAP_ENOTFOUND)
+        return; /* The server stops. It reads the definition at its next start. */
+    if (st == KAP_OK && kap_definition_decode(id, kap_buf_str(&json), &def, &err) != KAP_OK) {
         kap_log(KAP_LOG_ERROR, "task_store", "cannot use a definition", kap_kv_n("id", id), kap_kv_s("err", err.msg));
         return;
     }

@@ -54,6 +54,21 @@ static void *late_caller(void *arg)
     return NULL;
 }
 
+TEST(the_thread_of_a_stopped_loop_can_join_a_caller)
+{
+    struct counter c = { .loop = kap_loop_new() };
+    kap_loop_stop(c.loop);
+    kap_loop_run(c.loop);
+    pthread_t thread;
+    assert_int_equal(pthread_create(&thread, NULL, late_caller, &c), 0);
+    pthread_join(thread, NULL);
+    assert_true(c.refused);
+    kap_loop_post(c.loop, count_posted, &c);
+    kap_loop_free(c.loop);
+    assert_int_equal(c.called, 0);
+    assert_int_equal(c.posted, 1);
+}
+
 TEST(a_call_after_the_end_is_refused_instead_of_hanging)
 {
     struct counter c = { .loop = kap_loop_new() };
