@@ -87,6 +87,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls_from_other_threads_run_and_are_waited_for),
+        cmocka_unit_test(the_thread_of_a_stopped_loop_can_join_a_caller),
         cmocka_unit_test(a_call_after_the_end_is_refused_instead_of_hanging),
     };
     return RUN_TESTS(tests);
