@@ -59,6 +59,21 @@ class Table(unittest.TestCase):
 
 
 class Commands(Table):
+    def test_escalate_and_end_an_incident(self):
+        self.begin(('serverA',))
+        member, = self.members
+        self.on_call('ann', 'ben')
+        self.rule()
+        for host in 'abc':
+            self.write(host, 99)
+        row = wait_for('one incident', lambda: next((e for e in member.get('/alerts/events?fold=incident')['events'] if e['count'] == 3), None))
+        wait_for('the first step', lambda: self.levels('ann'))
+        incident = {'incident': row['incident']['id'], 'by': 'ann'}
+        self.assertEqual(member.post('/alerts/escalate', incident), {'alerts': 3})
+        wait_for('the second step', lambda: self.levels('ben'))
+        self.assertEqual(member.post('/alerts/end', incident), {'alerts': 3})
+        wait_for('all have ended', lambda: member.get('/alerts/events?state=ended')['total'] == 3)
+
     def test_escalate_hand_over_and_end_on_three_members(self):
         self.begin(('serverA', 'serverB', 'serverC'))
         self.on_call('ann', 'ben', 'eva')

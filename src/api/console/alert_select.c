@@ -172,10 +172,16 @@ enum kap_status alert_select(const struct kap_api *api, const struct kap_alert_q
     return KAP_OK;
 }
 
-void alert_select_done(struct alert_selection *s)
+void alert_unlock_incidents(struct alert_selection *s)
 {
     if (s->has_incidents)
         kap_incidents_unlock(s->api->incidents);
+    s->has_incidents = false;
+}
+
+void alert_select_done(struct alert_selection *s)
+{
+    alert_unlock_incidents(s);
     kap_listing_free(s->listing);
     kap_alert_filter_free(s->filter);
     kap_free(s->items);

@@ -26,6 +26,8 @@ struct alert_selection {
 enum kap_status alert_select(const struct kap_api *api, const struct kap_alert_query *q, struct kap_arena *arena,
                              struct alert_selection *ret, struct kap_error *err);
 void alert_select_done(struct alert_selection *s);
+/* The items stay valid, the incidents of rows do not. */
+void alert_unlock_incidents(struct alert_selection *s);
 
 /* Whether the parameter `fold` is the key of one row. */
 bool alert_is_key(struct kap_str fold);

@@ -111,6 +111,7 @@ static enum kap_status add_row(struct targets *t, struct alert_selection *s, con
         KAP_TRY(alert_incident_only(s, fold, err));
     else
         KAP_TRY(alert_fold_row(fold, s->items, &s->n, s->arena, err));
+    alert_unlock_incidents(s); /* commands take the lock of the alerts, which comes first */
     for (size_t i = 0; i < s->n; i++)
         if (!s->items[i].a->ended_ns)
             add_target(t, s->items[i].a);
