@@ -8,7 +8,7 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /* Bytes of packed script: for the first view, and for the screens that change rules without their editor and plotting library. */
-const LIMITS = { first: 40_000, rules: 30_000 }
+const LIMITS = { first: 21_990, rules: 30_000 }
 const here = dirname(fileURLToPath(import.meta.url))
 const file = (name) => join(here, name)
 const digest = (data, form) => createHash('sha256').update(data).digest(form)

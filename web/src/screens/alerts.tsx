@@ -1,6 +1,5 @@
 /* What is wrong now, since when, who has taken it, who was notified? */
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { Disagreement } from '../disagree'
 import { clock, count, LEVELS, now, number, since, span } from '../format'
 import { useKeys } from '../keys'
 import { more } from '../lazy'
@@ -135,7 +134,7 @@ export function Alerts({ wide }: { wide: boolean }) {
   const urgent = rows.filter((e) => e.state === 'free' && e.level !== 'INFO').length
   useTitle((away.use() ? 'No answer: ' : urgent ? `(${urgent}) ` : '') + (path.slice(2).join('/') || 'Alerts'))
 
-  const { Incident, NextStep } = more.use() ?? {}
+  const { Disagreement, Incident, NextStep } = more.use() ?? {}
   const incident = selected ? isMany(selected) && keyOf(selected) : fold
   const detail = incident ? (
     Incident && <Incident key={incident} id={incident} row={selected} />
@@ -151,7 +150,7 @@ export function Alerts({ wide }: { wide: boolean }) {
       <section class={`pane${answer.old || answer.error ? ' old' : ''}`} aria-label="Alerts">
         <State of={answer} />
         {!wide && <Failing />}
-        {views && <Disagreement views={views} />}
+        {views && Disagreement && <Disagreement views={views} />}
         <div class="verdict">
           {views ? (
             <h2 class="big">{head}</h2>
