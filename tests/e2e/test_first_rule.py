@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Member, Sink, wait_for  # noqa: E402
 from telegraf import Host  # noqa: E402
 from test_console import CUT, TASK, chromium  # noqa: E402
 
@@ -40,8 +40,10 @@ stream
 class Page(unittest.TestCase):
     """Each test has an empty server."""
 
+    tests_per_part = 6  # each part starts a Chromium
+
     def setUp(self):
-        cluster = Cluster(BUILD, ('serverA',), '[backtest]\n  low-priority = false\n')
+        cluster = Cluster(BUILD, ('serverA',), '[backtest]\n  low-priority = false\n[stats]\n  stats-interval = "1s"\n')
         self.addCleanup(cluster.__exit__, None, None, None)
         self.member, self.sink = cluster.start().members[0], Sink()
         self.addCleanup(self.sink.close)
@@ -115,7 +117,8 @@ class Page(unittest.TestCase):
 
 class FirstRule(Page):
     def test_from_an_empty_server_to_an_alert_at_a_webhook(self):
-        self.open('/', 'No data have arrived', 'outputs.influxdb')
+        wait_for('the statistics of the server, which are not the data of a user', lambda: self.member.get('/data')['measurements'])
+        self.open('/', 'No data have arrived', 'outputs.influxdb', 'Watched\nnothing')
         self.shown('empty')
         self.write_past()
         self.b.sees('Data arrive')
@@ -140,6 +143,18 @@ class FirstRule(Page):
         self.collect(time.time() + 1)
         wait_for('the end of the alert', lambda: self.sink.all()[-1].event['level'] == 'OK')
         self.assertEqual([(d.event['id'], d.event['level']) for d in self.sink.all()[1:]], [('cpu_limit:web-2', 'CRITICAL'), ('cpu_limit:web-2', 'OK')])
+
+    def test_a_member_without_data_leads_to_one_that_has_them(self):
+        other = Member(BUILD, self.member.folder.parent, 'serverB')
+        self.addCleanup(other.stop)
+        self.write_past()
+        self.member.client('kapacitor-ctl', 'member', 'add', other.start().rpc_address)
+        wait_for('it knows of the data', lambda: any('last-point' in m.get('figures', {}) for m in other.get('/cluster/figures')['members']))
+        for path in '/', '/new?form=limit':
+            self.b.open(other.url + path)
+            self.b.sees('No data have arrived at this member, but at serverA')
+        self.b.until('location.hash', 10)
+        self.assertEqual(self.b.eval('document.querySelector(".say a").href'), f'http://servera:{self.member.http}/new?form=limit')
 
     def test_filters_and_the_curve(self):
         self.write_past()

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { list } from '../members'
 import { Button, Mark } from '../parts'
-import { HowToWrite } from '../screens/next_step'
+import { NoData } from '../screens/next_step'
 import { useAnswer } from '../server'
 import type { Responses, Schemas } from '../types'
 import { type Filter, readFilters, writeFilters, wrongWithValue } from './filter'
@@ -111,9 +111,7 @@ function Doubts({ form, entries, all, m, set }: Props & { all: Measurement[]; m:
           {all.length ? (
             `No point of ${entries.measurement} has arrived in ${entries.database}. The rule cannot alert until one does.`
           ) : (
-            <>
-              No data have arrived. <HowToWrite />
-            </>
+            <NoData />
           )}
         </div>
       </Warning>

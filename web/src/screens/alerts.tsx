@@ -308,9 +308,7 @@ function Proof({ filter }: { filter: string }) {
       <dt>Last point</dt>
       <dd>{f['last-point'] ? `${since(f['last-point'])} ago, ${number(Math.round(f['points-per-second'] ?? 0))} a second` : 'none'}</dd>
       <dt>Watched</dt>
-      <dd>
-        {number(f.series ?? 0)} series by {count(f['tasks-executing'] ?? 0, 'task')}
-      </dd>
+      <dd>{f['tasks-executing'] ? `${number(f.series ?? 0)} series by ${count(f['tasks-executing'], 'task')}` : 'nothing'}</dd>
       <dt>Notifications</dt>
       <dd>
         {!handlers?.length ? (

@@ -1,32 +1,44 @@
 /* What a new installation lacks on the way to its first notification: data, a rule, a handler. */
-import { ROOT } from '../route'
+import { nameOf } from '../members'
+import { at, ROOT } from '../route'
 import { useAnswer, useMembers } from '../server'
 import type { Responses } from '../types'
 
-export function HowToWrite() {
+const EVERY = 4000
+
+/* A member offers and backtests only the data that it has received. Before the first task, write forwarding sends it none. */
+export function NoData() {
+  const other = useMembers(EVERY)?.find((m) => !m.asked && m.figures?.['last-point'] && m['api-address'])
+  if (other)
+    return (
+      <>
+        No data have arrived at this member, but at {nameOf(other)}.{' '}
+        {/* Without the draft of a rule, which was not fitted to those data. */}
+        <a href={at(other['api-address'] ?? '').replace(/#.*/, '')}>Go on at {nameOf(other)}</a>
+      </>
+    )
   return (
     <>
-      Add this output to Telegraf:
+      No data have arrived. Add this output to Telegraf:
       <pre>{`[[outputs.influxdb]]\n  urls = ["${location.origin}${ROOT}"]\n  database = "telegraf"\n  skip_database_creation = true`}</pre>
     </>
   )
 }
 
 export function NextStep() {
-  const figures = useMembers(10_000)?.find((m) => m.asked)?.figures
-  const written = useAnswer<Responses['listData']>('/data', '', 4000).value?.measurements
+  const figures = useMembers(EVERY)?.find((m) => m.asked)?.figures
   const handlers = useAnswer<Responses['listAllHandlers']>('/alerts/handlers', 'handlers deliveries').value?.handlers
-  if (!figures || !written || !handlers || (figures.tasks && handlers.length)) return null
+  if (!figures || !handlers || (figures.tasks && handlers.length)) return null
   return (
     <div class="part">
       <h2>Next step</h2>
       {figures.tasks ? (
         <p>There is no handler, so an alert would notify nobody.</p>
-      ) : written.length ? (
+      ) : figures['last-point'] ? (
         <p>Data arrive. A rule says when they raise an alert, and who is notified.</p>
       ) : (
         <div>
-          No data have arrived. <HowToWrite />
+          <NoData />
         </div>
       )}
       <div class="acts">
