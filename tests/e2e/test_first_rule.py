@@ -134,6 +134,8 @@ class FirstRule(Page):
         self.assertNotIn('Nobody would be notified', self.b.text())
         self.shown('form')
         self.save('cpu_limit')
+        self.b.sees('Way of the points')
+        self.assertEqual(self.b.eval('[...document.querySelectorAll("h1")].map((h) => h.innerText)'), ['cpu_limit'])
         self.assertLessEqual(self.clicks, 12)
         print(f'{self.clicks} clicks', end=' ', flush=True)
 

@@ -44,6 +44,7 @@ export function OneTask({ id }: { id: string }) {
     if (named) go(withQuery({ why: named, about: '' }), true)
   }, [named])
   const why = about && !event ? undefined : e?.why
+  const isUnknown = !why && !!e && !!(event || about)
   const failing = e?.nodes.find((n) => n.errors.length)
   const rate = useRates(e?.nodes, answer.at)
   const summary = useSummary(id, Math.max(0, ...(e?.nodes.map((n) => n.groups) ?? [])))
@@ -57,7 +58,7 @@ export function OneTask({ id }: { id: string }) {
   return (
     <main class="task">
       <div class="verdict">
-        <h2 class="big">{id}</h2>
+        {why || isUnknown ? <h2 class="big">{id}</h2> : <h1>{id}</h1>}
         <span class="muted grow">{t && (t.error ? <b class="bad">{t.error}</b> : on ? summary : 'is stopped')}</span>
         <Button hint="v" label="Versions" act={() => go(`${path('tasks', id)}/versions`)} />
         {t && mayChange() && <Button hint="e" label="Edit" act={() => go(`${path('tasks', id)}/edit`)} />}
@@ -78,8 +79,7 @@ export function OneTask({ id }: { id: string }) {
           {why ? (
             <Reason why={why} error={why.sentence ? undefined : failing?.errors[0]?.error} />
           ) : (
-            e &&
-            (event || about) && (
+            isUnknown && (
               <div class="pad">
                 <h1>Nothing is known of {event || about}</h1>
                 <p class="muted">
