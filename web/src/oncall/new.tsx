@@ -3,6 +3,7 @@ import { useState } from 'preact/hooks'
 import { Dialog } from '../ask'
 import { now } from '../format'
 import { Labelled } from '../handlers/fields'
+import { list } from '../members'
 import { Button, Refusal, say, useAction } from '../parts'
 import { call } from '../server'
 import type { OnCallAnswer } from '../types'
@@ -19,11 +20,14 @@ export function NewSchedule({ all, close }: { all: OnCallAnswer; close: () => vo
   const save = async () => {
     const { id, people, change, zone } = texts
     if (all.schedules.some((s) => s.id === id)) throw new Error(`There is a schedule ${id} already.`)
+    const names = people.split(',').flatMap((p) => p.trim() || [])
+    const unknown = names.filter((name) => !all.people.some((p) => p.id === name))
+    if (unknown.length) throw new Error(`There is no person ${list(unknown)}. Add the people first.`)
     const from = new Date(zoneOf(zone).wall(now())).toISOString().slice(0, 10)
     await call('POST', '/oncall/schedules', {
       id,
       zone,
-      rotations: [{ people: people.split(',').flatMap((p) => p.trim() || []), change, from }]
+      rotations: [{ people: names, change, from }]
     })
     say(`${id} is saved. Rules can notify it now.`)
     close()
