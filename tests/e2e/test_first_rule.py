@@ -4,6 +4,7 @@
 usage: test_first_rule.py DEBUG_BUILD [RELEASE_BUILD] [unittest arguments]
        SHOTS=FOLDER keeps a picture of each screen there, as on a desktop and on a phone
 """
+import datetime
 import json
 import os
 import pathlib
@@ -18,6 +19,7 @@ from test_console import CUT, TASK, chromium  # noqa: E402
 
 BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()
 SHOTS = os.environ.get('SHOTS')
+ZONE = datetime.timezone(datetime.timedelta(hours=9))  # Asia/Tokyo
 
 TEMPLATE = '''// What is watched
 var measurement string
@@ -59,7 +61,7 @@ class Page(unittest.TestCase):
 
     def write_past(self):
         """Three hours, in which web-1 was at 85 % for 10 minutes, and web-2 at 97 %."""
-        now = time.time() // 60 * 60
+        now = self.past_ends = time.time() // 60 * 60
         for first, last, loads in (180, 120, (30, 40)), (120, 110, (85, 40)), (110, 60, (30, 45)), (60, 50, (35, 97)), (50, 0, (30, 40)):
             for host, load in zip(self.hosts, loads):
                 host.cores = [load - 2.0, load + 2.0]
@@ -158,7 +160,18 @@ class FirstRule(Page):
         self.b.until('location.hash', 10)
         self.assertEqual(self.b.eval('document.querySelector(".say a").href'), f'http://servera:{self.member.http}/new?form=limit')
 
+    def type_range(self, *minutes_ago):
+        """The order of keys in these fields depends on the locale, so their values are set."""
+        for name, minutes in zip(('from', 'to'), minutes_ago):
+            local = datetime.datetime.fromtimestamp(self.past_ends - 60 * minutes, ZONE)
+            self.b.eval(f'''{{ const field = document.querySelector(".range [name={name}]")
+                              field.value = "{local:%Y-%m-%dT%H:%M}"
+                              field.dispatchEvent(new Event("input", {{ bubbles: true }})) }}''')
+        self.click('.range button')
+
     def test_filters_and_the_curve(self):
+        self.b.devtools('Emulation.setTimezoneOverride', {'timezoneId': 'Asia/Tokyo'})
+        self.addCleanup(self.b.devtools, 'Emulation.setTimezoneOverride', {'timezoneId': ''})
         self.write_past()
         self.open('/new?form=limit', '2 alerts', 'usage_user 30 to 97')
         self.click('[aria-label="Remove filter 1"]')
@@ -174,6 +187,15 @@ class FirstRule(Page):
         self.shown('backtest-alert')
         self.click('Backtest only this time')
         self.b.sees('1 alert in 70 min from')
+        self.click('Other range')
+        self.type_range(90, 150)
+        self.b.sees('The range must begin in the past, and before its end', '1 alert in 70 min from')
+        self.type_range(150, 90)
+        self.b.sees('1 alert in 60 min from', 'usage_user 30 to 85', 'cpu_limit:web-1')
+        self.assertEqual(self.b.eval('document.activeElement.innerText'), 'Backtest')
+        self.assertNotIn('The range must begin', self.b.text())
+        self.type_range(180, -600)
+        self.b.sees('2 alerts in 3 h from')
         self.click('24 hours')
         self.b.sees('2 alerts in 24 hours')
 

@@ -1,5 +1,5 @@
 /* The time that a backtest covers. */
-import { useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { clock, now, span } from '../format'
 import { Button } from '../parts'
 
@@ -23,6 +23,13 @@ const localText = (time: number): string => new Date(time - new Date(time).getTi
 export function RangeButtons({ range, set }: { range: Range; set: (range: Range) => void }) {
   const [isOpen, open] = useState(false)
   const [from, to] = timesOf(range).map(localText)
+  const [isWrong, setWrong] = useState(false)
+  const form = useRef<HTMLFormElement>(null)
+  // The fields follow a range that was chosen in another way, and keep the focus.
+  useLayoutEffect(() => {
+    form.current?.reset()
+    setWrong(false)
+  }, [`${range}`, isOpen])
   return (
     <>
       <div class="acts" role="group" aria-label="Range">
@@ -33,12 +40,15 @@ export function RangeButtons({ range, set }: { range: Range; set: (range: Range)
       </div>
       {isOpen && (
         <form
-          key={`${range}`}
+          ref={form}
           class="acts range"
           onSubmit={(e) => {
             e.preventDefault()
             const typed = new FormData(e.currentTarget)
-            set([Date.parse(`${typed.get('from')}`), Date.parse(`${typed.get('to')}`)])
+            const begin = Date.parse(`${typed.get('from')}`)
+            const end = Math.min(Date.parse(`${typed.get('to')}`), now()) // a deadman would alert for the future
+            setWrong(!(begin < end))
+            if (begin < end) set([begin, end])
           }}
         >
           <label>
@@ -50,6 +60,11 @@ export function RangeButtons({ range, set }: { range: Range; set: (range: Range)
           <button class="b" type="submit">
             Backtest
           </button>
+          {isWrong && (
+            <b class="bad" role="alert">
+              The range must begin in the past, and before its end.
+            </b>
+          )}
         </form>
       )}
     </>
