@@ -215,6 +215,11 @@ class FirstRule(Page):
         self.b.sees('The script of disk_limit', ".groupBy('host', 'path')")
         self.assertIn('the topic ops has no handler', self.b.eval('document.querySelector("[aria-label=Review]").innerText'))
 
+    def test_forms_without_a_limit_or_without_enough_data(self):
+        self.write_past()
+        self.open('/new?form=change', '0 alerts in')
+        self.assertEqual(self.b.eval('[...document.querySelectorAll(".values label")].map((l) => l.innerText)'), ['Warning after a change for'])
+
     def test_each_var_of_a_template_has_a_field(self):
         self.write_past()
         self.member.post('/templates', {'id': 'generic', 'type': 'stream', 'script': TEMPLATE})

@@ -5,6 +5,7 @@ import { type Check, useCheck } from './check'
 import type { Limits } from './curve'
 import type { Choice } from './effect'
 import { ValueField } from './field'
+import { read } from './forms'
 import { around, asVar, change, keyOf, labelOf, type Rule, type Value, type Version, valueInLine, valuesOf } from './rule'
 
 interface Known {
@@ -27,8 +28,9 @@ export function useValues(rule: Rule | undefined, base: Version | undefined, che
   const { places, fresh, setKnown } = usePlaces(rule, checked)
   const saved = valuesOf(useCheck(base)?.values ?? [], base?.vars ?? {})
   const first = useRef<Record<string, string>>({}) // without a saved value it is the middle of those around it
-  const values = valuesOf(places, rule?.vars ?? {})
   const fixed = !!base?.['template-id'] // the script is that of a template: only its vars can be changed
+  const isForm = !fixed && !!rule && !!read(rule.script) // another number in a condition would end that
+  const values = valuesOf(places, rule?.vars ?? {}).filter((v) => v.name || !isForm)
   const chosen = values.find((v) => keyOf(v) === active) ?? values.find((v) => v.type !== 'duration') ?? values[0]
   if (chosen) first.current[keyOf(chosen)] ??= chosen.text
 
