@@ -219,11 +219,13 @@ class FirstRule(Page):
         self.write_past()
         self.open('/new?form=change', '0 alerts in')
         self.assertEqual(self.b.eval('[...document.querySelectorAll(".values label")].map((l) => l.innerText)'), ['Warning after a change for'])
+        self.assertNotIn('No value reached', self.b.text())
+        self.open('/new?form=week_ago', '0 alerts in', 'No value reached the alert in this range')
 
     def test_each_var_of_a_template_has_a_field(self):
         self.write_past()
         self.member.post('/templates', {'id': 'generic', 'type': 'stream', 'script': TEMPLATE})
-        self.open('/new?template=generic', 'A value is missing for crit, floor and measurement', 'What is watched')
+        self.open('/new?template=generic', 'A value is missing for crit, floor and measurement', 'What is watched', 'It waits for the missing values')
         self.shown('template')
         for name, text in ('measurement', 'disk'), ('crit', '"used_percent" > 30'), ('floor', '5'), ('groups', 'host, path'):
             self.fill(f'var-{name}', text)

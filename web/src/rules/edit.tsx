@@ -44,6 +44,7 @@ export function Edit(source: Source) {
 
   const current = checked?.script === rule?.script ? checked : undefined
   const mistake = current?.errors[0]
+  const lacksVars = values.fixed && !!mistake?.message.startsWith('missing value for var')
   const needsDatabase = !id && current?.dbrps?.length === 0
   const database = typedDatabase ?? base?.dbrps.map(({ db, rp }) => `${db}.${rp}`)[0] ?? ''
   const dbrps = needsDatabase ? { dbrps: [databaseOf(database)] } : {}
@@ -109,7 +110,7 @@ export function Edit(source: Source) {
             {form && <FormEntries {...form} />}
             <VarFields template={base['template-id']} rule={rule} values={values.values} put={put} />
             <Notify checked={checked} {...(form ? { form } : {})} />
-            {mistake && !(values.fixed && mistake.message.startsWith('missing value for var')) && (
+            {mistake && !lacksVars && (
               <p class="say bad-w" role="alert">
                 {mistake.line ? `Line ${mistake.line}: ` : ''}
                 {textOf(mistake)}
@@ -146,6 +147,8 @@ export function Edit(source: Source) {
               }}
               limits={values.limits}
               stale={mistake && `the error in ${mistake.line ? `line ${mistake.line}` : 'the script'}`}
+              lacksVars={lacksVars}
+              hasLimit={!!form}
               value={values.choice}
             />
           )}

@@ -241,6 +241,8 @@ export function Effect({
   range,
   setRange,
   stale,
+  lacksVars,
+  hasLimit,
   value,
   limits
 }: {
@@ -248,6 +250,8 @@ export function Effect({
   range: Range
   setRange: (range: Range) => void
   stale?: string | undefined // why the result is not that of the present script
+  lacksVars?: boolean
+  hasLimit?: boolean // its result has a curve, unless no value reaches the alert
   value?: Choice | undefined
   limits?: Limits
 }) {
@@ -281,8 +285,9 @@ export function Effect({
             {below(r)} {lateStart(r) && `There are values only since ${clock(lateStart(r))}.`}
           </p>
         ) : (
-          stale && <p class="muted">It waits for the correction of {stale}.</p>
+          stale && <p class="muted">It waits for {lacksVars ? 'the missing values' : `the correction of ${stale}`}.</p>
         )}
+        {r && hasLimit && !r.curve && <p>No value reached the alert in this range, so the limit is not tested.</p>}
         <RangeButtons range={range} set={setRange} />
         {of.busy && <progress aria-label="Progress" {...(of.done ? { value: of.done } : {})} />}
       </div>
