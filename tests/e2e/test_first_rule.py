@@ -21,6 +21,10 @@ BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()
 SHOTS = os.environ.get('SHOTS')
 ZONE = datetime.timezone(datetime.timedelta(hours=9))  # Asia/Tokyo
 
+# The times below the alerts of a backtest that run into the next one.
+OVERLAPS = '''[...document.querySelectorAll(".times time:has(+ time)")]
+    .filter((t) => t.getBoundingClientRect().right > t.nextElementSibling.getBoundingClientRect().left).map((t) => t.innerText)'''
+
 TEMPLATE = '''// What is watched
 var measurement string
 var crit lambda
@@ -102,6 +106,7 @@ class Page(unittest.TestCase):
             self.b.until(f'!!document.querySelector(".tabs") === {json.dumps(device == "phone")} && !document.querySelector("[aria-busy=true]")', 20)
             self.assertEqual(self.b.axe(), [], name)
             self.assertEqual(self.b.eval(CUT), [], f'{name} is cut on a {device}')
+            self.assertEqual(self.b.eval(OVERLAPS), [], f'{name} on a {device}')
             if SHOTS:
                 pathlib.Path(SHOTS).mkdir(parents=True, exist_ok=True)
                 self.b.shot(f'{SHOTS}/{name}-{device}.png')

@@ -87,6 +87,7 @@ function Values({ of, texts, saved, label, take }: Choice & { of: Result; texts:
 
 const WIDE = 1000
 const ROWS = 6
+const TICKS = 3 // at most
 
 interface Row {
   id: string
@@ -122,7 +123,8 @@ function Alerts({ of, open }: { of: Result; open: (a?: TriedAlert) => void }) {
         height="8"
       />
     ))
-  const ticks = timeTicks(new Date(from), new Date(to), 5).filter((t) => x(+t) > 0.04 * WIDE && x(+t) < 0.96 * WIDE)
+  const inside = timeTicks(new Date(from), new Date(to), TICKS).filter((t) => x(+t) > 0.1 * WIDE && x(+t) < 0.9 * WIDE)
+  const ticks = inside.filter((_, i) => i % Math.ceil(inside.length / TICKS) === 0)
   const lost = of.lost ?? 0
   if (!all.length) return null
   return (
