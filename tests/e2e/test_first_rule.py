@@ -329,13 +329,16 @@ class Receivers(Page):
         self.collect()
         wait_for('the person on call', lambda: [d.event['id'] for d in self.sink.all()] == ['test', 'cpu_limit:web-1'])
 
-    def test_an_alert_is_escalated_and_handed_over(self):
+    def define_escalation(self):
         for person in 'ann', 'ben', 'eva':
             self.member.post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]})
         steps = [{'notify': ['ann']}, {'notify': ['ben'], 'after': '30m'}, {'notify': ['eva'], 'after': '1h'}]
         self.member.post('/oncall/schedules', {'id': 'ops', 'rotations': [{'people': ['ann']}], 'steps': steps})
         self.member.post('/alerts/topics/disk/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'ops'}})
         self.member.post('/tasks', {'id': 'disks', 'type': 'stream', 'script': TASK, 'status': 'enabled'})
+
+    def test_an_alert_is_escalated_and_handed_over(self):
+        self.define_escalation()
         self.member.write(f'disk,host=db-1 used=99 {time.time_ns()}', db='telegraf')
         wait_for('the first step', self.sink.all)
         self.open('/alerts/disk/db-1', 'Who is next?', 'ben in 30 min', 'eva in 60 min')
@@ -347,6 +350,30 @@ class Receivers(Page):
         self.choose('to', 'eva')
         self.click('Hand over to')
         self.b.sees('db-1 is handed over to eva', 'acknowledged by eva')
+
+    def test_an_incident_is_escalated_and_handed_over(self):
+        self.define_escalation()
+        hosts = [f'warehouse-database-replica-{i}' for i in range(3)]
+        self.member.write(''.join(f'disk,host={host},dc=north used=99 {time.time_ns()}\n' for host in hosts), db='telegraf')
+
+        def all_alerts(holds):
+            alerts = [self.member.get(f'/alerts/events/disk/{host}') for host in hosts]
+            return all(holds(a, {t['handler'] for t in a.get('told', []) if t['result'] == 'sent'}) for a in alerts)
+        wait_for('the first step', lambda: all_alerts(lambda _, told: told == {'ann/post'}))
+        self.open('/', '3 of 3 alerts are open', 'step 2 of ops', 'step 3 of ops')
+        self.click('.row .both')
+        self.b.until('document.querySelectorAll("article .id").length === 3', 10)
+        self.b.eval('localStorage.setItem("name", "ann")')
+        self.assertEqual(self.b.eval('[...document.querySelectorAll("article .id")].map((id) => id.scrollWidth > id.clientWidth)'), [False] * 3)
+        self.shown('incident')
+        self.click('Escalate now')
+        self.b.sees('is escalated')
+        self.b.until('/^\\S+\\seva in .*step 3 of ops$/s.test(document.querySelector(".escalation .log").innerText)', 10)
+        wait_for('the second step', lambda: all_alerts(lambda _, told: told == {'ann/post', 'ben/post'}))
+        self.choose('to', 'eva')
+        self.click('Hand over to')
+        self.b.sees('is handed over to eva', 'acknowledged by eva', 'The escalation of ops is paused')
+        wait_for('eva has all', lambda: all_alerts(lambda a, told: 'eva/post' in told and a['by']['name'] == 'eva'))
 
 
 if __name__ == '__main__':
