@@ -346,7 +346,7 @@ class Receivers(Page):
         self.shown('escalation')
         self.click('Escalate now')
         self.b.sees('db-1 is escalated', 'ben/post accepted it at')
-        self.assertNotIn('ben in ', self.b.text())
+        self.b.until('!document.body.innerText.includes("ben in ")', 10)  # the steps and the history are two responses
         self.choose('to', 'eva')
         self.click('Hand over to')
         self.b.sees('db-1 is handed over to eva', 'acknowledged by eva')
