@@ -47,37 +47,46 @@ def lines(first, last):
 
 class Flow:
     """Feeds a second of data at a time to every member that answers, until stopped; returns where it has come to. Data
-    reaches one that is late 0.2 s after the others."""
-    EVERY, LATE = 0.04, 5
+    reaches one that is late 0.2 s after the others. That member has a thread of its own, so that a member which is slow to
+    respond does not add to its delay: a state transfer allows for 0.4 s."""
+    EVERY, LATE = 0.04, 0.2
 
     def __init__(self, members, at, late=None):
-        self.members, self.at, self.late = members, at, late
-        self.stopping = threading.Event()
+        self.members, self.at, self.late = [m for m in members if m is not late], at, late
+        self.stopping, self.times = threading.Event(), {}
         self.thread = threading.Thread(target=self.run, daemon=True)
+        self.behind = threading.Thread(target=self.run_late, args=(at,), daemon=True)
         self.thread.start()
+        self.behind.start()
 
     @staticmethod
-    def feed(member, second):
+    def feed(member, first, last):
         try:
-            member.write(lines(second, second + 1), precision='s')
+            member.write(lines(first, last), precision='s')
         except (OSError, Failed):
             pass
 
     def run(self):
-        first = self.at
         while not self.stopping.wait(self.EVERY):
+            self.times[self.at] = time.monotonic()
             for member in self.members:
-                second = self.at - (self.LATE if member is self.late else 0)
-                if second >= first:
-                    self.feed(member, second)
+                self.feed(member, self.at, self.at + 1)
             self.at += 1
-        if self.late:
-            for second in range(max(first, self.at - self.LATE), self.at):
-                self.feed(self.late, second)
+
+    def run_late(self, first):
+        while self.late and (self.thread.is_alive() or first < self.at):
+            time.sleep(self.EVERY / 4)
+            last = first
+            while last in self.times and self.times[last] + self.LATE <= time.monotonic():
+                last += 1
+            if last > first:
+                self.feed(self.late, first, last)
+            first = last
 
     def stop(self):
         self.stopping.set()
         self.thread.join()
+        self.behind.join()
         return self.at
 
 
