@@ -85,7 +85,6 @@ static const char *const order[] = {
     "runtime/run:outside",
     "engine/worker",
     "incidents",
-    "history/console_share",
     "influxdb",
     "influxdb/standby",
     "membership/cluster",

@@ -70,8 +70,6 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->is_setting_up = kap_cluster_standing(d->cluster, NULL) != KAP_CLUSTER_WORKS;
     d->peers = kap_peers_new(d->loop, d->cluster);
     kap_crashes_connect(d->crashes, d->loop, d->peers, kap_daemon_quarantine_changed, d);
-    d->share = kap_console_share_new(d->loop, d->peers);
-    kap_console_set_share(d->console, d->share);
     kap_catalog_definitions_connect(d->definitions, d->cluster);
     return KAP_OK;
 }
@@ -266,8 +264,7 @@ static struct kap_records *open_records(struct kap_daemon *d)
     struct kap_records_options options = { d->identity.server_id, &kap_clock_system, &d->api_peers };
     struct kap_journal *audit = kap_audit_journal(d->audit);
     options.sets[KAP_RECORDS_AUDIT] = (struct kap_record_set){ .own = audit, .copies = audit };
-    kap_console_records(d->console, options.sets);
-    return kap_records_new(&options);
+    return kap_console_open_records(d->console, options);
 }
 
 static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
@@ -504,10 +501,7 @@ static void close_all(struct kap_daemon *d)
     kap_once_service_free(d->once);
     for (size_t i = 0; i < d->nsignals; i++)
         uv_close((uv_handle_t *)&d->signals[i], NULL);
-    if (d->console)
-        kap_console_set_share(d->console, NULL);
     kap_daemon_stop_step(d, "alert handlers");
-    kap_console_share_close(d->share);
     kap_crashes_close(d->crashes);
     kap_alerts_close(d->alerts);
     kap_daemon_stop_step(d, "connections and name lookups");
@@ -525,7 +519,6 @@ static void close_all(struct kap_daemon *d)
     kap_trimmer_free(d->trimmer);
     kap_records_free(d->records);
     kap_console_free(d->console);
-    kap_console_share_free(d->share);
     kap_curve_free(d->curve);
     kap_disk_free(d->disk);
     kap_overrides_free(d->overrides);

@@ -10,7 +10,6 @@
 #include "cluster/alerts/alerts.h"
 #include "cluster/membership/cluster.h"
 #include "cluster/history/console.h"
-#include "cluster/history/console_share.h"
 #include "cluster/history/curve.h"
 #include "server/crash/crashes.h"
 #include "server/crash/watchdog.h"
@@ -69,7 +68,6 @@ struct kap_daemon {
     struct kap_crashes *crashes;
     struct kap_takeover *takeover;
     struct kap_console *console;
-    struct kap_console_share *share;
     struct kap_curve *curve;
     struct kap_alerts *alerts;
     struct kap_disk *disk;

@@ -45,7 +45,6 @@ static void members_changed(void *ctx, const struct kap_member_life *members, si
     kap_proxy_members_changed(d->proxy);
     kap_records_wake(d->records);
     kap_changes_add(kap_console_changes(d->console), KAP_CHANGE_MEMBERS, KAP_STR(""));
-    kap_console_share_members(d->share);
 }
 
 void kap_daemon_quarantine_changed(void *ctx)

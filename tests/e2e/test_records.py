@@ -8,6 +8,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -91,6 +92,34 @@ class EveryMember(WithMembers):
         a.stop()
         self.check(b, 'first-host', 'second-host')
         self.assertIn(f'the latest records of member {a.folder.joinpath("data/server.id").read_text().strip()} may be missing', b.client('kapacitor', 'audit')[1])
+
+
+class Incidents(WithMembers):
+    def test_a_member_without_the_task_and_a_new_one_have_the_same_incidents(self):
+        a, b, c = members = self.members('serverA', 'serverB', 'serverC')
+        for member in members:
+            member.config.write_text(member.config.read_text().replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
+        self.cluster.start()
+        a.client('kapacitor-ctl', 'member', 'add', b.rpc_address)
+        self.define(a)
+        runs = wait_for('the task runs', lambda: [m for m in (a, b) if 'task' in m.running()])[0]
+
+        def write(ams):
+            now = time.time_ns()
+            runs.write(''.join(f'm,host={site}{i},site={site} v={v} {now}\n' for site, v in (('ams', ams), ('fra', 0)) for i in range(5)))
+
+        def incidents(member):
+            return [(i['name'], i['alerts'], i['open']) for i in member.get('/alerts/incidents?last=1h')['incidents']]
+        write(2)
+        for member in (a, b):
+            wait_for('one incident', lambda m=member: incidents(m) == [('task: 5 of 5 hosts in ams', 5, 5)])
+        write(0)
+        wait_for('its end', lambda: incidents(a) == [('task: 5 of 5 hosts in ams', 5, 0)])
+        a.client('kapacitor-ctl', 'member', 'add', c.rpc_address)
+        wait_for('the new member has it', lambda: incidents(c) == incidents(a))
+        for member in members:
+            member.stop()
+        self.assertEqual(incidents(c.start()), [('task: 5 of 5 hosts in ams', 5, 0)])
 
 
 class OneServer(WithMembers):

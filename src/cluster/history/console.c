@@ -2,7 +2,6 @@
 
 #include "cluster/history/console_past.h"
 #include "cluster/history/console_sent.h"
-#include "cluster/history/console_share.h"
 #include "cluster/history/history.h"
 #include "cluster/history/locator.h"
 
@@ -43,17 +42,17 @@ struct handler_stats { /* statistics of a handler on this member */
 
 struct kap_console {
     const struct kap_clock *clock;
-    struct kap_journal *journal;                                  /* NULL: no history */
-    struct kap_journal *texts, *copied_deliveries, *copied_texts; /* each may be NULL */
-    bool journal_fails;                                           /* its last flush failed, which was logged */
-    struct kap_history *history;                                  /* in the journal; NULL: no history */
-    struct kap_console_sent *sent;                                /* NULL: texts are not stored */
+    struct kap_journal *journal;                                                  /* NULL: no history */
+    struct kap_journal *texts, *copied_deliveries, *copied_texts, *copied_places; /* each may be NULL */
+    bool journal_fails;            /* its last flush failed, which was logged */
+    struct kap_history *history;   /* in the journal; NULL: no history */
+    struct kap_console_sent *sent; /* NULL: texts are not stored */
     struct kap_console_past *past;
     struct kap_changes *changes;
     struct kap_incidents *incidents;
     kap_mutex locator_lock;
     struct kap_locator *locator; /* NULL: the places of alerts are not looked for */
-    _Atomic(struct kap_console_share *) share;
+    _Atomic(struct kap_records *) records;
     struct notes notes;
     kap_mutex lock; /* for the scratch buffer and the handlers */
     struct kap_buf scratch;
@@ -176,23 +175,40 @@ static bool recall_problem(void *ctx, int64_t at_ns, struct kap_str record)
 static void recall_problems(struct kap_console *c)
 {
     struct recalling r = { .incidents = c->incidents };
+    struct kap_journal *const journals[] = { c->journal, c->copied_places };
     if (c->journal)
-        kap_journal_read_newest(&c->journal, 1, kap_clock_wall(c->clock) - PROBLEMS_NS, recall_problem, &r);
+        kap_journal_read_newest(journals, c->copied_places ? 2 : 1, kap_clock_wall(c->clock) - PROBLEMS_NS,
+                                recall_problem, &r);
+}
+
+/* A record of another member: a change that this one has missed, or the place of a problem whose task runs there. */
+static void note_copy(void *ctx, int64_t at_ns, struct kap_str record)
+{
+    const struct kap_console *c = ctx;
+    if (at_ns >= kap_clock_wall(c->clock) - PROBLEMS_NS)
+        (void)recall_problem(&(struct recalling){ .incidents = c->incidents }, at_ns, record);
+}
+
+static bool share_place(void *ctx, struct kap_str record, struct kap_buf *out)
+{
+    struct kap_snap in;
+    if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) != KAP_OK || kap_snap_get_byte(&in) != PROBLEM)
+        return false;
+    kap_buf_add(out, record);
+    return true;
 }
 
 /* Called on the locator's thread. */
 static void keep_place(void *ctx, struct kap_str packed)
 {
     struct kap_console *c = ctx;
-    struct kap_console_share *share = atomic_load(&c->share);
     KAP_AUTO_BUF struct kap_buf record = { 0 };
     struct kap_snap w = kap_snap_writer(&record, RECORD_VERSION);
     kap_snap_byte(&w, PROBLEM);
     kap_buf_add(&record, packed);
     if (c->journal)
         kap_journal_add(c->journal, kap_clock_wall(c->clock), kap_buf_str(&record));
-    if (share)
-        kap_console_share_problem(share, packed);
+    kap_records_wake(atomic_load(&c->records)); /* the leader names the place in its message after a second */
 }
 
 void kap_console_locate(struct kap_console *c, struct kap_engine *engine)
@@ -594,6 +610,7 @@ struct kap_console *kap_console_new(const struct kap_config *config, const struc
         c->texts = open_journal(c, alert, data_dir, "history/sent", 4);
         c->copied_deliveries = open_journal(c, alert, data_dir, "history/copies", 2);
         c->copied_texts = open_journal(c, alert, data_dir, "history/sent-copies", 8);
+        c->copied_places = open_journal(c, alert, data_dir, "history/places", 8);
     }
     if (c->texts)
         c->sent = kap_console_sent_new(c->texts, c->copied_texts);
@@ -637,26 +654,34 @@ void kap_console_free(struct kap_console *c)
     kap_journal_close(c->texts);
     kap_journal_close(c->copied_deliveries);
     kap_journal_close(c->copied_texts);
+    kap_journal_close(c->copied_places);
     kap_buf_done(&c->scratch);
     kap_mutex_destroy(&c->lock);
     kap_free(c);
 }
 
-void kap_console_set_share(struct kap_console *c, struct kap_console_share *share)
-{
-    if (share)
-        kap_console_share_incidents(share, c->incidents);
-    atomic_store(&c->share, share);
-}
-
-void kap_console_records(struct kap_console *c, struct kap_record_set sets[KAP_RECORD_KINDS])
+static void add_record_sets(struct kap_console *c, struct kap_record_set sets[KAP_RECORD_KINDS])
 {
     if (!c->history)
         return;
     sets[KAP_RECORDS_CHANGES] = kap_history_changes(c->history);
+    sets[KAP_RECORDS_CHANGES].stored = note_copy;
+    sets[KAP_RECORDS_CHANGES].stored_ctx = c;
+    if (c->copied_places)
+        sets[KAP_RECORDS_PLACES] = (struct kap_record_set){
+            .own = c->journal, .copies = c->copied_places, .share = share_place, .stored = note_copy, .stored_ctx = c
+        };
     sets[KAP_RECORDS_DELIVERIES] = kap_history_deliveries(c->history);
     if (c->texts && c->copied_texts)
         sets[KAP_RECORDS_TEXTS] = (struct kap_record_set){ .own = c->texts, .copies = c->copied_texts };
+}
+
+struct kap_records *kap_console_open_records(struct kap_console *c, struct kap_records_options options)
+{
+    add_record_sets(c, options.sets);
+    struct kap_records *records = kap_records_new(&options);
+    atomic_store(&c->records, records);
+    return records;
 }
 
 struct kap_changes *kap_console_changes(struct kap_console *c)

@@ -32,16 +32,13 @@ void kap_console_forget(struct kap_console *c, struct kap_str topic, struct kap_
 /* A definition was changed, on this or another member. */
 void kap_console_defined(struct kap_console *c, bool is_silence, bool is_handler, struct kap_str id);
 
-/* `share` sends the places of problems to the other members; NULL: they are not sent. */
-struct kap_console_share;
-void kap_console_set_share(struct kap_console *c, struct kap_console_share *share);
-
 /* From now on the places of alerts are looked for in the engine's data; NULL: not any more. */
 void kap_console_locate(struct kap_console *c, struct kap_engine *engine);
 struct kap_incidents *kap_console_incidents(struct kap_console *c);
 
-/* Fills in the kinds of records that the history has. */
-void kap_console_records(struct kap_console *c, struct kap_record_set sets[KAP_RECORD_KINDS]);
+/* kap_records_new() with the kinds of records that the history has added. The caller frees the result after it has
+ * stopped looking for places. */
+struct kap_records *kap_console_open_records(struct kap_console *c, struct kap_records_options options);
 
 struct kap_changes *kap_console_changes(struct kap_console *c);
 struct kap_api_history kap_console_history(struct kap_console *c);

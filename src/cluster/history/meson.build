@@ -2,7 +2,6 @@ sources += files(
     'console.c',
     'console_past.c',
     'console_sent.c',
-    'console_share.c',
     'curve.c',
     'history.c',
     'history_single.c',

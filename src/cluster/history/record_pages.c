@@ -242,8 +242,11 @@ void record_page_store(const struct kap_record_set *s, struct kap_str page, stru
         record_digest(s, times_of(page), NULL, known = &nearby);
     const int64_t horizon_ns = kap_journal_horizon(s->copies);
     for (struct kap_reader r = { .in = page }; next_record(&r, &time_ns, &record);) {
-        if (time_ns >= horizon_ns && filter(s, record, add_key, known, &fresh))
-            (void)kap_journal_add(s->copies, time_ns, kap_buf_str(&fresh));
+        if (time_ns < horizon_ns || !filter(s, record, add_key, known, &fresh))
+            continue;
+        (void)kap_journal_add(s->copies, time_ns, kap_buf_str(&fresh));
+        if (s->stored)
+            s->stored(s->stored_ctx, time_ns, kap_buf_str(&fresh));
     }
     (void)kap_journal_flush(s->copies, NULL); /* what the disk does not take waits in memory */
 }

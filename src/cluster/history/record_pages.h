@@ -22,6 +22,9 @@ struct kap_record_set {
     /* Calls `keep` with the key of each entry of a shared record, and appends a record of those that it accepts. False:
      * it has accepted none. Without it a record has one key, its hash. */
     bool (*filter)(struct kap_str shared, kap_record_key_fn keep, void *keep_ctx, struct kap_buf *out);
+    /* It is called with each record of another member that was stored. */
+    void (*stored)(void *stored_ctx, int64_t time_ns, struct kap_str record);
+    void *stored_ctx;
 };
 
 struct record_keys { /* a set; zero is an empty one */
