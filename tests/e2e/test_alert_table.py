@@ -111,6 +111,14 @@ class Ends(Table):
         wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'])
         self.assertEqual(self.sinks['pager'].all()[1].event['message'], 'a: its group was deleted')
 
+    def test_an_id_is_never_empty(self):
+        self.begin(('serverA',))
+        self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')
+        self.rule()
+        self.members[0].write('m v=99\nm v=0\n')
+        wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'])
+        self.assertEqual([d.event['id'] for d in self.sinks['pager'].all()], ['m:host='] * 2)
+
     def test_a_sender_that_is_behind_does_not_open_a_posted_alert_again(self):
         self.begin(('serverA',))
         self.handler('alertmanager', 'post', 'post', {'url': self.url('post')})

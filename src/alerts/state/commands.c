@@ -168,6 +168,10 @@ static void continue_row(struct kap_topics *ts, struct kap_occurrence *o, const 
             copy_row(ts, o, who->named, who, false, effects);
         return;
     }
+    if (row.id.n == 0) { /* of an earlier release: the group continues under the default ID */
+        kap_sources_end(ts, o, effects, reason_of, &(struct ending){ s->key, s->rule, INT64_MAX, "its ID was empty" });
+        return;
+    }
     if (kap_str_eq(was.run, is.run))
         return;
     const bool is_ours = has_id && kap_topic_is_anonymous(row.topic) && is_renumbered(&was, &is, t);

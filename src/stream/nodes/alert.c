@@ -17,7 +17,7 @@
 static void init(void *config)
 {
     *(struct config *)config = (struct config){
-        .id = KAP_STR("{{ .Name }}:{{ .Group }}"),
+        .id = KAP_STR(KAP_ALERT_DEFAULT_ID),
         .message = KAP_STR("{{ .ID }} is {{ .Level }}"),
         .details = KAP_STR("{{ json . }}"),
         .topic = KAP_STR(""),
@@ -96,7 +96,8 @@ static const struct kap_prop props[] = {
          "The category of the events. Other alert nodes can suppress them with inhibit(). Events without a category "
          "are never inhibited."),
     PROP(STRING, id, "id",
-         "The template of the event ID. Each ID has its own level, so objects that need separate alerts must have "
+         "The template of the event ID; an empty result is replaced by the default. Each ID has its own level, so "
+         "objects that need separate alerts must have "
          "different IDs. The template may use .Name, .TaskName, .Group and .Tags."),
     PROP(STRING, message, "message",
          "The template of the message. In addition to the names of the ID template it may use .ID, .Level, .Fields, "

@@ -17,7 +17,8 @@ struct kap_alert_same { /* number of events with one (event ID, time, level) */
 enum kap_status kap_alert_texts_open(struct kap_alert_texts *t, struct kap_str id, struct kap_str message,
                                      struct kap_str details, struct kap_error *err)
 {
-    KAP_TRY(kap_template_new("id", id, KAP_TEMPLATE_TEXT, &t->id, err));
+    KAP_TRY(kap_template_new("id", id.n ? id : KAP_STR(KAP_ALERT_DEFAULT_ID), KAP_TEMPLATE_TEXT, &t->id, err));
+    KAP_TRY(kap_template_new("id", KAP_STR(KAP_ALERT_DEFAULT_ID), KAP_TEMPLATE_TEXT, &t->default_id, err));
     KAP_TRY(kap_template_new("message", message, KAP_TEMPLATE_TEXT, &t->message, err));
     t->has_link = kap_template_has_link(message) || kap_template_has_link(details);
     t->whole_details = kap_str_is(details, KAP_DETAILS_WHOLE);
@@ -29,6 +30,7 @@ enum kap_status kap_alert_texts_open(struct kap_alert_texts *t, struct kap_str i
 void kap_alert_texts_close(struct kap_alert_texts *t)
 {
     kap_template_free(t->id);
+    kap_template_free(t->default_id);
     kap_template_free(t->message);
     kap_template_free(t->details);
     kap_buf_done(&t->text);
@@ -138,7 +140,8 @@ static bool render(struct kap_node *n, struct kap_alert_texts *t, const struct k
     return true;
 }
 
-/* The ID depends only on the node, the group, the name and the tags, so it is cached. */
+/* The ID depends only on the node, the group, the name and the tags, so it is cached. An empty one is replaced by the default,
+ * because a pager cannot close an incident without a key. */
 bool kap_alert_id(struct kap_node *n, struct kap_alert_texts *t, struct kap_alert_id *known,
                   const struct kap_alert_subject *sub, struct kap_str *ret)
 {
@@ -149,6 +152,8 @@ bool kap_alert_id(struct kap_node *n, struct kap_alert_texts *t, struct kap_aler
         const struct kap_tstruct data = { "kapacitor.idInfo", id_info(n, sub, v), v, NULL };
         struct kap_str id;
         if (!render(n, t, t->id, &data, sub->group, &id))
+            return false;
+        if (id.n == 0 && !render(n, t, t->default_id, &data, sub->group, &id))
             return false;
         kap_alert_id_forget(n, known);
         *known = (struct kap_alert_id){

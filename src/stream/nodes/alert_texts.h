@@ -8,8 +8,10 @@
 #include "stream/runtime/node.h"
 #include "lang/template/template.h"
 
+#define KAP_ALERT_DEFAULT_ID "{{ .Name }}:{{ .Group }}"
+
 struct kap_alert_texts {
-    struct kap_template *id, *message, *details;
+    struct kap_template *id, *default_id, *message, *details;
     bool whole_details;          /* see alerts/state/details.h */
     bool has_link;               /* one of them contains the address of the alert, */
     struct kap_str topic;        /* which is the one in this topic */
