@@ -263,6 +263,45 @@ class Answers(unittest.TestCase):
         self.assertTrue(sent['click'].startswith(self.b.url))
 
 
+class Storm(unittest.TestCase):
+    """Thirty of forty hosts fail at once, and another one follows."""
+
+    def test_one_message_with_a_button_and_one_page(self):
+        phone, pager = Endpoint(), Endpoint()
+        cluster = Cluster(BUILD, ['serverA'], f'[alert]\n  single-messages = 3\n[ntfy]\n  enabled = true\n  url = "{phone.url}"\n'
+                                              f'[pagerduty2]\n  enabled = true\n  url = "{pager.url}"\n  routing-key = "k"\n')
+        for end in phone.server.shutdown, pager.server.shutdown, lambda: cluster.__exit__(None, None, None):
+            self.addCleanup(end)
+        configure(cluster.members)
+        [a] = cluster.start().members
+        a.post('/oncall/people', {'id': 'ann', 'contacts': [{'kind': 'ntfy', 'options': {'topic': 'ann'}}, {'kind': 'pagerduty2'}]})
+        a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}]})
+        a.post('/alerts/topics/disk/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
+        a.post('/tasks', {'id': 'disks', 'type': 'stream', 'script': TASK, 'status': 'enabled'})
+
+        def write(hosts, used):
+            now = time.time_ns()
+            a.write(''.join(f'disk,host=h{i:02} used={used} {now}\n' for i in hosts), db='telegraf')
+
+        def count(state):
+            return a.get(f'/alerts/events?state={state}&limit=1')['total']
+        write(range(40), 1)
+        write(range(30), 99)
+        [sent] = wait_for('the phone rings', lambda: phone.bodies[:1])
+        self.assertEqual((sent['title'], [b['label'] for b in sent['actions']]), ('disks: 30 of 40 hosts', ['Acknowledge']))
+        [page] = wait_for('the page', lambda: pager.bodies[:1])
+        write({0, int(page['dedup_key'][1:])}, 1)  # the alerts that the link and the page name
+        wait_for('they have ended', lambda: count('ended') == len({'h00', page['dedup_key']}))
+        self.assertEqual(a.request('POST', path_of(sent['actions'][0]['url'])), (200, 'Done: acknowledged by ann.\n'))
+        self.assertEqual((count('free'), count('taken') + count('ended')), (0, 30))
+        write([30], 99)
+        wait_for('the host that joins is acknowledged', lambda: count('taken') + count('ended') == 31)
+        self.assertEqual(pager.bodies, [page])
+        write(range(40), 1)
+        wait_for('the page is resolved', lambda: len(pager.bodies) > 1)
+        self.assertEqual([(b['event_action'], b['dedup_key']) for b in pager.bodies], [(what, page['dedup_key']) for what in ('trigger', 'resolve')])
+
+
 class Login(unittest.TestCase):
     def test_answers_need_no_login(self):
         phone = Endpoint()

@@ -159,7 +159,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const struct config *c = env->config;
     struct kap_str by_level = kap_str(emoji[ev->level]);
     struct notification n = { .topic = kap_or(o->topic, c->topic),
-                              .title = kap_cut(kap_or(o->title, ev->id), TITLE_CHARS, arena),
+                              .title = kap_cut(kap_or(o->title, kap_or(env->links.title, ev->id)), TITLE_CHARS, arena),
                               .tags = o->tags.n ? o->tags : (struct kap_strings){ &by_level, 1 },
                               .priority = o->priority ? o->priority : priorities[ev->level] };
     const struct kap_str server = server_of(c->url, &n.topic);

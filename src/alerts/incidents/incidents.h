@@ -86,7 +86,7 @@ const struct kap_incident *kap_incidents_find(const struct kap_incidents *x, str
 void kap_incident_name(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out);
 /* Why its problems belong together, in a sentence; nothing for a single one. */
 void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, struct kap_buf *out);
-/* The names of the incidents that the alerts belong to, without the lock held. */
-void kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, struct kap_buf *out);
+/* The names of the incidents that the alerts belong to, without the lock held. True: the events that are not OK belong to one. */
+bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, struct kap_buf *out);
 
 #endif

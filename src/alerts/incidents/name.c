@@ -121,13 +121,18 @@ void kap_incident_reason(struct kap_incidents *x, const struct kap_incident *i, 
     kap_buf_addf(out, " had an alert of the task %s.", r.v[0].name->s);
 }
 
-void kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, struct kap_buf *out)
+bool kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
-    const struct kap_incident *named[NAMED] = { NULL };
+    const struct kap_incident *named[NAMED] = { NULL }, *open = NULL;
     size_t nnamed = 0, nothers = 0;
+    bool is_one = true;
     kap_incidents_lock(x);
     for (size_t i = 0; i < n; i++) {
         const struct kap_incident *in = kap_incidents_at(x, events[i]->id, events[i]->time_ns);
+        if (events[i]->level != KAP_LEVEL_OK) {
+            is_one &= in && (!open || open == in);
+            open = in;
+        }
         size_t k = 0;
         while (k < nnamed && named[k] != in)
             k++;
@@ -144,4 +149,5 @@ void kap_incidents_name_of(struct kap_incidents *x, struct kap_event *const *eve
     kap_incidents_unlock(x);
     if (nothers)
         kap_buf_adds(out, "; and others");
+    return is_one && open;
 }

@@ -9,7 +9,13 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 
-enum { VERSION = 1, SIGNED_BYTES = 20, SIGNATURE_BYTES = 16, BYTES = SIGNED_BYTES + SIGNATURE_BYTES };
+enum {
+    VERSION = 1,
+    INCIDENT_VERSION = 2,
+    SIGNED_BYTES = 20,
+    SIGNATURE_BYTES = 16,
+    BYTES = SIGNED_BYTES + SIGNATURE_BYTES
+};
 
 /* --- numbers, the highest byte first --- */
 
@@ -63,7 +69,7 @@ void kap_answer_write(const struct kap_answer *a, struct kap_str key, char ret[K
 {
     unsigned char bytes[BYTES], signature[SHA256_DIGEST_LENGTH], *to = bytes;
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    to = put(to, VERSION, 1);
+    to = put(to, a->covers_incident ? INCIDENT_VERSION : VERSION, 1);
     to = put(to, a->key, sizeof a->key);
     to = put(to, a->expires_s, sizeof a->expires_s);
     to = put(to, a->alert, sizeof a->alert);
@@ -98,8 +104,10 @@ bool kap_answer_read(struct kap_str token, struct kap_answer *ret)
 {
     unsigned char bytes[BYTES];
     const unsigned char *at = bytes;
-    if (!decode(token, bytes) || get(&at, 1) != VERSION)
+    const uint64_t version = decode(token, bytes) ? get(&at, 1) : 0;
+    if (version != VERSION && version != INCIDENT_VERSION)
         return false;
+    ret->covers_incident = version == INCIDENT_VERSION;
     ret->key = (uint16_t)get(&at, sizeof ret->key);
     ret->expires_s = (uint32_t)get(&at, sizeof ret->expires_s);
     ret->alert = get(&at, sizeof ret->alert);

@@ -1,5 +1,5 @@
 /* The tokens of links by which people answer a notification without a login: /a/TOKEN. Whoever has the link may
- * acknowledge or silence this one alert, nothing else.
+ * acknowledge or silence this one alert, nothing else. The link in a message about an incident acknowledges its alerts.
  *
  * A token consists of 36 bytes in base64url: version, number of the key, expiry, the alert, the receiver, the state that the
  * notification was about, and the first 16 bytes of an HMAC-SHA256 of all that.
@@ -24,6 +24,7 @@ struct kap_answer {
     uint64_t alert;    /* kap_answer_alert() */
     uint16_t receiver; /* kap_answer_receiver() */
     struct kap_answer_state state;
+    bool covers_incident; /* the token then has version 2 */
 };
 
 uint64_t kap_answer_alert(struct kap_str topic, struct kap_str event);

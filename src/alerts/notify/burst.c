@@ -106,12 +106,15 @@ static void add_details(struct kap_event *const *events, size_t n, struct kap_bu
 struct kap_event *kap_burst_summary(struct kap_event *const *events, size_t n, struct kap_str title)
 {
     KAP_AUTO_BUF struct kap_buf message = { 0 }, details = { 0 };
-    const struct kap_event *first = events[0];
+    size_t open = 0;
+    while (open < n && events[open]->level == KAP_LEVEL_OK)
+        open++;
+    const struct kap_event *first = events[open < n ? open : 0];
     struct kap_event *ev = kap_event_new();
     add_message(events, n, title, &message);
     add_details(events, n, &details);
     ev->topic = kap_arena_str(ev->arena, first->topic);
-    ev->id = kap_arena_str(ev->arena, first->id); /* so that links lead to an existing alert */
+    ev->id = kap_arena_str(ev->arena, first->id); /* so that links lead to an open alert */
     ev->task = kap_arena_str(ev->arena, first->task);
     ev->node = kap_arena_str(ev->arena, first->node);
     ev->run = kap_arena_str(ev->arena, first->run);

@@ -60,8 +60,9 @@ struct kap_dispatch_options {
     kap_dispatch_done_fn done;
     void *ctx;
     void (*tried)(void *ctx, const struct kap_dispatch_try *t); /* called before done(), in the same way; may be NULL */
-    /* Appends what several alerts have in common, for a message about all of them; may be NULL. */
-    void (*describe)(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
+    /* Appends what several alerts have in common, for a message about all of them; may be NULL. True: those that are not
+     * OK belong to one incident. */
+    bool (*describe)(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
     bool confirm; /* kap_dispatch_send_all() will confirm each outcome */
     /* Limits; 0: the default. */
     unsigned http_per_handler;     /* requests under way at one handler (8) */

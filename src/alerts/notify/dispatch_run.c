@@ -61,8 +61,8 @@ static void finish_missing(struct kap_dispatch *d, struct job *j)
     finish_all(d, j, KAP_RETRY, text, false);
 }
 
-/* The event to send: that of the attempt, or a summary of several. Owned. */
-static struct kap_event *subject_of(const struct job *j)
+/* The event to send: that of the attempt, or a summary of several, which `links` then describes. Owned. */
+static struct kap_event *subject_of(const struct job *j, struct kap_link_env *links)
 {
     if (j->n == 1)
         return kap_event_ref(j->attempts[0].ev);
@@ -71,9 +71,10 @@ static struct kap_event *subject_of(const struct job *j)
         events[i] = j->attempts[i].ev;
     KAP_AUTO_BUF struct kap_buf title = { 0 };
     const struct kap_dispatch_options *opts = &j->dispatch->opts;
-    if (opts->describe)
-        opts->describe(opts->ctx, events, j->n, &title);
+    links->is_incident = opts->describe && opts->describe(opts->ctx, events, j->n, &title);
     struct kap_event *all = kap_burst_summary(events, j->n, kap_buf_str(&title));
+    links->title = title.n ? kap_arena_str(all->arena, kap_buf_str(&title))
+                           : kap_str(kap_arena_printf(all->arena, "%zu alerts", j->n));
     kap_free((void *)events);
     return all;
 }
@@ -146,7 +147,7 @@ static void run_blocking(struct kap_dispatch *d, struct job *j)
         h->type->send_many(h->options, &env, evs, j->n, verdicts, &err);
         kap_free((void *)evs);
     } else {
-        struct kap_event *ev = subject_of(j);
+        struct kap_event *ev = subject_of(j, &env.links);
         verdicts[0] = kap_handler_attempt(h->type, h->options, &env, ev, &err);
         for (size_t i = 1; i < j->n; i++)
             verdicts[i] = verdicts[0];
@@ -209,7 +210,7 @@ static void begin_http(struct kap_dispatch *d, struct job *j)
         finish_all(d, j, verdict, err.msg, false);
         return;
     }
-    struct kap_event *ev = subject_of(j);
+    struct kap_event *ev = subject_of(j, &env.links);
     const enum kap_status status = kap_http_send_new(j->handler->type, j->handler->options, &env, ev, &d->idle_easy,
                                                      &j->http, &err);
     kap_event_unref(ev);

@@ -97,8 +97,8 @@ struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct
     const size_t n = order(links, consoles);
     if (n == 0)
         return ret;
-    const bool has_answers = links->token && !links->is_summary && ev->level != KAP_LEVEL_OK &&
-                             links->token(env->ctx, links->handler, ev, token);
+    const bool has_answers = links->token && (!links->is_summary || links->is_incident) && ev->level != KAP_LEVEL_OK &&
+                             links->token(env->ctx, links, ev, token);
     ret.all = KAP_ARENA_ARRAY(arena, struct kap_link, n + 2);
     ret.page = ret.anything = page_at(consoles[0], links, ev, arena);
     ret.all[ret.n++] = (struct kap_link){ KAP_STR("Open"), ret.page };
@@ -106,9 +106,10 @@ struct kap_links kap_alert_links(const struct kap_handler_env *env, const struct
         ret.anything = answer_at(consoles[0], token, "", arena);
         ret.all[ret.n++] = (struct kap_link){ KAP_STR("Acknowledge"),
                                               answer_at(consoles[0], token, "?do=take", arena) };
-        ret.all[ret.n++] = (struct kap_link){ KAP_STR("Silence 2 h"),
-                                              answer_at(consoles[0], token, "?do=silence", arena) };
-        ret.nanswers = 2;
+        if (!links->is_summary)
+            ret.all[ret.n++] = (struct kap_link){ KAP_STR("Silence 2 h"),
+                                                  answer_at(consoles[0], token, "?do=silence", arena) };
+        ret.nanswers = ret.n - 1;
     }
     for (size_t i = 1; i < n; i++) {
         const struct kap_str host = kap_link_host(consoles[i]);

@@ -85,3 +85,27 @@ enum kap_status alert_incident_only(struct alert_selection *s, struct kap_str id
     s->n = n;
     return KAP_OK;
 }
+
+struct members {
+    const struct kap_incidents *all;
+    const struct kap_incident *in; /* NULL: it is not known */
+    const struct kap_listed_alert *of;
+    void (*fn)(void *ctx, const struct kap_listed_alert *a);
+    void *ctx;
+};
+
+static void consider_member(void *ctx, const struct kap_listed_alert *a)
+{
+    const struct members *m = ctx;
+    if (!a->ended_ns && (a == m->of || (m->in && kap_incidents_of(m->all, a) == m->in)))
+        m->fn(m->ctx, a);
+}
+
+void alert_each_of_incident(struct alert_selection *s, const struct kap_listed_alert *of,
+                            void (*fn)(void *ctx, const struct kap_listed_alert *a), void *ctx)
+{
+    lock_incidents(s);
+    struct members m = { s->api->incidents, s->has_incidents ? kap_incidents_of(s->api->incidents, of) : NULL, of, fn,
+                         ctx };
+    kap_listing_each(s->listing, consider_member, &m);
+}

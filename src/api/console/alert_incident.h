@@ -11,6 +11,10 @@
  * attention most. Rows are in the order of their incidents' addresses. */
 struct alert_row *alert_by_incident(struct alert_selection *s, size_t *ret_n);
 
+/* Calls fn with each open alert of the listing that is `of` or belongs to its incident. */
+void alert_each_of_incident(struct alert_selection *s, const struct kap_listed_alert *of,
+                            void (*fn)(void *ctx, const struct kap_listed_alert *a), void *ctx);
+
 /* Whether a text has the form of an incident's ID; the keys of other rows are longer. */
 bool alert_is_incident(struct kap_str key);
 /* Leaves the items that are part of the incident. KAP_ENOTFOUND: there is none with this ID. */

@@ -521,26 +521,34 @@ static void escalate_alerts(void *ctx, struct kap_request *rq)
     command((struct targets){ .api = ctx, .rq = rq, .act = escalate });
 }
 
-/* --- a single alert --- */
+/* --- the alert of a link --- */
 
-static enum kap_status find_one(struct targets *t, struct kap_str topic, struct kap_str id, struct kap_error *err)
+static void add_member(void *ctx, const struct kap_listed_alert *a)
+{
+    add_target(ctx, a);
+}
+
+static enum kap_status find_one(struct targets *t, struct kap_alert_choice which, struct kap_error *err)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct alert_selection s;
     KAP_TRY(alert_select(t->api, NULL, arena, &s, err));
-    const struct kap_listed_alert *a = kap_listing_find(s.listing, topic, id);
-    if (a && !a->ended_ns)
+    const struct kap_listed_alert *a = kap_listing_find(s.listing, which.topic, which.id);
+    t->like.covers_incident = which.with_incident;
+    if (a && which.with_incident)
+        alert_each_of_incident(&s, a, add_member, t);
+    else if (a && !a->ended_ns)
         add_target(t, a);
     alert_select_done(&s);
     return t->n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "the alert is not open");
 }
 
-enum kap_status kap_alert_take(const struct kap_api *api, struct kap_str topic, struct kap_str id, struct kap_str by,
+enum kap_status kap_alert_take(const struct kap_api *api, struct kap_alert_choice which, struct kap_str by,
                                struct kap_str note, struct kap_error *err)
 {
     struct targets t = { .api = api, .alerts = json_array() };
     kap_lock(&taking);
-    enum kap_status st = find_one(&t, topic, id, err);
+    enum kap_status st = find_one(&t, which, err);
     if (st == KAP_OK)
         st = take_all(&t, by, note, NULL, err);
     kap_unlock(&taking);
@@ -548,11 +556,10 @@ enum kap_status kap_alert_take(const struct kap_api *api, struct kap_str topic, 
     return st;
 }
 
-enum kap_status kap_alert_release(const struct kap_api *api, struct kap_str topic, struct kap_str id,
-                                  struct kap_error *err)
+enum kap_status kap_alert_release(const struct kap_api *api, struct kap_alert_choice which, struct kap_error *err)
 {
     struct targets t = { .api = api, .alerts = json_array() };
-    enum kap_status st = find_one(&t, topic, id, err);
+    enum kap_status st = find_one(&t, which, err);
     if (st == KAP_OK)
         st = release(&t, err);
     json_decref(t.alerts);

@@ -127,6 +127,10 @@ static void add_form(const struct answer_view *v, enum answer_action first, stru
     const enum answer_action silence = v->silenced ? ANSWER_END_SILENCE : ANSWER_SILENCE;
     kap_buf_addf(out, "<form method=\"post\">\n<input type=\"hidden\" name=\"seen\" value=\"%u.%u\">\n",
                  v->answers.taken, v->answers.silenced);
+    if (v->with_incident)
+        kap_buf_adds(
+            out,
+            "<p>An acknowledgement applies to all alerts of its incident, also to those that join it later.</p>\n");
     add_name(v, name, out);
     if (first == ANSWER_SILENCE)
         add_button(silence, NULL, true, out);

@@ -14,9 +14,10 @@ struct answer_view {
     struct kap_str topic, id, message;
     enum kap_level level;
     enum kap_alert_state state;
-    int64_t since_ns;  /* of the level, or its end */
-    struct kap_str by; /* who has acknowledged it; "": nobody */
-    bool silenced;     /* by a link: this page can end it */
+    int64_t since_ns;   /* of the level, or its end */
+    struct kap_str by;  /* who has acknowledged it; "": nobody */
+    bool with_incident; /* an acknowledgement applies to its incident */
+    bool silenced;      /* by a link: this page can end it */
     struct kap_answer_state answers;
     struct kap_str receiver; /* the handler that sent the link; "": not known */
     struct kap_str person;   /* who answers, if the link was sent to a contact of a person; else "" */

@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/config.h"
-#include "api/console/alert_select.h"
+#include "api/console/alert_incident.h"
 #include "api/console/alert_take.h"
 #include "api/console/answer_page.h"
 #include "api/console/routes.h"
@@ -78,6 +78,7 @@ static void describe(struct visit *v, const struct alert_selection *s, const str
                                     .by = kap_arena_str(arena, it.by),
                                     .receiver = KAP_STR(""),
                                     .person = KAP_STR(""),
+                                    .with_incident = v->link.covers_incident,
                                     .now_ns = s->now_ns };
     for (size_t i = 0; i < a->nresults; i++)
         if (kap_answer_receiver(kap_sym_str(a->results[i].handler)) == v->link.receiver)
@@ -121,7 +122,14 @@ static void find_receiver(struct visit *v)
         v->view.person = kap_strn(v->view.receiver.p, (size_t)(slash - v->view.receiver.p));
 }
 
-/* False: the alert ended more than an hour ago. */
+static void take_first(void *ctx, const struct kap_listed_alert *a)
+{
+    struct search *s = ctx;
+    if (s->alert->ended_ns)
+        *s = (struct search){ kap_answer_alert(kap_sym_str(a->topics[0]), a->id), a, a->topics[0] };
+}
+
+/* False: the alert ended more than an hour ago. If the link is for its incident, an open alert of that takes its place. */
 static bool look(struct visit *v)
 {
     struct kap_silences *silences = kap_stored_silences_registry(v->api->silences);
@@ -134,6 +142,9 @@ static bool look(struct visit *v)
     if (found.alert &&
         found.alert->marks.began_ns / KAP_S > v->link.expires_s - KAP_ANSWER_LASTS_S + KAP_LISTED_ENDED_S)
         found.alert = NULL;
+    if (found.alert && v->link.covers_incident)
+        alert_each_of_incident(&s, found.alert, take_first, &found);
+    v->link.alert = found.number;
     if (found.alert)
         describe(v, &s, &found);
     alert_select_done(&s);
@@ -211,9 +222,10 @@ static enum kap_status change(const struct visit *v, enum answer_action what, st
     const char *note = a->receiver.n ? kap_arena_printf(kap_request_arena(v->rq), "by a link that %.*s was sent",
                                                         KAP_STR_ARG(a->receiver))
                                      : "by a link";
+    const struct kap_alert_choice which = { a->topic, a->id, a->with_incident };
     switch (what) {
-    case ANSWER_TAKE: return kap_alert_take(v->api, a->topic, a->id, by, kap_str(note), err);
-    case ANSWER_RELEASE: return kap_alert_release(v->api, a->topic, a->id, err);
+    case ANSWER_TAKE: return kap_alert_take(v->api, which, by, kap_str(note), err);
+    case ANSWER_RELEASE: return kap_alert_release(v->api, which, err);
     case ANSWER_SILENCE: return silence(v, by, kap_str(note), err);
     case ANSWER_END_SILENCE: return kap_stored_silences_drop(v->api->silences, kap_str(silence_id(v)), err);
     case ANSWER_NONE: break;

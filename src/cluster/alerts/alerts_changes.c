@@ -136,8 +136,8 @@ void alerts_tried(void *ctx, const struct kap_dispatch_try *t)
     kap_alert_changes_wake(a->changes); /* to write the history, and a new key of links */
 }
 
-void alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)
+bool alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out)
 {
     const struct kap_alerts *a = ctx;
-    kap_incidents_name_of(kap_console_incidents(a->opts.console), events, n, out);
+    return kap_incidents_name_of(kap_console_incidents(a->opts.console), events, n, out);
 }

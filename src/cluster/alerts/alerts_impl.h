@@ -132,7 +132,7 @@ void alerts_changes_new(struct kap_alerts *a);
 void alerts_changes_free(struct kap_alerts *a);
 void alerts_cover(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note, int64_t expires_ns);
 void alerts_tried(void *ctx, const struct kap_dispatch_try *t);
-void alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
+bool alerts_describe(void *ctx, struct kap_event *const *events, size_t n, struct kap_buf *out);
 /* alerts_links.c */
 void alerts_links_new(struct kap_alerts *a);
 void alerts_links_free(struct kap_alerts *a);

@@ -39,13 +39,14 @@ void alerts_links_members(struct kap_alerts *a)
 /* --- tokens --- */
 
 /* Tests of a handler are no alerts: they have no ID of a handler. */
-static bool make_token(void *ctx, struct kap_str handler, const struct kap_event *ev, char *ret)
+static bool make_token(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret)
 {
     struct kap_alerts *a = ctx;
     const int64_t now_ns = kap_clock_wall(a->opts.clock);
-    struct kap_answer answer = { .receiver = kap_answer_receiver(handler) };
+    struct kap_answer answer = { .receiver = kap_answer_receiver(links->handler),
+                                 .covers_incident = links->is_incident };
     kap_lock(&a->links.lock);
-    struct kap_users *users = handler.n ? a->links.users : NULL;
+    struct kap_users *users = links->handler.n ? a->links.users : NULL;
     if (users) {
         answer.alert = kap_answer_alert(ev->topic, ev->id);
         answer.state = kap_answer_state(users, a->silences, a->topics, ev->topic, ev->id, now_ns);

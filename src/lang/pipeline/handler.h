@@ -49,8 +49,10 @@ struct kap_link_env {
     unsigned down;               /* bits of those whose member does not run */
     struct kap_str handler;      /* the ID of the handler that sends */
     bool is_summary;             /* the event stands for several */
+    bool is_incident;            /* and their problems are of one incident, which can be acknowledged */
+    struct kap_str title;        /* of a summary: the names of its incidents, or the number of its alerts */
     /* Makes the token of links that answer the notification. False: it cannot be answered. NULL: none can. */
-    bool (*token)(void *ctx, struct kap_str handler, const struct kap_event *ev, char *ret);
+    bool (*token)(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret);
 };
 
 struct kap_topics; /* alerts/state/topics.h */

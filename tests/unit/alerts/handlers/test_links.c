@@ -40,7 +40,7 @@ static const struct service {
     { &kap_handler_zenoss, { "url", "http://u" } },
 };
 
-static bool make_token(void *ctx, struct kap_str handler, const struct kap_event *ev, char *ret)
+static bool make_token(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret)
 {
     memcpy(ret, TOKEN, sizeof TOKEN);
     return true;

@@ -73,10 +73,10 @@ TEST(tokens_are_hidden_in_texts)
 
 /* --- links --- */
 
-static bool token_of_handler(void *ctx, struct kap_str handler, const struct kap_event *ev, char *ret)
+static bool token_of_handler(void *ctx, const struct kap_link_env *links, const struct kap_event *ev, char *ret)
 {
-    snprintf(ret, KAP_ANSWER_TOKEN + 1, "%.*s", KAP_STR_ARG(handler));
-    return handler.n > 0;
+    snprintf(ret, KAP_ANSWER_TOKEN + 1, "%.*s", KAP_STR_ARG(links->handler));
+    return links->handler.n > 0;
 }
 
 static void has_links(const struct kap_handler_env *env, enum kap_level level, const char *want)
