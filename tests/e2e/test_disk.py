@@ -132,6 +132,33 @@ class FullDisk(unittest.TestCase):
             self.disk.empty()
             wait_for('there is room again', lambda: self.member.stats('kapacitor_disk')['failing'] == 0)
 
+    def test_a_refused_definition_does_not_exist(self):
+        self.begin()
+        attempts = iter(range(10000))
+
+        def refused(path, body):
+            """The ID of a definition that was refused. The server gives back room now and then."""
+            self.disk.fill()
+            name = f'd{next(attempts)}'
+            status, _ = self.member.request('POST', '/kapacitor/v1' + path, {'id': name, **body})
+            self.assertIn(status, (200, 500))
+            return status == 500 and name
+        definitions = {
+            '/tasks': {'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'script': 'stream|from()'},
+            '/alerts/topics/cpu/handlers': {'kind': 'post', 'options': {'url': self.sink.url}},
+            '/oncall/people': {'contacts': [{'kind': 'post', 'options': {'url': self.sink.url}}]}}
+        paths = [f'/kapacitor/v1{path}/' + wait_for('it is refused', lambda p=path, b=body: refused(p, b))
+                 for path, body in definitions.items()]
+        self.disk.empty()
+        wait_for('there is room again', lambda: self.member.stats('kapacitor_disk')['failing'] == 0)
+        time.sleep(2)  # the catalog repeats a failed store after a second
+        self.member.post('/tasks', {'id': 'later', **definitions['/tasks']})
+        self.assertEqual([self.member.request('GET', path)[0] for path in paths], [404] * 3)
+        self.member.stop()
+        self.member.start()
+        self.member.get('/tasks/later')
+        self.assertEqual([self.member.request('GET', path)[0] for path in paths], [404] * 3)
+
     def test_people_sign_in_and_out(self):
         cluster = Cluster(BUILD, ('serverA',))
         self.addCleanup(cluster.__exit__, None, None, None)

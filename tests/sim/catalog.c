@@ -35,6 +35,7 @@ struct node {
     int list;                          /* which one that is: of world.lists */
     bool linked[NODES], full, outside; /* outside: of the cluster */
     bool is_new;                       /* was added, and has not agreed with another member since */
+    bool is_refusing;                  /* its disk reports a failed store, so a change may be undone */
     struct later *held;
 };
 
@@ -42,7 +43,7 @@ struct node {
 struct write {
     int id, node;
     struct version v;
-    bool acknowledged, excused;
+    bool acknowledged, refused, excused;
     sim_set holders; /* disks that have exactly this */
 };
 
@@ -189,6 +190,8 @@ static void note_holders(struct world *w, const struct node *n, int id)
             x->holders |= sim_one(n->number);
         else
             x->holders &= ~sim_one(n->number);
+        if (x->refused && x->holders && !w->merged[id])
+            violated(w, "a refused change of d%02d is on the disk of member %d", id, n->number);
     }
 }
 
@@ -199,7 +202,9 @@ static void stored(struct later *l)
         n->disk[l->id] = l->v;
         note_holders(n->w, n, l->id);
     }
+    n->is_refusing = n->full;
     kap_catalog_stored(n->core, l->token, !n->full);
+    n->is_refusing = false;
 }
 
 static void io_store(void *ctx, const struct kap_catalog_entry *e, uint64_t token)
@@ -250,7 +255,7 @@ static void io_changed(void *ctx, const struct kap_catalog_entry *e, bool local)
     struct node *n = ctx;
     const int id = id_number(e->id);
     const struct version v = version_of(e);
-    if (n->shown[id].there && !newer(&v, &n->shown[id]))
+    if (n->shown[id].there && !newer(&v, &n->shown[id]) && !(local && n->is_refusing))
         violated(n->w, "member %d goes back to an older version of d%02d", n->number, id);
     n->shown[id] = v;
     sim_trace(n->w->sim, "member %d shows d%02d %s (write %d of %s)", n->number, id, v.deleted ? "deleted" : "",
@@ -260,8 +265,10 @@ static void io_changed(void *ctx, const struct kap_catalog_entry *e, bool local)
 static void io_done(void *ctx, uint64_t token, enum kap_status status)
 {
     struct node *n = ctx;
-    if (status == KAP_OK && token && (int)token <= n->w->n_writes)
-        n->w->writes[token - 1].acknowledged = true;
+    if (!token || (int)token > n->w->n_writes)
+        return;
+    n->w->writes[token - 1].acknowledged = status == KAP_OK;
+    n->w->writes[token - 1].refused = status != KAP_OK;
 }
 
 static void io_notice(void *ctx, const struct kap_catalog_notice *notice)

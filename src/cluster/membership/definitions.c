@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/lock.h"
 #include "base/quarantine.h"
+#include "config/definitions/users.h"
 
 struct kap_catalog_definitions {
     struct kap_definitions api;
@@ -145,10 +146,22 @@ static enum kap_status put(void *ctx, enum kap_definition_kind kind, struct kap_
     return run_change(&c);
 }
 
+static void drop_later(void *arg)
+{
+    const struct change *c = arg;
+    (void)kap_catalog_drop(kap_cluster_catalog(c->d->cluster), catalog_kinds[c->kind], c->id, 0, NULL);
+    kap_cluster_settle(c->d->cluster);
+}
+
+/* A sign-out succeeds also on a full disk, and a restart must not bring its session back. So the end of a session or a
+ * token, which are stored among the users, is kept until there is space. */
 static enum kap_status drop(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_error *err)
 {
     struct change c = { .d = ctx, .kind = kind, .id = id, .drop = true, .err = err };
-    return run_change(&c);
+    const enum kap_status status = run_change(&c);
+    if (status == KAP_EIO && kind == KAP_DEFINITION_USER && !kap_user_name_valid(id))
+        (void)kap_loop_call(c.d->loop, drop_later, &c);
+    return status;
 }
 
 /* --- reading --- */

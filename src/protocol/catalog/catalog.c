@@ -111,7 +111,32 @@ static void became_durable(struct kap_catalog *c, struct entry *e)
     e->push = false;
 }
 
-static void entry_store(struct kap_catalog *c, struct entry *e, uint64_t user_token)
+static struct earlier *earlier_new(const struct entry *e)
+{
+    struct earlier *was = KAP_NEW(struct earlier);
+    was->e.deleted = true;
+    if (e) {
+        *was = (struct earlier){ .e = { .deleted = e->e.deleted, .foreign = e->e.foreign, .stamp = e->e.stamp },
+                                 .existed = true,
+                                 .unstored = e->unstored,
+                                 .push = e->push };
+    }
+    set_str(&was->e.blob, e ? e->e.blob : KAP_STR(""));
+    set_str(&was->e.origin, e ? e->e.origin : KAP_STR(""));
+    return was;
+}
+
+static void earlier_free(struct earlier *was)
+{
+    if (!was)
+        return;
+    free((void *)(uintptr_t)was->e.blob.p);
+    free((void *)(uintptr_t)was->e.origin.p);
+    kap_free(was);
+}
+
+/* Takes `earlier`. */
+static void store_change(struct kap_catalog *c, struct entry *e, uint64_t user_token, struct earlier *earlier)
 {
     const uint64_t token = ++c->last_token;
     e->token = token;
@@ -120,11 +145,16 @@ static void entry_store(struct kap_catalog *c, struct entry *e, uint64_t user_to
     e->store_again_at = INT64_MAX;
     KAP_GROW(c->storing, c->storing_cap, c->nstoring + 1);
     c->storing[c->nstoring++] = (struct storing){
-        .token = token, .user_token = user_token, .entry = e, .again = again
+        .token = token, .user_token = user_token, .entry = e, .again = again, .earlier = earlier
     };
     c->io.store(c->io.ctx, &e->e, token);
     if (c->config.faults.no_durable_gate)
         became_durable(c, e); /* as if it were */
+}
+
+static void entry_store(struct kap_catalog *c, struct entry *e)
+{
+    store_change(c, e, 0, NULL);
 }
 
 static void entry_set(struct kap_catalog *c, struct entry *e, const struct kap_catalog_entry *to)
@@ -171,6 +201,8 @@ void kap_catalog_free(struct kap_catalog *c)
         kap_free(c->peers[i]);
     }
     kap_free(c->peers);
+    for (size_t i = 0; i < c->nstoring; i++)
+        earlier_free(c->storing[i].earlier);
     kap_free(c->storing);
     kap_free(c->self);
     kap_free(c);
@@ -239,11 +271,12 @@ static void change_here(struct kap_catalog *c, struct kap_catalog_entry *to, uin
 {
     to->stamp = kap_hlc_now(&c->hlc, catalog_wall(c));
     struct entry *e = catalog_find(c, to->kind, to->id);
+    struct earlier *earlier = token ? earlier_new(e) : NULL;
     if (!e)
         e = entry_new(c, to->kind, to->id);
     entry_set(c, e, to);
     e->push = true;
-    entry_store(c, e, token);
+    store_change(c, e, token, earlier);
     c->io.changed(c->io.ctx, &e->e, true);
 }
 
@@ -340,7 +373,7 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
             report_conflict(c, member, from, &e->e);
         e->e.stamp = kap_hlc_now(&c->hlc, catalog_wall(c));
         e->push = true;
-        entry_store(c, e, 0);
+        entry_store(c, e);
         return;
     }
     struct kap_catalog_entry anew = *from;
@@ -358,12 +391,40 @@ void catalog_apply(struct kap_catalog *c, struct kap_str member, const struct ka
         e = entry_new(c, from->kind, from->id);
     entry_set(c, e, from);
     e->push = from == &anew;
-    entry_store(c, e, 0);
+    entry_store(c, e);
     if (real && (was_there || !from->deleted))
         c->io.changed(c->io.ctx, &e->e, false);
 }
 
 /* ---- durability ---- */
+
+/* No other member has seen the change, because only durable versions are sent. So the entry may return to an older
+ * stamp. A version that was ignored meanwhile as older than the change shows in the next digest. */
+static void undo(struct kap_catalog *c, struct entry *e, const struct earlier *was)
+{
+    entry_set(c, e, &was->e);
+    e->token = 0;
+    e->unstored = false;
+    e->push = was->push;
+    const bool is_gone = !was->existed || (e->e.deleted && is_collected(c, &e->e));
+    if (!is_gone && was->unstored)
+        entry_store(c, e);
+    c->io.changed(c->io.ctx, &e->e, true);
+    if (is_gone)
+        entry_forget(c, e);
+}
+
+/* A refused change has been replaced by a later one. If that is refused too, the entry returns to what it was before
+ * both. `from` is the position of the first store after the refused one. */
+static void pass_on_earlier(struct kap_catalog *c, struct storing *refused, size_t from)
+{
+    while (from < c->nstoring && c->storing[from].entry != refused->entry)
+        from++;
+    if (from == c->nstoring || !c->storing[from].earlier)
+        return;
+    earlier_free(c->storing[from].earlier);
+    c->storing[from].earlier = KAP_STEAL(refused->earlier);
+}
 
 void kap_catalog_stored(struct kap_catalog *c, uint64_t token, bool ok)
 {
@@ -372,19 +433,23 @@ void kap_catalog_stored(struct kap_catalog *c, uint64_t token, bool ok)
         i++;
     if (i == c->nstoring)
         return;
-    const struct storing s = c->storing[i];
+    struct storing s = c->storing[i];
     memmove(&c->storing[i], &c->storing[i + 1], (c->nstoring - i - 1) * sizeof s);
     c->nstoring--;
     c->failed_stores -= s.again;
-    if (s.entry && s.entry->token == token) { /* else a later version is on its way */
-        if (ok) {
-            became_durable(c, s.entry);
-        } else {
-            s.entry->store_again_at = catalog_now(c) + RETRY_NS;
-            c->failed_stores++;
-            catalog_notice(c, KAP_CATALOG_STORE_FAILED, c->config.self, "a definition could not be stored");
-        }
+    const bool is_latest = s.entry && s.entry->token == token; /* else a later version is on its way */
+    if (is_latest && ok) {
+        became_durable(c, s.entry);
+    } else if (is_latest && s.earlier) {
+        undo(c, s.entry, s.earlier);
+    } else if (is_latest) {
+        s.entry->store_again_at = catalog_now(c) + RETRY_NS;
+        c->failed_stores++;
+        catalog_notice(c, KAP_CATALOG_STORE_FAILED, c->config.self, "a definition could not be stored");
+    } else if (!ok && s.entry && s.earlier) {
+        pass_on_earlier(c, &s, i);
     }
+    earlier_free(s.earlier);
     if (s.user_token)
         c->io.done(c->io.ctx, s.user_token, ok ? KAP_OK : KAP_EIO);
     if (catalog_is_durable(c))
@@ -411,7 +476,7 @@ static void store_again(struct kap_catalog *c, int64_t now)
         while (kap_map_next(c->kinds[k], &i, NULL, &p)) {
             struct entry *e = p;
             if (e->store_again_at <= now)
-                entry_store(c, e, 0);
+                entry_store(c, e);
         }
     }
 }
@@ -464,7 +529,7 @@ static void stamp_again(struct kap_catalog *c, uint64_t watermark)
                 continue;
             e->e.stamp = watermark + 1;
             e->push = true;
-            entry_store(c, e, 0);
+            entry_store(c, e);
         }
     }
 }
@@ -510,6 +575,11 @@ static uint64_t acknowledged_stamp(const struct kap_catalog *c)
             else
                 open = KAP_MIN(open, e->e.stamp);
         }
+    }
+    for (size_t i = 0; i < c->nstoring; i++) { /* these tombstones return if the store refuses the change */
+        const struct earlier *was = c->storing[i].earlier;
+        if (was && was->existed && was->e.deleted)
+            open = KAP_MIN(open, was->e.stamp);
     }
     return KAP_MIN(acknowledged, open - 1);
 }
@@ -560,7 +630,7 @@ void kap_catalog_rebase(struct kap_catalog *c)
             e->e.foreign = !is_provisional;
             e->e.stamp = FOREIGN_STAMP;
             set_str(&e->e.origin, c->config.self);
-            entry_store(c, e, 0);
+            entry_store(c, e);
         }
     }
     c->is_new = true;
@@ -585,7 +655,7 @@ void kap_catalog_seed(struct kap_catalog *c, enum kap_catalog_kind kind, struct 
     };
     struct entry *e = entry_new(c, kind, id);
     entry_set(c, e, &to);
-    entry_store(c, e, 0);
+    entry_store(c, e);
     c->io.changed(c->io.ctx, &e->e, false);
 }
 

@@ -76,9 +76,9 @@ struct kap_catalog_io {
     void (*forget)(void *ctx, enum kap_catalog_kind kind, struct kap_str id);
     void (*set_watermark)(void *ctx, uint64_t watermark); /* to be kept with the entries */
     /* After the change can be read. Called for every real change, not for a repetition. `local`: put or drop
-     * here. */
+     * here, or the undoing of one. */
     void (*changed)(void *ctx, const struct kap_catalog_entry *e, bool local);
-    /* The change made here with this token is durable (KAP_OK) or is not (KAP_EIO). */
+    /* The change made here with this token is durable (KAP_OK), or was refused and is undone (KAP_EIO). */
     void (*done)(void *ctx, uint64_t token, enum kap_status status);
     void (*notice)(void *ctx, const struct kap_catalog_notice *n);
     void *ctx;
@@ -103,7 +103,8 @@ void kap_catalog_free(struct kap_catalog *c);
 void kap_catalog_load(struct kap_catalog *c, const struct kap_catalog_entry *e);
 void kap_catalog_load_watermark(struct kap_catalog *c, uint64_t watermark);
 
-/* Changes made here. Visible at once; `token` (0: none) comes back in io.done when durable.
+/* Changes made here. Visible at once; `token` (0: none) comes back in io.done when durable. If the store
+ * refuses it, a change with a token is undone, and one without is stored again later.
  * KAP_ELIMIT: too large or too many; KAP_EINVAL: bad id. Dropping what is not there: KAP_OK, done is called.
  */
 enum kap_status kap_catalog_put(struct kap_catalog *c, enum kap_catalog_kind kind, struct kap_str id,

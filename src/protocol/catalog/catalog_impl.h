@@ -25,11 +25,18 @@ struct entry {
     uint8_t bucket;
 };
 
+/* What an entry was before a change of this member, so that the change can be undone. */
+struct earlier {
+    struct kap_catalog_entry e; /* blob and origin are owned; kind and ID are not set */
+    bool existed, unstored, push;
+};
+
 /* A store that was not answered yet. */
 struct storing {
     uint64_t token, user_token;
-    struct entry *entry; /* NULL: the entry is gone */
-    bool again;          /* it has failed before, so that later changes may be durable already */
+    struct entry *entry;     /* NULL: the entry is gone */
+    bool again;              /* it has failed before, so that later changes may be durable already */
+    struct earlier *earlier; /* owned; NULL: nobody is told of a failure, so it is stored again instead of undone */
 };
 
 struct peer {

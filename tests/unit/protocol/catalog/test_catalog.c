@@ -181,10 +181,8 @@ TEST(what_is_not_stored_is_not_reported)
     struct kap_error err;
     const uint64_t before = rig_digest(r, 0);
     r->m[0].disk_fails = true;
-    OK(kap_catalog_put(r->m[0].catalog, KAP_CATALOG_TASK, KAP_STR("cpu"), KAP_STR("v1"), 77, &err), &err);
+    OK(kap_catalog_put(r->m[0].catalog, KAP_CATALOG_TASK, KAP_STR("cpu"), KAP_STR("v1"), 0, &err), &err);
     rig_pump(r);
-    assert_int_equal(r->m[0].done_token, 77);
-    assert_int_equal(r->m[0].done_status, KAP_EIO);
     assert_int_equal(r->m[0].store_failed, 1);
     assert_true(rig_digest(r, 0) == before);
     STR_EQ(rig_get(r, 1, "cpu"), "-");
@@ -192,6 +190,34 @@ TEST(what_is_not_stored_is_not_reported)
     rig_run(r, 5 * KAP_S);
     STR_EQ(rig_get(r, 1, "cpu"), "v1");
     assert_true(agree(r));
+    rig_free(r);
+}
+
+TEST(a_refused_change_is_undone)
+{
+    struct rig *r = three();
+    struct kap_catalog *c = r->m[0].catalog;
+    struct kap_error err;
+    rig_put(r, 0, "changed", "v1");
+    rig_put(r, 0, "dropped", "v1");
+    rig_run(r, 5 * KAP_S);
+    const uint64_t before = rig_digest(r, 0);
+    r->m[0].disk_fails = true;
+    OK(kap_catalog_put(c, KAP_CATALOG_TASK, KAP_STR("new"), KAP_STR("v2"), 74, &err), &err);
+    OK(kap_catalog_put(c, KAP_CATALOG_TASK, KAP_STR("changed"), KAP_STR("v2"), 75, &err), &err);
+    OK(kap_catalog_put(c, KAP_CATALOG_TASK, KAP_STR("changed"), KAP_STR("v3"), 76, &err), &err);
+    OK(kap_catalog_drop(c, KAP_CATALOG_TASK, KAP_STR("dropped"), 77, &err), &err);
+    rig_pump(r);
+    assert_int_equal(r->m[0].done_token, 77);
+    assert_int_equal(r->m[0].done_status, KAP_EIO);
+    r->m[0].disk_fails = false;
+    rig_run(r, 5 * KAP_S);
+    for (int i = 0; i < 3; i++) {
+        STR_EQ(rig_get(r, i, "new"), "-");
+        STR_EQ(rig_get(r, i, "changed"), "v1");
+        STR_EQ(rig_get(r, i, "dropped"), "v1");
+    }
+    assert_true(rig_digest(r, 0) == before && agree(r));
     rig_free(r);
 }
 
@@ -478,6 +504,7 @@ int main(void)
         cmocka_unit_test(a_tombstone_goes_when_all_have_seen_it),
         cmocka_unit_test(a_deletion_counts_whose_clock_went_back_over_a_restart),
         cmocka_unit_test(what_is_not_stored_is_not_reported),
+        cmocka_unit_test(a_refused_change_is_undone),
         cmocka_unit_test(done_comes_when_it_is_durable),
         cmocka_unit_test(a_restart_finds_what_was_stored),
         cmocka_unit_test(a_clock_that_is_off_changes_nothing),
