@@ -85,12 +85,12 @@ static enum kap_status copy(struct kap_cluster *c, struct kap_alerts *a, const c
 }
 
 /* In a folder that only this user can read: definitions contain secrets. */
-enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
-                                const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+static enum kap_status make_in(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit, const char *parent,
+                               int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *folder = kap_asprintf("%s/backup-XXXXXX", data_dir);
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/backup-XXXXXX", parent);
     if (mkdtemp(folder) == NULL)
-        return kap_fail(err, KAP_EIO, "cannot make a folder in %s: %s", data_dir, strerror(errno));
+        return kap_fail(err, KAP_EIO, "cannot make a folder in %s: %s", parent, strerror(errno));
     KAP_AUTO_FREE char *path = kap_asprintf("%s/catalog.db", folder), *journal = kap_asprintf("%s-journal", path);
     enum kap_status st = copy(c, a, path, err);
     if (st == KAP_OK && kap_audit_journal(audit))
@@ -101,6 +101,16 @@ enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, str
     unlink(path);
     rmdir(folder);
     return st;
+}
+
+/* A backup is needed most when the disk of data_dir is full or fails. */
+enum kap_status kap_backup_make(struct kap_cluster *c, struct kap_alerts *a, struct kap_audit *audit,
+                                const char *data_dir, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err)
+{
+    const char *temporary = getenv("TMPDIR");
+    if (make_in(c, a, audit, data_dir, ret_fd, ret_bytes, err) == KAP_OK)
+        return KAP_OK;
+    return make_in(c, a, audit, temporary && *temporary ? temporary : "/tmp", ret_fd, ret_bytes, err);
 }
 
 /* --- taking --- */

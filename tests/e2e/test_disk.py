@@ -159,6 +159,33 @@ class FullDisk(unittest.TestCase):
         self.member.get('/tasks/later')
         self.assertEqual([self.member.request('GET', path)[0] for path in paths], [404] * 3)
 
+    def test_alerts_are_acknowledged_and_silenced(self):
+        self.begin(('serverA', 'serverB'))
+        other = self.cluster.members[1]
+        self.write(self.member, 'h')
+        wait_for('the alerts are open', lambda: self.member.get('/alerts/events?state=free')['total'] == 10)
+        topic = self.member.get('/alerts/events')['events'][0]['topic']
+        attempts = iter(range(10000))
+
+        def is_refused():
+            """The server gives back room now and then."""
+            self.disk.fill()
+            task = {'id': f't{next(attempts)}', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'script': 'stream|from()'}
+            return self.member.request('POST', '/kapacitor/v1/tasks', task)[0] == 500
+        wait_for('definitions are refused', is_refused)
+        self.member.post('/alerts/take', {'alerts': [{'topic': topic, 'id': 'h-0'}], 'by': 'ann'})
+        self.member.post('/alerts/silences', {'tags': {'host': 'h-1'}, 'duration': '1h'})
+
+        def hold(member):
+            return [member.get(f'/alerts/events/{topic}/h-{i}')['state'] for i in range(3)] == ['taken', 'silenced', 'free']
+        for member in (self.member, other):
+            wait_for('they hold', lambda m=member: hold(m))
+        self.member.client('kapacitor', 'backup', str(self.cluster.folder / 'backup'))
+        self.member.kill()
+        self.disk.empty()
+        self.member.start()
+        wait_for('it has them from the other member', lambda: hold(self.member))
+
     def test_people_sign_in_and_out(self):
         cluster = Cluster(BUILD, ('serverA',))
         self.addCleanup(cluster.__exit__, None, None, None)

@@ -323,13 +323,14 @@ static void act(struct visit *v, enum answer_action what)
         conclude(v, what, by, false);
         return;
     }
-    enum kap_status st = change(v, what, by, &err);
-    if (st == KAP_OK)
-        st = kap_answer_count(v->api->users, v->link.alert, silences, v->view.now_ns / KAP_S, &err);
+    const enum kap_status st = change(v, what, by, &err);
     if (st != KAP_OK) {
         kap_reply_failure(v->rq, st, &err);
         return;
     }
+    /* The count only serves to recognise a repeated request, so the answer holds without it, as on a full disk. */
+    if (kap_answer_count(v->api->users, v->link.alert, silences, v->view.now_ns / KAP_S, &err) != KAP_OK)
+        kap_log_often(KAP_LOG_WARN, "alert", "cannot count the use of a link", kap_kv_s("err", err.msg));
     kap_log(KAP_LOG_INFO, "alert", "an alert was answered by a link", kap_kv_n("topic", v->view.topic),
             kap_kv_n("event", v->view.id), kap_kv_n("by", by), kap_kv_n("handler", v->view.receiver));
     (void)look(v);

@@ -426,6 +426,13 @@ static void pass_on_earlier(struct kap_catalog *c, struct storing *refused, size
     c->storing[from].earlier = KAP_STEAL(refused->earlier);
 }
 
+/* People must be able to acknowledge and silence alerts on a full disk. Such a change is sent to the other members after each
+ * failed attempt to store it. Digests do not contain it, so no tombstone is collected on its word. */
+static bool holds_in_memory(const struct entry *e)
+{
+    return e->e.kind == KAP_CATALOG_SILENCE;
+}
+
 void kap_catalog_stored(struct kap_catalog *c, uint64_t token, bool ok)
 {
     size_t i = 0;
@@ -438,20 +445,23 @@ void kap_catalog_stored(struct kap_catalog *c, uint64_t token, bool ok)
     c->nstoring--;
     c->failed_stores -= s.again;
     const bool is_latest = s.entry && s.entry->token == token; /* else a later version is on its way */
+    const bool holds = s.entry && holds_in_memory(s.entry);
     if (is_latest && ok) {
         became_durable(c, s.entry);
-    } else if (is_latest && s.earlier) {
+    } else if (is_latest && s.earlier && !holds) {
         undo(c, s.entry, s.earlier);
     } else if (is_latest) {
         s.entry->store_again_at = catalog_now(c) + RETRY_NS;
         c->failed_stores++;
+        if (holds && s.entry->push)
+            catalog_push(c, s.entry);
         catalog_notice(c, KAP_CATALOG_STORE_FAILED, c->config.self, "a definition could not be stored");
     } else if (!ok && s.entry && s.earlier) {
         pass_on_earlier(c, &s, i);
     }
     earlier_free(s.earlier);
     if (s.user_token)
-        c->io.done(c->io.ctx, s.user_token, ok ? KAP_OK : KAP_EIO);
+        c->io.done(c->io.ctx, s.user_token, ok || holds ? KAP_OK : KAP_EIO);
     if (catalog_is_durable(c))
         catalog_all_durable(c);
 }

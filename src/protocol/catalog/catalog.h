@@ -78,7 +78,8 @@ struct kap_catalog_io {
     /* After the change can be read. Called for every real change, not for a repetition. `local`: put or drop
      * here, or the undoing of one. */
     void (*changed)(void *ctx, const struct kap_catalog_entry *e, bool local);
-    /* The change made here with this token is durable (KAP_OK), or was refused and is undone (KAP_EIO). */
+    /* The change made here with this token is durable (KAP_OK), or was refused and is undone (KAP_EIO). A silence
+     * that the store refuses holds in memory (KAP_OK). */
     void (*done)(void *ctx, uint64_t token, enum kap_status status);
     void (*notice)(void *ctx, const struct kap_catalog_notice *n);
     void *ctx;
