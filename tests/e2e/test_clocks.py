@@ -113,10 +113,12 @@ class InfluxDB:
 class Jumps(unittest.TestCase):
     """The wall clock is set while the server runs."""
 
-    def begin(self, config):
+    def begin(self, config, console=False):
         self.cluster = Cluster(BUILD, ('serverA',), config)
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.member = self.cluster.members[0]
+        if console:
+            self.member.config.write_text(self.member.config.read_text().replace('[http]\n', f'[http]\n  console-url = "{self.member.url}"\n'))
         self.clock = self.member.folder / 'clock'
         self.set_clock('+0')
         wrong = ['env', f'LD_PRELOAD={LIBRARY}', f'FAKETIME_TIMESTAMP_FILE={self.clock}', 'FAKETIME_NO_CACHE=1',
@@ -145,6 +147,19 @@ class Jumps(unittest.TestCase):
             self.member.write(f'm v=1 {n}')
             wait_for('it is sent again', lambda n=n: (len(refused), len(sink.all())) == (n, n))
         self.assertEqual(self.member.stats('kapacitor_alerts')['gave_up'], 0)
+
+    def test_a_link_does_not_answer_a_problem_that_begins_days_later(self):
+        phone = Sink()
+        self.addCleanup(phone.close)
+        self.begin(f'[ntfy]\n  enabled = true\n  url = "{phone.url}"\n', console=True)
+        self.member.post('/alerts/topics/t/handlers', {'id': 'phone', 'kind': 'ntfy', 'options': {'topic': 'ops'}})
+        self.define("""stream|from().measurement('m')|alert().id('x').crit(lambda: "v" > 0).stateChangesOnly().topic('t')""")
+        for n, (by, value) in enumerate((('+0', 1), ('+0', 0), ('+3d', 1)), 1):
+            self.set_clock(by)
+            self.member.write(f'm v={value}')
+            wait_for('the notification', lambda n=n: len(phone.all()) == n)
+        old, new = ('/' + phone.all()[n].event['actions'][0]['url'].split('/', 3)[3] for n in (0, 2))
+        self.assertEqual([self.member.request('POST', link)[0] for link in (old, new)], [404, 200])
 
     def test_what_waits_for_influxdb_is_not_too_old(self):
         """Nor after a restart; and points are written at once when the clock was set back."""
