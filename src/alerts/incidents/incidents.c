@@ -451,6 +451,7 @@ static void count(struct incident *i)
     in->begun_ns = in->first->begun_ns;
     in->ended_ns = 0;
     in->level = KAP_LEVEL_OK;
+    in->has_place = i->place != NULL;
     in->nproblems = in->nalerts = in->nopen = in->times = 0;
     for (const struct kap_problem *s = in->first; s; s = s->next) {
         struct problem *p = (struct problem *)(uintptr_t)s;

@@ -46,7 +46,8 @@ struct kap_incident {
     int64_t begun_ns, ended_ns; /* ended_ns 0: a problem is open */
     enum kap_level level;       /* the highest */
     size_t nproblems, nalerts, nopen;
-    size_t times; /* how often the alert that came back most often began */
+    bool has_place; /* it is about many hosts of a location */
+    size_t times;   /* how often the alert that came back most often began */
     const struct kap_problem *first;
 };
 

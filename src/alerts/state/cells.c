@@ -140,12 +140,15 @@ void kap_decisions_encode(const struct kap_occurrence *o, struct kap_buf *out)
     add_bits(&b, o->is_assumed, 1);
     add_bits(&b, o->assumed, 2);
     add_bits(&b, o->acknowledged != NULL, 1);
+    add_bits(&b, o->storm != 0, 1);
     add_number(out, b.v);
     if (o->acknowledged) {
         add_text(out, o->acknowledged->by);
         add_text(out, o->acknowledged->note);
         add_time(out, o->acknowledged->since_ns);
     }
+    if (o->storm)
+        add_word(out, o->storm);
     add_number(out, o->nreceipts);
     for (size_t i = 0; i < o->nreceipts; i++)
         encode_receipt(&o->receipts[i], out);
@@ -164,6 +167,7 @@ void kap_decisions_decode(struct kap_occurrence *o, struct kap_reader *r)
         const struct kap_str by = kap_get_bytes(r, "author"), note = kap_get_bytes(r, "note");
         kap_occurrence_set_acknowledged(o, by, note, get_wall_time(r));
     }
+    o->storm = take_bits(&v, 1) ? get_word(r) : 0;
     o->nreceipts = o->nescalations = 0;
     for (size_t left = kap_get_count(r, "receipts"); left > 0 && !r->bad; left--)
         decode_receipt(o, r);

@@ -12,6 +12,7 @@
 #define FAILS_NS (20 * KAP_S)   /* a contact has failed when all attempts have failed for so long.. */
 #define FAILED_NS (60 * KAP_S)  /* ..and the latest one is not older than this */
 #define INCIDENT_NS KAP_S       /* by then the incident of a new alert is known */
+#define PENDING_NS (5 * KAP_S)  /* between two looks at the page of a storm that is not delivered yet */
 #define COVERING_NS (5 * KAP_S) /* by then the acknowledgement of an incident is copied */
 
 /* --- steps and failures, which this member keeps for itself --- */
@@ -109,17 +110,30 @@ static bool notify_contact(struct kap_review *v, struct kap_handler *h, int64_t 
     return !has_failed(v, r);
 }
 
+/* The same for a step, in which the page of the alert's storm stands for its own. */
+static bool notify_in_step(struct kap_review *v, struct kap_handler *h, int64_t since_ns)
+{
+    const struct kap_alert_receipt *page = kap_storm_page(v, h);
+    if (!page || !applies(v, h))
+        return notify_contact(v, h, since_ns);
+    if (kap_alert_receipt_is_pending(page)) /* its result wakes only its own row */
+        kap_review_again(v, v->now_ns + PENDING_NS);
+    return !has_failed(v, page);
+}
+
 /* A contact follows after its `after`, or at once when the one before has failed. False: all have failed. */
 static bool notify_person(struct kap_review *v, const struct kap_step_person *p, int64_t start_ns, int64_t since_ns)
 {
     bool reaches = false, follows = false;
     for (size_t i = 0; i < p->n; i++) {
-        const int64_t at_ns = start_ns + (follows ? 0 : p->contacts[i].after_ns);
+        int64_t at_ns = start_ns + (follows ? 0 : p->contacts[i].after_ns);
+        if (kap_storm_applies(v->ts, p->contacts[i].handler))
+            at_ns = KAP_MAX(at_ns, since_ns + INCIDENT_NS);
         if (at_ns > v->now_ns) {
             kap_review_again(v, at_ns);
             return true;
         }
-        follows = !notify_contact(v, p->contacts[i].handler, since_ns);
+        follows = !notify_in_step(v, p->contacts[i].handler, since_ns);
         reaches |= !follows;
     }
     return reaches;

@@ -20,6 +20,7 @@ sources += files(
     'rule.c',
     'sources.c',
     'states.c',
+    'storms.c',
     'table.c',
     'tasks.c',
     'topics.c',

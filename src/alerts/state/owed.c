@@ -439,7 +439,7 @@ static void review_end(struct kap_review *v, struct kap_alert_receipt *r)
     if (h && r->destination.address == 0)
         r->destination = present_destination(v, h);
     const bool is_present = h && present_destination(v, h).address == r->destination.address;
-    if (!kap_owed_is_refused(r, is_present ? h : NULL)) {
+    if (!kap_owed_is_refused(r, is_present ? h : NULL) && !(is_present && kap_storm_keeps_page(v, r, h))) {
         struct kap_event ev = kap_event_borrow(kap_review_shown(v));
         ev.previous = ev.before = r->level;
         if ((h && h->disabled) || !wants_end(v->ts, v->o, r, is_present ? h : NULL, &ev) ||

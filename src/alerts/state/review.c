@@ -209,6 +209,7 @@ static void review(struct kap_review *v)
         kap_owed_assume(v);
     kap_owed_review(v);
     kap_escalation_review(v);
+    kap_storm_review(v, v->effects->n > 0);
     log_decisions(v);
     kap_tasks_review(v);
     kap_row_wake(v->ts, v->o, KAP_MAX(v->wake_ns, v->now_ns + 1));
@@ -222,7 +223,8 @@ static void ask_driver(struct kap_review *v, struct kap_arena *arena, struct kap
     const struct kap_table_driver *d = &ts->opts.driver;
     const bool recalls = d->recall && kap_topic_lacks_script(v->o->topic, kap_rule_read(v->o->rule).run);
     const bool asks = d->elders && kap_escalation_asks_for_elders(v->o, v->now_ns);
-    if (!recalls && !asks)
+    const bool may_storm = d->storm && (v->o->nescalations || v->o->storm);
+    if (!recalls && !asks && !may_storm)
         return;
     struct kap_listed_alert alert;
     kap_listed_alert_facts(&alert, v->o);
@@ -232,6 +234,8 @@ static void ask_driver(struct kap_review *v, struct kap_arena *arena, struct kap
         d->recall(d->ctx, kap_sym_str(alert.topics[0]));
     v->elders = elders;
     v->nelders = asks ? d->elders(d->ctx, &alert, arena, elders, ELDERS) : 0;
+    if (may_storm)
+        v->storm = d->storm(d->ctx, &alert);
     kap_lock(&ts->lock);
     v->o = kap_row_find(ts, kap_sym_str(alert.topics[0]), alert.id);
 }

@@ -30,6 +30,7 @@ void kap_alert_table_free(struct kap_topics *ts)
     kap_table_done(&table->by_alert);
     kap_table_done(&table->by_source);
     kap_table_done(&table->pinned);
+    kap_table_done(&table->holders);
     kap_heap_done(&table->timers);
     kap_free(table->inhibits);
     kap_listed_alerts_unref(table->listed);
@@ -170,6 +171,7 @@ static bool has_pinned(const struct kap_occurrence *o)
 void kap_row_changed(struct kap_topics *ts, struct kap_occurrence *o)
 {
     ts->table.revision++;
+    kap_storm_index(ts, o, o->storm);
     if (!o->is_pinned && has_pinned(o)) {
         kap_table_add(&ts->table.pinned, kap_str_hash(kap_state_id(o->state)), o);
         o->is_pinned = true;
@@ -212,6 +214,7 @@ struct kap_occurrence *kap_row_detach(struct kap_topics *ts, struct kap_state *s
     if (o->is_pinned)
         kap_table_remove(&ts->table.pinned, kap_str_hash(kap_state_id(st)), o);
     kap_table_remove(&ts->table.by_alert, o->alert, o);
+    kap_storm_index(ts, o, 0);
     kap_row_sleep(ts, o);
     unlist(&ts->table, o);
     ts->table.nopen -= o->level != KAP_LEVEL_OK;

@@ -36,6 +36,11 @@ struct kap_task_facts {
     int64_t run_ns; /* if it runs */
 };
 
+struct kap_storm {   /* the alerts of one task in the incident of a location */
+    uint64_t key;    /* 0: the alert belongs to none */
+    bool has_others; /* that are open; only set for an alert that has ended */
+};
+
 /* Each function may be NULL. A table without notify() is never reviewed. */
 struct kap_table_driver {
     void *ctx;
@@ -55,6 +60,7 @@ struct kap_table_driver {
     /* The first open alerts of the same incident that began earlier, at most `most`. Strings are in the arena. */
     size_t (*elders)(void *ctx, const struct kap_listed_alert *a, struct kap_arena *arena, struct kap_row_name *ret,
                      size_t most);
+    struct kap_storm (*storm)(void *ctx, const struct kap_listed_alert *a);
     /* The alert has joined an incident that is acknowledged, and is to be acknowledged in the same way. */
     void (*cover)(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note, int64_t expires_ns);
 };

@@ -4,7 +4,8 @@
  *   sources      the groups that share an event ID              inhibitors   what open alerts inhibit
  *   owed         what a handler is to be sent                   escalation   what people are to be sent
  *   review       the timers of rows, and the driver             tasks        what has become of the rules of open alerts
- *   commands     requests of nodes, users and other programs    queries      for threads of nodes and of the API */
+ *   commands     requests of nodes, users and other programs    queries      for threads of nodes and of the API
+ *   storms       one page for many alerts */
 #ifndef KAP_ALERTS_STATE_TABLE_INTERNAL_H
 #define KAP_ALERTS_STATE_TABLE_INTERNAL_H
 
@@ -39,6 +40,7 @@ struct kap_review {
     int64_t wake_ns; /* when the result may change by time alone */
     const struct kap_row_name *elders;
     size_t nelders;
+    struct kap_storm storm;
     /* made when they are needed */
     struct kap_event *latest, *shown;
     unsigned holds;
@@ -126,6 +128,14 @@ bool kap_escalation_advance(struct kap_topics *ts, struct kap_occurrence *o, str
 const struct kap_steps *kap_escalation_steps(struct kap_topics *ts, struct kap_str schedule, int64_t wall_ns);
 void kap_escalation_forget_steps(struct kap_topics *ts);
 void kap_escalation_note_attempt(struct kap_topics *ts, struct kap_topic *t, const struct kap_notification_result *r);
+
+/* storms.c */
+bool kap_storm_applies(const struct kap_topics *ts, const struct kap_handler *h);
+/* The receipt of another row that makes a page of this one needless; NULL: there is none. */
+const struct kap_alert_receipt *kap_storm_page(const struct kap_review *v, const struct kap_handler *h);
+bool kap_storm_keeps_page(struct kap_review *v, const struct kap_alert_receipt *r, const struct kap_handler *h);
+void kap_storm_review(struct kap_review *v, bool has_changed); /* last; `has_changed`: the review has sent something */
+void kap_storm_index(struct kap_topics *ts, struct kap_occurrence *o, uint64_t key); /* 0: it holds no page */
 
 /* review.c */
 void kap_row_wake(struct kap_topics *ts, struct kap_occurrence *o, int64_t at_ns); /* 0: now */

@@ -65,6 +65,7 @@ struct kap_former { /* a destination that no handler has any more */
 struct kap_alert_table { /* see table_internal.h */
     /* struct kap_occurrence by task and event ID, by the keys of their sources, and those with pinned destinations by event ID */
     struct kap_table by_alert, by_source, pinned;
+    struct kap_table holders; /* those with the page of a storm, by its key */
     struct kap_occurrence *ended, *last_ended;
     size_t nended, nopen;
     uint64_t revision;                 /* changes with each row */

@@ -114,6 +114,21 @@ static size_t elders(void *ctx, const struct kap_listed_alert *alert, struct kap
     return n;
 }
 
+static struct kap_storm storm(void *ctx, const struct kap_listed_alert *alert)
+{
+    struct kap_incidents *all = kap_console_incidents(((const struct kap_alerts *)ctx)->opts.console);
+    struct kap_storm ret = { 0 };
+    kap_incidents_lock(all);
+    const struct kap_incident *in = kap_incidents_of(all, alert);
+    if (in && in->has_place)
+        ret.key = (kap_str_hash(kap_str(in->id)) ^ kap_str_hash(alert->task)) | 1;
+    for (const struct kap_problem *p = ret.key && alert->level == KAP_LEVEL_OK ? in->first : NULL; p && !ret.has_others;
+         p = p->next)
+        ret.has_others = !p->ended_ns && kap_str_eq(kap_sym_str(p->task), alert->task) && !kap_str_eq(p->id, alert->id);
+    kap_incidents_unlock(all);
+    return ret;
+}
+
 /* --- reviews --- */
 
 static void on_woken(void *arg)
@@ -166,5 +181,6 @@ struct kap_table_driver alerts_table_driver(struct kap_alerts *a)
                                       .task = task,
                                       .graph = graph,
                                       .elders = elders,
+                                      .storm = storm,
                                       .cover = alerts_cover };
 }

@@ -53,6 +53,7 @@ struct world {
     struct kap_task_facts task; /* of all tasks, if there is a graph */
     struct kap_graph *graph;
     struct kap_row_name elder; /* all other alerts join its incident */
+    bool has_storm;            /* members that start from now on take all alerts for one storm */
     struct kap_buf covered;    /* "ID by USER" */
     /* They may be NULL. */
     void (*on_queued)(struct world *w, const struct notification *n);
@@ -346,6 +347,15 @@ static inline size_t elders(void *ctx, const struct kap_listed_alert *a, struct 
     return ret->id.n && !kap_str_eq(ret->id, a->id);
 }
 
+static inline struct kap_storm storm(void *ctx, const struct kap_listed_alert *a)
+{
+    const struct world *w = ctx;
+    bool has_others = false;
+    for (char id[] = "x"; id[0] <= 'z'; id[0]++)
+        has_others |= kap_topics_level(leader(w), (struct kap_row_name){ KAP_STR("t"), kap_str(id) }) != KAP_LEVEL_OK;
+    return (struct kap_storm){ 1, has_others };
+}
+
 static inline void cover(void *ctx, struct kap_row_name row, struct kap_str by, struct kap_str note, int64_t expires_ns)
 {
     kap_buf_addf(&((struct world *)ctx)->covered, "%.*s by %.*s", KAP_STR_ARG(row.id), KAP_STR_ARG(by));
@@ -370,6 +380,7 @@ static inline struct kap_topics *member_new(struct world *w, struct kap_alert_ch
                                                             .task = task_facts,
                                                             .graph = task_graph,
                                                             .elders = elders,
+                                                            .storm = w->has_storm ? storm : NULL,
                                                             .cover = cover } };
     struct kap_topics *ts = kap_topics_new(&options);
     struct kap_error err;

@@ -244,6 +244,39 @@ WORLD_TEST(the_acknowledgement_of_an_incident_covers_alerts_that_are_not_worse)
     STR_EQ(kap_buf_str(&w->covered), "same by ann");
 }
 
+static void begin_storm(struct world *w)
+{
+    w->has_storm = true;
+    restart(w, 0);
+    restart(w, 1);
+    page(w, KAP_LEVEL_WARNING);
+    advance(w, KAP_S);
+    submit(w, event_now(w, "t", "y", KAP_LEVEL_WARNING));
+    advance(w, 3 * KAP_MINUTE);
+    SENT(w, "ann/chat:WARNING ann/chat:WARNING ann/pager:WARNING");
+}
+
+WORLD_TEST(a_pager_gets_one_page_for_a_storm_and_its_end_with_the_last_alert)
+{
+    begin_storm(w);
+    raise_level(w, KAP_LEVEL_OK);
+    change_leader(w);
+    restart(w, w->leader);
+    advance(w, KAP_MINUTE);
+    SENT(w, "ann/chat:OK");
+    submit(w, event_now(w, "t", "y", KAP_LEVEL_OK));
+    advance(w, 2 * KAP_S);
+    SENT(w, "ann/chat:OK ann/pager:OK");
+}
+
+WORLD_TEST(a_worse_alert_of_a_storm_gets_a_page_of_its_own)
+{
+    begin_storm(w);
+    submit(w, event_now(w, "t", "z", KAP_LEVEL_CRITICAL));
+    advance(w, 3 * KAP_MINUTE);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -264,6 +297,8 @@ int main(void)
         IN_WORLD(a_new_shift_gets_an_acknowledged_alert_without_steps),
         IN_WORLD(a_new_shift_gets_an_open_alert_and_the_next_person_does_not),
         IN_WORLD(a_person_is_notified_of_a_hand_over_once),
+        IN_WORLD(a_pager_gets_one_page_for_a_storm_and_its_end_with_the_last_alert),
+        IN_WORLD(a_worse_alert_of_a_storm_gets_a_page_of_its_own),
         IN_WORLD(an_alert_follows_the_steps_of_its_incident),
         IN_WORLD(the_acknowledgement_of_an_incident_covers_alerts_that_are_not_worse),
     };
