@@ -15,20 +15,25 @@ from network import HUB
 from verdict import Verdict
 
 from .judge import ALLOWANCE, Fault, judge, timeline
-from .record import CRITICAL, EVER, LEVELS, OK, PEOPLE, STEPS, WARNING, Alert, Receiver, Record, Rule, Span
+from .record import CRITICAL, EVER, KINDS, LEVELS, OK, PEOPLE, STEPS, WARNING, Alert, Receiver, Record, Rule, Span, length, without
 from .services import Services
 
 # Each action is a method of Night; the number is its weight. Traits are properties of hosts, rules and people. See README.md.
 WEIGHTS = {'ack': 14, 'release': 10, 'silence': 5, 'unsilence': 8, 'override': 2, 'remove-override': 2, 'redefine': 2, 'insert-node': 1, 'define': 2,
-           'change-id': 1, 'add-handler': 2, 'rename-handler': 2, 'change-handler': 1, 'remove-handler': 1, 'outage': 3, 'stop': 3, 'kill': 3}
-TRAITS = ('oncall', 'late', 'ahead', 'rare', 'inhibit', 'no-recoveries', 'count',
+           'change-id': 1, 'add-handler': 2, 'rename-handler': 2, 'change-handler': 1, 'remove-handler': 1, 'outage': 3, 'stop': 3, 'kill': 3,
+           'storm': 2, 'partition': 1}
+TRAITS = ('oncall', 'late', 'ahead', 'rare', 'inhibit', 'no-recoveries', 'count', 'batch', 'shared', 'barrier', 'failing-contact',
           'ack-worse', 'ack-end', 'silence-end', 'quick-release', 'overlap', 'named-twice')
-KINDS = 'post', 'slack', 'pagerduty2'
 TICK, SECONDS, STEADY = .5, 40, 5  # STEADY: a level lasts for at least so many accepted points
+IDLE = 5  # seconds after which the barrier deletes a silent host
 ACTIONS = (*WEIGHTS, *TRAITS)
 RESPONSE_WITHIN = 25  # seconds
 CONFIG = '''[[influxdb]]
-enabled = false
+enabled = true
+default = true
+name = "db"
+urls = ["{url}"]
+disable-subscriptions = true
 [[slack]]
 enabled = true
 default = true
@@ -73,6 +78,13 @@ class Night:
                       Rule('net', ('h7', 'h8'), changes_only=seed % 3 > 0, recoveries='no-recoveries' not in self.has),
                       Rule('mem', ('h9', 'h10'), counts='count' in self.has), Rule('app', ('h11', 'h12'), tail=".category('app')")]
         self.rules += [Rule('up', ('h11', 'h12'), tail=".inhibit('app', 'host')")] * ('inhibit' in self.has)
+        # Slack is left out of a storm, as its messages are combined. Only a pager follows the highest level of a shared ID.
+        self.rules += [rule for rule in (
+            Rule('load', ('h13', 'h14'), trait='batch'), Rule('raid', ('h15', 'h16'), trait='shared', kinds=('pagerduty2',)),
+            Rule('pod', ('h17', 'h18'), trait='barrier'),
+            Rule('ping', tuple(f'h{n}' for n in range(21, 41)), trait='storm', kinds=('post', 'pagerduty2'))) if rule.trait in self.has]
+        self.disks: dict[str, list[int]] = collections.defaultdict(lambda: [OK, OK])  # shared event ID: the levels of its groups
+        self.gone: dict[str, float] = {}  # event ID: when its host wrote for the last time
         self.record.receivers += [Receiver(name, 'person') for name in PEOPLE if 'oncall' in self.has]
         self.live = {(rule.name, host): self.new_alert(rule, host) for rule in self.rules for host in rule.hosts}
         self.steady: dict[str, int] = collections.defaultdict(lambda: STEADY)  # event ID: points since something changed
@@ -91,12 +103,12 @@ class Night:
         return self.record.alerts.setdefault(id, Alert(id, rule, host))
 
     def pick(self, fits: Callable[[Alert], object]) -> Alert | None:
-        return self.r.choice([a for a in self.live.values() if a.rule.name != 'up' and fits(a)] or [None])
+        return self.r.choice([a for a in self.live.values() if a.rule.name not in ('up', 'ping') and a.id not in self.gone and fits(a)] or [None])
 
     # ---- hosts ----
 
     def next_level(self, alert: Alert, resting: bool) -> int:
-        if self.steady[alert.id] < STEADY:
+        if self.steady[alert.id] < STEADY or alert.rule.trait == 'storm':
             return alert.level
         if alert.rule.name == 'up' and resting:
             return OK
@@ -122,6 +134,37 @@ class Night:
             if former.replaced < at and former.rule is alert.rule and former.host == alert.host and level == OK != former.level:
                 former.change(at, OK)
 
+    def is_gone(self, alert: Alert, now: float) -> bool:
+        """The barrier ends the alert of a silent host. The host returns well after that."""
+        if alert.id in self.gone and alert.level and now > self.gone[alert.id] + IDLE - TICK:
+            self.change(alert, self.gone[alert.id] + IDLE - TICK, OK)
+        if alert.id in self.gone and not alert.level and length(without(self.gone[alert.id] + IDLE, now, self.record.troubles)) > ALLOWANCE:
+            del self.gone[alert.id]
+        return alert.id in self.gone
+
+    def special_lines(self, alert: Alert, resting: bool) -> str:
+        n, at = len(self.record.points) - 1, time.time_ns()
+        if alert.rule.trait == 'batch':
+            self.services.stored.append((at, alert.host, alert.level, n))
+            return ''
+        if alert.rule.trait != 'shared':
+            return f'{alert.rule.name},host={alert.host} v={alert.level},n={n}i {at}\n'
+        disks, one = self.disks[alert.id], self.r.randrange(2)
+        if max(disks) != alert.level:
+            disks[:] = (alert.level if i == one else min(level, alert.level) for i, level in enumerate(disks))
+        elif disks[1 - one] == alert.level and not resting and self.r.random() < .3:
+            disks[one] = self.r.randint(OK, alert.level)
+        worst_first = sorted(enumerate(disks), key=lambda disk: -disk[1])  # so that the alert has no other level in between
+        return ''.join(f'raid,host={alert.host},disk={i} v={level},n={n}i {at}\n' for i, level in worst_first)
+
+    def storm(self) -> None:
+        """Most hosts of a task fail at once, or all recover."""
+        hosts = [a for a in self.live.values() if a.rule.trait == 'storm']
+        if all(self.steady[a.id] >= 2 * STEADY for a in hosts):
+            failed = [a for a in hosts if a.level]
+            for alert in failed or self.r.sample(hosts, 15):
+                self.change(alert, self.record.now(), OK if failed else CRITICAL)
+
     def tick(self, resting: bool = False) -> None:
         """Each host writes a point to each member that runs."""
         now, lines = self.record.now(), ''
@@ -129,8 +172,17 @@ class Night:
             self.record.troubles.append(Span(self.record.points[-1], now))
         self.record.points.append(now)
         for alert in self.live.values():
+            if self.is_gone(alert, now):
+                continue
             if (level := self.next_level(alert, resting)) != alert.level:
+                if level == OK and alert.rule.trait == 'barrier' and self.restart.done() and not self.is_parted():
+                    self.gone[alert.id] = self.record.points[-2]
+                    self.record.note(alert.id, 'the host stops writing')
+                    continue
                 self.change(alert, now, level)
+            if alert.rule.trait:
+                lines += self.special_lines(alert, resting)
+                continue
             if 'rare' in self.has and alert.host in ('h2', 'h12') and self.steady[alert.id] >= STEADY:
                 continue
             trait, off = self.r.choice([('late', -self.r.uniform(1, 4)), ('ahead', self.r.uniform(1, 8))])
@@ -210,7 +262,11 @@ class Night:
 
     def script(self, rule: Rule) -> str:
         count = ' AND "state_count" >= 3' * rule.counts
-        return (f"// version {next(self.serial)}\nstream|from().measurement('{rule.name}').groupBy('host')" + '|stateCount(lambda: "v" > 0)' * rule.counts
+        stream = f"stream|from().measurement('{rule.name}')"
+        source = {'batch': """batch|query('SELECT v, n FROM "d"."autogen"."load"').period(500ms).every(500ms).align().groupBy('host')""",
+                  'shared': f"{stream}.groupBy('host', 'disk')",
+                  'barrier': f"{stream}.groupBy('host')|barrier().idle({IDLE}s).delete(TRUE)"}.get(rule.trait, f"{stream}.groupBy('host')")
+        return (f'// version {next(self.serial)}\n{source}' + '|stateCount(lambda: "v" > 0)' * rule.counts
                 + '|where(lambda: "v" >= 0)' * rule.inserted + f"""|alert().id('{{{{ index .Tags "host" }}}}.{rule.name}{rule.suffix}')"""
                 + """.message('{{ .ID }} #{{ index .Fields "n" }}').details('')""" + f'.warn(lambda: "v" == 1{count}).crit(lambda: "v" == 2{count})'
                 + '.stateChangesOnly()' * rule.changes_only + '.noRecoveries()' * (not rule.recoveries) + f".topic('{rule.name}'){rule.tail}\n")
@@ -253,7 +309,8 @@ class Night:
         self.handlers[id] = topic, to
 
     def add_handler(self, topic: str = '', kind: str = '', former: str = '') -> None:
-        topic, kind = topic or self.r.choice(self.rules).name, kind or self.r.choice(KINDS)
+        rule = self.r.choice(self.rules)
+        topic, kind = topic or rule.name, kind or self.r.choice(rule.kinds)
         to = Receiver(f'{kind}-{next(self.serial)}', kind, topic, Span(self.record.now()))
         self.record.receivers.append(to)
         self.record.note(to.name, 'the handler is given this destination' if former else 'the handler is defined')
@@ -314,22 +371,47 @@ class Night:
     def kill(self) -> None:
         self.stop(signal.SIGKILL)
 
+    def is_parted(self) -> bool:
+        return any(p.end > self.record.now() for p in self.record.partitions)
+
+    def partition(self) -> None:
+        """One member does not reach the others. Hosts and services reach all. People change nothing until the sides have merged."""
+        if self.record.partitions or not self.members[1:] or not self.restart.done() or self.record.now() < self.restarted + 3:
+            return
+        self.tick()  # what was defined a moment ago reaches the other members
+        self.tick()
+        alone, now, seconds = self.member(), self.record.now(), self.r.uniform(2, 9)
+        span = Span(now - TICK, now + seconds + ALLOWANCE)
+        for spans in self.record.partitions, self.record.troubles, self.record.repeats:
+            spans.append(span)
+        self.record.note('', f'{alone.name} is cut off from the other members for {seconds:.1f} s')
+        self.cluster.network.split([alone.name], [m.name for m in self.members if m is not alone])
+        while self.record.now() < now + seconds:
+            self.tick()
+        self.cluster.network.heal()
+        while self.is_parted():
+            self.tick()
+
     # ---- the night ----
 
     def set_up(self) -> None:
         self.cluster.form(CONFIG.format(url=self.services.url))
         first = self.members[0]
         for name in PEOPLE:
-            ask(first, 'POST', 'oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': f'{self.services.url}person/{name}'}}]})
+            contacts = [{'kind': 'post', 'options': {'url': f'{self.services.url}person/{name}'}}]
+            if name == 'ben' and 'failing-contact' in self.has:  # his second contact must follow at once
+                contacts = [{'kind': 'post', 'options': {'url': f'{self.services.url}refusing'}}, contacts[0] | {'after': '10m'}]
+            ask(first, 'POST', 'oncall/people', {'id': name, 'contacts': contacts})
         day = time.gmtime(time.time() - 86400)
         ask(first, 'POST', 'oncall/schedules', {
             'id': 'team', 'steps': [{'notify': who, 'after': f'{after}s'} for who, after in STEPS.items()],
             'rotations': [{'people': PEOPLE[:3], 'change': time.strftime('%a 09:00', day).lower(), 'from': time.strftime('%F', day)}]})
         for rule in self.rules:
-            ask(first, 'POST', 'tasks', {'id': rule.name, 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'autogen'}], 'script': self.script(rule), 'status': 'enabled'})
+            ask(first, 'POST', 'tasks', {'id': rule.name, 'type': 'batch' if rule.trait == 'batch' else 'stream',
+                                         'dbrps': [{'db': 'd', 'rp': 'autogen'}], 'script': self.script(rule), 'status': 'enabled'})
         self.cluster.wait_for_tasks({rule.name for rule in self.rules})
         for rule in self.rules:
-            for kind in KINDS:
+            for kind in rule.kinds:
                 self.add_handler(rule.name, kind)
             if 'oncall' in self.has and rule.name not in ('swap', 'up'):
                 self.put_handler('page-' + rule.name, rule.name, None)
@@ -343,7 +425,7 @@ class Night:
             listed = {e['id']: e for e in ask(member, 'GET', 'alerts/events?limit=1000')['events']}
             states = {e['id']: e['state'] for r in self.rules for e in ask(member, 'GET', f'alerts/topics/{r.name}/events', absent={}).get('events', [])}
             for alert in (a for a in self.record.alerts.values() if a.replaced == EVER or a.level == OK):
-                for name, view in (('the list', listed), ('the topic', states)):
+                for name, view in (('the list', listed), ('the topic', states))[:1 if alert.rule.trait == 'shared' else 2]:
                     level = view.get(alert.id, {}).get('level', 'OK')
                     if level != LEVELS[alert.level] and (alert.level or alert.rule.recoveries):
                         yield Fault(2, f'{name} has a wrong level', alert, f'{member.name}, which says {level}')
@@ -360,7 +442,7 @@ class Night:
             self.tick()
             if any(m.well for m in self.members) and (action := self.r.choices(list(WEIGHTS), list(WEIGHTS.values()))[0]) in self.has:
                 getattr(self, action.replace('-', '_'))()
-        while self.silences or not self.restart.done() or any(a.level for a in self.live.values() if a.rule.name == 'up'):
+        while self.silences or not self.restart.done() or any(self.record.alerts[id].level for id in self.gone) or any(a.level for a in self.live.values() if a.rule.name == 'up'):
             self.tick(resting=True)
             if self.restart.done():
                 self.unsilence()
