@@ -14,7 +14,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 DURATIONS = HERE / 'e2e/durations.json'
 SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
 PYTHON = sys.executable
-RELEASE, PROGRAMS = 'build/release', 'build/release-tests'
+RELEASE, PROGRAMS = 'build/programs', 'build/test-programs'
 SIMULATORS = {'delivery': 50, 'membership': 4, 'catalog': 125, 'feeds': 125}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check`. Each takes less than two minutes.
@@ -101,7 +101,8 @@ def soak(b: Builds, seed: int) -> list[Step]:
     def e2e(name: str, variables: str) -> str:
         return f'env {variables} {PYTHON} tests/e2e/parts.py run {b.debug} {b.release} {name}'
 
-    computing = {'churn': f'{b.release}/tests/soak/soak_churn 1000000',
+    computing = {'instructions': f'bench/check {b.release}',
+                 'churn': f'{b.release}/tests/soak/soak_churn 1000000',
                  'moving-states': f'KAP_SEED={seed} KAP_SEEDS=2000 {b.debug}/tests/unit/test_engine_moving',
                  'alert-table': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.debug}/tests/unit/test_state_model',
                  **{f'sim/{name}': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.release}/tests/sim/sim_{name}' for name in SIMULATORS},
@@ -109,6 +110,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                                    '--timeout-multiplier 8',
                  'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"'}
     waiting = {'golden': f'scripts/run-golden {b.release}',
+               'e2e/crashes.Release': e2e('crashes.Release', ''),
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
                'e2e/failures': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
                'kubernetes': f'{PYTHON} tests/soak/kubernetes.py',

@@ -257,6 +257,29 @@ class Failures(unittest.TestCase):
         self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), self.sent)
         self.assertGreater(summaries.all()[0].at, began + interval - 1)
 
+    def test_each_event_is_in_one_summary_while_leaders_are_stopped(self):
+        """Intervals are short, so that members which end them by their own clocks would soon differ."""
+        members, summaries = self.cluster.members, Sink()
+        self.addCleanup(summaries.close)
+        members[0].post('/alerts/topics/sum/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': summaries.url}})
+        members[0].post('/alerts/topics/t/handlers', {'id': 'sum', 'kind': 'aggregate', 'options': {
+            'interval': 300 * 10**6, 'topic': 'sum', 'message': '{{.Count}}'}})
+        wait_for('all have the handlers', lambda: all(len(m.get('/alerts/topics/t/handlers')['handlers']) == 2 for m in members))
+        running = list(members)
+        while running[1:]:
+            for _ in range(60):
+                self.sent += 1
+                line = f'm,id=e{self.sent:05} v=20 {time.time_ns()}'
+                for member in running:
+                    member.write(line, 'd', 'r')
+                time.sleep(0.02)
+            self.wait_all()
+            leader = next(m for m in running if m.hostname == self.sink.all()[-1].member)
+            running.remove(leader)
+            self.assertEqual(leader.stop(), 0)
+        self.assertEqual(running[0].stop(), 0)  # the last member sends what it has collected
+        self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), self.sent)
+
     def test_points_that_are_sent_again_to_one_member_raise_nothing(self):
         lines = '\n'.join(f'm,id=x v={20 * (n % 2)} {n}' for n in range(1, 7))
         for member in self.cluster.members * 2:

@@ -2,10 +2,11 @@
 #include "alerts/handlers/util.h"
 
 #include "alerts/state/table.h"
+#include "base/duration.h"
 #include "base/map.h"
 
-/* Collects the events of each group (`group-by`) from the first event to the end of the interval. All members do this.
- * The interval begins with an event and not at a time of the member's clock, so their results contain the same events.
+/* Collects the events of each group (`group-by`) from the first event to the end of the interval. All members do this,
+ * but only the leader ends an interval. Followers drop their events when the log has its result, so a new leader has the rest.
  * A result has the highest level of the alerts that are open at the end of the interval, whether they had events in it or not. */
 
 struct options {
@@ -31,6 +32,10 @@ struct state {
 };
 
 #define MAX_EVENTS 100000 /* gathered; the result of the oldest window then goes out before its time */
+
+#define NODE_PREFIX "aggregate:"
+#define LEADS_NS (100 * KAP_MS) /* how often a follower with a result that is due looks whether it leads */
+#define STALE_NS KAP_MINUTE     /* a result is not that late, unless the leader has never had these events */
 
 static void init(void *options)
 {
@@ -137,7 +142,7 @@ static struct kap_event *gather(const struct options *o, const struct window *w)
     agg->group = kap_arena_str(agg->arena, kap_str(w->group));
     kap_tags_unref(agg->tags);
     agg->tags = kap_tags_ref(w->tags);
-    agg->node = kap_str(kap_arena_printf(agg->arena, "aggregate:%.*s", KAP_STR_ARG(w->events[0]->topic)));
+    agg->node = kap_str(kap_arena_printf(agg->arena, NODE_PREFIX "%.*s", KAP_STR_ARG(w->events[0]->topic)));
     agg->sequence = w->events[w->n - 1]->sequence;
     render(o, w->n, w->group, agg->arena, &agg->message, NULL); /* checked when the handler was made */
     return agg;
@@ -169,15 +174,24 @@ static enum kap_level open_level(struct state *s, const struct window *w, struct
     return highest;
 }
 
+/* The caller frees the window. */
+static struct window *take_out(struct state *s, struct window *w)
+{
+    struct window *before = NULL;
+    for (struct window *other = s->first; other != w; other = other->next)
+        before = other;
+    *(before ? &before->next : &s->first) = w->next;
+    if (s->last == w)
+        s->last = before;
+    s->n -= w->n;
+    kap_map_del(s->windows, kap_str(w->group));
+    return w;
+}
+
 /* Closes the oldest window and publishes what is in it. */
 static void flush(const struct options *o, struct state *s, const struct kap_handler_env *env)
 {
-    struct window *w = s->first;
-    s->first = w->next;
-    if (!s->first)
-        s->last = NULL;
-    s->n -= w->n;
-    kap_map_del(s->windows, kap_str(w->group));
+    struct window *w = take_out(s, s->first);
     struct kap_event *agg = gather(o, w);
     if (env->topics)
         agg->level = open_level(s, w, env->topics);
@@ -250,6 +264,13 @@ static struct window *window_of(const struct options *o, struct state *s, const 
     return w;
 }
 
+static void add_event(struct state *s, struct window *w, struct kap_event *ev)
+{
+    KAP_GROW(w->events, w->cap, w->n + 1);
+    w->events[w->n++] = kap_event_ref(ev);
+    s->n++;
+}
+
 static int64_t collect(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
                        int64_t now_ns)
 {
@@ -263,9 +284,8 @@ static int64_t collect(const void *options, void *state, const struct kap_handle
     }
     if (ev->level != KAP_LEVEL_OK)
         note_alert(s, kap_str(w->group), ev->id);
-    KAP_GROW(w->events, w->cap, w->n + 1);
-    w->events[w->n++] = kap_event_ref(ev);
-    if (++s->n >= MAX_EVENTS)
+    add_event(s, w, ev);
+    if (s->n >= MAX_EVENTS)
         flush(o, s, env);
     return s->first ? s->first->due_ns : 0;
 }
@@ -273,9 +293,37 @@ static int64_t collect(const void *options, void *state, const struct kap_handle
 static int64_t tick(const void *options, void *state, const struct kap_handler_env *env, int64_t now_ns)
 {
     struct state *s = state;
-    while (s->first && s->first->due_ns <= now_ns)
-        flush(options, s, env);
+    while (s->first && s->first->due_ns <= now_ns) {
+        if (!env->follows || now_ns == INT64_MAX)
+            flush(options, s, env);
+        else if (now_ns - s->first->due_ns > STALE_NS)
+            free_window(take_out(s, s->first));
+        else
+            return now_ns + LEADS_NS;
+    }
     return s->first ? s->first->due_ns : 0;
+}
+
+static bool is_result_of(const struct options *o, const struct window *w, const struct kap_event *ev)
+{
+    KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new_small();
+    return kap_str_eq(ev->id, event_id(o, w, arena)) &&
+           kap_str_is(ev->node, kap_arena_printf(arena, NODE_PREFIX "%.*s", KAP_STR_ARG(w->events[0]->topic)));
+}
+
+/* Events with a later time than the result were logged after the leader had ended the interval. They begin the next one. */
+static void published(const void *options, void *state, const struct kap_event *ev, int64_t now_ns)
+{
+    const struct options *o = options;
+    struct state *s = state;
+    struct window *w = s->windows && kap_str_eq(ev->topic, o->topic) ? kap_map_get(s->windows, ev->group) : NULL;
+    if (!w || !is_result_of(o, w, ev))
+        return;
+    (void)take_out(s, w);
+    for (size_t i = 0; i < w->n; i++)
+        if (w->events[i]->time_ns > ev->time_ns)
+            add_event(s, window_of(o, s, w->events[i], now_ns), w->events[i]);
+    free_window(w);
 }
 
 static void each_collected(const void *options, const void *state,
@@ -328,6 +376,7 @@ const struct kap_handler_type kap_handler_aggregate = {
     .state_size = sizeof(struct state),
     .collect = collect,
     .tick = tick,
+    .published = published,
     .each_collected = each_collected,
     .state_close = state_close,
 };

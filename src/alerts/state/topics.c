@@ -290,6 +290,21 @@ void kap_topics_finish(struct kap_topics *ts)
     run_due(ts, &d);
 }
 
+void kap_topics_published(struct kap_topics *ts, const struct kap_event *ev, int64_t now_ns)
+{
+    struct due d = { .now_ns = INT64_MAX };
+    kap_lock(&ts->lock);
+    each_waiting(ts, take_due, &d);
+    kap_unlock(&ts->lock);
+    for (size_t i = 0; i < d.in.n; i++) {
+        struct kap_handler *h = d.in.v[i];
+        if (h->type->published)
+            h->type->published(h->options, h->state, ev, now_ns);
+        kap_handler_unref(h);
+    }
+    kap_free((void *)d.in.v);
+}
+
 /* A topic without handlers goes with its last state, as it would at a restart. Its next event creates it again. */
 static void drop_emptied(struct kap_topics *ts, const struct kap_forgotten *gone)
 {

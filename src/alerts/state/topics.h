@@ -63,6 +63,8 @@ void kap_topics_set_schedules(struct kap_topics *ts, const struct kap_schedules 
 int64_t kap_topics_tick(struct kap_topics *ts, int64_t now_ns);
 /* Internal handlers publish what they have collected, before the server stops. */
 void kap_topics_finish(struct kap_topics *ts);
+/* On followers: see kap_handler_type.published. */
+void kap_topics_published(struct kap_topics *ts, const struct kap_event *ev, int64_t now_ns);
 /* Passes each event that internal handlers have collected to `fn`, which must not use the topics. Another member takes
  * these items in the same order; they replace what its handlers have collected. False: the item is damaged. */
 void kap_topics_each_collected(struct kap_topics *ts, int64_t now_ns, void (*fn)(void *ctx, struct kap_str item),

@@ -151,6 +151,7 @@ static void handler_env(void *ctx, const struct kap_handler_type *type, struct k
                                      .server_id = kap_str(a->opts.identity->server_id),
                                      .cluster_id = kap_str(a->opts.identity->cluster_id),
                                      .has_peers = atomic_load(&a->members) > 1,
+                                     .follows = !a->decides,
                                      .ctx = a,
                                      .publish = alerts_publish };
     ret->api_url = kap_buf_str(&a->api_url);

@@ -166,6 +166,8 @@ static void *accept_event(void *ctx, const struct kap_delivery_event *e, struct 
     if (!ev)
         return NULL;
     ev->packed = e->blob;
+    if (e->is_decided && ev->task.n == 0)
+        kap_topics_published(a->topics, ev, kap_clock_mono(a->opts.clock));
     if (e->is_decided && e->note.n) {
         alerts_recall_script(a, ev); /* this member may have to deliver it */
         kap_topics_follow(a->topics, ev, e->note, true, kap_clock_mono(a->opts.clock));

@@ -63,6 +63,7 @@ struct kap_handler_env { /* what a handler may use beside its options */
     size_t nconfigs;
     struct kap_str hostname, server_id, cluster_id;
     bool has_peers;             /* other members run with the same configuration */
+    bool follows;               /* another member decides about alerts, or none does at the moment */
     struct kap_str api_url;     /* "http://localhost:9092/kapacitor/v1" */
     struct kap_str console_url; /* of {{ .Link }} */
     struct kap_link_env links;
@@ -198,6 +199,8 @@ struct kap_handler_type {
     int64_t (*collect)(const void *options, void *state, const struct kap_handler_env *env, struct kap_event *ev,
                        int64_t now_ns);
     int64_t (*tick)(const void *options, void *state, const struct kap_handler_env *env, int64_t now_ns);
+    /* On followers: the leader has logged an event without a task, which its copy of the handler may have published. May be NULL. */
+    void (*published)(const void *options, void *state, const struct kap_event *ev, int64_t now_ns);
     /* Lists the events in the state. collect() of these events and times makes an equal state. May be NULL. */
     void (*each_collected)(const void *options, const void *state,
                            void (*fn)(void *ctx, const struct kap_event *ev, int64_t began_ns), void *ctx);
