@@ -101,6 +101,25 @@ class Commands(Table):
         wait_for('the acknowledgement expires', lambda: len(self.levels('ann')) == 4)
         self.assertEqual((self.levels('ben'), self.levels('eva')), (['CRITICAL', 'OK'],) * 2)
 
+    def test_a_problem_that_lasts_opens_again_after_all_were_restarted(self):
+        self.begin(('serverA', 'serverB'))
+        self.handler('t', 'post', 'post', {'url': self.url('post')})
+        self.rule()
+        self.write('a', 99)
+        self.on_all('it is open', lambda a: a['state'] == 'free')
+        self.restart_in_turn()
+        self.members[0].client('kapacitor', 'alerts', 'end', 't/a')
+        self.on_all('it has ended', lambda a: a['state'] == 'ended')
+        self.restart_in_turn(self.members[1:])
+        self.write('a', 99)
+        wait_for('it opens again', lambda: self.levels('post') == ['CRITICAL', 'OK', 'CRITICAL'])
+
+    def restart_in_turn(self, members=None):
+        for member in members or self.members:
+            member.stop()
+            member.start()
+            wait_for('it runs the task', lambda m=member: 't' in m.running() and m.request('GET', '/ready')[0] == 200, 30)
+
 
 class Ends(Table):
     def test_a_deleted_group_ends_its_alert(self):

@@ -29,6 +29,8 @@ enum { KAP_DELIVERY_MEMBERS = 128, KAP_DELIVERY_ID = 64 /* bytes of a member's I
 struct kap_delivery_key {
     uint64_t hi, lo;
 };
+/* The driver may end the alert of a source without a replica. The source of that event has this bit of `lo` inverted. */
+enum { KAP_DELIVERY_END_OF = 1 };
 
 /* An event as a replica of a task raises it. */
 struct kap_delivery_event {

@@ -473,6 +473,8 @@ const char *handler_name(struct kap_delivery *d, struct kap_str name);
 void sources_init(struct kap_delivery *d);
 void sources_done(struct kap_delivery *d);
 struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key);
+void sources_note_end(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
+                      uint64_t index);
 void sources_forget(struct kap_delivery *d);
 /* The number of a replica that is primary for a source. 0 when there are no more numbers: then no replica is
  * primary. */

@@ -495,6 +495,7 @@ void lead_accept(struct kap_delivery *d, struct source *s, struct kap_delivery_e
     ev->id = chain_id(c);
     write_event(d, ev, &accepted, replica, from, serial);
     record_accept(&s->record, &accepted, replica_number(d, replica), d->log.last);
+    sources_note_end(d, ev, &accepted, d->log.last);
     if (replica == d->replica)
         s->record.reached = true;
     else

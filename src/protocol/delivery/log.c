@@ -266,6 +266,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
     d->stats.received++;
     d->stats.counted++;
     record_accept(&s->record, &report, replica_number(d, replica), index);
+    sources_note_end(d, &ev, &report, index);
     if (is_made)
         s->record.reached = true;
     else

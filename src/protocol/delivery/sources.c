@@ -17,12 +17,30 @@ uint16_t replica_number(struct kap_delivery *d, uint64_t replica)
     return d->sources.nreplicas++;
 }
 
-struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key)
+static struct source *source_find(const struct kap_delivery *d, struct kap_delivery_key key)
 {
     struct source *s;
     size_t at = 0;
     while ((s = kap_table_match(&d->sources.by_key, key.lo, &at)) && memcmp(&s->key, &key, sizeof key) != 0)
         continue;
+    return s;
+}
+
+/* The problem may last. A replica then reports a change to the level that the source had, which must not count as old. */
+void sources_note_end(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
+                      uint64_t index)
+{
+    const struct kap_delivery_key key = { ev->source.hi, ev->source.lo ^ KAP_DELIVERY_END_OF };
+    struct source *s = report->level == 0 && !report->tells_changes ? source_find(d, key) : NULL;
+    if (s) {
+        s->record.level = 0;
+        s->record.index = (uint32_t)index;
+    }
+}
+
+struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key)
+{
+    struct source *s = source_find(d, key);
     if (!s) {
         s = kap_small_calloc(sizeof *s);
         s->key = key;
