@@ -130,6 +130,28 @@ class Ends(Table):
         wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'])
         self.assertEqual(self.sinks['pager'].all()[1].event['message'], 'a: its group was deleted')
 
+    def test_the_end_follows_a_dead_letter_that_was_replayed(self):
+        """Host a recovers after the replay, and host b before it."""
+        self.begin(('serverA',))
+        self.handler('t', 'post', 'post', {'url': self.url('post')})
+        self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')
+        self.rule()
+        for sink in self.sinks.values():
+            sink.status = 400
+        self.write('a', 99)
+        self.write('b', 99)
+        member = self.members[0]
+        wait_for('all are refused', lambda: member.client('kapacitor', 'dead-letters', 'list')[1].count('CRITICAL') == 4)
+        self.write('b', 0)
+        wait_for('b has ended', lambda: member.get('/alerts/events/t/b')['state'] == 'ended')
+        for sink in self.sinks.values():
+            sink.status = 200
+        member.client('kapacitor', 'dead-letters', 'replay', 'all')
+        wait_for('it is sent', lambda: [t['result'] for t in member.get('/alerts/events/t/a')['told']] == ['sent'] * 2)
+        self.write('a', 0)
+        for sink in self.sinks.values():
+            wait_for('the ends', lambda s=sink: [[d.event['level'] for d in s.all() if d.event['id'] == host] for host in 'ab'] == [['CRITICAL', 'OK']] * 2)
+
     def test_an_id_is_never_empty(self):
         self.begin(('serverA',))
         self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')

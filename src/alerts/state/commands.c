@@ -8,7 +8,7 @@
 
 #define BEHIND_NS (15 * KAP_S) /* how much later a second sender may notice the end of an alert */
 
-enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST };
+enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED };
 
 static void add_group(enum command kind, const struct kap_alert_of *who, struct kap_buf *out)
 {
@@ -290,6 +290,42 @@ static void escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_eff
         kap_effects_changed(ts, effects, o);
 }
 
+/* --- dead letters --- */
+
+void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out)
+{
+    add_number(out, REPLAYED);
+    add_text(out, ev->topic);
+    add_text(out, ev->id);
+    add_text(out, handler);
+    add_number(out, kap_notification_tag(ev->time_ns, ev->level, ev->nth));
+    add_number(out, ev->level);
+}
+
+/* The destination has the refused notification after all. It catches up with what has happened since. */
+static void replayed(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct kap_occurrence *o = get_row(ts, r);
+    const struct kap_str handler = kap_get_bytes(r, "handler");
+    const uint64_t tag = kap_get_u64(r, "tag");
+    const enum kap_level level = (enum kap_level)(kap_get_u64(r, "level") & 3);
+    for (size_t i = 0; o && !r->bad && i < o->nreceipts; i++) {
+        struct kap_alert_receipt *c = &o->receipts[i];
+        if (c->result != KAP_RESULT_REFUSED || c->delivery != tag || !kap_str_eq(kap_sym_str(c->handler), handler))
+            continue;
+        c->result = KAP_RESULT_SENT;
+        c->level = c->confirmed = level;
+        c->is_open = level != KAP_LEVEL_OK;
+        c->is_behind = level != o->level;
+        if (level == o->level) {
+            c->shown = KAP_RESULT_SENT;
+            c->shown_ns = kap_clock_wall(ts->opts.clock);
+        }
+        kap_effects_changed(ts, effects, o);
+        kap_row_wake(ts, o, 0);
+    }
+}
+
 /* --- posted alerts ---
  * Several servers may post the same alert, each with its own start. It is open while one of these firings is. */
 
@@ -402,7 +438,8 @@ static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
 {
     static void (*const functions[])(struct kap_topics * ts, struct kap_reader * r, struct kap_effects * effects) = {
-        [CONTINUE] = continue_group, [END_GROUP] = end_group, [END] = end_alert, [ESCALATE] = escalate, [POST] = post,
+        [CONTINUE] = continue_group, [END_GROUP] = end_group, [END] = end_alert,
+        [ESCALATE] = escalate,       [POST] = post,           [REPLAYED] = replayed,
     };
     struct kap_effects effects = { 0 };
     struct kap_reader r = { .in = command };

@@ -108,6 +108,8 @@ void kap_command_end(struct kap_row_name row, int64_t seen_ns, struct kap_str by
 void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation *from, struct kap_buf *out);
 /* Another program has posted the alert, which fires until `ends_ns` unless it is repeated. */
 void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t ends_ns, struct kap_buf *out);
+/* A dead letter was replayed, and its endpoint has accepted it. */
+void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command);
 
 /* ---- rows in binary form ---- */

@@ -41,8 +41,13 @@ static void report_outcome(struct kap_alerts *a, const struct kap_dispatch_outco
 
 static void process_outcome(struct kap_alerts *a, const struct kap_dispatch_outcome *o)
 {
-    if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error))
+    if (a->dispatch && !kap_dead_letters_outcome(a->dead_letters, o->ev, o->handler, o->verdict, o->error)) {
         report_outcome(a, o);
+    } else if (a->dispatch && o->verdict == KAP_SENT) {
+        KAP_AUTO_BUF struct kap_buf command = { 0 };
+        kap_command_replayed(o->ev, o->handler, &command);
+        (void)kap_delivery_command(a->delivery, kap_buf_str(&command));
+    }
     KAP_GROW(a->answered, a->answered_cap, a->nanswered + 1);
     a->answered[a->nanswered++] = *o;
 }
