@@ -139,6 +139,7 @@ static void disable_all(void *arg)
 {
     struct kap_daemon *d = arg;
     kap_tasks_disable_all(d->tasks);
+    kap_alerts_tasks_ended(d->alerts);
     kap_cluster_tasks_ended(d->cluster);
 }
 

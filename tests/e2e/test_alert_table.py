@@ -114,6 +114,26 @@ class Commands(Table):
         self.write('a', 99)
         wait_for('it opens again', lambda: self.levels('post') == ['CRITICAL', 'OK', 'CRITICAL'])
 
+    def test_a_member_that_was_removed_while_it_was_down_escalates_nothing(self):
+        self.begin(('serverA', 'serverB'))
+        self.on_call('ann', 'ben')
+        a, b = self.members
+        a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}], 'steps': [{'notify': 'on-call'}, {'notify': ['ben'], 'after': '6s'}]})
+        self.rule()
+        self.write('a', 99)
+        self.on_all('ann has it', lambda alert: alert['told'])
+        gone = b.member_id
+        b.stop()
+        began = time.time()
+        a.write(f'm,host=a v=0 {time.time_ns()}')
+        wait_for('the end', lambda: self.levels('ann') == ['CRITICAL', 'OK'])
+        a.client('kapacitor-ctl', 'member', 'remove', gone)
+        time.sleep(max(0, began + 6 - time.time()))  # the next step is due in the row that serverB has
+        b.start()
+        wait_for('it has disabled its task', lambda: b.get('/tasks/t')['status'] == 'disabled')
+        self.assertEqual(b.stop(), 0)
+        self.assertEqual([d for sink in self.sinks.values() for d in sink.all() if d.member == 'serverB' and d.at > began], [])
+
     def restart_in_turn(self, members=None):
         for member in members or self.members:
             member.stop()

@@ -341,7 +341,21 @@ static void on_drain_timer(uv_timer_t *timer)
 void kap_alerts_detach(struct kap_alerts *a)
 {
     kap_delivery_detach(a->delivery);
+    a->standing = ALERTS_REMOVED;
     kap_alerts_stay(a);
+}
+
+static void begin_to_rest(void *arg)
+{
+    struct kap_alerts *a = arg;
+    alerts_read_all(a);
+    if (a->standing == ALERTS_REMOVED)
+        a->standing = ALERTS_RESTING;
+}
+
+void kap_alerts_tasks_ended(struct kap_alerts *a)
+{
+    (void)kap_loop_call(a->opts.loop, begin_to_rest, a);
 }
 
 void kap_alerts_stay(struct kap_alerts *a)
@@ -464,6 +478,8 @@ struct kap_silences *kap_alerts_silences(struct kap_alerts *a)
 
 void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n)
 {
+    if (n > 1 && a->standing == ALERTS_RESTING)
+        a->standing = ALERTS_OWN;
     atomic_store(&a->members, n);
     kap_delivery_members(a->delivery, members, n);
     alerts_links_members(a);

@@ -86,7 +86,8 @@ void kap_alerts_catch_up(struct kap_alerts *a);
 void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns);
 
 /* For the cluster, on the loop's thread. */
-void kap_alerts_detach(struct kap_alerts *a); /* this member was removed: the others deliver pending events */
+void kap_alerts_detach(struct kap_alerts *a);      /* this member was removed: the others deliver pending events */
+void kap_alerts_tasks_ended(struct kap_alerts *a); /* after that; any thread but the loop's */
 void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
 void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes);
 

@@ -25,6 +25,9 @@ struct kap_delivery_event alerts_delivery_event(struct kap_event *ev)
 
 void alerts_delivery_submit(struct kap_alerts *a, struct kap_event *ev)
 {
+    if (a->standing == ALERTS_REMOVED)
+        return;
+    a->standing = ALERTS_OWN;
     const struct kap_delivery_event e = alerts_delivery_event(kap_event_ref(ev));
     struct kap_error err;
     if (kap_delivery_submit(a->delivery, &e, &err) != KAP_OK)

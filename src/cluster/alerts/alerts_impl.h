@@ -48,9 +48,12 @@ struct kap_alerts {
     struct kap_alert_changes *changes;
     kap_mutex stored_lock;              /* for the next two members */
     struct kap_stored_silences *stored; /* NULL: silences are not removed */
-    _Atomic bool decides;               /* kap_delivery_decides() */
-    _Atomic bool is_woken;              /* for the table, or it cannot be any more */
-    struct cover *covers;               /* see alerts_changes.c; guarded by `lock` */
+    /* After its removal from a cluster, the alerts of this member are those of the others. It drops events until its
+     * tasks are disabled, and reviews no row until it has new alerts or other members. */
+    enum { ALERTS_OWN, ALERTS_REMOVED, ALERTS_RESTING } standing;
+    _Atomic bool decides;  /* kap_delivery_decides() */
+    _Atomic bool is_woken; /* for the table, or it cannot be any more */
+    struct cover *covers;  /* see alerts_changes.c; guarded by `lock` */
     struct kap_failing *failing;
     uint64_t silenced;
     struct kap_delivery *delivery;

@@ -150,6 +150,8 @@ void alerts_execute(struct kap_alerts *a)
     struct kap_str command;
     while (kap_delivery_next_command(a->delivery, &command)) {
         kap_topics_execute(a->topics, command);
+        if (a->standing == ALERTS_RESTING)
+            a->standing = ALERTS_OWN;
         kap_delivery_command_done(a->delivery);
     }
 }
@@ -164,7 +166,7 @@ int64_t alerts_review(struct kap_alerts *a, int64_t now_ns)
     if (!decides && !kap_delivery_stats(a->delivery).leads)
         kap_topics_follows(a->topics);
     alerts_execute(a);
-    const int64_t wait_ns = kap_topics_run(a->topics, decides);
+    const int64_t wait_ns = kap_topics_run(a->topics, decides && a->standing == ALERTS_OWN);
     return wait_ns == INT64_MAX ? INT64_MAX : now_ns + wait_ns;
 }
 
