@@ -113,7 +113,7 @@ static enum kap_status save(struct kap_client *c, const char *path, struct kap_e
     struct target t = { .fd = open(part, O_WRONLY | O_CLOEXEC | (place ? O_CREAT | O_TRUNC : 0), 0600) };
     if (t.fd < 0)
         return kap_fail(err, KAP_EIO, "failed to create backup file %s: %s", part, strerror(errno));
-    enum kap_status st = kap_client_follow(c, "/kapacitor/v1/storage/backup", 0, save_piece, &t, err);
+    enum kap_status st = kap_client_download(c, "/kapacitor/v1/storage/backup", save_piece, &t, err);
     if (t.error == 0 && st == KAP_OK && place && fsync(t.fd) != 0)
         t.error = errno;
     if (close(t.fd) != 0 && t.error == 0)

@@ -185,6 +185,16 @@ enum kap_status kap_client_follow(struct kap_client *c, const char *path, int64_
     return follow(c, path, NULL, for_ns, fn, ctx, err);
 }
 
+enum kap_status kap_client_download(struct kap_client *c, const char *path, bool (*fn)(void *ctx, struct kap_str piece),
+                                    void *ctx, struct kap_error *err)
+{
+    curl_easy_setopt(c->curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
+    curl_easy_setopt(c->curl, CURLOPT_LOW_SPEED_TIME, (c->timeout_ms + 999) / 1000);
+    const enum kap_status st = follow(c, path, NULL, 0, fn, ctx, err);
+    curl_easy_setopt(c->curl, CURLOPT_LOW_SPEED_TIME, 0L);
+    return st;
+}
+
 enum kap_status kap_client_follow_post(struct kap_client *c, const char *path, struct kap_str body,
                                        bool (*fn)(void *ctx, struct kap_str piece), void *ctx, struct kap_error *err)
 {

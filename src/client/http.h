@@ -28,6 +28,9 @@ enum kap_status kap_client_json(struct kap_client *c, const char *method, const 
  * `for_ns` have passed (0: no limit). */
 enum kap_status kap_client_follow(struct kap_client *c, const char *path, int64_t for_ns,
                                   bool (*fn)(void *ctx, struct kap_str piece), void *ctx, struct kap_error *err);
+/* The same for a file, which may take long, but fails when nothing has arrived for the time limit. */
+enum kap_status kap_client_download(struct kap_client *c, const char *path, bool (*fn)(void *ctx, struct kap_str piece),
+                                    void *ctx, struct kap_error *err);
 /* The same for the answer to a POST of JSON. */
 enum kap_status kap_client_follow_post(struct kap_client *c, const char *path, struct kap_str body,
                                        bool (*fn)(void *ctx, struct kap_str piece), void *ctx, struct kap_error *err);

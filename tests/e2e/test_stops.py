@@ -12,6 +12,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import unittest
@@ -294,6 +295,9 @@ class Clients(Base):
                 code, text = self.run_client(program, '-url', url, '-timeout', wrong, *command)
                 self.assertEqual(code, 4)
                 self.assertIn('-timeout must be a duration such as 30s', text)
+        with tempfile.TemporaryDirectory() as folder:
+            self.assertEqual(self.run_client('kapacitor', '-url', url, '-timeout', '1s', 'backup', f'{folder}/backup')[0], 6)
+            self.assertEqual(os.listdir(folder), [])
 
 
 if __name__ == '__main__':

@@ -350,7 +350,7 @@ static void begin_to_rest(void *arg)
     struct kap_alerts *a = arg;
     alerts_read_all(a);
     if (a->standing == ALERTS_REMOVED)
-        a->standing = ALERTS_RESTING;
+        a->standing = a->members > 1 ? ALERTS_OWN : ALERTS_RESTING;
 }
 
 void kap_alerts_tasks_ended(struct kap_alerts *a)
