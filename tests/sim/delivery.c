@@ -564,6 +564,33 @@ static void joins_twice(struct members *m)
 }
 
 /* Its host is overloaded: the others do not wait for it. */
+/* Only the leader has the data, and its disk has their events. */
+static void killed_before_its_position_is_stored(struct members *m)
+{
+    for (int ms = 10; ms < 50; ms += 10) {
+        const int leader = members_leader(m), others[] = { (leader + 1) % 3, (leader + 2) % 3 };
+        part_from_all(m, leader, true);
+        members_refuse(m, true);
+        members_run(m, 4500 * KAP_MS);
+        for (size_t i = 0; i < KAP_COUNT(others); i++)
+            members_deafen(m, others[i], true);
+        members_run(m, EVERY + ms * KAP_MS);
+        members_deafen(m, leader, true);
+        members_run(m, 10 * KAP_MS); /* events are stored after 5 ms, and the position after 50 ms */
+        members_kill(m, leader);
+        members_deafen(m, leader, false);
+        for (size_t i = 0; i < KAP_COUNT(others); i++) {
+            members_miss_feed(m, others[i], leader);
+            members_deafen(m, others[i], false);
+        }
+        part_from_all(m, leader, false);
+        members_start(m, leader);
+        members_run(m, KAP_S);
+        members_refuse(m, false);
+        members_run(m, 2 * KAP_S);
+    }
+}
+
 static void one_is_slow(struct members *m)
 {
     const int slow = (members_leader(m) + 1) % 3;
@@ -607,6 +634,7 @@ static const struct scenario scenarios[] = {
     { "stopped while it delivers for the leader", stopped_while_it_delivers_for_the_leader, 8 * KAP_S,
       .options = { .endpoint_ns = 200 * KAP_MS } },
     { "starts alone after a stop with pending events", starts_alone_after_a_stop_with_pending_events, 8 * KAP_S },
+    { "killed before its position is stored", killed_before_its_position_is_stored, 20 * KAP_S },
     { "all members replaced", all_replaced, KAP_S, .options = { .spares = 3 } },
     { "a single server leaves as others are added", leaves_as_others_are_added, 2 * KAP_S,
       .options = { .members = 1, .spares = 2, .endpoint_ns = 400 * KAP_MS } },

@@ -1133,6 +1133,11 @@ void members_forget_feed(struct members *m, int member)
     m->nodes[member].fed = (int)m->npoints;
 }
 
+void members_miss_feed(struct members *m, int member, int other)
+{
+    m->nodes[member].fed = KAP_MAX(m->nodes[member].fed, m->nodes[other].fed);
+}
+
 void members_feed_again(struct members *m, int member, int points)
 {
     m->nodes[member].fed = KAP_MAX(m->nodes[member].fed - points, 0);

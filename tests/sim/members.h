@@ -70,6 +70,7 @@ void members_deafen(struct members *m, int member, bool deaf);      /* it gets n
 void members_renew(struct members *m, int member);                  /* its replicas begin to take states from others */
 void members_take_state(struct members *m, int member, int from);   /* its replicas have taken the states */
 void members_forget_feed(struct members *m, int member);            /* the feeder loses the data that it keeps */
+void members_miss_feed(struct members *m, int member, int other);   /* it never gets what only the other has got */
 void members_feed_again(struct members *m, int member, int points); /* the last points are sent again */
 /* Events of this ID are accepted, but not sent. The latest one is, when the silence has ended. */
 void members_silence(struct members *m, int id, int64_t for_ns);

@@ -160,10 +160,11 @@ static void send_next(struct kap_delivery *d, struct peer *p)
 
 void sync_begin(struct kap_delivery *d, struct peer *to, uint64_t since)
 {
+    /* The disk of a member that was killed may have events after the last stored position of its log. */
     to->sync = (struct sync){ .step = SYNC_EVENTS,
                               .admits = d->view.role == LEADS,
                               .since = since,
-                              .upto = d->log.last,
+                              .upto = d->view.role == LEADS ? d->log.last : UINT64_MAX,
                               .event = d->pending.oldest };
 }
 
