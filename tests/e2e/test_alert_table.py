@@ -42,7 +42,7 @@ class Table(unittest.TestCase):
         for person in people:
             self.members[0].post('/oncall/people', {'id': person, 'contacts': [{'kind': 'post', 'options': {'url': self.url(person)}}]})
         self.members[0].post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': [people[0]]}], 'steps': [
-            {'notify': 'on-call'}, *({'notify': [person], 'after': f'{n}h'} for n, person in enumerate(people[1:], 1))]})
+            {'notify': 'on-call'}, *({'notify': people[:n + 1], 'after': f'{n}h'} for n in range(1, len(people)))]})
         self.handler('t', 'page', 'oncall', {'schedule': 'db'})
 
     def write(self, host, value):
