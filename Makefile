@@ -10,6 +10,9 @@
 #            ARCH=arm64 for another processor, in a container: some libraries can be installed for one processor at a time
 SHELL = /bin/bash
 RELEASE = build/release
+# The release build without link-time optimisation. The compiler cache has its objects, while linking the release
+# build takes eight minutes of processor time after each change. `make soak` tests the release build itself.
+OPTIMISED = build/optimised
 DEBUG = build/debug
 FUZZ = build/fuzz
 FUZZ_SECONDS ?= 15
@@ -29,6 +32,8 @@ setup-check:
 
 $(RELEASE)/build.ninja:
 	meson setup $(RELEASE) --buildtype=release -Db_lto=true -Dtests=false >/dev/null
+$(OPTIMISED)/build.ninja:
+	meson setup $(OPTIMISED) --buildtype=release -Dtests=false >/dev/null
 $(DEBUG)/build.ninja:
 	meson setup $(DEBUG) -Dwerror=true -Ddebug=true -Doptimization=1 -Db_sanitize=address,undefined -Db_lundef=false -Ddefault_library=shared >/dev/null
 
@@ -44,8 +49,8 @@ test: debug
 	@scripts/run-tests quick $(DEBUG)
 # Objects in the cache serve each clone of the sources, whatever its folder.
 check: export CCACHE_NOHASHDIR = 1
-check: debug $(RELEASE)/build.ninja
-	@scripts/run-tests check $(DEBUG) $(RELEASE)
+check: debug $(OPTIMISED)/build.ninja
+	@scripts/run-tests check $(DEBUG) $(OPTIMISED)
 soak: debug $(RELEASE)/build.ninja
 	@scripts/run-tests soak $(DEBUG) $(RELEASE)
 
