@@ -139,12 +139,13 @@ static bool notify_person(struct kap_review *v, const struct kap_step_person *p,
     return reaches;
 }
 
-/* Those who were notified get the changes of the level, also when it is no longer their turn. */
+/* Those who were notified get the changes of the level, also when it is no longer their turn. Somebody who may have missed
+ * the end of the previous occurrence is not woken for that: the end of this one goes there too. */
 static void update_contacts(struct kap_review *v)
 {
     for (size_t i = 0; i < v->o->nreceipts; i++) {
         struct kap_alert_receipt *r = &v->o->receipts[i];
-        const bool differs = (r->is_open && r->level != v->o->level) || r->is_unsure;
+        const bool differs = r->is_open && (r->level != v->o->level || r->is_unsure);
         struct kap_handler *h = differs && kap_is_contact(kap_sym_str(r->handler))
                                     ? kap_topics_contact(v->ts, kap_sym_str(r->handler))
                                     : NULL;

@@ -66,6 +66,23 @@ WORLD_TEST(those_who_were_notified_get_changes_and_the_end)
     SENT(w, "bob/chat:OK ann/pager:OK ann/chat:OK");
 }
 
+WORLD_TEST(a_lost_end_does_not_bring_a_later_step_forward)
+{
+    page(w, KAP_LEVEL_CRITICAL);
+    advance(w, STEP_NS + KAP_S);
+    SENT(w, "ann/chat:CRITICAL ann/pager:CRITICAL bob/chat:CRITICAL");
+    w->is_stalled = true;
+    raise_level(w, KAP_LEVEL_OK);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    SENT(w, "bob/chat:OK ann/pager:OK ann/chat:OK ann/chat:CRITICAL");
+    w->npending = 0;
+    w->is_stalled = false;
+    change_leader(w);
+    SENT(w, "ann/chat:CRITICAL");
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "bob/chat:OK ann/pager:OK ann/chat:OK");
+}
+
 WORLD_TEST(a_step_that_refuses_is_followed_at_once)
 {
     w->refusing = "ann/";
@@ -283,6 +300,7 @@ int main(void)
         IN_WORLD(contacts_and_steps_follow_at_their_times),
         IN_WORLD(after_a_pause_of_the_server_it_takes_one_step),
         IN_WORLD(those_who_were_notified_get_changes_and_the_end),
+        IN_WORLD(a_lost_end_does_not_bring_a_later_step_forward),
         IN_WORLD(a_step_that_refuses_is_followed_at_once),
         IN_WORLD(a_contact_has_failed_after_twenty_seconds),
         IN_WORLD(it_is_reported_if_nobody_was_reached),
