@@ -23,8 +23,8 @@ ALERT = """stream|from().measurement('m').groupBy('host')
 
 
 class Recovery(unittest.TestCase):
-    def make(self, script, config=''):
-        cluster = Cluster(BUILD, ('serverA', 'serverB'), config)
+    def make(self, script, config='', names=('serverA', 'serverB')):
+        cluster = Cluster(BUILD, names, config)
         self.addCleanup(cluster.__exit__, None, None, None)
         self.members = cluster.start().join().members
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
@@ -182,6 +182,19 @@ class Recovery(unittest.TestCase):
         self.start_all()
         self.write(['m,host=a v=0 4'])
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
+
+    def test_a_late_point_keeps_the_last_word(self):
+        sink = self.sink()
+        self.make(ALERT % sink.url, names=('serverA',))
+        self.write(['m,host=a v=1 10', 'm,host=a v=1 11', 'm,host=a v=0 5', 'm,host=b v=0 10', 'm,host=b v=1 5'])
+        self.levels(sink, 3)
+        wait_for('all is stored', lambda: not any(m.stats('kapacitor_alerts')['pending'] for m in self.members))
+        time.sleep(0.5)  # states are stored every 50 ms
+        self.kill_all()
+        self.start_all()
+        self.write(['m,host=a v=1 12', 'm,host=b v=0 12'])
+        self.assertEqual(sorted(self.levels(sink, 5)[3:]), [('a', 'CRITICAL'), ('b', 'OK')])
+        self.assertEqual({d.event['time'] for d in sink.all()[3:]}, {'1970-01-01T00:00:12Z'})
 
     def test_an_alert_that_was_not_stored_is_raised_again(self):
         """Without it the receiver would never get the OK, as the stored level is OK already."""

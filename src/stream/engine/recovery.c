@@ -29,6 +29,8 @@ struct kap_recovery {
     size_t n, cap, bytes;
     uint32_t last_series_id; /* the highest one */
     int64_t unsent_ns;
+    uint64_t *
+        stepped_back; /* by series: the place of its last recent point that is dated before an earlier one; NULL: none is */
     bool is_missed;                  /* see kap_recovery_of_missed() */
     size_t ndropped, dropped_points; /* the first records, which did not fit; kap_recovery_finish() removes them */
 };
@@ -86,6 +88,42 @@ void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_b
     r->bytes += record_bytes(&record);
 }
 
+static bool is_recent(const struct kap_recovery *r, size_t k)
+{
+    return r->v[r->n - 1].time_ns - r->v[k].time_ns < r->unsent_ns;
+}
+
+static uint64_t place_of(size_t record, size_t point)
+{
+    return (uint64_t)record << 32 | point;
+}
+
+/* An alert node takes an event for unsent if its time is later than that in its topic. That is wrong for the points before a
+ * late one, whose event may be the latest in the topic. So these do not count as recent. */
+static void find_steps_back(struct kap_recovery *r)
+{
+    const size_t nseries = (size_t)r->last_series_id + 1;
+    KAP_AUTO_FREE const struct kap_line_point **latest = KAP_ARRAY(const struct kap_line_point *, nseries);
+    for (size_t k = 0; k < r->n; k++) {
+        for (size_t i = 0; is_recent(r, k) && i < r->v[k].batch.n; i++) {
+            const struct kap_line_point *p = &r->v[k].batch.points[i];
+            const struct kap_line_point *before = latest[p->series_id];
+            latest[p->series_id] = p;
+            if (!before || p->time_ns >= before->time_ns)
+                continue;
+            if (!r->stepped_back)
+                r->stepped_back = KAP_ARRAY(uint64_t, nseries);
+            r->stepped_back[p->series_id] = place_of(k, i);
+        }
+    }
+}
+
+static enum kap_recovery_phase phase_of(const struct kap_recovery *r, size_t k, size_t i)
+{
+    const bool is_overtaken = r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id];
+    return is_recent(r, k) && !is_overtaken ? KAP_RECOVERY_RECENT : KAP_RECOVERY_OLD;
+}
+
 size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
 {
     struct kap_engine *e = r->engine;
@@ -97,6 +135,7 @@ size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
         kap_log(KAP_LOG_WARN, "engine", "tasks may lack the oldest points since their checkpoints: there are too many",
                 kap_kv_i("points", (int64_t)r->dropped_points));
     }
+    find_steps_back(r);
     kap_lock(&e->order_lock);
     for (size_t i = 0; i < r->n; i++) {
         struct record *record = &r->v[i];
@@ -160,6 +199,7 @@ void kap_recovery_unref(struct kap_recovery *r)
     for (size_t i = 0; i < r->n; i++)
         record_done(&r->v[i]);
     kap_series_unpin(r->engine->cache, r->pin);
+    kap_free(r->stepped_back);
     kap_free(r->v);
     kap_free(r);
 }
@@ -221,11 +261,10 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
         if (record->time_ns <= after_ns || !reads_database(t, record))
             continue;
         kap_progress_made();
-        const bool is_recent = r->v[r->n - 1].time_ns - record->time_ns < r->unsent_ns;
         t->contains.from = KAP_MIN(t->contains.from, record->first);
         for (size_t i = 0; i < record->batch.n; i++)
             if (reads_series(t, &record->batch.points[i], by_id) && !(held->read && was_read(held->read, record, i)) &&
-                !feed_point(w, t, record, i, is_recent ? KAP_RECOVERY_RECENT : KAP_RECOVERY_OLD))
+                !feed_point(w, t, record, i, phase_of(r, k, i)))
                 return;
     }
 }

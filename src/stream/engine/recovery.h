@@ -37,7 +37,7 @@ void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_b
 /* After the last points, and before input is held for the tasks: they count as received now. Returns their number.
  * `is_start`: no input has arrived yet. */
 size_t kap_recovery_finish(struct kap_recovery *r, bool is_start);
-/* Before it is used: the alerts of its last `ns` may not have been sent; at first two seconds. */
+/* Before kap_recovery_finish(): the alerts of its last `ns` may not have been sent; at first two seconds. */
 void kap_recovery_set_unsent(struct kap_recovery *r, int64_t ns);
 /* Points that no task has had. Tasks process all of them as live ones, and they do not count as received. Copies them. */
 struct kap_recovery *kap_recovery_of_missed(struct kap_engine *e, struct kap_point *const *points, size_t n);
