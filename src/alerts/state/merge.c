@@ -24,6 +24,7 @@ static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_recei
     r->is_unsure |= both_changed && !is_new && ours.is_open != theirs->is_open;
     r->is_unsure |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
     r->is_behind |= r->level != o->level;
+    r->was_behind_there = both_changed && kap_alert_receipt_is_pending(theirs) && theirs->confirmed != r->level;
 }
 
 static bool is_further(const struct kap_escalation *a, const struct kap_escalation *b)

@@ -47,6 +47,8 @@ struct kap_alert_receipt {
     bool is_unsure : 1;              /* it may have another level than this one */
     bool is_late : 1;                /* the latest notification was not that of a new event */
     bool is_former : 1;              /* and went to a destination that the handler no longer has */
+    /* On the leader only: the other side of a partition had not caught up, so it may have sent an earlier level last. */
+    bool was_behind_there : 1;
 };
 
 /* The progress through the steps of one schedule. Times are of the wall clock. */

@@ -271,6 +271,11 @@ void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_d
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
         if (kap_owed_repetition(ts, &e, h))
             add_handler(ret, &in, h);
+    for (size_t i = 0; e.o && i < e.o->nreceipts; i++) {
+        struct kap_alert_receipt *r = &e.o->receipts[i];
+        r->is_unsure |= r->was_behind_there;
+        r->was_behind_there = false;
+    }
     if (e.o) {
         kap_row_changed(ts, e.o);
         kap_row_wake(ts, e.o, 0);

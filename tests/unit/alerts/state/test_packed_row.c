@@ -156,6 +156,30 @@ WORLD_TEST(what_only_the_other_side_has_done_is_not_done_again)
     world_free(other);
 }
 
+WORLD_TEST(a_pager_is_sent_the_state_again_if_the_other_side_was_behind)
+{
+    struct kap_decision d = { 0 };
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    struct world *other = split(w);
+    raise_level(other, KAP_LEVEL_OK);
+    raise_level(w, KAP_LEVEL_OK);
+    struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_WARNING), *again = kap_event_derive(ev, ev->topic);
+    other->is_stalled = true;
+    submit(other, kap_event_derive(ev, ev->topic));
+    submit(w, ev);
+    SENT(w, "pager:OK pager:WARNING");
+    assert_true(merge(w, other, false, true));
+    SENT(w, "");
+    kap_topics_repeat(leader(w), again, &d); /* the protocol has found that both sides have delivered */
+    log_row(w, X, 0);
+    settle(w);
+    SENT(w, "pager:WARNING");
+    kap_event_unref(again);
+    kap_decision_done(&d);
+    world_free(other);
+}
+
 WORLD_TEST(what_both_sides_have_sent_is_not_sent_again)
 {
     add_handler(w, "chat", "");
@@ -240,6 +264,7 @@ int main(void)
         IN_WORLD(an_escalation_continues_at_the_step_that_its_contacts_show),
         IN_WORLD(a_converted_posted_alert_keeps_its_expiry),
         IN_WORLD(what_only_the_other_side_has_done_is_not_done_again),
+        IN_WORLD(a_pager_is_sent_the_state_again_if_the_other_side_was_behind),
         IN_WORLD(what_both_sides_have_sent_is_not_sent_again),
         IN_WORLD(a_destination_that_may_have_another_level_gets_the_present_one),
         IN_WORLD(people_whom_only_the_other_side_has_notified_get_the_end),
