@@ -311,7 +311,8 @@ bool kap_owed_event(struct kap_topics *ts, struct kap_new_event *e, struct kap_h
         note_sent(r, h, e->o, ev, e->wall_ns);
     else if (!is_ok && (r->is_behind || r->is_unsure || r->result == KAP_RESULT_REFUSED))
         e->needs_review = true; /* for this handler the level may have changed, which changed() does not show here */
-    else
+    else if (!is_pinned(h) ||
+             ev->level == e->o->level) /* an incident follows the row, and not one of its lower groups */
         note_level(r, ev->level, e->o);
     e->needs_review |= h->rules.repeat_ns && !e->o->timer && !is_ok;
     return sends;

@@ -212,6 +212,25 @@ WORLD_TEST(a_deleted_group_leaves_an_id_open_that_it_shares)
     SENT(w, "pager:OK");
 }
 
+WORLD_TEST(a_pager_gets_the_level_that_is_left_although_its_match_has_skipped_it)
+{
+    const struct kap_alert_of first = open_alert(w);
+    struct kap_alert_of second = first;
+    second.group = KAP_STR("host=b");
+    add_handler(w, "pager", ", match: 'changed() == TRUE'");
+    raise_of(w, &second, KAP_LEVEL_WARNING);
+    raise_of(w, &second, KAP_LEVEL_WARNING);
+    SENT(w, "pager:WARNING");
+    raise_of(w, &first, KAP_LEVEL_CRITICAL);
+    silence(w, "{id: s, topic: t, duration: 1h}");
+    raise_of(w, &second, KAP_LEVEL_WARNING);
+    drop_silence(w, "s");
+    raise_of(w, &second, KAP_LEVEL_WARNING);
+    SENT(w, "pager:CRITICAL");
+    raise_of(w, &first, KAP_LEVEL_OK);
+    SENT(w, "pager:WARNING");
+}
+
 static void end_alert(struct world *w, int64_t seen_ns)
 {
     struct kap_buf command = { 0 };
@@ -302,6 +321,7 @@ int main(void)
         IN_WORLD(a_group_with_a_new_id_ends_its_alert_at_once),
         IN_WORLD(an_alert_moves_with_the_number_of_its_node),
         IN_WORLD(a_deleted_group_ends_its_alert_unless_it_has_come_back),
+        IN_WORLD(a_pager_gets_the_level_that_is_left_although_its_match_has_skipped_it),
         IN_WORLD(a_deleted_group_leaves_an_id_open_that_it_shares),
         IN_WORLD(a_user_ends_one_occurrence_in_all_of_its_topics),
         IN_WORLD(a_posted_alert_ends_unless_it_is_repeated),
