@@ -169,6 +169,7 @@ static enum kap_status begin_task(const struct filling *f, struct kap_past_task 
     if (!asked->kept)
         return KAP_OK;
     options.state = KAP_STR("");
+    options.kept = asked->kept;
     options.from_ns = asked->lost_from_ns;
     asked->from_ns = KAP_MIN(asked->from_ns, asked->lost_from_ns);
     return kap_filling_new(&options, &ret->anew, &asked->err);

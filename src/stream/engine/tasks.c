@@ -192,6 +192,14 @@ static enum kap_status new_shard(struct kap_engine *e, struct kap_task *t, const
     return KAP_OK;
 }
 
+static enum kap_status open_without_state(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
+                                          struct kap_error *err)
+{
+    KAP_TRY(new_shard(e, t, opts, err));
+    kap_shard_lose_past(t->shard, &(struct kap_lost_past){ NULL, INT64_MAX, INT64_MIN });
+    return KAP_OK;
+}
+
 static enum kap_status load_snapshot(struct kap_task *t, const struct kap_task_options *opts, struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_STATE, { t->id }, kap_str_hash(opts->snapshot));
@@ -204,14 +212,16 @@ static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task 
                                           struct kap_error *err)
 {
     struct kap_error damage;
+    if (opts->snapshot.n == 0)
+        return open_without_state(e, t, opts, err);
     KAP_TRY(new_shard(e, t, opts, err));
-    if (opts->snapshot.n == 0 || load_snapshot(t, opts, &damage) == KAP_OK)
+    if (load_snapshot(t, opts, &damage) == KAP_OK)
         return KAP_OK;
     kap_log(KAP_LOG_WARN, "kapacitor", "task starts without state: its snapshot cannot be used",
             kap_kv_n("task", t->id), kap_kv_s("err", damage.msg));
     kap_shard_free(t->shard);
     t->shard = NULL;
-    return new_shard(e, t, opts, err);
+    return open_without_state(e, t, opts, err);
 }
 
 static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,

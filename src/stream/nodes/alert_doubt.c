@@ -1,11 +1,17 @@
-/* A stateDuration or stateCount node that begins without state, or from an old checkpoint, counts from the first point
+/* What the alert node cannot know yet, because nodes above it have begun without state. */
+#include "stream/nodes/alert_impl.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "stream/nodes/state_tracking.h"
+#include "stream/runtime/reach.h"
+
+/* --- counts and durations ---
+ * A stateDuration or stateCount node that begins without state, or from an old checkpoint, counts from the first point
  * that it sees, although its condition may have been true for long. Its field is then only a lower bound. An open alert
  * must not recover because of such a value, and be raised again when the count has caught up. So the alert node
  * ignores a point whose level would be as high as before with a higher value. This ends with the first point that
  * has a certain level: the condition is false, or the count has reached the threshold. */
-#include "stream/nodes/alert_impl.h"
-
-#include "stream/nodes/state_tracking.h"
 
 #define VERY_LONG (INT64_C(1) << 40)
 
@@ -59,4 +65,41 @@ bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *
         return false;
     const struct kap_point longest = kap_point_with(p, &s->fields);
     return alert_level_of(n, s, &longest, current, &level) && level >= current;
+}
+
+/* --- windows ---
+ * A window that begins without state emits its first results from a part of its period. They must not lower the level of
+ * an alert that is older than the window's points. After a change of the script they must not raise one either, as the
+ * change would be the only cause. A new task does raise alerts for them, as in Kapacitor. */
+
+void alert_lost_past(struct kap_node *n, void *state, const struct kap_lost_past *lost)
+{
+    const int64_t span_ns = kap_reach_partial(kap_node_graph(n), lost->kept);
+    const bool is_filled = lost->first_ns <= lost->last_ns, by_change = lost->kept != NULL;
+    const bool is_full = is_filled && (uint64_t)lost->last_ns - (uint64_t)lost->first_ns >= (uint64_t)span_ns;
+    /* Members with release 0.2.0 cannot read a snapshot that has this, so it is left out for a task that just begins. */
+    if (span_ns > 0 && (by_change || !is_full))
+        ((struct state *)state)->partial = (struct partial){
+            .span_ns = span_ns, .since_ns = lost->first_ns, .by_change = by_change, .is_saved = by_change || is_filled
+        };
+}
+
+bool alert_lacks_points(struct kap_node *n, struct state *s, const struct group *g, const struct kap_alert_verdict *v,
+                        int64_t end_ns)
+{
+    struct partial *p = &s->partial;
+    p->since_ns = KAP_MIN(p->since_ns, KAP_MIN(v->time_ns, end_ns));
+    const uint64_t spans = ((uint64_t)end_ns - (uint64_t)p->since_ns) / (uint64_t)p->span_ns;
+    if (spans > 1) /* Until then a group whose data had paused may still emit an earlier window. */
+        *p = (struct partial){ 0 };
+    const enum kap_level current = alert_current_level(g);
+    if (spans > 0 || v->level == current)
+        return false;
+    if (!p->by_change && (v->level > current || g->alerted->first_ns >= p->since_ns))
+        return false;
+    if (!p->is_logged)
+        kap_log(KAP_LOG_INFO, "kapacitor", "alerts keep their levels until the windows of the task are full",
+                kap_kv_n("task", kap_node_task(n)), kap_kv_s("node", kap_node_name(n)), kap_kv_d("period", p->span_ns));
+    p->is_logged = true;
+    return true;
 }

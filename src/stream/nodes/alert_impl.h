@@ -69,12 +69,22 @@ struct compiled { /* expressions and templates */
     const struct kap_sym *topic, *category, *rule; /* of events */
 };
 
+/* Windows above the node have begun without state, and are not full yet: see alert_doubt.c. */
+struct partial {
+    int64_t span_ns;  /* that they need; 0: they are full */
+    int64_t since_ns; /* they have the points from then on; INT64_MAX: they have none yet */
+    bool by_change;   /* they lost their state in a change of the script */
+    bool is_saved;    /* snapshots have this */
+    bool is_logged;
+};
+
 struct state {
     const struct config *cfg;
     struct compiled *compiled; /* NULL: no data have arrived yet */
     uint64_t sequence;         /* of the first event */
     struct latest *latest;     /* by hash; NULL before the first event */
     struct aside aside;
+    struct partial partial;
     struct known_id *ids; /* by the index of the group */
     uint32_t nids;        /* a power of two, or none */
     struct kap_judged judged;
@@ -181,6 +191,10 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
 /* True: the point has a lower `level` than the inherited one only because a node above does not know the past. */
 bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *g, const struct kap_point *p,
                        enum kap_level level);
+void alert_lost_past(struct kap_node *n, void *state, const struct kap_lost_past *lost);
+/* True: the verdict must not change the level, as it rests on a window that is not full. `end_ns`: the time of the point or batch. */
+bool alert_lacks_points(struct kap_node *n, struct state *s, const struct group *g, const struct kap_alert_verdict *v,
+                        int64_t end_ns);
 
 /* alert_ids.c */
 bool alert_id_has_tags(struct kap_str text);

@@ -63,6 +63,8 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
                             (s->keeps_level || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
+    else if (s->partial.span_ns && alert_lacks_points(n, s, g, &v, p->time_ns))
+        return;
     else if (g->is == ALERTED && g->alerted->is_inherited && alert_is_in_doubt(n, s, g, p, v.level))
         return;
     if (kap_judged_wants(&s->judged, p))
@@ -131,7 +133,7 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
 {
     const struct state *s = state;
     struct kap_rows fine = *r, alarming;
-    if (!s->compiled || s->compiled->when)
+    if (!s->compiled || s->compiled->when || s->partial.since_ns == INT64_MAX)
         return 0;
     fine.n = 0;
     while (fine.n < r->n && is_fine(s, gs[fine.n], r->points, r->at[fine.n]))
@@ -193,7 +195,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     if (!chosen)
         return;
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
-    if (is_skipped(n, s, &sub, v.time_ns))
+    if (is_skipped(n, s, &sub, v.time_ns) || (s->partial.span_ns && alert_lacks_points(n, s, g, &v, b->time_ns)))
         return;
     struct kap_point judged = *chosen;
     judged.name = b->name;
@@ -267,6 +269,7 @@ const struct kap_node_run alert_run = {
     .counters = counters,
     .why = why,
     .learn = learn,
+    .lost_past = alert_lost_past,
     .needs = alert_needs,
     .expressions = alert_expressions,
 };

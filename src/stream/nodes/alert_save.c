@@ -7,7 +7,7 @@
 
 #define SNAPSHOT_VERSION 2
 /* The format that members with earlier releases read. It is used for a group that always has the same event ID, and
- * whose latest event has the present level. */
+ * whose latest event has the present level, and for the node as a whole unless it waits for windows. */
 #define PLAIN_VERSION 1
 
 static void save_state(struct kap_snap *w, const struct state *s, const struct group *of)
@@ -144,10 +144,16 @@ void alert_save(struct kap_node *n, void *state, void *gs, struct kap_group *g, 
         save_group(s, gs, g, out);
     for (int l = KAP_LEVEL_INFO; l < LEVELS && s->compiled; l++)
         any = any || s->compiled->level_states[l] || s->compiled->reset_states[l];
-    if (g || !any)
+    if (g || !(any || s->partial.is_saved))
         return;
-    struct kap_snap w = kap_snap_writer(out, PLAIN_VERSION);
-    for (int l = KAP_LEVEL_INFO; l < LEVELS; l++) {
+    struct kap_snap w = kap_snap_writer(out, s->partial.is_saved ? SNAPSHOT_VERSION : PLAIN_VERSION);
+    if (s->partial.is_saved) {
+        kap_snap_i64(&w, s->partial.span_ns);
+        kap_snap_i64(&w, s->partial.since_ns);
+        kap_snap_byte(&w, s->partial.by_change);
+        kap_snap_byte(&w, any);
+    }
+    for (int l = KAP_LEVEL_INFO; l < LEVELS && any; l++) {
         kap_snap_lambda(&w, s->compiled->level_states[l]);
         kap_snap_lambda(&w, s->compiled->reset_states[l]);
     }
@@ -164,7 +170,16 @@ enum kap_status alert_load(struct kap_node *n, void *state, void *gs, struct kap
     if (!s->compiled)
         alert_make_ready(n, s);
     struct kap_snap r;
-    KAP_TRY(kap_snap_reader(&r, data, PLAIN_VERSION, err));
+    KAP_TRY(kap_snap_reader_since(&r, data, PLAIN_VERSION, SNAPSHOT_VERSION, err));
+    if (r.version != PLAIN_VERSION) {
+        s->partial.span_ns = kap_snap_get_i64(&r);
+        s->partial.since_ns = kap_snap_get_i64(&r);
+        s->partial.by_change = kap_snap_get_byte(&r) != 0;
+        s->partial.is_saved = true;
+        r.bad |= s->partial.span_ns <= 0;
+        if (!kap_snap_get_byte(&r))
+            return kap_snap_end(&r, err);
+    }
     for (int l = KAP_LEVEL_INFO; l < LEVELS; l++) {
         KAP_TRY(kap_snap_get_lambda(&r, s->compiled->level_states[l], err));
         KAP_TRY(kap_snap_get_lambda(&r, s->compiled->reset_states[l], err));

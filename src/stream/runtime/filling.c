@@ -35,6 +35,7 @@ struct kap_filling {
     struct kap_services services;
     struct closed *closed; /* by index of the node */
     struct kap_rig *rig;
+    struct kap_lost_past lost; /* if it has begun without a checkpoint */
     /* Of the checkpoint; without one nothing of it is used. */
     int64_t state_ns;
     bool has_state;
@@ -130,6 +131,7 @@ static void close_node(struct kap_node *n, struct closed *ret)
                                       .barrier = stops ? ignore_barrier : NULL,
                                       .progress = stops ? kap_stop_progress : NULL,
                                       .emitted = ignore_count,
+                                      .lost_past = own->lost_past,
                                       .save = own->save ? pass_state : NULL,
                                       .load = own->load ? keep_state : NULL };
     n->run = &ret->run;
@@ -324,6 +326,7 @@ enum kap_status kap_filling_new(const struct kap_filling_options *o, struct kap_
     f->has_state = o->state.n > 0;
     f->state_ns = o->state_ns;
     f->newest_ns = INT64_MIN;
+    f->lost = (struct kap_lost_past){ o->kept, INT64_MAX, INT64_MIN };
     f->groups = kap_map_new();
     f->series = kap_map_new();
     close_services(&f->services);
@@ -377,6 +380,8 @@ enum kap_status kap_filling_point(struct kap_filling *f, const struct kap_point 
 {
     if (kap_filling_has(f, p))
         return KAP_OK;
+    f->lost.first_ns = KAP_MIN(f->lost.first_ns, p->time_ns);
+    f->lost.last_ns = KAP_MAX(f->lost.last_ns, p->time_ns);
     if (p->time_ns > kap_rig_now(f->rig))
         kap_rig_advance(f->rig, p->time_ns);
     kap_rig_point(f->rig, NULL, p);
@@ -385,5 +390,7 @@ enum kap_status kap_filling_point(struct kap_filling *f, const struct kap_point 
 
 void kap_filling_save(struct kap_filling *f, struct kap_buf *out)
 {
+    if (!f->has_state)
+        kap_shard_lose_past(kap_rig_shard(f->rig), &f->lost);
     kap_rig_save(f->rig, out);
 }

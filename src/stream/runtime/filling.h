@@ -18,6 +18,7 @@ struct kap_filling_options {
     const struct kap_services *services; /* of the live task; its outputs are not used */
     struct kap_str state;                /* the checkpoint; "": none */
     bool state_changed;                  /* it is of an earlier form of the task */
+    const bool *kept;                    /* without a checkpoint: see struct kap_lost_past */
     int64_t state_ns;                    /* when it was saved */
     int64_t budget_bytes;                /* that the state may take; 0: any */
     int64_t from_ns;                     /* of the first points */

@@ -81,8 +81,17 @@ struct kap_ring_value {
 struct kap_node_reach {
     int64_t ns;                         /* so much time */
     int64_t points;                     /* and so many points of each group */
+    int64_t partial_ns;                 /* after a start without state it emits incomplete results for so long */
     bool unlimited;                     /* all points that ever came: it cannot be filled */
     const struct kap_graph_node *after; /* a node that is no parent, and whose needs come first; NULL: none */
+};
+
+/* Nodes of the task have begun without state. */
+struct kap_lost_past {
+    /* After a change of the script: by the index of each node, whether it has kept its state. NULL: the task is new, or has
+     * begun anew. */
+    const bool *kept;
+    int64_t first_ns, last_ns; /* of the points that the other nodes were filled with; INT64_MAX, INT64_MIN: none */
 };
 
 /* What a node does while the state of its task is filled with points of the past: see stream/runtime/filling.h. */
@@ -193,6 +202,8 @@ struct kap_node_run {
     void (*expressions)(const struct kap_graph_node *node, void (*fn)(void *ctx, const struct kap_expr *e), void *ctx);
     /* With KAP_PAST_STOPS: updates the node-wide state from a point of the past, without any output. May be NULL. */
     void (*learn)(struct kap_node *n, void *state, void *gs, const struct kap_point *p, int in);
+    /* Before the first live message, for a node that depends on the state of those above it. May be NULL. */
+    void (*lost_past)(struct kap_node *n, void *state, const struct kap_lost_past *lost);
     bool moves_times; /* messages leave with other times than they had */
     enum kap_on_past on_past;
     bool recovers; /* it runs while its task continues from its own checkpoint, and repeats no output there */

@@ -215,6 +215,7 @@ void kap_saving_touch(struct kap_node *n, struct kap_group_state *gs);
 /* `changed`: the snapshot is of another form of the task; only nodes that are the same, with all above them, take their
  * state. */
 enum kap_status kap_shard_load(struct kap_shard *s, struct kap_str data, bool changed, struct kap_error *err);
+void kap_shard_lose_past(struct kap_shard *s, const struct kap_lost_past *lost); /* see kap_node_run.lost_past */
 
 /* Calls the nodes that watch `n`. */
 void kap_watch_emitted(struct kap_node *n, struct kap_group *g, int64_t points);

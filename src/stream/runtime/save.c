@@ -430,6 +430,13 @@ static int in_order(const void *a, const void *b)
     return x->order < y->order ? -1 : x->order > y->order;
 }
 
+void kap_shard_lose_past(struct kap_shard *s, const struct kap_lost_past *lost)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (s->nodes[i].run->lost_past)
+            s->nodes[i].run->lost_past(&s->nodes[i], s->nodes[i].state, lost);
+}
+
 static enum kap_status load_records(struct kap_shard *s, struct kap_str d, bool changed, struct kap_error *err)
 {
     struct loading l = { .changed = changed, .taken = KAP_ARRAY(bool, s->n + 1) };
@@ -448,6 +455,8 @@ static enum kap_status load_records(struct kap_shard *s, struct kap_str d, bool 
         qsort(l.v, l.n, sizeof *l.v, in_order);
     for (size_t i = 0; i < l.n && st == KAP_OK; i++)
         st = load_group(s, l.v[i].node, &l.v[i].rest, err);
+    if (changed)
+        kap_shard_lose_past(s, &(struct kap_lost_past){ l.taken, INT64_MAX, INT64_MIN });
     kap_free((void *)l.by_number);
     kap_free(l.taken);
     kap_free(l.v);

@@ -559,6 +559,66 @@ static void no_recovery_before_it_is_known(void **state)
                      "1 1 0", "OK CRITICAL 8 7\n");
 }
 
+#define MEAN \
+    "stream|from()|window().period(%s)|mean('v')|alert().crit(lambda: \"mean\" > 0.3).stateChangesOnly().topic('t')"
+
+static struct kap_rig *mean_task(struct world *w, const char *period)
+{
+    KAP_AUTO_FREE char *script = kap_asprintf(MEAN, period);
+    return task(w, script);
+}
+
+/* Replaces the task by one with this period, which gets its state. */
+static void go_on_with(struct world *w, struct kap_rig **rig, const char *period, bool changed)
+{
+    KAP_AUTO_BUF struct kap_buf saved = { 0 };
+    struct kap_error err;
+    kap_rig_save(*rig, &saved);
+    kap_rig_free(*rig);
+    *rig = mean_task(w, period);
+    assert_int_equal(kap_shard_load(kap_rig_shard(*rig), kap_buf_str(&saved), changed, &err), KAP_OK);
+}
+
+/* The window grows from 2 to 4 seconds. The task is restarted twice before it is full. */
+static void after_changed_window(const char *before, const char *first, const char *further, const char *events)
+{
+    struct world w;
+    world_open(&w);
+    struct kap_rig *rig = mean_task(&w, "2s");
+    feed(rig, "m", 1, before);
+    kap_buf_reset(&w.events);
+    go_on_with(&w, &rig, "4s", true);
+    go_on_with(&w, &rig, "4s", false);
+    feed(rig, "m", 6, first);
+    go_on_with(&w, &rig, "4s", false);
+    feed(rig, "m", 7, further);
+    expect(&w, events);
+    kap_rig_free(rig);
+    world_close(&w);
+}
+
+static void a_changed_window_changes_no_level_until_it_is_full(void **state)
+{
+    after_changed_window("1 1 1 1 1", "0", "0 1 1 1 0 0 0", "OK CRITICAL 13 12\n");
+    after_changed_window("1 1 1 1 1", "0", "0 0 0 0", "OK CRITICAL 10 9\n");
+    after_changed_window("0 0 0 0 0", "1", "0 0 0 0 1 1", "CRITICAL OK 12 0\n");
+    after_changed_window("0 0 0 0 0", "1", "1 1 1 1", "CRITICAL OK 10 0\n");
+}
+
+static void a_new_window_only_keeps_older_alerts_open(void **state)
+{
+    struct world w;
+    world_open(&w);
+    for (int run = 0; run < 2; run++) {
+        struct kap_rig *rig = mean_task(&w, "8s");
+        kap_shard_lose_past(kap_rig_shard(rig), &(struct kap_lost_past){ NULL, INT64_MAX, INT64_MIN });
+        feed(rig, "m", 1 + 5 * run, run ? "0 0 0 0 0 0 0 0 0" : "1 0 0 0 1");
+        expect(&w, run ? "OK CRITICAL 14 9\n" : "CRITICAL OK 1 0\nOK CRITICAL 4 3\nCRITICAL OK 5 0\n");
+        kap_rig_free(rig);
+    }
+    world_close(&w);
+}
+
 /* Each ID has its own state, whether the topic has the events of the other one or not. */
 static void groups_share_an_id(void **state)
 {
@@ -792,6 +852,8 @@ int main(void)
         cmocka_unit_test(inhibition),
         cmocka_unit_test(restored_state),
         cmocka_unit_test(no_recovery_before_it_is_known),
+        cmocka_unit_test(a_changed_window_changes_no_level_until_it_is_full),
+        cmocka_unit_test(a_new_window_only_keeps_older_alerts_open),
         cmocka_unit_test(groups_share_an_id),
         cmocka_unit_test(event_ids_of_a_group_have_separate_states),
         cmocka_unit_test(problems_with_abandoned_event_ids_end),
