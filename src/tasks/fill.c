@@ -292,7 +292,7 @@ static enum kap_status prepare(const struct kap_past_fill *by, struct kap_fill *
     f->kept = kap_snapshot_kept_nodes(f->past.graph, f->past.state);
     KAP_TRY(kap_past_reach(by, f->past.graph, f->kept, &reach_ns, err));
     f->past.kept = reach_ns ? f->kept : NULL;
-    f->past.lost_from_ns = time_before(by, reach_ns);
+    f->past.lost_from_ns = time_before(by, reach_ns) - (reach_ns ? kap_past_lag(by, f->past.graph) : 0);
     return KAP_OK;
 }
 

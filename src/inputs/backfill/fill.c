@@ -1,6 +1,7 @@
 #include "inputs/backfill/fill.h"
 
 #include "base/mem.h"
+#include "inputs/backfill/logged.h"
 #include "inputs/backfill/sources.h"
 #include "stream/engine/held_input.h"
 #include "stream/runtime/filling.h"
@@ -16,6 +17,7 @@
 #define MISSED_NS MINUTE_NS          /* see kap_past_task.is_restart */
 #define MISSED_POINTS 250000         /* of all tasks; if there are more, none is left to a live task */
 #define INTERVAL_NS (60 * MINUTE_NS) /* longer ones are not looked for */
+#define LAG_NS (1440 * MINUTE_NS)    /* older data have ended */
 
 struct task { /* that is being filled */
     struct kap_past_task *asked;
@@ -66,6 +68,18 @@ static enum kap_status find_interval(const struct kap_past_fill *f, struct kap_g
     const enum kap_status st = kap_past_interval(&q, ret, err);
     kap_past_sources_done(&s);
     return st;
+}
+
+int64_t kap_past_lag(const struct kap_past_fill *f, struct kap_graph *g)
+{
+    struct kap_past_sources s = { .cluster = KAP_STR("") };
+    add_sources(&s, g);
+    const struct kap_past_query q = query_of(f, &s, f->now_ns);
+    struct kap_past_log *log = kap_past_log_open(&q);
+    const int64_t newest_ns = kap_past_log_newest(log);
+    kap_past_log_close(log);
+    kap_past_sources_done(&s);
+    return newest_ns < f->now_ns && newest_ns >= f->now_ns - LAG_NS ? f->now_ns - newest_ns : 0;
 }
 
 enum kap_status kap_past_reach(const struct kap_past_fill *f, struct kap_graph *g, const bool *kept, int64_t *ret,

@@ -50,6 +50,9 @@ struct kap_past_fill {
 enum kap_status kap_past_fill(const struct kap_past_fill *f, struct kap_past_task **tasks, size_t n,
                               struct kap_error *err);
 
+/* How far the data of a running task are behind the clock, by the newest point of its measurements in the log; at most a day. */
+int64_t kap_past_lag(const struct kap_past_fill *f, struct kap_graph *g);
+
 /* How much of the past a task needs; 0: nothing. `kept`: see kap_graph_reach_lost(); may be NULL. Points are read only where
  * a node needs a number of points. */
 enum kap_status kap_past_reach(const struct kap_past_fill *f, struct kap_graph *g, const bool *kept, int64_t *ret,

@@ -174,6 +174,24 @@ bool kap_past_log_extent(struct kap_past_log *l, int64_t from_ns, int64_t to_ns,
     return l->first_ns <= l->last_ns;
 }
 
+static bool note_spans(void *ctx, struct kap_logged_names *names, const struct kap_logged_span *spans, size_t n)
+{
+    struct kap_past_log *l = ctx;
+    for (const struct kap_logged_span *s = spans; s < spans + n; s++)
+        if (s->points && s->family < names->nfamilies && names->families[s->family].source)
+            l->last_ns = KAP_MAX(l->last_ns, s->newest_ns);
+    return l->last_ns < l->q->now_ns;
+}
+
+int64_t kap_past_log_newest(struct kap_past_log *l)
+{
+    l->last_ns = INT64_MIN;
+    if (l->reader)
+        kap_log_reader_names(l->reader, &(struct kap_log_query){ l->own.cache, source_of, l, INT64_MIN, INT64_MAX },
+                             note_spans);
+    return l->last_ns;
+}
+
 static void note_latest(struct kap_past_log *l, const struct kap_line_batch *b, size_t i)
 {
     int64_t *latest_ns = series_of(l, &b->points[i])->latest_ns;

@@ -17,6 +17,8 @@ void kap_past_log_hours(struct kap_past_log *l, int64_t first_ns, struct kap_pas
 /* The times of the first and the last point from `from_ns` to before `to_ns`. False: there is none. */
 bool kap_past_log_extent(struct kap_past_log *l, int64_t from_ns, int64_t to_ns, int64_t *ret_first_ns,
                          int64_t *ret_last_ns);
+int64_t
+kap_past_log_newest(struct kap_past_log *l); /* the time of the newest point, also outside the range; INT64_MIN: none */
 int64_t kap_past_log_interval(struct kap_past_log *l); /* see kap_past_interval() */
 
 #endif
