@@ -202,12 +202,6 @@ static void http(void *ctx, const struct kap_http_request *req, struct kap_http_
                                     .body = strcmp(req->method, "GET") == 0 ? KAP_STR("{}") : KAP_STR("") };
 }
 
-static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
-{
-    kap_rig_loop(((const struct kap_rule *)ctx)->rig, p);
-    return KAP_OK;
-}
-
 static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
                    const struct kap_kv *kvs, struct kap_str line)
 {
@@ -279,7 +273,6 @@ static void set_services(struct kap_rule *r)
     r->services.alert_open = alert_open;
     r->services.alert_close = alert_close;
     r->services.http = http;
-    r->services.loopback = loopback;
 }
 
 enum kap_status kap_rule_new(const struct kap_backtest *b, const struct kap_quiet_registry *q, struct kap_graph *graph,
@@ -351,7 +344,6 @@ static void come_to(struct kap_rule *r, int64_t ns)
 static enum kap_status check(struct kap_rule *r, struct kap_error *err)
 {
     struct kap_error why;
-    kap_rig_feed_looped(r->rig);
     review_suspects(r);
     running = NULL;
     return kap_rig_failed(r->rig, &why) ? kap_fail(err, why.status, "the task failed: %s", why.msg) : KAP_OK;

@@ -96,13 +96,6 @@ char *kap_replay_output_owner(struct kap_str task)
     return kap_asprintf("replay of %.*s", KAP_STR_ARG(task));
 }
 
-/* What the task sends into the server's input comes back to this run only. */
-static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
-{
-    kap_rig_loop(((const struct run *)ctx)->rig, p);
-    return KAP_OK;
-}
-
 static void http(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
     const struct run *r = ctx;
@@ -184,8 +177,8 @@ static void set_services(struct run *r)
         .alert_close = alert_close,
         .publish = publish,
         .unpublish = unpublish,
-        .loopback = loopback,
-        .http = http, /* and no http_once: a replay runs on one member only */
+        .loopback = kap_services_none.loopback, /* no task reads what it loops back itself */
+        .http = http,                           /* and no http_once: a replay runs on one member only */
         .httppost_endpoint = httppost_endpoint,
         .influxdb_write = influxdb_write,
         .influxdb_create = influxdb_create,
@@ -279,7 +272,6 @@ static enum kap_status feed_at(struct run *r, const struct kap_point *p, int64_t
     shown.time_ns += shift_ns;
     KAP_TRY(come_to(r, clock_ns, clock_ns + shift_ns, err));
     kap_rig_point(r->rig, NULL, &shown);
-    kap_rig_feed_looped(r->rig);
     return check(r, err);
 }
 
@@ -421,7 +413,6 @@ static enum kap_status play_to_end(struct run *r, struct kap_buf *stats, struct 
     take_stats(r, stats);
     kap_rig_finish(r->rig);
     kap_influxdb_settle(r->job->owner->opt.influxdb, SETTLE_NS);
-    kap_rig_feed_looped(r->rig);
     if (check(r, err) != KAP_OK)
         return kap_wrap(err, "task run");
     return KAP_OK;

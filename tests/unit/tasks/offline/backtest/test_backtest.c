@@ -349,6 +349,20 @@ TEST(alerts_that_come_together_are_one_message_to_a_chat)
     json_decref(r);
 }
 
+TEST(a_rule_does_not_read_what_it_loops_back)
+{
+    static const char script[] = "var data = stream|from()\n"
+                                 "data|where(lambda: \"looped\" != "
+                                 "'yes')|kapacitorLoopback().database('d').retentionPolicy('r').tag('looped', 'yes')\n"
+                                 "data|alert().crit(lambda: \"usage\" > 0).topic('t')";
+    struct kap_error err;
+    json_t *r;
+    put("one.txt", "cpu,looped=no usage=1 1577836800\n");
+    OK(run(usual, script, NULL, "one.txt", &r, &err), &err);
+    shows(rule(r, 0), "events", "1");
+    json_decref(r);
+}
+
 static void put_batches(const char *name)
 {
     KAP_AUTO_FREE char *path = path_of(name);
@@ -436,6 +450,7 @@ int main(void)
         cmocka_unit_test(values_around_the_first_limit),
         cmocka_unit_test(topics_have_handlers_with_conditions),
         cmocka_unit_test(handlers_repeat_open_alerts_on_the_clock_of_the_data),
+        cmocka_unit_test(a_rule_does_not_read_what_it_loops_back),
         cmocka_unit_test(batch_rules_take_recordings_of_batches),
         cmocka_unit_test(errors_of_the_rule_are_shown),
         cmocka_unit_test(a_rule_that_fails_for_each_point_has_no_result),
