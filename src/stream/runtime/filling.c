@@ -382,8 +382,7 @@ enum kap_status kap_filling_point(struct kap_filling *f, const struct kap_point 
         return KAP_OK;
     f->lost.first_ns = KAP_MIN(f->lost.first_ns, p->time_ns);
     f->lost.last_ns = KAP_MAX(f->lost.last_ns, p->time_ns);
-    if (p->time_ns > kap_rig_now(f->rig))
-        kap_rig_advance(f->rig, p->time_ns);
+    kap_rig_come_to(f->rig, p->time_ns);
     kap_rig_point(f->rig, NULL, p);
     return kap_rig_failed(f->rig, err) ? KAP_ESTATE : KAP_OK;
 }

@@ -290,13 +290,20 @@ void kap_rig_loop(struct kap_rig *rig, const struct kap_point *p)
     rig->last_looped = &l->next;
 }
 
-void kap_rig_feed_looped(struct kap_rig *rig)
+enum kap_status kap_rig_settle(struct kap_rig *rig, struct kap_error *err)
 {
     while (rig->first_looped) {
         struct kap_point *p = take_looped(rig);
         kap_rig_point(rig, NULL, p);
         kap_point_free(kap_rig_groups(rig), p);
     }
+    return kap_rig_failed(rig, err) ? rig->shard->failure->status : KAP_OK;
+}
+
+enum kap_status kap_rig_check(struct kap_rig *rig, struct kap_error *err)
+{
+    struct kap_error why;
+    return kap_rig_settle(rig, &why) == KAP_OK ? KAP_OK : kap_fail(err, why.status, "the task failed: %s", why.msg);
 }
 
 void kap_rig_batch(struct kap_rig *rig, const char *node, const struct kap_batch *b)
@@ -395,6 +402,12 @@ void kap_rig_advance(struct kap_rig *rig, int64_t to_ns)
         (void)kap_shard_fire(rig->shard, rig->now_ns);
     }
     rig->now_ns = KAP_MAX(rig->now_ns, to_ns);
+}
+
+void kap_rig_come_to(struct kap_rig *rig, int64_t ns)
+{
+    if (ns > rig->now_ns)
+        kap_rig_advance(rig, ns);
 }
 
 int64_t kap_rig_clock_at(int64_t time_ns, int64_t next_ns)
@@ -497,6 +510,19 @@ bool kap_rig_failed(const struct kap_rig *rig, struct kap_error *err)
     if (err)
         *err = *rig->shard->failure;
     return true;
+}
+
+void kap_rig_error_text(const char *msg, const struct kap_kv *kvs, struct kap_buf *out)
+{
+    struct kap_str node = KAP_STR(""), why = kap_str(msg);
+    for (; kvs->key; kvs++) {
+        if (strcmp(kvs->key, "node") == 0)
+            node = kvs->s;
+        else if (strcmp(kvs->key, "err") == 0)
+            why = kvs->s;
+    }
+    kap_buf_addf(out, "%.*s%s", KAP_STR_ARG(node), node.n ? ": " : "");
+    kap_buf_add(out, why);
 }
 
 void kap_rig_stats(const struct kap_rig *rig, struct kap_task_stats *ret)

@@ -1,5 +1,5 @@
-/* A test rig: one graph on a private shard, without threads, fed by its caller, on a clock that its caller
- * moves. For unit tests of nodes, for replays and for `kapacitor test`.
+/* A rig: one graph on a private shard, without threads, fed by its caller, on a clock that its caller moves. It runs
+ * each task that is not live: for `kapacitor test`, backtests, replays, filling and the unit tests of nodes.
  *
  *     struct kap_rig *rig;
  *     must(kap_rig_new(graph, &(struct kap_rig_options){ 0 }, &rig, &err));
@@ -14,6 +14,7 @@
 #define KAP_STREAM_RUNTIME_RIG_H
 
 #include "base/data/block.h"
+#include "base/log.h"
 #include "stream/runtime/capture.h"
 #include "stream/runtime/stats.h"
 #include "stream/runtime/services.h"
@@ -63,15 +64,17 @@ void kap_rig_answered(struct kap_rig *rig, const char *node, int64_t time_ns);
 /* What such a node emits from now on is not older than this. */
 void kap_rig_progress(struct kap_rig *rig, const char *node, int64_t time_ns);
 void kap_rig_delete_group(struct kap_rig *rig, const char *node, struct kap_group *g);
-/* What the task sends into its own input, for kap_services.loopback: it waits until kap_rig_feed_looped(), which also feeds what comes
- * of it. */
+/* What the task sends into its own input, for kap_services.loopback: it waits until kap_rig_settle(). */
 void kap_rig_loop(struct kap_rig *rig, const struct kap_point *p);
-void kap_rig_feed_looped(struct kap_rig *rig);
-void kap_rig_finish(struct kap_rig *rig); /* the input has ended */
+/* After each input: feeds these points and what comes of them. Returns the error with which a node has ended the task. */
+enum kap_status kap_rig_settle(struct kap_rig *rig, struct kap_error *err);
+enum kap_status kap_rig_check(struct kap_rig *rig, struct kap_error *err); /* the same, as "the task failed: .." */
+void kap_rig_finish(struct kap_rig *rig);                                  /* the input has ended */
 
 int64_t kap_rig_now(const struct kap_rig *rig);
 /* Moves the clock on to the time and fires what is due on the way, each at its time. */
 void kap_rig_advance(struct kap_rig *rig, int64_t to_ns);
+void kap_rig_come_to(struct kap_rig *rig, int64_t ns); /* the same, unless the clock is there or further */
 /* Where the clock is when a point of that time comes. It does not go with one that is dated far ahead of the next. */
 int64_t kap_rig_clock_at(int64_t time_ns, int64_t next_ns);
 
@@ -84,6 +87,8 @@ void kap_rig_collect(struct kap_rig *rig, const char *node, struct kap_buf *out)
 
 /* True when a node ended the task by kap_node_fail(); the text in err. */
 bool kap_rig_failed(const struct kap_rig *rig, struct kap_error *err);
+/* Appends an error that was logged during a run: "mean2: ..". */
+void kap_rig_error_text(const char *msg, const struct kap_kv *kvs, struct kap_buf *out);
 void kap_rig_stats(const struct kap_rig *rig, struct kap_task_stats *ret); /* owned: kap_task_stats_done() */
 /* State of all nodes, and its way back into a rig of the same graph. */
 void kap_rig_save(struct kap_rig *rig, struct kap_buf *out);

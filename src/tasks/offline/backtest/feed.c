@@ -129,35 +129,12 @@ enum kap_status kap_feed_point(struct kap_feed *f, const struct kap_point *p, in
     return f->b->cancel && atomic_load(f->b->cancel) ? kap_fail(err, KAP_ESTATE, "stopped") : KAP_OK;
 }
 
-/* --- recordings of streams --- */
+/* --- recordings --- */
 
-static enum kap_status feed_stream(struct kap_feed *f, struct kap_error *err)
+static enum kap_status feed_recorded(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
-    struct kap_srpl_reader *r;
-    struct kap_point p;
-    bool more = true;
-    enum kap_status st = KAP_OK;
-    KAP_TRY(kap_srpl_open(f->b->data, &r, err));
-    while (st == KAP_OK && (st = kap_srpl_next(r, &p, &more, err)) == KAP_OK && more)
-        st = kap_feed_point(f, &p, kap_srpl_clock(r, &p), err);
-    kap_srpl_close(r);
-    return st;
+    return kap_feed_point(ctx, p, clock_ns, err);
 }
-
-static enum kap_status start_of_stream(const char *path, int64_t *ret, struct kap_error *err)
-{
-    struct kap_srpl_reader *r;
-    struct kap_point p;
-    bool more = false;
-    KAP_TRY(kap_srpl_open(path, &r, err));
-    const enum kap_status st = kap_srpl_next(r, &p, &more, err);
-    if (st == KAP_OK && more)
-        *ret = kap_srpl_clock(r, &p);
-    kap_srpl_close(r);
-    return st;
-}
-
-/* --- recordings of batches --- */
 
 static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
@@ -175,18 +152,11 @@ static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, 
     return KAP_OK;
 }
 
-static size_t count_queries(const struct kap_graph *g)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < g->n; i++)
-        n += kap_batch_source_is(g->nodes[i]);
-    return n;
-}
-
 static enum kap_status check_queries(const struct kap_feed *f, size_t recorded, struct kap_error *err)
 {
     for (size_t i = 0; i < f->n; i++) {
-        const size_t n = count_queries(f->graphs[i]);
+        size_t n;
+        kap_free((void *)kap_batch_source_nodes(f->graphs[i], &n));
         if (n != recorded)
             return kap_fail(err, KAP_EINVAL, "the recording is of %zu queries, the rule has %zu", recorded, n);
     }
@@ -200,19 +170,6 @@ static enum kap_status feed_batches(struct kap_feed *f, struct kap_error *err)
     enum kap_status st = check_queries(f, kap_brpl_queries(r), err);
     if (st == KAP_OK)
         st = kap_brpl_each(r, feed_block, f, err);
-    kap_brpl_close(r);
-    return st;
-}
-
-static enum kap_status start_of_batches(const char *path, int64_t *ret, struct kap_error *err)
-{
-    struct kap_brpl_reader *r;
-    struct kap_block *first = NULL;
-    KAP_TRY(kap_brpl_open(path, &r, err));
-    const enum kap_status st = kap_brpl_queries(r) ? kap_brpl_next(r, 0, &first, err) : KAP_OK;
-    if (st == KAP_OK && first)
-        *ret = first->n ? first->points[0].time_ns : first->time_ns;
-    kap_block_free(first);
     kap_brpl_close(r);
     return st;
 }
@@ -234,9 +191,9 @@ static enum kap_status open_file(struct kap_feed *f, struct kap_error *err)
     const char *path = f->b->data;
     enum kap_status st;
     if (ends_with(path, ".srpl"))
-        st = start_of_stream(path, &f->start_ns, err);
+        st = kap_srpl_start(path, &f->start_ns, err);
     else if (ends_with(path, ".brpl"))
-        st = start_of_batches(path, &f->start_ns, err);
+        st = kap_brpl_start(path, &f->start_ns, err);
     else
         st = kap_feed_read_lines(f, err);
     if (st != KAP_OK)
@@ -254,7 +211,7 @@ static enum kap_status feed_file(struct kap_feed *f, struct kap_error *err)
                         is_batch ? "recordings *.brpl" : "recordings *.srpl and line protocol");
     if (f->lines)
         return kap_past_points_each(f->lines, feed_line_point, f, err);
-    return is_batch ? feed_batches(f, err) : feed_stream(f, err);
+    return is_batch ? feed_batches(f, err) : kap_srpl_each(f->b->data, feed_recorded, f, err);
 }
 
 static enum kap_status feed_all(struct kap_feed *f, struct kap_error *err)

@@ -206,18 +206,12 @@ static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const c
                    const struct kap_kv *kvs, struct kap_str line)
 {
     struct kap_rule *r = ctx;
-    struct kap_str node = KAP_STR(""), why = kap_str(msg);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (level != KAP_LOG_ERROR || running != r || (r->result.error.n && !r->is_error_old))
         return;
-    for (; kvs->key; kvs++) {
-        if (strcmp(kvs->key, "node") == 0)
-            node = kvs->s;
-        else if (strcmp(kvs->key, "err") == 0)
-            why = kvs->s;
-    }
+    kap_rig_error_text(msg, kvs, &text);
     r->is_error_old = false;
-    r->result.error = kap_str(
-        kap_arena_printf(r->arena, "%.*s%s%.*s", KAP_STR_ARG(node), node.n ? ": " : "", KAP_STR_ARG(why)));
+    r->result.error = kap_arena_str(r->arena, kap_buf_str(&text));
 }
 
 /* --- nodes that always fail --- */
@@ -336,17 +330,15 @@ void kap_rule_record_curve(struct kap_rule *r)
 static void come_to(struct kap_rule *r, int64_t ns)
 {
     running = r;
-    if (ns > kap_rig_now(r->rig))
-        kap_rig_advance(r->rig, ns);
+    kap_rig_come_to(r->rig, ns);
     kap_rule_topics_tick(r->topics, ns);
 }
 
 static enum kap_status check(struct kap_rule *r, struct kap_error *err)
 {
-    struct kap_error why;
     review_suspects(r);
     running = NULL;
-    return kap_rig_failed(r->rig, &why) ? kap_fail(err, why.status, "the task failed: %s", why.msg) : KAP_OK;
+    return kap_rig_check(r->rig, err);
 }
 
 enum kap_status kap_rule_point(struct kap_rule *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)

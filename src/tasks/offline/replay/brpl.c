@@ -373,3 +373,16 @@ enum kap_status kap_brpl_each(struct kap_brpl_reader *r, kap_brpl_fn fn, void *c
     kap_free((void *)heads);
     return st;
 }
+
+enum kap_status kap_brpl_start(const char *path, int64_t *ret_ns, struct kap_error *err)
+{
+    struct kap_brpl_reader *r;
+    struct kap_block *first = NULL;
+    KAP_TRY(kap_brpl_open(path, &r, err));
+    const enum kap_status st = r->n ? kap_brpl_next(r, 0, &first, err) : KAP_OK;
+    if (st == KAP_OK && first)
+        *ret_ns = first->n ? first->points[0].time_ns : first->time_ns;
+    kap_block_free(first);
+    kap_brpl_close(r);
+    return st;
+}

@@ -28,8 +28,11 @@ enum kap_status kap_srpl_open(const char *path, struct kap_srpl_reader **ret, st
 void kap_srpl_close(struct kap_srpl_reader *r); /* NULL is fine */
 /* The next point, borrowed until the next call; *more false: the end. */
 enum kap_status kap_srpl_next(struct kap_srpl_reader *r, struct kap_point *ret, bool *more, struct kap_error *err);
-/* Where a replay's clock is when that point comes, the one that kap_srpl_next() gave last. */
-int64_t kap_srpl_clock(const struct kap_srpl_reader *r, const struct kap_point *p);
+/* Calls fn for each point of the file. `clock_ns`: where the clock of a run is when the point comes. */
+typedef enum kap_status (*kap_srpl_fn)(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err);
+enum kap_status kap_srpl_each(const char *path, kap_srpl_fn fn, void *ctx, struct kap_error *err);
+/* Where that clock begins. *ret_ns stays as it is if the file is empty. */
+enum kap_status kap_srpl_start(const char *path, int64_t *ret_ns, struct kap_error *err);
 
 /* --- batches --- */
 
@@ -51,5 +54,6 @@ enum kap_status kap_brpl_next(struct kap_brpl_reader *r, size_t query, struct ka
  * batch, and owns nothing. */
 typedef enum kap_status (*kap_brpl_fn)(void *ctx, size_t query, struct kap_block *b, struct kap_error *err);
 enum kap_status kap_brpl_each(struct kap_brpl_reader *r, kap_brpl_fn fn, void *ctx, struct kap_error *err);
+enum kap_status kap_brpl_start(const char *path, int64_t *ret_ns, struct kap_error *err); /* as kap_srpl_start() */
 
 #endif

@@ -229,7 +229,6 @@ static enum kap_status come_to(struct run *r, int64_t data_ns, int64_t shown_ns,
     }
 }
 
-/* The first data fixes how the replay's time and the data's belong together. */
 /* To those who ask how the run gets on; NULL: it does not run any more. */
 static void show_rig(struct run *r, struct kap_rig *rig)
 {
@@ -238,6 +237,7 @@ static void show_rig(struct run *r, struct kap_rig *rig)
     kap_unlock(&r->job->owner->lock);
 }
 
+/* The first data fixes how the replay's time and the data's belong together. */
 static enum kap_status begin(struct run *r, int64_t data_ns, struct kap_error *err)
 {
     if (r->started)
@@ -256,45 +256,23 @@ static enum kap_status begin(struct run *r, int64_t data_ns, struct kap_error *e
     return KAP_OK;
 }
 
-static enum kap_status check(const struct run *r, struct kap_error *err)
-{
-    struct kap_error why;
-    return kap_rig_failed(r->rig, &why) ? kap_fail(err, why.status, "%s", why.msg) : KAP_OK;
-}
-
 /* --- streams --- */
 
-static enum kap_status feed_at(struct run *r, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
+static enum kap_status feed_at(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
+    struct run *r = ctx;
     KAP_TRY(begin(r, clock_ns, err));
     const int64_t shift_ns = r->recording_time ? 0 : r->shift_ns;
     struct kap_point shown = *p;
     shown.time_ns += shift_ns;
     KAP_TRY(come_to(r, clock_ns, clock_ns + shift_ns, err));
     kap_rig_point(r->rig, NULL, &shown);
-    return check(r, err);
+    return kap_rig_settle(r->rig, err);
 }
 
 static enum kap_status feed_point(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     return feed_at(ctx, p, p->time_ns, err);
-}
-
-static enum kap_status play_stream(struct run *r, struct kap_error *err)
-{
-    struct kap_srpl_reader *reader;
-    KAP_TRY(kap_srpl_open(r->job->path, &reader, err));
-    struct kap_point p;
-    bool more = true;
-    enum kap_status st = KAP_OK;
-    while (st == KAP_OK) {
-        st = kap_srpl_next(reader, &p, &more, err);
-        if (st != KAP_OK || !more)
-            break;
-        st = feed_at(r, &p, kap_srpl_clock(reader, &p), err);
-    }
-    kap_srpl_close(reader);
-    return st;
 }
 
 /* --- batches --- */
@@ -330,7 +308,7 @@ static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, 
     }
     r->batch_ns = b->time_ns;
     kap_rig_block(r->rig, r->queries[query], b);
-    return check(r, err);
+    return kap_rig_settle(r->rig, err);
 }
 
 static enum kap_status play_batches(struct run *r, struct kap_error *err)
@@ -352,7 +330,7 @@ static enum kap_status play_recording(struct run *r, bool batch, struct kap_erro
         return kap_fail(err, KAP_EINVAL, "it is a recording of %s and %.*s a %s task",
                         of_batches ? "batches" : "a stream", KAP_STR_ARG(r->job->replay.task),
                         batch ? "batch" : "stream");
-    return batch ? play_batches(r, err) : play_stream(r, err);
+    return batch ? play_batches(r, err) : kap_srpl_each(r->job->path, feed_at, r, err);
 }
 
 static enum kap_status play(struct run *r, struct kap_error *err)
@@ -413,7 +391,7 @@ static enum kap_status play_to_end(struct run *r, struct kap_buf *stats, struct 
     take_stats(r, stats);
     kap_rig_finish(r->rig);
     kap_influxdb_settle(r->job->owner->opt.influxdb, SETTLE_NS);
-    if (check(r, err) != KAP_OK)
+    if (kap_rig_settle(r->rig, err) != KAP_OK)
         return kap_wrap(err, "task run");
     return KAP_OK;
 }

@@ -314,11 +314,38 @@ enum kap_status kap_srpl_next(struct kap_srpl_reader *r, struct kap_point *ret, 
     return KAP_OK;
 }
 
-int64_t kap_srpl_clock(const struct kap_srpl_reader *r, const struct kap_point *p)
+/* For the point that kap_srpl_next() gave last. */
+static int64_t clock_of(const struct kap_srpl_reader *r, const struct kap_point *p)
 {
     struct kap_line_room room;
     struct kap_point next = *p;
     if (r->given < r->batch.n)
         kap_line_batch_point(&r->batch, r->given, &room, &next);
     return kap_rig_clock_at(p->time_ns, next.time_ns);
+}
+
+enum kap_status kap_srpl_each(const char *path, kap_srpl_fn fn, void *ctx, struct kap_error *err)
+{
+    struct kap_srpl_reader *r;
+    struct kap_point p;
+    bool more = true;
+    enum kap_status st = KAP_OK;
+    KAP_TRY(kap_srpl_open(path, &r, err));
+    while (st == KAP_OK && (st = kap_srpl_next(r, &p, &more, err)) == KAP_OK && more)
+        st = fn(ctx, &p, clock_of(r, &p), err);
+    kap_srpl_close(r);
+    return st;
+}
+
+enum kap_status kap_srpl_start(const char *path, int64_t *ret_ns, struct kap_error *err)
+{
+    struct kap_srpl_reader *r;
+    struct kap_point p;
+    bool more = false;
+    KAP_TRY(kap_srpl_open(path, &r, err));
+    const enum kap_status st = kap_srpl_next(r, &p, &more, err);
+    if (st == KAP_OK && more)
+        *ret_ns = clock_of(r, &p);
+    kap_srpl_close(r);
+    return st;
 }

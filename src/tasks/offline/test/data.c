@@ -23,8 +23,6 @@ struct feeding {
     const char *const *queries;                   /* names of the query nodes */
     const struct kap_graph_node *const *recorded; /* they, in the order of recordings */
     size_t nqueries;
-    void (*after)(void *ctx);
-    void *ctx;
     /* The batch that is being collected. */
     bool in_batch;
     const char *node;
@@ -146,20 +144,6 @@ static int64_t clock_at(const struct feeding *f, int64_t time_ns)
 
 /* --- feeding --- */
 
-static enum kap_status come_to(struct feeding *f, int64_t ns)
-{
-    if (ns > kap_rig_now(f->rig))
-        kap_rig_advance(f->rig, ns);
-    return KAP_OK;
-}
-
-static enum kap_status check(struct feeding *f, struct kap_error *err)
-{
-    struct kap_error why;
-    f->after(f->ctx);
-    return kap_rig_failed(f->rig, &why) ? kap_fail(err, why.status, "the task failed: %s", why.msg) : KAP_OK;
-}
-
 static enum kap_status end_series(struct feeding *f, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
@@ -171,7 +155,7 @@ static enum kap_status end_series(struct feeding *f, struct kap_error *err)
                                                    kap_buf_str(&dims).p, f->lines.p, err);
     kap_buf_reset(&f->lines);
     KAP_TRY(st);
-    return check(f, err);
+    return kap_rig_check(f->rig, err);
 }
 
 /* The query was answered, be it without a row. */
@@ -182,7 +166,7 @@ static enum kap_status end_batch(struct feeding *f, struct kap_error *err)
         return KAP_OK;
     kap_rig_answered(f->rig, f->node, f->batch_ns);
     kap_rig_progress(f->rig, f->node, f->batch_ns + 1);
-    return check(f, err);
+    return kap_rig_check(f->rig, err);
 }
 
 static enum kap_status begin_batch(struct feeding *f, struct kap_str rest, struct kap_error *err)
@@ -199,7 +183,8 @@ static enum kap_status begin_batch(struct feeding *f, struct kap_str rest, struc
     if (!f->node)
         return kap_fail(err, KAP_EINVAL, "there is no query %.*s", KAP_STR_ARG(rest));
     f->in_batch = true;
-    return come_to(f, f->batch_ns);
+    kap_rig_come_to(f->rig, f->batch_ns);
+    return KAP_OK;
 }
 
 static enum kap_status feed_line(struct feeding *f, struct kap_str line, struct kap_error *err)
@@ -212,9 +197,9 @@ static enum kap_status feed_line(struct feeding *f, struct kap_str line, struct 
         if (f->nqueries)
             return kap_fail(err, KAP_EINVAL, "data of a batch task needs a line 'batch TIME' above it");
         if (has_time && ns > kap_rig_now(f->rig))
-            KAP_TRY(come_to(f, clock_at(f, ns)));
+            kap_rig_come_to(f->rig, clock_at(f, ns));
         KAP_TRY(kap_rig_write(f->rig, f->c->db, f->c->rp, text.p, err));
-        return check(f, err);
+        return kap_rig_check(f->rig, err);
     }
     if (!kap_str_eq(f->series, series_of(line)))
         KAP_TRY(end_series(f, err));
@@ -236,7 +221,7 @@ static enum kap_status feed_text_line(struct feeding *f, struct kap_str line, st
     (void)word(&line);
     KAP_TRY(kap_duration_parse_influx(line, &ns, err));
     kap_rig_advance(f->rig, kap_rig_now(f->rig) + ns);
-    return check(f, err);
+    return kap_rig_check(f->rig, err);
 }
 
 static enum kap_status feed_text(struct feeding *f, struct kap_error *err)
@@ -251,60 +236,30 @@ static enum kap_status feed_text(struct feeding *f, struct kap_error *err)
 
 /* --- recordings --- */
 
-static enum kap_status feed_stream(struct feeding *f, struct kap_error *err)
+static enum kap_status feed_point(void *ctx, const struct kap_point *p, int64_t clock_ns, struct kap_error *err)
 {
-    struct kap_srpl_reader *r;
-    struct kap_point p;
-    bool more = true;
-    enum kap_status st = KAP_OK;
-    KAP_TRY(kap_srpl_open(f->c->recording, &r, err));
-    while (st == KAP_OK && (st = kap_srpl_next(r, &p, &more, err)) == KAP_OK && more) {
-        (void)come_to(f, kap_srpl_clock(r, &p));
-        kap_rig_point(f->rig, NULL, &p);
-        st = check(f, err);
-    }
-    kap_srpl_close(r);
-    return st;
+    const struct feeding *f = ctx;
+    kap_rig_come_to(f->rig, clock_ns);
+    kap_rig_point(f->rig, NULL, p);
+    return kap_rig_check(f->rig, err);
 }
 
-static enum kap_status feed_block(struct feeding *f, size_t query, struct kap_block *b, struct kap_error *err)
+static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
 {
-    (void)come_to(f, b->time_ns);
+    const struct feeding *f = ctx;
+    kap_rig_come_to(f->rig, b->time_ns);
     kap_rig_block(f->rig, f->recorded[query]->name, b);
-    kap_block_free(b);
-    return check(f, err);
-}
-
-/* The batch with the earliest time comes next, the first query's when they are equal: as a replay has it. */
-static enum kap_status merge(struct feeding *f, struct kap_brpl_reader *r, struct kap_block **heads,
-                             struct kap_error *err)
-{
-    for (size_t i = 0; i < f->nqueries; i++)
-        KAP_TRY(kap_brpl_next(r, i, &heads[i], err));
-    for (;;) {
-        size_t best = f->nqueries;
-        for (size_t i = 0; i < f->nqueries; i++)
-            if (heads[i] && (best == f->nqueries || heads[i]->time_ns < heads[best]->time_ns))
-                best = i;
-        if (best == f->nqueries)
-            return KAP_OK;
-        KAP_TRY(feed_block(f, best, KAP_STEAL(heads[best]), err));
-        KAP_TRY(kap_brpl_next(r, best, &heads[best], err));
-    }
+    return kap_rig_check(f->rig, err);
 }
 
 static enum kap_status feed_batches(struct feeding *f, struct kap_error *err)
 {
     struct kap_brpl_reader *r;
     KAP_TRY(kap_brpl_open(f->c->recording, &r, err));
-    struct kap_block **heads = KAP_ARRAY(struct kap_block *, f->nqueries + 1);
     const enum kap_status st = kap_brpl_queries(r) == f->nqueries
-                                   ? merge(f, r, heads, err)
+                                   ? kap_brpl_each(r, feed_block, f, err)
                                    : kap_fail(err, KAP_EINVAL, "the recording is of %zu queries, the task has %zu",
                                               kap_brpl_queries(r), f->nqueries);
-    for (size_t i = 0; i < f->nqueries; i++)
-        kap_block_free(heads[i]);
-    kap_free((void *)heads);
     kap_brpl_close(r);
     return st;
 }
@@ -320,32 +275,7 @@ static enum kap_status feed_recording(struct feeding *f, struct kap_error *err)
     if (batch == is_of_stream(f->c->recording))
         return kap_fail(err, KAP_EINVAL, "a %s task takes recordings *%s", batch ? "batch" : "stream",
                         batch ? ".brpl" : ".srpl");
-    return batch ? feed_batches(f, err) : feed_stream(f, err);
-}
-
-static enum kap_status first_of_recording(const struct kap_trial_case *c, int64_t *ret, struct kap_error *err)
-{
-    struct kap_srpl_reader *s;
-    struct kap_brpl_reader *b;
-    struct kap_point p;
-    bool more = false;
-    enum kap_status st;
-    if (is_of_stream(c->recording)) {
-        KAP_TRY(kap_srpl_open(c->recording, &s, err));
-        st = kap_srpl_next(s, &p, &more, err);
-        if (st == KAP_OK && more)
-            *ret = kap_srpl_clock(s, &p);
-        kap_srpl_close(s);
-        return st;
-    }
-    KAP_TRY(kap_brpl_open(c->recording, &b, err));
-    struct kap_block *first = NULL;
-    st = kap_brpl_queries(b) ? kap_brpl_next(b, 0, &first, err) : KAP_OK;
-    if (st == KAP_OK && first)
-        *ret = first->n ? first->points[0].time_ns : first->time_ns;
-    kap_block_free(first);
-    kap_brpl_close(b);
-    return st;
+    return batch ? feed_batches(f, err) : kap_srpl_each(f->c->recording, feed_point, f, err);
 }
 
 /* --- the whole --- */
@@ -358,7 +288,8 @@ enum kap_status kap_trial_start(const struct kap_trial_case *c, int64_t *ret_ns,
     if (c->has_start)
         return KAP_OK;
     if (c->recording)
-        return first_of_recording(c, ret_ns, err);
+        return is_of_stream(c->recording) ? kap_srpl_start(c->recording, ret_ns, err)
+                                          : kap_brpl_start(c->recording, ret_ns, err);
     while (next_line(&rest, &line)) {
         int64_t ns;
         struct kap_str before, words = line;
@@ -379,14 +310,12 @@ enum kap_status kap_trial_start(const struct kap_trial_case *c, int64_t *ret_ns,
 }
 
 enum kap_status kap_trial_feed(const struct kap_trial_case *c, const struct kap_graph *graph, struct kap_rig *rig,
-                               int64_t start_ns, void (*after)(void *ctx), void *ctx, struct kap_error *err)
+                               int64_t start_ns, struct kap_error *err)
 {
     const char **queries = KAP_ARRAY(const char *, graph->n + 1);
     size_t n;
     KAP_AUTO_FREE const struct kap_graph_node **recorded = kap_batch_source_nodes(graph, &n);
-    struct feeding f = {
-        .c = c, .rig = rig, .start_ns = start_ns, .after = after, .ctx = ctx, .queries = queries, .recorded = recorded
-    };
+    struct feeding f = { .c = c, .rig = rig, .start_ns = start_ns, .queries = queries, .recorded = recorded };
     for (size_t i = 0; i < graph->n; i++)
         if (kap_batch_source_is(graph->nodes[i]))
             queries[f.nqueries++] = graph->nodes[i]->name;
@@ -398,7 +327,7 @@ enum kap_status kap_trial_feed(const struct kap_trial_case *c, const struct kap_
     }
     if (st == KAP_OK && c->advance_ns) {
         kap_rig_advance(rig, kap_rig_now(rig) + c->advance_ns);
-        st = check(&f, err);
+        st = kap_rig_check(rig, err);
     }
     kap_buf_done(&f.lines);
     kap_free((void *)queries);

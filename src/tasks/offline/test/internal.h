@@ -86,9 +86,8 @@ void kap_trial_outputs_done(struct kap_trial_outputs *o);
 struct kap_rig;
 /* Where the clock starts: `start`, or the first time in the data. */
 enum kap_status kap_trial_start(const struct kap_trial_case *c, int64_t *ret_ns, struct kap_error *err);
-/* After each message that goes in, after(ctx). */
 enum kap_status kap_trial_feed(const struct kap_trial_case *c, const struct kap_graph *graph, struct kap_rig *rig,
-                               int64_t start_ns, void (*after)(void *ctx), void *ctx, struct kap_error *err);
+                               int64_t start_ns, struct kap_error *err);
 
 /* --- showing (diff.c, update.c) --- */
 

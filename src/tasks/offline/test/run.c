@@ -320,27 +320,16 @@ static enum kap_status on_loopback(void *ctx, const struct kap_point *p, struct 
     return KAP_OK;
 }
 
-static void feed_looped(void *ctx)
-{
-    kap_rig_feed_looped(((const struct run *)ctx)->rig);
-}
-
 /* Errors of nodes: "mean2: ..". */
 static void on_log(void *ctx, enum kap_log_level level, int64_t time_ns, const char *service, const char *msg,
                    const struct kap_kv *kvs, struct kap_str line)
 {
-    struct kap_str node = KAP_STR(""), why = kap_str(msg);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
     if (level != KAP_LOG_ERROR)
         return;
-    for (; kvs->key; kvs++) {
-        if (strcmp(kvs->key, "node") == 0)
-            node = kvs->s;
-        else if (strcmp(kvs->key, "err") == 0)
-            why = kvs->s;
-    }
     struct kap_buf *b = text_of(ctx, KAP_TRIAL_ERRORS, KAP_STR(""));
-    kap_buf_addf(b, "%.*s%s", KAP_STR_ARG(node), node.n ? ": " : "");
-    add_plain(b, why);
+    kap_rig_error_text(msg, kvs, &text);
+    add_plain(b, kap_buf_str(&text));
     kap_buf_addc(b, '\n');
 }
 
@@ -362,17 +351,15 @@ static void set_services(struct run *r)
 
 static enum kap_status play(struct run *r, struct kap_error *err)
 {
-    struct kap_error why;
     int64_t start_ns;
     KAP_TRY(kap_trial_start(r->c, &start_ns, err));
     const struct kap_rig_options o = { .services = &r->services, .now_ns = start_ns };
     if (kap_rig_new(r->graph, &o, &r->rig, err) != KAP_OK)
         return kap_wrap(err, "the task cannot start");
     KAP_TRY(watch_all(r, err));
-    KAP_TRY(kap_trial_feed(r->c, r->graph, r->rig, start_ns, feed_looped, r, err));
+    KAP_TRY(kap_trial_feed(r->c, r->graph, r->rig, start_ns, err));
     kap_rig_finish(r->rig);
-    feed_looped(r);
-    return kap_rig_failed(r->rig, &why) ? kap_fail(err, why.status, "the task failed: %s", why.msg) : KAP_OK;
+    return kap_rig_check(r->rig, err);
 }
 
 enum kap_status kap_trial_run(const struct kap_trial_case *c, struct kap_graph *graph, struct kap_trial_outputs *ret,
