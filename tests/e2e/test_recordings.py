@@ -250,7 +250,7 @@ def reference_files(t):
     t.file('theirs-too.brpl').write_bytes(whole.getvalue())
     damaged = text.replace('v=2', 'v=')
     t.file('damaged.srpl').write_bytes(gzip.compress(damaged.encode()))
-    t.member.stop()
+    expect('the replays so far have leaked no memory', t.member.stop(), 0)
     t.member.start()
     t.client('replay', '-task', 'stream', '-recording', 'theirs', '-rec-time')
     expect('their streams', t.written('stream'), [['2020-01-01T00:00:10Z', 'a', 3]])

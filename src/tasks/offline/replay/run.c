@@ -311,6 +311,13 @@ static enum kap_status feed_block(void *ctx, size_t query, struct kap_block *b, 
     return kap_rig_settle(r->rig, err);
 }
 
+static enum kap_status take_block(void *ctx, size_t query, struct kap_block *b, struct kap_error *err)
+{
+    const enum kap_status st = feed_block(ctx, query, b, err);
+    kap_block_free(b);
+    return st;
+}
+
 static enum kap_status play_batches(struct run *r, struct kap_error *err)
 {
     struct kap_brpl_reader *reader;
@@ -338,7 +345,7 @@ static enum kap_status play(struct run *r, struct kap_error *err)
     struct kap_job *job = r->job;
     const struct kap_replay_request *rq = &job->replay;
     const bool batch = job->task.graph->type == KAP_TASK_BATCH;
-    const struct kap_batch_sink blocks = { r, NULL, feed_block };
+    const struct kap_batch_sink blocks = { r, NULL, take_block };
     const struct kap_stream_sink points = { r, feed_point };
     switch (rq->kind) {
     case KAP_REPLAY_BATCH: return kap_task_blocks(job, rq->start_ns, rq->stop_ns, true, &blocks, err);
