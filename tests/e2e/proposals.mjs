@@ -1,4 +1,4 @@
-/* Reads an answer of GET /input/schema, and prints the script that each form proposes for it. For test_forms.py. */
+/* Reads an answer of GET /input/schema, and prints the script that each form proposes for it. For proposals.py. */
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 

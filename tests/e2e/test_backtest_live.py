@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 """A backtest gives the notifications of the live task. Random data with missing fields, gaps and two retention policies go to a server,
 to InfluxDB 1.6 and to the mock of each later release. Each of them is read, the server's input log too, and each
-notification is compared. The rules have the shapes of the forms of "New rule", and others.
+notification is compared. The rules are those below, the tasks of the judge `twin`, and the ten forms of "New rule".
+
+Each rule also runs as a task that is changed halfway, so that all its nodes lose their state and are filled. It must send the same.
+A live task that goes by the clock cannot be given hours of data at once. For those the server replays the data to its handlers.
 
 usage: test_backtest_live.py DEBUG_BUILD [RELEASE_BUILD]
 
@@ -10,6 +13,8 @@ Loopback only; everything lives below one temporary folder.
 """
 import collections
 import datetime
+import functools
+import itertools
 import json
 import os
 import pathlib
@@ -18,12 +23,19 @@ import re
 import shutil
 import sys
 import tempfile
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import SOAK, Failed, Member, wait_for  # noqa: E402
 from influxdb import InfluxDB, InfluxDBMock  # noqa: E402
+from proposals import proposed_scripts  # noqa: E402
+from telegraf import Host  # noqa: E402
 
-START, HOUR = 1577836800, 3600
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'judges/twin'))
+import workload  # noqa: E402
+
+HOUR, WEEK, POLICIES = 3600, 7 * 86400, ('autogen', 'year')
+START = (int(time.time()) // HOUR - 4) * HOUR   # Changed tasks are filled with data of the last day.
 MIDDLE, CALM, END = START + 2 * HOUR, START + 3 * HOUR, START + 4 * HOUR
 LEVELS = ['OK', 'INFO', 'WARNING', 'CRITICAL']
 
@@ -55,32 +67,112 @@ RULES = {   # the nodes before the alert, the field in its message, its conditio
 # The others depend on all that came before: sigma() by its nature, and the levels of these on how they began.
 PART_OF_RANGE = RULES.keys() - {'sigma', 'flapping', 'reset'}
 HANDLERS = {'all': '', 'critical': 'level() == CRITICAL', 'field': '"other" > 5'}
+# What the server replays for the rules that go by the clock; None: their own queries.
+REPLAYED = {'twin-deadman': 'heartbeat', 'twin-stats': 'cpu', 'twin-batch': None, 'twin-unaligned': None,
+            'form-silent': 'cpu', 'form-count': 'syslog'}
+# Filling cannot restore all that ever came, the history of levels, or when a window is due that has no align() or only rare points.
+NOT_CHANGED = {'sigma', 'flapping', 'many', 'twin-sigma', 'twin-flapping', 'twin-mean', *REPLAYED}
+QUIET = {'twin-stats'}      # A counter never falls.
+
+
+def own_rules():
+    return {name: f"""{nodes}|alert().id('{{{{ .TaskName }}}} {{{{ .Group }}}}').message('{{{{ index .Fields "{field}" }}}}'){conditions}"""
+            for name, (nodes, field, conditions) in RULES.items()}
+
+
+def twin_rules():
+    """Those with alerts, with a tick of a minute. A backtest knows inhibition only within its rule."""
+    scripts = {name: workload.script(name, '', 60) for name in workload.TASKS if '|alert()' in workload.TASKS[name] or name == 'deadman'}
+    scripts['inhibited'] = f"{scripts['down']}\n{scripts['inhibited']}"
+    return {f'twin-{name}': re.sub(r"\.post\('.*?'\)", '', script) for name, script in scripts.items()}
+
+
+def is_whole(at):
+    """No point or field is missing in the last hour, so each alert ends. Nor is one just before the change: after a gap there, a changed
+    task leaves out the window that was due, of which it has only a part."""
+    return at >= CALM or MIDDLE - 180 <= at < MIDDLE
+
+
+def times(rng, offset=0):
+    """Each minute, with gaps."""
+    resumes = START
+    for at in range(START + offset, END, 60):
+        if at >= resumes or is_whole(at):
+            yield at
+            resumes = at + 60 * (rng.randrange(2, 9) if rng.random() < 0.03 else 1)
+
+
+def some(rng, fields, at):
+    return {**{key: value for key, value in fields.items() if is_whole(at) or rng.random() > 0.1}, 'other': rng.randrange(10)}
 
 
 def random_points(rng):
-    """[(policy, tags, fields, time)] in the order of time. No two have the same time. The last hour is calm, so each alert ends."""
-    points = []
+    """[(policy, measurement, tags, fields, time)]. No two have the same time."""
     series = [(rp, host, cpu) for host in 'abc' for rp, cpu in (('autogen', 'total'), ('autogen', '0'), ('year', 'daily'))]
     for offset, (rp, host, cpu) in enumerate(series):
-        v, at = 50.0, START + offset
-        while at < END:
+        v = 50.0
+        for at in times(rng, offset):
             v = min(max(v + rng.choice([-15, -7.5, 0, 7.5, 15]), 0.0), 100.0) if at < CALM else 50.0
             fields = {'v': v, 'n': rng.randrange(10), 's': rng.choice(['error', 'fine', 'fine']), **({'v_peak': v} if rp == 'year' else {})}
             if at >= CALM:
                 fields.update(n=9, s='fine')
-            fields = {key: value for key, value in fields.items() if at >= CALM or rng.random() > 0.1}
-            points.append((rp, {'host': host, 'cpu': cpu}, {**fields, 'other': rng.randrange(10)}, at))
-            at += 60 * (rng.randrange(2, 9) if at < CALM and rng.random() < 0.03 else 1)
-    return sorted(points, key=lambda p: p[3])
+            yield rp, 'm', {'cpu': cpu, 'host': host}, some(rng, fields, at), at
 
 
-def line(tags, fields, at):
-    values = (f'{key}={json.dumps(v)}{"i" * isinstance(v, int)}' for key, v in fields.items())
-    return f'm,cpu={tags["cpu"]},host={tags["host"]} {",".join(values)} {at}'
+def twin_points(rng):
+    """`down` changes only while `disk` is fine: the server releases an inhibited alert by its own clock."""
+    for rp, host in zip(POLICIES, workload.HOSTS):
+        values = dict.fromkeys(('cpu', 'mem', 'looped', 'net', 'down', 'disk', 'service', 'raid', 'heartbeat'), 0.0)
+        for at in times(rng):
+            for name, v in values.items():
+                if name == 'net':
+                    v += rng.randrange(100)
+                elif name in ('cpu', 'mem', 'looped'):
+                    v = 0 if at >= CALM else rng.randrange(100) if rng.random() < 0.4 else v
+                elif name == 'down':
+                    v = at < CALM and (rng.random() < 0.4 if at % 1800 < 300 else v)
+                elif name == 'disk':
+                    v = at < CALM and 600 <= at % 1800 < 1200 and rng.random() < 0.6
+                else:
+                    v = at < CALM and bool(v) != (rng.random() < 0.06)
+                values[name] = float(v)
+                if name != 'heartbeat' or not v:
+                    yield rp, name, {'host': host}, {'v': float(v)} if name == 'down' else some(rng, {'v': float(v)}, at), at
 
 
-def seconds(time):
-    return int(datetime.datetime.fromisoformat(time.replace('Z', '+00:00')).timestamp())
+def telegraf_points(rng):
+    """Each host has episodes of each problem that a form is for."""
+    problems = {'cores': [99.0, 97.0], 'errors_per_s': 50, 'drops_per_s': 200, 'users': 2, 'connections': 50, 'fills': 0.5,
+                'severity': 'err', 'is_silent': True}
+    for rp, host in zip(POLICIES, (Host('a'), Host('b'))):
+        host.fills, host.severity, host.is_silent = 0, 'info', False
+        usual = dict(vars(host))
+        for at in times(rng):
+            for name, value in problems.items():
+                if at >= CALM or rng.random() < 0.06:
+                    setattr(host, name, value if at < CALM and getattr(host, name) == usual[name] else usual[name])
+            host.disk = min(host.disk + host.fills, 99)
+            host.collect(at)
+            yield rp, 'syslog', {'hostname': host.name, 'severity': host.severity}, some(rng, {'version': 1}, at), at
+            yield rp, 'netstat', {'host': host.name}, some(rng, {'tcp_established': 200}, at), at - WEEK
+            for name, tags, text in host.points():
+                if name == 'mem' or text.startswith('uptime') or (name == 'cpu' and host.is_silent and not is_whole(at)):
+                    continue
+                fields = {key: int(v[:-1]) if v[-1] == 'i' else float(v) for key, v in (field.split('=') for field in text.split(','))}
+                yield rp, name, dict(tag.split('=') for tag in (host.tags + tags)[1:].split(',')), some(rng, fields, at), at
+
+
+def line(name, tags, fields, at):
+    values = (f'{key}="{v}"' if isinstance(v, str) else f'{key}={v}{"i" * isinstance(v, int)}' for key, v in fields.items())
+    return f'{name},{",".join(map("=".join, tags.items()))} {",".join(values)} {at}'
+
+
+def stamp(at):
+    return datetime.datetime.fromtimestamp(at, datetime.timezone.utc).isoformat()
+
+
+def seconds(text):
+    return int(datetime.datetime.fromisoformat(text.replace('Z', '+00:00')).timestamp())
 
 
 def duration(text):
@@ -90,28 +182,65 @@ def duration(text):
 class Run:
     def __init__(self, member, seed):
         self.member, self.db = member, f'd{seed}'
+        forms = {f'form-{name}': re.sub('^dbrp .*', '', script) for name, script in proposed_scripts(member, START).items()}
+        self.rules = {**own_rules(), **twin_rules(), **forms}
+        self.changed = [name for name in self.rules if name not in NOT_CHANGED]
 
     def task(self, name):
         return f'{self.db}-{name}'
 
-    def define(self):
-        for name, (nodes, field, conditions) in RULES.items():
-            task = self.task(name)
-            for handler, match in HANDLERS.items():
-                self.member.post(f'/alerts/topics/{task}/handlers', {'id': handler, 'kind': 'log', 'match': match,
-                                                                     'options': {'path': str(self.member.folder / f'{task}-{handler}.log')}})
-            script = f"""{nodes}|alert().id('{{{{ .TaskName }}}} {{{{ .Group }}}}').message('{{{{ index .Fields "{field}" }}}}')
-                {conditions}.topic('{task}')"""
-            self.member.post('/tasks', {'id': task, 'script': script, 'status': 'enabled',
-                                        'dbrps': [{'db': self.db, 'rp': rp} for rp in ('autogen', 'year')]})
+    def database(self, name):
+        return f'{self.db}_{name.rpartition("-")[0] or "own"}'
 
+    def script(self, name, task):
+        script = self.rules[name].replace("'disks'", f"'{task}'").replace('telegraf.autogen', f'{self.database(name)}.autogen')
+        return f"{script}.topic('{task}')"
+
+    def define(self, name, task, script):
+        for handler in HANDLERS if task == self.task(name) and name in RULES else ['all']:
+            self.member.post(f'/alerts/topics/{task}/handlers', {'id': handler, 'kind': 'log', 'match': HANDLERS[handler],
+                                                                 'options': {'path': str(self.member.folder / f'{task}-{handler}.log')}})
+        self.member.post('/tasks', {'id': task, 'script': script, 'status': 'disabled' if name in REPLAYED else 'enabled',
+                                    'dbrps': [{'db': self.database(name), 'rp': rp} for rp in POLICIES[:1 if name in REPLAYED else 2]]})
+
+    def define_all(self):
+        for name in self.rules:
+            self.define(name, self.task(name), self.script(name, self.task(name)))
+        for name in self.changed:   # The times are whole seconds, so truncate() only makes it another node.
+            task = self.task(f'{name}.changed')
+            self.define(name, task, self.script(name, task).replace('|from()', '|from().truncate(1s)'))
+        self.wait_for_tasks()
+
+    def change_all(self):
+        for name in self.changed:
+            task = self.task(f'{name}.changed')
+            status, text = self.member.request('PATCH', f'/kapacitor/v1/tasks/{task}', {'script': self.script(name, task), 'reload': True})
+            if status != 200:
+                raise Failed(f'{task}: {status} {text}')
+        self.wait_for_tasks()
+
+    def wait_for_tasks(self):
+        wait_for('all tasks are filled', lambda: all(task['executing'] or task['status'] == 'disabled' for task in
+                                                     self.member.get('/tasks?fields=executing&fields=status')['tasks']), 60)
+
+    def replay(self, name):
+        query = f'SELECT * FROM {self.database(name)}.autogen.{REPLAYED[name]} GROUP BY *'
+        kind, what = ('query', {'query': query}) if REPLAYED[name] else ('batch', {'start': stamp(START), 'stop': stamp(END)})
+        self.member.post(f'/replays/{kind}', {'id': name, 'task': self.task(name), 'recording-time': True, 'clock': 'fast', **what})
+        ended = wait_for(f'the replay of {name}', lambda: (r := self.member.get(f'/replays/{name}'))['status'] != 'running' and r, 60)
+        if ended['status'] != 'finished':
+            raise Failed(f'the replay of {name}: {ended}')
+
+    def sent(self, name):
+        """The lines of each handler."""
+        files = {handler: self.member.folder / f'{self.task(name)}-{handler}.log' for handler in (HANDLERS if name in RULES else ['all'])}
+        return {handler: file.read_text().split('\n')[:-1] if file.exists() else [] for handler, file in files.items()}
+
+    @functools.cache    # noqa: B019
     def live(self, name):
         """The notifications, as a backtest reports them: (ID, beginning, end, highest level, its message, number), the numbers
-        of handlers, and each notification."""
-        sent = {}
-        for handler in HANDLERS:
-            file = self.member.folder / f'{self.task(name)}-{handler}.log'
-            sent[handler] = [json.loads(text) for text in file.read_text().split('\n')[:-1]] if file.exists() else []
+        of handlers, and each notification. It is called when the server has stopped."""
+        sent = {handler: [json.loads(text.replace('.changed', '')) for text in lines] for handler, lines in self.sent(name).items()}
         count = collections.Counter((e['id'], e['time'], e['level']) for events in sent.values() for e in events)
         alerts, open_ones = [], {}
         for e in sent['all']:
@@ -131,8 +260,7 @@ class Run:
         return sorted(map(tuple, alerts)), {handler: len(events) for handler, events in sent.items()}, sorted(each)
 
     def backtest(self, name, influxdb, begin):
-        times = {key: datetime.datetime.fromtimestamp(at, datetime.timezone.utc).isoformat() for key, at in (('from', begin), ('to', END))}
-        request = {'task': self.task(name), 'influxdb': influxdb, 'values': 'none', 'list': True, **times}
+        request = {'task': self.task(name), 'influxdb': influxdb, 'values': 'none', 'list': True, 'from': stamp(begin), 'to': stamp(END)}
         _, text = self.member.request('POST', '/kapacitor/v1/backtests', request, timeout=120)
         last = json.loads(text.splitlines()[-1])
         if 'result' not in last:
@@ -148,53 +276,72 @@ def items(found):
     return collections.Counter(found.items() if isinstance(found, dict) else found)
 
 
-def expect_equal(what, backtest, live):
-    for ours, theirs in zip(backtest, live):
-        if ours != theirs:
-            raise Failed(f'{what}:\n  only in the backtest {sorted(items(ours) - items(theirs), key=str)[:5]}\n'
-                         f'  only live {sorted(items(theirs) - items(ours), key=str)[:5]}')
+def differences(what, found, live):
+    """Only the first one, beginning with the list of notifications."""
+    return [f'{what}:\n  only there {sorted(items(ours) - items(theirs), key=str)[:5]}\n'
+            f'  only live  {sorted(items(theirs) - items(ours), key=str)[:5]}'
+            for ours, theirs in zip(reversed(found), reversed(live)) if ours != theirs][:1]
 
 
-def feed(run, points, influx, mocks):
-    influx.query(f'CREATE DATABASE {run.db}')
-    influx.query(f'CREATE RETENTION POLICY year ON {run.db} DURATION INF REPLICATION 1')
-    for rp in 'autogen', 'year':
-        own = [p[1:] for p in points if p[0] == rp]
-        influx.write([line(*p) for p in own], run.db, rp=rp)
-        for mock in mocks:
-            mock.buckets[mock.bucket(run.db, rp)] = [('m', tags, fields, at * 10**9) for tags, fields, at in own]
-        run.member.write('\n'.join(line(*p) for p in own), run.db, rp, 's')    # no group has points of both
+def feed(run, rng, influx, mocks):
+    """The tasks are changed between the two halves."""
+    data = {run.database(name): sorted(points(rng), key=lambda p: p[4])
+            for name, points in (('', random_points), ('twin-', twin_points), ('form-', telegraf_points))}
+    for db in data:
+        influx.query(f'CREATE DATABASE {db}; CREATE RETENTION POLICY year ON {db} DURATION INF REPLICATION 1 SHARD DURATION 520w')
+    for mock, rp in itertools.product(mocks, POLICIES):
+        db = run.database('')
+        mock.buckets[mock.bucket(db, rp)] = [(name, tags, fields, at * 10**9) for of, name, tags, fields, at in data[db] if of == rp]
+    for step, is_late in (run.define_all, False), (run.change_all, True):
+        step()
+        for db, rp in itertools.product(data, POLICIES):    # No group has points of both policies.
+            lines = [line(*p[1:]) for p in data[db] if p[0] == rp and (p[4] >= MIDDLE) == is_late]
+            influx.write(lines, db, rp=rp)
+            run.member.write('\n'.join(lines), db, rp, 's')
 
 
 def compare(member, influx, mocks, seed):
     run = Run(member, seed)
-    run.define()
-    feed(run, random_points(random.Random(seed)), influx, mocks)
+    feed(run, random.Random(seed), influx, mocks)
+    for name in REPLAYED:
+        run.replay(name)
     sources, results = [mock.version for mock in mocks], {}
     for k, name in enumerate(RULES):    # each rule with 1.6, and with one of the mocks or all
-        for source in ['1.6', *(sources if SOAK or name in ('limit', 'many', 'built') else [sources[(k + seed) % len(sources)]])]:
+        for source in sources if SOAK or name in ('limit', 'many', 'built') else [sources[(k + seed) % len(sources)]]:
             results[name, source] = run.backtest(name, source, START)
-    results['limit', 'and the input log'] = run.backtest('limit', '', START)
+    for name in run.rules:
+        results[name, '1.6'] = run.backtest(name, '1.6', START)
+    results['limit', '1.6 and the input log'] = run.backtest('limit', '', START)
     parts = {name: run.backtest(name, '1.6', MIDDLE)[0] for name in sorted(PART_OF_RANGE)}
+    due = {name: results[name, '1.6'][1] for name in run.rules}
+    due |= {f'{name}.changed': {'all': due[name]['all']} for name in run.changed}
     try:
-        wait_for('the live notifications', lambda: all(run.live(name)[1] == results[name, '1.6'][1] for name in RULES), 30, 0.2)
+        wait_for('the live notifications', lambda: all({handler: len(lines) for handler, lines in run.sent(name).items()} == counts
+                                                       for name, counts in due.items()), 30, 0.2)
     except Failed:
         pass        # the comparison below shows the difference
-    member.stop()   # further events would be delivered before the end
-    for (name, source), result in results.items():
-        expect_equal(f'{name} from InfluxDB {source}', result, run.live(name))
+    if member.stop() != 0:      # further events would be delivered before the end
+        raise Failed(f'the server has not stopped cleanly:\n{member.tail(30)}')
     member.write_config('[backtest]\n  low-priority = false\n')
     member.start()
-    for name in RULES:
-        results[name, 'log'] = run.backtest(name, '', START)
-        expect_equal(f'{name} from the input log', results[name, 'log'], run.live(name))
+    for name in (name for name, script in run.rules.items() if not script.startswith('batch')):
+        results[name, 'the input log'] = run.backtest(name, '', START)
     member.stop()
+    wrong = []
+    for (name, source), result in results.items():
+        # The result also lists the inhibiting alerts, which reach no handler.
+        wrong += differences(f'{name} from {source}', result[name == 'twin-inhibited':], run.live(name))
+    for name in run.changed:
+        wrong += differences(f'{name} as a changed task', run.live(f'{name}.changed'), [[n for n in run.live(name)[2] if n[0] == 'all']])
     for name, alerts in parts.items():
-        expect_equal(f'{name} from the middle on', *([[a for a in of if a[1] >= MIDDLE]] for of in (alerts, run.live(name)[0])))
-    counts = {name: run.live(name)[1]['all'] for name in RULES}
-    if sum(n == 0 for n in counts.values()) > 1:
+        wrong += differences(f'{name} from the middle on', *([[a for a in of if a[1] >= MIDDLE]] for of in (alerts, run.live(name)[0])))
+    if wrong:
+        raise Failed('\n'.join(wrong))
+    counts = {name: run.live(name)[1]['all'] for name in run.rules}
+    if sum(n == 0 for name, n in counts.items() if name not in QUIET) > 1:
         raise Failed(f'rules without notifications prove nothing: {counts}')
-    print(f'ok: seed {seed}: {len(results) + len(parts)} backtests have the notifications of the live tasks: {counts}', flush=True)
+    print(f'ok: seed {seed}: {len(results) + len(parts)} backtests and {len(run.changed)} changed tasks have the notifications of the '
+          f'live tasks: {counts}', flush=True)
 
 
 def main():
@@ -210,7 +357,7 @@ def main():
             member = Member(sys.argv[1 if SOAK else -1], folder, f'seed{seed}')
             own = member.config.read_text()
             member.config.write_text(own[:own.index('[[influxdb]]')] + sections.replace('name = "1.6"', 'name = "1.6"\n  default = true') +
-                                     '[backtest]\n  low-priority = false\n')
+                                     '[backtest]\n  low-priority = false\n[task]\n  fill = true\n')
             member.start()
             compare(member, influx, mocks, seed)
     except Failed as failure:

@@ -7,12 +7,12 @@ import datetime
 import json
 import pathlib
 import re
-import subprocess
 import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, wait_for  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from proposals import proposed_scripts  # noqa: E402
 from telegraf import Host  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -30,11 +30,7 @@ class Forms(unittest.TestCase):
         cluster = Cluster(BUILD, ('serverA',))
         cls.addClassCleanup(cluster.__exit__, None, None, None)
         cls.member, cls.folder = cluster.start().members[0], cluster.folder
-        cls.member.write(''.join(h.collect(START) + h.syslog(START, 'info') for h in (Host('a'), Host('b'))), db='telegraf')
-        schema = wait_for('the data are known', lambda: (s := cls.member.get('/input/schema'))['databases'] and s)
-        subprocess.run(['node', ROOT / 'web/build.mjs', '--install'], check=True)
-        cls.scripts = json.loads(subprocess.run(['node', ROOT / 'tests/e2e/proposals.mjs'], input=json.dumps(schema), text=True,
-                                                stdout=subprocess.PIPE, check=True, timeout=60).stdout)
+        cls.scripts = proposed_scripts(cls.member, START)
 
     def alerts(self, form, change, length=60, step=10, first=0, lines=lambda host, time_s: host.collect(time_s)):
         """The alerts of the host a, which `change` sets for each minute, beside the healthy host b: level, minute of beginning and of end."""
