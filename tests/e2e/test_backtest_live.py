@@ -8,7 +8,8 @@ A live task that goes by the clock cannot be given hours of data at once. For th
 
 usage: test_backtest_live.py DEBUG_BUILD [RELEASE_BUILD]
 
-KAP_SEED=N repeats a run. With KAP_SOAK=1 it runs 10 fresh seeds, with the debug build.
+KAP_SEED=N repeats a run. With KAP_SOAK=1 it runs 10 fresh seeds, with the debug build, and a backtest of its own for each rule and source.
+Without it, twin's tasks and the forms are read from the log only, unless they are replayed, and only rules that need a past are changed.
 Loopback only; everything lives below one temporary folder.
 """
 import collections
@@ -37,6 +38,7 @@ import workload  # noqa: E402
 HOUR, WEEK, POLICIES = 3600, 7 * 86400, ('autogen', 'year')
 START = (int(time.time()) // HOUR - 4) * HOUR   # Changed tasks are filled with data of the last day.
 MIDDLE, CALM, END = START + 2 * HOUR, START + 3 * HOUR, START + 4 * HOUR
+REAL, MOCKS = '1-6', [version.replace('.', '-') for version in InfluxDBMock.RELEASES]     # their names in the configuration
 LEVELS = ['OK', 'INFO', 'WARNING', 'CRITICAL']
 
 ALL = "stream|from().measurement('m').groupBy('host', 'cpu')"
@@ -73,6 +75,8 @@ REPLAYED = {'twin-deadman': 'heartbeat', 'twin-stats': 'cpu', 'twin-batch': None
 # Filling cannot restore all that ever came, the history of levels, or when a window is due that has no align() or only rare points.
 NOT_CHANGED = {'sigma', 'flapping', 'many', 'twin-sigma', 'twin-flapping', 'twin-mean', *REPLAYED}
 QUIET = {'twin-stats'}      # A counter never falls.
+SOAK_ONLY = {'twin-stats', 'twin-unaligned'}
+NEEDS_PAST = re.compile(r'\|(window|stateDuration|derivative|difference)\(')
 
 
 def own_rules():
@@ -181,10 +185,11 @@ def duration(text):
 
 class Run:
     def __init__(self, member, seed):
-        self.member, self.db = member, f'd{seed}'
+        self.member, self.db, self.has_default = member, f'd{seed}', True
         forms = {f'form-{name}': re.sub('^dbrp .*', '', script) for name, script in proposed_scripts(member, START).items()}
-        self.rules = {**own_rules(), **twin_rules(), **forms}
-        self.changed = [name for name in self.rules if name not in NOT_CHANGED]
+        self.rules = {name: script for name, script in {**own_rules(), **twin_rules(), **forms}.items() if SOAK or name not in SOAK_ONLY}
+        self.changed = [name for name, script in self.rules.items() if name not in NOT_CHANGED and (SOAK or NEEDS_PAST.search(script))]
+        self.replayed = [name for name in self.rules if name in REPLAYED]
 
     def task(self, name):
         return f'{self.db}-{name}'
@@ -259,17 +264,47 @@ class Run:
                 for handler, events in sent.items() for e in events]
         return sorted(map(tuple, alerts)), {handler: len(events) for handler, events in sent.items()}, sorted(each)
 
-    def backtest(self, name, influxdb, begin):
-        request = {'task': self.task(name), 'influxdb': influxdb, 'values': 'none', 'list': True, 'from': stamp(begin), 'to': stamp(END)}
+    def request(self, what, influxdb, begin):
+        request = {**what, 'influxdb': influxdb, 'values': 'none', 'list': True, 'from': stamp(begin), 'to': stamp(END)}
         _, text = self.member.request('POST', '/kapacitor/v1/backtests', request, timeout=120)
         last = json.loads(text.splitlines()[-1])
         if 'result' not in last:
-            raise Failed(f'{name} from {influxdb}: {last}')
+            raise Failed(f'{what.get("task", "several rules")} from {influxdb}: {last}')
+        if not self.has_default and 'InfluxDB' in last['result']['source']:
+            raise Failed(f'not only the input log was read: {last["result"]["source"]}')
+        return last['result']
+
+    def notifications(self, name, result):
+        """The numbers of the rule's handlers, and each notification."""
+        topic = self.task(name) + '/'
+        each = [(n['handler'].removeprefix(topic), n['id'], seconds(n['time']), n['level'], n['message'], duration(n['duration']))
+                for n in result['notifications'] if n['handler'].startswith(topic)]
+        return {handler.removeprefix(topic): n for handler, n in result['rules'][0]['handlers'].items() if handler.startswith(topic)}, sorted(each)
+
+    def backtest(self, name, influxdb, begin=START):
+        result = self.request({'task': self.task(name)}, influxdb, begin)
         alerts = [(a['id'], seconds(a['begin']), None if a.get('open') else seconds(a['begin']) + duration(a['duration']), a['level'], a['message'],
-                   a['notifications']) for a in last['result']['alerts']]
-        each = [(n['handler'].split('/')[1], n['id'], seconds(n['time']), n['level'], n['message'], duration(n['duration']))
-                for n in last['result']['notifications']]
-        return sorted(alerts), {handler.split('/')[1]: n for handler, n in last['result']['rules'][0]['handlers'].items()}, sorted(each)
+                   a['notifications']) for a in result['alerts']]
+        found = sorted(alerts), *self.notifications(name, result)
+        return found[name == 'twin-inhibited':]     # Its alerts include the inhibiting ones, which reach no handler.
+
+    def backtest_together(self, names, influxdb):
+        """One script with all these rules, as most of the time of a short backtest is the start of its process."""
+        scripts = [f'dbrp "{self.database(names[0])}"."{rp}"' for rp in POLICIES]
+        for k, name in enumerate(names):
+            script = self.script(name, self.task(name)).replace('{{ .TaskName }}', self.task(name))
+            for var in re.findall(r'^var (\w+)', script, re.M):
+                script = re.sub(rf"""('.*?'|".*?"|//.*)|(?<![.|])\b{var}\b""", lambda found, k=k: found[1] or f'{found[0]}_{k}', script)
+            scripts.append(script)
+        result = self.request({'script': '\n'.join(scripts)}, influxdb, START)
+        return {name: self.notifications(name, result) for name in names}
+
+    def backtests(self, influxdb, names):
+        """By rule and source. The soak test runs each rule alone."""
+        found = {}
+        for _, same in itertools.groupby(names, self.database):
+            found |= {name: self.backtest(name, influxdb) for name in same} if SOAK else self.backtest_together(list(same), influxdb)
+        return {(name, influxdb or 'the input log'): result for name, result in found.items()}
 
 
 def items(found):
@@ -296,24 +331,27 @@ def feed(run, rng, influx, mocks):
         step()
         for db, rp in itertools.product(data, POLICIES):    # No group has points of both policies.
             lines = [line(*p[1:]) for p in data[db] if p[0] == rp and (p[4] >= MIDDLE) == is_late]
-            influx.write(lines, db, rp=rp)
+            stored = [text for text in lines if SOAK or db == run.database('') or text.partition(',')[0] in ('cpu', 'heartbeat', 'syslog')]
+            influx.write(stored, db, rp=rp)
             run.member.write('\n'.join(lines), db, rp, 's')
 
 
 def compare(member, influx, mocks, seed):
     run = Run(member, seed)
     feed(run, random.Random(seed), influx, mocks)
-    for name in REPLAYED:
+    for name in run.replayed:
         run.replay(name)
-    sources, results = [mock.version for mock in mocks], {}
-    for k, name in enumerate(RULES):    # each rule with 1.6, and with one of the mocks or all
-        for source in sources if SOAK or name in ('limit', 'many', 'built') else [sources[(k + seed) % len(sources)]]:
-            results[name, source] = run.backtest(name, source, START)
-    for name in run.rules:
-        results[name, '1.6'] = run.backtest(name, '1.6', START)
-    results['limit', '1.6 and the input log'] = run.backtest('limit', '', START)
-    parts = {name: run.backtest(name, '1.6', MIDDLE)[0] for name in sorted(PART_OF_RANGE)}
-    due = {name: results[name, '1.6'][1] for name in run.rules}
+    streams = [name for name, script in run.rules.items() if not script.startswith('batch')]
+    results = run.backtests(REAL, run.rules if SOAK else RULES) | {(name, REAL): run.backtest(name, REAL) for name in run.replayed}
+    for mock in MOCKS:      # Without the others, the conditions of the first two on tags become part of the query.
+        results |= run.backtests(mock, ['many', 'built']) | run.backtests(mock, [n for n in RULES if n not in ('many', 'built')])
+    results['limit', 'InfluxDB and the input log'] = run.backtest('limit', '')
+    parts = {name: run.backtest(name, REAL, MIDDLE)[0] for name in sorted(PART_OF_RANGE)}
+    for source in *MOCKS, REAL:
+        member.post(f'/config/influxdb/{source}', {'set': {'enabled': False}})
+    run.has_default = False
+    results |= run.backtests('', streams if SOAK else [name for name in streams if name not in REPLAYED])
+    due = {name: result[-2] for (name, _), result in results.items()}
     due |= {f'{name}.changed': {'all': due[name]['all']} for name in run.changed}
     try:
         wait_for('the live notifications', lambda: all({handler: len(lines) for handler, lines in run.sent(name).items()} == counts
@@ -322,15 +360,9 @@ def compare(member, influx, mocks, seed):
         pass        # the comparison below shows the difference
     if member.stop() != 0:      # further events would be delivered before the end
         raise Failed(f'the server has not stopped cleanly:\n{member.tail(30)}')
-    member.write_config('[backtest]\n  low-priority = false\n')
-    member.start()
-    for name in (name for name, script in run.rules.items() if not script.startswith('batch')):
-        results[name, 'the input log'] = run.backtest(name, '', START)
-    member.stop()
     wrong = []
     for (name, source), result in results.items():
-        # The result also lists the inhibiting alerts, which reach no handler.
-        wrong += differences(f'{name} from {source}', result[name == 'twin-inhibited':], run.live(name))
+        wrong += differences(f'{name} from {source}', result, run.live(name))
     for name in run.changed:
         wrong += differences(f'{name} as a changed task', run.live(f'{name}.changed'), [[n for n in run.live(name)[2] if n[0] == 'all']])
     for name, alerts in parts.items():
@@ -340,7 +372,7 @@ def compare(member, influx, mocks, seed):
     counts = {name: run.live(name)[1]['all'] for name in run.rules}
     if sum(n == 0 for name, n in counts.items() if name not in QUIET) > 1:
         raise Failed(f'rules without notifications prove nothing: {counts}')
-    print(f'ok: seed {seed}: {len(results) + len(parts)} backtests and {len(run.changed)} changed tasks have the notifications of the '
+    print(f'ok: seed {seed}: {len(results) + len(parts)} results of backtests and {len(run.changed)} changed tasks have the notifications of the '
           f'live tasks: {counts}', flush=True)
 
 
@@ -350,13 +382,13 @@ def main():
     folder = tempfile.mkdtemp(prefix='kap-backtest-live-')
     influx, mocks, member = InfluxDB(folder, subscriber=False), [InfluxDBMock(version) for version in InfluxDBMock.RELEASES], None
     sections = ''.join(f'[[influxdb]]\n  enabled = true\n  name = "{name}"\n  urls = ["{url}"]\n  disable-subscriptions = true\n'
-                       for name, url in [('1.6', influx.url), *((mock.version, mock.url) for mock in mocks)])
+                       for name, url in zip([REAL, *MOCKS], (server.url for server in [influx, *mocks])))
     try:
         influx.start()
         for seed in seeds:
             member = Member(sys.argv[1 if SOAK else -1], folder, f'seed{seed}')
             own = member.config.read_text()
-            member.config.write_text(own[:own.index('[[influxdb]]')] + sections.replace('name = "1.6"', 'name = "1.6"\n  default = true') +
+            member.config.write_text(own[:own.index('[[influxdb]]')] + sections.replace(f'"{REAL}"', f'"{REAL}"\n  default = true') +
                                      '[backtest]\n  low-priority = false\n[task]\n  fill = true\n')
             member.start()
             compare(member, influx, mocks, seed)
