@@ -85,9 +85,10 @@ def own_rules():
 
 
 def twin_rules():
-    """Those with alerts, with a tick of a minute. A backtest knows inhibition only within its rule."""
+    """Those with alerts, with a tick of a minute. A backtest knows inhibition only within its rule. The server applies it
+    after a wait by its own clock, so the inhibiting alert lasts from beginning to end."""
     scripts = {name: workload.script(name, '', 60) for name in workload.TASKS if '|alert()' in workload.TASKS[name] or name == 'deadman'}
-    scripts['inhibited'] = f"{scripts['down']}\n{scripts['inhibited']}"
+    scripts['inhibited'] = scripts['down'].replace("'down'", "'dead'") + '\n' + scripts['inhibited']
     return {f'twin-{name}': re.sub(r"\.post\('.*?'\)", '', script) for name, script in scripts.items()}
 
 
@@ -124,24 +125,20 @@ def random_points(rng):
 
 
 def twin_points(rng):
-    """`down` changes only while `disk` is fine: the server releases an inhibited alert by its own clock."""
     for rp, host in zip(POLICIES, workload.HOSTS):
         values = dict.fromkeys(('cpu', 'mem', 'looped', 'net', 'down', 'disk', 'service', 'raid', 'heartbeat'), 0.0)
+        yield rp, 'dead', {'host': host}, {'v': float(host == 'h0')}, START - 60
         for at in times(rng):
             for name, v in values.items():
                 if name == 'net':
                     v += rng.randrange(100)
                 elif name in ('cpu', 'mem', 'looped'):
                     v = 0 if at >= CALM else rng.randrange(100) if rng.random() < 0.4 else v
-                elif name == 'down':
-                    v = at < CALM and (rng.random() < 0.4 if at % 1800 < 300 else v)
-                elif name == 'disk':
-                    v = at < CALM and 600 <= at % 1800 < 1200 and rng.random() < 0.6
                 else:
                     v = at < CALM and bool(v) != (rng.random() < 0.06)
                 values[name] = float(v)
                 if name != 'heartbeat' or not v:
-                    yield rp, name, {'host': host}, {'v': float(v)} if name == 'down' else some(rng, {'v': float(v)}, at), at
+                    yield rp, name, {'host': host}, some(rng, {'v': float(v)}, at), at
 
 
 def telegraf_points(rng):
