@@ -347,6 +347,31 @@ def replicas(t):
     print('ok: replicas have the same past', flush=True)
 
 
+def one_reader(t):
+    """After all members were killed, one of them reads for all tasks. Members that take states from each other wait for each other's
+    events, and lose those of the points that they had missed."""
+    names, taken = [f'many{k}' for k in range(12)], 'continues here with its state'
+    with Cluster(sys.argv[1], ('left', 'right')) as cluster:
+        members = cluster.members
+        for member in members:
+            configure(member, config(t.influx.url))
+        cluster.start().join()
+        t.influx.write([f'many,host=a v=1 {int(time.time())}'])
+        for name in names:
+            define(members[0], name, COUNT % 'many')
+        wait_for('both have the state of each task', lambda: sum(len(log_lines(m, taken)) for m in members) == len(names), 30)
+        for member in members:
+            member.kill()
+        before = [len(log_lines(m, taken)) for m in members]
+        for member in members:
+            member.start(wait=False)
+
+        def since():
+            return sorted(len(log_lines(m, taken)) - n for m, n in zip(members, before))
+        wait_for('both have them again', lambda: sum(since()) == len(names), 60)
+        expect('one member takes all states', since(), [0, len(names)])
+
+
 class Unavailable:
     """Servers whose InfluxDB is down, and one whose InfluxDB does not answer: they take half a minute, beside the other tests."""
 
@@ -397,7 +422,7 @@ def main():
         unavailable = Unavailable(folder)
         member.start()
         t = Test(influx, member)
-        for part in counted, subscribed, hourly, meanwhile, closed, learnt, releases, changed, not_filled, replicas:
+        for part in counted, subscribed, hourly, meanwhile, closed, learnt, releases, changed, not_filled, replicas, one_reader:
             part(t)
         unavailable.check()
     except Failed as failure:
