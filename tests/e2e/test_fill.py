@@ -302,6 +302,32 @@ def changed(t):
         t.member.request('DELETE', f'/kapacitor/v1/tasks/{name}')
 
 
+def partly(t):
+    """There are ten minutes of points when a window grows to an hour. No level changes until it is full."""
+    now, file = int(time.time()), t.folder / 'partly.log'
+    script = f"""stream|from().measurement('partly').groupBy('host')|window().period(%s)|sum('v')
+        |alert().id('{{{{ index .Tags "host" }}}}').crit(lambda: "sum" >= %d AND "host" == 'many' OR "sum" < %d AND "host" == 'few')
+            .stateChangesOnly().log('{file}')"""
+
+    def feed(first, end):
+        t.feed([f'partly,host={host} v=1 {now + 60 * minute}' for minute in range(first, end) for host in ('few', 'many')])
+
+    def events():
+        return [(e['id'], e['level']) for e in map(json.loads, file.read_text().split('\n')[:-1])] if file.exists() else []
+    define(t.member, 'partly', script % ('5m', 5, 1))
+    wait_for('it runs', lambda: executing(t.member, 'partly'))
+    feed(-70, -60)
+    wait_for('an alert', events)
+    status, _ = t.member.request('PATCH', '/kapacitor/v1/tasks/partly', {'script': script % ('1h', 55, 55), 'reload': True})
+    expect('it is saved', status, 200)
+    wait_for('it runs again', lambda: executing(t.member, 'partly'))
+    feed(-60, -5)
+    t.feed([f'partly,host=few v=-100 {now - 300}'])
+    wait_for('an alert of the full window', lambda: file.read_text().count('-41]') and file.read_text().endswith('\n'))
+    expect('a window that is filled in part', events(), [('many', 'CRITICAL'), ('few', 'CRITICAL')])
+    t.member.request('DELETE', '/kapacitor/v1/tasks/partly')
+
+
 def not_filled(t):
     """Nodes that need all points there ever were."""
     define(t.member, 'sums', "stream|from().measurement('m')|cumulativeSum('v')|window().period(1m)|log()")
@@ -350,16 +376,19 @@ def replicas(t):
 def one_reader(t):
     """After all members were killed, one of them reads for all tasks. Members that take states from each other wait for each other's
     events, and lose those of the points that they had missed."""
-    names, taken = [f'many{k}' for k in range(12)], 'continues here with its state'
+    now, names, taken = int(time.time()), [f'many{k}' for k in range(12)], 'continues here with its state'
     with Cluster(sys.argv[1], ('left', 'right')) as cluster:
         members = cluster.members
         for member in members:
             configure(member, config(t.influx.url))
         cluster.start().join()
-        t.influx.write([f'many,host=a v=1 {int(time.time())}'])
+        t.influx.write([f'many,host=a v=1 {now}'])
         for name in names:
             define(members[0], name, COUNT % 'many')
         wait_for('both have the state of each task', lambda: sum(len(log_lines(m, taken)) for m in members) == len(names), 30)
+        for member in members:      # The member with the newer input would read in any case.
+            member.write(f'many,host=b v=1 {now}', 'd', precision='s')
+        wait_for('it has arrived', lambda: 'b' in output(members[1], names[0]))
         for member in members:
             member.kill()
         before = [len(log_lines(m, taken)) for m in members]
@@ -422,7 +451,7 @@ def main():
         unavailable = Unavailable(folder)
         member.start()
         t = Test(influx, member)
-        for part in counted, subscribed, hourly, meanwhile, closed, learnt, releases, changed, not_filled, replicas, one_reader:
+        for part in counted, subscribed, hourly, meanwhile, closed, learnt, releases, changed, partly, not_filled, replicas, one_reader:
             part(t)
         unavailable.check()
     except Failed as failure:
