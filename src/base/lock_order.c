@@ -41,6 +41,7 @@ static const char *const order[] = {
     "scraping/discoveries",
     "listeners/subscriptions",
     "definitions/users:change",
+    "definitions:change",
     "definitions/users",
     "transfer/handover",
     "listeners/intake",

@@ -59,18 +59,19 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
                                                 .data_dir = d->data_dir,
                                                 .hostname = d->root->hostname };
     KAP_TRY(kap_alerts_new(&options, &d->alerts, err));
-    d->definitions = kap_catalog_definitions_new(d->loop);
+    d->catalog = kap_catalog_definitions_new(d->loop);
+    d->definitions = kap_catalog_definitions_registry(d->catalog);
     d->audit = kap_audit_new(&(struct kap_audit_options){ .data_dir = d->data_dir,
                                                           .server_id = d->identity.server_id,
                                                           .config = d->config,
                                                           .clock = &kap_clock_system,
-                                                          .definitions = kap_catalog_definitions_api(d->definitions) });
+                                                          .definitions = d->definitions });
     const struct kap_cluster_io io = kap_daemon_cluster_io(d);
     KAP_TRY(kap_cluster_new(&cluster, &io, &d->cluster, err));
     d->is_setting_up = kap_cluster_standing(d->cluster, NULL) != KAP_CLUSTER_WORKS;
     d->peers = kap_peers_new(d->loop, d->cluster);
     kap_crashes_connect(d->crashes, d->loop, d->peers, kap_daemon_quarantine_changed, d);
-    kap_catalog_definitions_connect(d->definitions, d->cluster);
+    kap_catalog_definitions_connect(d->catalog, d->cluster);
     return KAP_OK;
 }
 
@@ -88,7 +89,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     const struct kap_config_override *override = kap_config_section(d->config, "config-override");
     const struct kap_overrides_options overrides = {
         .base = d->config,
-        .definitions = kap_audit_definitions(d->audit),
+        .definitions = d->definitions,
         .skip = d->root->skip_config_overrides || !override->enabled,
         .changed = kap_daemon_config_changed,
         .changed_ctx = d,
@@ -117,7 +118,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                        .peers = d->peers,
                                                        .engine = d->engine,
                                                        .clock = &kap_clock_system,
-                                                       .definitions = kap_audit_definitions(d->audit) };
+                                                       .definitions = d->definitions };
     KAP_TRY(kap_forwarding_new(&forwarding, &d->forwarding, err));
     const struct kap_standby_service_options standby = {
         .cluster = d->cluster, .peers = d->peers, .influxdb = d->influxdb, .clock = &kap_clock_system
@@ -165,7 +166,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                        .message = deadman->message,
                                        .global = deadman->global };
     d->checkpoints = kap_asprintf("%s/checkpoints", d->data_dir);
-    struct kap_tasks_options tasks = { .definitions = kap_audit_definitions(d->audit),
+    struct kap_tasks_options tasks = { .definitions = d->definitions,
                                        .engine = d->engine,
                                        .registry = kap_udfs_registry(d->udfs),
                                        .deadman = &d->deadman,
@@ -195,15 +196,14 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     if (d->takeover)
         kap_takeover_replays(d->takeover, d->replays);
     kap_takeover_free(KAP_STEAL(d->takeover));
-    KAP_TRY(kap_topic_handlers_new(kap_audit_definitions(d->audit), kap_alerts_topics(d->alerts), &d->handlers, err));
-    KAP_TRY(
-        kap_stored_silences_new(kap_audit_definitions(d->audit), kap_alerts_silences(d->alerts), &d->silences, err));
+    KAP_TRY(kap_topic_handlers_new(d->definitions, kap_alerts_topics(d->alerts), &d->handlers, err));
+    KAP_TRY(kap_stored_silences_new(d->definitions, kap_alerts_silences(d->alerts), &d->silences, err));
     kap_alerts_store_silences(d->alerts, d->silences);
     const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
-    KAP_TRY(kap_users_new(kap_audit_definitions(d->audit), (int)auth->bcrypt_cost, &d->users, err));
+    KAP_TRY(kap_users_new(d->definitions, (int)auth->bcrypt_cost, &d->users, err));
     kap_alerts_answers(d->alerts, d->users);
     return kap_oncall_new(&(struct kap_oncall_options){ .clock = &kap_clock_system,
-                                                        .definitions = kap_audit_definitions(d->audit),
+                                                        .definitions = d->definitions,
                                                         .topics = kap_alerts_topics(d->alerts),
                                                         .data_dir = d->data_dir },
                           &d->oncall, err);
@@ -523,7 +523,7 @@ static void close_all(struct kap_daemon *d)
     kap_disk_free(d->disk);
     kap_overrides_free(d->overrides);
     kap_audit_free(d->audit);
-    kap_catalog_definitions_free(d->definitions);
+    kap_catalog_definitions_free(d->catalog);
     kap_outputs_free(d->outputs);
     kap_crashes_free(d->crashes);
     kap_watchdog_free(d->watchdog);

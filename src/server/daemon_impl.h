@@ -71,7 +71,8 @@ struct kap_daemon {
     struct kap_curve *curve;
     struct kap_alerts *alerts;
     struct kap_disk *disk;
-    struct kap_catalog_definitions *definitions;
+    struct kap_catalog_definitions *catalog;
+    struct kap_definitions *definitions; /* owned by `catalog` */
     struct kap_audit *audit;
     struct kap_records *records;
     struct kap_overrides *overrides;

@@ -11,7 +11,7 @@
 static void definition_changed(void *ctx, const struct kap_catalog_entry *e, bool local)
 {
     struct kap_daemon *d = ctx;
-    kap_catalog_definitions_changed(d->definitions, e, local);
+    kap_catalog_definitions_changed(d->catalog, e, local);
     if (e->kind == KAP_CATALOG_TASK && d->forwarding)
         kap_forwarding_tasks_changed(d->forwarding);
     kap_console_defined(d->console, e->kind == KAP_CATALOG_SILENCE, e->kind == KAP_CATALOG_HANDLER, e->id);
@@ -50,7 +50,7 @@ static void members_changed(void *ctx, const struct kap_member_life *members, si
 void kap_daemon_quarantine_changed(void *ctx)
 {
     struct kap_daemon *d = ctx;
-    kap_catalog_definitions_release(d->definitions);
+    kap_catalog_definitions_release(d->catalog);
     kap_tasks_replace(d->tasks);
     kap_alerts_quarantine_changed(d->alerts);
 }

@@ -1,4 +1,5 @@
-/* Changes that other members make: definitions, and the list of members. */
+/* Stored definitions, and the changes that other members make: of definitions, and of the list of members. Starting a task
+ * waits, so these are queued for the applier. A change of this member is applied by its caller, under the same lock. */
 #include "tasks/internal.h"
 
 #include "base/log.h"
@@ -34,13 +35,18 @@ static void align(struct kap_tasks *t, struct kap_definition *def)
         kap_tasks_seek(t, def);
 }
 
-static void apply_task(struct kap_tasks *t, struct kap_str id, struct kap_definition *def)
+static enum kap_status parse(void *ctx, struct kap_str id, struct kap_str json, void **ret, struct kap_error *err)
 {
-    if (def == NULL) {
-        kap_tasks_halt(t, id, true);
-        kap_tasks_drop(t, KAP_DEFINITION_TASK, id);
-        return;
-    }
+    struct kap_definition *def;
+    KAP_TRY(kap_definition_decode(id, json, &def, err));
+    *ret = def;
+    return KAP_OK;
+}
+
+static enum kap_status apply_task(void *ctx, struct kap_str id, void *parsed, struct kap_error *unused)
+{
+    struct kap_tasks *t = ctx;
+    struct kap_definition *def = parsed;
     struct kap_definition *mine = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const bool merged = mine && kap_versions_merge(def, mine);
     kap_definition_unref(mine);
@@ -51,28 +57,25 @@ static void apply_task(struct kap_tasks *t, struct kap_str id, struct kap_defini
     if (merged && kap_tasks_store(t, KAP_DEFINITION_TASK, kap_definition_ref(def), &err) != KAP_OK)
         kap_log(KAP_LOG_ERROR, "task_store", "cannot store the versions of a task", kap_kv_n("task", id),
                 kap_kv_s("err", err.msg));
+    kap_definition_unref(def);
+    return KAP_OK;
 }
 
-static void apply(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id)
+static void remove_task(void *ctx, struct kap_str id)
 {
-    KAP_AUTO_BUF struct kap_buf json = { 0 };
-    const struct kap_definitions *d = t->opt.definitions;
-    struct kap_definition *def = NULL;
-    struct kap_error err;
-    const enum kap_status st = d->get(d->ctx, kind, id, &json, NULL);
-    if (st != KAP_OK && st != KAP_ENOTFOUND)
-        return; /* The server stops. It reads the definition at its next start. */
-    if (st == KAP_OK && kap_definition_decode(id, kap_buf_str(&json), &def, &err) != KAP_OK) {
-        kap_log(KAP_LOG_ERROR, "task_store", "cannot use a definition", kap_kv_n("id", id), kap_kv_s("err", err.msg));
-        return;
-    }
-    if (kind == KAP_DEFINITION_TASK)
-        apply_task(t, id, def);
-    else if (def)
-        kap_tasks_put(t, kind, kap_definition_ref(def));
-    else
-        kap_tasks_drop(t, kind, id);
-    kap_definition_unref(def);
+    kap_tasks_halt(ctx, id, true);
+    kap_tasks_drop(ctx, KAP_DEFINITION_TASK, id);
+}
+
+static enum kap_status apply_template(void *ctx, struct kap_str id, void *parsed, struct kap_error *err)
+{
+    kap_tasks_put(ctx, KAP_DEFINITION_TEMPLATE, parsed);
+    return KAP_OK;
+}
+
+static void remove_template(void *ctx, struct kap_str id)
+{
+    kap_tasks_drop(ctx, KAP_DEFINITION_TEMPLATE, id);
 }
 
 void kap_tasks_apply_placement(struct kap_tasks *t)
@@ -107,7 +110,7 @@ int64_t kap_tasks_apply_changes(void *tasks)
         if (c->reached)
             sem_post(c->reached);
         else if (c->id)
-            apply(t, c->kind, kap_str(c->id));
+            kap_definitions_apply(t->opt.definitions, c->kind, kap_str(c->id));
         else
             kap_tasks_apply_placement(t);
         kap_unlock(&t->change);
@@ -136,10 +139,34 @@ static void enqueue(struct kap_tasks *t, enum kap_definition_kind kind, char *id
     kap_timer_within(&t->applier, 0);
 }
 
-void kap_tasks_on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
+static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
 {
     if (remote)
         enqueue(ctx, kind, kap_strndup(id.p, id.n), NULL);
+}
+
+enum kap_status kap_tasks_register(struct kap_tasks *t, struct kap_error *err)
+{
+    static const struct kap_definition_type task = { .service = "task_store",
+                                                     .unusable = "cannot use a definition",
+                                                     .parse = parse,
+                                                     .apply = apply_task,
+                                                     .remove = remove_task,
+                                                     .changed = on_change };
+    static const struct kap_definition_type template = { .service = "task_store",
+                                                         .unusable = "cannot use a definition",
+                                                         .parse = parse,
+                                                         .apply = apply_template,
+                                                         .remove = remove_template,
+                                                         .changed = on_change };
+    KAP_TRY(kap_definitions_register(t->opt.definitions, KAP_DEFINITION_TASK, &task, t, err));
+    return kap_definitions_register(t->opt.definitions, KAP_DEFINITION_TEMPLATE, &template, t, err);
+}
+
+void kap_tasks_unregister(struct kap_tasks *t)
+{
+    kap_definitions_unregister(t->opt.definitions, KAP_DEFINITION_TASK);
+    kap_definitions_unregister(t->opt.definitions, KAP_DEFINITION_TEMPLATE);
 }
 
 void kap_tasks_replace(struct kap_tasks *t)

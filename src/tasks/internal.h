@@ -224,8 +224,9 @@ void kap_tasks_follow_quarantine(struct kap_tasks *t, struct kap_definition *def
 void kap_tasks_restart_due(struct kap_tasks *t); /* one of them; under the change lock */
 
 /* apply.c */
-void kap_tasks_apply_placement(struct kap_tasks *t); /* under the change lock */
-void kap_tasks_on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote);
+void kap_tasks_apply_placement(struct kap_tasks *t);                            /* under the change lock */
+enum kap_status kap_tasks_register(struct kap_tasks *t, struct kap_error *err); /* also loads the stored ones */
+void kap_tasks_unregister(struct kap_tasks *t);
 int64_t kap_tasks_apply_changes(void *tasks); /* the applier */
 
 /* task_checkpoints.c; all but _start and _end under the change lock. No-ops when no checkpoints are wanted. */

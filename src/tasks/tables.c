@@ -51,8 +51,7 @@ enum kap_status kap_tasks_store(struct kap_tasks *t, enum kap_definition_kind ki
         kap_definition_unref(old);
     }
     kap_definition_encode(def, &json);
-    const struct kap_definitions *d = t->opt.definitions;
-    const enum kap_status st = d->put(d->ctx, kind, def->id, kap_buf_str(&json), err);
+    const enum kap_status st = kap_definitions_put(t->opt.definitions, kind, def->id, kap_buf_str(&json), err);
     if (st != KAP_OK) {
         kap_definition_unref(def);
         return st;
@@ -75,8 +74,7 @@ void kap_tasks_drop(struct kap_tasks *t, enum kap_definition_kind kind, struct k
 enum kap_status kap_tasks_remove(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id,
                                  struct kap_error *err)
 {
-    const struct kap_definitions *d = t->opt.definitions;
-    KAP_TRY(d->drop(d->ctx, kind, id, err));
+    KAP_TRY(kap_definitions_drop(t->opt.definitions, kind, id, err));
     kap_tasks_drop(t, kind, id);
     return KAP_OK;
 }

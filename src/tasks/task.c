@@ -1,43 +1,7 @@
 /* Loading, starting and stopping all tasks. */
 #include "tasks/internal.h"
 
-#include "base/log.h"
 #include "base/mem.h"
-
-struct loading {
-    struct kap_tasks *tasks;
-    enum kap_definition_kind kind;
-};
-
-/* A damaged record is said and left alone: it must not keep the others from loading. */
-static bool load_one(void *ctx, struct kap_str id, struct kap_str json)
-{
-    const struct loading *l = ctx;
-    struct kap_definition *def;
-    struct kap_error err;
-    if (kap_definition_decode(id, json, &def, &err) == KAP_OK)
-        kap_tasks_put(l->tasks, l->kind, def);
-    else
-        kap_log(KAP_LOG_ERROR, "task_store", "cannot load a definition", kap_kv_n("id", id), kap_kv_s("err", err.msg));
-    return true;
-}
-
-static void watch(struct kap_tasks *t, kap_definition_watch_fn fn)
-{
-    const struct kap_definitions *d = t->opt.definitions;
-    d->watch(d->ctx, KAP_DEFINITION_TASK, fn, t);
-    d->watch(d->ctx, KAP_DEFINITION_TEMPLATE, fn, t);
-}
-
-static enum kap_status load(struct kap_tasks *t, struct kap_error *err)
-{
-    const struct kap_definitions *d = t->opt.definitions;
-    struct loading tasks = { t, KAP_DEFINITION_TASK }, templates = { t, KAP_DEFINITION_TEMPLATE };
-    KAP_TRY(d->each(d->ctx, KAP_DEFINITION_TASK, load_one, &tasks, err));
-    KAP_TRY(d->each(d->ctx, KAP_DEFINITION_TEMPLATE, load_one, &templates, err));
-    watch(t, kap_tasks_on_change);
-    return KAP_OK;
-}
 
 static void free_all(struct kap_tasks *t)
 {
@@ -62,11 +26,11 @@ enum kap_status kap_tasks_new(const struct kap_tasks_options *options, struct ka
     kap_mutex_init(&t->change, "tasks/task:change");
     kap_mutex_init(&t->lock, "tasks/task");
     kap_mutex_init(&t->queue_lock, "tasks/task:queue");
-    enum kap_status st = load(t, err);
+    enum kap_status st = kap_tasks_register(t, err);
     if (st == KAP_OK)
         st = kap_tasks_keep_start(t, err);
     if (st != KAP_OK) {
-        watch(t, NULL);
+        kap_tasks_unregister(t);
         kap_fills_free(t->fills);
         (void)kap_starts_free(t->starts);
         free_all(t);
@@ -88,7 +52,7 @@ bool kap_tasks_free(struct kap_tasks *t)
 {
     if (t == NULL)
         return true;
-    watch(t, NULL);
+    kap_tasks_unregister(t);
     t->ending = true;
     kap_timer_stop(&t->saver);
     kap_tasks_stop(t);

@@ -111,6 +111,7 @@ unit_tests = {
     ],
     'config/definitions': [
         'answers',
+        'definitions',
         'overrides',
         'sessions',
         'silences',

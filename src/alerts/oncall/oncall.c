@@ -1,5 +1,4 @@
-/* The definitions: kept in the definitions store under "person/ID", "schedule/ID" and "override/ID". A change
- * is only stored; the watcher of the store applies it, whichever member has made it. So memory follows the store. */
+/* The definitions, under the IDs "person/ID", "schedule/ID" and "override/ID" of the registry. */
 #include "alerts/oncall/impl.h"
 
 #include "base/duration.h"
@@ -258,6 +257,7 @@ struct parsed {
     struct person *person;
     struct kap_schedule *schedule;
     struct override *override;
+    json_t *problems; /* of a stored definition: see migrate.h */
 };
 
 static enum kap_status parse(const struct kap_oncall *o, enum kap_oncall_kind kind, const json_t *json,
@@ -284,21 +284,26 @@ static void drop_parsed(const struct parsed *p)
         kap_arena_free(p->override->arena);
 }
 
-static void take(struct kap_oncall *o, const struct parsed *p, json_t *problems)
+static enum kap_status apply(void *ctx, struct kap_str key, void *parsed, struct kap_error *err)
 {
+    struct kap_oncall *o = ctx;
+    struct parsed *p = parsed;
     kap_lock(&o->lock);
     if (p->person) {
-        p->person->problems = json_incref(problems);
+        p->person->problems = json_incref(p->problems);
         remove_one(o, KAP_ONCALL_PERSON, p->person->id);
         kap_map_put(o->people, p->person->id, p->person);
     } else if (p->schedule) {
-        put_schedule(o, p->schedule, problems);
+        put_schedule(o, p->schedule, p->problems);
     } else {
         remove_one(o, KAP_ONCALL_OVERRIDE, p->override->id);
         kap_map_put(o->overrides, p->override->id, p->override);
     }
     o->revision++;
     kap_unlock(&o->lock);
+    json_decref(p->problems);
+    kap_free(p);
+    return KAP_OK;
 }
 
 /* --- stored --- */
@@ -321,42 +326,46 @@ static void key_of(enum kap_oncall_kind kind, struct kap_str id, struct kap_buf 
     kap_buf_addf(ret, "%s/%.*s", kind_names[kind], KAP_STR_ARG(id));
 }
 
-static bool load_one(void *ctx, struct kap_str key, struct kap_str text)
+static enum kap_status parse_stored(void *ctx, struct kap_str key, struct kap_str text, void **ret,
+                                    struct kap_error *err)
 {
-    struct kap_oncall *o = ctx;
     enum kap_oncall_kind kind;
     struct kap_str id;
-    struct parsed p;
-    struct kap_error err;
-    if (!split(key, &kind, &id)) {
-        kap_log(KAP_LOG_WARN, "oncall", "this version does not know the kind of a definition", kap_kv_n("id", key));
-        return true;
-    }
+    if (!split(key, &kind, &id))
+        return kap_fail(err, KAP_EINVAL, "this version does not know the kind of a definition");
     json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
     kap_on_call_name_members(json);
     json_t *problems = kap_on_call_migrate(json);
     for (size_t i = 0; i < json_array_size(problems); i++)
         kap_log(KAP_LOG_WARN, "oncall", "a stored definition must be corrected", kap_kv_n("id", key),
                 kap_kv_n("err", kap_on_call_text(json_array_get(problems, i))));
-    if (parse(o, kind, json, &p, &err) == KAP_OK)
-        take(o, &p, problems);
-    else
-        kap_log(KAP_LOG_ERROR, "oncall", "cannot use a definition", kap_kv_n("id", key), kap_kv_s("err", err.msg));
-    json_decref(problems);
+    struct parsed *p = KAP_NEW(struct parsed);
+    const enum kap_status st = parse(ctx, kind, json, p, err);
     json_decref(json);
-    return true;
+    if (st != KAP_OK) {
+        json_decref(problems);
+        kap_free(p);
+        return st;
+    }
+    p->problems = problems;
+    *ret = p;
+    return KAP_OK;
 }
 
-static void on_change(void *ctx, enum kap_definition_kind definition, struct kap_str key, bool remote)
+static void discard(void *parsed)
+{
+    struct parsed *p = parsed;
+    drop_parsed(p);
+    json_decref(p->problems);
+    kap_free(p);
+}
+
+static void remove_stored(void *ctx, struct kap_str key)
 {
     struct kap_oncall *o = ctx;
-    KAP_AUTO_BUF struct kap_buf json = { 0 };
     enum kap_oncall_kind kind;
     struct kap_str id;
-    const enum kap_status st = o->opts.definitions->get(o->opts.definitions->ctx, definition, key, &json, NULL);
-    if (st == KAP_OK)
-        load_one(o, key, kap_buf_str(&json));
-    if (st != KAP_ENOTFOUND || !split(key, &kind, &id))
+    if (!split(key, &kind, &id))
         return;
     kap_lock(&o->lock);
     remove_one(o, kind, id);
@@ -364,14 +373,22 @@ static void on_change(void *ctx, enum kap_definition_kind definition, struct kap
     kap_unlock(&o->lock);
 }
 
+static const struct kap_definition_type definition_type = {
+    .service = "oncall",
+    .unusable = "cannot use a definition",
+    .parse = parse_stored,
+    .apply = apply,
+    .discard = discard,
+    .remove = remove_stored,
+};
+
 static enum kap_status store(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id, const json_t *json,
                              struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
     key_of(kind, id, &key);
-    return o->opts.definitions->put(o->opts.definitions->ctx, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), kap_str(text),
-                                    err);
+    return kap_definitions_put(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), kap_str(text), err);
 }
 
 /* Overrides that ended a month ago go with the next one that is made. */
@@ -436,8 +453,7 @@ json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct k
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 }, text = { 0 };
     key_of(kind, id, &key);
-    if (o->opts.definitions->get(o->opts.definitions->ctx, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), &text, NULL) !=
-        KAP_OK)
+    if (kap_definitions_get(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), &text, NULL) != KAP_OK)
         return NULL;
     json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
     kap_on_call_name_members(json);
@@ -453,7 +469,7 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
     if (!old)
         return kap_fail(err, KAP_ENOTFOUND, "there is no %s \"%.*s\"", kind_names[kind], KAP_STR_ARG(id));
     key_of(kind, id, &key);
-    return o->opts.definitions->drop(o->opts.definitions->ctx, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
+    return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
 }
 
 /* --- files --- */
@@ -497,15 +513,15 @@ enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap
     o->schedules = kap_map_new();
     o->overrides = kap_map_new();
     kap_mutex_init(&o->lock, "oncall");
-    enum kap_status st = opts->definitions->each(opts->definitions->ctx, KAP_DEFINITION_ON_CALL, load_one, o, err);
+    enum kap_status st = kap_definitions_register(opts->definitions, KAP_DEFINITION_ON_CALL, &definition_type, o, err);
     if (st == KAP_OK)
         st = oncall_calendars_start(o, err);
     if (st != KAP_OK) {
+        kap_definitions_unregister(opts->definitions, KAP_DEFINITION_ON_CALL);
         kap_oncall_free(o);
         return st;
     }
     *ret = o;
-    opts->definitions->watch(opts->definitions->ctx, KAP_DEFINITION_ON_CALL, on_change, o);
     const struct kap_schedules schedules = oncall_schedules(o);
     kap_topics_set_schedules(opts->topics, &schedules);
     return KAP_OK;
@@ -515,7 +531,7 @@ void kap_oncall_stop(struct kap_oncall *o)
 {
     if (!o)
         return;
-    o->opts.definitions->watch(o->opts.definitions->ctx, KAP_DEFINITION_ON_CALL, NULL, NULL);
+    kap_definitions_unregister(o->opts.definitions, KAP_DEFINITION_ON_CALL);
     oncall_calendars_stop(o);
 }
 

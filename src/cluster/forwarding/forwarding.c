@@ -58,8 +58,7 @@ static void read_databases(struct kap_forwarding *f)
 {
     struct kap_error err;
     struct name *now = NULL;
-    if (f->opts.definitions->each(f->opts.definitions->ctx, KAP_DEFINITION_DATABASE, note_database, &now, &err) !=
-        KAP_OK)
+    if (kap_definitions_each(f->opts.definitions, KAP_DEFINITION_DATABASE, note_database, &now, &err) != KAP_OK)
         return;
     kap_lock(&f->lock);
     struct name *old = f->databases;
@@ -75,6 +74,8 @@ static void on_database(void *ctx, enum kap_definition_kind kind, struct kap_str
     read_databases(ctx);
 }
 
+static const struct kap_definition_type database_type = { .changed = on_database };
+
 static bool is_forwarded(void *ctx, struct kap_str database)
 {
     struct kap_forwarding *f = ctx;
@@ -89,8 +90,7 @@ static void list_databases(void *ctx, void (*fn)(void *fn_ctx, struct kap_str da
     struct kap_forwarding *f = ctx;
     struct name *copy = NULL;
     struct kap_error err;
-    if (f->opts.definitions->each(f->opts.definitions->ctx, KAP_DEFINITION_DATABASE, note_database, &copy, &err) !=
-        KAP_OK)
+    if (kap_definitions_each(f->opts.definitions, KAP_DEFINITION_DATABASE, note_database, &copy, &err) != KAP_OK)
         return;
     struct name *sorted = NULL; /* each() goes in order and the list turns it round */
     for (const struct name *n = copy; n; n = n->next)
@@ -104,11 +104,11 @@ static void list_databases(void *ctx, void (*fn)(void *fn_ctx, struct kap_str da
 static enum kap_status set_database(void *ctx, struct kap_str database, bool on, struct kap_error *err)
 {
     struct kap_forwarding *f = ctx;
-    const struct kap_definitions *d = f->opts.definitions;
+    struct kap_definitions *d = f->opts.definitions;
     if (!on && !is_forwarded(f, database))
         return kap_fail(err, KAP_ENOTFOUND, "writes to '%.*s' are not forwarded", KAP_STR_ARG(database));
-    return on ? d->put(d->ctx, KAP_DEFINITION_DATABASE, database, KAP_STR("{}"), err)
-              : d->drop(d->ctx, KAP_DEFINITION_DATABASE, database, err);
+    return on ? kap_definitions_put(d, KAP_DEFINITION_DATABASE, database, KAP_STR("{}"), err)
+              : kap_definitions_drop(d, KAP_DEFINITION_DATABASE, database, err);
 }
 
 /* --- writes --- */
@@ -350,7 +350,7 @@ enum kap_status kap_forwarding_new(const struct kap_forwarding_options *options,
     f->pulse = kap_stall_new(options->loop, was_suspended, f);
     *ret = f;
     read_databases(f);
-    options->definitions->watch(options->definitions->ctx, KAP_DEFINITION_DATABASE, on_database, f);
+    KAP_TRY(kap_definitions_register(options->definitions, KAP_DEFINITION_DATABASE, &database_type, f, err));
     kap_peers_serve(options->peers, KAP__RPC__PEER_CALL__KIND__WANTS, on_wants, f);
     f->running = kap_thread_start(&f->thread, "forwarded", work, f) == 0;
     return f->running ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of forwarded writes");
@@ -377,7 +377,7 @@ void kap_forwarding_close(struct kap_forwarding *f)
 {
     if (!f)
         return;
-    f->opts.definitions->watch(f->opts.definitions->ctx, KAP_DEFINITION_DATABASE, NULL, NULL);
+    kap_definitions_unregister(f->opts.definitions, KAP_DEFINITION_DATABASE);
     forwarding_members_close(f);
     kap_stall_close(f->pulse);
 }

@@ -18,7 +18,7 @@ struct kap_forwarding_options {
     struct kap_cluster *cluster;
     struct kap_peers *peers;
     struct kap_engine *engine;
-    const struct kap_definitions *definitions;
+    struct kap_definitions *definitions;
     const struct kap_clock *clock;
 };
 

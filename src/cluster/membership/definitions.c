@@ -7,17 +7,13 @@
 #include "config/definitions/users.h"
 
 struct kap_catalog_definitions {
-    struct kap_definitions api;
+    struct kap_definitions *registry;
     struct kap_loop *loop;
     struct kap_cluster *cluster;
     struct change *changes;                       /* waiting for the store; the loop's */
     struct kap_map *hidden[KAP_DEFINITION_KINDS]; /* the IDs of quarantined definitions; the loop's */
     kap_mutex lock;
     pthread_cond_t durable;
-    struct {
-        kap_definition_watch_fn fn;
-        void *ctx;
-    } watchers[KAP_DEFINITION_KINDS]; /* guarded by the lock */
 };
 
 static const enum kap_catalog_kind catalog_kinds[KAP_DEFINITION_KINDS] = {
@@ -49,14 +45,28 @@ static struct kap_work work_of(enum kap_definition_kind kind, struct kap_str id,
                               kap_str_hash(json) };
 }
 
-static bool is_hidden(struct kap_catalog_definitions *d, enum kap_definition_kind kind,
-                      const struct kap_catalog_entry *e)
+static bool is_hidden(struct kap_catalog_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                      struct kap_str json)
 {
-    const struct kap_work work = work_of(kind, e->id, e->blob);
+    const struct kap_work work = work_of(kind, id, json);
     if (!kap_is_quarantined(&work))
         return false;
-    kap_map_put(d->hidden[kind], e->id, d);
+    kap_map_put(d->hidden[kind], id, d);
     return true;
+}
+
+/* `e` NULL: a deletion. A crash in the functions of the kind is attributed to the definition. */
+static void report(struct kap_catalog_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                   const struct kap_catalog_entry *e, enum kap_definition_change change)
+{
+    const struct kap_str json = e ? e->blob : KAP_STR("");
+    if (is_hidden(d, kind, id, json))
+        return;
+    kap_map_del(d->hidden[kind], id);
+    struct kap_work work = work_of(kind, id, json);
+    kap_work_begin(&work);
+    kap_definitions_changed(d->registry, kind, id, e ? &json : NULL, change);
+    kap_work_end(&work);
 }
 
 /* --- changes --- */
@@ -83,6 +93,16 @@ static void finish(struct change *c, enum kap_status status)
     kap_unlock(&c->d->lock);
 }
 
+/* A change of this member takes effect only now, so that a refused one does not end a handler or a silence for a moment.
+ * Meanwhile a newer change of another member may have taken effect. */
+static void report_own(const struct change *c)
+{
+    const struct kap_catalog_entry *e = kap_catalog_get(kap_cluster_catalog(c->d->cluster), catalog_kinds[c->kind],
+                                                        c->id);
+    const bool stands = c->drop ? !e : e && kap_str_eq(e->blob, c->json);
+    report(c->d, c->kind, c->id, e, stands ? KAP_CHANGED_HERE : KAP_CHANGE_IS_VOID);
+}
+
 static void on_durable(void *ctx, uint64_t token, enum kap_status status)
 {
     struct kap_catalog_definitions *d = ctx;
@@ -93,6 +113,7 @@ static void on_durable(void *ctx, uint64_t token, enum kap_status status)
         *at = c->next;
         if (status != KAP_OK)
             (void)kap_fail(c->err, status, "the change could not be stored: the catalog's disk is full or failing");
+        report_own(c);
         finish(c, status);
         return;
     }
@@ -201,7 +222,7 @@ static enum kap_status get(void *ctx, enum kap_definition_kind kind, struct kap_
 static bool copy_item(void *ctx, const struct kap_catalog_entry *e)
 {
     struct reading *r = ctx;
-    if (is_hidden(r->d, r->kind, e))
+    if (is_hidden(r->d, r->kind, e->id, e->blob))
         return true;
     KAP_GROW(r->items, r->cap, r->n + 1);
     r->items[r->n++] = (struct item){ kap_arena_str(r->arena, e->id), kap_arena_str(r->arena, e->blob) };
@@ -233,32 +254,13 @@ static enum kap_status each(void *ctx, enum kap_definition_kind kind, kap_defini
     return KAP_OK;
 }
 
-/* --- watching --- */
-
-static void watch(void *ctx, enum kap_definition_kind kind, kap_definition_watch_fn fn, void *fn_ctx)
-{
-    struct kap_catalog_definitions *d = ctx;
-    kap_lock(&d->lock);
-    d->watchers[kind].fn = fn;
-    d->watchers[kind].ctx = fn_ctx;
-    kap_unlock(&d->lock);
-}
+/* --- changes of other members --- */
 
 void kap_catalog_definitions_changed(struct kap_catalog_definitions *d, const struct kap_catalog_entry *e, bool local)
 {
     enum kap_definition_kind kind;
-    if (!definition_kind(e->kind, &kind) || is_hidden(d, kind, e))
-        return;
-    kap_map_del(d->hidden[kind], e->id);
-    kap_lock(&d->lock);
-    const kap_definition_watch_fn fn = d->watchers[kind].fn;
-    void *fn_ctx = d->watchers[kind].ctx;
-    kap_unlock(&d->lock);
-    struct kap_work work = work_of(kind, e->id, e->blob);
-    kap_work_begin(&work);
-    if (fn)
-        fn(fn_ctx, kind, e->id, !local);
-    kap_work_end(&work);
+    if (!local && definition_kind(e->kind, &kind))
+        report(d, kind, e->id, e->deleted ? NULL : e, KAP_CHANGED_ELSEWHERE);
 }
 
 void kap_catalog_definitions_release(struct kap_catalog_definitions *d)
@@ -285,7 +287,8 @@ struct kap_catalog_definitions *kap_catalog_definitions_new(struct kap_loop *loo
     d->loop = loop;
     for (int kind = 0; kind < KAP_DEFINITION_KINDS; kind++)
         d->hidden[kind] = kap_map_new();
-    d->api = (struct kap_definitions){ .ctx = d, .put = put, .get = get, .drop = drop, .each = each, .watch = watch };
+    d->registry = kap_definitions_new(
+        &(struct kap_definition_store){ .ctx = d, .put = put, .get = get, .drop = drop, .each = each });
     kap_mutex_init(&d->lock, "membership/definitions");
     pthread_cond_init(&d->durable, NULL);
     return d;
@@ -303,12 +306,13 @@ void kap_catalog_definitions_free(struct kap_catalog_definitions *d)
         return;
     for (int kind = 0; kind < KAP_DEFINITION_KINDS; kind++)
         kap_map_free(d->hidden[kind]);
+    kap_definitions_free(d->registry);
     kap_mutex_destroy(&d->lock);
     pthread_cond_destroy(&d->durable);
     kap_free(d);
 }
 
-struct kap_definitions *kap_catalog_definitions_api(struct kap_catalog_definitions *d)
+struct kap_definitions *kap_catalog_definitions_registry(struct kap_catalog_definitions *d)
 {
-    return &d->api;
+    return d->registry;
 }

@@ -148,11 +148,7 @@ static enum kap_status store_key(struct kap_users *u, struct kap_str id, struct 
         copy->link_key = kap_strdup(e->link_key);
     }
     kap_unlock(&u->lock);
-    const enum kap_status st = copy ? users_store(u, copy, err) : KAP_OK;
-    if (copy && st == KAP_OK)
-        users_take(u, id, copy);
-    else
-        users_entry_free(copy);
+    const enum kap_status st = copy ? users_put(u, copy, err) : KAP_OK;
     kap_unlock(&u->change);
     return st;
 }

@@ -1,9 +1,24 @@
 #include "config/definitions/definitions.h"
 
-#include "base/mem.h"
 #include "base/lock.h"
+#include "base/log.h"
+#include "base/mem.h"
 
-#include <stdlib.h>
+#include <stdatomic.h>
+
+struct kind {
+    _Atomic(const struct kap_definition_type *) type; /* NULL: nobody uses this kind */
+    void *ctx;                                        /* It is set before `type`. */
+    kap_mutex change; /* This member makes one change at a time, so the observer learns what each one has replaced. */
+    void *parsed;     /* of that change. The store's thread takes it while the one that holds `change` waits. */
+};
+
+struct kap_definitions {
+    struct kap_definition_store store;
+    struct kind kinds[KAP_DEFINITION_KINDS];
+    kap_definition_observer_fn observer;
+    void *observer_ctx;
+};
 
 /* --- IDs --- */
 
@@ -44,150 +59,159 @@ bool kap_id_valid(struct kap_str id)
     return true;
 }
 
-/* --- in memory --- */
+/* --- life --- */
 
-struct entry {
-    char *id, *json;
-};
-
-struct memory {
-    struct kap_definitions api;
-    kap_mutex lock;
-    struct entry *entries[KAP_DEFINITION_KINDS]; /* in byte order of the IDs */
-    size_t n[KAP_DEFINITION_KINDS], cap[KAP_DEFINITION_KINDS];
-    kap_definition_watch_fn watchers[KAP_DEFINITION_KINDS];
-    void *watcher_ctx[KAP_DEFINITION_KINDS];
-};
-
-/* Where the ID is, or would go. */
-static size_t find(const struct memory *m, enum kap_definition_kind kind, struct kap_str id, bool *ret_found)
+struct kap_definitions *kap_definitions_new(const struct kap_definition_store *store)
 {
-    size_t low = 0, high = m->n[kind];
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (kap_str_cmp(kap_str(m->entries[kind][middle].id), id) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    *ret_found = low < m->n[kind] && kap_str_is(id, m->entries[kind][low].id);
-    return low;
+    struct kap_definitions *d = KAP_NEW(struct kap_definitions);
+    d->store = *store;
+    for (size_t i = 0; i < KAP_DEFINITION_KINDS; i++)
+        kap_mutex_init(&d->kinds[i].change, "definitions:change");
+    return d;
 }
 
-static void report(struct memory *m, enum kap_definition_kind kind, struct kap_str id)
+void kap_definitions_free(struct kap_definitions *d)
 {
-    kap_lock(&m->lock);
-    const kap_definition_watch_fn fn = m->watchers[kind];
-    void *ctx = m->watcher_ctx[kind];
-    kap_unlock(&m->lock);
-    if (fn)
-        fn(ctx, kind, id, false);
-}
-
-static enum kap_status memory_put(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str json,
-                                  struct kap_error *err)
-{
-    struct memory *m = ctx;
-    bool found;
-    kap_lock(&m->lock);
-    const size_t at = find(m, kind, id, &found);
-    if (found) {
-        kap_free(m->entries[kind][at].json);
-    } else {
-        KAP_GROW(m->entries[kind], m->cap[kind], m->n[kind] + 1);
-        memmove(&m->entries[kind][at + 1], &m->entries[kind][at], (m->n[kind] - at) * sizeof(struct entry));
-        m->n[kind]++;
-        m->entries[kind][at].id = kap_strndup(id.p, id.n);
-    }
-    m->entries[kind][at].json = kap_strndup(json.p, json.n);
-    kap_unlock(&m->lock);
-    report(m, kind, id);
-    return KAP_OK;
-}
-
-static enum kap_status memory_get(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_buf *ret,
-                                  struct kap_error *err)
-{
-    struct memory *m = ctx;
-    bool found;
-    kap_lock(&m->lock);
-    const size_t at = find(m, kind, id, &found);
-    if (found)
-        kap_buf_adds(ret, m->entries[kind][at].json);
-    kap_unlock(&m->lock);
-    return found ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no definition '%.*s'", KAP_STR_ARG(id));
-}
-
-static enum kap_status memory_drop(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_error *err)
-{
-    struct memory *m = ctx;
-    bool found;
-    kap_lock(&m->lock);
-    const size_t at = find(m, kind, id, &found);
-    if (found) {
-        kap_free(m->entries[kind][at].id);
-        kap_free(m->entries[kind][at].json);
-        m->n[kind]--;
-        memmove(&m->entries[kind][at], &m->entries[kind][at + 1], (m->n[kind] - at) * sizeof(struct entry));
-    }
-    kap_unlock(&m->lock);
-    if (found)
-        report(m, kind, id);
-    return KAP_OK;
-}
-
-/* Walks a copy: fn may change definitions. */
-static enum kap_status memory_each(void *ctx, enum kap_definition_kind kind, kap_definition_each_fn fn, void *fn_ctx,
-                                   struct kap_error *err)
-{
-    struct memory *m = ctx;
-    kap_lock(&m->lock);
-    const size_t n = m->n[kind];
-    struct entry *copy = KAP_ARRAY(struct entry, n + 1);
-    for (size_t i = 0; i < n; i++)
-        copy[i] = (struct entry){ kap_strdup(m->entries[kind][i].id), kap_strdup(m->entries[kind][i].json) };
-    kap_unlock(&m->lock);
-    bool more = true;
-    for (size_t i = 0; i < n; i++) {
-        more = more && fn(fn_ctx, kap_str(copy[i].id), kap_str(copy[i].json));
-        kap_free(copy[i].id);
-        kap_free(copy[i].json);
-    }
-    kap_free(copy);
-    return KAP_OK;
-}
-
-static void memory_watch(void *ctx, enum kap_definition_kind kind, kap_definition_watch_fn fn, void *fn_ctx)
-{
-    struct memory *m = ctx;
-    kap_lock(&m->lock);
-    m->watchers[kind] = fn;
-    m->watcher_ctx[kind] = fn_ctx;
-    kap_unlock(&m->lock);
-}
-
-struct kap_definitions *kap_definitions_memory(void)
-{
-    struct memory *m = KAP_NEW(struct memory);
-    kap_mutex_init(&m->lock, "definitions");
-    m->api = (struct kap_definitions){
-        .ctx = m, .put = memory_put, .get = memory_get, .drop = memory_drop, .each = memory_each, .watch = memory_watch
-    };
-    return &m->api;
-}
-
-void kap_definitions_memory_free(struct kap_definitions *d)
-{
-    if (d == NULL)
+    if (!d)
         return;
-    struct memory *m = d->ctx;
-    for (size_t kind = 0; kind < KAP_DEFINITION_KINDS; kind++) {
-        for (size_t i = 0; i < m->n[kind]; i++) {
-            kap_free(m->entries[kind][i].id);
-            kap_free(m->entries[kind][i].json);
-        }
-        kap_free(m->entries[kind]);
+    for (size_t i = 0; i < KAP_DEFINITION_KINDS; i++)
+        kap_mutex_destroy(&d->kinds[i].change);
+    kap_free(d);
+}
+
+struct kap_definition_store *kap_definitions_store(struct kap_definitions *d)
+{
+    return &d->store;
+}
+
+void kap_definitions_observe(struct kap_definitions *d, kap_definition_observer_fn fn, void *ctx)
+{
+    d->observer = fn;
+    d->observer_ctx = ctx;
+}
+
+/* --- putting into effect --- */
+
+/* A definition that cannot be used is only logged, because it must not keep the others from taking effect. `json` NULL:
+ * a deletion. `parsed` NULL: it is not parsed yet. */
+static void apply(const struct kap_definition_type *type, void *ctx, struct kap_str id, const struct kap_str *json,
+                  void *parsed)
+{
+    struct kap_error err;
+    if (!json) {
+        type->remove(ctx, id);
+        return;
     }
-    kap_mutex_destroy(&m->lock);
-    kap_free(m);
+    if ((parsed || type->parse(ctx, id, *json, &parsed, &err) == KAP_OK) &&
+        type->apply(ctx, id, parsed, &err) == KAP_OK)
+        return;
+    kap_log(KAP_LOG_ERROR, type->service, type->unusable, kap_kv_n("id", id), kap_kv_s("err", err.msg));
+    if (type->removes_unusable)
+        type->remove(ctx, id);
+}
+
+struct loading {
+    const struct kap_definition_type *type;
+    void *ctx;
+};
+
+static bool load_one(void *arg, struct kap_str id, struct kap_str json)
+{
+    const struct loading *l = arg;
+    apply(l->type, l->ctx, id, &json, NULL);
+    return true;
+}
+
+enum kap_status kap_definitions_register(struct kap_definitions *d, enum kap_definition_kind kind,
+                                         const struct kap_definition_type *type, void *ctx, struct kap_error *err)
+{
+    if (type->parse)
+        KAP_TRY(kap_definitions_each(d, kind, load_one, &(struct loading){ type, ctx }, err));
+    d->kinds[kind].ctx = ctx;
+    atomic_store(&d->kinds[kind].type, type);
+    return KAP_OK;
+}
+
+void kap_definitions_unregister(struct kap_definitions *d, enum kap_definition_kind kind)
+{
+    atomic_store(&d->kinds[kind].type, NULL);
+}
+
+void kap_definitions_changed(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                             const struct kap_str *json, enum kap_definition_change change)
+{
+    const struct kap_definition_type *type = atomic_load(&d->kinds[kind].type);
+    if (type && type->changed)
+        type->changed(d->kinds[kind].ctx, kind, id, change == KAP_CHANGED_ELSEWHERE);
+    else if (type && change != KAP_CHANGE_IS_VOID)
+        apply(type, d->kinds[kind].ctx, id, json, change == KAP_CHANGED_HERE ? KAP_STEAL(d->kinds[kind].parsed) : NULL);
+}
+
+void kap_definitions_apply(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id)
+{
+    const struct kap_definition_type *type = atomic_load(&d->kinds[kind].type);
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    const enum kap_status st = type ? kap_definitions_get(d, kind, id, &text, NULL) : KAP_ESTATE;
+    const struct kap_str json = kap_buf_str(&text);
+    /* After any other result the server stops. It reads the definition at its next start. */
+    if (st == KAP_OK || st == KAP_ENOTFOUND)
+        apply(type, d->kinds[kind].ctx, id, st == KAP_OK ? &json : NULL, NULL);
+}
+
+/* --- reading and changing --- */
+
+enum kap_status kap_definitions_get(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                                    struct kap_buf *ret, struct kap_error *err)
+{
+    return d->store.get(d->store.ctx, kind, id, ret, err);
+}
+
+enum kap_status kap_definitions_each(struct kap_definitions *d, enum kap_definition_kind kind,
+                                     kap_definition_each_fn fn, void *ctx, struct kap_error *err)
+{
+    return d->store.each(d->store.ctx, kind, fn, ctx, err);
+}
+
+/* The text is parsed here and not on the control loop. So nothing is stored that cannot be read, and a definition that
+ * makes the parser hang leaves this member able to delete it. */
+static enum kap_status store(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                             struct kap_str json, struct kap_error *err)
+{
+    struct kind *k = &d->kinds[kind];
+    const struct kap_definition_type *type = atomic_load(&k->type);
+    if (!type || type->changed)
+        return d->store.put(d->store.ctx, kind, id, json, err);
+    KAP_TRY(type->parse(k->ctx, id, json, &k->parsed, err));
+    const enum kap_status st = d->store.put(d->store.ctx, kind, id, json, err);
+    if (k->parsed)
+        type->discard(KAP_STEAL(k->parsed));
+    return st;
+}
+
+/* `json` NULL: a deletion. */
+static enum kap_status change(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                              const struct kap_str *json, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf before = { 0 };
+    enum kap_status st = KAP_OK;
+    kap_lock(&d->kinds[kind].change);
+    if (kap_definitions_get(d, kind, id, &before, NULL) != KAP_ENOTFOUND || json) {
+        st = json ? store(d, kind, id, *json, err) : d->store.drop(d->store.ctx, kind, id, err);
+        if (st == KAP_OK && d->observer)
+            d->observer(d->observer_ctx, kind, id, kap_buf_str(&before), json ? *json : KAP_STR(""));
+    }
+    kap_unlock(&d->kinds[kind].change);
+    return st;
+}
+
+enum kap_status kap_definitions_put(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                                    struct kap_str json, struct kap_error *err)
+{
+    return change(d, kind, id, &json, err);
+}
+
+enum kap_status kap_definitions_drop(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
+                                     struct kap_error *err)
+{
+    return change(d, kind, id, NULL, err);
 }

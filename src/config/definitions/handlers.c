@@ -1,13 +1,12 @@
 #include "config/definitions/handlers.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/lock.h"
 
 struct kap_topic_handlers {
     struct kap_definitions *definitions;
     struct kap_topics *topics;
-    kap_mutex change; /* one change of this member at a time */
+    kap_mutex change; /* It is held from the check whether an ID is taken to the change. */
 };
 
 static void key_of(struct kap_buf *b, struct kap_str topic, struct kap_str id)
@@ -30,48 +29,54 @@ static enum kap_status decode(struct kap_str topic, struct kap_str text, struct 
                               struct kap_error *err)
 {
     KAP_AUTO_FREE char *name = kap_strndup(topic.p, topic.n);
-    json_t *json = json_loadb(text.p, text.n, 0, NULL);
+    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
     const enum kap_status st = kap_handler_spec_read(json, name, ret, err);
     json_decref(json);
     return st;
 }
 
-/* Puts a stored definition into effect. */
-static void take(struct kap_topic_handlers *h, struct kap_str key, struct kap_str json)
+static enum kap_status parse(void *ctx, struct kap_str key, struct kap_str json, void **ret, struct kap_error *err)
 {
     struct kap_str topic, id;
     struct kap_handler_spec spec;
-    struct kap_error err;
     if (!split(key, &topic, &id))
-        return;
-    enum kap_status st = decode(topic, json, &spec, &err);
-    if (st == KAP_OK) {
-        st = kap_topics_put_handler(h->topics, &spec, &err);
-        kap_handler_spec_done(&spec);
-    }
-    if (st != KAP_OK)
-        kap_log(KAP_LOG_ERROR, "alert", "cannot use a handler's definition", kap_kv_n("topic", topic),
-                kap_kv_n("handler", id), kap_kv_s("err", err.msg));
+        return kap_fail(err, KAP_EINVAL, "its ID names no topic");
+    KAP_TRY(decode(topic, json, &spec, err));
+    struct kap_handler_spec *parsed = *ret = KAP_NEW(struct kap_handler_spec);
+    *parsed = spec;
+    return KAP_OK;
 }
 
-static bool load_one(void *ctx, struct kap_str key, struct kap_str json)
+static void discard(void *parsed)
 {
-    take(ctx, key, json);
-    return true;
+    kap_handler_spec_done(parsed);
+    kap_free(parsed);
 }
 
-static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str key, bool remote)
+static enum kap_status apply(void *ctx, struct kap_str key, void *parsed, struct kap_error *err)
 {
-    struct kap_topic_handlers *h = ctx;
+    const struct kap_topic_handlers *h = ctx;
+    const enum kap_status st = kap_topics_put_handler(h->topics, parsed, err);
+    discard(parsed);
+    return st;
+}
+
+static void remove_handler(void *ctx, struct kap_str key)
+{
+    const struct kap_topic_handlers *h = ctx;
     struct kap_str topic, id;
-    if (!remote || !split(key, &topic, &id))
-        return;
-    KAP_AUTO_BUF struct kap_buf json = { 0 };
-    if (h->definitions->get(h->definitions->ctx, kind, key, &json, NULL) == KAP_OK)
-        take(h, key, kap_buf_str(&json));
-    else
+    if (split(key, &topic, &id))
         kap_topics_delete_handler(h->topics, topic, id);
 }
+
+static const struct kap_definition_type type = {
+    .service = "alert",
+    .unusable = "cannot use a handler's definition",
+    .parse = parse,
+    .apply = apply,
+    .discard = discard,
+    .remove = remove_handler,
+};
 
 enum kap_status kap_topic_handlers_new(struct kap_definitions *definitions, struct kap_topics *topics,
                                        struct kap_topic_handlers **ret, struct kap_error *err)
@@ -80,13 +85,11 @@ enum kap_status kap_topic_handlers_new(struct kap_definitions *definitions, stru
     h->definitions = definitions;
     h->topics = topics;
     kap_mutex_init(&h->change, "definitions/handlers:change");
-    const enum kap_status st = definitions->each(definitions->ctx, KAP_DEFINITION_HANDLER, load_one, h, err);
+    const enum kap_status st = kap_definitions_register(definitions, KAP_DEFINITION_HANDLER, &type, h, err);
     if (st != KAP_OK) {
-        kap_mutex_destroy(&h->change);
-        kap_free(h);
+        kap_topic_handlers_free(h);
         return st;
     }
-    definitions->watch(definitions->ctx, KAP_DEFINITION_HANDLER, on_change, h);
     *ret = h;
     return KAP_OK;
 }
@@ -95,7 +98,7 @@ void kap_topic_handlers_free(struct kap_topic_handlers *h)
 {
     if (h == NULL)
         return;
-    h->definitions->watch(h->definitions->ctx, KAP_DEFINITION_HANDLER, NULL, NULL);
+    kap_definitions_unregister(h->definitions, KAP_DEFINITION_HANDLER);
     kap_mutex_destroy(&h->change);
     kap_free(h);
 }
@@ -105,9 +108,7 @@ static enum kap_status drop(struct kap_topic_handlers *h, struct kap_str topic, 
 {
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     key_of(&key, topic, id);
-    KAP_TRY(h->definitions->drop(h->definitions->ctx, KAP_DEFINITION_HANDLER, kap_buf_str(&key), err));
-    kap_topics_delete_handler(h->topics, topic, id);
-    return KAP_OK;
+    return kap_definitions_drop(h->definitions, KAP_DEFINITION_HANDLER, kap_buf_str(&key), err);
 }
 
 /* Handlers that were there before always-end keep to their match. */
@@ -137,9 +138,7 @@ static enum kap_status put(struct kap_topic_handlers *h, const struct kap_handle
     key_of(&key, kap_str(spec->topic), kap_str(spec->id));
     kap_json_init(&j, &json, false);
     kap_handler_spec_json(spec, &j);
-    KAP_TRY(
-        h->definitions->put(h->definitions->ctx, KAP_DEFINITION_HANDLER, kap_buf_str(&key), kap_buf_str(&json), err));
-    KAP_TRY(kap_topics_put_handler(h->topics, spec, err));
+    KAP_TRY(kap_definitions_put(h->definitions, KAP_DEFINITION_HANDLER, kap_buf_str(&key), kap_buf_str(&json), err));
     return renamed ? drop(h, kap_str(spec->topic), kap_str(old_id), err) : KAP_OK;
 }
 
@@ -167,6 +166,6 @@ enum kap_status kap_topic_handlers_get(struct kap_topic_handlers *h, struct kap_
     KAP_AUTO_BUF struct kap_buf key = { 0 };
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     key_of(&key, topic, id);
-    KAP_TRY(h->definitions->get(h->definitions->ctx, KAP_DEFINITION_HANDLER, kap_buf_str(&key), &json, err));
+    KAP_TRY(kap_definitions_get(h->definitions, KAP_DEFINITION_HANDLER, kap_buf_str(&key), &json, err));
     return decode(topic, kap_buf_str(&json), ret, err);
 }

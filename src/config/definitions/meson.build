@@ -2,6 +2,7 @@ sources += files(
     'answers.c',
     'definitions.c',
     'handlers.c',
+    'memory.c',
     'overrides.c',
     'sessions.c',
     'silences.c',

@@ -77,10 +77,10 @@ static bool read_one(void *ctx, struct kap_str id, struct kap_str text)
 static enum kap_status read_all(struct kap_overrides *o, struct list *l, struct kap_error *err)
 {
     struct kap_definitions *d = o->opt.definitions;
-    return d->each(d->ctx, KAP_DEFINITION_CONFIG, read_one, l, err);
+    return kap_definitions_each(d, KAP_DEFINITION_CONFIG, read_one, l, err);
 }
 
-/* --- into effect; on the thread of the store's watcher, so one at a time --- */
+/* --- into effect; on the store's thread, so one at a time --- */
 
 static struct kap_config_change *changes_of(const struct list *l, size_t *ret_n)
 {
@@ -157,6 +157,8 @@ static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str i
         o->opt.changed(o->opt.changed_ctx, kap_overrides_config(o));
 }
 
+static const struct kap_definition_type override_type = { .changed = on_change };
+
 enum kap_status kap_overrides_new(const struct kap_overrides_options *options, struct kap_overrides **ret,
                                   struct kap_error *err)
 {
@@ -165,13 +167,13 @@ enum kap_status kap_overrides_new(const struct kap_overrides_options *options, s
     atomic_init(&o->current, options->base);
     atomic_init(&o->base, options->base);
     kap_mutex_init(&o->change, "definitions/overrides:change");
-    const enum kap_status st = options->skip ? KAP_OK : take_effect(o, err);
+    enum kap_status st = options->skip ? KAP_OK : take_effect(o, err);
+    if (st == KAP_OK && !options->skip)
+        st = kap_definitions_register(options->definitions, KAP_DEFINITION_CONFIG, &override_type, o, err);
     if (st != KAP_OK) {
-        kap_free(o);
+        kap_overrides_free(o);
         return st;
     }
-    if (!options->skip)
-        options->definitions->watch(options->definitions->ctx, KAP_DEFINITION_CONFIG, on_change, o);
     *ret = o;
     return KAP_OK;
 }
@@ -180,7 +182,7 @@ void kap_overrides_free(struct kap_overrides *o)
 {
     if (o == NULL)
         return;
-    o->opt.definitions->watch(o->opt.definitions->ctx, KAP_DEFINITION_CONFIG, NULL, NULL);
+    kap_definitions_unregister(o->opt.definitions, KAP_DEFINITION_CONFIG);
     for (size_t i = 0; i < o->nmade; i++)
         kap_config_free(o->made[i]);
     kap_free(o->made);
@@ -370,7 +372,7 @@ static enum kap_status remove_elements(struct kap_overrides *o, struct list *l, 
                                               json_string_value(json_array_get(a->remove, i)));
         const struct item *item = find(l, id);
         if (item)
-            KAP_TRY(d->drop(d->ctx, KAP_DEFINITION_CONFIG, kap_str(id), err));
+            KAP_TRY(kap_definitions_drop(d, KAP_DEFINITION_CONFIG, kap_str(id), err));
     }
     return KAP_OK;
 }
@@ -439,9 +441,9 @@ static enum kap_status store(struct kap_overrides *o, const char *id, const json
 {
     struct kap_definitions *d = o->opt.definitions;
     if (json_object_size(json_object_get(json, "options")) == 0 && !json_is_true(json_object_get(json, "create")))
-        return d->drop(d->ctx, KAP_DEFINITION_CONFIG, kap_str(id), err);
+        return kap_definitions_drop(d, KAP_DEFINITION_CONFIG, kap_str(id), err);
     KAP_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
-    return d->put(d->ctx, KAP_DEFINITION_CONFIG, kap_str(id), kap_str(text), err);
+    return kap_definitions_put(d, KAP_DEFINITION_CONFIG, kap_str(id), kap_str(text), err);
 }
 
 static enum kap_status change_element(struct kap_overrides *o, struct list *l, const struct action *a,

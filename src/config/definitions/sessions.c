@@ -107,10 +107,13 @@ static void begin_session(struct kap_users *u, struct entry *e)
     struct kap_error err;
     kap_lock(&u->change);
     e->unstored = users_store(u, e, &err) != KAP_OK;
-    if (e->unstored)
+    if (e->unstored) {
         kap_log(KAP_LOG_WARN, "auth", "a session is kept in memory on this member only: the store refuses it",
                 kap_kv_n("username", kap_str(e->user)), kap_kv_n("err", kap_str(err.msg)));
-    users_take(u, kap_str(e->name), e);
+        users_take(u, kap_str(e->name), e);
+    } else {
+        users_entry_free(e);
+    }
     kap_unlock(&u->change);
 }
 

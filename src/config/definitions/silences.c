@@ -11,44 +11,53 @@
 struct kap_stored_silences {
     struct kap_definitions *definitions;
     struct kap_silences *silences;
-    kap_mutex change; /* one change of this member at a time */
+    kap_mutex change; /* It is held from the check of the limit to the change. */
 };
 
-static void take(struct kap_stored_silences *st, struct kap_str id, struct kap_str text)
+static enum kap_status parse(void *ctx, struct kap_str id, struct kap_str text, void **ret, struct kap_error *err)
 {
     struct kap_silence s;
-    struct kap_error err;
-    json_t *json = json_loadb(text.p, text.n, 0, NULL);
-    if (kap_silence_read(json, 0, &s, &err) == KAP_OK)
-        kap_silences_put(st->silences, &s);
-    else
-        kap_log(KAP_LOG_ERROR, "alert", "cannot use a silence", kap_kv_n("silence", id), kap_kv_s("err", err.msg));
+    json_t *json = json_loadb(text.p, text.n, JSON_ALLOW_NUL, NULL);
+    const enum kap_status status = kap_silence_read(json, 0, &s, err);
     json_decref(json);
+    KAP_TRY(status);
+    struct kap_silence *parsed = *ret = KAP_NEW(struct kap_silence);
+    *parsed = s;
+    return KAP_OK;
 }
+
+static void discard(void *parsed)
+{
+    kap_silence_done(parsed);
+    kap_free(parsed);
+}
+
+static enum kap_status apply(void *ctx, struct kap_str id, void *parsed, struct kap_error *err)
+{
+    kap_silences_put(((struct kap_stored_silences *)ctx)->silences, parsed);
+    kap_free(parsed);
+    return KAP_OK;
+}
+
+static void remove_silence(void *ctx, struct kap_str id)
+{
+    kap_silences_drop(((struct kap_stored_silences *)ctx)->silences, id);
+}
+
+static const struct kap_definition_type type = {
+    .service = "alert",
+    .unusable = "cannot use a silence",
+    .parse = parse,
+    .apply = apply,
+    .discard = discard,
+    .remove = remove_silence,
+};
 
 static void warn_if_boundless(void *ctx, const struct kap_silence *s)
 {
     if (s->expires_ns > kap_clock_wall(&kap_clock_system) && kap_silence_is_boundless(s))
         kap_log(KAP_LOG_WARN, "alert", "a silence holds for every alert that lacks its tags",
                 kap_kv_n("silence", s->id), kap_kv_n("author", s->author), kap_kv_n("comment", s->comment));
-}
-
-static bool load_one(void *ctx, struct kap_str id, struct kap_str json)
-{
-    take(ctx, id, json);
-    return true;
-}
-
-static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
-{
-    struct kap_stored_silences *st = ctx;
-    if (!remote)
-        return;
-    KAP_AUTO_BUF struct kap_buf json = { 0 };
-    if (st->definitions->get(st->definitions->ctx, kind, id, &json, NULL) == KAP_OK)
-        take(st, id, kap_buf_str(&json));
-    else
-        kap_silences_drop(st->silences, id);
 }
 
 enum kap_status kap_stored_silences_new(struct kap_definitions *definitions, struct kap_silences *silences,
@@ -58,14 +67,12 @@ enum kap_status kap_stored_silences_new(struct kap_definitions *definitions, str
     st->definitions = definitions;
     st->silences = silences;
     kap_mutex_init(&st->change, "definitions/silences:change");
-    const enum kap_status status = definitions->each(definitions->ctx, KAP_DEFINITION_SILENCE, load_one, st, err);
+    const enum kap_status status = kap_definitions_register(definitions, KAP_DEFINITION_SILENCE, &type, st, err);
     if (status != KAP_OK) {
-        kap_mutex_destroy(&st->change);
-        kap_free(st);
+        kap_stored_silences_free(st);
         return status;
     }
     kap_silences_each(silences, warn_if_boundless, NULL);
-    definitions->watch(definitions->ctx, KAP_DEFINITION_SILENCE, on_change, st);
     *ret = st;
     return KAP_OK;
 }
@@ -74,7 +81,7 @@ void kap_stored_silences_free(struct kap_stored_silences *st)
 {
     if (!st)
         return;
-    st->definitions->watch(st->definitions->ctx, KAP_DEFINITION_SILENCE, NULL, NULL);
+    kap_definitions_unregister(st->definitions, KAP_DEFINITION_SILENCE);
     kap_mutex_destroy(&st->change);
     kap_free(st);
 }
@@ -100,9 +107,7 @@ static void note_old(void *ctx, const struct kap_silence *s)
 
 static enum kap_status drop(struct kap_stored_silences *st, struct kap_str id, struct kap_error *err)
 {
-    KAP_TRY(st->definitions->drop(st->definitions->ctx, KAP_DEFINITION_SILENCE, id, err));
-    kap_silences_drop(st->silences, id);
-    return KAP_OK;
+    return kap_definitions_drop(st->definitions, KAP_DEFINITION_SILENCE, id, err);
 }
 
 /* Where there is no room left, those that have just expired go, too. */
@@ -132,7 +137,7 @@ static enum kap_status put(struct kap_stored_silences *st, const struct kap_sile
         return kap_fail(err, KAP_ELIMIT, "there are %d silences already", KAP_SILENCES_MAX);
     kap_json_init(&j, &json, false);
     kap_silence_json(s, &j);
-    return st->definitions->put(st->definitions->ctx, KAP_DEFINITION_SILENCE, s->id, kap_buf_str(&json), err);
+    return kap_definitions_put(st->definitions, KAP_DEFINITION_SILENCE, s->id, kap_buf_str(&json), err);
 }
 
 enum kap_status kap_stored_silences_put(struct kap_stored_silences *st, struct kap_silence *s, int64_t now_ns,
@@ -141,10 +146,7 @@ enum kap_status kap_stored_silences_put(struct kap_stored_silences *st, struct k
     kap_lock(&st->change);
     drop_old(st, now_ns);
     const enum kap_status status = put(st, s, err);
-    if (status == KAP_OK)
-        kap_silences_put(st->silences, s);
-    else
-        kap_silence_done(s);
+    kap_silence_done(s);
     kap_unlock(&st->change);
     return status;
 }

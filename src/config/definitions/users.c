@@ -75,7 +75,7 @@ static char *text_of(const json_t *json, const char *key)
     return json_is_string(v) ? kap_strndup(json_string_value(v), json_string_length(v)) : NULL;
 }
 
-static struct entry *entry_read(struct kap_str id, struct kap_str text)
+static enum kap_status parse(void *ctx, struct kap_str id, struct kap_str text, void **ret, struct kap_error *err)
 {
     json_t *json = json_loadb(text.p, text.n, 0, NULL);
     struct entry *e = KAP_NEW(struct entry);
@@ -101,11 +101,12 @@ static struct entry *entry_read(struct kap_str id, struct kap_str text)
               : (e->permissions & (KAP_PERMIT_API | KAP_PERMIT_CONFIG)) && !(e->permissions & KAP_PERMIT_EXEC))
         e->permissions |= KAP_PERMIT_FILES;
     json_decref(json);
-    if (e->hash || e->db)
-        return e;
-    kap_log(KAP_LOG_ERROR, "auth", "a stored user is damaged and left out", kap_kv_n("user", id));
-    users_entry_free(e);
-    return NULL;
+    if (!e->hash && !e->db) {
+        users_entry_free(e);
+        return kap_fail(err, KAP_EINVAL, "it has neither a password nor a database");
+    }
+    *ret = e;
+    return KAP_OK;
 }
 
 static void entry_write(const struct entry *e, struct kap_buf *out)
@@ -147,23 +148,32 @@ void users_take(struct kap_users *u, struct kap_str id, struct entry *e)
     kap_unlock(&u->lock);
 }
 
-static bool load_one(void *ctx, struct kap_str id, struct kap_str json)
+static void discard(void *parsed)
 {
-    struct entry *e = entry_read(id, json);
-    if (e)
-        users_take(ctx, id, e);
-    return true;
+    users_entry_free(parsed);
 }
 
-static void on_change(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote)
+static enum kap_status apply(void *ctx, struct kap_str id, void *parsed, struct kap_error *err)
 {
-    struct kap_users *u = ctx;
-    if (!remote)
-        return;
-    KAP_AUTO_BUF struct kap_buf json = { 0 };
-    const bool there = u->definitions->get(u->definitions->ctx, kind, id, &json, NULL) == KAP_OK;
-    users_take(u, id, there ? entry_read(id, kap_buf_str(&json)) : NULL);
+    users_take(ctx, id, parsed);
+    return KAP_OK;
 }
+
+static void remove_entry(void *ctx, struct kap_str id)
+{
+    users_take(ctx, id, NULL);
+}
+
+/* The change that cannot be read may have taken a right away, so the earlier rights must not stay. */
+static const struct kap_definition_type type = {
+    .service = "auth",
+    .unusable = "a stored user is damaged and left out",
+    .removes_unusable = true,
+    .parse = parse,
+    .apply = apply,
+    .discard = discard,
+    .remove = remove_entry,
+};
 
 /* --- life --- */
 
@@ -176,12 +186,11 @@ enum kap_status kap_users_new(struct kap_definitions *definitions, int bcrypt_co
     u->entries = kap_map_new();
     kap_mutex_init(&u->change, "definitions/users:change");
     kap_mutex_init(&u->lock, "definitions/users");
-    const enum kap_status st = definitions->each(definitions->ctx, KAP_DEFINITION_USER, load_one, u, err);
+    const enum kap_status st = kap_definitions_register(definitions, KAP_DEFINITION_USER, &type, u, err);
     if (st != KAP_OK) {
         kap_users_free(u);
         return st;
     }
-    definitions->watch(definitions->ctx, KAP_DEFINITION_USER, on_change, u);
     *ret = u;
     return KAP_OK;
 }
@@ -190,7 +199,7 @@ void kap_users_free(struct kap_users *u)
 {
     if (u == NULL)
         return;
-    u->definitions->watch(u->definitions->ctx, KAP_DEFINITION_USER, NULL, NULL);
+    kap_definitions_unregister(u->definitions, KAP_DEFINITION_USER);
     void *e;
     for (size_t i = 0; kap_map_next(u->entries, &i, NULL, &e);)
         users_entry_free(e);
@@ -349,16 +358,13 @@ enum kap_status users_store(struct kap_users *u, const struct entry *e, struct k
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     entry_write(e, &json);
-    return u->definitions->put(u->definitions->ctx, KAP_DEFINITION_USER, kap_str(e->name), kap_buf_str(&json), err);
+    return kap_definitions_put(u->definitions, KAP_DEFINITION_USER, kap_str(e->name), kap_buf_str(&json), err);
 }
 
 enum kap_status users_put(struct kap_users *u, struct entry *e, struct kap_error *err)
 {
     const enum kap_status st = users_store(u, e, err);
-    if (st == KAP_OK)
-        users_take(u, kap_str(e->name), e);
-    else
-        users_entry_free(e);
+    users_entry_free(e);
     return st;
 }
 
@@ -443,9 +449,9 @@ enum kap_status kap_users_update(struct kap_users *u, struct kap_str name, const
 enum kap_status users_drop(struct kap_users *u, struct kap_str id, struct kap_error *err)
 {
     kap_lock(&u->change);
-    const enum kap_status st = u->definitions->drop(u->definitions->ctx, KAP_DEFINITION_USER, id, err);
+    const enum kap_status st = kap_definitions_drop(u->definitions, KAP_DEFINITION_USER, id, err);
     if (st == KAP_OK)
-        users_take(u, id, NULL);
+        users_take(u, id, NULL); /* It may have been in memory only. */
     kap_unlock(&u->change);
     return st;
 }

@@ -34,9 +34,9 @@ struct kap_users {
 void users_entry_free(struct entry *e); /* NULL is fine */
 /* With the lock held. NULL: no such user. */
 struct entry *users_find(struct kap_users *u, struct kap_str name);
-/* Stores the entry and takes it, also when it fails. With `change` held. */
+/* Stores the entry, which puts a copy into memory, and frees it. With `change` held. */
 enum kap_status users_put(struct kap_users *u, struct entry *e, struct kap_error *err);
-/* Stores the entry, which stays the caller's. With `change` held. */
+/* The same, but the entry stays the caller's. With `change` held. */
 enum kap_status users_store(struct kap_users *u, const struct entry *e, struct kap_error *err);
 /* Puts the entry, which it owns from then on, into memory; NULL: removes the one of this ID. */
 void users_take(struct kap_users *u, struct kap_str id, struct entry *e);

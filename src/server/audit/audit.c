@@ -25,7 +25,6 @@ enum {
 
 struct kap_audit {
     struct kap_audit_options opts;
-    struct kap_definitions definitions;
     struct kap_journal *journal; /* NULL: it cannot be used */
     struct kap_caller_options caller;
     char *host;
@@ -96,12 +95,15 @@ static bool is_internal(enum kap_definition_kind kind, struct kap_str id)
     return kind == KAP_DEFINITION_USER && !kap_user_name_valid(id);
 }
 
-/* --- the store of definitions --- */
+/* --- definitions --- */
 
-static void note(struct kap_audit *a, enum kap_definition_kind kind, struct kap_str id, struct kap_str before,
+static void note(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str before,
                  struct kap_str after)
 {
+    struct kap_audit *a = ctx;
     KAP_AUTO_BUF struct kap_buf difference = { 0 };
+    if (is_internal(kind, id))
+        return;
     kap_audit_difference(a->opts.config, kind, id, before, after, &difference);
     if (before.n == 0 || after.n == 0 || difference.n)
         record(a, kind_names[kind], id,
@@ -109,57 +111,6 @@ static void note(struct kap_audit *a, enum kap_definition_kind kind, struct kap_
                : after.n == 0 ? "deleted"
                               : "changed",
                kap_buf_str(&difference));
-}
-
-static enum kap_status put(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_str json,
-                           struct kap_error *err)
-{
-    struct kap_audit *a = ctx;
-    const struct kap_definitions *d = a->opts.definitions;
-    KAP_AUTO_BUF struct kap_buf before = { 0 };
-    if (is_internal(kind, id))
-        return d->put(d->ctx, kind, id, json, err);
-    (void)d->get(d->ctx, kind, id, &before, NULL);
-    KAP_TRY(d->put(d->ctx, kind, id, json, err));
-    note(a, kind, id, kap_buf_str(&before), json);
-    return KAP_OK;
-}
-
-static enum kap_status drop(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_error *err)
-{
-    struct kap_audit *a = ctx;
-    const struct kap_definitions *d = a->opts.definitions;
-    KAP_AUTO_BUF struct kap_buf before = { 0 };
-    const bool counts = !is_internal(kind, id) && d->get(d->ctx, kind, id, &before, NULL) == KAP_OK;
-    KAP_TRY(d->drop(d->ctx, kind, id, err));
-    if (counts)
-        note(a, kind, id, kap_buf_str(&before), KAP_STR(""));
-    return KAP_OK;
-}
-
-static enum kap_status get(void *ctx, enum kap_definition_kind kind, struct kap_str id, struct kap_buf *ret,
-                           struct kap_error *err)
-{
-    const struct kap_definitions *d = ((const struct kap_audit *)ctx)->opts.definitions;
-    return d->get(d->ctx, kind, id, ret, err);
-}
-
-static enum kap_status each(void *ctx, enum kap_definition_kind kind, kap_definition_each_fn fn, void *fn_ctx,
-                            struct kap_error *err)
-{
-    const struct kap_definitions *d = ((const struct kap_audit *)ctx)->opts.definitions;
-    return d->each(d->ctx, kind, fn, fn_ctx, err);
-}
-
-static void watch(void *ctx, enum kap_definition_kind kind, kap_definition_watch_fn fn, void *fn_ctx)
-{
-    const struct kap_definitions *d = ((const struct kap_audit *)ctx)->opts.definitions;
-    d->watch(d->ctx, kind, fn, fn_ctx);
-}
-
-struct kap_definitions *kap_audit_definitions(struct kap_audit *a)
-{
-    return &a->definitions;
 }
 
 /* --- other requests --- */
@@ -249,9 +200,8 @@ struct kap_audit *kap_audit_new(const struct kap_audit_options *options)
     struct kap_error err;
     a->opts = *options;
     a->host = name_of_member(options);
-    a->definitions = (struct kap_definitions){
-        .ctx = a, .put = put, .get = get, .drop = drop, .each = each, .watch = watch
-    };
+    if (options->definitions)
+        kap_definitions_observe(options->definitions, note, a);
     const struct kap_config_http *http = kap_config_section(options->config, "http");
     a->caller.header = http->user_header.p;
     for (size_t i = 0; i < http->trusted_proxies.n; i++)
@@ -276,6 +226,8 @@ void kap_audit_free(struct kap_audit *a)
 {
     if (!a)
         return;
+    if (a->opts.definitions)
+        kap_definitions_observe(a->opts.definitions, NULL, NULL);
     kap_journal_close(a->journal);
     kap_cidrs_done(&a->caller.proxies);
     kap_free(a->host);

@@ -19,12 +19,10 @@ struct kap_audit_options {
     const char *server_id;
     const struct kap_config *config;
     const struct kap_clock *clock;
-    struct kap_definitions *definitions;
+    struct kap_definitions *definitions; /* whose changes are recorded; may be NULL */
 };
 
 struct kap_audit *kap_audit_new(const struct kap_audit_options *options);
-/* The definitions of the options; changes through this interface are recorded. */
-struct kap_definitions *kap_audit_definitions(struct kap_audit *a);
 /* From now on requests are recorded, and `records` is told of each record. */
 void kap_audit_connect(struct kap_audit *a, struct kap_records *records, struct kap_httpd *httpd);
 void kap_audit_free(struct kap_audit *a); /* NULL is fine */

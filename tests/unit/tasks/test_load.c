@@ -118,7 +118,7 @@ static void load(const struct server *s, const char *want)
 static void check(const struct server *s, enum kap_definition_kind kind, const char *id, const char *holds)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
-    const enum kap_status st = s->definitions->get(s->definitions->ctx, kind, kap_str(id), &json, NULL);
+    const enum kap_status st = kap_definitions_get(s->definitions, kind, kap_str(id), &json, NULL);
     assert_int_equal(st, holds ? KAP_OK : KAP_ENOTFOUND);
     if (holds && strstr(json.p, holds) == NULL)
         fail_msg("%s: %s is not in %s", id, holds, json.p);

@@ -364,17 +364,6 @@ TEST(definitions_survive_a_restart)
 
 /* --- other members --- */
 
-static kap_definition_watch_fn watcher;
-static void *watcher_ctx;
-
-static void catch_watcher(void *ctx, enum kap_definition_kind kind, kap_definition_watch_fn fn, void *fn_ctx)
-{
-    if (kind == KAP_DEFINITION_TASK) {
-        watcher = fn;
-        watcher_ctx = fn_ctx;
-    }
-}
-
 static bool wait_executing(struct server *s, const char *id, bool want)
 {
     for (int i = 0; i < 5000; i++) {
@@ -388,16 +377,14 @@ static bool wait_executing(struct server *s, const char *id, bool want)
 TEST(changes_of_other_members_take_effect)
 {
     struct server *s = *cmocka_state;
-    close_tasks(s);
-    s->definitions->watch = catch_watcher;
-    open_tasks(s);
-    const struct kap_definitions *d = s->definitions;
+    struct kap_definitions *d = s->definitions;
     struct kap_error err;
     const char *enabled =
         "{\"type\": \"stream\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}], \"script\": \"stream|from()\","
         " \"status\": \"enabled\", \"run\": 5}";
-    OK(d->put(d->ctx, KAP_DEFINITION_TASK, KAP_STR("far"), kap_str(enabled), &err), &err);
-    watcher(watcher_ctx, KAP_DEFINITION_TASK, KAP_STR("far"), true);
+    OK(kap_definitions_put(d, KAP_DEFINITION_TASK, KAP_STR("far"), kap_str(enabled), &err), &err);
+    kap_definitions_changed(d, KAP_DEFINITION_TASK, KAP_STR("far"), &(struct kap_str){ enabled, strlen(enabled) },
+                            KAP_CHANGED_ELSEWHERE);
     assert_true(wait_executing(s, "far", true));
     check_task(s, "far", "status", "enabled");
     /* this member no longer has a copy; then it has one again */
@@ -408,8 +395,8 @@ TEST(changes_of_other_members_take_effect)
     s->placed = true;
     kap_tasks_replace(s->tasks);
     assert_true(wait_executing(s, "far", true));
-    OK(d->drop(d->ctx, KAP_DEFINITION_TASK, KAP_STR("far"), &err), &err);
-    watcher(watcher_ctx, KAP_DEFINITION_TASK, KAP_STR("far"), true);
+    OK(kap_definitions_drop(d, KAP_DEFINITION_TASK, KAP_STR("far"), &err), &err);
+    kap_definitions_changed(d, KAP_DEFINITION_TASK, KAP_STR("far"), NULL, KAP_CHANGED_ELSEWHERE);
     assert_true(wait_executing(s, "far", false));
     for (int i = 0; i < 5000 && kap_task_exists(s->tasks, KAP_STR("far")); i++)
         usleep(1000);

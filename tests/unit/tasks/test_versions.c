@@ -145,7 +145,7 @@ static size_t stored_bytes(struct server *s)
 {
     KAP_AUTO_BUF struct kap_buf out = { 0 };
     struct kap_error err;
-    OK(s->definitions->get(s->definitions->ctx, KAP_DEFINITION_TASK, KAP_STR("cpu"), &out, &err), &err);
+    OK(kap_definitions_get(s->definitions, KAP_DEFINITION_TASK, KAP_STR("cpu"), &out, &err), &err);
     return out.n;
 }
 
@@ -180,7 +180,7 @@ static struct kap_definition *definition(struct server *s)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_definition *def;
     struct kap_error err;
-    OK(s->definitions->get(s->definitions->ctx, KAP_DEFINITION_TASK, KAP_STR("cpu"), &text, &err), &err);
+    OK(kap_definitions_get(s->definitions, KAP_DEFINITION_TASK, KAP_STR("cpu"), &text, &err), &err);
     OK(kap_definition_decode(KAP_STR("cpu"), kap_buf_str(&text), &def, &err), &err);
     return def;
 }
@@ -190,7 +190,7 @@ static void put(struct server *s, const struct kap_definition *def)
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_error err;
     kap_definition_encode(def, &text);
-    OK(s->definitions->put(s->definitions->ctx, KAP_DEFINITION_TASK, KAP_STR("cpu"), kap_buf_str(&text), &err), &err);
+    OK(kap_definitions_put(s->definitions, KAP_DEFINITION_TASK, KAP_STR("cpu"), kap_buf_str(&text), &err), &err);
     kap_tasks_put(s->tasks, KAP_DEFINITION_TASK, kap_definition_copy(def));
 }
 

@@ -139,7 +139,7 @@ TEST(entries_are_no_users)
     OK(kap_answer_keys_store(users, 100 + 60 * DAY_S, &err), &err);
     KAP_AUTO_BUF struct kap_buf left = { 0 };
     assert_int_equal(
-        definitions->get(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("_ans:0000000000000007"), &left, &err),
+        kap_definitions_get(definitions, KAP_DEFINITION_USER, KAP_STR("_ans:0000000000000007"), &left, &err),
         KAP_ENOTFOUND);
 }
 

@@ -93,7 +93,7 @@ TEST(sets_and_deletes)
     OK(update(s, "talk", "", "{\"delete\": [\"author_name\", \"enabled\"]}", &err), &err);
     check_shown(s, "talk", 0, "\"author_name\":\"kap\"");
     KAP_AUTO_BUF struct kap_buf json = { 0 };
-    assert_int_equal(s->definitions->get(s->definitions->ctx, KAP_DEFINITION_CONFIG, KAP_STR("talk/"), &json, NULL),
+    assert_int_equal(kap_definitions_get(s->definitions, KAP_DEFINITION_CONFIG, KAP_STR("talk/"), &json, NULL),
                      KAP_ENOTFOUND);
 }
 
@@ -168,9 +168,10 @@ TEST(a_bad_stored_override_is_left_out)
     struct server *s = *cmocka_state;
     struct kap_definitions *d = s->definitions;
     struct kap_error err;
-    OK(d->put(d->ctx, KAP_DEFINITION_CONFIG, KAP_STR("new/x"), KAP_STR("{\"options\":{\"a\":1}}"), &err), &err);
-    OK(d->put(d->ctx, KAP_DEFINITION_CONFIG, KAP_STR("junk/"), KAP_STR("[]"), &err), &err);
-    OK(d->put(d->ctx, KAP_DEFINITION_CONFIG, KAP_STR("talk/"), KAP_STR("{\"options\":{\"author_name\":\"x\"}}"), &err),
+    OK(kap_definitions_put(d, KAP_DEFINITION_CONFIG, KAP_STR("new/x"), KAP_STR("{\"options\":{\"a\":1}}"), &err), &err);
+    OK(kap_definitions_put(d, KAP_DEFINITION_CONFIG, KAP_STR("junk/"), KAP_STR("[]"), &err), &err);
+    OK(kap_definitions_put(d, KAP_DEFINITION_CONFIG, KAP_STR("talk/"), KAP_STR("{\"options\":{\"author_name\":\"x\"}}"),
+                           &err),
        &err);
     check_shown(s, "talk", 0, "\"author_name\":\"x\"");
 }

@@ -81,11 +81,12 @@ static bool count(void *ctx, struct kap_str id, struct kap_str json)
 TEST(sessions_begin_and_end_while_the_disk_is_full)
 {
     char before[KAP_SESSION_TOKEN + 1], another[KAP_SESSION_TOKEN + 1];
-    const struct kap_definitions works = *definitions;
+    struct kap_definition_store *store = kap_definitions_store(definitions);
+    const struct kap_definition_store works = *store;
     int stored = 0;
     OK(kap_session_begin(users, KAP_STR("bob"), 100, 200, before, &err), &err);
-    definitions->put = no_put;
-    definitions->drop = no_drop;
+    store->put = no_put;
+    store->drop = no_drop;
     OK(kap_session_begin(users, KAP_STR("bob"), 100, 200, token, &err), &err);
     OK(kap_session_begin(users, KAP_STR("bob"), 100, 200, another, &err), &err);
     assert_true(lasts(token, 150) && lasts(another, 150) && lasts(before, 150));
@@ -93,11 +94,11 @@ TEST(sessions_begin_and_end_while_the_disk_is_full)
     kap_session_end(users, kap_str(before));
     assert_false(lasts(token, 150) || lasts(before, 150));
     assert_true(lasts(another, 150));
-    *definitions = works;
+    *store = works;
     OK(kap_session_begin(users, KAP_STR("bob"), 100, 200, token, &err),
        &err); /* removes the ended one from the store */
     assert_true(lasts(token, 150) && lasts(another, 150) && !lasts(before, 150));
-    OK(definitions->each(definitions->ctx, KAP_DEFINITION_USER, count, &stored, &err), &err);
+    OK(kap_definitions_each(definitions, KAP_DEFINITION_USER, count, &stored, &err), &err);
     assert_int_equal(stored, 2); /* bob and the last session */
 }
 
@@ -115,13 +116,13 @@ TEST(what_is_stored_opens_nothing_and_is_no_user)
     size_t n;
     int stored = 0;
     OK(kap_session_begin(users, KAP_STR("bob"), 100, 200, token, &err), &err);
-    OK(definitions->each(definitions->ctx, KAP_DEFINITION_USER, look, NULL, &err), &err);
+    OK(kap_definitions_each(definitions, KAP_DEFINITION_USER, look, NULL, &err), &err);
     OK(kap_users_list(users, KAP_STR(""), 0, -1, arena, &list, &n, &err), &err);
     assert_int_equal(n, 1);
     kap_users_tokens(users, arena, &tokens, &n);
     assert_int_equal(n, 0);
     OK(kap_session_begin(users, KAP_STR("bob"), 300, 400, token, &err), &err); /* clears the first one away */
-    OK(definitions->each(definitions->ctx, KAP_DEFINITION_USER, count, &stored, &err), &err);
+    OK(kap_definitions_each(definitions, KAP_DEFINITION_USER, count, &stored, &err), &err);
     assert_int_equal(stored, 2);
 }
 

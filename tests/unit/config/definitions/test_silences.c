@@ -27,15 +27,16 @@ TEST(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning)
     struct kap_stored_silences *silences;
     struct kap_error err;
     KAP_AUTO_BUF struct kap_buf warned = { 0 };
-    OK(store->put(
-           store->ctx, KAP_DEFINITION_SILENCE, KAP_STR("wide"),
+    OK(kap_definitions_put(
+           store, KAP_DEFINITION_SILENCE, KAP_STR("wide"),
            KAP_STR(
                "{\"id\":\"wide\",\"matchers\":[{\"name\":\"team\",\"value\":\".*\",\"isRegex\":true,\"isEqual\":true}],"
                "\"author\":\"ann\",\"created\":\"2020-01-01T00:00:00Z\",\"expires\":\"2200-01-01T00:00:00Z\"}"),
            &err),
        &err);
-    OK(store->put(store->ctx, KAP_DEFINITION_SILENCE, KAP_STR("works"),
-                  KAP_STR("{\"id\":\"works\",\"tags\":{\"host\":\"db1\"},\"expires\":\"2200-01-01T00:00:00Z\"}"), &err),
+    OK(kap_definitions_put(
+           store, KAP_DEFINITION_SILENCE, KAP_STR("works"),
+           KAP_STR("{\"id\":\"works\",\"tags\":{\"host\":\"db1\"},\"expires\":\"2200-01-01T00:00:00Z\"}"), &err),
        &err);
     const int log = kap_log_subscribe(take_line, &warned);
     OK(kap_stored_silences_new(store, all, &silences, &err), &err);
@@ -72,13 +73,17 @@ TEST(ended_ones_make_room)
     const int64_t now_ns = 1000 * KAP_S;
     char id[16];
     OK(kap_stored_silences_new(store, all, &silences, &err), &err);
-    for (int i = 0; i < KAP_SILENCES_MAX; i++) { /* put where the registry sees them at once */
+    for (int i = 0; i < 10; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        assert_int_equal(put(silences, id, now_ns, now_ns - 1), KAP_OK);
+    }
+    for (int i = 10; i < KAP_SILENCES_MAX; i++) { /* These are only in memory, which is quicker. */
         struct kap_silence s;
         snprintf(id, sizeof id, "%d", i);
         json_t *json = json_pack("{ssssss}", "id", id, "topic", "t", "duration", "1h");
         OK(kap_silence_make(json, now_ns, &s, &err), &err);
         json_decref(json);
-        s.expires_ns = i < 10 ? now_ns - 1 : now_ns + KAP_HOUR;
+        s.expires_ns = now_ns + KAP_HOUR;
         kap_silences_put(all, &s);
     }
     assert_int_equal(put(silences, "new", now_ns, now_ns + KAP_HOUR), KAP_OK);

@@ -60,7 +60,7 @@ TEST(what_is_stored_is_no_password)
 {
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     create("bob", "open sesame", false, KAP_PERMIT_ALL);
-    OK(definitions->get(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("bob"), &json, &err), &err);
+    OK(kap_definitions_get(definitions, KAP_DEFINITION_USER, KAP_STR("bob"), &json, &err), &err);
     assert_null(strstr(json.p, "sesame"));
     assert_non_null(strstr(json.p, "$2b$04$"));
 }
@@ -68,11 +68,11 @@ TEST(what_is_stored_is_no_password)
 TEST(users_of_before_may_run_programs_with_api_and_new_ones_may_not)
 {
     struct kap_user u;
-    OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("old"),
-                        KAP_STR("{\"admin\":false,\"permissions\":3,\"hash\":\"$2b$04$x\"}"), &err),
+    OK(kap_definitions_put(definitions, KAP_DEFINITION_USER, KAP_STR("old"),
+                           KAP_STR("{\"admin\":false,\"permissions\":3,\"hash\":\"$2b$04$x\"}"), &err),
        &err);
-    OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("writer"),
-                        KAP_STR("{\"admin\":false,\"permissions\":4,\"hash\":\"$2b$04$x\"}"), &err),
+    OK(kap_definitions_put(definitions, KAP_DEFINITION_USER, KAP_STR("writer"),
+                           KAP_STR("{\"admin\":false,\"permissions\":4,\"hash\":\"$2b$04$x\"}"), &err),
        &err);
     create("new", "pw", false, KAP_PERMIT_API);
     for (int again = 0; again < 2; again++) {
@@ -95,7 +95,7 @@ TEST(users_of_0_2_0_may_read_files_and_still_run_no_programs)
         struct kap_user u;
         KAP_AUTO_BUF struct kap_buf json = { 0 };
         kap_buf_addf(&json, "{\"admin\":false,\"permissions\":%u,\"exec\":false,\"hash\":\"$2b$04$x\"}", before[i]);
-        OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("old"), kap_buf_str(&json), &err), &err);
+        OK(kap_definitions_put(definitions, KAP_DEFINITION_USER, KAP_STR("old"), kap_buf_str(&json), &err), &err);
         for (int again = 0; again < 2; again++) {
             reopen();
             OK(kap_users_get(users, KAP_STR("old"), arena, &u, &err), &err);
@@ -186,9 +186,9 @@ TEST(tokens_belong_to_a_database_and_are_no_users)
 TEST(damaged_entries_are_left_out)
 {
     struct kap_user u;
-    OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("bad"), KAP_STR("{\"admin\":true}"), &err),
-       &err);
-    OK(definitions->put(definitions->ctx, KAP_DEFINITION_USER, KAP_STR("worse"), KAP_STR("{"), &err), &err);
+    const struct kap_definition_store *store = kap_definitions_store(definitions);
+    OK(store->put(store->ctx, KAP_DEFINITION_USER, KAP_STR("bad"), KAP_STR("{\"admin\":true}"), &err), &err);
+    OK(store->put(store->ctx, KAP_DEFINITION_USER, KAP_STR("worse"), KAP_STR("{"), &err), &err);
     reopen();
     FAILS(kap_users_get(users, KAP_STR("bad"), arena, &u, &err), &err, "no user exists");
     assert_false(kap_users_has_admin(users));
