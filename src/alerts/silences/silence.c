@@ -6,6 +6,8 @@
 #include "base/uuid.h"
 #include "base/data/tags.h"
 
+#define LATEST_NS (INT64_C(9214646399) * KAP_S) /* the end of the year 2261 */
+
 /* --- reading --- */
 
 struct reader {
@@ -245,6 +247,9 @@ static enum kap_status read_all(struct reader *r, const json_t *json, struct kap
     const int64_t from_ns = KAP_MAX(s->created_ns, s->starts_ns);
     if (r->duration_ns)
         s->expires_ns = from_ns > INT64_MAX - r->duration_ns ? INT64_MAX : from_ns + r->duration_ns;
+    /* The stored form can say "never" only for these two kinds, and has no time after LATEST_NS. */
+    if (s->expires_ns > LATEST_NS)
+        s->expires_ns = s->until_ok || s->nwindows ? INT64_MAX : LATEST_NS;
     if (s->expires_ns == 0 && (s->until_ok || s->nwindows))
         s->expires_ns = INT64_MAX;
     if (s->expires_ns == 0)

@@ -64,6 +64,25 @@ static enum kap_status put(struct kap_stored_silences *to, const char *id, int64
     return kap_stored_silences_put(to, &s, now_ns, &err);
 }
 
+TEST(one_that_outlasts_the_clock_can_be_stored)
+{
+    struct kap_definitions *store = kap_definitions_memory();
+    struct kap_silences *all = kap_silences_new();
+    struct kap_stored_silences *silences;
+    struct kap_silence s;
+    struct kap_error err;
+    const int64_t now_ns = 1800000000 * KAP_S;
+    json_t *json = json_pack("{ssss}", "topic", "t", "duration", "15000w");
+    OK(kap_stored_silences_new(store, all, &silences, &err), &err);
+    OK(kap_silence_make(json, now_ns, &s, &err), &err);
+    json_decref(json);
+    OK(kap_stored_silences_put(silences, &s, now_ns, &err), &err);
+    assert_int_equal(kap_silences_len(all), 1);
+    kap_stored_silences_free(silences);
+    kap_silences_free(all);
+    kap_definitions_memory_free(store);
+}
+
 TEST(ended_ones_make_room)
 {
     struct kap_definitions *store = kap_definitions_memory();
@@ -103,6 +122,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stored_one_that_holds_for_nearly_all_holds_on_with_a_warning),
+        cmocka_unit_test(one_that_outlasts_the_clock_can_be_stored),
         cmocka_unit_test(ended_ones_make_room),
     };
     return RUN_TESTS(tests);
