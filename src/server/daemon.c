@@ -22,6 +22,16 @@
 #define OTHER_FILES 512
 #define DATA_DIR_DEFAULT "/var/lib/kapacitor"
 
+static struct kap_cluster_options cluster_options(struct kap_daemon *d)
+{
+    return (struct kap_cluster_options){ .loop = d->loop,
+                                         .clock = &kap_clock_system,
+                                         .config = d->config,
+                                         .identity = &d->identity,
+                                         .data_dir = d->data_dir,
+                                         .hostname = d->root->hostname };
+}
+
 static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
 {
     d->root = kap_config_section(d->config, "");
@@ -29,6 +39,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     kap_damage_begin(d->data_dir);
     KAP_TRY(kap_identity_open(d->data_dir, &d->identity, err));
     d->identity_open = true;
+    kap_daemon_begin(d, KAP_PART_CRASHES);
     d->crashes = kap_crashes_new(d->data_dir, d->identity.server_id, d->root->hostname);
     KAP_TRY(kap_shadow_check_folder(d->data_dir, &d->identity, err));
     if (kap_restore_finish(d->data_dir))
@@ -42,15 +53,28 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(kap_backup_take_up(&restored, err));
     KAP_TRY(kap_shadow_forget_members(d->data_dir, &d->identity, err));
     d->loop = kap_loop_new();
-    struct kap_cluster_options cluster = { .loop = d->loop,
-                                           .clock = &kap_clock_system,
-                                           .config = d->config,
-                                           .identity = &d->identity,
-                                           .data_dir = d->data_dir,
-                                           .hostname = d->root->hostname };
+    struct kap_cluster_options cluster = cluster_options(d);
     KAP_TRY(kap_cluster_recover(&cluster, has_lost_rows, err));
+    kap_daemon_begin(d, KAP_PART_TAKEOVER);
     KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
+    kap_daemon_begin(d, KAP_PART_CONSOLE);
     d->console = kap_console_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id);
+    kap_daemon_begin(d, KAP_PART_CATALOG);
+    d->catalog = kap_catalog_definitions_new(d->loop);
+    d->definitions = kap_catalog_definitions_registry(d->catalog);
+    kap_daemon_begin(d, KAP_PART_AUDIT);
+    d->audit = kap_audit_new(&(struct kap_audit_options){ .data_dir = d->data_dir,
+                                                          .server_id = d->identity.server_id,
+                                                          .config = d->config,
+                                                          .clock = &kap_clock_system,
+                                                          .definitions = d->definitions });
+    kap_daemon_begin(d, KAP_PART_OUTPUTS);
+    d->outputs = kap_outputs_new();
+    return KAP_OK;
+}
+
+static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
+{
     const struct kap_alerts_options options = { .loop = d->loop,
                                                 .console = d->console,
                                                 .clock = &kap_clock_system,
@@ -58,20 +82,30 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
                                                 .identity = &d->identity,
                                                 .data_dir = d->data_dir,
                                                 .hostname = d->root->hostname };
+    kap_daemon_begin(d, KAP_PART_ALERTS);
     KAP_TRY(kap_alerts_new(&options, &d->alerts, err));
-    d->catalog = kap_catalog_definitions_new(d->loop);
-    d->definitions = kap_catalog_definitions_registry(d->catalog);
-    d->audit = kap_audit_new(&(struct kap_audit_options){ .data_dir = d->data_dir,
-                                                          .server_id = d->identity.server_id,
-                                                          .config = d->config,
-                                                          .clock = &kap_clock_system,
-                                                          .definitions = d->definitions });
+    const struct kap_cluster_options cluster = cluster_options(d);
     const struct kap_cluster_io io = kap_daemon_cluster_io(d);
+    kap_daemon_begin(d, KAP_PART_CLUSTER);
     KAP_TRY(kap_cluster_new(&cluster, &io, &d->cluster, err));
     d->is_setting_up = kap_cluster_standing(d->cluster, NULL) != KAP_CLUSTER_WORKS;
+    kap_daemon_begin(d, KAP_PART_PEERS);
     d->peers = kap_peers_new(d->loop, d->cluster);
+    kap_daemon_begin(d, KAP_PART_CRASH_REPORTS);
     kap_crashes_connect(d->crashes, d->loop, d->peers, kap_daemon_quarantine_changed, d);
     kap_catalog_definitions_connect(d->catalog, d->cluster);
+    const struct kap_config_override *override = kap_config_section(d->config, "config-override");
+    const struct kap_overrides_options overrides = {
+        .base = d->config,
+        .definitions = d->definitions,
+        .skip = d->root->skip_config_overrides || !override->enabled,
+        .changed = kap_daemon_config_changed,
+        .changed_ctx = d,
+    };
+    kap_daemon_begin(d, KAP_PART_OVERRIDES);
+    KAP_TRY(kap_overrides_new(&overrides, &d->overrides, err));
+    kap_alerts_overrides(d->alerts, d->overrides);
+    kap_daemon_begin(d, KAP_PART_ALERTS); /* From now on they use the cluster and the overrides. */
     return KAP_OK;
 }
 
@@ -82,36 +116,55 @@ static void room_at_influxdb(void *ctx)
 
 static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
 {
-    d->outputs = kap_outputs_new();
     d->services.alerts = d->alerts;
     d->services.outputs = d->outputs;
     d->services.cluster = d->cluster;
-    const struct kap_config_override *override = kap_config_section(d->config, "config-override");
-    const struct kap_overrides_options overrides = {
-        .base = d->config,
-        .definitions = d->definitions,
-        .skip = d->root->skip_config_overrides || !override->enabled,
-        .changed = kap_daemon_config_changed,
-        .changed_ctx = d,
-    };
-    KAP_TRY(kap_overrides_new(&overrides, &d->overrides, err));
-    kap_alerts_overrides(d->alerts, d->overrides);
     d->services.overrides = d->overrides;
+    kap_daemon_begin(d, KAP_PART_INFLUXDB);
     d->services.influxdb = d->influxdb = kap_daemon_influxdb(kap_overrides_config(d->overrides));
     kap_daemon_influxdb_keep(d->influxdb, d->config, d->data_dir);
     kap_daemon_services_init(&d->services, &kap_clock_system, d->root->hostname, &d->identity);
     d->services.api.console_url = kap_alerts_console_url(d->alerts);
+    const struct kap_standby_service_options standby = {
+        .cluster = d->cluster, .peers = d->peers, .influxdb = d->influxdb, .clock = &kap_clock_system
+    };
+    kap_daemon_begin(d, KAP_PART_STANDBY);
+    d->services.standby = kap_standby_service_new(&standby);
+    kap_daemon_begin(d, KAP_PART_ONCE);
+    d->once = kap_once_service_new(&(struct kap_once_service_options){ .self = d->identity.server_id,
+                                                                       .loop = d->loop,
+                                                                       .cluster = d->cluster,
+                                                                       .peers = d->peers,
+                                                                       .clock = &kap_clock_system });
+    d->services.once = kap_once_service_api(d->once);
+    kap_daemon_begin(d, KAP_PART_UDFS);
+    KAP_TRY(kap_udfs_new(d->config, d->data_dir, &d->udfs, err));
     const struct kap_config_task *limits = kap_config_section(d->config, "task");
     const struct kap_engine_options engine = { .clock = &kap_clock_system,
                                                .services = &d->services.api,
                                                .limits = { .task_bytes = (size_t)KAP_MAX(limits->memory_budget, 0),
                                                            .forget_groups_ns = limits->forget_groups_after_ns } };
+    kap_daemon_begin(d, KAP_PART_ENGINE);
     KAP_TRY(kap_engine_new(&engine, &d->engine, err));
+    kap_daemon_begin(d, KAP_PART_INPUT_LOG);
     d->input_log = kap_daemon_input_log(d->config, d->data_dir, d->engine);
+    kap_daemon_begin(d, KAP_PART_ENGINE); /* From now on it writes to the input log. */
     kap_engine_set_brake(d->engine, kap_influxdb_brake(d->influxdb));
     kap_influxdb_on_room(d->influxdb, room_at_influxdb, d->engine);
-    KAP_TRY(kap_udfs_new(d->config, d->data_dir, &d->udfs, err));
     d->services.engine = d->engine;
+    struct kap_batches_options batches = { .engine = d->engine,
+                                           .influxdb = d->influxdb,
+                                           .clock = &kap_clock_system,
+                                           .zone = &kap_zone_local,
+                                           .once = d->services.once };
+    kap_daemon_input_log_ticks(d->input_log, &batches);
+    kap_daemon_begin(d, KAP_PART_BATCHES);
+    d->batches = kap_batches_new(&batches);
+    return KAP_OK;
+}
+
+static enum kap_status open_transfers(struct kap_daemon *d, struct kap_error *err)
+{
     const struct kap_forwarding_options forwarding = { .self = d->identity.server_id,
                                                        .loop = d->loop,
                                                        .cluster = d->cluster,
@@ -119,17 +172,8 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                        .engine = d->engine,
                                                        .clock = &kap_clock_system,
                                                        .definitions = d->definitions };
+    kap_daemon_begin(d, KAP_PART_FORWARDING);
     KAP_TRY(kap_forwarding_new(&forwarding, &d->forwarding, err));
-    const struct kap_standby_service_options standby = {
-        .cluster = d->cluster, .peers = d->peers, .influxdb = d->influxdb, .clock = &kap_clock_system
-    };
-    d->services.standby = kap_standby_service_new(&standby);
-    d->once = kap_once_service_new(&(struct kap_once_service_options){ .self = d->identity.server_id,
-                                                                       .loop = d->loop,
-                                                                       .cluster = d->cluster,
-                                                                       .peers = d->peers,
-                                                                       .clock = &kap_clock_system });
-    d->services.once = kap_once_service_api(d->once);
     const struct kap_config_task *task = kap_config_section(d->config, "task");
     struct kap_handover_options handover = { .self = d->identity.server_id,
                                              .loop = d->loop,
@@ -149,16 +193,16 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                        .others_live = kap_forwarding_others_live,
                                                        .is_behind = kap_forwarding_is_behind } };
     kap_daemon_handover_links(d, &handover);
+    kap_daemon_begin(d, KAP_PART_HANDOVER);
     d->handover = kap_handover_new(&handover);
+    kap_daemon_begin(d, KAP_PART_PROXY);
     d->proxy = kap_proxy_new(d->peers, d->handover);
+    return KAP_OK;
+}
 
-    struct kap_batches_options batches = { .engine = d->engine,
-                                           .influxdb = d->influxdb,
-                                           .clock = &kap_clock_system,
-                                           .zone = &kap_zone_local,
-                                           .once = d->services.once };
-    kap_daemon_input_log_ticks(d->input_log, &batches);
-    d->batches = kap_batches_new(&batches);
+static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
+{
+    const struct kap_config_task *task = kap_config_section(d->config, "task");
     const struct kap_config_deadman *deadman = kap_config_section(d->config, "deadman");
     d->deadman = (struct kap_deadman){ .interval_ns = deadman->interval_ns,
                                        .threshold = deadman->threshold,
@@ -178,7 +222,9 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                  .services = &d->services.api,
                                                  .budget_bytes = KAP_MAX(task->memory_budget, 0) } };
     kap_daemon_task_links(d, &tasks);
+    kap_daemon_begin(d, KAP_PART_TASKS);
     KAP_TRY(kap_tasks_new(&tasks, &d->tasks, err));
+    kap_daemon_begin(d, KAP_PART_TRANSFERS);
     kap_handover_attach(d->handover, d->tasks);
     kap_forwarding_attach(d->forwarding, d->tasks, d->handover);
     const struct kap_config_replay *replay = kap_config_section(d->config, "replay");
@@ -192,16 +238,26 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
                                                  .zone = &kap_zone_local,
                                                  .dir = recordings,
                                                  .data_dir = d->data_dir };
+    kap_daemon_begin(d, KAP_PART_REPLAYS);
     KAP_TRY(kap_replays_new(&replays, &d->replays, err));
     if (d->takeover)
         kap_takeover_replays(d->takeover, d->replays);
     kap_takeover_free(KAP_STEAL(d->takeover));
+    return KAP_OK;
+}
+
+static enum kap_status open_definitions(struct kap_daemon *d, struct kap_error *err)
+{
+    kap_daemon_begin(d, KAP_PART_HANDLERS);
     KAP_TRY(kap_topic_handlers_new(d->definitions, kap_alerts_topics(d->alerts), &d->handlers, err));
+    kap_daemon_begin(d, KAP_PART_SILENCES);
     KAP_TRY(kap_stored_silences_new(d->definitions, kap_alerts_silences(d->alerts), &d->silences, err));
     kap_alerts_store_silences(d->alerts, d->silences);
     const struct kap_config_auth *auth = kap_config_section(d->config, "auth");
+    kap_daemon_begin(d, KAP_PART_USERS);
     KAP_TRY(kap_users_new(d->definitions, (int)auth->bcrypt_cost, &d->users, err));
     kap_alerts_answers(d->alerts, d->users);
+    kap_daemon_begin(d, KAP_PART_ON_CALL);
     return kap_oncall_new(&(struct kap_oncall_options){ .clock = &kap_clock_system,
                                                         .definitions = d->definitions,
                                                         .topics = kap_alerts_topics(d->alerts),
@@ -273,6 +329,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     KAP_AUTO_BUF struct kap_buf priorities = { 0 };
     if (http->https_enabled)
         KAP_TRY(kap_config_tls_priorities(kap_config_section(d->config, "tls"), &priorities, err));
+    kap_daemon_begin(d, KAP_PART_HTTP);
     const struct kap_httpd_options options = {
         .tls_priorities = priorities.p,
         .bind_address = http->bind_address,
@@ -307,10 +364,11 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
                                            .data_dir = d->data_dir,
                                            .fails = kap_alerts_store_fails,
                                            .ctx = d->alerts };
+    kap_daemon_begin(d, KAP_PART_DISK);
     d->disk = kap_disk_new(&disk);
     d->api_subscriptions = (struct kap_api_subscriptions){ d, subscription_count, subscriptions_link };
+    kap_daemon_begin(d, KAP_PART_CURVE);
     d->curve = kap_curve_new(d->loop, d->engine);
-    d->records = open_records(d);
     d->api = (struct kap_api){
         .tasks = d->tasks,
         .engine = d->engine,
@@ -423,15 +481,25 @@ static void start_tasks(struct kap_daemon *d)
 static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
 {
     return_memory();
+    kap_daemon_begin(d, KAP_PART_WATCHDOG);
     KAP_TRY(kap_watchdog_new(&d->watchdog, err));
+    kap_daemon_begin(d, KAP_PART_TRIMMER);
     d->trimmer = kap_trimmer_new();
     KAP_TRY(open_stores(d, err));
+    kap_daemon_begin(d, KAP_PART_RECORDS);
+    d->records = open_records(d);
+    KAP_TRY(open_cluster(d, err));
     KAP_TRY(open_engine(d, err));
+    KAP_TRY(open_transfers(d, err));
+    KAP_TRY(open_tasks(d, err));
+    KAP_TRY(open_definitions(d, err));
+    kap_daemon_begin(d, KAP_PART_SIGNALS);
     kap_daemon_watch_signals(d); /* who sees the server answer may send one; the loop takes it when all is there */
     KAP_TRY(open_http(d, err));
     kap_alerts_recall(d->alerts, d->tasks);
     if (!kap_is_shadow())
         keep_mails(d);
+    kap_daemon_begin(d, KAP_PART_LOCATOR);
     kap_console_locate(d->console, d->engine);
     start_tasks(d); /* before the server answers: what it takes in then is for them */
     kap_handover_hold(d->handover);
@@ -439,11 +507,16 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
         return kap_wrap(err, "[http] bind-address");
     kap_cluster_start(d->cluster);
     kap_alerts_start(d->alerts, d->cluster);
+    kap_daemon_begin(d, KAP_PART_RECORD_COPIES);
     kap_records_start(d->records);
+    kap_daemon_begin(d, KAP_PART_STATS);
     KAP_TRY(start_stats(d, err));
+    kap_daemon_begin(d, KAP_PART_TASK_ALERTS);
     KAP_TRY(kap_task_alerts_new(&d->api, &d->task_alerts, err));
+    kap_daemon_begin(d, KAP_PART_HEARTBEAT);
     KAP_TRY(kap_heartbeat_new(&d->api, &d->services.once, &d->heartbeat, err));
     KAP_TRY(kap_handover_start(d->handover, err));
+    kap_daemon_begin(d, KAP_PART_INPUTS);
     KAP_TRY(start_inputs(d, err));
     kap_daemon_set_up(d);
     kap_log(KAP_LOG_INFO, "run", "started", kap_kv_s("cluster_id", d->identity.cluster_id),
@@ -452,81 +525,9 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     return KAP_OK;
 }
 
-/* Also after a start that failed half-way: each part may be missing. There are three phases. What uses tasks ends first,
- * then tasks and workers, then their outputs. Next the parts on the loop close their handles, and the loop runs until it
- * has none. Only then are these parts freed, because the last callbacks of one may use another. */
 static void close_all(struct kap_daemon *d)
 {
-    kap_daemon_stop_step(d, "inputs and calendars");
-    kap_records_stop(d->records);
-    kap_heartbeat_free(d->heartbeat);
-    kap_task_alerts_free(d->task_alerts);
-    if (d->console)
-        kap_console_locate(d->console, NULL);
-    kap_httpd_free(d->httpd);
-    kap_inputs_free(d->inputs);
-    kap_auth_free(d->auth);
-    kap_origins_free(d->origins);
-    if (d->alerts)
-        kap_alerts_answers(d->alerts, NULL);
-    kap_oncall_stop(d->oncall);
-    kap_users_free(d->users);
-    kap_stored_silences_free(d->silences);
-    kap_topic_handlers_free(d->handlers);
-    kap_replays_free(d->replays);
-    kap_takeover_free(d->takeover);
-    if (d->handover)
-        kap_handover_stop(d->handover);
-    if (d->forwarding)
-        kap_forwarding_stop(d->forwarding);
-    kap_daemon_stop_step(d, "starts of tasks and batch queries");
-    d->is_stuck = !kap_tasks_free(d->tasks);
-    if (d->is_stuck)
-        kap_engine_abandon_opening(d->engine);
-    kap_handover_free(d->handover);
-    kap_batches_free(d->batches);
-    if (d->influxdb)
-        kap_influxdb_on_room(d->influxdb, NULL, NULL);
-    kap_curve_close(d->curve);
-    kap_disk_close(d->disk);
-    kap_daemon_stop_step(d, "workers and UDFs");
-    kap_engine_free(d->engine);
-    kap_input_log_close(d->input_log);
-    kap_udfs_free(d->udfs);
-    kap_standby_service_stop(d->services.standby);
-    atomic_store(&d->stop.stage, KAP_STOP_QUEUES_CLOSE);
-    kap_daemon_stop_step(d, "the queues of InfluxDB");
-    kap_influxdb_free(d->influxdb);
-    kap_standby_service_free(d->services.standby);
-    kap_once_service_free(d->once);
-    for (size_t i = 0; i < d->nsignals; i++)
-        uv_close((uv_handle_t *)&d->signals[i], NULL);
-    kap_daemon_stop_step(d, "alert handlers");
-    kap_crashes_close(d->crashes);
-    kap_alerts_close(d->alerts);
-    kap_daemon_stop_step(d, "connections and name lookups");
-    kap_forwarding_close(d->forwarding);
-    kap_cluster_close(d->cluster);
-    if (d->loop)
-        kap_loop_drain(d->loop);
-    kap_daemon_stop_step(d, "the catalog, the history and the audit");
-    kap_proxy_free(d->proxy);
-    kap_forwarding_free(d->forwarding);
-    kap_peers_free(d->peers);
-    kap_cluster_free(d->cluster);
-    kap_oncall_free(d->oncall);
-    kap_alerts_free(d->alerts);
-    kap_trimmer_free(d->trimmer);
-    kap_records_free(d->records);
-    kap_console_free(d->console);
-    kap_curve_free(d->curve);
-    kap_disk_free(d->disk);
-    kap_overrides_free(d->overrides);
-    kap_audit_free(d->audit);
-    kap_catalog_definitions_free(d->catalog);
-    kap_outputs_free(d->outputs);
-    kap_crashes_free(d->crashes);
-    kap_watchdog_free(d->watchdog);
+    kap_daemon_end_parts(d);
     kap_daemon_stop_end(d);
     kap_loop_free(d->loop);
     if (d->identity_open)

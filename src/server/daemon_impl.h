@@ -55,6 +55,52 @@ struct kap_daemon_stop { /* see daemon_stop.c */
     _Atomic unsigned next_worker;
 };
 
+/* What has to be ended: see daemon_parts.c. */
+enum kap_part {
+    KAP_PART_ALERTS,
+    KAP_PART_AUDIT,
+    KAP_PART_BATCHES,
+    KAP_PART_CATALOG,
+    KAP_PART_CLUSTER,
+    KAP_PART_CONSOLE,
+    KAP_PART_CRASHES,
+    KAP_PART_CRASH_REPORTS,
+    KAP_PART_CURVE,
+    KAP_PART_DISK,
+    KAP_PART_ENGINE,
+    KAP_PART_FORWARDING,
+    KAP_PART_HANDLERS,
+    KAP_PART_HANDOVER,
+    KAP_PART_HEARTBEAT,
+    KAP_PART_HTTP,
+    KAP_PART_INFLUXDB,
+    KAP_PART_INPUTS,
+    KAP_PART_INPUT_LOG,
+    KAP_PART_LOCATOR,
+    KAP_PART_ONCE,
+    KAP_PART_ON_CALL,
+    KAP_PART_OUTPUTS,
+    KAP_PART_OVERRIDES,
+    KAP_PART_PEERS,
+    KAP_PART_PROXY,
+    KAP_PART_RECORDS,
+    KAP_PART_RECORD_COPIES,
+    KAP_PART_REPLAYS,
+    KAP_PART_SIGNALS,
+    KAP_PART_SILENCES,
+    KAP_PART_STANDBY,
+    KAP_PART_STATS,
+    KAP_PART_TAKEOVER,
+    KAP_PART_TASKS,
+    KAP_PART_TASK_ALERTS,
+    KAP_PART_TRANSFERS,
+    KAP_PART_TRIMMER,
+    KAP_PART_UDFS,
+    KAP_PART_USERS,
+    KAP_PART_WATCHDOG,
+    KAP_PARTS,
+};
+
 struct kap_daemon {
     const struct kap_config *config;
     kap_daemon_reload_fn again;
@@ -121,8 +167,14 @@ struct kap_daemon {
     bool stopping;
     int64_t stopping_ns; /* since then */
     struct kap_daemon_stop stop;
+    enum kap_part parts[KAP_PARTS]; /* in the order of their start */
+    size_t nparts;
 };
 
+/* Notes that the part starts now, so that it ends before all earlier ones, also if its start fails. A part that is
+ * connected to a later one begins again, which moves it behind that one. */
+void kap_daemon_begin(struct kap_daemon *d, enum kap_part part);
+void kap_daemon_end_parts(struct kap_daemon *d); /* after the loop has ended, or instead of running it */
 struct kap_cluster_io kap_daemon_cluster_io(struct kap_daemon *d);
 void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options *ret);
 void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);

@@ -4,6 +4,7 @@ sources += files(
     'certificates.c',
     'daemon.c',
     'daemon_links.c',
+    'daemon_parts.c',
     'daemon_setup.c',
     'daemon_signals.c',
     'daemon_stats.c',

@@ -1,0 +1,150 @@
+/* The parts of the server end in the reverse order of their start, so each one outlives those that use it. That order is
+ * taken three times. First the parts stop their threads. Then they close their handles, and the loop runs until it has
+ * none. Only then are the parts on the loop freed, because the last callbacks of one may use another.
+ *
+ * A part whose start has failed is NULL. So is one that daemon_stop.c has ended already, because its end needs the
+ * running loop. */
+#include "server/daemon_impl.h"
+
+void kap_daemon_begin(struct kap_daemon *d, enum kap_part part)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < d->nparts; i++)
+        if (d->parts[i] != part)
+            d->parts[kept++] = d->parts[i];
+    d->parts[kept] = part;
+    d->nparts = kept + 1;
+}
+
+static void stop_http(struct kap_daemon *d)
+{
+    kap_httpd_free(d->httpd);
+    kap_auth_free(d->auth);
+    kap_origins_free(d->origins);
+}
+
+static void stop_tasks(struct kap_daemon *d)
+{
+    kap_daemon_stop_step(d, "starts of tasks and batch queries");
+    d->is_stuck = !kap_tasks_free(d->tasks);
+    if (d->is_stuck)
+        kap_engine_abandon_opening(d->engine);
+}
+
+static void stop_engine(struct kap_daemon *d)
+{
+    kap_influxdb_on_room(d->influxdb, NULL, NULL);
+    kap_daemon_stop_step(d, "workers and UDFs");
+    kap_engine_free(d->engine);
+}
+
+static void stop_influxdb(struct kap_daemon *d)
+{
+    atomic_store(&d->stop.stage, KAP_STOP_QUEUES_CLOSE);
+    kap_daemon_stop_step(d, "the queues of InfluxDB");
+    kap_influxdb_free(d->influxdb);
+}
+
+static void stop_part(struct kap_daemon *d, enum kap_part part)
+{
+    switch (part) {
+    case KAP_PART_INPUTS: kap_inputs_free(atomic_exchange(&d->inputs, NULL)); break;
+    case KAP_PART_HEARTBEAT: kap_heartbeat_free(d->heartbeat); break;
+    case KAP_PART_TASK_ALERTS: kap_task_alerts_free(d->task_alerts); break;
+    case KAP_PART_STATS: kap_stats_service_free(d->stats); break;
+    case KAP_PART_RECORD_COPIES: kap_records_stop(d->records); break;
+    case KAP_PART_LOCATOR: kap_console_locate(d->console, NULL); break;
+    case KAP_PART_HTTP: stop_http(d); break;
+    case KAP_PART_ON_CALL: kap_oncall_stop(d->oncall); break;
+    case KAP_PART_USERS:
+        kap_alerts_answers(d->alerts, NULL);
+        kap_users_free(d->users);
+        break;
+    case KAP_PART_SILENCES:
+        kap_alerts_store_silences(d->alerts, NULL);
+        kap_stored_silences_free(d->silences);
+        break;
+    case KAP_PART_HANDLERS: kap_topic_handlers_free(d->handlers); break;
+    case KAP_PART_REPLAYS: kap_replays_free(d->replays); break;
+    case KAP_PART_TRANSFERS:
+        kap_handover_stop(d->handover);
+        kap_forwarding_stop(d->forwarding);
+        break;
+    case KAP_PART_TASKS: stop_tasks(d); break;
+    case KAP_PART_HANDOVER: kap_handover_free(d->handover); break;
+    case KAP_PART_FORWARDING:
+        if (d->forwarding)
+            kap_forwarding_stop(d->forwarding);
+        break;
+    case KAP_PART_BATCHES: kap_batches_free(d->batches); break;
+    case KAP_PART_ENGINE: stop_engine(d); break;
+    case KAP_PART_INPUT_LOG: kap_input_log_close(d->input_log); break;
+    case KAP_PART_UDFS: kap_udfs_free(d->udfs); break;
+    case KAP_PART_STANDBY: kap_standby_service_stop(d->services.standby); break;
+    case KAP_PART_INFLUXDB: stop_influxdb(d); break;
+    default: break;
+    }
+}
+
+static void close_part(struct kap_daemon *d, enum kap_part part)
+{
+    switch (part) {
+    case KAP_PART_CURVE: kap_curve_close(d->curve); break;
+    case KAP_PART_DISK: kap_disk_close(d->disk); break;
+    case KAP_PART_SIGNALS:
+        for (size_t i = 0; i < d->nsignals; i++)
+            uv_close((uv_handle_t *)&d->signals[i], NULL);
+        break;
+    case KAP_PART_FORWARDING: kap_forwarding_close(d->forwarding); break;
+    case KAP_PART_ALERTS: kap_alerts_close(d->alerts); break;
+    case KAP_PART_CRASH_REPORTS: kap_crashes_close(d->crashes); break;
+    case KAP_PART_CLUSTER:
+        kap_daemon_stop_step(d, "connections and name lookups");
+        kap_cluster_close(d->cluster);
+        break;
+    default: break;
+    }
+}
+
+static void free_part(struct kap_daemon *d, enum kap_part part)
+{
+    switch (part) {
+    case KAP_PART_CURVE: kap_curve_free(d->curve); break;
+    case KAP_PART_DISK: kap_disk_free(d->disk); break;
+    case KAP_PART_ON_CALL: kap_oncall_free(d->oncall); break;
+    case KAP_PART_PROXY: kap_proxy_free(d->proxy); break;
+    case KAP_PART_FORWARDING: kap_forwarding_free(d->forwarding); break;
+    case KAP_PART_ONCE: kap_once_service_free(d->once); break;
+    case KAP_PART_STANDBY: kap_standby_service_free(d->services.standby); break;
+    case KAP_PART_ALERTS: kap_alerts_free(d->alerts); break;
+    case KAP_PART_OVERRIDES: kap_overrides_free(d->overrides); break;
+    case KAP_PART_PEERS: kap_peers_free(d->peers); break;
+    case KAP_PART_CLUSTER: kap_cluster_free(d->cluster); break;
+    case KAP_PART_RECORDS: kap_records_free(d->records); break;
+    case KAP_PART_OUTPUTS: kap_outputs_free(d->outputs); break;
+    case KAP_PART_AUDIT: kap_audit_free(d->audit); break;
+    case KAP_PART_CATALOG: kap_catalog_definitions_free(d->catalog); break;
+    case KAP_PART_CONSOLE: kap_console_free(d->console); break;
+    case KAP_PART_TAKEOVER: kap_takeover_free(d->takeover); break;
+    case KAP_PART_CRASHES: kap_crashes_free(d->crashes); break;
+    case KAP_PART_TRIMMER: kap_trimmer_free(d->trimmer); break;
+    case KAP_PART_WATCHDOG: kap_watchdog_free(d->watchdog); break;
+    default: break;
+    }
+}
+
+static void in_reverse(struct kap_daemon *d, const char *step, void (*fn)(struct kap_daemon *d, enum kap_part part))
+{
+    kap_daemon_stop_step(d, step);
+    for (size_t i = d->nparts; i > 0; i--)
+        fn(d, d->parts[i - 1]);
+}
+
+void kap_daemon_end_parts(struct kap_daemon *d)
+{
+    in_reverse(d, "inputs and calendars", stop_part);
+    in_reverse(d, "alert handlers", close_part);
+    if (d->loop)
+        kap_loop_drain(d->loop);
+    in_reverse(d, "the catalog, the history and the audit", free_part);
+}
