@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/data/binary.h"
+#include "base/data/cell.h"
 
 /* Numbers things by a hash of 64 bits. Their addresses would not do, as series leave the cache and shapes end with
  * their batch. */
@@ -152,24 +153,6 @@ static __attribute__((noinline)) uint64_t name_series(struct kap_logged_writer *
 
 /* --- points --- */
 
-static union kap_cell cell_of(const struct kap_line_batch *b, const struct kap_line_point *p, uint32_t k)
-{
-    if (!p->shape->whole)
-        return b->cells[p->first + k];
-    const struct kap_value *v = &p->shape->fields[k].v;
-    if (v->type == KAP_STRING)
-        return (union kap_cell){ .s = &v->s };
-    return (union kap_cell){ .i = v->type == KAP_BOOL ? v->b : v->i };
-}
-
-static size_t string_bytes(const struct kap_line_batch *b, const struct kap_line_point *p)
-{
-    size_t n = 0;
-    for (uint32_t k = 0; k < p->shape->n; k++)
-        n += p->shape->fields[k].v.type == KAP_STRING ? cell_of(b, p, k).s->n : 0;
-    return n;
-}
-
 /* Writes up to 9 bytes, also where the float takes fewer. */
 static inline char *put_float(char *to, uint64_t bits)
 {
@@ -199,7 +182,7 @@ static inline char *put_values(char *to, const struct kap_line_batch *b, const s
     const struct kap_field *fields = p->shape->fields;
     const union kap_cell *cells = p->shape->whole || !b->cells ? NULL : b->cells + p->first;
     for (uint32_t k = 0, n = p->shape->n; k < n; k++)
-        to = put_cell(to, fields[k].v.type, cells ? cells[k] : cell_of(b, p, k));
+        to = put_cell(to, fields[k].v.type, cells ? cells[k] : kap_line_cell(b, p, k));
     return to;
 }
 
@@ -262,7 +245,8 @@ static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *
         else
             head = name_series(w, p->series, hash, run.family);
         head |= (i == first ? KAP_LOGGED_SHAPE : 0) | (p->time_ns != w->time_ns ? KAP_LOGGED_TIME : 0);
-        char *to = kap_put_u64(kap_buf_reserve(&w->points, room + (run.has_strings ? string_bytes(b, p) : 0)), head);
+        char *to = kap_put_u64(kap_buf_reserve(&w->points, room + (run.has_strings ? kap_line_string_bytes(b, p) : 0)),
+                               head);
         if (head & KAP_LOGGED_SHAPE)
             to = kap_put_u64(to, run.shape);
         if (head & KAP_LOGGED_TIME)

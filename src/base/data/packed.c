@@ -78,24 +78,6 @@ static void use_shape(struct writer *w, const struct kap_line_shape *shape)
     }
 }
 
-static union kap_cell cell_of(const struct kap_line_batch *b, const struct kap_line_point *p, uint32_t k)
-{
-    if (!p->shape->whole)
-        return b->cells[p->first + k];
-    const struct kap_value *v = &p->shape->fields[k].v;
-    if (v->type == KAP_STRING)
-        return (union kap_cell){ .s = &v->s };
-    return (union kap_cell){ .i = v->type == KAP_BOOL ? v->b : v->i };
-}
-
-static size_t string_bytes(const struct kap_line_batch *b, const struct kap_line_point *p)
-{
-    size_t n = 0;
-    for (uint32_t k = 0; k < p->shape->n; k++)
-        n += p->shape->fields[k].v.type == KAP_STRING ? cell_of(b, p, k).s->n : 0;
-    return n;
-}
-
 static char *put_head(struct writer *w, char *to, const struct kap_series *s, unsigned flags)
 {
     bool is_new = false;
@@ -137,7 +119,7 @@ static char *put_values(char *to, const struct kap_line_batch *b, const struct k
     const struct kap_field *fields = p->shape->fields;
     const union kap_cell *cells = p->shape->whole || !b->cells ? NULL : b->cells + p->first;
     for (uint32_t k = 0, n = p->shape->n; k < n; k++)
-        to = put_cell(to, fields[k].v.type, cells ? cells[k] : cell_of(b, p, k));
+        to = put_cell(to, fields[k].v.type, cells ? cells[k] : kap_line_cell(b, p, k));
     return to;
 }
 
@@ -179,7 +161,7 @@ void kap_packed_write(const struct kap_line_batch *b, struct kap_buf *out)
         if (flags & HAS_SHAPE)
             use_shape(&w, p->shape);
         char *to = kap_buf_reserve(out, (size_t)3 * KAP_U64_BYTES + p->series->nkey + w.shape_bytes +
-                                            (w.has_strings ? string_bytes(b, p) : 0));
+                                            (w.has_strings ? kap_line_string_bytes(b, p) : 0));
         if (!to)
             break;
         to = put_head(&w, to, p->series, flags);
