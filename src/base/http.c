@@ -136,7 +136,7 @@ static void gather_authorities(void)
     snprintf(authorities, sizeof authorities, "/proc/self/fd/%d", fd);
 }
 
-void kap_http_trust(CURL *h, const char *ca_file)
+static void trust(CURL *h, const char *ca_file)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     const char *file = getenv("SSL_CERT_FILE");
@@ -147,6 +147,19 @@ void kap_http_trust(CURL *h, const char *ca_file)
         curl_easy_setopt(h, CURLOPT_CAINFO, authorities);
     else if (file && access(file, R_OK) == 0)
         curl_easy_setopt(h, CURLOPT_CAINFO, file);
+}
+
+void kap_http_set_up(CURL *h, struct kap_http_tls tls)
+{
+    curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, tls.skip_verify ? 0L : 1L);
+    curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, tls.skip_verify ? 0L : 2L);
+    trust(h, tls.ca_file);
+    if (tls.cert_file && *tls.cert_file)
+        curl_easy_setopt(h, CURLOPT_SSLCERT, tls.cert_file);
+    if (tls.key_file && *tls.key_file)
+        curl_easy_setopt(h, CURLOPT_SSLKEY, tls.key_file);
 }
 
 /* --- URLs --- */

@@ -1,4 +1,4 @@
-/* Functions for all HTTP requests of this program: URLs, proxies, and headers of one line each.
+/* Functions for all HTTP requests of this program: the set-up of a client, URLs, proxies, and headers of one line each.
  * Ownership: libcurl copies its arguments. Threads: none of its own; the environment must not change meanwhile. */
 #ifndef KAP_BASE_HTTP_H
 #define KAP_BASE_HTTP_H
@@ -13,9 +13,17 @@
 void kap_http_url(CURL *h, struct kap_str url);
 /* The request takes this proxy and no other, for every address; "": it takes none. After kap_http_url(). */
 void kap_http_proxy(CURL *h, const char *proxy);
-/* Whose certificates the server may have: those that the file names; "" or NULL: the system's and, as in Go programs, those
- * that SSL_CERT_FILE and the folders of SSL_CERT_DIR name. Once for a request, or after curl_easy_reset(). */
-void kap_http_trust(CURL *h, const char *ca_file);
+/* The paths of PEM files; NULL and "" mean none. */
+struct kap_http_tls {
+    /* Whose certificates the server may have. Without it: the system's and, as in Go programs, those that SSL_CERT_FILE
+     * and the folders of SSL_CERT_DIR name. */
+    const char *ca_file;
+    const char *cert_file, *key_file; /* of this client */
+    bool skip_verify;
+};
+/* What every client of this program has: only HTTP and HTTPS, no signals, and TLS as given. Once for a handle, and after
+ * curl_easy_reset(). */
+void kap_http_set_up(CURL *h, struct kap_http_tls tls);
 /* Follows redirects, as Go programs do; a POST remains a POST, with its body. */
 void kap_http_follow(CURL *h);
 /* As curl_easy_perform(). CURLE_ABORTED_BY_CALLBACK within a second when *cancel becomes true (`cancel` may be NULL), and

@@ -44,12 +44,8 @@ enum kap_status kap_client_new(const char *url, bool skip_verify, struct kap_cli
         kap_client_free(c);
         return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP client");
     }
-    kap_http_trust(c->curl, NULL);
+    kap_http_set_up(c->curl, (struct kap_http_tls){ .skip_verify = skip_verify });
     curl_easy_setopt(c->curl, CURLOPT_PATH_AS_IS, 1L); /* a topic may be called ".." */
-    if (skip_verify) {
-        curl_easy_setopt(c->curl, CURLOPT_SSL_VERIFYPEER, 0L);
-        curl_easy_setopt(c->curl, CURLOPT_SSL_VERIFYHOST, 0L);
-    }
     *ret = c;
     return KAP_OK;
 }
@@ -159,7 +155,6 @@ static enum kap_status follow(struct kap_client *c, const char *path, const stru
     curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, receive_piece);
     curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, &f);
     curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, problem);
-    curl_easy_setopt(c->curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, (long)(for_ns / 1000000));
     CURLcode code = curl_easy_perform(c->curl);
     curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, 0L);
@@ -238,7 +233,6 @@ enum kap_status kap_client_call(struct kap_client *c, const char *method, const 
     curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, &answer);
     curl_easy_setopt(c->curl, CURLOPT_HEADERFUNCTION, receive_header);
     curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, problem);
-    curl_easy_setopt(c->curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, body ? body->p : NULL);
     curl_easy_setopt(c->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)(body ? body->n : 0));
     if (body == NULL)

@@ -49,19 +49,12 @@ bool kap_input_request_begin(struct kap_input_request *r, const char *url, const
     if (!h)
         return false;
     kap_http_url(h, kap_str(url));
-    curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
     kap_http_follow(h);
     curl_easy_setopt(h, CURLOPT_ACCEPT_ENCODING, "gzip");
-    kap_http_trust(h, tls->ca.n ? tls->ca.p : NULL);
-    if (tls->cert.n)
-        curl_easy_setopt(h, CURLOPT_SSLCERT, tls->cert.p);
-    if (tls->key.n)
-        curl_easy_setopt(h, CURLOPT_SSLKEY, tls->key.p);
-    if (tls->insecure_skip_verify) {
-        curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, 0L);
-        curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, 0L);
-    }
+    kap_http_set_up(h, (struct kap_http_tls){ .ca_file = tls->ca.n ? tls->ca.p : NULL,
+                                              .cert_file = tls->cert.n ? tls->cert.p : NULL,
+                                              .key_file = tls->key.n ? tls->key.p : NULL,
+                                              .skip_verify = tls->insecure_skip_verify });
     if (tls->server_name.n)
         expect_name(r, url, &tls->server_name);
     return true;

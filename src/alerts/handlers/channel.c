@@ -105,18 +105,16 @@ static void set_up(struct kap_channel *c, const struct kap_channel_options *o)
         if (o->ca_file)                                   /* it replaces the system's authorities */
             curl_easy_setopt(e, CURLOPT_CAPATH, NULL);
     }
-    kap_http_trust(e, o->ca_file);
+    kap_http_set_up(e, (struct kap_http_tls){ .ca_file = o->ca_file,
+                                              .cert_file = o->cert_file,
+                                              .key_file = o->key_file,
+                                              .skip_verify = o->skip_verify });
     curl_easy_setopt(e, CURLOPT_CONNECT_ONLY, 1L);
     curl_easy_setopt(e, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)(o->timeout_ns / KAP_MS));
     curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_cancel);
     curl_easy_setopt(e, CURLOPT_XFERINFODATA, c);
-    curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, o->skip_verify ? 0L : 1L);
-    curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, o->skip_verify ? 0L : 2L);
-    curl_easy_setopt(e, CURLOPT_SSLCERT, o->cert_file);
-    curl_easy_setopt(e, CURLOPT_SSLKEY, o->key_file);
 }
 
 enum kap_status kap_channel_open(const struct kap_channel_options *o, struct kap_channel **ret, struct kap_error *err)

@@ -71,16 +71,14 @@ static enum kap_status ask(const struct kap_kafka_tokens *s, const char *form, b
     if (!e)
         return kap_fail(err, KAP_EINTERNAL, "cannot start an HTTP request");
     kap_http_url(e, kap_str(s->url));
-    kap_http_trust(e, NULL);
+    kap_http_set_up(e, (struct kap_http_tls){ 0 });
     curl_easy_setopt(e, CURLOPT_POSTFIELDS, form);
     if (basic) {
         curl_easy_setopt(e, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
         curl_easy_setopt(e, CURLOPT_USERNAME, s->id);
         curl_easy_setopt(e, CURLOPT_PASSWORD, s->secret);
     }
-    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(e, CURLOPT_TIMEOUT, TIMEOUT_S);
-    curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_body);
     curl_easy_setopt(e, CURLOPT_WRITEDATA, &body);
     const CURLcode code = kap_http_perform(e, NULL);

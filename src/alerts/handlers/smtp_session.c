@@ -155,15 +155,13 @@ static void set_up(CURL *e, const struct kap_smtp_server *server, struct session
                    struct kap_arena *arena)
 {
     kap_http_url(e, server->url);
-    kap_http_trust(e, NULL);
-    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
+    kap_http_set_up(e, (struct kap_http_tls){ .skip_verify = server->no_verify });
+    curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
     curl_easy_setopt(e, CURLOPT_TIMEOUT, 30L);
     curl_easy_setopt(e, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(e, CURLOPT_XFERINFOFUNCTION, watch_stop);
     curl_easy_setopt(e, CURLOPT_XFERINFODATA, s);
     curl_easy_setopt(e, CURLOPT_USE_SSL, (long)CURLUSESSL_TRY);
-    curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, server->no_verify ? 0L : 1L);
-    curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, server->no_verify ? 0L : 2L);
     if (server->username.n) {
         curl_easy_setopt(e, CURLOPT_USERNAME, kap_arena_str(arena, server->username).p);
         curl_easy_setopt(e, CURLOPT_PASSWORD, kap_arena_str(arena, server->password).p);

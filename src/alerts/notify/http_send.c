@@ -116,17 +116,6 @@ static size_t take_header(char *p, size_t size, size_t n, void *ctx)
     return size * n;
 }
 
-static void set_tls(CURL *e, const struct kap_http_out *o)
-{
-    curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, o->skip_verify ? 0L : 1L);
-    curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, o->skip_verify ? 0L : 2L);
-    kap_http_trust(e, o->ca_file);
-    if (o->cert_file && *o->cert_file)
-        curl_easy_setopt(e, CURLOPT_SSLCERT, o->cert_file);
-    if (o->key_file && *o->key_file)
-        curl_easy_setopt(e, CURLOPT_SSLKEY, o->key_file);
-}
-
 /* Identifies the event, so that an endpoint can detect a repetition (draft-ietf-httpapi-idempotency-key-header). */
 static void add_key(struct kap_http_send *s, const struct kap_event *ev)
 {
@@ -166,13 +155,15 @@ static void set_request(struct kap_http_send *s)
     }
     const int64_t timeout_ns = o->timeout_ns > 0 ? o->timeout_ns : KAP_HTTP_TIMEOUT_NS;
     curl_easy_setopt(e, CURLOPT_TIMEOUT_MS, (long)KAP_MAX(timeout_ns / 1000000, 1));
-    set_tls(e, o);
+    kap_http_set_up(e, (struct kap_http_tls){ .ca_file = o->ca_file,
+                                              .cert_file = o->cert_file,
+                                              .key_file = o->key_file,
+                                              .skip_verify = o->skip_verify });
 }
 
 static void set_transport(struct kap_http_send *s)
 {
     CURL *e = s->easy;
-    curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(e, CURLOPT_PRIVATE, s);
     curl_easy_setopt(e, CURLOPT_ERRORBUFFER, s->error);
     curl_easy_setopt(e, CURLOPT_WRITEFUNCTION, take_body);
@@ -183,7 +174,6 @@ static void set_transport(struct kap_http_send *s)
     curl_easy_setopt(e, CURLOPT_PREREQFUNCTION, note_socket);
     curl_easy_setopt(e, CURLOPT_PREREQDATA, s);
     curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, s->env.careful ? 1L : 0L); /* an old connection may not work any more */
-    curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(e, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L); /* headers of a proxy are not part of the response */
     curl_easy_setopt(e, CURLOPT_USERAGENT, "kapacitor/" KAP_VERSION);
 }

@@ -64,20 +64,14 @@ void kap_http_client_request(const struct kap_http_request *req, struct kap_http
     struct curl_slist *headers = header_list(req->headers);
     const int64_t timeout_ns = req->timeout_ns > 0 ? req->timeout_ns : KAP_HTTP_TIMEOUT_NS;
     kap_http_url(h, req->url);
-    kap_http_trust(h, NULL);
-    curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
+    kap_http_set_up(h, (struct kap_http_tls){ .skip_verify = req->skip_verify });
     kap_http_follow(h);
-    curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(h, CURLOPT_TIMEOUT_MS, (long)KAP_MAX(timeout_ns / 1000000, 1));
     curl_easy_setopt(h, CURLOPT_ERRORBUFFER, why);
     curl_easy_setopt(h, CURLOPT_WRITEFUNCTION, keep);
     curl_easy_setopt(h, CURLOPT_WRITEDATA, &body);
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(h, CURLOPT_USERAGENT, "kapacitord/" KAP_VERSION);
-    if (req->skip_verify) {
-        curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, 0L);
-        curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, 0L);
-    }
     if (strcmp(req->method, "GET") != 0) {
         curl_easy_setopt(h, CURLOPT_POST, 1L);
         curl_easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)req->body.n);

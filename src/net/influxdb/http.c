@@ -67,19 +67,12 @@ static struct curl_slist *add_credentials(CURL *h, const struct kap_influxdb_set
 struct curl_slist *kap_influxdb_set_up(CURL *h, const struct kap_influxdb_settings *s, struct curl_slist *headers)
 {
     kap_http_follow(h);
-    curl_easy_setopt(h, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(h, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(h, CURLOPT_USERAGENT, "KapacitorInfluxDBClient");
     curl_easy_setopt(h, CURLOPT_CONNECTTIMEOUT_MS, (long)(KAP_INFLUXDB_TIMEOUT_NS / 1000000));
-    kap_http_trust(h, s->ssl_ca);
-    if (s->ssl_cert[0])
-        curl_easy_setopt(h, CURLOPT_SSLCERT, s->ssl_cert);
-    if (s->ssl_key[0])
-        curl_easy_setopt(h, CURLOPT_SSLKEY, s->ssl_key);
-    if (s->insecure_skip_verify) {
-        curl_easy_setopt(h, CURLOPT_SSL_VERIFYPEER, 0L);
-        curl_easy_setopt(h, CURLOPT_SSL_VERIFYHOST, 0L);
-    }
+    kap_http_set_up(h, (struct kap_http_tls){ .ca_file = s->ssl_ca,
+                                              .cert_file = s->ssl_cert,
+                                              .key_file = s->ssl_key,
+                                              .skip_verify = s->insecure_skip_verify });
     headers = add_credentials(h, s, headers);
     curl_easy_setopt(h, CURLOPT_HTTPHEADER, headers);
     return headers;
