@@ -37,6 +37,7 @@ sources += files(
     'size.c',
     'small.c',
     'spares.c',
+    'stats.c',
     'steady.c',
     'stopping.c',
     'str.c',

@@ -6,6 +6,8 @@
 #include "base/error.h"
 #include "base/str.h"
 
+#define KAP_HTTP_BASE "/kapacitor/v1" /* Each path of the server's own API begins with it. */
+
 struct kap_url {
     struct kap_str scheme; /* in the letter case of the text */
     struct kap_str login;  /* "user:password@", or empty */

@@ -3,11 +3,11 @@
 #include "base/duration.h"
 #include "base/http.h"
 #include "base/mem.h"
+#include "base/url.h"
 
 #include <curl/curl.h>
 #include <strings.h>
 
-#define BASE "/kapacitor/v1"
 #define MAX_ANSWER_BYTES ((size_t)256 << 20)
 
 struct kap_client {
@@ -19,11 +19,11 @@ struct kap_client {
 /* Without what every path begins with: people copy it from the API's pages. */
 static char *base_of(struct kap_str url)
 {
-    const size_t more = strlen(BASE);
+    const size_t more = strlen(KAP_HTTP_BASE);
     for (int i = 0; i < 2; i++) {
         while (url.n && url.p[url.n - 1] == '/')
             url.n--;
-        if (url.n > more && memcmp(url.p + url.n - more, BASE, more) == 0)
+        if (url.n > more && memcmp(url.p + url.n - more, KAP_HTTP_BASE, more) == 0)
             url.n -= more;
     }
     return kap_strndup(url.p, url.n);
@@ -103,7 +103,7 @@ static enum kap_status server_says(long status, const struct kap_buf *answer, st
 
 static void whole_url(const struct kap_client *c, const char *path, struct kap_buf *url)
 {
-    kap_buf_addf(url, "%s%s%s", c->base, strncmp(path, "/kapacitor/", 11) == 0 ? "" : BASE, path);
+    kap_buf_addf(url, "%s%s%s", c->base, strncmp(path, "/kapacitor/", 11) == 0 ? "" : KAP_HTTP_BASE, path);
     if (c->query[0] && c->query[1])
         kap_buf_addf(url, "%c%s", strchr(path, '?') ? '&' : '?', c->query + 1);
 }

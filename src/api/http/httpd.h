@@ -16,13 +16,13 @@
 #include "base/buf.h"
 #include "base/error.h"
 #include "lang/pipeline/host.h"
+#include "base/url.h"
 #include <stdatomic.h>
 
 struct kap_httpd;
 struct kap_request;
 struct kap_origins; /* api/http/origin.h */
 
-#define KAP_HTTP_BASE "/kapacitor/v1"
 /* What clients read to know what they may ask for (Chronograf follows the log from 1.4 on): the version of the API, and
  * behind it, as is usual for clustered builds, our own. */
 #define KAP_HTTP_VERSION "1.5.7-c" KAP_VERSION

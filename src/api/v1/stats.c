@@ -8,48 +8,9 @@
 #include "stream/engine/engine.h"
 #include "tasks/task.h"
 
-#define MAX_TAGS 16
-
-struct kap_api_stats {
-    const struct kap_api *api;
-    const struct kap_stats_form *form;
-    void *ctx;
-    kap_uuid cluster_id, server_id;
-    char *hostname;
-};
-
-void kap_api_stat_begin(struct kap_api_stats *w, const char *name, const char *const *tags)
-{
-    const char *const own[] = { "cluster_id", w->cluster_id, "host", w->hostname, "server_id", w->server_id };
-    const char *all[2 * MAX_TAGS + KAP_COUNT(own) + 1];
-    size_t n = 0;
-    for (; tags && tags[n] && n < 2 * (size_t)MAX_TAGS; n++)
-        all[n] = tags[n];
-    for (size_t i = 0; i < KAP_COUNT(own); i++)
-        all[n++] = own[i];
-    all[n] = NULL;
-    w->form->begin(w->ctx, name, all);
-}
-
-void kap_api_stat(struct kap_api_stats *w, enum kap_stat_type type, const char *name, int64_t v)
-{
-    (type == KAP_STAT_COUNTER && w->form->counter ? w->form->counter : w->form->value)(w->ctx, name, v);
-}
-
-void kap_api_stat_real(struct kap_api_stats *w, const char *name, double v)
-{
-    if (w->form->real)
-        w->form->real(w->ctx, name, v);
-}
-
 static void stat_time(struct kap_api_stats *w, const char *name, int64_t ns)
 {
     (w->form->time_ns ? w->form->time_ns : w->form->value)(w->ctx, name, ns);
-}
-
-void kap_api_stat_end(struct kap_api_stats *w)
-{
-    w->form->end(w->ctx);
 }
 
 static void write_ingress(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement, int64_t points)
@@ -91,12 +52,18 @@ static void write_node(struct kap_api_stats *w, const char *task, const char *ty
     }
 }
 
+struct task_writing {
+    struct kap_engine *engine;
+    struct kap_api_stats *w;
+};
+
 static void write_task(void *ctx, struct kap_str id)
 {
-    struct kap_api_stats *w = ctx;
+    const struct task_writing *writing = ctx;
+    struct kap_api_stats *w = writing->w;
     struct kap_task_stats st;
     struct kap_graph *graph;
-    if (kap_engine_task_stats(w->api->engine, id, &st, &graph, NULL) != KAP_OK)
+    if (kap_engine_task_stats(writing->engine, id, &st, &graph, NULL) != KAP_OK)
         return;
     KAP_AUTO_FREE char *task = kap_strndup(id.p, id.n);
     const char *type = graph->type == KAP_TASK_BATCH ? "batch" : "stream";
@@ -139,10 +106,10 @@ static void write_http(struct kap_api_stats *w, struct kap_httpd *h)
     kap_api_stat_end(w);
 }
 
-static void write_engine(struct kap_api_stats *w)
+static void write_engine(struct kap_api_stats *w, struct kap_engine *engine)
 {
     struct kap_engine_stats st;
-    kap_engine_stats(w->api->engine, &st);
+    kap_engine_stats(engine, &st);
     kap_api_stat_begin(w, "engine", NULL);
     kap_api_stat(w, KAP_STAT_COUNTER, "points_received", st.points);
     kap_api_stat(w, KAP_STAT_COUNTER, "parse_errors", st.parse_errors);
@@ -176,13 +143,13 @@ double kap_api_uptime_s(const struct kap_api *api)
 void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const struct kap_stats_form *form, void *ctx)
 {
     KAP_AUTO_FREE char *hostname = kap_strndup(api->hostname.p, api->hostname.n);
-    struct kap_api_stats w = { .api = api, .form = form, .ctx = ctx, .hostname = hostname };
+    struct kap_api_stats w = { .form = form, .ctx = ctx, .hostname = hostname };
     if (api->cluster)
         api->cluster->ids(api->cluster->ctx, w.cluster_id, w.server_id);
     write_http(&w, h);
-    write_engine(&w);
+    write_engine(&w, api->engine);
     kap_engine_ingress(api->engine, write_ingress, &w);
-    kap_tasks_each_running(api->tasks, write_task, &w);
+    kap_tasks_each_running(api->tasks, write_task, &(struct task_writing){ api->engine, &w });
     if (api->topics)
         kap_topics_each_stats(api->topics, write_topic, &w);
     if (api->more_stats)
@@ -266,7 +233,7 @@ void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t
 {
     static const struct kap_stats_form form = { line_begin, line_value, line_end, line_real };
     const struct kap_task_counts counts = kap_tasks_count(api->tasks);
-    struct kap_api_stats w = { .api = api, .form = &form, .ctx = &(struct lines){ .out = out, .time_ns = time_ns } };
+    struct kap_api_stats w = { .form = &form, .ctx = &(struct lines){ .out = out, .time_ns = time_ns } };
     KAP_AUTO_FREE char *hostname = kap_strndup(api->hostname.p, api->hostname.n);
     w.hostname = hostname;
     if (api->cluster)

@@ -5,6 +5,7 @@
 #include "base/expect.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "base/url.h"
 #include "cluster/alerts/dead_letters.h"
 #include "alerts/handlers/handlers.h"
 #include "storage/alert_db.h"

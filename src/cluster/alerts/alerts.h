@@ -6,6 +6,7 @@
 #define KAP_CLUSTER_ALERTS_ALERTS_H
 
 #include "alerts/notify/dispatch.h"
+#include "alerts/notify/services.h"
 #include "alerts/state/topics.h"
 #include "alerts/silences/silences.h"
 #include "base/liveness.h"

@@ -7,6 +7,7 @@
 #ifndef KAP_CLUSTER_FORWARDING_FORWARDING_H
 #define KAP_CLUSTER_FORWARDING_FORWARDING_H
 
+#include "base/forwarding_service.h"
 #include "cluster/transfer/handover.h"
 #include "config/definitions/definitions.h"
 

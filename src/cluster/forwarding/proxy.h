@@ -3,6 +3,7 @@
 #ifndef KAP_CLUSTER_FORWARDING_PROXY_H
 #define KAP_CLUSTER_FORWARDING_PROXY_H
 
+#include "api/v1/api.h"
 #include "cluster/transfer/handover.h"
 
 struct kap_proxy;

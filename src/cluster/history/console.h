@@ -6,11 +6,12 @@
 
 #include "alerts/state/list.h"
 #include "alerts/notify/dispatch.h"
-#include "api/v1/api.h"
+#include "alerts/notify/history.h"
 #include "cluster/history/records.h"
 #include "config/config.h"
 
 struct kap_console;
+struct kap_engine;    /* stream/engine/engine.h */
 struct kap_incidents; /* alerts/incidents/incidents.h */
 
 /* If the history cannot be opened, this is logged, and there is no history. `self`: the server's ID. */

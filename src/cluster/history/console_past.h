@@ -4,7 +4,7 @@
 #ifndef KAP_CLUSTER_HISTORY_CONSOLE_PAST_H
 #define KAP_CLUSTER_HISTORY_CONSOLE_PAST_H
 
-#include "api/v1/api.h"
+#include "alerts/notify/history.h"
 
 struct kap_console_past;
 

@@ -4,7 +4,7 @@
 #define KAP_CLUSTER_HISTORY_CONSOLE_SENT_H
 
 #include "alerts/notify/dispatch.h"
-#include "api/v1/api.h"
+#include "alerts/notify/history.h"
 #include "storage/journal.h"
 
 struct kap_console_sent;

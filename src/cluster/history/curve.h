@@ -4,10 +4,11 @@
 #ifndef KAP_CLUSTER_HISTORY_CURVE_H
 #define KAP_CLUSTER_HISTORY_CURVE_H
 
-#include "api/v1/api.h"
+#include "base/stats.h"
 #include "base/loop.h"
 
 struct kap_curve;
+struct kap_engine; /* stream/engine/engine.h */
 
 struct kap_curve *kap_curve_new(struct kap_loop *loop, struct kap_engine *engine);
 /* For kap_api.curve. */

@@ -5,7 +5,7 @@
 #ifndef KAP_CLUSTER_HISTORY_HISTORY_H
 #define KAP_CLUSTER_HISTORY_HISTORY_H
 
-#include "api/v1/api.h"
+#include "alerts/notify/history.h"
 #include "stream/runtime/snapshot.h"
 #include "cluster/history/record_pages.h"
 

@@ -6,7 +6,9 @@
  */
 #include "cluster/history/records.h"
 
+#include "api/v1/api.h"
 #include "base/data/binary.h"
+#include "cluster/history/routes.h"
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/log.h"

@@ -7,8 +7,10 @@
 #ifndef KAP_CLUSTER_HISTORY_RECORDS_H
 #define KAP_CLUSTER_HISTORY_RECORDS_H
 
-#include "api/v1/api.h"
+#include "base/clock.h"
 #include "cluster/history/record_pages.h"
+
+struct kap_api_peers; /* api/v1/api.h */
 
 /* The numbers are part of the messages. */
 enum kap_record_kind {
@@ -37,7 +39,5 @@ void kap_records_free(struct kap_records *r);
 void kap_records_wake(struct kap_records *r);
 /* Stores a record of another member, unless it is known. */
 void kap_records_take(struct kap_records *r, enum kap_record_kind kind, int64_t time_ns, struct kap_str record);
-
-extern const struct kap_route kap_routes_records[];
 
 #endif

@@ -4,7 +4,9 @@
 #ifndef KAP_CLUSTER_MEMBERSHIP_CLUSTER_H
 #define KAP_CLUSTER_MEMBERSHIP_CLUSTER_H
 
-#include "api/v1/api.h"
+#include "base/cluster_service.h"
+#include "base/members.h"
+#include "base/stats.h"
 #include "protocol/catalog/catalog.h"
 #include "base/liveness.h"
 #include "protocol/members/placement.h"

@@ -1,0 +1,9 @@
+/* The route by which members exchange their records: see records.h. */
+#ifndef KAP_CLUSTER_HISTORY_ROUTES_H
+#define KAP_CLUSTER_HISTORY_ROUTES_H
+
+#include "api/http/httpd.h"
+
+extern const struct kap_route kap_routes_records[];
+
+#endif
