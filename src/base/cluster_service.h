@@ -9,20 +9,20 @@
 
 struct kap_json; /* base/json.h */
 
-struct kap_api_member {
+struct kap_listed_member {
     struct kap_str id, gossip_address, rpc_address, api_address, roles, status; /* roles: "worker"; status: "alive" */
     struct kap_str fingerprint; /* of its public key; empty: keys mean nothing here */
 };
 
-struct kap_api_observer {
+struct kap_listed_observer {
     struct kap_str name, gossip_address, status; /* status: "alive" */
 };
 
-enum { KAP_API_JOIN_TOKEN = 40 };
-struct kap_api_cluster {
+enum { KAP_JOIN_TOKEN_SIZE = 40 };
+struct kap_cluster_service {
     void *ctx;
     /* Calls fn for each member, in the order in which they were added: the same everywhere. */
-    void (*members)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_member *m), void *fn_ctx);
+    void (*members)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_listed_member *m), void *fn_ctx);
     bool (*initialized)(void *ctx);
     void (*ids)(void *ctx, kap_uuid cluster_id, kap_uuid server_id);
     /* May wait for the other side. `fingerprint` of the key that must answer, empty: any; `join_token` of a member that has an
@@ -32,7 +32,7 @@ struct kap_api_cluster {
     /* KAP_OK with a text in err: the member is removed, but was not informed yet; the text says why. */
     enum kap_status (*remove)(void *ctx, struct kap_str member_id, struct kap_error *err);
     /* What gossips with the cluster and is no member. */
-    void (*observers)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_observer *o), void *fn_ctx);
+    void (*observers)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_listed_observer *o), void *fn_ctx);
     /* Both return the number of IDs in `ret`. The members that accept the events of a topic, the one that delivers them
      * first; and those that run a task. */
     size_t (*topic_members)(void *ctx, struct kap_str topic, kap_uuid *ret, size_t max);
@@ -51,7 +51,7 @@ struct kap_api_cluster {
     enum kap_status (*rotate_gossip_key)(void *ctx, struct kap_error *err);
     bool (*was_removed)(void *ctx, struct kap_str member_id); /* from this cluster */
     /* A new token with which another cluster may add this server. */
-    void (*join_token)(void *ctx, char ret[KAP_API_JOIN_TOKEN]);
+    void (*join_token)(void *ctx, char ret[KAP_JOIN_TOKEN_SIZE]);
 };
 
 #endif

@@ -8,7 +8,7 @@
 
 struct kap_write; /* stream/engine/engine.h */
 
-struct kap_api_forwarding {
+struct kap_forwarding_service {
     void *ctx;
     bool (*wants)(void *ctx, struct kap_str database);
     bool (*away)(void *ctx);  /* this process was suspended, and its tasks do not hold back yet what it missed */

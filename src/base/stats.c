@@ -4,7 +4,7 @@
 
 #define MAX_TAGS 16
 
-void kap_api_stat_begin(struct kap_api_stats *w, const char *name, const char *const *tags)
+void kap_stat_begin(struct kap_stat_writer *w, const char *name, const char *const *tags)
 {
     const char *const own[] = { "cluster_id", w->cluster_id, "host", w->hostname, "server_id", w->server_id };
     const char *all[2 * MAX_TAGS + KAP_COUNT(own) + 1];
@@ -17,18 +17,18 @@ void kap_api_stat_begin(struct kap_api_stats *w, const char *name, const char *c
     w->form->begin(w->ctx, name, all);
 }
 
-void kap_api_stat(struct kap_api_stats *w, enum kap_stat_type type, const char *name, int64_t v)
+void kap_stat(struct kap_stat_writer *w, enum kap_stat_type type, const char *name, int64_t v)
 {
     (type == KAP_STAT_COUNTER && w->form->counter ? w->form->counter : w->form->value)(w->ctx, name, v);
 }
 
-void kap_api_stat_real(struct kap_api_stats *w, const char *name, double v)
+void kap_stat_real(struct kap_stat_writer *w, const char *name, double v)
 {
     if (w->form->real)
         w->form->real(w->ctx, name, v);
 }
 
-void kap_api_stat_end(struct kap_api_stats *w)
+void kap_stat_end(struct kap_stat_writer *w)
 {
     w->form->end(w->ctx);
 }

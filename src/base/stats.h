@@ -19,7 +19,7 @@ struct kap_stats_form {
     kap_stat_value_fn counter;                           /* one that only grows; NULL: as any other value */
 };
 
-struct kap_api_stats {
+struct kap_stat_writer {
     const struct kap_stats_form *form;
     void *ctx; /* of the form */
     kap_uuid cluster_id, server_id;
@@ -28,13 +28,13 @@ struct kap_api_stats {
 
 /* Writing one statistic of /debug/vars: begin, any number of values, end. `tags` are names and values in
  * turn, NULL at the end; host and IDs are added. */
-void kap_api_stat_begin(struct kap_api_stats *w, const char *name, const char *const *tags);
+void kap_stat_begin(struct kap_stat_writer *w, const char *name, const char *const *tags);
 /* A counter only grows while the server runs; a gauge may go down. */
 enum kap_stat_type { KAP_STAT_COUNTER, KAP_STAT_GAUGE };
-void kap_api_stat(struct kap_api_stats *w, enum kap_stat_type type, const char *name, int64_t v);
-void kap_api_stat_real(struct kap_api_stats *w, const char *name, double v); /* a gauge */
-void kap_api_stat_end(struct kap_api_stats *w);
+void kap_stat(struct kap_stat_writer *w, enum kap_stat_type type, const char *name, int64_t v);
+void kap_stat_real(struct kap_stat_writer *w, const char *name, double v); /* a gauge */
+void kap_stat_end(struct kap_stat_writer *w);
 
-enum { KAP_API_CURVE = 120, KAP_API_CURVE_S = 30 }; /* an hour of points a second */
+enum { KAP_CURVE_POINTS = 120, KAP_CURVE_STEP_S = 30 }; /* an hour of points a second */
 
 #endif

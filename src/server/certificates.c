@@ -75,12 +75,12 @@ void kap_certificates_each(void *certificates, void (*fn)(void *ctx, const struc
 
 static void write_stat(void *ctx, const struct kap_api_certificate *c)
 {
-    kap_api_stat_begin(ctx, "kapacitor_certificate", (const char *const[]){ "key", c->key, "file", c->file, NULL });
-    kap_api_stat(ctx, KAP_STAT_GAUGE, "expiry_time_seconds", c->expires_s);
-    kap_api_stat_end(ctx);
+    kap_stat_begin(ctx, "kapacitor_certificate", (const char *const[]){ "key", c->key, "file", c->file, NULL });
+    kap_stat(ctx, KAP_STAT_GAUGE, "expiry_time_seconds", c->expires_s);
+    kap_stat_end(ctx);
 }
 
-void kap_certificates_stats(struct kap_certificates *c, struct kap_api_stats *w)
+void kap_certificates_stats(struct kap_certificates *c, struct kap_stat_writer *w)
 {
     kap_certificates_each(c, write_stat, w);
 }

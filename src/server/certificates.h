@@ -17,6 +17,6 @@ struct kap_certificates {
 void kap_certificates_note(struct kap_certificates *c, enum kap_certificate_use use);
 /* For kap_api.certificates. */
 void kap_certificates_each(void *certificates, void (*fn)(void *ctx, const struct kap_api_certificate *c), void *ctx);
-void kap_certificates_stats(struct kap_certificates *c, struct kap_api_stats *w);
+void kap_certificates_stats(struct kap_certificates *c, struct kap_stat_writer *w);
 
 #endif

@@ -155,10 +155,10 @@ struct kap_daemon {
     struct kap_httpd *httpd;
     _Atomic(struct kap_inputs *) inputs;
     struct kap_api_subscriptions api_subscriptions;
-    struct kap_api_cluster api_cluster;
-    struct kap_api_forwarding api_forwarding;
+    struct kap_cluster_service api_cluster;
+    struct kap_forwarding_service api_forwarding;
     struct kap_api_peers api_peers;
-    struct kap_api_dead_letters api_dead_letters;
+    struct kap_dead_letter_service api_dead_letters;
     struct kap_api api;
     struct kap_deadman deadman;
     uv_signal_t signals[3];
@@ -182,7 +182,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
 /* For kap_crashes_connect(). */
 void kap_daemon_quarantine_changed(void *ctx);
-void kap_daemon_stats(void *ctx, struct kap_api_stats *w);
+void kap_daemon_stats(void *ctx, struct kap_stat_writer *w);
 /* daemon_setup.c; the last two are for kap_cluster_io.began_work and kap_api.waits. */
 void kap_daemon_set_up(struct kap_daemon *d);
 void kap_daemon_began_work(void *ctx);

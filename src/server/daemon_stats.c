@@ -1,29 +1,29 @@
 /* Statistics of the parts that the API does not know. */
 #include "server/daemon_impl.h"
 
-static void batch_stats(const struct kap_daemon *d, struct kap_api_stats *w)
+static void batch_stats(const struct kap_daemon *d, struct kap_stat_writer *w)
 {
     const struct kap_batches_stats b = kap_batches_stats(d->batches);
     const struct kap_influxdb_stats i = kap_influxdb_stats(d->influxdb);
-    kap_api_stat_begin(w, "kapacitor_batch", NULL);
-    kap_api_stat(w, KAP_STAT_COUNTER, "queries", (int64_t)b.queries);
-    kap_api_stat(w, KAP_STAT_COUNTER, "query_errors", (int64_t)b.failures);
-    kap_api_stat(w, KAP_STAT_GAUGE, "queries_scheduled", (int64_t)b.scheduled);
-    kap_api_stat_end(w);
-    kap_api_stat_begin(w, "kapacitor_influxdb", NULL);
-    kap_api_stat(w, KAP_STAT_COUNTER, "writes", (int64_t)i.written);
-    kap_api_stat(w, KAP_STAT_COUNTER, "write_errors", (int64_t)i.failed);
-    kap_api_stat(w, KAP_STAT_COUNTER, "writes_dropped", (int64_t)i.lost);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_written", i.points);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_refused", i.refused);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_dropped", i.dropped);
-    kap_api_stat(w, KAP_STAT_GAUGE, "points_waiting", i.waiting);
-    kap_api_stat(w, KAP_STAT_GAUGE, "bytes_waiting", (int64_t)i.waiting_bytes);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "kapacitor_batch", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "queries", (int64_t)b.queries);
+    kap_stat(w, KAP_STAT_COUNTER, "query_errors", (int64_t)b.failures);
+    kap_stat(w, KAP_STAT_GAUGE, "queries_scheduled", (int64_t)b.scheduled);
+    kap_stat_end(w);
+    kap_stat_begin(w, "kapacitor_influxdb", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "writes", (int64_t)i.written);
+    kap_stat(w, KAP_STAT_COUNTER, "write_errors", (int64_t)i.failed);
+    kap_stat(w, KAP_STAT_COUNTER, "writes_dropped", (int64_t)i.lost);
+    kap_stat(w, KAP_STAT_COUNTER, "points_written", i.points);
+    kap_stat(w, KAP_STAT_COUNTER, "points_refused", i.refused);
+    kap_stat(w, KAP_STAT_COUNTER, "points_dropped", i.dropped);
+    kap_stat(w, KAP_STAT_GAUGE, "points_waiting", i.waiting);
+    kap_stat(w, KAP_STAT_GAUGE, "bytes_waiting", (int64_t)i.waiting_bytes);
+    kap_stat_end(w);
     kap_daemon_influxdb_stats(d->influxdb, w);
 }
 
-void kap_daemon_stats(void *ctx, struct kap_api_stats *w)
+void kap_daemon_stats(void *ctx, struct kap_stat_writer *w)
 {
     struct kap_daemon *d = ctx;
     kap_cluster_stats(d->cluster, w);
@@ -34,9 +34,9 @@ void kap_daemon_stats(void *ctx, struct kap_api_stats *w)
     kap_disk_stats(d->disk, w);
     kap_certificates_stats(&d->certificates, w);
     kap_heartbeat_stats(d->heartbeat, w);
-    kap_api_stat_begin(w, "load", NULL);
-    kap_api_stat(w, KAP_STAT_COUNTER, "errors", (int64_t)d->load_errors);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "load", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "errors", (int64_t)d->load_errors);
+    kap_stat_end(w);
     batch_stats(d, w);
     struct kap_inputs *in = atomic_load(&d->inputs);
     if (in)

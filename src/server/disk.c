@@ -105,12 +105,12 @@ bool kap_disk_problem(void *disk, struct kap_buf *ret)
     return r.is_full;
 }
 
-void kap_disk_stats(const struct kap_disk *d, struct kap_api_stats *w)
+void kap_disk_stats(const struct kap_disk *d, struct kap_stat_writer *w)
 {
     const struct room r = look(d);
-    kap_api_stat_begin(w, "kapacitor_disk", NULL);
-    kap_api_stat(w, KAP_STAT_GAUGE, "failing", r.is_full);
-    kap_api_stat(w, KAP_STAT_GAUGE, "bytes", (int64_t)r.bytes);
-    kap_api_stat(w, KAP_STAT_GAUGE, "free_bytes", r.bytes ? (int64_t)r.left : 0);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "kapacitor_disk", NULL);
+    kap_stat(w, KAP_STAT_GAUGE, "failing", r.is_full);
+    kap_stat(w, KAP_STAT_GAUGE, "bytes", (int64_t)r.bytes);
+    kap_stat(w, KAP_STAT_GAUGE, "free_bytes", r.bytes ? (int64_t)r.left : 0);
+    kap_stat_end(w);
 }

@@ -24,6 +24,6 @@ void kap_disk_free(struct kap_disk *d);  /* after the loop has drained; NULL is 
 
 /* For struct kap_api: appends what is wrong; false: nothing is. */
 bool kap_disk_problem(void *disk, struct kap_buf *ret);
-void kap_disk_stats(const struct kap_disk *d, struct kap_api_stats *w);
+void kap_disk_stats(const struct kap_disk *d, struct kap_stat_writer *w);
 
 #endif

@@ -55,15 +55,15 @@ void kap_daemon_input_log_ticks(struct kap_input_log *log, struct kap_batches_op
     ret->done_ctx = log;
 }
 
-void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_api_stats *w)
+void kap_daemon_input_log_stats(struct kap_input_log *log, struct kap_stat_writer *w)
 {
     const struct kap_input_log_stats s = log ? kap_input_log_stats(log) : (struct kap_input_log_stats){ 0 };
-    kap_api_stat_begin(w, "kapacitor_input_log", NULL);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points", (int64_t)s.points);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_left_out", (int64_t)s.left_out);
-    kap_api_stat(w, KAP_STAT_GAUGE, "bytes", (int64_t)s.bytes);
-    kap_api_stat(w, KAP_STAT_GAUGE, "seconds", s.first_ns ? (s.last_ns - s.first_ns) / KAP_S : 0);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "kapacitor_input_log", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "points", (int64_t)s.points);
+    kap_stat(w, KAP_STAT_COUNTER, "points_left_out", (int64_t)s.left_out);
+    kap_stat(w, KAP_STAT_GAUGE, "bytes", (int64_t)s.bytes);
+    kap_stat(w, KAP_STAT_GAUGE, "seconds", s.first_ns ? (s.last_ns - s.first_ns) / KAP_S : 0);
+    kap_stat_end(w);
 }
 
 static void show_schema(void *ctx, struct kap_request *rq)

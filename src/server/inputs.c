@@ -48,7 +48,7 @@ static void client_change(void *ctx, struct kap_influxdb *db, const struct kap_c
 
 static void ids(void *ctx, kap_uuid cluster_id, kap_uuid server_id)
 {
-    const struct kap_api_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    const struct kap_cluster_service *c = ((const struct kap_inputs *)ctx)->opt.cluster;
     c->ids(c->ctx, cluster_id, server_id);
 }
 
@@ -57,7 +57,7 @@ struct telling {
     void *fn_ctx;
 };
 
-static void report_member(void *ctx, const struct kap_api_member *m)
+static void report_member(void *ctx, const struct kap_listed_member *m)
 {
     const struct telling *t = ctx;
     const struct kap_subscriptions_member member = { .id = m->id,
@@ -68,13 +68,13 @@ static void report_member(void *ctx, const struct kap_api_member *m)
 
 static void members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_subscriptions_member *m), void *fn_ctx)
 {
-    const struct kap_api_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    const struct kap_cluster_service *c = ((const struct kap_inputs *)ctx)->opt.cluster;
     c->members(c->ctx, report_member, &(struct telling){ fn, fn_ctx });
 }
 
 static bool removed(void *ctx, struct kap_str id)
 {
-    const struct kap_api_cluster *c = ((const struct kap_inputs *)ctx)->opt.cluster;
+    const struct kap_cluster_service *c = ((const struct kap_inputs *)ctx)->opt.cluster;
     return c->was_removed(c->ctx, id);
 }
 
@@ -227,7 +227,7 @@ static bool is_first(void *ctx, struct kap_str url)
 
 static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)
 {
-    const struct kap_api_forwarding *f = in->opt.forwarding;
+    const struct kap_forwarding_service *f = in->opt.forwarding;
     const struct kap_intake_options intake = {
         .engine = in->opt.engine, .forwards = f->wants, .forward = f->send, .ctx = f->ctx
     };
@@ -320,31 +320,31 @@ enum kap_status kap_inputs_link(struct kap_inputs *in, struct kap_error *err)
 
 static void show_udp(void *ctx, const struct kap_udp_stats *s)
 {
-    struct kap_api_stats *w = ctx;
+    struct kap_stat_writer *w = ctx;
     const char *const tags[] = { "bind", s->bind, NULL };
-    kap_api_stat_begin(w, s->service, tags);
-    kap_api_stat(w, KAP_STAT_COUNTER, "bytes_rx", s->bytes_rx);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_parse_fail", s->points_parse_fail);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_rx", s->points_rx);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_tx", s->points_tx);
-    kap_api_stat(w, KAP_STAT_COUNTER, "read_fail", s->read_fail);
-    kap_api_stat(w, KAP_STAT_COUNTER, "tx_fail", s->tx_fail);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, s->service, tags);
+    kap_stat(w, KAP_STAT_COUNTER, "bytes_rx", s->bytes_rx);
+    kap_stat(w, KAP_STAT_COUNTER, "points_parse_fail", s->points_parse_fail);
+    kap_stat(w, KAP_STAT_COUNTER, "points_rx", s->points_rx);
+    kap_stat(w, KAP_STAT_COUNTER, "points_tx", s->points_tx);
+    kap_stat(w, KAP_STAT_COUNTER, "read_fail", s->read_fail);
+    kap_stat(w, KAP_STAT_COUNTER, "tx_fail", s->tx_fail);
+    kap_stat_end(w);
 }
 
 static void show_tcp(void *ctx, const struct kap_tcp_stats *s)
 {
-    struct kap_api_stats *w = ctx;
+    struct kap_stat_writer *w = ctx;
     const char *const tags[] = { "bind", s->bind, NULL };
-    kap_api_stat_begin(w, s->service, tags);
-    kap_api_stat(w, KAP_STAT_COUNTER, "bytes_rx", s->bytes_rx);
-    kap_api_stat(w, KAP_STAT_GAUGE, "connections", s->connections);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_parse_fail", s->points_parse_fail);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_rx", s->points_rx);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, s->service, tags);
+    kap_stat(w, KAP_STAT_COUNTER, "bytes_rx", s->bytes_rx);
+    kap_stat(w, KAP_STAT_GAUGE, "connections", s->connections);
+    kap_stat(w, KAP_STAT_COUNTER, "points_parse_fail", s->points_parse_fail);
+    kap_stat(w, KAP_STAT_COUNTER, "points_rx", s->points_rx);
+    kap_stat_end(w);
 }
 
-void kap_inputs_stats(struct kap_inputs *in, struct kap_api_stats *w)
+void kap_inputs_stats(struct kap_inputs *in, struct kap_stat_writer *w)
 {
     kap_udp_each(in->udp, show_udp, w);
     if (in->tcp)

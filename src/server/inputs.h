@@ -15,9 +15,9 @@ struct kap_inputs_options {
     const struct kap_config *config; /* of the start: what listens */
     struct kap_overrides *overrides;
     struct kap_engine *engine;
-    const struct kap_api_forwarding *forwarding;
+    const struct kap_forwarding_service *forwarding;
     struct kap_once_service *once;
-    const struct kap_api_cluster *cluster;
+    const struct kap_cluster_service *cluster;
     struct kap_users *users; /* NULL: no tokens are needed */
     struct kap_str hostname, default_rp;
     int http_port;
@@ -34,6 +34,6 @@ void kap_inputs_free(struct kap_inputs *in); /* NULL is fine */
 void kap_inputs_poke(struct kap_inputs *in);
 size_t kap_inputs_subscriptions(struct kap_inputs *in);
 enum kap_status kap_inputs_link(struct kap_inputs *in, struct kap_error *err); /* checks all InfluxDBs now */
-void kap_inputs_stats(struct kap_inputs *in, struct kap_api_stats *w);
+void kap_inputs_stats(struct kap_inputs *in, struct kap_stat_writer *w);
 
 #endif

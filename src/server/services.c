@@ -325,23 +325,23 @@ void kap_daemon_influxdb_keep(struct kap_influxdb *db, const struct kap_config *
 
 static void queue_stats(void *ctx, const struct kap_influxdb_queue *q)
 {
-    struct kap_api_stats *w = ctx;
+    struct kap_stat_writer *w = ctx;
     KAP_AUTO_FREE char *cluster = kap_strndup(q->cluster.p, q->cluster.n);
     KAP_AUTO_FREE char *db = kap_strndup(q->db.p, q->db.n);
     KAP_AUTO_FREE char *rp = kap_strndup(q->rp.p, q->rp.n);
     const int64_t now_ns = kap_clock_wall(&kap_clock_system);
-    kap_api_stat_begin(w, "kapacitor_influxdb_queue",
-                       (const char *const[]){ "cluster", cluster, "database", db, "retention_policy", rp, NULL });
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_written", q->written);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_refused", q->refused);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_dropped", q->dropped);
-    kap_api_stat(w, KAP_STAT_GAUGE, "points_waiting", q->points);
-    kap_api_stat(w, KAP_STAT_GAUGE, "bytes_on_disk", (int64_t)q->disk_bytes);
-    kap_api_stat(w, KAP_STAT_GAUGE, "oldest_seconds", q->came_ns ? KAP_MAX(now_ns - q->came_ns, 0) / 1000000000 : 0);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "kapacitor_influxdb_queue",
+                   (const char *const[]){ "cluster", cluster, "database", db, "retention_policy", rp, NULL });
+    kap_stat(w, KAP_STAT_COUNTER, "points_written", q->written);
+    kap_stat(w, KAP_STAT_COUNTER, "points_refused", q->refused);
+    kap_stat(w, KAP_STAT_COUNTER, "points_dropped", q->dropped);
+    kap_stat(w, KAP_STAT_GAUGE, "points_waiting", q->points);
+    kap_stat(w, KAP_STAT_GAUGE, "bytes_on_disk", (int64_t)q->disk_bytes);
+    kap_stat(w, KAP_STAT_GAUGE, "oldest_seconds", q->came_ns ? KAP_MAX(now_ns - q->came_ns, 0) / 1000000000 : 0);
+    kap_stat_end(w);
 }
 
-void kap_daemon_influxdb_stats(struct kap_influxdb *db, struct kap_api_stats *w)
+void kap_daemon_influxdb_stats(struct kap_influxdb *db, struct kap_stat_writer *w)
 {
     kap_influxdb_queues(db, queue_stats, w);
 }

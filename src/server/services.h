@@ -26,7 +26,7 @@ struct kap_daemon_services {
 void kap_daemon_services_init(struct kap_daemon_services *s, const struct kap_clock *clock, struct kap_str hostname,
                               const struct kap_identity *identity);
 
-void kap_daemon_influxdb_stats(struct kap_influxdb *db, struct kap_api_stats *w); /* of each queue */
+void kap_daemon_influxdb_stats(struct kap_influxdb *db, struct kap_stat_writer *w); /* of each queue */
 /* What waits to be written is kept on disk from now on. */
 void kap_daemon_influxdb_keep(struct kap_influxdb *db, const struct kap_config *config, const char *data_dir);
 /* The clusters of the [[influxdb]] sections that are enabled. Owned. */

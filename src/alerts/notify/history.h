@@ -7,66 +7,66 @@
 #include "base/uuid.h"
 
 /* A change of an alert's level, as it was then; its texts are borrowed for the call. */
-struct kap_api_change {
+struct kap_recorded_change {
     struct kap_listed_alert alert;
     int64_t at_ns; /* wall clock */
     bool silenced; /* no notification was sent */
 };
 
 /* How an attempt at a handler ended. */
-struct kap_api_last {
+struct kap_attempt_result {
     int64_t at_ns, took_ns;
     int status; /* of HTTP; 0: none */
     struct kap_str answer, error;
 };
 
 /* A delivery that ended. */
-struct kap_api_delivery {
+struct kap_recorded_delivery {
     struct kap_str topic, event, handler, kind, message;
     enum kap_level level;
     int64_t time_ns, since_ns; /* of the event's data; when it came, by the wall clock */
     uint64_t attempts;
     bool sent; /* false: it was given up */
-    struct kap_api_last last;
+    struct kap_attempt_result last;
     struct kap_str member; /* that has made it; "": this one */
 };
 
 /* What a notification said, without secrets. */
-struct kap_api_sent {
+struct kap_history_message {
     struct kap_str topic, event, handler;
     int64_t ended_ns, time_ns; /* as the delivery has them */
     struct kap_str to, text;   /* "POST https://..." or ""; its beginning */
     size_t bytes;              /* of all of it */
 };
 
-enum { KAP_API_DAYS = 7 };
-struct kap_api_past { /* what a task has alerted */
+enum { KAP_HISTORY_DAYS = 7 };
+struct kap_history_task { /* what a task has alerted */
     struct kap_str task;
     uint64_t alerts; /* changes to another level than OK, since ever */
     int64_t last_ns;
-    struct kap_api_day {
+    struct kap_history_day {
         int64_t number; /* since the epoch; 0: nothing */
         uint32_t alerts, ended, brief;
-        uint32_t messages; /* notifications that this member sent to people */
-    } days[KAP_API_DAYS];  /* in no order; the latest that had any */
+        uint32_t messages;    /* notifications that this member sent to people */
+    } days[KAP_HISTORY_DAYS]; /* in no order; the latest that had any */
 };
 
-enum { KAP_API_HOURS = 24 };
-struct kap_api_fare { /* how a handler does */
+enum { KAP_HISTORY_HOURS = 24 };
+struct kap_handler_health { /* how a handler does */
     struct kap_str topic, handler;
-    struct kap_api_last last;
+    struct kap_attempt_result last;
     int64_t failing_ns; /* since when; 0: it does not */
-    struct kap_api_hour {
+    struct kap_history_hour {
         uint32_t sent, given_up;
-    } hours[KAP_API_HOURS]; /* the last ones, the present hour at the end */
+    } hours[KAP_HISTORY_HOURS]; /* the last ones, the present hour at the end */
 };
 
-struct kap_api_note { /* a line of the log about the cluster */
+struct kap_history_note { /* a line of the log about the cluster */
     int64_t at_ns;
     struct kap_str level, text, fields; /* "info"; the last an object in JSON */
 };
 
-struct kap_api_history_query {
+struct kap_history_query {
     int64_t from_ns, to_ns;
     struct kap_str event, topic, task, handler; /* "": any; a change has a task, a delivery a handler */
     /* Deliveries are this member's own. With `with_absent` also those of all members that are not in `present`. */
@@ -76,19 +76,19 @@ struct kap_api_history_query {
 };
 
 /* What this member has seen. */
-struct kap_api_history {
+struct kap_history_service {
     void *ctx;
     /* Calls one of these with each record, the newest first, until it returns false; either may be NULL. */
-    void (*read)(void *ctx, const struct kap_api_history_query *q, void *fn_ctx,
-                 bool (*change)(void *fn_ctx, const struct kap_api_change *c),
-                 bool (*delivery)(void *fn_ctx, const struct kap_api_delivery *d));
+    void (*read)(void *ctx, const struct kap_history_query *q, void *fn_ctx,
+                 bool (*change)(void *fn_ctx, const struct kap_recorded_change *c),
+                 bool (*delivery)(void *fn_ctx, const struct kap_recorded_delivery *d));
     int64_t (*known_since)(void *ctx); /* 0: nothing is known */
-    void (*handlers)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_fare *f), void *fn_ctx);
-    void (*log)(void *ctx, bool (*fn)(void *fn_ctx, const struct kap_api_note *n), void *fn_ctx); /* likewise */
+    void (*handlers)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_handler_health *f), void *fn_ctx);
+    void (*log)(void *ctx, bool (*fn)(void *fn_ctx, const struct kap_history_note *n), void *fn_ctx); /* likewise */
     /* likewise */
-    void (*sent)(void *ctx, const struct kap_api_history_query *q,
-                 bool (*fn)(void *fn_ctx, const struct kap_api_sent *t), void *fn_ctx);
-    void (*past)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_past *t), void *fn_ctx);
+    void (*sent)(void *ctx, const struct kap_history_query *q,
+                 bool (*fn)(void *fn_ctx, const struct kap_history_message *t), void *fn_ctx);
+    void (*past)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_history_task *t), void *fn_ctx);
 };
 
 #endif

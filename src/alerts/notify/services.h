@@ -8,7 +8,7 @@
 struct kap_json; /* base/json.h */
 
 /* Commands for the leader's alert table: see alerts/state/table.h. */
-struct kap_api_commands {
+struct kap_command_service {
     void *ctx;
     void (*send)(void *ctx, struct kap_str command);
     /* Waits until the leader has executed those that were sent. False: it has not within five seconds, and will do so later. */
@@ -16,7 +16,7 @@ struct kap_api_commands {
 };
 
 /* A handler that has deliveries to make and makes none. Borrowed for the call. */
-struct kap_api_stuck {
+struct kap_stuck_handler {
     struct kap_str topic, handler;
     size_t waiting;
     int64_t for_ns;
@@ -24,17 +24,17 @@ struct kap_api_stuck {
 };
 
 /* Where alert events are kept until they are delivered. */
-struct kap_api_outbox {
+struct kap_outbox_service {
     void *ctx;
     /* Handlers of this member that have something to deliver, however short. */
-    void (*stuck)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_stuck *s), void *fn_ctx);
+    void (*stuck)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_stuck_handler *s), void *fn_ctx);
 };
 
 /* Deliveries of this member; those of the others come by the proxy. */
-struct kap_api_dead_letters {
+struct kap_dead_letter_service {
     void *ctx;
     /* A list of objects: what is not delivered yet, the first `most` that fit. Returns how many do. */
-    size_t (*under_way)(void *ctx, const struct kap_api_history_query *q, size_t most, struct kap_json *j);
+    size_t (*under_way)(void *ctx, const struct kap_history_query *q, size_t most, struct kap_json *j);
     void (*list)(void *ctx, struct kap_json *j); /* a list of objects, oldest first: what was given up */
     size_t (*count)(void *ctx);                  /* of these; may be NULL */
     /* KAP_ENOTFOUND 404, KAP_ESTATE 409. */

@@ -66,7 +66,7 @@ static void write_config(const struct kap_api *api, struct kap_json *j)
 
 /* --- status --- */
 
-static void write_peer(void *ctx, const struct kap_api_member *m)
+static void write_peer(void *ctx, const struct kap_listed_member *m)
 {
     kap_json_object(ctx);
     kap_alertmanager_text(ctx, "name", m->id);

@@ -25,7 +25,7 @@ struct row {
     int64_t modified_ns, last_enabled_ns;
     struct kap_task_activity activity;
     struct kap_task_known known;
-    uint32_t days[KAP_API_DAYS]; /* today at the end */
+    uint32_t days[KAP_HISTORY_DAYS]; /* today at the end */
     uint32_t alerts, ended, brief, messages;
     size_t open[KAP_LEVEL_CRITICAL + 1];
     enum trouble trouble;
@@ -44,12 +44,12 @@ struct listing {
 
 static void add_week(struct row *r, const struct activity_task *t, int64_t today)
 {
-    for (size_t i = 0; i < KAP_API_DAYS; i++) {
-        const struct kap_api_day *d = &t->days[i];
+    for (size_t i = 0; i < KAP_HISTORY_DAYS; i++) {
+        const struct kap_history_day *d = &t->days[i];
         const int64_t ago = today - d->number;
-        if (ago < 0 || ago >= KAP_API_DAYS)
+        if (ago < 0 || ago >= KAP_HISTORY_DAYS)
             continue;
-        r->days[KAP_API_DAYS - 1 - ago] = d->alerts;
+        r->days[KAP_HISTORY_DAYS - 1 - ago] = d->alerts;
         r->alerts += d->alerts;
         r->ended += d->ended;
         r->brief += d->brief;
@@ -215,7 +215,7 @@ static void write_row(struct kap_json *j, const struct row *r, const struct list
     number(j, "messages", r->messages);
     kap_json_key(j, "days");
     kap_json_array(j);
-    for (size_t i = 0; i < KAP_API_DAYS; i++)
+    for (size_t i = 0; i < KAP_HISTORY_DAYS; i++)
         kap_json_i64(j, r->days[i]);
     kap_json_array_end(j);
     kap_json_object_end(j);

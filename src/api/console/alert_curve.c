@@ -34,7 +34,7 @@ static void add_alert(void *ctx, const struct kap_listed_alert *a)
         add(c, a, a->ended_ns);
 }
 
-static bool add_past(void *ctx, const struct kap_api_change *change)
+static bool add_past(void *ctx, const struct kap_recorded_change *change)
 {
     struct alert_curve *c = ctx;
     const struct kap_listed_alert *a = &change->alert;
@@ -58,12 +58,12 @@ bool alert_curve_count(struct alert_curve *c, const struct alert_selection *s, s
 
 void alert_curve_write(struct alert_curve *c, const struct kap_api *api, struct kap_json *j)
 {
-    const struct kap_api_history_query q = { .from_ns = c->from_ns,
-                                             .to_ns = INT64_MAX,
-                                             .event = KAP_STR(""),
-                                             .topic = KAP_STR(""),
-                                             .task = c->place.task,
-                                             .handler = KAP_STR("") };
+    const struct kap_history_query q = { .from_ns = c->from_ns,
+                                         .to_ns = INT64_MAX,
+                                         .event = KAP_STR(""),
+                                         .topic = KAP_STR(""),
+                                         .task = c->place.task,
+                                         .handler = KAP_STR("") };
     int64_t open = 0;
     if (c->from_ns < known_ns(c) && api->history.read)
         api->history.read(api->history.ctx, &q, c, add_past, NULL);

@@ -23,7 +23,7 @@ struct past {
 
 /* --- the state --- */
 
-static bool find_state(void *ctx, const struct kap_api_change *c)
+static bool find_state(void *ctx, const struct kap_recorded_change *c)
 {
     struct past *p = ctx;
     const struct kap_listed_alert *a = &c->alert;
@@ -58,7 +58,7 @@ static void text(struct kap_json *j, const char *key, struct kap_str s)
     kap_json_str(j, s);
 }
 
-static bool add_notification(void *ctx, const struct kap_api_delivery *d)
+static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct past *p = ctx;
     if (d->level != p->alert.level || d->time_ns < p->alert.time_ns || d->time_ns >= p->next_ns ||
@@ -79,7 +79,7 @@ static bool add_notification(void *ctx, const struct kap_api_delivery *d)
 
 static json_t *notifications_of(const struct kap_api *api, struct kap_request *rq, struct past *p)
 {
-    struct kap_api_history_query q = { .from_ns = p->since_ns - CLOCKS_NS, .to_ns = INT64_MAX, .event = p->alert.id };
+    struct kap_history_query q = { .from_ns = p->since_ns - CLOCKS_NS, .to_ns = INT64_MAX, .event = p->alert.id };
     struct kap_json_tree tree;
     kap_json_tree_init(&p->notifications, &tree);
     kap_json_object(&p->notifications);
@@ -182,7 +182,7 @@ static void show(const struct kap_api *api, struct kap_request *rq, const struct
 void kap_alert_why_past(const struct kap_api *api, struct kap_request *rq, struct kap_str topic, struct kap_str id,
                         int64_t at_ns)
 {
-    const struct kap_api_history_query q = { .to_ns = INT64_MAX, .event = id, .topic = topic };
+    const struct kap_history_query q = { .to_ns = INT64_MAX, .event = id, .topic = topic };
     const struct kap_gather g = {
         .list = "notifications", .time = "time", .limit = NOTIFICATIONS_MAX, .may_be_unknown = true
     };

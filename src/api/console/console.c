@@ -58,7 +58,7 @@ static bool may_read(const struct kap_api *api, struct kap_request *rq)
 }
 
 /* The page may also ask the other members, to show whether they see the same, and when this one does not reach them. */
-static void add_source(void *ctx, const struct kap_api_member *m)
+static void add_source(void *ctx, const struct kap_listed_member *m)
 {
     struct kap_buf *policy = ctx;
     for (size_t i = 0; i < m->api_address.n; i++)

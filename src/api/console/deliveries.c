@@ -30,7 +30,7 @@ static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
 }
 
 /* The end of an attempt: duration, status, answer, error. */
-static void write_last(struct kap_json *j, const struct kap_api_last *l)
+static void write_last(struct kap_json *j, const struct kap_attempt_result *l)
 {
     KAP_AUTO_BUF struct kap_buf took = { 0 };
     kap_duration_format_go(&took, l->took_ns / KAP_MS * KAP_MS);
@@ -49,7 +49,7 @@ static void write_last(struct kap_json *j, const struct kap_api_last *l)
 
 static void list_under_way(const struct kap_api *api, struct kap_request *rq)
 {
-    const struct kap_api_history_query all = { .topic = KAP_STR(""), .event = KAP_STR(""), .handler = KAP_STR("") };
+    const struct kap_history_query all = { .topic = KAP_STR(""), .event = KAP_STR(""), .handler = KAP_STR("") };
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
@@ -83,7 +83,7 @@ static int64_t time_of(const json_t *letter, const char *key)
     return kap_time_parse_rfc3339(member(letter, key), &ns, NULL) == KAP_OK ? ns : 0;
 }
 
-static bool is_letter_of(const json_t *letter, const struct kap_api_delivery *d)
+static bool is_letter_of(const json_t *letter, const struct kap_recorded_delivery *d)
 {
     return kap_str_eq(member(letter, "topic"), d->topic) && kap_str_eq(member(letter, "event"), d->event) &&
            kap_str_eq(member(letter, "handler"), d->handler) &&
@@ -92,7 +92,7 @@ static bool is_letter_of(const json_t *letter, const struct kap_api_delivery *d)
 
 /* Takes the dead letter that a delivery became out of the list. 0: it was replayed or deleted since, or belongs to a newer delivery of the same
  * event: who sends a dead letter again in vain makes a second delivery of it. */
-static json_int_t take_letter(const struct listing *l, const struct kap_api_delivery *d)
+static json_int_t take_letter(const struct listing *l, const struct kap_recorded_delivery *d)
 {
     const json_t *v;
     size_t i;
@@ -107,7 +107,7 @@ static json_int_t take_letter(const struct listing *l, const struct kap_api_deli
     return 0;
 }
 
-static bool take(void *ctx, const struct kap_api_delivery *d)
+static bool take(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct listing *l = ctx;
     struct kap_json *j = &l->j;
@@ -148,7 +148,7 @@ static json_t *dead_letters(const struct kap_api *api)
 }
 
 /* What is under way, in front of what has ended. */
-static void add_under_way(const struct kap_api *api, const struct kap_api_history_query *q, const struct listing *l,
+static void add_under_way(const struct kap_api *api, const struct kap_history_query *q, const struct listing *l,
                           json_t *answer)
 {
     struct kap_json_tree tree;
@@ -181,9 +181,9 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
         list_under_way(api, rq);
         return;
     }
-    struct kap_api_history_query q = { .event = kap_request_query(rq, "event"),
-                                       .handler = kap_request_query(rq, "handler"),
-                                       .topic = kap_request_query(rq, "topic") };
+    struct kap_history_query q = { .event = kap_request_query(rq, "event"),
+                                   .handler = kap_request_query(rq, "handler"),
+                                   .topic = kap_request_query(rq, "topic") };
     struct kap_gather g = { .list = "deliveries", .time = "ended" };
     struct listing l = { .result = kap_request_query(rq, "result") };
     kap_uuid cluster;
@@ -264,7 +264,7 @@ static void add_hour(json_t *day, size_t i, uint64_t sent, uint64_t given_up)
     set_count(day, "given-up", given_up);
 }
 
-static void add_fare(void *ctx, const struct kap_api_fare *f)
+static void add_fare(void *ctx, const struct kap_handler_health *f)
 {
     json_t *e = entry_of(ctx, f->topic, f->handler), *day = json_object_get(e, "day");
     struct kap_json_tree last;
@@ -279,11 +279,11 @@ static void add_fare(void *ctx, const struct kap_api_fare *f)
         time_member(&j, "failing-since", f->failing_ns);
     kap_json_object_end(&j);
     json_object_set_new(e, "last", kap_json_tree_done(&j));
-    for (size_t i = 0; i < KAP_API_HOURS; i++)
+    for (size_t i = 0; i < KAP_HISTORY_HOURS; i++)
         add_hour(day, i, f->hours[i].sent, f->hours[i].given_up);
 }
 
-static void add_waiting(void *ctx, const struct kap_api_stuck *s)
+static void add_waiting(void *ctx, const struct kap_stuck_handler *s)
 {
     set_count(entry_of(ctx, s->topic, s->handler), "waiting", s->waiting);
 }

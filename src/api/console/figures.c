@@ -76,7 +76,7 @@ static void count_topic(void *ctx, const struct kap_topic_stats *t)
                      strcmp(first[0], c->self) == 0;
 }
 
-static void count_waiting(void *ctx, const struct kap_api_stuck *s)
+static void count_waiting(void *ctx, const struct kap_stuck_handler *s)
 {
     struct counting *c = ctx;
     json_t *handler = json_stringn(s->handler.p, s->handler.n);
@@ -93,7 +93,7 @@ static void count_waiting(void *ctx, const struct kap_api_stuck *s)
  * short. */
 static void write_points(const struct kap_api *api, double a_second, struct kap_json *j)
 {
-    double v[KAP_API_CURVE];
+    double v[KAP_CURVE_POINTS];
     const size_t n = api->curve ? api->curve(api->curve_ctx, v) : 0;
     real(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : a_second);
     kap_json_key(j, "points-per-second-hour");
@@ -213,7 +213,7 @@ struct listing {
     size_t n;
 };
 
-static void add_member(void *ctx, const struct kap_api_member *m)
+static void add_member(void *ctx, const struct kap_listed_member *m)
 {
     const struct listing *l = ctx;
     json_array_append_new(l->members, json_pack("{s:s%, s:s%, s:s%, s:b, s:b}", "id", m->id.p, m->id.n, "api-address",
@@ -238,7 +238,7 @@ struct leaving {
 };
 
 /* The newest line comes first. Once the member was alive again, older lines are about earlier outages. */
-static bool find_leaving(void *ctx, const struct kap_api_note *n)
+static bool find_leaving(void *ctx, const struct kap_history_note *n)
 {
     struct leaving *l = ctx;
     const bool is_alive = kap_str_is(n->text, "member is alive");
@@ -357,7 +357,7 @@ struct notes {
     size_t n, most;
 };
 
-static bool add_note(void *ctx, const struct kap_api_note *n)
+static bool add_note(void *ctx, const struct kap_history_note *n)
 {
     struct notes *l = ctx;
     if (l->n++ >= l->most)

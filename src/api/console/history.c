@@ -65,7 +65,7 @@ static void write_end(struct kap_json *j, const struct kap_listed_alert *a)
     kap_json_object_end(j);
 }
 
-static void write_change(struct kap_json *j, const struct kap_api_change *c)
+static void write_change(struct kap_json *j, const struct kap_recorded_change *c)
 {
     const struct kap_listed_alert *a = &c->alert;
     kap_json_object(j);
@@ -85,7 +85,7 @@ static void write_change(struct kap_json *j, const struct kap_api_change *c)
     kap_json_object_end(j);
 }
 
-static bool take(void *ctx, const struct kap_api_change *c)
+static bool take(void *ctx, const struct kap_recorded_change *c)
 {
     struct listing *l = ctx;
     if (kap_alert_filter_fits(l->filter, &c->alert) && l->n++ < l->most)
@@ -97,9 +97,9 @@ static void list_changes(void *ctx, struct kap_request *rq)
 {
     static const char *const same[] = { "topic", "id", "level", NULL };
     const struct kap_api *api = ctx;
-    struct kap_api_history_query q = { .event = kap_request_query(rq, "event"),
-                                       .topic = kap_request_query(rq, "topic"),
-                                       .task = kap_request_query(rq, "task") };
+    struct kap_history_query q = { .event = kap_request_query(rq, "event"),
+                                   .topic = kap_request_query(rq, "topic"),
+                                   .task = kap_request_query(rq, "task") };
     struct kap_gather g = { .list = "changes", .time = "time", .same = same };
     struct kap_alert_filter *filter;
     struct kap_error err;

@@ -23,7 +23,7 @@ struct reading {
     size_t n, cap;
 };
 
-static bool take(void *ctx, const struct kap_api_delivery *d)
+static bool take(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct reading *r = ctx;
     KAP_GROW(r->v, r->cap, r->n + 1);
@@ -113,12 +113,12 @@ static void write_entry(struct kap_json *j, const struct kap_api *api, const str
 
 json_t *kap_incident_sent(const struct kap_api *api, struct kap_request *rq, int64_t from_ns, struct kap_str only)
 {
-    struct kap_api_history_query q = { .from_ns = from_ns,
-                                       .to_ns = INT64_MAX,
-                                       .event = KAP_STR(""),
-                                       .topic = KAP_STR(""),
-                                       .task = KAP_STR(""),
-                                       .handler = KAP_STR("") };
+    struct kap_history_query q = { .from_ns = from_ns,
+                                   .to_ns = INT64_MAX,
+                                   .event = KAP_STR(""),
+                                   .topic = KAP_STR(""),
+                                   .task = KAP_STR(""),
+                                   .handler = KAP_STR("") };
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct reading r = { .arena = arena };
     struct kap_map *all = kap_map_new();

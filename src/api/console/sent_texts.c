@@ -38,7 +38,7 @@ static void set_text(json_t *row, const char *key, struct kap_str s)
     json_object_set_new(row, key, json_stringn(valid.n ? valid.p : "", valid.n));
 }
 
-static bool take(void *ctx, const struct kap_api_sent *t)
+static bool take(void *ctx, const struct kap_history_message *t)
 {
     struct rows *r = ctx;
     for (int ended = 0; ended < 2; ended++) {
@@ -55,10 +55,10 @@ static bool take(void *ctx, const struct kap_api_sent *t)
     return kap_map_len(r->all) > 0;
 }
 
-void kap_sent_texts_add(const struct kap_api *api, const struct kap_api_history_query *q, json_t *deliveries)
+void kap_sent_texts_add(const struct kap_api *api, const struct kap_history_query *q, json_t *deliveries)
 {
     struct rows r = { .all = kap_map_new() };
-    struct kap_api_history_query wanted = *q;
+    struct kap_history_query wanted = *q;
     json_t *row;
     size_t i;
     json_array_foreach(deliveries, i, row)

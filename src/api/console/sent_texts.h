@@ -7,7 +7,7 @@
 #include <jansson.h>
 
 /* Into those of this member: "to", "body", and "body-bytes" where it was cut. */
-void kap_sent_texts_add(const struct kap_api *api, const struct kap_api_history_query *q, json_t *deliveries);
+void kap_sent_texts_add(const struct kap_api *api, const struct kap_history_query *q, json_t *deliveries);
 /* Out of all: they may hold what only those may see who see the options of handlers. */
 void kap_sent_texts_remove(json_t *deliveries);
 

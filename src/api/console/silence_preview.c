@@ -118,7 +118,7 @@ struct kept_back {
     json_t *alerts; /* by "topic\nid" */
 };
 
-static bool add_kept(void *ctx, const struct kap_api_delivery *d)
+static bool add_kept(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct kept_back *k = ctx;
     const size_t at = (size_t)KAP_MIN((d->last.at_ns - k->from_ns) / (30 * KAP_MINUTE), HALF_HOURS - 1);
@@ -135,7 +135,7 @@ static bool add_kept(void *ctx, const struct kap_api_delivery *d)
 }
 
 /* Which alerts of the last day it is about: their tags stand with the changes of their levels. */
-static bool note_alert(void *ctx, const struct kap_api_change *c)
+static bool note_alert(void *ctx, const struct kap_recorded_change *c)
 {
     struct kept_back *k = ctx;
     if (fit_of(k->s, &c->alert) == NO)
@@ -217,7 +217,7 @@ static void write_kept_back(const struct kap_api *api, struct kap_request *rq, c
 {
     const int64_t now_ns = kap_clock_wall(api->clock);
     struct kept_back k = { .s = s, .from_ns = now_ns - 24 * KAP_HOUR, .alerts = json_object() };
-    struct kap_api_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
+    struct kap_history_query q = { .from_ns = k.from_ns, .to_ns = INT64_MAX };
     kap_gather_absent(api, rq, &q);
     api->history.read(api->history.ctx, &q, &k, note_alert, NULL);
     api->history.read(api->history.ctx, &q, &k, NULL, add_kept);

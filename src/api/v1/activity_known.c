@@ -29,13 +29,13 @@ static struct activity_task *task_of(struct activity_known *k, struct kap_str id
 
 /* Several members have counted the same alerts: the highest count is the most complete one. Each counts the messages
  * that it sent itself. */
-static void add_past(void *ctx, const struct kap_api_past *p)
+static void add_past(void *ctx, const struct kap_history_task *p)
 {
     struct activity_known *k = ctx;
     struct activity_task *t = task_of(k, p->task);
     t->known.last_ns = KAP_MAX(t->known.last_ns, p->last_ns);
-    for (size_t i = 0; i < KAP_API_DAYS; i++)
-        if (p->days[i].number > k->today - KAP_API_DAYS && p->days[i].number <= k->today)
+    for (size_t i = 0; i < KAP_HISTORY_DAYS; i++)
+        if (p->days[i].number > k->today - KAP_HISTORY_DAYS && p->days[i].number <= k->today)
             t->messages += p->days[i].messages;
     if (p->alerts <= t->known.alerts)
         return;
@@ -45,15 +45,15 @@ static void add_past(void *ctx, const struct kap_api_past *p)
 
 /* --- between members: {"past":[[ID, alerts, last, [day, alerts, ended, brief, messages], ..], ..], "runs":[[ID, ..], ..]} --- */
 
-static void write_past(void *ctx, const struct kap_api_past *p)
+static void write_past(void *ctx, const struct kap_history_task *p)
 {
     struct kap_json *j = ctx;
     kap_json_array(j);
     kap_json_str(j, p->task);
     kap_json_u64(j, p->alerts);
     kap_json_i64(j, p->last_ns);
-    for (size_t i = 0; i < KAP_API_DAYS; i++) {
-        const struct kap_api_day *d = &p->days[i];
+    for (size_t i = 0; i < KAP_HISTORY_DAYS; i++) {
+        const struct kap_history_day *d = &p->days[i];
         if (!d->number)
             continue;
         kap_json_array(j);
@@ -115,13 +115,13 @@ static int64_t number_at(const json_t *list, size_t i)
 static void read_past(struct activity_known *k, const json_t *list)
 {
     enum { HEAD = 3 };
-    struct kap_api_past p = { .task = text_at(list, 0),
-                              .alerts = (uint64_t)number_at(list, 1),
-                              .last_ns = number_at(list, 2) };
-    for (size_t i = 0; i < KAP_API_DAYS; i++) {
+    struct kap_history_task p = { .task = text_at(list, 0),
+                                  .alerts = (uint64_t)number_at(list, 1),
+                                  .last_ns = number_at(list, 2) };
+    for (size_t i = 0; i < KAP_HISTORY_DAYS; i++) {
         const json_t *d = json_array_get(list, HEAD + i);
-        p.days[i] = (struct kap_api_day){ number_at(d, 0), (uint32_t)number_at(d, 1), (uint32_t)number_at(d, 2),
-                                          (uint32_t)number_at(d, 3), (uint32_t)number_at(d, 4) };
+        p.days[i] = (struct kap_history_day){ number_at(d, 0), (uint32_t)number_at(d, 1), (uint32_t)number_at(d, 2),
+                                              (uint32_t)number_at(d, 3), (uint32_t)number_at(d, 4) };
     }
     add_past(k, &p);
 }

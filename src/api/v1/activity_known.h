@@ -11,7 +11,7 @@ struct activity_known;
 
 struct activity_task {
     struct kap_task_known known;
-    struct kap_api_day days[KAP_API_DAYS];
+    struct kap_history_day days[KAP_HISTORY_DAYS];
     uint32_t messages; /* to people, in the last seven days */
 };
 

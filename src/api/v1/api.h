@@ -91,16 +91,16 @@ struct kap_api {
     struct kap_changes *changes;     /* NULL: there is no stream of changes */
     struct kap_incidents *incidents; /* NULL: there are none */
     struct kap_oncall *oncall;
-    struct kap_api_history history; /* read NULL: there is none */
+    struct kap_history_service history; /* read NULL: there is none */
     /* Points a second in each half minute, the oldest first; the last is not over. Returns how many; may be NULL. */
-    size_t (*curve)(void *ctx, double ret[KAP_API_CURVE]);
+    size_t (*curve)(void *ctx, double ret[KAP_CURVE_POINTS]);
     void *curve_ctx;
     struct kap_users *users;
     struct kap_audit *audit; /* NULL: there is none */
     struct kap_crashes *crashes;
     struct kap_records *records; /* NULL: there are none */
-    const struct kap_api_dead_letters *dead_letters;
-    struct kap_api_outbox outbox; /* stuck NULL: there is none */
+    const struct kap_dead_letter_service *dead_letters;
+    struct kap_outbox_service outbox; /* stuck NULL: there is none */
     /* Appends why nothing can be written to data_dir at present; false: it can. May be NULL. */
     bool (*disk_problem)(void *ctx, struct kap_buf *ret);
     void *disk_ctx;
@@ -113,13 +113,13 @@ struct kap_api {
     void *waits_ctx;
     void (*certificates)(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_certificate *c), void *fn_ctx);
     void *certificates_ctx; /* the function may be NULL */
-    struct kap_api_commands commands;
-    const struct kap_api_cluster *cluster;
+    struct kap_command_service commands;
+    const struct kap_cluster_service *cluster;
     const struct kap_api_subscriptions *subscriptions; /* NULL: none are made */
-    const struct kap_api_forwarding *forwarding;
+    const struct kap_forwarding_service *forwarding;
     const struct kap_api_peers *peers; /* NULL: there are none */
     /* Further statistics, of what the API does not know (delivery, cluster, store); may be NULL. */
-    void (*more_stats)(void *ctx, struct kap_api_stats *w);
+    void (*more_stats)(void *ctx, struct kap_stat_writer *w);
     void *more_stats_ctx;
     /* A copy of all definitions: an open file, the caller's, and its size. */
     enum kap_status (*backup)(void *ctx, int *ret_fd, uint64_t *ret_bytes, struct kap_error *err);

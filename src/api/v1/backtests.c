@@ -217,7 +217,7 @@ static void add_handlers(const struct making *m)
 
 /* --- what was raised --- */
 
-static bool note_raised(void *ctx, const struct kap_api_change *c)
+static bool note_raised(void *ctx, const struct kap_recorded_change *c)
 {
     json_t *list = ctx;
     if (c->alert.level == KAP_LEVEL_OK || c->alert.previous != KAP_LEVEL_OK)
@@ -238,7 +238,7 @@ static void add_raised(const struct making *m)
     if ((!other.n && !as_it_is) || !m->api->history.read)
         return;
     json_t *list = json_array();
-    const struct kap_api_history_query q = { .from_ns = m->from_ns, .to_ns = m->to_ns, .task = other.n ? other : id };
+    const struct kap_history_query q = { .from_ns = m->from_ns, .to_ns = m->to_ns, .task = other.n ? other : id };
     m->api->history.read(m->api->history.ctx, &q, list, note_raised, NULL);
     json_object_set_new(m->to, "raised", json_pack("{s:i,s:o}", "script", other.n ? 1 : 0, "alerts", list));
 }

@@ -26,7 +26,7 @@ static void ping_as_influxdb(void *ctx, struct kap_request *rq)
 
 static void health(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
     const char *hanging = kap_hanging_thread();
     KAP_AUTO_FREE char *why = hanging ? kap_asprintf("%s makes no progress", hanging) : NULL;
     struct kap_json j;

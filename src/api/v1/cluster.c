@@ -11,7 +11,7 @@
 #include <jansson.h>
 
 /* Members of the object that is open. */
-static void write_texts(struct kap_json *j, const struct kap_api_member *m)
+static void write_texts(struct kap_json *j, const struct kap_listed_member *m)
 {
     const struct {
         const char *key;
@@ -30,14 +30,14 @@ static void write_texts(struct kap_json *j, const struct kap_api_member *m)
     }
 }
 
-static void write_member(void *ctx, const struct kap_api_member *m)
+static void write_member(void *ctx, const struct kap_listed_member *m)
 {
     kap_json_object(ctx);
     write_texts(ctx, m);
     kap_json_object_end(ctx);
 }
 
-static void write_observer(void *ctx, const struct kap_api_observer *o)
+static void write_observer(void *ctx, const struct kap_listed_observer *o)
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
@@ -49,7 +49,7 @@ static void write_observer(void *ctx, const struct kap_api_observer *o)
 
 static void show_cluster(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
     kap_uuid cluster_id, member_id;
     cluster->ids(cluster->ctx, cluster_id, member_id);
     struct kap_json j;
@@ -78,7 +78,7 @@ struct wanted_member {
     bool found;
 };
 
-static void reply_if_wanted(void *ctx, const struct kap_api_member *m)
+static void reply_if_wanted(void *ctx, const struct kap_listed_member *m)
 {
     struct wanted_member *w = ctx;
     struct kap_json j;
@@ -90,7 +90,7 @@ static void reply_if_wanted(void *ctx, const struct kap_api_member *m)
     kap_reply_body(w->rq, 200, NULL);
 }
 
-static void show_member(struct kap_request *rq, const struct kap_api_cluster *cluster, const char *id)
+static void show_member(struct kap_request *rq, const struct kap_cluster_service *cluster, const char *id)
 {
     struct wanted_member w = { rq, kap_str(id), false };
     cluster->members(cluster->ctx, reply_if_wanted, &w);
@@ -98,7 +98,7 @@ static void show_member(struct kap_request *rq, const struct kap_api_cluster *cl
         kap_reply(rq, 204); /* removed again meanwhile */
 }
 
-static void added(struct kap_request *rq, const struct kap_api_cluster *cluster, struct kap_str address,
+static void added(struct kap_request *rq, const struct kap_cluster_service *cluster, struct kap_str address,
                   const json_t *body)
 {
     struct kap_error err;
@@ -111,7 +111,7 @@ static void added(struct kap_request *rq, const struct kap_api_cluster *cluster,
         kap_reply_failure(rq, st, &err);
 }
 
-static void add_named(struct kap_request *rq, const struct kap_api_cluster *cluster, const json_t *body)
+static void add_named(struct kap_request *rq, const struct kap_cluster_service *cluster, const json_t *body)
 {
     const struct kap_str address = kap_body_str(body, "rpc-address");
     if (address.n == 0)
@@ -134,8 +134,8 @@ static void add_member(void *ctx, struct kap_request *rq)
 
 static void make_join_token(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
-    char token[KAP_API_JOIN_TOKEN];
+    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
+    char token[KAP_JOIN_TOKEN_SIZE];
     struct kap_json j;
     cluster->join_token(cluster->ctx, token);
     kap_reply_json(rq, &j);
@@ -150,7 +150,7 @@ struct report {
     struct kap_str id;
 };
 
-static void begin_report(void *ctx, const struct kap_api_member *m)
+static void begin_report(void *ctx, const struct kap_listed_member *m)
 {
     struct report *r = ctx;
     if (kap_str_eq(m->id, r->id))
@@ -158,7 +158,7 @@ static void begin_report(void *ctx, const struct kap_api_member *m)
 }
 
 /* What the list had of the member is only there before it is removed. */
-static void remove_and_report(struct kap_request *rq, const struct kap_api_cluster *cluster, struct kap_str id)
+static void remove_and_report(struct kap_request *rq, const struct kap_cluster_service *cluster, struct kap_str id)
 {
     struct report r = { .id = id };
     struct kap_error err;
@@ -181,7 +181,7 @@ static void remove_and_report(struct kap_request *rq, const struct kap_api_clust
 
 static void remove_member(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
     const struct kap_str id = kap_request_tail(rq);
     struct kap_error err;
     if (id.n == 0)

@@ -25,7 +25,7 @@ struct addresses {
     size_t n;
 };
 
-static void add_address(void *ctx, const struct kap_api_member *m)
+static void add_address(void *ctx, const struct kap_listed_member *m)
 {
     struct addresses *a = ctx;
     if (a->n == KAP_MEMBERS_MAX)
@@ -35,7 +35,7 @@ static void add_address(void *ctx, const struct kap_api_member *m)
 }
 
 struct listing {
-    const struct kap_api_cluster *cluster;
+    const struct kap_cluster_service *cluster;
     struct kap_json *j;
     struct addresses addresses;
     const char *key; /* "topic", "task" */
@@ -215,7 +215,7 @@ static void show_status(void *ctx, struct kap_request *rq)
 
 static void show_key(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
     struct kap_json j;
     if (!kap_request_is_local(rq)) {
         kap_reply_error(rq, 403, "the gossip key is shown to admins on the member's own machine only");
@@ -230,7 +230,7 @@ static void show_key(void *ctx, struct kap_request *rq)
 
 static void rotate_key(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api_cluster *cluster = ((const struct kap_api *)ctx)->cluster;
+    const struct kap_cluster_service *cluster = ((const struct kap_api *)ctx)->cluster;
     struct kap_error err;
     const enum kap_status st = cluster->rotate_gossip_key(cluster->ctx, &err);
     if (st == KAP_OK)

@@ -19,7 +19,7 @@ static void write_database(void *ctx, struct kap_str database)
 
 static void list(void *ctx, struct kap_request *rq)
 {
-    const struct kap_api_forwarding *forwarding = ((const struct kap_api *)ctx)->forwarding;
+    const struct kap_forwarding_service *forwarding = ((const struct kap_api *)ctx)->forwarding;
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);

@@ -21,7 +21,7 @@ bool kap_query_page_within(struct kap_request *rq, struct kap_page_limits limits
     return false;
 }
 
-void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_api_history_query *q)
+void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_history_query *q)
 {
     q->with_absent = api->peers && !kap_request_is_inner(rq);
     if (!q->with_absent)
@@ -66,7 +66,7 @@ struct absent {
     const struct kap_member_answers *asked;
 };
 
-static void note_absent(void *ctx, const struct kap_api_member *m)
+static void note_absent(void *ctx, const struct kap_listed_member *m)
 {
     const struct absent *a = ctx;
     for (size_t i = 0; i < a->asked->n; i++)

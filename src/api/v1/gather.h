@@ -26,7 +26,7 @@ bool kap_query_page_within(struct kap_request *rq, struct kap_page_limits limits
                            size_t *ret_limit);
 
 /* The member that a client asks also answers for the members that cannot be asked, from its copies of their deliveries. */
-void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_api_history_query *q);
+void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_history_query *q);
 
 /* `answer` has the first offset + limit entries of this member, and "total", how many it has. It becomes the page that was asked for, with a
  * "missing" for members that did not answer. */

@@ -200,7 +200,7 @@ struct stuck {
     json_t *list;
 };
 
-static void add_stuck(void *ctx, const struct kap_api_stuck *s)
+static void add_stuck(void *ctx, const struct kap_stuck_handler *s)
 {
     struct stuck *all = ctx;
     char since[32];
@@ -226,7 +226,7 @@ struct addresses {
     json_t *by_id;
 };
 
-static void add_address(void *ctx, const struct kap_api_member *m)
+static void add_address(void *ctx, const struct kap_listed_member *m)
 {
     json_object_setn_new(((struct addresses *)ctx)->by_id, m->id.p, m->id.n,
                          json_stringn(m->api_address.p, m->api_address.n));

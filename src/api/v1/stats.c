@@ -8,59 +8,59 @@
 #include "stream/engine/engine.h"
 #include "tasks/task.h"
 
-static void stat_time(struct kap_api_stats *w, const char *name, int64_t ns)
+static void stat_time(struct kap_stat_writer *w, const char *name, int64_t ns)
 {
     (w->form->time_ns ? w->form->time_ns : w->form->value)(w->ctx, name, ns);
 }
 
 static void write_ingress(void *ctx, struct kap_str db, struct kap_str rp, struct kap_str measurement, int64_t points)
 {
-    struct kap_api_stats *w = ctx;
+    struct kap_stat_writer *w = ctx;
     KAP_AUTO_FREE char *d = kap_strndup(db.p, db.n);
     KAP_AUTO_FREE char *r = kap_strndup(rp.p, rp.n);
     KAP_AUTO_FREE char *m = kap_strndup(measurement.p, measurement.n);
     const char *const tags[] = { "database", d, "measurement", m, "retention_policy", r, "task_master", "main", NULL };
-    kap_api_stat_begin(w, "ingress", tags);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_received", points);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "ingress", tags);
+    kap_stat(w, KAP_STAT_COUNTER, "points_received", points);
+    kap_stat_end(w);
 }
 
-static void write_node(struct kap_api_stats *w, const char *task, const char *type, const struct kap_node_stats *st)
+static void write_node(struct kap_stat_writer *w, const char *task, const char *type, const struct kap_node_stats *st)
 {
     const char *const tags[] = {
         "kind", st->node->type->kind, "node", st->node->name, "task", task, "type", type, NULL
     };
-    kap_api_stat_begin(w, "nodes", tags);
+    kap_stat_begin(w, "nodes", tags);
     stat_time(w, "avg_exec_time_ns", st->avg_exec_time_ns);
-    kap_api_stat(w, KAP_STAT_COUNTER, "collected", st->collected);
-    kap_api_stat(w, KAP_STAT_COUNTER, "emitted", st->emitted);
-    kap_api_stat(w, KAP_STAT_COUNTER, "errors", st->errors);
-    kap_api_stat(w, KAP_STAT_GAUGE, "working_cardinality", st->working_cardinality);
-    kap_api_stat(w, KAP_STAT_GAUGE, "bytes", st->bytes);
-    kap_api_stat(w, KAP_STAT_COUNTER, "cpu_ns", st->cpu_ns);
+    kap_stat(w, KAP_STAT_COUNTER, "collected", st->collected);
+    kap_stat(w, KAP_STAT_COUNTER, "emitted", st->emitted);
+    kap_stat(w, KAP_STAT_COUNTER, "errors", st->errors);
+    kap_stat(w, KAP_STAT_GAUGE, "working_cardinality", st->working_cardinality);
+    kap_stat(w, KAP_STAT_GAUGE, "bytes", st->bytes);
+    kap_stat(w, KAP_STAT_COUNTER, "cpu_ns", st->cpu_ns);
     for (size_t i = 0; i < st->ncounters; i++)
-        kap_api_stat(w, KAP_STAT_COUNTER, st->counter_names[i], st->counters[i]);
-    kap_api_stat_end(w);
+        kap_stat(w, KAP_STAT_COUNTER, st->counter_names[i], st->counters[i]);
+    kap_stat_end(w);
     for (size_t i = 0; i < st->nedges; i++) {
         const char *const edge[] = {
             "child", st->edges[i].to->name, "parent", st->node->name, "task", task, "type", type, NULL
         };
-        kap_api_stat_begin(w, "edges", edge);
-        kap_api_stat(w, KAP_STAT_COUNTER, "collected", st->edges[i].processed);
-        kap_api_stat(w, KAP_STAT_COUNTER, "emitted", st->edges[i].processed);
-        kap_api_stat_end(w);
+        kap_stat_begin(w, "edges", edge);
+        kap_stat(w, KAP_STAT_COUNTER, "collected", st->edges[i].processed);
+        kap_stat(w, KAP_STAT_COUNTER, "emitted", st->edges[i].processed);
+        kap_stat_end(w);
     }
 }
 
 struct task_writing {
     struct kap_engine *engine;
-    struct kap_api_stats *w;
+    struct kap_stat_writer *w;
 };
 
 static void write_task(void *ctx, struct kap_str id)
 {
     const struct task_writing *writing = ctx;
-    struct kap_api_stats *w = writing->w;
+    struct kap_stat_writer *w = writing->w;
     struct kap_task_stats st;
     struct kap_graph *graph;
     if (kap_engine_task_stats(writing->engine, id, &st, &graph, NULL) != KAP_OK)
@@ -68,11 +68,11 @@ static void write_task(void *ctx, struct kap_str id)
     KAP_AUTO_FREE char *task = kap_strndup(id.p, id.n);
     const char *type = graph->type == KAP_TASK_BATCH ? "batch" : "stream";
     const char *const tags[] = { "task", task, "type", type, NULL };
-    kap_api_stat_begin(w, "tasks", tags);
-    kap_api_stat(w, KAP_STAT_GAUGE, "bytes", st.bytes);
-    kap_api_stat(w, KAP_STAT_COUNTER, "cpu_ns", st.cpu_ns);
-    kap_api_stat_real(w, "throughput", st.throughput);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "tasks", tags);
+    kap_stat(w, KAP_STAT_GAUGE, "bytes", st.bytes);
+    kap_stat(w, KAP_STAT_COUNTER, "cpu_ns", st.cpu_ns);
+    kap_stat_real(w, "throughput", st.throughput);
+    kap_stat_end(w);
     for (size_t i = 0; i < st.n; i++)
         write_node(w, task, type, &st.nodes[i]);
     kap_task_stats_done(&st);
@@ -81,46 +81,46 @@ static void write_task(void *ctx, struct kap_str id)
 
 static void write_topic(void *ctx, const struct kap_topic_stats *st)
 {
-    struct kap_api_stats *w = ctx;
+    struct kap_stat_writer *w = ctx;
     KAP_AUTO_FREE char *id = kap_strndup(st->topic.p, st->topic.n);
     const char *const tags[] = { "id", id, NULL };
-    kap_api_stat_begin(w, "topics", tags);
-    kap_api_stat(w, KAP_STAT_COUNTER, "collected", (int64_t)st->collected);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "topics", tags);
+    kap_stat(w, KAP_STAT_COUNTER, "collected", (int64_t)st->collected);
+    kap_stat_end(w);
 }
 
-static void write_http(struct kap_api_stats *w, struct kap_httpd *h)
+static void write_http(struct kap_stat_writer *w, struct kap_httpd *h)
 {
     struct kap_httpd_stats *st = kap_httpd_stats(h);
-    kap_api_stat_begin(w, "httpd", NULL);
-    kap_api_stat(w, KAP_STAT_COUNTER, "req", (int64_t)st->requests);
-    kap_api_stat(w, KAP_STAT_COUNTER, "ping_req", (int64_t)st->ping_requests);
-    kap_api_stat(w, KAP_STAT_COUNTER, "write_req", (int64_t)st->write_requests);
-    kap_api_stat(w, KAP_STAT_COUNTER, "write_req_bytes", (int64_t)st->write_bytes);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_written_ok", (int64_t)st->points_ok);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_written_fail", (int64_t)st->points_failed);
-    kap_api_stat(w, KAP_STAT_COUNTER, "auth_fail", (int64_t)st->auth_failed);
-    kap_api_stat(w, KAP_STAT_COUNTER, "client_errors", (int64_t)st->client_errors);
-    kap_api_stat(w, KAP_STAT_COUNTER, "server_errors", (int64_t)st->server_errors);
-    kap_api_stat(w, KAP_STAT_GAUGE, "connections", (int64_t)kap_httpd_connections(h));
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "httpd", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "req", (int64_t)st->requests);
+    kap_stat(w, KAP_STAT_COUNTER, "ping_req", (int64_t)st->ping_requests);
+    kap_stat(w, KAP_STAT_COUNTER, "write_req", (int64_t)st->write_requests);
+    kap_stat(w, KAP_STAT_COUNTER, "write_req_bytes", (int64_t)st->write_bytes);
+    kap_stat(w, KAP_STAT_COUNTER, "points_written_ok", (int64_t)st->points_ok);
+    kap_stat(w, KAP_STAT_COUNTER, "points_written_fail", (int64_t)st->points_failed);
+    kap_stat(w, KAP_STAT_COUNTER, "auth_fail", (int64_t)st->auth_failed);
+    kap_stat(w, KAP_STAT_COUNTER, "client_errors", (int64_t)st->client_errors);
+    kap_stat(w, KAP_STAT_COUNTER, "server_errors", (int64_t)st->server_errors);
+    kap_stat(w, KAP_STAT_GAUGE, "connections", (int64_t)kap_httpd_connections(h));
+    kap_stat_end(w);
 }
 
-static void write_engine(struct kap_api_stats *w, struct kap_engine *engine)
+static void write_engine(struct kap_stat_writer *w, struct kap_engine *engine)
 {
     struct kap_engine_stats st;
     kap_engine_stats(engine, &st);
-    kap_api_stat_begin(w, "engine", NULL);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_received", st.points);
-    kap_api_stat(w, KAP_STAT_COUNTER, "parse_errors", st.parse_errors);
-    kap_api_stat(w, KAP_STAT_COUNTER, "queue_waits", st.waits);
-    kap_api_stat(w, KAP_STAT_GAUGE, "checkpoint_pause_max_ns", st.save_pause_max_ns);
-    kap_api_stat(w, KAP_STAT_GAUGE, "checkpoint_work_max_ns", st.save_cpu_max_ns);
-    kap_api_stat(w, KAP_STAT_GAUGE, "queued_bytes", (int64_t)st.queued_bytes);
-    kap_api_stat(w, KAP_STAT_GAUGE, "series", (int64_t)st.series);
-    kap_api_stat(w, KAP_STAT_GAUGE, "series_bytes", (int64_t)st.series_bytes);
-    kap_api_stat(w, KAP_STAT_GAUGE, "workers", st.workers);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "engine", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "points_received", st.points);
+    kap_stat(w, KAP_STAT_COUNTER, "parse_errors", st.parse_errors);
+    kap_stat(w, KAP_STAT_COUNTER, "queue_waits", st.waits);
+    kap_stat(w, KAP_STAT_GAUGE, "checkpoint_pause_max_ns", st.save_pause_max_ns);
+    kap_stat(w, KAP_STAT_GAUGE, "checkpoint_work_max_ns", st.save_cpu_max_ns);
+    kap_stat(w, KAP_STAT_GAUGE, "queued_bytes", (int64_t)st.queued_bytes);
+    kap_stat(w, KAP_STAT_GAUGE, "series", (int64_t)st.series);
+    kap_stat(w, KAP_STAT_GAUGE, "series_bytes", (int64_t)st.series_bytes);
+    kap_stat(w, KAP_STAT_GAUGE, "workers", st.workers);
+    kap_stat_end(w);
 }
 
 void kap_api_each_memory(const struct kap_process_figures *p, const char *heap_in_use, kap_stat_value_fn value,
@@ -143,7 +143,7 @@ double kap_api_uptime_s(const struct kap_api *api)
 void kap_api_each_stat(const struct kap_api *api, struct kap_httpd *h, const struct kap_stats_form *form, void *ctx)
 {
     KAP_AUTO_FREE char *hostname = kap_strndup(api->hostname.p, api->hostname.n);
-    struct kap_api_stats w = { .form = form, .ctx = ctx, .hostname = hostname };
+    struct kap_stat_writer w = { .form = form, .ctx = ctx, .hostname = hostname };
     if (api->cluster)
         api->cluster->ids(api->cluster->ctx, w.cluster_id, w.server_id);
     write_http(&w, h);
@@ -219,31 +219,31 @@ static void line_end(void *ctx)
     kap_buf_addf(l->out, "%s %lld\n", l->values ? "" : " none=0i", (long long)l->time_ns);
 }
 
-static void write_runtime(struct kap_api_stats *w)
+static void write_runtime(struct kap_stat_writer *w)
 {
     struct kap_process_figures p;
     kap_process_figures(&p);
-    kap_api_stat_begin(w, "runtime", NULL);
+    kap_stat_begin(w, "runtime", NULL);
     kap_api_each_memory(&p, "HeapInUse", w->form->value, w->ctx);
-    kap_api_stat(w, KAP_STAT_GAUGE, "NumGoroutine", p.threads);
-    kap_api_stat_end(w);
+    kap_stat(w, KAP_STAT_GAUGE, "NumGoroutine", p.threads);
+    kap_stat_end(w);
 }
 
 void kap_api_stats_lines(const struct kap_api *api, struct kap_httpd *h, int64_t time_ns, struct kap_buf *out)
 {
     static const struct kap_stats_form form = { line_begin, line_value, line_end, line_real };
     const struct kap_task_counts counts = kap_tasks_count(api->tasks);
-    struct kap_api_stats w = { .form = &form, .ctx = &(struct lines){ .out = out, .time_ns = time_ns } };
+    struct kap_stat_writer w = { .form = &form, .ctx = &(struct lines){ .out = out, .time_ns = time_ns } };
     KAP_AUTO_FREE char *hostname = kap_strndup(api->hostname.p, api->hostname.n);
     w.hostname = hostname;
     if (api->cluster)
         api->cluster->ids(api->cluster->ctx, w.cluster_id, w.server_id);
-    kap_api_stat_begin(&w, "kapacitor", NULL);
-    kap_api_stat(&w, KAP_STAT_GAUGE, "num_enabled_tasks", (int64_t)counts.enabled);
-    kap_api_stat(&w, KAP_STAT_GAUGE, "num_subscriptions", (int64_t)kap_api_subscription_count(api));
-    kap_api_stat(&w, KAP_STAT_GAUGE, "num_tasks", (int64_t)counts.tasks);
-    kap_api_stat_real(&w, "uptime", kap_api_uptime_s(api));
-    kap_api_stat_end(&w);
+    kap_stat_begin(&w, "kapacitor", NULL);
+    kap_stat(&w, KAP_STAT_GAUGE, "num_enabled_tasks", (int64_t)counts.enabled);
+    kap_stat(&w, KAP_STAT_GAUGE, "num_subscriptions", (int64_t)kap_api_subscription_count(api));
+    kap_stat(&w, KAP_STAT_GAUGE, "num_tasks", (int64_t)counts.tasks);
+    kap_stat_real(&w, "uptime", kap_api_uptime_s(api));
+    kap_stat_end(&w);
     kap_api_each_stat(api, h, &form, w.ctx);
     write_runtime(&w);
 }

@@ -105,7 +105,7 @@ static bool is_given_up(const struct pending *p)
 static void try_again(void *ctx, struct kap_request *rq)
 {
     struct pending *p = kap_request_data(rq);
-    const struct kap_api_forwarding *forwarding = p->api->forwarding;
+    const struct kap_forwarding_service *forwarding = p->api->forwarding;
     if (!p->must_be_taken && kap_request_client_left(rq))
         give_up(p);
     else if (p->goes_to_others && !forwarding->ready(forwarding->ctx))

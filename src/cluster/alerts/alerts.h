@@ -59,11 +59,11 @@ void kap_alerts_recall(struct kap_alerts *a, struct kap_tasks *tasks);
 
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a);
 struct kap_str kap_alerts_console_url(const struct kap_alerts *a); /* the base of links in notifications */
-struct kap_api_outbox kap_alerts_outbox(struct kap_alerts *a);
+struct kap_outbox_service kap_alerts_outbox(struct kap_alerts *a);
 bool kap_alerts_store_fails(void *alerts); /* the store cannot be written at present; any thread, cheap */
-void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_api_dead_letters *ret);
+void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_dead_letter_service *ret);
 struct kap_silences *kap_alerts_silences(struct kap_alerts *a);
-struct kap_api_commands kap_alerts_commands(struct kap_alerts *a);
+struct kap_command_service kap_alerts_commands(struct kap_alerts *a);
 struct kap_stored_silences; /* config/definitions/silences.h */
 /* The store in which the leader removes silences that end with their alerts, and acknowledges alerts that join an
  * acknowledged incident. NULL: stops that, and waits for a change in progress. To be called while the loop runs. */
@@ -92,6 +92,6 @@ void kap_alerts_tasks_ended(struct kap_alerts *a); /* after that; any thread but
 void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *members, size_t n);
 void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes);
 
-void kap_alerts_stats(struct kap_alerts *a, struct kap_api_stats *w); /* statistics; any thread but the loop's */
+void kap_alerts_stats(struct kap_alerts *a, struct kap_stat_writer *w); /* statistics; any thread but the loop's */
 
 #endif

@@ -8,7 +8,7 @@
 enum { LOOKED_AT = 100000 }; /* deliveries that are checked if there is a filter; the dispatcher is blocked meanwhile */
 
 struct under_way {
-    const struct kap_api_history_query *q;
+    const struct kap_history_query *q;
     struct kap_json *j;
     size_t most, n;
 };
@@ -50,7 +50,7 @@ static void write_delivery(void *ctx, const struct kap_delivery_info *i)
     kap_json_object_end(j);
 }
 
-static size_t list_deliveries(void *ctx, const struct kap_api_history_query *q, size_t most, struct kap_json *j)
+static size_t list_deliveries(void *ctx, const struct kap_history_query *q, size_t most, struct kap_json *j)
 {
     const struct kap_alerts *a = ctx;
     const bool all = !q->topic.n && !q->handler.n && !q->event.n;
@@ -148,7 +148,7 @@ bool kap_alerts_store_fails(void *alerts)
 
 struct stuck_call {
     const struct kap_alerts *a;
-    void (*fn)(void *ctx, const struct kap_api_stuck *s);
+    void (*fn)(void *ctx, const struct kap_stuck_handler *s);
     void *ctx;
 };
 
@@ -162,32 +162,32 @@ static void report_stuck(void *ctx, const struct kap_dispatch_stats *s)
                                          : 0;
     const int64_t for_ns = KAP_MAX(s->stuck_ns, failing ? KAP_MIN(now_ns - since_ns, s->failing_ns) : 0);
     if (for_ns > 0)
-        call->fn(call->ctx, &(struct kap_api_stuck){ .topic = s->topic,
-                                                     .handler = s->handler,
-                                                     .waiting = KAP_MAX(s->pending + s->running, failing),
-                                                     .for_ns = for_ns,
-                                                     .error = s->error });
+        call->fn(call->ctx, &(struct kap_stuck_handler){ .topic = s->topic,
+                                                         .handler = s->handler,
+                                                         .waiting = KAP_MAX(s->pending + s->running, failing),
+                                                         .for_ns = for_ns,
+                                                         .error = s->error });
 }
 
-static void outbox_stuck(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_stuck *s), void *fn_ctx)
+static void outbox_stuck(void *ctx, void (*fn)(void *fn_ctx, const struct kap_stuck_handler *s), void *fn_ctx)
 {
     const struct kap_alerts *a = ctx;
     kap_dispatch_each_stats(a->dispatch, report_stuck, &(struct stuck_call){ a, fn, fn_ctx });
 }
 
-struct kap_api_outbox kap_alerts_outbox(struct kap_alerts *a)
+struct kap_outbox_service kap_alerts_outbox(struct kap_alerts *a)
 {
-    return (struct kap_api_outbox){ a, outbox_stuck };
+    return (struct kap_outbox_service){ a, outbox_stuck };
 }
 
-void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_api_dead_letters *ret)
+void kap_alerts_dead_letters(struct kap_alerts *a, struct kap_dead_letter_service *ret)
 {
-    *ret = (struct kap_api_dead_letters){ .ctx = a,
-                                          .under_way = list_deliveries,
-                                          .list = list_letters,
-                                          .count = count_letters,
-                                          .replay = replay_letter,
-                                          .drop = drop_letter };
+    *ret = (struct kap_dead_letter_service){ .ctx = a,
+                                             .under_way = list_deliveries,
+                                             .list = list_letters,
+                                             .count = count_letters,
+                                             .replay = replay_letter,
+                                             .drop = drop_letter };
 }
 
 /* --- statistics --- */
@@ -209,21 +209,21 @@ static void stats_on_loop(void *arg)
 
 static void write_handler(void *ctx, const struct kap_dispatch_stats *s)
 {
-    struct kap_api_stats *w = ctx;
+    struct kap_stat_writer *w = ctx;
     KAP_AUTO_FREE char *topic = kap_strndup(s->topic.p, s->topic.n);
     KAP_AUTO_FREE char *handler = kap_strndup(s->handler.p, s->handler.n);
     const char *const tags[] = { "topic", topic, "handler", handler, NULL };
-    kap_api_stat_begin(w, "handlers", tags);
-    kap_api_stat(w, KAP_STAT_GAUGE, "pending", (int64_t)s->pending);
-    kap_api_stat(w, KAP_STAT_GAUGE, "running", (int64_t)s->running);
-    kap_api_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)s->sent);
-    kap_api_stat(w, KAP_STAT_COUNTER, "retries", (int64_t)s->failed);
-    kap_api_stat(w, KAP_STAT_COUNTER, "given_up", (int64_t)s->given_up);
-    kap_api_stat(w, KAP_STAT_GAUGE, "circuit_open", s->open);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "handlers", tags);
+    kap_stat(w, KAP_STAT_GAUGE, "pending", (int64_t)s->pending);
+    kap_stat(w, KAP_STAT_GAUGE, "running", (int64_t)s->running);
+    kap_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)s->sent);
+    kap_stat(w, KAP_STAT_COUNTER, "retries", (int64_t)s->failed);
+    kap_stat(w, KAP_STAT_COUNTER, "given_up", (int64_t)s->given_up);
+    kap_stat(w, KAP_STAT_GAUGE, "circuit_open", s->open);
+    kap_stat_end(w);
 }
 
-void kap_alerts_stats(struct kap_alerts *a, struct kap_api_stats *w)
+void kap_alerts_stats(struct kap_alerts *a, struct kap_stat_writer *w)
 {
     struct stats s = { .a = a };
     if (!kap_loop_call(a->opts.loop, stats_on_loop, &s))
@@ -257,9 +257,9 @@ void kap_alerts_stats(struct kap_alerts *a, struct kap_api_stats *w)
         { KAP_STAT_COUNTER, "silenced", s.silenced },
         { KAP_STAT_GAUGE, "dead_letters", s.dead_letters },
     };
-    kap_api_stat_begin(w, "kapacitor_alerts", NULL);
+    kap_stat_begin(w, "kapacitor_alerts", NULL);
     for (size_t i = 0; i < KAP_COUNT(figures); i++)
-        kap_api_stat(w, figures[i].type, figures[i].name, (int64_t)figures[i].value);
-    kap_api_stat_end(w);
+        kap_stat(w, figures[i].type, figures[i].name, (int64_t)figures[i].value);
+    kap_stat_end(w);
     kap_dispatch_each_stats(a->dispatch, write_handler, w);
 }

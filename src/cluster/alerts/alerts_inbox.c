@@ -332,7 +332,7 @@ static void send_command(void *ctx, struct kap_str command)
     queue_command(ctx, command, false);
 }
 
-struct kap_api_commands kap_alerts_commands(struct kap_alerts *a)
+struct kap_command_service kap_alerts_commands(struct kap_alerts *a)
 {
-    return (struct kap_api_commands){ a, send_command, await_commands };
+    return (struct kap_command_service){ a, send_command, await_commands };
 }

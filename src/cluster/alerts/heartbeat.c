@@ -59,7 +59,7 @@ static void note(struct stuck *all, struct kap_str topic, struct kap_str handler
                      KAP_STR_ARG(topic), (long long)(for_ns / KAP_S));
 }
 
-static void note_own(void *ctx, const struct kap_api_stuck *s)
+static void note_own(void *ctx, const struct kap_stuck_handler *s)
 {
     note(ctx, s->topic, s->handler, s->for_ns);
 }
@@ -106,7 +106,7 @@ static char *key_of(struct kap_str topic, struct kap_str handler)
     return kap_asprintf("%.*s\n%.*s", KAP_STR_ARG(topic), KAP_STR_ARG(handler));
 }
 
-static void note_attempt(void *ctx, const struct kap_api_fare *f)
+static void note_attempt(void *ctx, const struct kap_handler_health *f)
 {
     struct refusing *r = ctx;
     KAP_AUTO_FREE char *key = key_of(f->topic, f->handler);
@@ -122,7 +122,7 @@ static void note_their_attempts(void *ctx, const json_t *answer)
     json_array_foreach(json_object_get(answer, "handlers"), i, one)
     {
         const json_t *last = json_object_get(one, "last");
-        struct kap_api_fare f = { .topic = member(one, "topic"), .handler = member(one, "handler") };
+        struct kap_handler_health f = { .topic = member(one, "topic"), .handler = member(one, "handler") };
         (void)kap_time_parse_rfc3339(member(last, "time"), &f.last.at_ns, NULL);
         (void)kap_time_parse_rfc3339(member(last, "failing-since"), &f.failing_ns, NULL);
         note_attempt(ctx, &f);
@@ -305,13 +305,13 @@ void kap_heartbeat_free(struct kap_heartbeat *h)
     kap_free(h);
 }
 
-void kap_heartbeat_stats(struct kap_heartbeat *h, struct kap_api_stats *w)
+void kap_heartbeat_stats(struct kap_heartbeat *h, struct kap_stat_writer *w)
 {
     if (!h)
         return;
-    kap_api_stat_begin(w, "kapacitor_heartbeat", NULL);
-    kap_api_stat(w, KAP_STAT_COUNTER, "sent", h->sent);
-    kap_api_stat(w, KAP_STAT_COUNTER, "failed", h->failed);
-    kap_api_stat(w, KAP_STAT_COUNTER, "withheld", h->withheld);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "kapacitor_heartbeat", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "sent", h->sent);
+    kap_stat(w, KAP_STAT_COUNTER, "failed", h->failed);
+    kap_stat(w, KAP_STAT_COUNTER, "withheld", h->withheld);
+    kap_stat_end(w);
 }

@@ -224,7 +224,7 @@ static void note_unreached(void *ctx, const struct kap_unreached *u)
                   kap_buf_str(&summary), true);
 }
 
-static void note_stuck(void *ctx, const struct kap_api_stuck *s)
+static void note_stuck(void *ctx, const struct kap_stuck_handler *s)
 {
     if (s->for_ns < STUCK_NS)
         return;

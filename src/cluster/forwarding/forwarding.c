@@ -406,29 +406,29 @@ void kap_forwarding_free(struct kap_forwarding *f)
     kap_free(f);
 }
 
-void kap_forwarding_api(struct kap_forwarding *f, struct kap_api_forwarding *ret)
+void kap_forwarding_api(struct kap_forwarding *f, struct kap_forwarding_service *ret)
 {
-    *ret = (struct kap_api_forwarding){ .ctx = f,
-                                        .wants = may_be_forwarded,
-                                        .away = is_away,
-                                        .ready = is_ready,
-                                        .send = forwarding_send,
-                                        .list = list_databases,
-                                        .set = set_database };
+    *ret = (struct kap_forwarding_service){ .ctx = f,
+                                            .wants = may_be_forwarded,
+                                            .away = is_away,
+                                            .ready = is_ready,
+                                            .send = forwarding_send,
+                                            .list = list_databases,
+                                            .set = set_database };
 }
 
-void kap_forwarding_stats(struct kap_forwarding *f, struct kap_api_stats *w)
+void kap_forwarding_stats(struct kap_forwarding *f, struct kap_stat_writer *w)
 {
     kap_lock(&f->lock);
     const struct kap_forwarder_stats stats = f->stats;
     kap_unlock(&f->lock);
-    kap_api_stat_begin(w, "kapacitor_forwarding", NULL);
-    kap_api_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)stats.sent);
-    kap_api_stat(w, KAP_STAT_COUNTER, "received", (int64_t)atomic_load(&f->received));
-    kap_api_stat(w, KAP_STAT_COUNTER, "repeated", (int64_t)stats.repeated);
-    kap_api_stat(w, KAP_STAT_COUNTER, "gaps", (int64_t)stats.gaps);
-    kap_api_stat(w, KAP_STAT_COUNTER, "not_answered", (int64_t)stats.gone_without);
-    kap_api_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)stats.fell_behind);
-    kap_api_stat(w, KAP_STAT_COUNTER, "refused", (int64_t)stats.refused);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "kapacitor_forwarding", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)stats.sent);
+    kap_stat(w, KAP_STAT_COUNTER, "received", (int64_t)atomic_load(&f->received));
+    kap_stat(w, KAP_STAT_COUNTER, "repeated", (int64_t)stats.repeated);
+    kap_stat(w, KAP_STAT_COUNTER, "gaps", (int64_t)stats.gaps);
+    kap_stat(w, KAP_STAT_COUNTER, "not_answered", (int64_t)stats.gone_without);
+    kap_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)stats.fell_behind);
+    kap_stat(w, KAP_STAT_COUNTER, "refused", (int64_t)stats.refused);
+    kap_stat_end(w);
 }

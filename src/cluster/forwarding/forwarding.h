@@ -48,7 +48,7 @@ bool kap_forwarding_others_live(void *forwarding);
 bool kap_forwarding_is_behind(void *forwarding, const char *member);
 
 /* For the API; any thread but the loop's. */
-void kap_forwarding_api(struct kap_forwarding *f, struct kap_api_forwarding *ret);
-void kap_forwarding_stats(struct kap_forwarding *f, struct kap_api_stats *w);
+void kap_forwarding_api(struct kap_forwarding *f, struct kap_forwarding_service *ret);
+void kap_forwarding_stats(struct kap_forwarding *f, struct kap_stat_writer *w);
 
 #endif

@@ -15,7 +15,7 @@
 
 #include <stdatomic.h>
 
-enum { HOURS = KAP_API_HOURS, ANSWER_BYTES = 1000 };
+enum { HOURS = KAP_HISTORY_HOURS, ANSWER_BYTES = 1000 };
 enum { RECORD_VERSION = 2 };
 enum { LONG = 255 };
 enum record { NOTE = 3, PAST = 4, PROBLEM = 5, MESSAGE = 6 };
@@ -34,7 +34,7 @@ struct hour {
 
 struct handler_stats { /* statistics of a handler on this member */
     char *topic, *handler;
-    struct kap_api_last last;
+    struct kap_attempt_result last;
     char *answer, *error;
     int64_t failing_ns;
     struct hour hours[HOURS];
@@ -74,7 +74,7 @@ static void put(struct kap_snap *w, struct kap_str s)
 
 struct reading {
     void *ctx;
-    bool (*note)(void *ctx, const struct kap_api_note *n);
+    bool (*note)(void *ctx, const struct kap_history_note *n);
 };
 
 static bool read_note(void *ctx, int64_t time_ns, struct kap_str record)
@@ -83,7 +83,7 @@ static bool read_note(void *ctx, int64_t time_ns, struct kap_str record)
     struct kap_snap r;
     if (kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) != KAP_OK || kap_snap_get_byte(&r) != NOTE)
         return true;
-    struct kap_api_note n = { .at_ns = kap_snap_get_i64(&r) };
+    struct kap_history_note n = { .at_ns = kap_snap_get_i64(&r) };
     n.level = kap_history_text(&r);
     n.text = kap_history_text(&r);
     n.fields = kap_history_text(&r);
@@ -92,9 +92,9 @@ static bool read_note(void *ctx, int64_t time_ns, struct kap_str record)
 
 /* --- the history --- */
 
-static void read_history(void *ctx, const struct kap_api_history_query *q, void *fn_ctx,
-                         bool (*change)(void *fn_ctx, const struct kap_api_change *c),
-                         bool (*delivery)(void *fn_ctx, const struct kap_api_delivery *d))
+static void read_history(void *ctx, const struct kap_history_query *q, void *fn_ctx,
+                         bool (*change)(void *fn_ctx, const struct kap_recorded_change *c),
+                         bool (*delivery)(void *fn_ctx, const struct kap_recorded_delivery *d))
 {
     const struct kap_console *c = ctx;
     if (c->history)
@@ -119,7 +119,7 @@ static void keep_past(void *ctx, struct kap_str part)
     kap_journal_add(c->journal, kap_clock_wall(c->clock), kap_buf_str(&record));
 }
 
-static bool count_change(void *ctx, const struct kap_api_change *c)
+static bool count_change(void *ctx, const struct kap_recorded_change *c)
 {
     const struct kap_listed_alert *a = &c->alert;
     kap_console_past_changed(ctx, a->task, a->level, c->at_ns, a->time_ns - a->open_ns);
@@ -129,7 +129,7 @@ static bool count_change(void *ctx, const struct kap_api_change *c)
 /* Reads the journal backwards, up to the latest complete record of the statistics. */
 static bool recall_past(void *ctx, int64_t at_ns, struct kap_str record)
 {
-    static const struct kap_api_history_query all = { .to_ns = INT64_MAX };
+    static const struct kap_history_query all = { .to_ns = INT64_MAX };
     const struct kap_console *c = ctx;
     struct kap_snap r;
     const bool is_known = kap_snap_reader_since(&r, record, 1, RECORD_VERSION, NULL) == KAP_OK;
@@ -153,7 +153,7 @@ struct recalling {
     size_t n;
 };
 
-static bool recall_change(void *ctx, const struct kap_api_change *c)
+static bool recall_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct recalling *r = ctx;
     r->n += kap_incidents_note(r->incidents, &c->alert);
@@ -162,7 +162,7 @@ static bool recall_change(void *ctx, const struct kap_api_change *c)
 
 static bool recall_problem(void *ctx, int64_t at_ns, struct kap_str record)
 {
-    static const struct kap_api_history_query all = { .to_ns = INT64_MAX };
+    static const struct kap_history_query all = { .to_ns = INT64_MAX };
     struct recalling *r = ctx;
     struct kap_snap in;
     if (kap_snap_reader_since(&in, record, 1, RECORD_VERSION, NULL) == KAP_OK && kap_snap_get_byte(&in) == PROBLEM) {
@@ -305,7 +305,7 @@ static void keep_notes(struct kap_console *c)
     kap_buf_done(&lines);
 }
 
-static void read_notes(void *ctx, bool (*fn)(void *fn_ctx, const struct kap_api_note *n), void *fn_ctx)
+static void read_notes(void *ctx, bool (*fn)(void *fn_ctx, const struct kap_history_note *n), void *fn_ctx)
 {
     struct kap_console *c = ctx;
     keep_notes(c);
@@ -482,21 +482,21 @@ static struct kap_str shortened(struct kap_str s)
 static void take_outcome(struct kap_console *c, const struct kap_dispatch_try *t, const struct kap_dispatch_outcome *o,
                          int64_t at_ns)
 {
-    const struct kap_api_delivery d = { .topic = o->ev->topic,
-                                        .event = o->ev->id,
-                                        .handler = o->handler,
-                                        .kind = kap_str(t->kind ? t->kind : ""),
-                                        .message = shortened(o->ev->message),
-                                        .level = o->ev->level,
-                                        .time_ns = o->ev->time_ns,
-                                        .since_ns = o->born_ns,
-                                        .attempts = o->attempts,
-                                        .sent = o->verdict == KAP_SENT,
-                                        .last = { .at_ns = at_ns,
-                                                  .took_ns = t->took_ns,
-                                                  .status = (int)t->status,
-                                                  .answer = shortened(t->answer),
-                                                  .error = kap_str(o->error ? o->error : "") } };
+    const struct kap_recorded_delivery d = { .topic = o->ev->topic,
+                                             .event = o->ev->id,
+                                             .handler = o->handler,
+                                             .kind = kap_str(t->kind ? t->kind : ""),
+                                             .message = shortened(o->ev->message),
+                                             .level = o->ev->level,
+                                             .time_ns = o->ev->time_ns,
+                                             .since_ns = o->born_ns,
+                                             .attempts = o->attempts,
+                                             .sent = o->verdict == KAP_SENT,
+                                             .last = { .at_ns = at_ns,
+                                                       .took_ns = t->took_ns,
+                                                       .status = (int)t->status,
+                                                       .answer = shortened(t->answer),
+                                                       .error = kap_str(o->error ? o->error : "") } };
     struct handler_stats *f = stats_of(c, d.topic, d.handler);
     const struct kap_str answer = d.last.answer, error = d.last.error;
     f->last = d.last;
@@ -546,7 +546,7 @@ void kap_console_tried(struct kap_console *c, const struct kap_dispatch_try *t)
             count_message(c, t->outcomes[i].ev->task, at_ns);
 }
 
-static void each_handler(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_fare *f), void *fn_ctx)
+static void each_handler(void *ctx, void (*fn)(void *fn_ctx, const struct kap_handler_health *f), void *fn_ctx)
 {
     struct kap_console *c = ctx;
     const int64_t first = kap_clock_wall(c->clock) / KAP_HOUR - HOURS + 1;
@@ -555,12 +555,13 @@ static void each_handler(void *ctx, void (*fn)(void *fn_ctx, const struct kap_ap
     kap_lock(&c->lock);
     while (kap_map_next(c->handlers, &i, NULL, &value)) {
         const struct handler_stats *f = value;
-        struct kap_api_fare out = {
+        struct kap_handler_health out = {
             .topic = kap_str(f->topic), .handler = kap_str(f->handler), .last = f->last, .failing_ns = f->failing_ns
         };
         for (size_t h = 0; h < HOURS; h++)
             if (f->hours[h].number >= first && f->hours[h].number < first + HOURS)
-                out.hours[f->hours[h].number - first] = (struct kap_api_hour){ f->hours[h].sent, f->hours[h].given_up };
+                out.hours[f->hours[h].number - first] = (struct kap_history_hour){ f->hours[h].sent,
+                                                                                   f->hours[h].given_up };
         fn(fn_ctx, &out);
     }
     kap_unlock(&c->lock);
@@ -568,7 +569,7 @@ static void each_handler(void *ctx, void (*fn)(void *fn_ctx, const struct kap_ap
 
 /* --- life --- */
 
-static bool count_stored(void *ctx, const struct kap_api_delivery *d)
+static bool count_stored(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct handler_stats *f = stats_of(ctx, d->topic, d->handler);
     count(f, d->last.at_ns, d->sent);
@@ -624,8 +625,8 @@ struct kap_console *kap_console_new(const struct kap_config *config, const struc
     kap_mutex_init(&c->notes.lock, "history/console:notes");
     kap_log_keep(on_line, c);
     const int64_t now_ns = kap_clock_wall(clock);
-    read_history(c, &(struct kap_api_history_query){ .from_ns = now_ns - HOURS * KAP_HOUR, .to_ns = INT64_MAX }, c,
-                 NULL, count_stored);
+    read_history(c, &(struct kap_history_query){ .from_ns = now_ns - HOURS * KAP_HOUR, .to_ns = INT64_MAX }, c, NULL,
+                 count_stored);
     recall_problems(c);
     return c;
 }
@@ -689,18 +690,18 @@ struct kap_changes *kap_console_changes(struct kap_console *c)
     return c->changes;
 }
 
-static void read_sent(void *ctx, const struct kap_api_history_query *q,
-                      bool (*fn)(void *fn_ctx, const struct kap_api_sent *t), void *fn_ctx)
+static void read_sent(void *ctx, const struct kap_history_query *q,
+                      bool (*fn)(void *fn_ctx, const struct kap_history_message *t), void *fn_ctx)
 {
     kap_console_sent_read(((struct kap_console *)ctx)->sent, q, fn, fn_ctx);
 }
 
-static void each_past(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_past *t), void *fn_ctx)
+static void each_past(void *ctx, void (*fn)(void *fn_ctx, const struct kap_history_task *t), void *fn_ctx)
 {
     kap_console_past_each(((struct kap_console *)ctx)->past, fn, fn_ctx);
 }
 
-struct kap_api_history kap_console_history(struct kap_console *c)
+struct kap_history_service kap_console_history(struct kap_console *c)
 {
-    return (struct kap_api_history){ c, read_history, known_since, each_handler, read_notes, read_sent, each_past };
+    return (struct kap_history_service){ c, read_history, known_since, each_handler, read_notes, read_sent, each_past };
 }

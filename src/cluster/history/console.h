@@ -42,6 +42,6 @@ struct kap_incidents *kap_console_incidents(struct kap_console *c);
 struct kap_records *kap_console_open_records(struct kap_console *c, struct kap_records_options options);
 
 struct kap_changes *kap_console_changes(struct kap_console *c);
-struct kap_api_history kap_console_history(struct kap_console *c);
+struct kap_history_service kap_console_history(struct kap_console *c);
 
 #endif

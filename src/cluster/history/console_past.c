@@ -10,7 +10,7 @@
 
 #define DAY (24 * KAP_HOUR)
 #define BRIEF_NS (5 * KAP_MINUTE)
-enum { OLDEST = 1, VERSION = 2, DAYS = KAP_API_DAYS, PART = 500, MANY_CHANGES = 20000 };
+enum { OLDEST = 1, VERSION = 2, DAYS = KAP_HISTORY_DAYS, PART = 500, MANY_CHANGES = 20000 };
 
 struct day {
     int64_t number; /* since the epoch */
@@ -191,19 +191,20 @@ bool kap_console_past_read(struct kap_console_past *p, struct kap_str part)
 
 /* --- queries --- */
 
-void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, const struct kap_api_past *t), void *ctx)
+void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, const struct kap_history_task *t),
+                           void *ctx)
 {
     size_t i = 0;
     void *value;
-    struct kap_api_past out;
+    struct kap_history_task out;
     kap_lock(&p->lock);
     while (kap_map_next(p->tasks, &i, &out.task, &value)) {
         const struct past *t = value;
         out.alerts = t->alerts;
         out.last_ns = t->last_ns;
         for (size_t d = 0; d < DAYS; d++)
-            out.days[d] = (struct kap_api_day){ t->days[d].number, t->days[d].alerts, t->days[d].ended,
-                                                t->days[d].brief, t->days[d].messages };
+            out.days[d] = (struct kap_history_day){ t->days[d].number, t->days[d].alerts, t->days[d].ended,
+                                                    t->days[d].brief, t->days[d].messages };
         fn(ctx, &out);
     }
     kap_unlock(&p->lock);

@@ -27,6 +27,7 @@ void kap_console_past_write(struct kap_console_past *p, int64_t now_ns, void (*f
  * part, and no more are needed. */
 bool kap_console_past_read(struct kap_console_past *p, struct kap_str part);
 
-void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, const struct kap_api_past *t), void *ctx);
+void kap_console_past_each(struct kap_console_past *p, void (*fn)(void *ctx, const struct kap_history_task *t),
+                           void *ctx);
 
 #endif

@@ -100,8 +100,8 @@ void kap_console_sent_flush(struct kap_console_sent *s)
 /* --- reading --- */
 
 struct reading {
-    const struct kap_api_history_query *q;
-    bool (*fn)(void *ctx, const struct kap_api_sent *t);
+    const struct kap_history_query *q;
+    bool (*fn)(void *ctx, const struct kap_history_message *t);
     void *ctx;
 };
 
@@ -120,7 +120,7 @@ static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
     if (kap_get_byte(&r, "version") != RECORD_VERSION)
         return true;
     const uint8_t form = kap_get_byte(&r, "form");
-    struct kap_api_sent t = { .topic = kap_get_bytes(&r, "topic") };
+    struct kap_history_message t = { .topic = kap_get_bytes(&r, "topic") };
     t.event = kap_get_bytes(&r, "event");
     t.handler = kap_get_bytes(&r, "handler");
     if (!fits(rd->q->topic, t.topic) || !fits(rd->q->event, t.event) || !fits(rd->q->handler, t.handler))
@@ -143,8 +143,8 @@ static bool read_record(void *ctx, int64_t time_ns, struct kap_str record)
     return rd->fn(rd->ctx, &t);
 }
 
-void kap_console_sent_read(struct kap_console_sent *s, const struct kap_api_history_query *q,
-                           bool (*fn)(void *ctx, const struct kap_api_sent *t), void *ctx)
+void kap_console_sent_read(struct kap_console_sent *s, const struct kap_history_query *q,
+                           bool (*fn)(void *ctx, const struct kap_history_message *t), void *ctx)
 {
     struct reading rd = { q, fn, ctx };
     if (!s)

@@ -17,7 +17,7 @@ void kap_console_sent_add(struct kap_console_sent *s, const struct kap_dispatch_
                           const struct kap_dispatch_outcome *o, int64_t ended_ns);
 void kap_console_sent_flush(struct kap_console_sent *s);
 /* The newest first, until fn returns false. */
-void kap_console_sent_read(struct kap_console_sent *s, const struct kap_api_history_query *q,
-                           bool (*fn)(void *ctx, const struct kap_api_sent *t), void *ctx);
+void kap_console_sent_read(struct kap_console_sent *s, const struct kap_history_query *q,
+                           bool (*fn)(void *ctx, const struct kap_history_message *t), void *ctx);
 
 #endif

@@ -14,7 +14,7 @@ struct kap_curve {
     uv_timer_t timer;
     struct kap_engine *engine;
     kap_mutex lock;
-    struct count v[KAP_API_CURVE]; /* a ring with one value every KAP_API_CURVE_S seconds */
+    struct count v[KAP_CURVE_POINTS]; /* a ring with one value every KAP_CURVE_STEP_S seconds */
     size_t n;
 };
 
@@ -29,7 +29,7 @@ static void take(struct kap_curve *c)
 {
     const struct count now = count_now(c);
     kap_lock(&c->lock);
-    c->v[c->n++ % KAP_API_CURVE] = now;
+    c->v[c->n++ % KAP_CURVE_POINTS] = now;
     kap_unlock(&c->lock);
 }
 
@@ -43,14 +43,14 @@ static double rate(struct count from, struct count to)
     return (double)(to.points - from.points) * (double)KAP_S / (double)KAP_MAX(to.at_ns - from.at_ns, KAP_MS);
 }
 
-size_t kap_curve_read(void *curve, double ret[KAP_API_CURVE])
+size_t kap_curve_read(void *curve, double ret[KAP_CURVE_POINTS])
 {
     struct kap_curve *c = curve;
     const struct count now = count_now(c);
     size_t n = 0;
     kap_lock(&c->lock);
-    for (size_t i = c->n > KAP_API_CURVE ? c->n - KAP_API_CURVE : 0; i < c->n; i++)
-        ret[n++] = rate(c->v[i % KAP_API_CURVE], i + 1 < c->n ? c->v[(i + 1) % KAP_API_CURVE] : now);
+    for (size_t i = c->n > KAP_CURVE_POINTS ? c->n - KAP_CURVE_POINTS : 0; i < c->n; i++)
+        ret[n++] = rate(c->v[i % KAP_CURVE_POINTS], i + 1 < c->n ? c->v[(i + 1) % KAP_CURVE_POINTS] : now);
     kap_unlock(&c->lock);
     return n;
 }
@@ -63,7 +63,7 @@ struct kap_curve *kap_curve_new(struct kap_loop *loop, struct kap_engine *engine
     uv_timer_init(kap_loop_uv(loop), &c->timer);
     c->timer.data = c;
     take(c);
-    uv_timer_start(&c->timer, on_timer, KAP_API_CURVE_S * 1000, KAP_API_CURVE_S * 1000);
+    uv_timer_start(&c->timer, on_timer, KAP_CURVE_STEP_S * 1000, KAP_CURVE_STEP_S * 1000);
     return c;
 }
 

@@ -12,7 +12,7 @@ struct kap_engine; /* stream/engine/engine.h */
 
 struct kap_curve *kap_curve_new(struct kap_loop *loop, struct kap_engine *engine);
 /* For kap_api.curve. */
-size_t kap_curve_read(void *curve, double ret[KAP_API_CURVE]);
+size_t kap_curve_read(void *curve, double ret[KAP_CURVE_POINTS]);
 void kap_curve_close(struct kap_curve *c); /* NULL is fine */
 void kap_curve_free(struct kap_curve *c);  /* after the loop has drained; NULL is fine */
 

@@ -148,7 +148,7 @@ static uint32_t number_of_node(struct kap_history *h, const struct kap_listed_al
     return k->number;
 }
 
-static uint32_t number_of_handler(struct kap_history *h, const struct kap_api_delivery *d)
+static uint32_t number_of_handler(struct kap_history *h, const struct kap_recorded_delivery *d)
 {
     const struct kap_str texts[] = { d->topic, d->handler, d->kind };
     struct known *k = &h->handlers[(d->topic.n + 31 * d->handler.n) % SLOTS];
@@ -199,9 +199,9 @@ void kap_history_change(struct kap_history *h, const struct kap_listed_alert *a,
     kap_unlock(&h->lock);
 }
 
-void kap_history_delivery(struct kap_history *h, const struct kap_api_delivery *d)
+void kap_history_delivery(struct kap_history *h, const struct kap_recorded_delivery *d)
 {
-    const struct kap_api_last *last = &d->last;
+    const struct kap_attempt_result *last = &d->last;
     const bool says_more = d->attempts != 1 || last->status || last->answer.n || last->error.n;
     const size_t room = 12 * KAP_U64_BYTES + d->event.n + d->message.n + last->answer.n + last->error.n;
     kap_lock(&h->lock);
@@ -253,7 +253,7 @@ struct entry {
     struct kap_str names, own;
 };
 
-static bool is_wanted(const struct kap_api_history_query *q, int64_t at_ns)
+static bool is_wanted(const struct kap_history_query *q, int64_t at_ns)
 {
     return at_ns >= q->from_ns && at_ns < q->to_ns;
 }
@@ -272,8 +272,8 @@ static const struct kap_tags *read_tags(struct kap_reader *names, struct kap_rea
 
 static bool read_change(const struct chapter *ch, struct kap_reader *names, struct kap_reader *own)
 {
-    const struct kap_api_history_query *q = ch->rd->q;
-    struct kap_api_change c = { .silenced = false };
+    const struct kap_history_query *q = ch->rd->q;
+    struct kap_recorded_change c = { .silenced = false };
     struct kap_listed_alert *a = &c.alert;
     const struct kap_str topic = kap_get_bytes(names, "topic");
     a->task = kap_get_bytes(names, "task");
@@ -312,8 +312,8 @@ static bool read_change(const struct chapter *ch, struct kap_reader *names, stru
 
 static bool read_delivery(const struct chapter *ch, struct kap_reader *names, struct kap_reader *own)
 {
-    const struct kap_api_history_query *q = ch->rd->q;
-    struct kap_api_delivery d = { .attempts = 1 };
+    const struct kap_history_query *q = ch->rd->q;
+    struct kap_recorded_delivery d = { .attempts = 1 };
     d.topic = kap_get_bytes(names, "topic");
     d.handler = kap_get_bytes(names, "handler");
     d.kind = kap_get_bytes(names, "kind");
@@ -422,10 +422,10 @@ struct reading {
     struct kap_str member; /* of the copy that is being read */
 };
 
-static bool give_copied(void *ctx, const struct kap_api_delivery *d)
+static bool give_copied(void *ctx, const struct kap_recorded_delivery *d)
 {
     const struct reading *r = ctx;
-    struct kap_api_delivery copied = *d;
+    struct kap_recorded_delivery copied = *d;
     copied.member = r->member;
     return r->rd->delivery(r->rd->ctx, &copied);
 }
@@ -433,7 +433,7 @@ static bool give_copied(void *ctx, const struct kap_api_delivery *d)
 /* A member that has lost its history gets its own deliveries back as copies. */
 static bool is_wanted_member(const struct reading *r)
 {
-    const struct kap_api_history_query *q = r->rd->q;
+    const struct kap_history_query *q = r->rd->q;
     bool is_absent = q->with_absent;
     for (size_t i = 0; i < q->npresent && is_absent; i++)
         is_absent = !kap_str_is(r->member, q->present[i]);
@@ -473,7 +473,7 @@ static bool keeps_change(const struct selection *s, uint64_t topic, struct kap_s
     return !s->keep || s->keep(s->ctx, kap_str_hash(kap_strn((const char *)parts, sizeof parts)));
 }
 
-static bool select_single_change(void *ctx, const struct kap_api_change *c)
+static bool select_single_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct selection *s = ctx;
     s->has_any = s->kind == CHANGE && keeps_change(s, kap_str_hash(kap_sym_str(c->alert.topics[0])), c->alert.id,
@@ -481,7 +481,7 @@ static bool select_single_change(void *ctx, const struct kap_api_change *c)
     return true;
 }
 
-static bool select_single_delivery(void *ctx, const struct kap_api_delivery *d)
+static bool select_single_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct selection *s = ctx;
     s->has_any = s->kind == DELIVERY;
@@ -531,7 +531,7 @@ static void select_of_chapter(struct selection *s, struct kap_str record, struct
 /* Appends a record of the selected entries. False: there are none. */
 static bool select_entries(struct selection *s, struct kap_str record, struct kap_buf *out)
 {
-    static const struct kap_api_history_query all = { .to_ns = INT64_MAX };
+    static const struct kap_history_query all = { .to_ns = INT64_MAX };
     if (record.n && record.p[0] == CHAPTER_VERSION) {
         select_of_chapter(s, record, out);
         return s->has_any;

@@ -17,18 +17,18 @@ void kap_history_free(struct kap_history *h); /* writes the last chapter to the 
 
 /* `at_ns`: wall clock. */
 void kap_history_change(struct kap_history *h, const struct kap_listed_alert *a, bool silenced, int64_t at_ns);
-void kap_history_delivery(struct kap_history *h, const struct kap_api_delivery *d);
+void kap_history_delivery(struct kap_history *h, const struct kap_recorded_delivery *d);
 /* Writes the present chapter to the journal. */
 void kap_history_end_chapter(struct kap_history *h);
 /* The same if it is due. Returns the milliseconds until it is due; 0: the chapter is empty. */
 int64_t kap_history_tick(struct kap_history *h, int64_t now_ns);
 
 struct kap_history_reader {
-    const struct kap_api_history_query *q;
+    const struct kap_history_query *q;
     void *ctx;
     /* Each may be NULL. They return false to stop reading. */
-    bool (*change)(void *ctx, const struct kap_api_change *c);
-    bool (*delivery)(void *ctx, const struct kap_api_delivery *d);
+    bool (*change)(void *ctx, const struct kap_recorded_change *c);
+    bool (*delivery)(void *ctx, const struct kap_recorded_delivery *d);
 };
 /* Reads the history, newest first. */
 void kap_history_read(struct kap_history *h, const struct kap_history_reader *rd);

@@ -39,7 +39,7 @@ static const struct kap_tags *get_tags(struct kap_snap *r)
 
 static bool read_level(const struct kap_history_reader *rd, int64_t at_ns, struct kap_snap *r)
 {
-    struct kap_api_change c = { .at_ns = at_ns };
+    struct kap_recorded_change c = { .at_ns = at_ns };
     struct kap_listed_alert *a = &c.alert;
     struct kap_field fields[KAP_LISTED_FIELDS];
     const struct kap_str topic = kap_history_text(r);
@@ -74,7 +74,7 @@ static bool read_level(const struct kap_history_reader *rd, int64_t at_ns, struc
 
 static bool read_delivery(const struct kap_history_reader *rd, int64_t at_ns, struct kap_snap *r)
 {
-    struct kap_api_delivery d = { .last.at_ns = at_ns };
+    struct kap_recorded_delivery d = { .last.at_ns = at_ns };
     d.topic = kap_history_text(r);
     d.event = kap_history_text(r);
     d.handler = kap_history_text(r);

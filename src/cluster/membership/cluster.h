@@ -109,7 +109,7 @@ bool kap_cluster_has_api_address(void *cluster, struct kap_str address);
 bool kap_cluster_is_down_at(struct kap_cluster *c, struct kap_str address);
 
 /* What the API shows and does; the functions may be called from any thread but the loop's. */
-void kap_cluster_api(struct kap_cluster *c, struct kap_api_cluster *ret);
-void kap_cluster_stats(struct kap_cluster *c, struct kap_api_stats *w); /* statistics; any thread but the loop's */
+void kap_cluster_api(struct kap_cluster *c, struct kap_cluster_service *ret);
+void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w); /* statistics; any thread but the loop's */
 
 #endif

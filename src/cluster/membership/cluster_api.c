@@ -72,7 +72,7 @@ static enum kap_status run_command(struct kap_cluster_command *cmd)
 struct listing {
     struct kap_cluster *c;
     struct kap_arena *arena;
-    struct kap_api_member members[KAP_MEMBERS_MAX];
+    struct kap_listed_member members[KAP_MEMBERS_MAX];
     size_t n;
     bool initialized;
 };
@@ -96,7 +96,7 @@ static void list_on_loop(void *arg)
     kap_members_order(c->members, order);
     for (size_t i = 0; i < l->n; i++) {
         const struct kap_member_info *m = kap_members_at(c->members, order[i]);
-        l->members[i] = (struct kap_api_member){
+        l->members[i] = (struct kap_listed_member){
             .id = kap_arena_str(l->arena, kap_str(m->id)),
             .gossip_address = kap_arena_str(l->arena, m->gossip_address),
             .rpc_address = kap_arena_str(l->arena, m->rpc_address),
@@ -108,7 +108,7 @@ static void list_on_loop(void *arg)
     }
 }
 
-static void api_members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_member *m), void *fn_ctx)
+static void api_members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_listed_member *m), void *fn_ctx)
 {
     KAP_AUTO_ARENA struct kap_arena *arena = kap_arena_new();
     struct listing l = { .c = ctx, .arena = arena };
@@ -195,9 +195,9 @@ static enum kap_status api_add(void *ctx, struct kap_str rpc_address, struct kap
     return KAP_OK;
 }
 
-static void api_join_token(void *ctx, char ret[KAP_API_JOIN_TOKEN])
+static void api_join_token(void *ctx, char ret[KAP_JOIN_TOKEN_SIZE])
 {
-    _Static_assert(KAP_API_JOIN_TOKEN == KAP_JOIN_TOKEN_LEN + 1, "they are the same");
+    _Static_assert(KAP_JOIN_TOKEN_SIZE == KAP_JOIN_TOKEN_LEN + 1, "they are the same");
     kap_consents_token(((struct kap_cluster *)ctx)->consents, ret);
 }
 
@@ -209,17 +209,17 @@ static enum kap_status api_remove(void *ctx, struct kap_str member_id, struct ka
     return run_command(&cmd);
 }
 
-void kap_cluster_api(struct kap_cluster *c, struct kap_api_cluster *ret)
+void kap_cluster_api(struct kap_cluster *c, struct kap_cluster_service *ret)
 {
-    *ret = (struct kap_api_cluster){ .ctx = c,
-                                     .members = api_members,
-                                     .initialized = api_initialized,
-                                     .ids = api_ids,
-                                     .was_removed = api_was_removed,
-                                     .add = api_add,
-                                     .join_token = api_join_token,
-                                     .rpc_port = api_rpc_port,
-                                     .remove = api_remove };
+    *ret = (struct kap_cluster_service){ .ctx = c,
+                                         .members = api_members,
+                                         .initialized = api_initialized,
+                                         .ids = api_ids,
+                                         .was_removed = api_was_removed,
+                                         .add = api_add,
+                                         .join_token = api_join_token,
+                                         .rpc_port = api_rpc_port,
+                                         .remove = api_remove };
     kap_cluster_status_api(ret);
 }
 
@@ -255,7 +255,7 @@ static void stats_on_loop(void *arg)
     count_members(s);
 }
 
-void kap_cluster_stats(struct kap_cluster *c, struct kap_api_stats *w)
+void kap_cluster_stats(struct kap_cluster *c, struct kap_stat_writer *w)
 {
     struct stats s = { .c = c };
     if (!kap_loop_call(c->opts.loop, stats_on_loop, &s))
@@ -304,8 +304,8 @@ void kap_cluster_stats(struct kap_cluster *c, struct kap_api_stats *w)
         { KAP_STAT_COUNTER, "suspicions", s.swim.suspicions },
         { KAP_STAT_COUNTER, "failures", s.swim.failures },
     };
-    kap_api_stat_begin(w, "kapacitor_cluster", NULL);
+    kap_stat_begin(w, "kapacitor_cluster", NULL);
     for (size_t i = 0; i < KAP_COUNT(figures); i++)
-        kap_api_stat(w, figures[i].type, figures[i].name, (int64_t)figures[i].value);
-    kap_api_stat_end(w);
+        kap_stat(w, figures[i].type, figures[i].name, (int64_t)figures[i].value);
+    kap_stat_end(w);
 }

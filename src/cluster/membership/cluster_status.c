@@ -12,7 +12,7 @@
 struct look {
     struct kap_cluster *c;
     struct kap_json *j;
-    void (*observer)(void *ctx, const struct kap_api_observer *o);
+    void (*observer)(void *ctx, const struct kap_listed_observer *o);
     void (*problem)(void *ctx, const char *text, bool may_pass);
     void *ctx;
 };
@@ -28,14 +28,14 @@ static void observers_on_loop(void *arg)
     while ((m = kap_swim_next(kap_gossip_core(l->c->gossip), &i))) {
         if (m->role != KAP_SWIM_OBSERVER)
             continue;
-        const struct kap_api_observer o = { .name = kap_str(m->name),
-                                            .gossip_address = kap_str(kap_swim_addr_text(&m->addr, addr)),
-                                            .status = kap_str(kap_swim_status_name(m->status)) };
+        const struct kap_listed_observer o = { .name = kap_str(m->name),
+                                               .gossip_address = kap_str(kap_swim_addr_text(&m->addr, addr)),
+                                               .status = kap_str(kap_swim_status_name(m->status)) };
         l->observer(l->ctx, &o);
     }
 }
 
-static void api_observers(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_observer *o), void *fn_ctx)
+static void api_observers(void *ctx, void (*fn)(void *fn_ctx, const struct kap_listed_observer *o), void *fn_ctx)
 {
     struct look l = { .c = ctx, .observer = fn, .ctx = fn_ctx };
     kap_loop_call(l.c->opts.loop, observers_on_loop, &l);
@@ -429,7 +429,7 @@ static enum kap_status api_rotate(void *ctx, struct kap_error *err)
     return r.status;
 }
 
-void kap_cluster_status_api(struct kap_api_cluster *ret)
+void kap_cluster_status_api(struct kap_cluster_service *ret)
 {
     ret->observers = api_observers;
     ret->topic_members = api_topic_members;

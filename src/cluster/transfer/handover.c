@@ -434,23 +434,23 @@ void kap_handover_members_changed(struct kap_handover *h)
     kap_unlock(&h->lock);
 }
 
-void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w)
+void kap_handover_write_stats(struct kap_handover *h, struct kap_stat_writer *w)
 {
     kap_lock(&h->lock);
     const struct kap_handover_stats s = h->stats;
     kap_unlock(&h->lock);
     const uint64_t left_out = h->opts.log ? kap_input_log_stats(h->opts.log).left_out : 0;
-    kap_api_stat_begin(w, "kapacitor_handover", NULL);
-    kap_api_stat(w, KAP_STAT_GAUGE, "seeking", (int64_t)s.seeking);
-    kap_api_stat(w, KAP_STAT_GAUGE, "leaving", (int64_t)s.leaving);
-    kap_api_stat(w, KAP_STAT_COUNTER, "taken", (int64_t)s.taken);
-    kap_api_stat(w, KAP_STAT_COUNTER, "given", (int64_t)s.given);
-    kap_api_stat(w, KAP_STAT_COUNTER, "from_checkpoint", (int64_t)s.from_checkpoint);
-    kap_api_stat(w, KAP_STAT_COUNTER, "checkpoints_sent", (int64_t)s.copies_sent);
-    kap_api_stat(w, KAP_STAT_COUNTER, "checkpoints_kept", (int64_t)s.copies_kept);
-    kap_api_stat(w, KAP_STAT_COUNTER, "failed", (int64_t)s.failed);
-    kap_api_stat(w, KAP_STAT_COUNTER, "points_not_journaled", (int64_t)left_out);
-    kap_api_stat_end(w);
+    kap_stat_begin(w, "kapacitor_handover", NULL);
+    kap_stat(w, KAP_STAT_GAUGE, "seeking", (int64_t)s.seeking);
+    kap_stat(w, KAP_STAT_GAUGE, "leaving", (int64_t)s.leaving);
+    kap_stat(w, KAP_STAT_COUNTER, "taken", (int64_t)s.taken);
+    kap_stat(w, KAP_STAT_COUNTER, "given", (int64_t)s.given);
+    kap_stat(w, KAP_STAT_COUNTER, "from_checkpoint", (int64_t)s.from_checkpoint);
+    kap_stat(w, KAP_STAT_COUNTER, "checkpoints_sent", (int64_t)s.copies_sent);
+    kap_stat(w, KAP_STAT_COUNTER, "checkpoints_kept", (int64_t)s.copies_kept);
+    kap_stat(w, KAP_STAT_COUNTER, "failed", (int64_t)s.failed);
+    kap_stat(w, KAP_STAT_COUNTER, "points_not_journaled", (int64_t)left_out);
+    kap_stat_end(w);
 }
 
 /* --- life --- */

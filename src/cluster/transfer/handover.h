@@ -108,6 +108,6 @@ bool kap_handover_await_end(struct kap_handover *h, struct kap_str task, int64_t
 /* The IDs of enabled tasks that do not run here and run elsewhere, in byte order. Any thread but the loop's. */
 size_t kap_handover_elsewhere(struct kap_handover *h, struct kap_arena *arena, struct kap_str **ret);
 
-void kap_handover_write_stats(struct kap_handover *h, struct kap_api_stats *w);
+void kap_handover_write_stats(struct kap_handover *h, struct kap_stat_writer *w);
 
 #endif

@@ -267,9 +267,9 @@ TEST(a_row_knows_how_many_were_open)
 }
 
 /* What ended long ago is known to the history alone. */
-static void read_history(void *ctx, const struct kap_api_history_query *q, void *fn_ctx,
-                         bool (*change)(void *fn_ctx, const struct kap_api_change *c),
-                         bool (*delivery)(void *fn_ctx, const struct kap_api_delivery *d))
+static void read_history(void *ctx, const struct kap_history_query *q, void *fn_ctx,
+                         bool (*change)(void *fn_ctx, const struct kap_recorded_change *c),
+                         bool (*delivery)(void *fn_ctx, const struct kap_recorded_delivery *d))
 {
     static const struct {
         const char *dc;
@@ -278,7 +278,7 @@ static void read_history(void *ctx, const struct kap_api_history_query *q, void 
     assert_int_equal(q->from_ns / KAP_MINUTE, (NOW_NS - 450 * KAP_MINUTE) / KAP_MINUTE);
     assert_string_equal(q->task.p, "hours");
     for (size_t i = 0; i < KAP_COUNT(past); i++) {
-        struct kap_api_change c = { .alert = { .task = KAP_STR("hours"), .id = KAP_STR("past") } };
+        struct kap_recorded_change c = { .alert = { .task = KAP_STR("hours"), .id = KAP_STR("past") } };
         const struct kap_tag dc = { kap_sym_c("dc"), kap_str(past[i].dc) };
         c.alert.tags = kap_tags_new(&dc, 1);
         c.alert.open_ns = NOW_NS - past[i].opened_h * KAP_HOUR;

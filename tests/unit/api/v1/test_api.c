@@ -49,15 +49,15 @@ static void no_env(void *ctx, const struct kap_handler_type *type, struct kap_ha
 
 /* --- a cluster of one --- */
 
-static void members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_api_member *m), void *fn_ctx)
+static void members(void *ctx, void (*fn)(void *fn_ctx, const struct kap_listed_member *m), void *fn_ctx)
 {
-    fn(fn_ctx, &(struct kap_api_member){ .id = KAP_STR("m1"),
-                                         .gossip_address = KAP_STR("h:9090"),
-                                         .rpc_address = KAP_STR("h:9091"),
-                                         .api_address = KAP_STR("h:9092"),
-                                         .roles = KAP_STR("worker"),
-                                         .status = KAP_STR("alive"),
-                                         .fingerprint = KAP_STR("3f2a-91c0") });
+    fn(fn_ctx, &(struct kap_listed_member){ .id = KAP_STR("m1"),
+                                            .gossip_address = KAP_STR("h:9090"),
+                                            .rpc_address = KAP_STR("h:9091"),
+                                            .api_address = KAP_STR("h:9092"),
+                                            .roles = KAP_STR("worker"),
+                                            .status = KAP_STR("alive"),
+                                            .fingerprint = KAP_STR("3f2a-91c0") });
 }
 static bool initialized(void *ctx)
 {
@@ -82,7 +82,7 @@ static enum kap_status drop(void *ctx, struct kap_str id, struct kap_error *err)
 {
     return kap_str_is(id, "m1") ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "no member %.*s", KAP_STR_ARG(id));
 }
-static const struct kap_api_cluster cluster = { NULL, members, initialized, ids, add, drop };
+static const struct kap_cluster_service cluster = { NULL, members, initialized, ids, add, drop };
 
 /* --- the server --- */
 
@@ -292,7 +292,7 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     api.clock = &clock;
     posted = kap_topics_new(
         &(struct kap_topics_options){ .clock = &clock, .driver = { .ctx = &alerts, .raise = note_alert } });
-    api.commands = (struct kap_api_commands){ .send = execute };
+    api.commands = (struct kap_command_service){ .send = execute };
     struct kap_task_alerts *a = kap_task_alerts_idle(&api);
     check_json("POST", BASE "/tasks",
                "{\"id\": \"e\", \"status\": \"enabled\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}],"
@@ -305,7 +305,7 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     kap_task_alerts_free(a);
     CALLS(port, "DELETE", BASE "/tasks/e", NULL, NULL, 204, "");
     api.clock = &kap_clock_system;
-    api.commands = (struct kap_api_commands){ 0 };
+    api.commands = (struct kap_command_service){ 0 };
     kap_topics_free(posted);
 }
 

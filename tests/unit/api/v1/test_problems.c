@@ -20,7 +20,7 @@ static const struct kap_clock test_clock = { .wall_ns = now, .mono_ns = now };
 static void no_problems(void *ctx, bool own, void (*fn)(void *fn_ctx, const char *text, bool may_pass), void *fn_ctx)
 {
 }
-static const struct kap_api_cluster cluster = { .problems = no_problems };
+static const struct kap_cluster_service cluster = { .problems = no_problems };
 static const struct kap_registry registry = { .nodes = kap_node_types, .handlers = kap_handler_types };
 static const struct kap_services services = { .clock = &test_clock };
 static struct kap_definitions *definitions;

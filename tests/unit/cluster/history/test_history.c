@@ -53,23 +53,23 @@ static void make(struct sample *s, int i)
                                           .by_ns = i % 7 ? 0 : NOW - i };
 }
 
-static struct kap_api_delivery delivery(const struct sample *s, int i)
+static struct kap_recorded_delivery delivery(const struct sample *s, int i)
 {
-    return (struct kap_api_delivery){ .topic = KAP_STR("main:cpu:alert2"),
-                                      .event = kap_str(s->id),
-                                      .handler = i % 2 ? KAP_STR("log0") : KAP_STR("post1"),
-                                      .kind = i % 2 ? KAP_STR("log") : KAP_STR("post"),
-                                      .message = kap_str(s->message),
-                                      .level = s->alert.level,
-                                      .time_ns = s->alert.time_ns,
-                                      .since_ns = NOW + i * KAP_MS - 3,
-                                      .attempts = i % 2 ? 1 : 3,
-                                      .sent = i % 5 != 0,
-                                      .last = { .at_ns = NOW + i * KAP_MS,
-                                                .took_ns = 17 + i,
-                                                .status = i % 2 ? 0 : 503,
-                                                .answer = i % 2 ? KAP_STR("") : KAP_STR("not now"),
-                                                .error = i % 5 ? KAP_STR("") : KAP_STR("gave up") } };
+    return (struct kap_recorded_delivery){ .topic = KAP_STR("main:cpu:alert2"),
+                                           .event = kap_str(s->id),
+                                           .handler = i % 2 ? KAP_STR("log0") : KAP_STR("post1"),
+                                           .kind = i % 2 ? KAP_STR("log") : KAP_STR("post"),
+                                           .message = kap_str(s->message),
+                                           .level = s->alert.level,
+                                           .time_ns = s->alert.time_ns,
+                                           .since_ns = NOW + i * KAP_MS - 3,
+                                           .attempts = i % 2 ? 1 : 3,
+                                           .sent = i % 5 != 0,
+                                           .last = { .at_ns = NOW + i * KAP_MS,
+                                                     .took_ns = 17 + i,
+                                                     .status = i % 2 ? 0 : 503,
+                                                     .answer = i % 2 ? KAP_STR("") : KAP_STR("not now"),
+                                                     .error = i % 5 ? KAP_STR("") : KAP_STR("gave up") } };
 }
 
 struct seen {
@@ -81,7 +81,7 @@ static void same(struct kap_str a, struct kap_str b)
     assert_true(kap_str_eq(a, b));
 }
 
-static bool see_change(void *ctx, const struct kap_api_change *c)
+static bool see_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct seen *seen = ctx;
     struct sample s;
@@ -108,12 +108,12 @@ static bool see_change(void *ctx, const struct kap_api_change *c)
     return true;
 }
 
-static bool see_delivery(void *ctx, const struct kap_api_delivery *d)
+static bool see_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct seen *seen = ctx;
     struct sample s;
     make(&s, seen->next);
-    const struct kap_api_delivery want = delivery(&s, seen->next);
+    const struct kap_recorded_delivery want = delivery(&s, seen->next);
     same(d->topic, want.topic);
     same(d->event, want.event);
     same(d->handler, want.handler);
@@ -130,7 +130,7 @@ static bool see_delivery(void *ctx, const struct kap_api_delivery *d)
     return true;
 }
 
-static struct seen look(struct kap_history *h, struct kap_api_history_query q, int last, int step, bool deliveries)
+static struct seen look(struct kap_history *h, struct kap_history_query q, int last, int step, bool deliveries)
 {
     struct seen seen = { .next = last, .step = step };
     q.to_ns = q.to_ns ? q.to_ns : INT64_MAX;
@@ -146,22 +146,22 @@ TEST(all_of_it_comes_back_the_newest_first)
     struct sample s;
     for (int i = 0; i < ALERTS; i++) {
         make(&s, i);
-        const struct kap_api_delivery d = delivery(&s, i);
+        const struct kap_recorded_delivery d = delivery(&s, i);
         kap_history_change(h, &s.alert, i % 3 == 0, d.last.at_ns);
         kap_history_delivery(h, &d);
         (void)kap_history_tick(h, d.last.at_ns); /* several chapters */
         kap_tags_unref(s.tags);
     }
     for (int start = 0; start < 2; start++) {
-        assert_int_equal(look(h, (struct kap_api_history_query){ 0 }, ALERTS - 1, 1, false).changes, ALERTS);
-        assert_int_equal(look(h, (struct kap_api_history_query){ 0 }, ALERTS - 1, 1, true).deliveries, ALERTS);
-        const struct kap_api_history_query one = { .event = KAP_STR("host-3"), .topic = KAP_STR("main:cpu:alert2") };
+        assert_int_equal(look(h, (struct kap_history_query){ 0 }, ALERTS - 1, 1, false).changes, ALERTS);
+        assert_int_equal(look(h, (struct kap_history_query){ 0 }, ALERTS - 1, 1, true).deliveries, ALERTS);
+        const struct kap_history_query one = { .event = KAP_STR("host-3"), .topic = KAP_STR("main:cpu:alert2") };
         assert_int_equal(look(h, one, ALERTS - HOSTS + 3, HOSTS, false).changes, ALERTS / HOSTS);
         assert_int_equal(look(h, one, ALERTS - HOSTS + 3, HOSTS, true).deliveries, ALERTS / HOSTS);
-        const struct kap_api_history_query some = { .from_ns = NOW + 100 * KAP_MS, .to_ns = NOW + 1000 * KAP_MS };
+        const struct kap_history_query some = { .from_ns = NOW + 100 * KAP_MS, .to_ns = NOW + 1000 * KAP_MS };
         assert_int_equal(look(h, some, 999, 1, false).changes, 900);
         assert_int_equal(look(h, some, 999, 1, true).deliveries, 900);
-        const struct kap_api_history_query none = { .task = KAP_STR("mem"), .handler = KAP_STR("slack0") };
+        const struct kap_history_query none = { .task = KAP_STR("mem"), .handler = KAP_STR("slack0") };
         assert_int_equal(look(h, none, 0, 1, false).changes + look(h, none, 0, 1, true).deliveries, 0);
         kap_history_free(h);
         kap_journal_close(j);
@@ -228,7 +228,7 @@ static void old_delivery(struct kap_journal *j, uint8_t version, int i)
     struct kap_snap w = kap_snap_writer(&out, version);
     struct sample s;
     make(&s, i);
-    const struct kap_api_delivery d = delivery(&s, i);
+    const struct kap_recorded_delivery d = delivery(&s, i);
     kap_snap_byte(&w, 2);
     const struct kap_str names[] = { d.topic, d.event, d.handler, d.kind };
     for (size_t k = 0; k < KAP_COUNT(names); k++)
@@ -257,8 +257,8 @@ TEST(records_of_earlier_versions_are_read)
     make(&s, 20);
     kap_history_change(h, &s.alert, false, NOW + 20 * KAP_MS);
     kap_tags_unref(s.tags);
-    assert_int_equal(look(h, (struct kap_api_history_query){ 0 }, 20, 1, false).changes, 21);
-    assert_int_equal(look(h, (struct kap_api_history_query){ 0 }, 19, 1, true).deliveries, 20);
+    assert_int_equal(look(h, (struct kap_history_query){ 0 }, 20, 1, false).changes, 21);
+    assert_int_equal(look(h, (struct kap_history_query){ 0 }, 19, 1, true).deliveries, 20);
     kap_history_free(h);
     kap_journal_close(j);
 }
@@ -276,7 +276,7 @@ TEST(damaged_records_end_nothing)
     const char bad[] = { 3, 2, 2, 5, 9, 1, 1, 1, 1 };
     for (size_t n = 0; n <= sizeof bad; n++)
         kap_journal_add(j, NOW + 2 * KAP_MS, kap_strn(bad, n));
-    assert_int_equal(look(h, (struct kap_api_history_query){ 0 }, 1, 1, false).changes, 1);
+    assert_int_equal(look(h, (struct kap_history_query){ 0 }, 1, 1, false).changes, 1);
     kap_history_free(h);
     kap_journal_close(j);
 }

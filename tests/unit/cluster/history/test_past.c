@@ -21,11 +21,11 @@ static void keep(void *ctx, struct kap_str part)
 
 struct found {
     struct kap_str task;
-    struct kap_api_past past;
+    struct kap_history_task past;
     size_t n;
 };
 
-static void find(void *ctx, const struct kap_api_past *p)
+static void find(void *ctx, const struct kap_history_task *p)
 {
     struct found *f = ctx;
     if (kap_str_eq(p->task, f->task))
@@ -62,8 +62,8 @@ TEST(numbers_outlive_the_history)
     assert_int_equal(f.past.alerts, 3);
     assert_int_equal(f.past.last_ns, NOW + KAP_MINUTE);
     uint32_t alerts = 0, brief = 0, messages = 0;
-    for (size_t i = 0; i < KAP_API_DAYS; i++) {
-        alerts += f.past.days[i].number > NOW / DAY - KAP_API_DAYS ? f.past.days[i].alerts : 0;
+    for (size_t i = 0; i < KAP_HISTORY_DAYS; i++) {
+        alerts += f.past.days[i].number > NOW / DAY - KAP_HISTORY_DAYS ? f.past.days[i].alerts : 0;
         brief += f.past.days[i].brief;
         messages += f.past.days[i].messages;
     }

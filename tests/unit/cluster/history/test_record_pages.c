@@ -76,15 +76,15 @@ static void raise_event(const struct member *members, int event, unsigned presen
                                             .note = KAP_STR(""),
                                             .level = KAP_LEVEL_CRITICAL,
                                             .time_ns = event };
-    const struct kap_api_delivery d = { .topic = KAP_STR("t"),
-                                        .event = alert.id,
-                                        .handler = KAP_STR("h"),
-                                        .kind = KAP_STR("post"),
-                                        .message = alert.message,
-                                        .time_ns = event,
-                                        .attempts = 1,
-                                        .sent = true,
-                                        .last.at_ns = time_of(event) };
+    const struct kap_recorded_delivery d = { .topic = KAP_STR("t"),
+                                             .event = alert.id,
+                                             .handler = KAP_STR("h"),
+                                             .kind = KAP_STR("post"),
+                                             .message = alert.message,
+                                             .time_ns = event,
+                                             .attempts = 1,
+                                             .sent = true,
+                                             .last.at_ns = time_of(event) };
     for (int i = 0; i < MEMBERS; i++)
         if (i == event % MEMBERS || present >> i & 1)
             kap_history_change(members[i].history, &alert, false, time_of(event) + i);
@@ -97,7 +97,7 @@ struct seen {
     int64_t latest_ns;
 };
 
-static bool see_change(void *ctx, const struct kap_api_change *c)
+static bool see_change(void *ctx, const struct kap_recorded_change *c)
 {
     struct seen *s = ctx;
     assert_true(kap_str_is(kap_sym_str(c->alert.topics[0]), "t") && c->alert.message.n == 5000);
@@ -107,7 +107,7 @@ static bool see_change(void *ctx, const struct kap_api_change *c)
     return true;
 }
 
-static bool see_delivery(void *ctx, const struct kap_api_delivery *d)
+static bool see_delivery(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct seen *s = ctx;
     const struct member *sender = &s->members[d->time_ns % MEMBERS];
@@ -120,7 +120,7 @@ static bool see_delivery(void *ctx, const struct kap_api_delivery *d)
 static void check_member(struct member *members, int i)
 {
     const int next = (i + 1) % MEMBERS;
-    const struct kap_api_history_query q = {
+    const struct kap_history_query q = {
         .to_ns = INT64_MAX, .with_absent = true, .present = &members[next].id, .npresent = 1
     };
     struct seen s = { members, &members[i], .latest_ns = time_of(EVENTS) };
@@ -166,7 +166,7 @@ TEST(each_record_is_stored_once)
         run_seed(seed);
 }
 
-static bool count_change(void *ctx, const struct kap_api_change *c)
+static bool count_change(void *ctx, const struct kap_recorded_change *c)
 {
     return ++*(size_t *)ctx > 0;
 }
@@ -196,7 +196,7 @@ TEST(damaged_pages_end_nothing)
     }
     kap_history_read(
         members[1].history,
-        &(struct kap_history_reader){ &(struct kap_api_history_query){ .to_ns = INT64_MAX }, &n, count_change, NULL });
+        &(struct kap_history_reader){ &(struct kap_history_query){ .to_ns = INT64_MAX }, &n, count_change, NULL });
     assert_true(n > 0);
     for (int i = 0; i < MEMBERS; i++) {
         kap_history_free(members[i].history);
