@@ -57,9 +57,14 @@ static void put_for_later(struct later *l)
 {
     struct kap_spooled_mail *m = &l->spooled;
     m->due_ns = now() + pauses[m->tried++];
-    if (folder && (!kap_steady_keep(&dates, folder) || !kap_smtp_spool_put(folder, m, l->arena)))
+    struct kap_error err;
+    enum kap_status status = KAP_OK;
+    if (folder)
+        status = kap_steady_keep(&dates, folder) ? kap_smtp_spool_put(folder, m, l->arena, &err)
+                                                 : kap_fail(&err, KAP_EIO, "%s", strerror(errno));
+    if (status != KAP_OK)
         kap_log_often(KAP_LOG_WARN, "alert", "a mail that its server takes later would be lost at a restart",
-                      kap_kv_s("path", m->path), kap_kv_s("err", strerror(errno)));
+                      kap_kv_s("path", m->path), kap_kv_s("err", err.msg));
     put(l);
 }
 

@@ -7,7 +7,6 @@
 #include "base/uuid.h"
 
 #include <dirent.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -15,29 +14,21 @@
 
 enum { MAIL_MAX = 64 << 20 };
 
-bool kap_smtp_spool_put(const char *folder, struct kap_spooled_mail *m, struct kap_arena *arena)
+enum kap_status kap_smtp_spool_put(const char *folder, struct kap_spooled_mail *m, struct kap_arena *arena,
+                                   struct kap_error *err)
 {
     if (!m->path) {
         kap_uuid id;
         kap_uuid_new(id);
         m->path = kap_arena_printf(arena, "%s/%s" SUFFIX, folder, id);
     }
-    KAP_AUTO_FREE char *temporary = kap_asprintf("%s.new", m->path);
-    FILE *f = kap_create_private(temporary);
-    if (!f)
-        return false;
-    fprintf(f, "due %" PRId64 "\ntried %zu\n", m->due_ns, m->tried);
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    kap_buf_addf(&file, "due %" PRId64 "\ntried %zu\n", m->due_ns, m->tried);
     for (size_t i = 0; i < m->mail.to.n; i++)
-        fprintf(f, "to %.*s\n", KAP_STR_ARG(m->mail.to.v[i]));
-    fputc('\n', f);
-    fwrite(m->mail.text.p, 1, m->mail.text.n, f);
-    const bool written = fflush(f) == 0 && fsync(fileno(f)) == 0;
-    if (fclose(f) == 0 && written && rename(temporary, m->path) == 0)
-        return true;
-    const int error = errno;
-    unlink(temporary);
-    errno = error;
-    return false;
+        kap_buf_addf(&file, "to %.*s\n", KAP_STR_ARG(m->mail.to.v[i]));
+    kap_buf_addc(&file, '\n');
+    kap_buf_add(&file, m->mail.text);
+    return kap_file_replace(m->path, kap_buf_str(&file), err);
 }
 
 void kap_smtp_spool_drop(const struct kap_spooled_mail *m)

@@ -13,8 +13,9 @@ struct kap_spooled_mail {
     struct kap_smtp_mail mail;
 };
 
-/* Writes it anew; false: errno says why. */
-bool kap_smtp_spool_put(const char *folder, struct kap_spooled_mail *m, struct kap_arena *arena);
+/* Writes it anew. */
+enum kap_status kap_smtp_spool_put(const char *folder, struct kap_spooled_mail *m, struct kap_arena *arena,
+                                   struct kap_error *err);
 void kap_smtp_spool_drop(const struct kap_spooled_mail *m);
 /* Calls fn for each, in an arena of its own, which is fn's. */
 void kap_smtp_spool_each(const char *folder,

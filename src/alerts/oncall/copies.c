@@ -76,19 +76,12 @@ enum kap_status kap_calendar_copy_write(const char *data_dir, struct kap_str sch
         return KAP_OK;
     KAP_AUTO_FREE char *folder = kap_asprintf("%s/calendars", data_dir);
     KAP_AUTO_FREE char *path = path_of(data_dir, schedule);
-    KAP_AUTO_FREE char *next = kap_asprintf("%s.new", path);
     KAP_AUTO_FREE char *mark = mark_of(address);
     KAP_TRY(kap_make_folder(folder, 0700, err));
-    FILE *f = kap_create_private(next);
-    bool is_written = f && fputs(mark, f) >= 0 && fwrite(text.p, 1, text.n, f) == text.n && fflush(f) == 0 &&
-                      fsync(fileno(f)) == 0;
-    if (f && fclose(f) != 0)
-        is_written = false;
-    if (is_written && rename(next, path) == 0)
-        return KAP_OK;
-    const enum kap_status status = kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
-    (void)unlink(next);
-    return status;
+    KAP_AUTO_BUF struct kap_buf file = { 0 };
+    kap_buf_adds(&file, mark);
+    kap_buf_add(&file, text);
+    return kap_file_replace(path, kap_buf_str(&file), err);
 }
 
 void kap_calendar_copy_remove(const char *data_dir, struct kap_str schedule)
