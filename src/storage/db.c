@@ -746,6 +746,6 @@ static bool no_row(void *ctx, sqlite3_stmt *row)
 enum kap_status kap_db_copy(struct kap_db *db, const char *path, struct kap_error *err)
 {
     const struct kap_db_value target = kap_db_text(kap_str(path));
-    KAP_TRY(kap_db_flush(db, err));
+    (void)kap_db_flush(db, NULL); /* On a full disk, what is committed can still be copied to another one. */
     return kap_db_read(db, "VACUUM INTO ?1", &target, 1, no_row, NULL, err);
 }
