@@ -103,6 +103,8 @@ struct kap_event kap_event_borrow(const struct kap_event *ev);
 struct kap_event *kap_event_derive(struct kap_event *ev, struct kap_str topic);
 /* The result is in the event or in the arena. */
 struct kap_str kap_event_details(const struct kap_event *ev, struct kap_arena *arena);
+/* An end that the alert table raises has the source of its group, with this bit of the second half inverted. */
+enum { KAP_EVENT_END_OF = 1 };
 /* Identifies the source of an event, equally on all members: the series, the run of the node and the event ID. */
 void kap_event_source(const struct kap_event *ev, uint64_t ret[2]);
 /* Identifies the event, equally on all members, by 32 hexadecimal digits: for idempotency keys. */

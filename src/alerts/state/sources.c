@@ -4,7 +4,6 @@
 #include "alerts/state/encoding.h"
 #include "base/duration.h"
 #include "base/mem.h"
-#include "protocol/delivery/delivery.h"
 
 #define POSTED_NS (5 * KAP_MINUTE) /* a posted alert lasts this long, unless its sender has said when it ends */
 
@@ -200,7 +199,7 @@ static void raise_end(struct kap_topics *ts, const struct kap_occurrence *o, str
     if (*reason)
         ev->message = kap_str(kap_arena_printf(ev->arena, "%.*s: %s", KAP_STR_ARG(ev->id), reason));
     kap_event_source(ev, ev->source);
-    ev->source[1] ^= kap_event_is_posted(ev) ? 0 : KAP_DELIVERY_END_OF;
+    ev->source[1] ^= kap_event_is_posted(ev) ? 0 : KAP_EVENT_END_OF;
     kap_effects_add(effects, KAP_EFFECT_RAISE, kap_row_name_of(o))->ev = ev;
 }
 

@@ -8,6 +8,7 @@
 
 struct kap_delivery_event alerts_delivery_event(struct kap_event *ev)
 {
+    _Static_assert((int)KAP_EVENT_END_OF == (int)KAP_DELIVERY_END_OF, "both mark an end in the same way");
     if (!ev->source[0])
         kap_event_source(ev, ev->source);
     const bool derived = ev->published > 0 || ev->task.n == 0;
