@@ -83,7 +83,8 @@ class Damage(unittest.TestCase):
             member.config.write_text(member.config.read_text().replace(
                 '[cluster]\n', f'[task]\nsnapshot-interval = "1s"\n[cluster]\njoin = [{addresses}]\n').replace(
                 '[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{files.parent}"'))
-        self.cluster.start()
+        for member in reversed(self.members):  # the member that is damaged usually leads at first
+            member.start()
         for member in self.members:
             wait_for('it is ready', lambda m=member: m.request('GET', '/ready')[0] == 200, 30)
         self.a.post('/alerts/topics/t/handlers', {'id': 'sink', 'kind': 'post', 'options': {'url': self.sink.url}})
@@ -105,7 +106,10 @@ class Damage(unittest.TestCase):
         for member in self.members:
             wait_for('the write is taken', lambda m=member: m.write(line, 'd', 'r') is None, 30)
         self.alerts.add(name)
-        wait_for('the alert is sent', lambda: name in {d.event['id'] for d in self.sink.all()}, 30)
+        [sender] = wait_for('the alert is sent', lambda: [d.member for d in self.sink.all() if d.event['id'] == name], 30)
+        if sender == self.hurt.hostname:  # a kill within a second would lose the record of the delivery
+            wait_for('another member has the record', lambda: any(
+                name.encode() in file.read_bytes() for file in self.a.folder.glob('data/history/copies/*.journal')), 30)
 
     def is_whole(self):
         self.cluster.wait_alive(seconds=40)

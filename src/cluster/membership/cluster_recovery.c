@@ -187,6 +187,10 @@ static enum kap_status start_anew(const struct kap_cluster_options *opts, const 
     if (rename(catalog, former) != 0)
         return kap_fail(err, KAP_EIO, "cannot rename %s: %s", catalog, strerror(errno));
     (void)unlink(list);
+    /* The others have its deliveries under the former ID, and would list them twice. It gets the history back from them. */
+    KAP_AUTO_FREE char *history = path_of(opts->data_dir, "history");
+    KAP_AUTO_FREE char *former_history = kap_asprintf("%s.%s", history, opts->identity->server_id);
+    (void)rename(history, former_history);
     return kap_identity_renew(opts->data_dir, NULL, opts->identity, err);
 }
 
