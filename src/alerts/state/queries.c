@@ -6,6 +6,7 @@
 #include "base/mem.h"
 
 #define UNKNOWN_NS KAP_MINUTE /* by then the table has the alert of a new silence, if there is one */
+#define MERGED_NS (10 * KAP_S)
 
 /* --- the state with which a group begins --- */
 
@@ -148,18 +149,21 @@ static const struct kap_occurrence *moved_row(struct kap_topics *ts, const struc
     return NULL;
 }
 
-/* A row that has not changed since the silence was made may be older than what its author has seen. */
+/* A row that has not changed since the silence was made may be older than what its author has seen. One that has just begun
+ * may be the same occurrence, accepted again from a joining member: the merge of the rows then corrects its beginning. */
 bool kap_topics_have_ended(struct kap_topics *ts, const struct kap_silence *s)
 {
-    const bool is_old = kap_clock_wall(ts->opts.clock) - s->created_ns > UNKNOWN_NS;
+    const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
+    const bool is_old = wall_ns - s->created_ns > UNKNOWN_NS;
     bool have_ended = s->until_ok && s->nalerts;
     kap_lock(&ts->lock);
     for (size_t i = 0; i < s->nalerts && have_ended; i++) {
         const struct kap_occurrence *o = kap_row_find(ts, s->alerts[i].topic, s->alerts[i].event);
         const int64_t seen_ns = kap_silence_seen_ns(s, i);
         o = o ? o : moved_row(ts, &s->alerts[i]);
-        have_ended = o && o->level != KAP_LEVEL_OK ? o->marks.began_ns > seen_ns
-                                                   : is_old || (o && kap_alert_marks_latest(&o->marks) > seen_ns);
+        have_ended = o && o->level != KAP_LEVEL_OK
+                         ? o->marks.began_ns > seen_ns && wall_ns - o->marks.began_ns > MERGED_NS
+                         : is_old || (o && kap_alert_marks_latest(&o->marks) > seen_ns);
     }
     kap_unlock(&ts->lock);
     return have_ended;

@@ -166,6 +166,13 @@ WORLD_TEST(a_silence_until_ok_is_over_when_all_of_its_alerts_have_ended)
     silence(w, "{id: a, until: ok, alerts: [{topic: t, event: x}, {topic: t, event: 'y'}]}");
     raise_at(w, "t", "x", KAP_LEVEL_OK, 1);
     raise_at(w, "t", "x", KAP_LEVEL_WARNING, 2); /* another occurrence */
+    silence(w, "{id: b, until: ok, alerts: [{topic: t, event: z}]}");
+    advance(w, KAP_S);
+    raise_at(w, "t", "z", KAP_LEVEL_WARNING, 2); /* or the same one, which a joining member has brought */
+    kap_silences_each(w->silences, note_over, w);
+    SENT(w, "");
+    drop_silence(w, "b");
+    advance(w, 11 * KAP_S);
     kap_silences_each(w->silences, note_over, w);
     SENT(w, "");
     raise_at(w, "t", "y", KAP_LEVEL_OK, 3);
