@@ -148,7 +148,7 @@ void kap_decisions_encode(const struct kap_occurrence *o, struct kap_buf *out)
         add_time(out, o->acknowledged->since_ns);
     }
     if (o->storm)
-        add_word(out, o->storm);
+        add_number(out, o->storm);
     add_number(out, o->nreceipts);
     for (size_t i = 0; i < o->nreceipts; i++)
         encode_receipt(&o->receipts[i], out);
@@ -167,7 +167,7 @@ void kap_decisions_decode(struct kap_occurrence *o, struct kap_reader *r)
         const struct kap_str by = kap_get_bytes(r, "author"), note = kap_get_bytes(r, "note");
         kap_occurrence_set_acknowledged(o, by, note, get_wall_time(r));
     }
-    o->storm = take_bits(&v, 1) ? get_word(r) : 0;
+    o->storm = take_bits(&v, 1) ? (uint32_t)kap_get_u64(r, "storm") : 0;
     o->nreceipts = o->nescalations = 0;
     for (size_t left = kap_get_count(r, "receipts"); left > 0 && !r->bad; left--)
         decode_receipt(o, r);

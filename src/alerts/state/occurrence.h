@@ -95,13 +95,13 @@ struct kap_occurrence {
     struct kap_alert_receipt *receipts;
     struct kap_escalation *escalations;
     struct kap_acknowledged *acknowledged; /* NULL: nobody had */
-    uint64_t storm;                        /* whose page it holds (storms.c); 0: none */
+    uint32_t storm;                        /* whose page it holds (storms.c); 0: none */
 
     /* These belong to this member's table. */
+    uint32_t held_storm;     /* its hash in the index of holders; 0: it is not there */
     struct kap_topic *topic; /* NULL: it is in no table */
     struct kap_state *state;
     uint64_t alert;                                 /* its hash in the index by task and event ID */
-    uint64_t held_storm;                            /* its hash in the index of holders; 0: it is not there */
     struct kap_occurrence *next_ended, *prev_ended; /* those to which nothing is owed, the oldest first */
     int64_t wake_ns;
     uint32_t timer;           /* 1 + its position in the heap; 0: it has none */

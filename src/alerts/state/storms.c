@@ -56,13 +56,13 @@ static bool holds_page(const struct kap_review *v)
 
 void kap_storm_review(struct kap_review *v, bool has_changed)
 {
-    const uint64_t key = v->storm.key && holds_page(v) ? v->storm.key : 0;
+    const uint32_t key = v->storm.key && holds_page(v) ? v->storm.key : 0;
     if (v->o->storm && (has_changed || key != v->o->storm))
         kap_topic_changed(v->ts, v->o->topic); /* rows that relied on its page are reviewed */
     v->o->storm = key;
 }
 
-void kap_storm_index(struct kap_topics *ts, struct kap_occurrence *o, uint64_t key)
+void kap_storm_index(struct kap_topics *ts, struct kap_occurrence *o, uint32_t key)
 {
     if (o->held_storm == key)
         return;

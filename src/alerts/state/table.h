@@ -37,7 +37,7 @@ struct kap_task_facts {
 };
 
 struct kap_storm {   /* the alerts of one task in the incident of a location */
-    uint64_t key;    /* 0: the alert belongs to none */
+    uint32_t key;    /* 0: the alert belongs to none */
     bool has_others; /* that are open; only set for an alert that has ended */
 };
 

@@ -135,7 +135,7 @@ bool kap_storm_applies(const struct kap_topics *ts, const struct kap_handler *h)
 const struct kap_alert_receipt *kap_storm_page(const struct kap_review *v, const struct kap_handler *h);
 bool kap_storm_keeps_page(struct kap_review *v, const struct kap_alert_receipt *r, const struct kap_handler *h);
 void kap_storm_review(struct kap_review *v, bool has_changed); /* last; `has_changed`: the review has sent something */
-void kap_storm_index(struct kap_topics *ts, struct kap_occurrence *o, uint64_t key); /* 0: it holds no page */
+void kap_storm_index(struct kap_topics *ts, struct kap_occurrence *o, uint32_t key); /* 0: it holds no page */
 
 /* review.c */
 void kap_row_wake(struct kap_topics *ts, struct kap_occurrence *o, int64_t at_ns); /* 0: now */

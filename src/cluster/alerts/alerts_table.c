@@ -121,7 +121,7 @@ static struct kap_storm storm(void *ctx, const struct kap_listed_alert *alert)
     kap_incidents_lock(all);
     const struct kap_incident *in = kap_incidents_of(all, alert);
     if (in && in->has_place)
-        ret.key = (kap_str_hash(kap_str(in->id)) ^ kap_str_hash(alert->task)) | 1;
+        ret.key = (uint32_t)(kap_str_hash(kap_str(in->id)) ^ kap_str_hash(alert->task)) | 1;
     for (const struct kap_problem *p = ret.key && alert->level == KAP_LEVEL_OK ? in->first : NULL; p && !ret.has_others;
          p = p->next)
         ret.has_others = !p->ended_ns && kap_str_eq(kap_sym_str(p->task), alert->task) && !kap_str_eq(p->id, alert->id);
