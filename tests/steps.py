@@ -114,12 +114,14 @@ def soak(b: Builds, seed: int) -> list[Step]:
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
                'e2e/failures': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
                'kubernetes': f'{PYTHON} tests/soak/kubernetes.py',
+               'e2e/backtest_live': e2e('backtest_live', 'KAP_SOAK=1'),
                'e2e/damage': e2e('damage', 'KAP_SOAK=1'),
                'e2e/oncall': e2e('oncall', 'ESCALATIONS=1000'),
                'e2e/apply': e2e('apply', f'KAP_SEED={seed}'),
                'e2e/time': e2e('time', f'KAP_SEED={seed}'),
                'e2e/elastic': e2e('elastic', 'ELASTIC_ROUNDS=10')}
-    alone = {'million': f'{PYTHON} tests/soak/million.py {b.release}',
+    alone = {'escalations': f'bench/escalations {b.release}',
+             'million': f'{PYTHON} tests/soak/million.py {b.release}',
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}',
              'e2e/alerts': e2e('alerts', 'KAP_SOAK=1')}
     judged = {'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
