@@ -1,7 +1,9 @@
 /* What the alert node cannot know yet, because nodes above it have begun without state. */
 #include "stream/nodes/alert_impl.h"
 
+#include "base/duration.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "stream/nodes/state_tracking.h"
 #include "stream/runtime/reach.h"
@@ -72,11 +74,18 @@ bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *
  * an alert that is older than the window's points. After a change of the script they must not raise one either, as the
  * change would be the only cause. A new task does raise alerts for them, as in Kapacitor. */
 
+/* A node in between may drop results, so the results of a window by count are not counted for longer than this. */
+#define COUNTS_NS KAP_HOUR
+
 void alert_lost_past(struct kap_node *n, void *state, const struct kap_lost_past *lost)
 {
-    const int64_t span_ns = kap_reach_partial(kap_node_graph(n), lost->kept);
+    const struct kap_partial_reach reach = kap_reach_partial(kap_node_graph(n), lost->kept);
+    const int64_t span_ns = reach.ns;
+    struct counting *counting = &((struct state *)state)->counting;
     const bool is_filled = lost->first_ns <= lost->last_ns, by_change = lost->kept != NULL;
     const bool is_full = is_filled && (uint64_t)lost->last_ns - (uint64_t)lost->first_ns >= (uint64_t)span_ns;
+    if (reach.results > 0 && !is_filled && !counting->seen)
+        *counting = (struct counting){ kap_map_new(), reach.results, kap_node_now(n) + COUNTS_NS, by_change };
     /* Members with release 0.2.0 cannot read a snapshot that has this, so it is left out for a task that just begins. */
     if (span_ns > 0 && (by_change || !is_full))
         ((struct state *)state)->partial = (struct partial){
@@ -102,4 +111,21 @@ bool alert_lacks_points(struct kap_node *n, struct state *s, const struct group 
                 kap_kv_n("task", kap_node_task(n)), kap_kv_s("node", kap_node_name(n)), kap_kv_d("period", p->span_ns));
     p->is_logged = true;
     return true;
+}
+
+bool alert_lacks_count(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
+                       enum kap_level level)
+{
+    struct counting *c = &s->counting;
+    const uintptr_t noted = (uintptr_t)kap_map_get(c->seen, kap_group_id(kg)), seen = noted / 2 + 1;
+    const enum kap_level current = alert_current_level(g);
+    const bool was_open = noted ? noted % 2 : current != KAP_LEVEL_OK;
+    if (seen / 2 > (uint64_t)c->results || kap_node_now(n) > c->until_ns) { /* slower groups have had their time too */
+        kap_map_free(KAP_STEAL(c->seen));
+        return false;
+    }
+    (void)kap_map_put(c->seen, kap_group_id(kg), (void *)(2 * seen + was_open));
+    if (seen > (uint64_t)c->results || level == current)
+        return false;
+    return c->by_change || (level < current && was_open);
 }

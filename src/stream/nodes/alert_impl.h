@@ -78,6 +78,15 @@ struct partial {
     bool is_logged;
 };
 
+/* The same for windows of a number of points. */
+struct counting {
+    struct kap_map
+        *seen;        /* by group: 2 * its results, + 1 if its alert was open before them; NULL: the windows are full */
+    int64_t results;  /* so many are incomplete */
+    int64_t until_ns; /* by the task's clock */
+    bool by_change;
+};
+
 struct state {
     const struct config *cfg;
     struct compiled *compiled; /* NULL: no data have arrived yet */
@@ -85,6 +94,7 @@ struct state {
     struct latest *latest;     /* by hash; NULL before the first event */
     struct aside aside;
     struct partial partial;
+    struct counting counting;
     struct known_id *ids; /* by the index of the group */
     uint32_t nids;        /* a power of two, or none */
     struct kap_judged judged;
@@ -195,6 +205,9 @@ void alert_lost_past(struct kap_node *n, void *state, const struct kap_lost_past
 /* True: the verdict must not change the level, as it rests on a window that is not full. `end_ns`: the time of the point or batch. */
 bool alert_lacks_points(struct kap_node *n, struct state *s, const struct group *g, const struct kap_alert_verdict *v,
                         int64_t end_ns);
+
+bool alert_lacks_count(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
+                       enum kap_level level);
 
 /* alert_ids.c */
 bool alert_id_has_tags(struct kap_str text);

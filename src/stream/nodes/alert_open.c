@@ -1,6 +1,7 @@
 #include "stream/nodes/alert_impl.h"
 
 #include "alerts/state/rule.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "stream/runtime/services.h"
 
@@ -85,6 +86,7 @@ void alert_close(struct kap_node *n, void *state)
     kap_free((void *)s->batch.points);
     kap_free(s->latest);
     alert_ids_done(s);
+    kap_map_free(s->counting.seen);
     kap_free(s->ids); /* the groups have freed their IDs */
     kap_field_buf_done(&s->fields);
     kap_tag_buf_done(&s->tags);

@@ -54,6 +54,13 @@ static void send_event(struct kap_node *n, struct state *s, struct group *of, co
         alert_collect(n, s, of, ev);
 }
 
+static bool lacks_past(struct kap_node *n, struct state *s, const struct group *g, const struct kap_group *kg,
+                       const struct kap_alert_verdict *v, int64_t end_ns)
+{
+    return (s->counting.seen && alert_lacks_count(n, s, g, kg, v->level)) ||
+           (s->partial.span_ns && alert_lacks_points(n, s, g, v, end_ns));
+}
+
 static void judge_point(struct kap_node *n, struct state *s, struct group *g, const struct kap_alert_subject *sub,
                         const struct kap_point *p)
 {
@@ -63,7 +70,7 @@ static void judge_point(struct kap_node *n, struct state *s, struct group *g, co
                             (s->keeps_level || continues_previous(g, p));
     if (is_ignored)
         v.level = alert_current_level(g);
-    else if (s->partial.span_ns && alert_lacks_points(n, s, g, &v, p->time_ns))
+    else if (lacks_past(n, s, g, sub->group, &v, p->time_ns))
         return;
     else if (g->is == ALERTED && g->alerted->is_inherited && alert_is_in_doubt(n, s, g, p, v.level))
         return;
@@ -133,7 +140,7 @@ static uint32_t rows(struct kap_node *n, void *state, void *const *gs, const str
 {
     const struct state *s = state;
     struct kap_rows fine = *r, alarming;
-    if (!s->compiled || s->compiled->when || s->partial.since_ns == INT64_MAX)
+    if (!s->compiled || s->compiled->when || s->partial.since_ns == INT64_MAX || s->counting.seen)
         return 0;
     fine.n = 0;
     while (fine.n < r->n && is_fine(s, gs[fine.n], r->points, r->at[fine.n]))
@@ -195,7 +202,7 @@ static void judge_batch(struct kap_node *n, struct state *s, struct group *g)
     if (!chosen)
         return;
     v.time_ns = s->cfg->all || v.level == KAP_LEVEL_OK ? b->time_ns : chosen->time_ns;
-    if (is_skipped(n, s, &sub, v.time_ns) || (s->partial.span_ns && alert_lacks_points(n, s, g, &v, b->time_ns)))
+    if (is_skipped(n, s, &sub, v.time_ns) || lacks_past(n, s, g, sub.group, &v, b->time_ns))
         return;
     struct kap_point judged = *chosen;
     judged.name = b->name;

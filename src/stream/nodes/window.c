@@ -343,6 +343,7 @@ static void reach(const struct kap_graph_node *node, struct kap_node_reach *ret)
     const struct config *c = node->config;
     ret->ns = c->fill_period ? plus(c->period_ns, c->every_ns) : c->period_ns;
     ret->partial_ns = c->fill_period ? 0 : c->period_ns;
+    ret->partial_results = c->fill_period || c->every_count <= 0 ? 0 : (c->period_count - 1) / c->every_count;
     ret->points = c->fill_period ? plus(c->period_count, c->every_count) : c->period_count;
 }
 

@@ -82,6 +82,7 @@ struct kap_node_reach {
     int64_t ns;                         /* so much time */
     int64_t points;                     /* and so many points of each group */
     int64_t partial_ns;                 /* after a start without state it emits incomplete results for so long */
+    int64_t partial_results;            /* or so many of them for each group */
     bool unlimited;                     /* all points that ever came: it cannot be filled */
     const struct kap_graph_node *after; /* a node that is no parent, and whose needs come first; NULL: none */
 };

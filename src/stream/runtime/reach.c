@@ -115,11 +115,11 @@ struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval
 }
 
 /* Below a shift the time of a message does not show how much of the past it has. */
-int64_t kap_reach_partial(const struct kap_graph_node *node, const bool *kept)
+struct kap_partial_reach kap_reach_partial(const struct kap_graph_node *node, const bool *kept)
 {
     const struct kap_graph *g = node->graph;
     KAP_AUTO_FREE const struct kap_graph_node **sorted = kap_graph_sorted(g);
-    KAP_AUTO_FREE int64_t *partial_ns = KAP_ARRAY(int64_t, g->n + 1);
+    KAP_AUTO_FREE struct kap_partial_reach *partial = KAP_ARRAY(struct kap_partial_reach, g->n + 1);
     for (size_t i = 0; sorted[i] != node; i++) {
         const struct kap_graph_node *n = sorted[i];
         struct kap_node_reach own = { 0 };
@@ -127,11 +127,14 @@ int64_t kap_reach_partial(const struct kap_graph_node *node, const bool *kept)
             continue;
         if (n->type->run->reach && !(kept && kept[n->index]))
             n->type->run->reach(n, &own);
-        const int64_t ns = add_ns(partial_ns[n->index], own.partial_ns);
-        for (size_t k = 0; k < n->nchildren; k++)
-            partial_ns[n->children[k]->index] = KAP_MAX(partial_ns[n->children[k]->index], ns);
+        const int64_t ns = add_ns(partial[n->index].ns, own.partial_ns);
+        const int64_t results = KAP_MAX(partial[n->index].results, own.partial_results);
+        for (size_t k = 0; k < n->nchildren; k++) {
+            struct kap_partial_reach *child = &partial[n->children[k]->index];
+            *child = (struct kap_partial_reach){ KAP_MAX(child->ns, ns), KAP_MAX(child->results, results) };
+        }
     }
-    return partial_ns[node->index];
+    return partial[node->index];
 }
 
 /* --- constants in conditions --- */

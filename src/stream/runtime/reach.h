@@ -22,8 +22,12 @@ struct kap_graph_reach kap_graph_reach_lost(struct kap_graph *g, int64_t interva
 /* The same for a run in which all nodes work, as in a backtest: also those below alert and stats nodes. */
 struct kap_graph_reach kap_graph_reach_all(struct kap_graph *g, int64_t interval_ns);
 
-/* For how long the node gets incomplete results if those above it begin without state. `kept`: as above; may be NULL. */
-int64_t kap_reach_partial(const struct kap_graph_node *node, const bool *kept);
+struct kap_partial_reach {
+    int64_t ns, results;
+};
+/* For how long the node gets incomplete results if those above it begin without state, and how many of each group.
+ * `kept`: as above; may be NULL. */
+struct kap_partial_reach kap_reach_partial(const struct kap_graph_node *node, const bool *kept);
 
 /* The largest constant with which nodes below compare the field; 0: there is none. */
 double kap_reach_compared(const struct kap_graph_node *node, struct kap_str field);

@@ -605,6 +605,33 @@ static void a_changed_window_changes_no_level_until_it_is_full(void **state)
     after_changed_window("0 0 0 0 0", "1", "1 1 1 1", "CRITICAL OK 10 0\n");
 }
 
+static void a_changed_count_changes_no_level_until_the_window_is_full(void **state)
+{
+    static const char *const cases[][3] = { { "1 1 1 1 1", "0 1 1 1 0 0 0", "OK CRITICAL 12 11\n" },
+                                            { "0 0 0 0 0", "1 0 0 0 0 1 1", "CRITICAL OK 12 0\n" } };
+    for (size_t i = 0; i < KAP_COUNT(cases); i++) {
+        KAP_AUTO_BUF struct kap_buf saved = { 0 };
+        struct kap_error err;
+        struct world w;
+        world_open(&w);
+        for (int count = 2; count <= 4; count += 2) {
+            KAP_AUTO_FREE char *script = kap_asprintf(
+                "stream|from()|window().periodCount(%d).everyCount(1)|mean('v')"
+                "|alert().crit(lambda: \"mean\" > 0.3).stateChangesOnly().topic('t')",
+                count);
+            struct kap_rig *rig = task(&w, script);
+            kap_buf_reset(&w.events);
+            if (saved.n)
+                assert_int_equal(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&saved), true, &err), KAP_OK);
+            feed(rig, "m", saved.n ? 6 : 1, cases[i][saved.n > 0]);
+            kap_rig_save(rig, &saved);
+            kap_rig_free(rig);
+        }
+        expect(&w, cases[i][2]);
+        world_close(&w);
+    }
+}
+
 static void a_new_window_only_keeps_older_alerts_open(void **state)
 {
     struct world w;
@@ -853,6 +880,7 @@ int main(void)
         cmocka_unit_test(restored_state),
         cmocka_unit_test(no_recovery_before_it_is_known),
         cmocka_unit_test(a_changed_window_changes_no_level_until_it_is_full),
+        cmocka_unit_test(a_changed_count_changes_no_level_until_the_window_is_full),
         cmocka_unit_test(a_new_window_only_keeps_older_alerts_open),
         cmocka_unit_test(groups_share_an_id),
         cmocka_unit_test(event_ids_of_a_group_have_separate_states),
