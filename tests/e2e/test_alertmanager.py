@@ -37,6 +37,8 @@ def silence(*matchers, **more):
 
 
 class Alertmanager(unittest.TestCase):
+    maxDiff = None
+
     @classmethod
     def setUpClass(cls):
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix='kap-alertmanager-')))
@@ -147,7 +149,9 @@ class Alertmanager(unittest.TestCase):
 
     def test_silences(self):
         def known(answer):
-            return [{k: s[k] for k in ('createdBy', 'comment', 'status', 'matchers')} | {'ends': s['endsAt'][:16]} for s in answer]
+            """A silence that was deleted has ended at the time of that request, which differs between the two servers."""
+            return [{k: s[k] for k in ('createdBy', 'comment', 'status', 'matchers')} | {'ends': s['status']['state'] == 'expired' or s['endsAt'][:16]}
+                    for s in answer]
 
         accepted = [silence(('a', 'b')), silence(('team', '.+', True), ('x', '')), silence(('team', 'shop', False, False)), silence(('x', '', False, False)),
                     silence(('x', 'y', True, False), startsAt=at(600)), silence(('a', 'c'), comment='', createdBy='')]
