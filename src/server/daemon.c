@@ -29,7 +29,8 @@ static struct kap_cluster_options cluster_options(struct kap_daemon *d)
                                          .config = d->config,
                                          .identity = &d->identity,
                                          .data_dir = d->data_dir,
-                                         .hostname = d->root->hostname };
+                                         .hostname = d->root->hostname,
+                                         .has_lost_identity = d->has_lost_identity };
 }
 
 static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
@@ -55,6 +56,7 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     d->loop = kap_loop_new();
     struct kap_cluster_options cluster = cluster_options(d);
     KAP_TRY(kap_cluster_recover(&cluster, has_lost_rows, err));
+    d->has_lost_identity = cluster.has_lost_identity;
     kap_daemon_begin(d, KAP_PART_TAKEOVER);
     KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
     kap_daemon_begin(d, KAP_PART_CONSOLE);

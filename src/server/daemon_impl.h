@@ -110,6 +110,7 @@ struct kap_daemon {
     struct kap_loop *loop;
     struct kap_identity identity;
     bool identity_open;
+    bool has_lost_identity; /* see struct kap_cluster_options */
     struct kap_watchdog *watchdog;
     struct kap_crashes *crashes;
     struct kap_takeover *takeover;
