@@ -91,7 +91,9 @@ static void take_step(uint8_t byte, struct kap_str text)
     struct kap_event *ev = event_new((enum kap_level)(byte >> 6));
     switch ((byte & 63) % STEP_KINDS) {
     case LOAD: kap_topics_load_row(topics, row, text, byte & 64); break;
-    case MERGE: (void)kap_topics_merge_row(topics, row, text, byte & 64, byte & 128); break;
+    case MERGE:
+        (void)kap_topics_merge_row(topics, row, text, (struct kap_row_merge){ byte & 64, byte & 128, byte & 32 });
+        break;
     case FOLLOW: kap_topics_follow(topics, ev, text, true, now_ns); break;
     case FOLLOW_AGAIN: kap_topics_follow(topics, ev, text, false, now_ns); break;
     case EXECUTE: kap_topics_execute(topics, text); break;

@@ -24,7 +24,6 @@ static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_recei
     r->is_unsure |= both_changed && !is_new && ours.is_open != theirs->is_open;
     r->is_unsure |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
     r->is_behind |= r->level != o->level;
-    r->was_behind_there = both_changed && kap_alert_receipt_is_pending(theirs) && theirs->confirmed != r->level;
 }
 
 static bool is_further(const struct kap_escalation *a, const struct kap_escalation *b)
@@ -73,4 +72,14 @@ void kap_occurrence_merge(struct kap_occurrence *o, const struct kap_occurrence 
     merge_marks(&o->marks, &other->marks, o->level_ns == other->level_ns);
     for (size_t i = 0; i < other->nescalations; i++)
         merge_escalation(o, &other->escalations[i]);
+}
+
+void kap_occurrence_note_behind(struct kap_occurrence *o, const struct kap_occurrence *other)
+{
+    for (size_t i = 0; i < other->nreceipts; i++) {
+        const struct kap_alert_receipt *theirs = &other->receipts[i];
+        struct kap_alert_receipt *r = kap_alert_receipt_find(o, theirs->handler, theirs->destination.address);
+        if (r && r->destination.options)
+            r->was_behind_there = kap_alert_receipt_is_pending(theirs) && theirs->confirmed != r->level;
+    }
 }

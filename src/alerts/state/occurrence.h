@@ -146,5 +146,7 @@ struct kap_occurrence *kap_occurrence_decode(struct kap_str cells); /* owned; NU
  * of them that has changed alone since they were equal; NULL: both have changed. */
 void kap_occurrence_merge(struct kap_occurrence *o, const struct kap_occurrence *other,
                           const struct kap_occurrence *trusted);
+/* After a merge with an older row whose side has delivered during the partition: sets `was_behind_there`. */
+void kap_occurrence_note_behind(struct kap_occurrence *o, const struct kap_occurrence *other);
 
 #endif

@@ -225,34 +225,36 @@ void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_eve
 
 /* --- merging --- */
 
-static void merge(struct loading *l, struct kap_state *st, bool is_newer, bool both_changed)
+static void merge(struct loading *l, struct kap_state *st, struct kap_row_merge how)
 {
     struct kap_topics *ts = l->ts;
-    if (is_newer) {
+    if (how.is_newer) {
         struct kap_occurrence *ours = kap_row_detach(ts, st);
         st = kap_table_put(ts, l->t, l->ev, KAP_STEAL(l->o), l->parts.sent);
         l->o = ours;
     }
-    if (!l->o || (is_newer && !both_changed))
+    if (!l->o || (how.is_newer && !how.both_changed))
         return;
     struct kap_occurrence *o = kap_row_occurrence(ts, l->t, st, l->o->rule);
-    kap_occurrence_merge(o, l->o, both_changed ? NULL : l->o);
+    kap_occurrence_merge(o, l->o, how.both_changed ? NULL : l->o);
+    if (how.both_changed && how.has_delivered && !how.is_newer)
+        kap_occurrence_note_behind(o, l->o);
     kap_row_changed(ts, o);
 }
 
-bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool is_newer,
-                          bool both_changed)
+bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed,
+                          struct kap_row_merge how)
 {
     const int64_t wall_ns = kap_clock_wall(ts->opts.clock);
     KAP_AUTO_BUF struct kap_buf ours = { 0 };
     struct loading l = { .ts = ts };
     const bool is_known = kap_topics_pack_row(ts, row, &ours);
-    if (kap_str_eq(kap_buf_str(&ours), packed) || (!is_known && !is_newer) || !begin_loading(&l, row, packed))
+    if (kap_str_eq(kap_buf_str(&ours), packed) || (!is_known && !how.is_newer) || !begin_loading(&l, row, packed))
         return false;
     struct kap_state *st = kap_state_find(l.t, row.id);
     if (st && l.parts.has_cells)
-        merge(&l, st, is_newer, both_changed);
-    else if (!st || is_newer)
+        merge(&l, st, how);
+    else if (!st || how.is_newer)
         replace(&l, wall_ns);
     finish_loading(&l, wall_ns);
     return true;

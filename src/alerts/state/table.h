@@ -121,9 +121,14 @@ void kap_event_pack_row(const struct kap_event *ev, struct kap_buf *out);
 bool kap_packed_row_event(struct kap_str packed, struct kap_str *ret); /* borrowed from it */
 /* Replaces the row; an empty one deletes it. `from_disk`: at the start. */
 void kap_topics_load_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool from_disk);
+struct kap_row_merge {
+    bool is_newer;      /* the row of the other side has the later event */
+    bool both_changed;  /* this side has changed it too */
+    bool has_delivered; /* the other side has sent a notification of it during the partition */
+};
 /* Combines the row with that of the other side of a partition. False: it was equal. */
-bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed, bool is_newer,
-                          bool both_changed);
+bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct kap_str packed,
+                          struct kap_row_merge how);
 /* At the start: the event was stored, but not the row that it led to. */
 void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_event *last);
 /* For what release 0.2.0 has stored beside its states, or sends as the leader. False: the row is not such a one. */

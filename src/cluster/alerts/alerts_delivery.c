@@ -100,7 +100,8 @@ static bool state_merge(void *ctx, struct kap_str topic, struct kap_str id, stru
                         struct kap_delivery_merge how)
 {
     const struct kap_alerts *a = ctx;
-    return kap_topics_merge_row(a->topics, (struct kap_row_name){ topic, id }, blob, how.is_newer, how.both_changed);
+    return kap_topics_merge_row(a->topics, (struct kap_row_name){ topic, id }, blob,
+                                (struct kap_row_merge){ how.is_newer, how.both_changed, how.has_delivered });
 }
 
 static void state_from_event(void *ctx, const struct kap_delivery_event *e)

@@ -113,8 +113,9 @@ enum kap_delivery_keeps {
 };
 
 struct kap_delivery_merge {
-    bool is_newer;     /* the state of the joining member has the later event */
-    bool both_changed; /* the leader's state has changed too since both had the same log */
+    bool is_newer;      /* the state of the joining member has the later event */
+    bool both_changed;  /* the leader's state has changed too since both had the same log */
+    bool has_delivered; /* the joining member may have delivered an event of this ID since then */
 };
 
 struct kap_delivery_io {

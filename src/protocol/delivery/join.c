@@ -411,6 +411,7 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
         .is_newer = !c->index || (has_changed && time_ns > c->time_ns &&
                                   (!from->join.kept_running || from->join.has_unknown_events)),
         .both_changed = c->index > from->join.agreed,
+        .has_delivered = was_delivered,
     };
     if (how.is_newer && was_delivered)
         c->delivered_key = delivered_key;

@@ -131,16 +131,21 @@ static struct world *split(struct world *w)
 }
 
 /* Forgets what was sent before. */
-static bool merge(struct world *w, const struct world *other, bool is_newer, bool both_changed)
+static bool merge_as(struct world *w, const struct world *other, struct kap_row_merge how)
 {
     KAP_AUTO_BUF struct kap_buf packed = { 0 };
     kap_buf_reset(&w->sent);
     w->now_ns = KAP_MAX(w->now_ns, other->now_ns);
     assert_true(kap_topics_pack_row(leader(other), X, &packed));
-    const bool differs = kap_topics_merge_row(leader(w), X, kap_buf_str(&packed), is_newer, both_changed);
+    const bool differs = kap_topics_merge_row(leader(w), X, kap_buf_str(&packed), how);
     log_row(w, X, 0);
     settle(w);
     return differs;
+}
+
+static bool merge(struct world *w, const struct world *other, bool is_newer, bool both_changed)
+{
+    return merge_as(w, other, (struct kap_row_merge){ is_newer, both_changed, true });
 }
 
 WORLD_TEST(what_only_the_other_side_has_done_is_not_done_again)
@@ -175,6 +180,27 @@ WORLD_TEST(a_pager_is_sent_the_state_again_if_the_other_side_was_behind)
     log_row(w, X, 0);
     settle(w);
     SENT(w, "pager:WARNING");
+    kap_event_unref(again);
+    kap_decision_done(&d);
+    world_free(other);
+}
+
+WORLD_TEST(a_pager_is_not_sent_the_state_again_if_the_other_side_has_sent_nothing)
+{
+    struct kap_decision d = { 0 };
+    add_handler(w, "pager", "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    struct world *other = split(w);
+    struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_CRITICAL), *again = kap_event_derive(ev, ev->topic);
+    other->is_stalled = true;
+    submit(other, kap_event_derive(ev, ev->topic));
+    submit(w, ev);
+    SENT(w, "pager:CRITICAL");
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    kap_topics_repeat(leader(w), again, &d);
+    log_row(w, X, 0);
+    settle(w);
+    SENT(w, "");
     kap_event_unref(again);
     kap_decision_done(&d);
     world_free(other);
@@ -265,6 +291,7 @@ int main(void)
         IN_WORLD(a_converted_posted_alert_keeps_its_expiry),
         IN_WORLD(what_only_the_other_side_has_done_is_not_done_again),
         IN_WORLD(a_pager_is_sent_the_state_again_if_the_other_side_was_behind),
+        IN_WORLD(a_pager_is_not_sent_the_state_again_if_the_other_side_has_sent_nothing),
         IN_WORLD(what_both_sides_have_sent_is_not_sent_again),
         IN_WORLD(a_destination_that_may_have_another_level_gets_the_present_one),
         IN_WORLD(people_whom_only_the_other_side_has_notified_get_the_end),
