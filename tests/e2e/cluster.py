@@ -293,6 +293,14 @@ class Cluster:
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
+def kill_together(members):
+    """As a power failure does. A member that outlived another would take over, and repeat the deliveries in progress."""
+    for member in members:
+        member.kill(signal.SIGSTOP)
+    for member in members:
+        member.kill()
+
+
 Delivery = collections.namedtuple('Delivery', 'at member key event')
 
 

@@ -17,7 +17,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, duplicates, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, kill_together, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 KILLS = int(os.environ.get('KILLS', '10'))
@@ -330,8 +330,7 @@ class Failures(unittest.TestCase):
         for _ in range(20):
             self.send()
         time.sleep(1)
-        for member in self.cluster.members:
-            member.kill()
+        kill_together(self.cluster.members)
         self.sink.status = 200
         for member in self.cluster.members:
             member.start()

@@ -17,7 +17,7 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Member, Sink, free_ports, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Member, Sink, free_ports, kill_together, wait_for  # noqa: E402
 from influxdb import InfluxDB, InfluxDBMock  # noqa: E402
 
 NOT_FILLED = 'tasks begin without the past'
@@ -358,8 +358,7 @@ def replicas(t):
         both_run(1)
         write(lines[30])
         time.sleep(0.7)     # a checkpoint
-        for member in members:
-            member.kill()
+        kill_together(members)
         t.influx.write(lines[31:])
         for member in members:
             member.start(wait=False)
@@ -389,8 +388,7 @@ def one_reader(t):
         for member in members:      # The member with the newer input would read in any case.
             member.write(f'many,host=b v=1 {now}', 'd', precision='s')
         wait_for('it has arrived', lambda: 'b' in output(members[1], names[0]))
-        for member in members:
-            member.kill()
+        kill_together(members)
         before = [len(log_lines(m, taken)) for m in members]
         for member in members:
             member.start(wait=False)

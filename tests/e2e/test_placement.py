@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Member, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Member, Sink, kill_together, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FAST = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 else sys.argv[1]).resolve()
@@ -330,8 +330,7 @@ class AfterAnOutage(unittest.TestCase):
                     'id': task, 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'status': 'enabled',
                     'script': f"stream|from()|alert().id('{task}{{{{ .Name }}}}').crit(lambda: TRUE).post('{sink.url}')"})
             wait_for('all have the tasks', lambda ms=members: all(len(m.get('/tasks')['tasks']) == len(tasks) for m in ms))
-            for member in members:
-                member.kill()
+            kill_together(members)
             back.append(members[:returning])
             for member in back[-1]:
                 member.start()

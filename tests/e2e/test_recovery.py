@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, kill_together, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
@@ -49,8 +49,7 @@ class Recovery(unittest.TestCase):
         self.write([f'm v=1 {t}' for t in range(first, last + 1)], members)
 
     def kill_all(self):
-        for member in self.members:
-            member.kill()
+        kill_together(self.members)
 
     def start_all(self):
         for member in self.members:

@@ -18,7 +18,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, Sink, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Sink, kill_together, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 DBRPS = [{'db': 'machine', 'rp': 'autogen'}]
@@ -248,8 +248,7 @@ scrape-interval = "1s"\nscrape-timeout = "1s"
             if member.hostname in ('files', 'influxdb'):
                 self.assertRegex(member.client('kapacitor-ctl', 'queue', 'export', 'mute')[1], r'm v=1 ')
         wait_for('the pending alerts', lambda: {d.event['id'] for d in self.sink.all()} == set(codes), 30)
-        for member in members:
-            member.kill()
+        kill_together(members)
 
 
 class Members(Base):
