@@ -118,6 +118,20 @@ static struct kap_alert_receipt *adopt(const struct kap_occurrence *o, const str
     return NULL;
 }
 
+/* A renamed handler has both names for a moment. If the row is held then, the new name gets a receipt without a history. */
+static void take_over(const struct kap_occurrence *o, struct kap_alert_receipt *r)
+{
+    for (size_t i = 0; i < o->nreceipts && r->is_behind && !r->queued_ns && !r->destination.options; i++) {
+        struct kap_alert_receipt *old = &o->receipts[i];
+        if (old == r || old->destination.address != r->destination.address || !old->queued_ns ||
+            kap_is_contact(kap_sym_str(old->handler)) || !is_orphan(o, old))
+            continue;
+        r->level = r->confirmed = old->level;
+        r->is_open = old->is_open;
+        r->queued_ns = old->queued_ns;
+    }
+}
+
 /* A handler that gets each event continues with its receipt when its address is changed. So does a contact of release 0.2.0,
  * whose address is not known. */
 static struct kap_alert_receipt *readdress(const struct kap_occurrence *o, const struct kap_handler *h,
@@ -137,6 +151,8 @@ static struct kap_alert_receipt *known_receipt(const struct kap_occurrence *o, c
                                                struct kap_destination to)
 {
     struct kap_alert_receipt *r = kap_alert_receipt_find(o, h->name, to.address);
+    if (r && !kap_is_contact(h->id))
+        take_over(o, r);
     if (!r)
         r = adopt(o, h, to.address);
     if (!r)

@@ -83,6 +83,19 @@ WORLD_TEST(a_renamed_handler_repeats_nothing)
     SENT(w, "pager:CRITICAL pager:OK");
 }
 
+WORLD_TEST(a_handler_that_is_renamed_during_a_silence_gets_the_end)
+{
+    define(w, "t", "a", "chat", "chat", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    silence(w, SILENCE);
+    define(w, "t", "b", "chat", "chat", "");
+    advance(w, KAP_S); /* the row is reviewed while the handler has both names */
+    undefine(w, "t", "a");
+    raise_level(w, KAP_LEVEL_OK);
+    advance(w, 6 * KAP_MINUTE);
+    SENT(w, "chat:CRITICAL chat:OK");
+}
+
 static void raise_of_other_task(struct world *w, enum kap_level level)
 {
     struct kap_event *ev = event_now(w, "u", "x", level);
@@ -454,6 +467,7 @@ int main(void)
         IN_WORLD(the_next_leader_can_deliver_the_end_to_a_former_address),
         IN_WORLD(the_end_for_a_former_address_waits_for_the_problem),
         IN_WORLD(a_renamed_handler_repeats_nothing),
+        IN_WORLD(a_handler_that_is_renamed_during_a_silence_gets_the_end),
         IN_WORLD(the_last_alert_with_an_id_ends_the_incident),
         IN_WORLD(the_last_group_with_an_id_ends_the_incident),
         IN_WORLD(changed_tells_a_pager_of_the_row_and_not_of_the_latest_group),
