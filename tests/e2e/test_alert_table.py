@@ -172,6 +172,23 @@ class Ends(Table):
         for sink in self.sinks.values():
             wait_for('the ends', lambda s=sink: [[d.event['level'] for d in s.all() if d.event['id'] == host] for host in 'ab'] == [['CRITICAL', 'OK']] * 2)
 
+    def test_the_end_of_a_shared_id_outlasts_an_outage(self):
+        """The pager misses the whole problem of disk 2, but it was sent that of disk 1."""
+        self.begin(('serverA',))
+        self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')
+        member, pager = self.members[0], self.sinks['pager']
+        member.post('/tasks', {'id': 't', 'type': 'stream', 'status': 'enabled', 'script': (RULE % '').replace("groupBy('host')", 'groupBy(*)')})
+        self.write('a,disk=1', 99)
+        wait_for('the problem', lambda: self.levels('pager') == ['CRITICAL'])
+        pager.status = 503
+        self.write('a,disk=2', 99)
+        wait_for('a failed attempt', lambda: member.stats('kapacitor_alerts')['retries'])
+        self.write('a,disk=2', 0)
+        self.write('a,disk=1', 0)
+        wait_for('the alert has ended', lambda: member.get('/alerts/events/t/a')['state'] == 'ended')
+        pager.status = 200
+        wait_for('the end', lambda: self.levels('pager')[-1] == 'OK')
+
     def test_an_id_is_never_empty(self):
         self.begin(('serverA',))
         self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')

@@ -80,6 +80,6 @@ void kap_occurrence_note_behind(struct kap_occurrence *o, const struct kap_occur
         const struct kap_alert_receipt *theirs = &other->receipts[i];
         struct kap_alert_receipt *r = kap_alert_receipt_find(o, theirs->handler, theirs->destination.address);
         if (r && r->destination.options)
-            r->was_behind_there = kap_alert_receipt_is_pending(theirs) && theirs->confirmed != r->level;
+            r->is_unsure |= kap_alert_receipt_is_pending(theirs) && theirs->confirmed != r->level;
     }
 }

@@ -47,8 +47,6 @@ struct kap_alert_receipt {
     bool is_unsure : 1;              /* it may have another level than this one */
     bool is_late : 1;                /* the latest notification was not that of a new event */
     bool is_former : 1;              /* and went to a destination that the handler no longer has */
-    /* On the leader only: the other side of a partition had not caught up, so it may have sent an earlier level last. */
-    bool was_behind_there : 1;
 };
 
 /* The progress through the steps of one schedule. Times are of the wall clock. */
@@ -146,7 +144,8 @@ struct kap_occurrence *kap_occurrence_decode(struct kap_str cells); /* owned; NU
  * of them that has changed alone since they were equal; NULL: both have changed. */
 void kap_occurrence_merge(struct kap_occurrence *o, const struct kap_occurrence *other,
                           const struct kap_occurrence *trusted);
-/* After a merge with an older row whose side has delivered during the partition: sets `was_behind_there`. */
+/* After a merge with an older row whose side has delivered during the partition. Where that side had not caught up, it may
+ * have sent an earlier level last. */
 void kap_occurrence_note_behind(struct kap_occurrence *o, const struct kap_occurrence *other);
 
 #endif

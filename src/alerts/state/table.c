@@ -271,11 +271,6 @@ void kap_topics_repeat(struct kap_topics *ts, struct kap_event *ev, struct kap_d
     for (size_t i = 0; (h = kap_topic_handler_at(e.topic, i)); i++)
         if (kap_owed_repetition(ts, &e, h))
             add_handler(ret, &in, h);
-    for (size_t i = 0; e.o && i < e.o->nreceipts; i++) {
-        struct kap_alert_receipt *r = &e.o->receipts[i];
-        r->is_unsure |= r->was_behind_there;
-        r->was_behind_there = false;
-    }
     if (e.o) {
         kap_row_changed(ts, e.o);
         kap_row_wake(ts, e.o, 0);
@@ -406,4 +401,15 @@ bool kap_topics_result(struct kap_topics *ts, const struct kap_notification_resu
     }
     kap_unlock(&ts->lock);
     return is_shown;
+}
+
+bool kap_topics_has_sent_problem(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler)
+{
+    bool found = false;
+    kap_lock(&ts->lock);
+    const struct kap_occurrence *o = kap_row_find(ts, row.topic, row.id);
+    for (size_t i = 0; o && i < o->nreceipts; i++)
+        found |= o->receipts[i].confirmed != KAP_LEVEL_OK && kap_str_eq(kap_sym_str(o->receipts[i].handler), handler);
+    kap_unlock(&ts->lock);
+    return found;
 }

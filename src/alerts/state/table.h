@@ -90,6 +90,8 @@ struct kap_notification_result {
 /* On every member when a delivery has ended; on the leader also after a failed attempt, which the driver then logs as a
  * change of the row if this function returns true. True: lists show another result now. */
 bool kap_topics_result(struct kap_topics *ts, const struct kap_notification_result *r);
+/* Whether the latest notification that has arrived at the handler was a problem. */
+bool kap_topics_has_sent_problem(struct kap_topics *ts, struct kap_row_name row, struct kap_str handler);
 
 /* ---- reviews and commands ---- */
 

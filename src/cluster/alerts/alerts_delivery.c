@@ -213,7 +213,7 @@ static void ended(void *ctx, const struct kap_delivery_event *e, struct kap_str 
                                                                wall_ns });
 }
 
-static enum kap_delivery_keeps keeps(void *ctx, struct kap_str topic, struct kap_str handler)
+static enum kap_delivery_keeps keeps(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler)
 {
     static const enum kap_delivery_keeps rules[] = {
         [KAP_DELIVER_NEWEST] = KAP_DELIVERY_KEEPS_NEWEST, [KAP_DELIVER_INCIDENT] = KAP_DELIVERY_KEEPS_INCIDENT
@@ -222,6 +222,10 @@ static enum kap_delivery_keeps keeps(void *ctx, struct kap_str topic, struct kap
     struct kap_handler *h = kap_topics_handler(a->topics, topic, handler);
     const enum kap_deliver deliver = h ? h->rules.deliver : KAP_DELIVER_ALL;
     kap_handler_unref(h);
+    /* The protocol knows only the previous level of an event's own group, and groups may share the ID. */
+    if (deliver == KAP_DELIVER_INCIDENT &&
+        kap_topics_has_sent_problem(a->topics, (struct kap_row_name){ topic, id }, handler))
+        return KAP_DELIVERY_KEEPS_NEWEST;
     return deliver < KAP_DELIVER_NEWEST ? KAP_DELIVERY_KEEPS_ALL : rules[deliver];
 }
 

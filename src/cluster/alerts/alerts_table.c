@@ -2,6 +2,7 @@
 #include "cluster/alerts/alerts_impl.h"
 
 #include "alerts/incidents/incidents.h"
+#include "alerts/notify/destination.h"
 #include "base/mem.h"
 #include "tasks/task.h"
 
@@ -15,6 +16,7 @@ static void notify(void *ctx, struct kap_event *ev, struct kap_str handler, stru
     struct kap_delivery_event e = alerts_delivery_event(kap_event_ref(ev));
     e.nth = ev->nth;
     e.note = note;
+    e.is_owed = kap_is_contact(handler);
     kap_delivery_notify(a->delivery, &e, &handler, handler.n > 0);
 }
 

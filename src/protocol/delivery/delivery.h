@@ -44,6 +44,7 @@ struct kap_delivery_event {
     bool tells_changes;
     bool derived; /* made of accepted events, not of data: every member makes it, and the leader's is enough */
     bool again;   /* a repetition, as older events may have arrived after it: for handlers only */
+    bool is_owed; /* of a repetition: if a merge drops it, the driver repeats it, and no other handler is concerned */
     void *form;   /* the driver's, which frees it with release(); NULL: there is only the blob */
     /* Bytes for the driver. Of a submitted event they reach accept() on the leader, and must live as long as the form. On
      * followers they are those of kap_delivery_note(), which leaders of release 0.2.0 do not write. */
@@ -115,7 +116,7 @@ enum kap_delivery_keeps {
 struct kap_delivery_merge {
     bool is_newer;      /* the state of the joining member has the later event */
     bool both_changed;  /* the leader's state has changed too since both had the same log */
-    bool has_delivered; /* the joining member may have delivered an event of this ID since then */
+    bool has_delivered; /* the joining member has kept running, and has delivered an event of this ID since then */
 };
 
 struct kap_delivery_io {
@@ -136,7 +137,8 @@ struct kap_delivery_io {
     /* On each member: a delivery has ended at this time of the leader's wall clock. May be NULL. */
     void (*ended)(void *ctx, const struct kap_delivery_event *ev, struct kap_str handler,
                   enum kap_delivery_verdict verdict, int64_t wall_ns);
-    enum kap_delivery_keeps (*keeps)(void *ctx, struct kap_str topic, struct kap_str handler); /* NULL: all */
+    /* NULL: all */
+    enum kap_delivery_keeps (*keeps)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler);
     void (*release)(void *ctx, void *form);
     /* Makes attempts until one succeeds or the delivery is given up. Each result is passed to
      * kap_delivery_outcome(). */

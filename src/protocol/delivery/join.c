@@ -335,7 +335,7 @@ static void merge_event(struct kap_delivery *d, struct peer *from, struct reader
     if (r->bad || known)
         return;
     if (ev.again) {
-        chain_of(d, ev.topic, ev.id)->both_delivered = true;
+        chain_of(d, ev.topic, ev.id)->both_delivered |= !ev.is_owed;
         return;
     }
     struct source *s = source_of(d, ev.source);
@@ -411,7 +411,7 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
         .is_newer = !c->index || (has_changed && time_ns > c->time_ns &&
                                   (!from->join.kept_running || from->join.has_unknown_events)),
         .both_changed = c->index > from->join.agreed,
-        .has_delivered = was_delivered,
+        .has_delivered = was_delivered && from->join.kept_running,
     };
     if (how.is_newer && was_delivered)
         c->delivered_key = delivered_key;

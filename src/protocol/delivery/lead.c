@@ -361,7 +361,7 @@ static void keep_newest(struct kap_delivery *d, struct chain *c, const char *han
     struct target *t = d->io.keeps ? first_target(c, handler) : NULL;
     if (!t || !t->failed)
         return;
-    const enum kap_delivery_keeps keeps = d->io.keeps(d->io.ctx, chain_topic(c), kap_str(handler));
+    const enum kap_delivery_keeps keeps = d->io.keeps(d->io.ctx, chain_topic(c), chain_id(c), kap_str(handler));
     while (t && keeps != KAP_DELIVERY_KEEPS_ALL && (t->next || is_needless(t, keeps))) {
         if (t->state != WAITS && !lead_withdraw(d, t))
             return;

@@ -186,7 +186,7 @@ void log_append(struct kap_delivery *d, enum log_kind kind, struct kap_str body)
 
 /* ---- what an entry changes ---- */
 
-enum { TELLS_CHANGES = 1, AGAIN = 2, CORRECTS = 4, IS_DECIDED = 8, HELD_BACK = 16 };
+enum { TELLS_CHANGES = 1, AGAIN = 2, CORRECTS = 4, IS_DECIDED = 8, HELD_BACK = 16, IS_OWED = 32 };
 
 void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const struct report *report)
 {
@@ -201,7 +201,7 @@ void put_event(struct kap_buf *b, const struct kap_delivery_event *ev, const str
     put_signed(b, report->previous);
     put_number(b, (report->tells_changes ? TELLS_CHANGES : 0) | (ev->again ? AGAIN : 0) |
                       (report->corrects ? CORRECTS : 0) | (ev->is_decided ? IS_DECIDED : 0) |
-                      (ev->held_back ? HELD_BACK : 0));
+                      (ev->held_back ? HELD_BACK : 0) | (ev->is_owed ? IS_OWED : 0));
     put_number(b, report->ordinal);
     put_text(b, ev->blob);
 }
@@ -220,6 +220,7 @@ void get_event(struct reader *r, struct kap_delivery_event *ev, struct report *r
     const uint64_t flags = get_number(r);
     report->tells_changes = ev->tells_changes = flags & TELLS_CHANGES;
     ev->again = flags & AGAIN;
+    ev->is_owed = flags & IS_OWED;
     report->corrects = flags & CORRECTS;
     ev->is_decided = flags & IS_DECIDED;
     ev->held_back = flags & HELD_BACK;

@@ -163,25 +163,18 @@ WORLD_TEST(what_only_the_other_side_has_done_is_not_done_again)
 
 WORLD_TEST(a_pager_is_sent_the_state_again_if_the_other_side_was_behind)
 {
-    struct kap_decision d = { 0 };
     add_handler(w, "pager", "");
     raise_level(w, KAP_LEVEL_CRITICAL);
     struct world *other = split(w);
     raise_level(other, KAP_LEVEL_OK);
     raise_level(w, KAP_LEVEL_OK);
-    struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_WARNING), *again = kap_event_derive(ev, ev->topic);
+    struct kap_event *ev = event_now(w, "t", "x", KAP_LEVEL_WARNING);
     other->is_stalled = true;
     submit(other, kap_event_derive(ev, ev->topic));
     submit(w, ev);
     SENT(w, "pager:OK pager:WARNING");
     assert_true(merge(w, other, false, true));
-    SENT(w, "");
-    kap_topics_repeat(leader(w), again, &d); /* the protocol has found that both sides have delivered */
-    log_row(w, X, 0);
-    settle(w);
     SENT(w, "pager:WARNING");
-    kap_event_unref(again);
-    kap_decision_done(&d);
     world_free(other);
 }
 
