@@ -44,9 +44,10 @@ struct alert { /* what identifies one */
     struct kap_str id;
 };
 
+/* Without a task the node does not count: the `aggregate` handlers of several topics may report one alert in turn. */
 static bool is_of(const struct problem *p, const struct alert *a)
 {
-    return p->shown.task == a->task && p->shown.node == a->node && (a->task->n || p->shown.topic == a->topic) &&
+    return p->shown.task == a->task && (a->task->n ? p->shown.node == a->node : p->shown.topic == a->topic) &&
            kap_str_eq(p->shown.id, a->id);
 }
 
@@ -76,8 +77,8 @@ static struct problem *find(const struct kap_incidents *x, const struct alert *a
 /* Equal on all members. */
 static uint64_t number_of(const struct alert *a, int64_t begun_ns)
 {
-    const uint64_t parts[] = { (a->task->n ? a->task : a->topic)->hash, a->node->hash, kap_str_hash(a->id),
-                               (uint64_t)begun_ns };
+    const uint64_t parts[] = { (a->task->n ? a->task : a->topic)->hash, (a->task->n ? a->node : kap_sym_empty)->hash,
+                               kap_str_hash(a->id), (uint64_t)begun_ns };
     return kap_str_hash(kap_strn((const char *)parts, sizeof parts));
 }
 
@@ -498,10 +499,25 @@ void kap_incidents_unlock(struct kap_incidents *x)
     kap_unlock(&x->lock);
 }
 
+/* The problem began under another task or node, which shares the event ID in that topic. */
+static const struct problem *find_in_topic(const struct kap_incidents *x, const struct kap_listed_alert *a)
+{
+    const struct problem *p;
+    for (size_t at = 0; (p = kap_table_match(&x->by_id, kap_str_hash(a->id), &at));) {
+        for (int steps = 0; p && p->shown.begun_ns > a->open_ns; steps++)
+            p = steps < LOOK_BACK ? p->earlier : NULL;
+        for (size_t i = 0; p && p->shown.begun_ns == a->open_ns && i < a->ntopics; i++)
+            if (p->shown.topic == a->topics[i] && kap_str_eq(p->shown.id, a->id))
+                return p;
+    }
+    return NULL;
+}
+
 const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_listed_alert *a)
 {
     const struct alert alert = alert_of(a);
     const struct problem *p = find(x, &alert, a->open_ns);
+    p = p ? p : find_in_topic(x, a);
     return p ? &p->incident->shown : NULL;
 }
 

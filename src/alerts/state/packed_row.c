@@ -131,6 +131,7 @@ struct loading {
     struct parts parts;
     struct kap_occurrence *o; /* NULL: the row has none, or they are to be made */
     enum kap_level level;     /* of the row that is replaced */
+    int64_t open_ns;          /* and when its problem began */
     bool was_known;
 };
 
@@ -148,6 +149,7 @@ static bool begin_loading(struct loading *l, struct kap_row_name row, struct kap
     const struct kap_occurrence *old = kap_row_find(l->ts, row.topic, row.id);
     l->was_known = old != NULL;
     l->level = old ? old->level : KAP_LEVEL_OK;
+    l->open_ns = old ? old->open_ns : 0;
     return true;
 }
 
@@ -166,7 +168,8 @@ static void finish_loading(struct loading *l, int64_t wall_ns)
     struct kap_alert_change change;
     struct kap_occurrence *o = kap_state_find(l->t, l->ev->id)->occurrence;
     const bool is_recent = o && (o->level || wall_ns - kap_alert_marks_latest(&o->marks) <= KAP_LISTED_ENDED_S * KAP_S);
-    const bool reports = o && o->worst && (l->was_known ? o->level != l->level : is_recent) &&
+    const bool reports = o && o->worst &&
+                         (l->was_known ? o->level != l->level || o->open_ns != l->open_ns : is_recent) &&
                          kap_table_describe_change(ts, o, l->ev, &change);
     if (o && !o->is_ended)
         kap_row_wake(ts, o, 0);

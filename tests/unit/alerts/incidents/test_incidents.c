@@ -227,6 +227,46 @@ TEST(the_end_of_an_alert_that_was_removed)
     kap_incidents_free(x);
 }
 
+static void copy_id_of(struct kap_incidents *x, const struct kap_listed_alert *a, char ret[KAP_INCIDENT_ID_LEN + 1])
+{
+    kap_incidents_lock(x);
+    const struct kap_incident *in = kap_incidents_of(x, a);
+    assert_non_null(in);
+    memcpy(ret, in->id, sizeof in->id);
+    kap_incidents_unlock(x);
+}
+
+TEST(an_alert_keeps_its_incident_when_another_task_reports_it)
+{
+    struct kap_incidents *x = kap_incidents_new();
+    const struct kap_listed_alert first = alert_of("cpu", "h", 0, NULL), second = alert_of("disk", "h", 0, NULL);
+    char before[KAP_INCIDENT_ID_LEN + 1], after[KAP_INCIDENT_ID_LEN + 1];
+    note(x, "cpu", "h", 0, 0);
+    copy_id_of(x, &first, before);
+    copy_id_of(x, &second, after);
+    assert_string_equal(before, after);
+    kap_incidents_free(x);
+}
+
+TEST(members_agree_on_an_aggregate_whichever_topic_they_saw_first)
+{
+    static const char *const nodes[] = { "aggregate:a", "aggregate:b" };
+    const struct kap_tags *tags = kap_tags_new(NULL, 0);
+    struct kap_listed_alert a = alert_of("", "many", 0, tags);
+    char ids[2][KAP_INCIDENT_ID_LEN + 1];
+    for (size_t i = 0; i < 2; i++) {
+        struct kap_incidents *x = kap_incidents_new();
+        a.node = kap_str(nodes[i]);
+        assert_true(kap_incidents_note(x, &a));
+        a.node = kap_str(nodes[1 - i]);
+        assert_false(kap_incidents_note(x, &a));
+        copy_id_of(x, &a, ids[i]);
+        kap_incidents_free(x);
+    }
+    assert_string_equal(ids[0], ids[1]);
+    kap_tags_unref(tags);
+}
+
 TEST(damaged_problems_are_refused)
 {
     struct kap_incidents *x = kap_incidents_new();
@@ -475,6 +515,8 @@ int main(void)
         cmocka_unit_test(without_a_place_they_are_about_a_host),
         cmocka_unit_test(an_alert_that_comes_back_continues_its_incident),
         cmocka_unit_test(the_end_of_an_alert_that_was_removed),
+        cmocka_unit_test(an_alert_keeps_its_incident_when_another_task_reports_it),
+        cmocka_unit_test(members_agree_on_an_aggregate_whichever_topic_they_saw_first),
         cmocka_unit_test(damaged_problems_are_refused),
         cmocka_unit_test(the_result_is_that_of_the_model_in_any_order),
         cmocka_unit_test(many_alerts_are_no_trouble),
