@@ -175,7 +175,8 @@ class Night:
             if self.is_gone(alert, now):
                 continue
             if (level := self.next_level(alert, resting)) != alert.level:
-                if level == OK and alert.rule.trait == 'barrier' and self.restart.done() and not self.is_parted():
+                # A member that has just started may lack the last points, and its barrier would count from an earlier one.
+                if level == OK and alert.rule.trait == 'barrier' and self.restart.done() and now > self.restarted and not self.is_parted():
                     self.gone[alert.id] = self.record.points[-2]
                     self.record.note(alert.id, 'the host stops writing')
                     continue
