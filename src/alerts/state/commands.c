@@ -8,7 +8,7 @@
 
 #define BEHIND_NS (15 * KAP_S) /* how much later a second sender may notice the end of an alert */
 
-enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED };
+enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED, ARRIVED_LATE };
 
 static void add_group(enum command kind, const struct kap_alert_of *who, struct kap_buf *out)
 {
@@ -326,6 +326,36 @@ static void replayed(struct kap_topics *ts, struct kap_reader *r, struct kap_eff
     }
 }
 
+/* --- notifications of a former leader --- */
+
+void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out)
+{
+    add_number(out, ARRIVED_LATE);
+    add_text(out, ev->topic);
+    add_text(out, ev->id);
+    add_text(out, handler);
+    add_number(out, ev->level);
+}
+
+/* It may have arrived after a notification with another level, so the destination catches up. One that is pending arrives later
+ * in any case. */
+static void arrived_late(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    struct kap_occurrence *o = get_row(ts, r);
+    const struct kap_str handler = kap_get_bytes(r, "handler");
+    const enum kap_level level = (enum kap_level)(kap_get_u64(r, "level") & 3);
+    for (size_t i = 0; o && !r->bad && i < o->nreceipts; i++) {
+        struct kap_alert_receipt *c = &o->receipts[i];
+        if (c->level == level || kap_alert_receipt_is_pending(c) || !kap_str_eq(kap_sym_str(c->handler), handler))
+            continue;
+        c->level = c->confirmed = level;
+        c->is_open = level != KAP_LEVEL_OK;
+        c->is_behind = true;
+        kap_effects_changed(ts, effects, o);
+        kap_row_wake(ts, o, 0);
+    }
+}
+
 /* --- posted alerts ---
  * Several servers may post the same alert, each with its own start. It is open while one of these firings is. */
 
@@ -438,8 +468,9 @@ static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
 {
     static void (*const functions[])(struct kap_topics * ts, struct kap_reader * r, struct kap_effects * effects) = {
-        [CONTINUE] = continue_group, [END_GROUP] = end_group, [END] = end_alert,
-        [ESCALATE] = escalate,       [POST] = post,           [REPLAYED] = replayed,
+        [CONTINUE] = continue_group,   [END_GROUP] = end_group, [END] = end_alert,
+        [ESCALATE] = escalate,         [POST] = post,           [REPLAYED] = replayed,
+        [ARRIVED_LATE] = arrived_late,
     };
     struct kap_effects effects = { 0 };
     struct kap_reader r = { .in = command };

@@ -112,6 +112,8 @@ void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation 
 void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t ends_ns, struct kap_buf *out);
 /* A dead letter was replayed, and its endpoint has accepted it. */
 void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
+/* An endpoint has accepted a notification that this member had begun to send when it still led. */
+void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command);
 
 /* ---- rows in binary form ---- */

@@ -266,6 +266,11 @@ void alerts_delivery_outcome(struct kap_alerts *a, const struct kap_dispatch_out
         return;
     kap_dispatch_cancel(a->dispatch, o->ev, o->handler);
     kap_failing_end(a->failing, o->ev->key, o->handler);
+    if (o->verdict != KAP_SENT)
+        return;
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_arrived_late(o->ev, o->handler, &command);
+    (void)kap_delivery_command(a->delivery, kap_buf_str(&command));
 }
 
 /* --- the disk --- */

@@ -245,7 +245,8 @@ bool kap_delivery_is_read(const struct kap_delivery *d); /* other members read t
 bool kap_delivery_has_pending(const struct kap_delivery *d, struct kap_str topic, struct kap_str id);
 void kap_delivery_store_state(struct kap_delivery *d, struct kap_str topic, struct kap_str id); /* with the next ones */
 void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct kap_str bytes);
-/* False: other members lead, and this delivery is no longer wanted. The driver makes no other attempt. */
+/* False: other members lead, and this delivery is no longer wanted. The driver makes no other attempt. If
+ * it was sent, it may have arrived after later ones. */
 bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, struct kap_str handler,
                           enum kap_delivery_verdict verdict);
 

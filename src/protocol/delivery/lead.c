@@ -417,7 +417,7 @@ bool lead_outcome(struct kap_delivery *d, struct kap_delivery_key key, const cha
         }
         report_later(d, key, handler, verdict == KAP_DELIVERY_GAVE_UP);
     }
-    return true;
+    return t != NULL;
 }
 
 /* ---- events ---- */

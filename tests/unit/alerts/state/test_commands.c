@@ -257,6 +257,35 @@ WORLD_TEST(a_user_ends_one_occurrence_in_all_of_its_topics)
 
 /* --- posted alerts --- */
 
+static void arrive_late(struct world *w, const char *handler, enum kap_level level)
+{
+    struct kap_buf command = { 0 };
+    struct kap_event *ev = event_now(w, "t", "x", level);
+    kap_command_arrived_late(ev, kap_str(handler), &command);
+    kap_event_unref(ev);
+    execute(w, &command);
+}
+
+WORLD_TEST(the_present_level_follows_a_late_notification_of_a_former_leader)
+{
+    static const char *const kinds[] = { "pager", "chat", "log" };
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++)
+        define(w, "t", kinds[i], kinds[i], kinds[i], "");
+    raise_level(w, KAP_LEVEL_WARNING);
+    SENT(w, "chat:WARNING log:WARNING pager:WARNING");
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++)
+        arrive_late(w, kinds[i], KAP_LEVEL_WARNING);
+    SENT(w, "");
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++)
+        arrive_late(w, kinds[i], KAP_LEVEL_OK);
+    SENT(w, "pager:WARNING chat:WARNING log:WARNING");
+    raise_level(w, KAP_LEVEL_OK);
+    SENT(w, "chat:OK log:OK pager:OK");
+    for (size_t i = 0; i < KAP_COUNT(kinds); i++)
+        arrive_late(w, kinds[i], KAP_LEVEL_CRITICAL);
+    SENT(w, "pager:OK chat:OK log:OK");
+}
+
 /* `lasts_ns` 0: it has ended. */
 static void post(struct world *w, int64_t starts_ns, int64_t lasts_ns)
 {
@@ -324,6 +353,7 @@ int main(void)
         IN_WORLD(a_pager_gets_the_level_that_is_left_although_its_match_has_skipped_it),
         IN_WORLD(a_deleted_group_leaves_an_id_open_that_it_shares),
         IN_WORLD(a_user_ends_one_occurrence_in_all_of_its_topics),
+        IN_WORLD(the_present_level_follows_a_late_notification_of_a_former_leader),
         IN_WORLD(a_posted_alert_ends_unless_it_is_repeated),
         IN_WORLD(a_posted_alert_is_open_while_one_of_its_senders_says_so),
         IN_WORLD(a_sender_has_time_to_repeat_its_alerts_after_a_start),
