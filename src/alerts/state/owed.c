@@ -112,6 +112,8 @@ static struct kap_alert_receipt *adopt(const struct kap_occurrence *o, const str
         struct kap_alert_receipt *r = &o->receipts[i];
         if (r->destination.address == address && !kap_is_contact(kap_sym_str(r->handler)) && is_orphan(o, r)) {
             r->handler = h->name;
+            /* A notification that waits under the former name is not sent, as that handler does not exist. */
+            r->is_unsure |= kap_alert_receipt_is_pending(r) && !gets_events(h);
             return r;
         }
     }

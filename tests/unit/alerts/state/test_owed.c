@@ -96,6 +96,17 @@ WORLD_TEST(a_handler_that_is_renamed_during_a_silence_gets_the_end)
     SENT(w, "chat:CRITICAL chat:OK");
 }
 
+WORLD_TEST(a_handler_that_is_renamed_during_an_outage_sends_the_problem_again)
+{
+    define(w, "t", "a", "pager", "pager", "");
+    w->is_stalled = true;
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    SENT(w, "pager:CRITICAL");
+    undefine(w, "t", "a");
+    define(w, "t", "b", "pager", "pager", "");
+    SENT(w, "pager:CRITICAL");
+}
+
 static void raise_of_other_task(struct world *w, enum kap_level level)
 {
     struct kap_event *ev = event_now(w, "u", "x", level);
@@ -467,6 +478,7 @@ int main(void)
         IN_WORLD(the_next_leader_can_deliver_the_end_to_a_former_address),
         IN_WORLD(the_end_for_a_former_address_waits_for_the_problem),
         IN_WORLD(a_renamed_handler_repeats_nothing),
+        IN_WORLD(a_handler_that_is_renamed_during_an_outage_sends_the_problem_again),
         IN_WORLD(a_handler_that_is_renamed_during_a_silence_gets_the_end),
         IN_WORLD(the_last_alert_with_an_id_ends_the_incident),
         IN_WORLD(the_last_group_with_an_id_ends_the_incident),
