@@ -62,9 +62,11 @@ static int64_t until_survey(const struct kap_locator *l)
     return l->surveyed_ns + SURVEY_NS - kap_clock_mono(l->opts.clock);
 }
 
+/* The first survey need not wait: the alerts of the first second after a start would get no place. */
 static bool may_survey(const struct kap_locator *l)
 {
-    return kap_clock_mono(l->opts.clock) - l->surveyed_ns >= KAP_MAX(BUSY * l->survey_took_ns, KAP_S);
+    return !l->survey_took_ns ||
+           kap_clock_mono(l->opts.clock) - l->surveyed_ns >= KAP_MAX(BUSY * l->survey_took_ns, KAP_S);
 }
 
 /* --- the hosts that a task watches --- */
