@@ -1106,7 +1106,8 @@ static void kafka_names_an_unknown_certificate(void **state)
         attempts++;
     stop(pid);
     assert_int_equal(attempt(&m, ev, &err), KAP_RETRY);
-    assert_non_null(strstr(err.msg, "certificate verify failed"));
+    if (!strstr(err.msg, "certificate verify failed"))
+        fail_msg("after %d attempts: %s", attempts, err.msg);
     kap_arena_free(m.a);
     kap_event_unref(ev);
 }
