@@ -155,8 +155,9 @@ class SilentMember(unittest.TestCase):
             def values():
                 for member in cluster.members:
                     member.write('cpu,host=h1 v=3,w=1', db='telegraf')
-                return a.get('/explain/busy?event=cpu:host%3Dh1').get('why')
-            wait_for('its values', values)
+                # A question for an event is also answered with the values of the other member, so it proves nothing here.
+                return a.get('/explain/busy')['nodes'][-1]['counters']['crits_triggered']
+            wait_for('the first member has values of its own', values)
             b.kill(signal.SIGSTOP)
             try:
                 self.assertIn('why', a.get('/explain/busy?event=cpu:host%3Dh1'))
