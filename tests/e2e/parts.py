@@ -10,6 +10,7 @@ A part is a class of test_FILE.py, or the whole file if it does not use unittest
 import importlib
 import json
 import math
+import os
 import pathlib
 import re
 import runpy
@@ -61,6 +62,19 @@ def list_parts(debug: str) -> None:
     print(json.dumps(found))
 
 
+class TimedResult(unittest.TextTestResult):
+    """Prints what each test has cost, which decides whether it belongs to `make check` or to `make soak`."""
+
+    def startTest(self, test: unittest.TestCase) -> None:
+        self.began = os.times()
+        super().startTest(test)
+
+    def stopTest(self, test: unittest.TestCase) -> None:
+        super().stopTest(test)
+        now = os.times()
+        print(f'cost: {now.elapsed - self.began.elapsed:.0f} s, {sum(now[:4]) - sum(self.began[:4]):.1f} s of CPU, {test.id()}', flush=True)
+
+
 def run_part(debug: str, release: str, name: str) -> None:
     """The file runs as a program, so that what it does before unittest.main() takes effect."""
     stem, _, part = name.partition('.')
@@ -68,7 +82,7 @@ def run_part(debug: str, release: str, name: str) -> None:
     def main(*_: object, **__: object) -> NoReturn:
         module, loader = sys.modules['__main__'], unittest.defaultTestLoader
         suite = loader.loadTestsFromNames(dict(parts_of(module)).get(part, [part]), module) if part else loader.loadTestsFromModule(module)
-        result = unittest.TextTestRunner(verbosity=2).run(suite)
+        result = unittest.TextTestRunner(verbosity=2, resultclass=TimedResult).run(suite)
         for test, reason in result.skipped:
             print(f'NOT TESTED: {test}: {reason}')
         sys.exit(not result.wasSuccessful() or bool(result.skipped) or not result.testsRun)
