@@ -211,7 +211,8 @@ static void on_error(rd_kafka_t *rk, int error, const char *reason, void *ctx)
 {
     struct producer *p = ctx;
     const int64_t now_ns = kap_clock_mono(&kap_clock_system);
-    /* With OpenSSL 3, a broker that goes away during the handshake is an SSL error too. */
+    /* With OpenSSL 3, a broker that goes away during the handshake is an SSL error too. A handshake that fails in
+     * librdkafka's first call of SSL_connect(), because the broker responded at once, is a transport error. */
     const bool is_refusal = (error == RD_KAFKA_RESP_ERR__SSL && !strstr(reason, "unexpected eof")) ||
                             error == RD_KAFKA_RESP_ERR__AUTHENTICATION || strstr(reason, "certificate verify failed");
     if (error == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN) /* a summary of the others */

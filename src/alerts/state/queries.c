@@ -181,15 +181,15 @@ static bool is_named_before(const struct kap_steps *steps, size_t step, struct k
 }
 
 /* A person is notified once in a round, unless the step is there to repeat that. */
-static struct kap_step_people new_people(const struct kap_steps *steps, size_t step, struct kap_step_person *room)
+static struct kap_step_people new_people(const struct kap_steps *steps, size_t step, struct kap_step_person *buffer)
 {
     const struct kap_step_people *all = &steps->v[step];
     struct kap_step_people ret = *all;
-    ret.v = room;
+    ret.v = buffer;
     ret.n = 0;
     for (size_t k = 0; k < all->n; k++)
         if (all->repeats || !is_named_before(steps, step, all->v[k].id))
-            room[ret.n++] = all->v[k];
+            buffer[ret.n++] = all->v[k];
     return ret;
 }
 
@@ -204,8 +204,8 @@ void kap_topics_each_next_step(struct kap_topics *ts, const struct kap_listed_es
         fn(ctx, &(struct kap_next_step){ 0, at_ns, &steps->v[0] });
     for (uint32_t i = e->step + 1; steps && i < steps->n; i++) {
         at_ns += steps->v[i].after_ns - steps->v[i - 1].after_ns;
-        KAP_AUTO_FREE struct kap_step_person *room = KAP_ARRAY(struct kap_step_person, steps->v[i].n + 1);
-        const struct kap_step_people people = new_people(steps, i, room);
+        KAP_AUTO_FREE struct kap_step_person *buffer = KAP_ARRAY(struct kap_step_person, steps->v[i].n + 1);
+        const struct kap_step_people people = new_people(steps, i, buffer);
         fn(ctx, &(struct kap_next_step){ i, at_ns, &people });
     }
     kap_unlock(&ts->lock);
