@@ -588,6 +588,24 @@ class OneServer(Alerts):
         sink.status = 200
         wait_for('it arrives', lambda: seen(sink) == [('a', 'CRITICAL')])
 
+    def test_a_renamed_handler_keeps_the_order_of_events(self):
+        sink = self.sink()
+        sink.admits = lambda member, event: event['level'] == 'OK' or event['id'] == 'marker'
+        handler = {'id': 'before', 'kind': 'post', 'options': {'url': sink.url}}
+        self.member.post('/alerts/topics/renamed/handlers', handler)
+        self.task('one', self.script + ".topic('renamed')")
+        wait_for('the task runs', lambda: self.member.get('/tasks/one')['executing'])
+        self.write('one', 'a', 20)
+        wait_for('it is refused', lambda: self.member.stats('kapacitor_alerts')['retries'])
+        status, _ = self.member.request('PUT', '/kapacitor/v1/alerts/topics/renamed/handlers/before', handler | {'id': 'after'})
+        self.assertEqual(status, 200)
+        self.write('one', 'a', 0)
+        self.write('one', 'marker', 20)
+        wait_for('a later event has arrived', lambda: ('marker', 'CRITICAL') in seen(sink))
+        sink.admits = lambda member, event: True
+        wait_for('all have arrived', lambda: len(seen(sink)) == 3)
+        self.assertEqual(seen(sink), [('marker', 'CRITICAL'), ('a', 'CRITICAL'), ('a', 'OK')])
+
     def test_a_program_that_runs_at_a_stop_is_not_run_again(self):
         out = self.member.folder / 'ran'
         self.task('one', self.script + f".exec('/bin/sh', '-c', 'echo x >> {out}; sleep 20')")

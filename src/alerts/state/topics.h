@@ -124,6 +124,8 @@ bool kap_topics_delete_handler(struct kap_topics *ts, struct kap_str topic, stru
 /* A reference to the instance, for delivery: a contact, the defined handler, a retired one (alerts/notify/retired.h), or
  * a former destination that is owed an end. NULL: there is none. */
 struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str topic, struct kap_str id);
+/* Whether the handler `id` has the destination of `former`, which was removed and still makes its pending deliveries. */
+bool kap_topics_succeeds(struct kap_topics *ts, struct kap_str topic, struct kap_str id, struct kap_str former);
 void kap_topics_env(struct kap_topics *ts, const struct kap_handler_type *type, struct kap_handler_env *ret);
 
 /* ---- responses of the API; statuses: KAP_EINVAL 400, KAP_ENOTFOUND 404, others 500 ---- */

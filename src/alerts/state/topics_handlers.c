@@ -224,3 +224,15 @@ struct kap_handler *kap_topics_handler(struct kap_topics *ts, struct kap_str top
         kap_handler_unref(KAP_STEAL(h));
     return h;
 }
+
+bool kap_topics_succeeds(struct kap_topics *ts, struct kap_str topic, struct kap_str id, struct kap_str former)
+{
+    kap_lock(&ts->lock);
+    struct kap_handler *removed = kap_retired_get(&ts->retired, topic, former);
+    const struct kap_topic *t = removed ? kap_topics_find(ts, topic) : NULL;
+    const struct kap_handler *h = t && !kap_topic_handler(t, removed->name) ? kap_topic_handler(t, kap_sym(id)) : NULL;
+    const bool succeeds = h && h->destination.address == removed->destination.address;
+    kap_unlock(&ts->lock);
+    kap_handler_unref(removed);
+    return succeeds;
+}

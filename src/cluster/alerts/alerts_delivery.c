@@ -231,6 +231,11 @@ static enum kap_delivery_keeps keeps(void *ctx, struct kap_str topic, struct kap
 
 /* --- deliveries --- */
 
+static bool succeeds(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former)
+{
+    return kap_topics_succeeds(((const struct kap_alerts *)ctx)->topics, topic, handler, former);
+}
+
 static void deliver(void *ctx, const struct kap_delivery_event *e, struct kap_str handler)
 {
     struct kap_alerts *a = ctx;
@@ -409,6 +414,7 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .latest = latest,
                                         .accepted_again = accepted_again,
                                         .keeps = keeps,
+                                        .succeeds = succeeds,
                                         .release = release,
                                         .deliver = deliver,
                                         .withdraw = withdraw,

@@ -139,6 +139,8 @@ struct kap_delivery_io {
                   enum kap_delivery_verdict verdict, int64_t wall_ns);
     /* NULL: all */
     enum kap_delivery_keeps (*keeps)(void *ctx, struct kap_str topic, struct kap_str id, struct kap_str handler);
+    /* Whether `former` was removed and `handler` has its destination. Their events then arrive in one order. May be NULL. */
+    bool (*succeeds)(void *ctx, struct kap_str topic, struct kap_str handler, struct kap_str former);
     void (*release)(void *ctx, void *form);
     /* Makes attempts until one succeeds or the delivery is given up. Each result is passed to
      * kap_delivery_outcome(). */

@@ -80,6 +80,18 @@ static void end_delivery(struct kap_delivery *d, struct kap_delivery_key key, co
         end_pending_delivery(d, e, handler, verdict);
 }
 
+/* An event for a renamed handler would overtake an older one that is still retried under the former name. */
+static bool waits_for_former_name(const struct kap_delivery *d, const struct chain *c, const struct target *t)
+{
+    for (size_t i = 0; i < c->queues->n && d->io.succeeds; i++) {
+        const struct target *other = c->queues->v[i].first;
+        if (other && other->pending->index < t->pending->index &&
+            d->io.succeeds(d->io.ctx, chain_topic(c), kap_str(t->handler), kap_str(other->handler)))
+            return true;
+    }
+    return false;
+}
+
 /* A delivery starts when the members have the event, and know that the previous delivery has ended. A new leader
  * then repeats only deliveries that were in progress. */
 static void begin_attempts(struct kap_delivery *d, struct chain *c, int64_t wait_for_others_ns)
@@ -98,7 +110,7 @@ static void begin_attempts(struct kap_delivery *d, struct chain *c, int64_t wait
             end_delivery(d, t->pending->ev.key, t->handler, KAP_DELIVERY_DROPPED);
             return; /* the delivery's end makes this chain due again */
         }
-        if (!route_elsewhere(d, t))
+        if (!waits_for_former_name(d, c, t) && !route_elsewhere(d, t))
             lead_deliver(d, t);
     }
     if (is_early)
