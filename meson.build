@@ -16,6 +16,11 @@ if cc.get_id() == 'clang'
     add_project_arguments('-idirafter', run_command('gcc', '-print-file-name=include', check: true).stdout().strip(), language: 'c')
 endif
 
+# A build with sanitizers links about 250 test programs.
+if get_option('b_sanitize') != 'none' and cc.has_link_argument('-fuse-ld=mold')
+    add_project_link_arguments('-fuse-ld=mold', language: ['c', 'cpp'])
+endif
+
 deps = [
     dependency('threads'), cc.find_library('m'), cc.find_library('crypt'), cc.find_library('resolv'), cc.find_library('snappy', has_headers: 'snappy-c.h'),
     dependency('libuv'), dependency('libmicrohttpd'), dependency('gnutls'), dependency('libcurl'), dependency('sqlite3'),
@@ -52,10 +57,15 @@ kap_lib = library('kap', sources, include_directories: includes, dependencies: d
 kap = declare_dependency(link_with: kap_lib, include_directories: includes, dependencies: deps)
 # Test programs share one library: it is linked, and optimised as a whole, once for all of them.
 kap_for_tests = kap
+# The programs have only the objects that they use. With sanitizers, a client takes three times as long to start otherwise.
+kap_for_programs = kap
 if get_option('default_library') == 'static'
     kap_for_tests = declare_dependency(include_directories: includes, dependencies: deps,
         link_with: shared_library('kap-for-tests', objects: kap_lib.extract_all_objects(recursive: true), dependencies: deps,
                                   build_by_default: false))
+else
+    kap_for_programs = declare_dependency(include_directories: includes, dependencies: deps,
+        link_with: static_library('kap-for-programs', objects: kap_lib.extract_all_objects(recursive: true), pic: true))
 endif
 
 if get_option('fuzz')

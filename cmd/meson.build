@@ -42,7 +42,7 @@ foreach program, names : programs
     # a build folder from when each program had a folder of its own
     run_command('rmdir', meson.current_build_dir() / program, check: false)
     if program_sources.length() > 0
-        built = executable(program, program_sources, dependencies: kap, install: true)
+        built = executable(program, program_sources, dependencies: kap_for_programs, install: true)
         user_programs += built
         if program == 'kapacitor'
             kapacitor_client = built
