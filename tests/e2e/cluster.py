@@ -293,6 +293,12 @@ class Cluster:
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
+def wait_delivered(members):
+    """An endpoint has an event before the members know it. A kill in between repeats the delivery, as the manual says."""
+    for member in members:
+        wait_for(f'{member.hostname} has no pending delivery', lambda m=member: m.stats('kapacitor_alerts')['pending'] == 0)
+
+
 def kill_together(members):
     """As a power failure does. A member that outlived another would take over, and repeat the deliveries in progress."""
     for member in members:

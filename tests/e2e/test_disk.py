@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FULL, WELL = 'nothing can be written to data_dir', 'data_dir can be written again'
@@ -229,6 +229,7 @@ class FullDisk(unittest.TestCase):
             for member in self.cluster.members:
                 hosts |= self.write(member, f'first{i}')
         wait_for('all alerts arrive', lambda: set(self.told()) == hosts)
+        wait_delivered(self.cluster.members)
         self.member.kill()
         for member in self.cluster.members[1:]:
             hosts |= self.write(member, 'without')
