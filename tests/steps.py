@@ -54,17 +54,19 @@ def isolated(command: str) -> str:
     return f"unshare --net bash -c 'ip link set lo up && exec {command}'"
 
 
-def end_to_end(b: Builds) -> list[Step]:
-    """One step for each part that tests/e2e/parts.py finds, the longest first."""
+def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]:
+    """One step for each part that tests/e2e/parts.py finds, the longest first. `of_file` has further variables."""
     known = json.loads(DURATIONS.read_text())
-    parts = json.loads(subprocess.run([PYTHON, HERE / 'e2e/parts.py', 'list', b.debug], stdout=subprocess.PIPE, check=True).stdout)
+    parts = json.loads(subprocess.run(['env', variables, PYTHON, HERE / 'e2e/parts.py', 'list', b.debug], stdout=subprocess.PIPE,
+                                      check=True).stdout)
     parts.sort(key=lambda part: -known.get(f'e2e/{part["name"]}', SECONDS_PER_TEST * part['tests']))
     steps = []
     for part in parts:
+        file = part['name'].split('.')[0]
         second, needs = (b.release, (RELEASE,)) if part['release'] else (b.debug, ())
         command = f'{PYTHON} tests/e2e/parts.py run {b.debug} {second} {part["name"]}'
-        load, command = (Load.TIMED, isolated(command)) if part['name'].split('.')[0] in TIMED_FILES else (Load.WAITS, command)
-        steps.append(Step(f'e2e/{part["name"]}', load, f'KAP_SEED=1 {command}', needs))
+        load, command = (Load.TIMED, isolated(command)) if file in TIMED_FILES else (Load.WAITS, command)
+        steps.append(Step(f'e2e/{part["name"]}', load, ' '.join(filter(None, [variables, of_file.get(file), command])), needs))
     return steps
 
 
@@ -91,16 +93,14 @@ def check(b: Builds, seed: int) -> list[Step]:
             Step('moving-states', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=20 {b.debug}/tests/unit/test_engine_moving'),
             *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in optimised.items()),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} 1 --seconds 20', slots=2),
-            *end_to_end(b),
+            *end_to_end(b, 'KAP_SEED=1', {}),
             *(Step(f'judges/{name}', Load.TIMED, f'{JUDGE} {name.split(".")[0]} {b.release} {case}', (RELEASE,))
               for name, case in JUDGED.items()),
             Step('walk-through', Load.TIMED, f'ONCE=1 scripts/walk {b.release}', (RELEASE,))]
 
 
 def soak(b: Builds, seed: int) -> list[Step]:
-    def e2e(name: str, variables: str) -> str:
-        return f'env {variables} {PYTHON} tests/e2e/parts.py run {b.debug} {b.release} {name}'
-
+    long_forms = {'oncall': 'ESCALATIONS=1000', 'elastic': 'ELASTIC_ROUNDS=10', 'apply': f'KAP_SEED={seed}', 'time': f'KAP_SEED={seed}'}
     computing = {'instructions': f'bench/check {b.release}',
                  'churn': f'{b.release}/tests/soak/soak_churn 1000000',
                  'moving-states': f'KAP_SEED={seed} KAP_SEEDS=2000 {b.debug}/tests/unit/test_engine_moving',
@@ -110,32 +110,24 @@ def soak(b: Builds, seed: int) -> list[Step]:
                                    '--timeout-multiplier 8',
                  'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"'}
     waiting = {'golden': f'scripts/run-golden {b.release}',
-               'e2e/crashes.Release': e2e('crashes.Release', ''),
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
-               'e2e/failures': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
-               'kubernetes': f'{PYTHON} tests/soak/kubernetes.py',
-               'e2e/backtest_live': e2e('backtest_live', 'KAP_SOAK=1'),
-               'e2e/damage': e2e('damage', 'KAP_SOAK=1'),
-               'e2e/oncall': e2e('oncall', 'ESCALATIONS=1000'),
-               'e2e/apply': e2e('apply', f'KAP_SEED={seed}'),
-               'e2e/time': e2e('time', f'KAP_SEED={seed}'),
-               'e2e/elastic': e2e('elastic', 'ELASTIC_ROUNDS=10')}
+               'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
+               'kubernetes': f'{PYTHON} tests/soak/kubernetes.py'}
     alone = {'escalations': f'bench/escalations {b.release}',
              'million': f'{PYTHON} tests/soak/million.py {b.release}',
-             'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}',
-             'e2e/alerts': e2e('alerts', 'KAP_SOAK=1')}
+             'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1'}
     return [*release_builds(b),
             Step('build/threads', Load.COMPUTES, 'scripts/check-threads build/tsan build'),
             *(Step(name, Load.COMPUTES, command, (PROGRAMS,)) for name, command in computing.items()),
             *(Step(name, Load.WAITS, command, (RELEASE,)) for name, command in waiting.items()),
+            *end_to_end(b, 'KAP_SOAK=1', long_forms),
             Step('threads/unit', Load.WAITS, 'scripts/check-threads build/tsan tests', ('build/threads',)),
             Step('judges/busy', Load.WAITS, f'{JUDGE} busy {b.debug} {seed}..{seed + 4} --influxdb'),
             Step('threads/busy', Load.WAITS, f'{JUDGE} busy build/tsan {seed}..{seed + 2} --influxdb', ('build/threads',)),
             *(Step(f'judges/{name}', Load.TIMED, f'{JUDGE} {name.split(".")[0]} {b.release} {cases} --jobs 2', (RELEASE,))
               for name, cases in judged.items()),
-            Step('e2e/scenarios', Load.TIMED, isolated(e2e('scenarios', 'KAP_SOAK=1')), (RELEASE,)),
             Step('threads/walk-through', Load.ALONE, 'scripts/check-threads build/tsan cluster', ('build/threads',)),
             *(Step(name, Load.ALONE, command, (RELEASE,)) for name, command in alone.items())]
 

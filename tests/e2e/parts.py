@@ -53,12 +53,11 @@ def list_parts(debug: str) -> None:
     found = []
     for file in sorted(HERE.glob('test_*.py')):
         name = file.stem.removeprefix('test_')
-        sizes = {}
+        sizes = {name: TESTS_OF_A_SCRIPT}
         if 'unittest.main(' in file.read_text():
             sys.argv = [str(file), debug, debug]
             sizes = {f'{name}.{part}': len(tests) for part, tests in parts_of(importlib.import_module(file.stem))}
-        found += [{'name': part, 'tests': tests, 'release': uses_release(file)}
-                  for part, tests in (sizes or {name: TESTS_OF_A_SCRIPT}).items()]
+        found += [{'name': part, 'tests': tests, 'release': uses_release(file)} for part, tests in sizes.items()]
     print(json.dumps(found))
 
 

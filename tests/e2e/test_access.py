@@ -20,7 +20,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 and pathlib.Path(sys.argv[2]).is_dir() else BUILD
@@ -385,6 +385,7 @@ class Busy(WithServer):
                     connection.close()
                 wait_for('all are told', lambda: all(s.done() for s in slow))
 
+    @soak_only
     def test_packed_writes_share_the_memory(self):
         lines = b''.join(b'm,host=h%d v=%d %d\n' % (i % 100, i, 1 + i) for i in range(40_000))
         body = gzip.compress(lines * (64_000_000 // len(lines)), 9)

@@ -9,7 +9,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RULE = """dbrp "machine"."autogen"
@@ -101,6 +101,7 @@ class Commands(Table):
         wait_for('the acknowledgement expires', lambda: len(self.levels('ann')) == 4)
         self.assertEqual((self.levels('ben'), self.levels('eva')), (['CRITICAL', 'OK'],) * 2)
 
+    @soak_only
     def test_a_problem_that_lasts_opens_again_after_all_were_restarted(self):
         self.begin(('serverA', 'serverB'))
         self.handler('t', 'post', 'post', {'url': self.url('post')})
@@ -114,6 +115,7 @@ class Commands(Table):
         self.write('a', 99)
         wait_for('it opens again', lambda: self.levels('post') == ['CRITICAL', 'OK', 'CRITICAL'])
 
+    @soak_only
     def test_a_member_that_was_removed_while_it_was_down_escalates_nothing(self):
         self.begin(('serverA', 'serverB'))
         self.on_call('ann', 'ben')

@@ -5,7 +5,6 @@ usage: test_alerts.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import json
 import math
-import os
 import pathlib
 import signal
 import sys
@@ -15,11 +14,10 @@ import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, free_ports, wait_for  # noqa: E402
+from cluster import SOAK, Cluster, Sink, free_ports, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
-SOAK = bool(os.environ.get('KAP_SOAK'))  # the figures at their full length
 
 
 class Alerts(unittest.TestCase):
@@ -368,6 +366,7 @@ class DownTarget(Alerts):
     build = RELEASE
     hosts, changes = 1000, 10
 
+    @soak_only
     def test_all_is_delivered_in_order_after_it_is_back(self):
         down, other = self.sink(), self.sink()
         down.status = 503
@@ -420,6 +419,7 @@ class Deadman(Alerts):
                 pass  # it is down
             self.stopped.wait(0.4)
 
+    @soak_only
     def test_a_restart_is_no_death_and_hides_none(self):
         sink = self.sink()
         self.stopped, self.dead = threading.Event(), False

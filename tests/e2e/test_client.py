@@ -19,7 +19,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, soak_only, wait_for  # noqa: E402
 
 try:
     import yaml
@@ -258,6 +258,7 @@ class Replays(WithServer):
         self.silent('delete', 'recordings', 'rec')
         self.fails(3, 'no recording', 'replay', '-recording', 'rec', '-task', 'replayed')
 
+    @soak_only
     def test_what_is_missing_is_named(self):
         for want, *args in (('both task and duration are required', 'record', 'stream', '-task', 'x'),
                             ('task is required', 'record', 'batch', '-past', '1h'),
@@ -285,6 +286,7 @@ class Replays(WithServer):
         self.fails(4, 'invalid URL', '-url', 'nonsense', 'list', 'tasks')
         self.fails(6, 'cannot reach the server at http://127.0.0.1:1', '-url', 'http://127.0.0.1:1', 'list', 'tasks')
 
+    @soak_only
     def test_progress_is_shown_on_a_terminal(self):
         self.silent('define', 'watched', '-tick', self.file('p.tick', 'dbrp "d"."r"\nstream|from()'))
         master, slave = pty.openpty()

@@ -15,7 +15,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[-1]).resolve()
 LIBRARY = next(pathlib.Path('/usr/lib').glob('*/faketime/libfaketimeMT.so.1'), None)
@@ -62,6 +62,7 @@ class Clocks(unittest.TestCase):
     def test_of_two(self):
         self.go_through(('serverA', 'serverB'))
 
+    @soak_only
     def test_of_three(self):
         self.go_through(('serverA', 'serverB', 'serverC'))
 
@@ -161,6 +162,7 @@ class Jumps(unittest.TestCase):
         old, new = ('/' + phone.all()[n].event['actions'][0]['url'].split('/', 3)[3] for n in (0, 2))
         self.assertEqual([self.member.request('POST', link)[0] for link in (old, new)], [404, 200])
 
+    @soak_only
     def test_what_waits_for_influxdb_is_not_too_old(self):
         """Nor after a restart; and points are written at once when the clock was set back."""
         db = InfluxDB()

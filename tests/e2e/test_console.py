@@ -23,7 +23,7 @@ import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import ROOT, Cluster, Feeder, Sink, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Feeder, Sink, soak_only, wait_for  # noqa: E402
 from netns import Net  # noqa: E402
 
 BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()  # the faster one: nothing here is about memory
@@ -271,6 +271,7 @@ class Console(unittest.TestCase):
         status, _ = self.a.request('POST', '/kapacitor/v1/alerts/take', taken | {'by': 'ann'})
         self.assertEqual(status, 409)
 
+    @soak_only
     def test_an_answer_that_is_lost(self):
         """An action that is repeated at another member takes effect once, also when the first member completes it later."""
         b = self.open('/silences/new?host=db-03', '1 open alert would be silent', member=self.c)
@@ -307,6 +308,7 @@ class Console(unittest.TestCase):
         self.b.post('/alerts/take', json.loads(body) | {'note': 'a new disk comes'})
         self.assertEqual(self.b.get('/alerts/events/disk/db-07')['by'], by | {'note': 'a new disk comes'})
 
+    @soak_only
     def test_long_names(self):
         alert = {'labels': {'alertname': 'Full', 'host': LONG, 'topic': 'disk'}, 'annotations': {'summary': LONG}}
         self.assertEqual(self.a.request('POST', '/api/v2/alerts', [alert])[0], 200)
@@ -338,6 +340,7 @@ class Console(unittest.TestCase):
         b.sees('1 open alert would be silent')
         self.assertEqual(b.eval('document.querySelectorAll(".chip").length'), 2)
 
+    @soak_only
     def test_an_alert_goes_into_a_chat_and_onto_paper(self):
         b = self.open('/alerts/disk/db-07', 'What happened', 'pager accepted it')
         b.eval('addEventListener("copy", (e) => { window.copied = ["plain", "html"].map((t) => e.clipboardData.getData(`text/${t}`)) })')
@@ -357,6 +360,7 @@ class Console(unittest.TestCase):
     def test_an_address_of_what_is_gone(self):
         self.open('/alerts/disk/db-99', 'It is not open, and nothing more is known of it.', 'Nothing in the last 30 days.')
 
+    @soak_only
     def test_a_clock_that_is_wrong_by_an_hour(self):
         self.browser.ahead(3_600_000)
         self.addCleanup(self.browser.ahead, 0)
@@ -365,6 +369,7 @@ class Console(unittest.TestCase):
         wait_for("the server's time in the header",
                  lambda: time.strftime('%H:%M') in b.eval('document.querySelector("header time").innerText'))
 
+    @soak_only
     def test_below_a_path_of_a_reverse_proxy(self):
         proxy = Proxy('/tools/kap', self.a)
         self.addCleanup(proxy.server.shutdown)
@@ -394,6 +399,7 @@ class Console(unittest.TestCase):
         events = self.a.get('/alerts/events?state=taken')['events']
         return sorted((e['id'], e['by']['name']) for e in events)
 
+    @soak_only
     def test_a_row_is_taken_and_released_as_far_as_the_list_shows_it(self):
         for i in range(4):
             self.world.used[f'web-{i}'] = 90.0
@@ -411,6 +417,7 @@ class Console(unittest.TestCase):
         self.a.request('POST', '/kapacitor/v1/alerts/release', json.dumps(part | {'filter': 'host=web-0'}))
         self.assertEqual(self.taken(), [('web-1', 'ann'), ('web-2', 'ann'), ('web-3', 'ben')])
 
+    @soak_only
     def test_a_second_tap_does_nothing(self):
         b = self.open('/alerts/disk/db-07', 'not acknowledged')
         b.eval('localStorage.setItem("name", "ann")')
@@ -445,6 +452,7 @@ class Console(unittest.TestCase):
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText == "End it").click()')
         b.sees('Nothing is silenced')
 
+    @soak_only
     def test_a_silence_for_some_hours_of_each_night(self):
         b = self.open('/silences/new?topic=backup', '0 open alerts would be silent')
         b.eval('localStorage.setItem("name", "ben")')
@@ -494,6 +502,7 @@ class Console(unittest.TestCase):
         letters = {d['id']: d['event-time'] for d in self.a.get('/alerts/dead-letters')['dead-letters']}
         self.assertEqual([letters.pop(d['dead-letter']) for d in self.lost()], [d['time'] for d in self.lost()])
 
+    @soak_only
     def test_a_handler_gets_other_settings(self):
         where = '/alerts/topics/settings/handlers'
         self.a.post(where, {'id': 'tickets', 'kind': 'slack', 'options': {'channel': '#old'}})
@@ -572,6 +581,7 @@ class Console(unittest.TestCase):
         b.eval('[...document.querySelectorAll("button")].find((b) => b.innerText.includes("ben’s turn")).click()')
         b.sees('ann is on call')
 
+    @soak_only
     def test_find(self):
         b = self.open('/', 'Not acknowledged')
         b.press('/')
@@ -594,6 +604,7 @@ class Console(unittest.TestCase):
         b.press('g', 'c')
         b.until('location.pathname == "/cluster"', 10)
 
+    @soak_only
     def test_on_the_phone(self):
         self.browser.screen(390, 844, True)
         b = self.open('/', '2 critical', 'db-07')
@@ -620,6 +631,7 @@ class Console(unittest.TestCase):
             b.until('document.querySelector("main h1")', 5)
             self.shown(f'phone-{path[1:]}')
 
+    @soak_only
     def test_when_the_member_goes_away_the_page_goes_on_at_another(self):
         b = self.open('/alerts/disk/db-07', 'Live from serverC', 'Critical for', member=self.c)
         b.until('localStorage.getItem("members")', 10)
@@ -645,6 +657,7 @@ class Later(unittest.TestCase):
     """Eight days later: which rules have never alerted is known after restarts, and to a member that came since."""
 
     @unittest.skipUnless(LIBRARY, 'needs the package faketime')
+    @soak_only
     def test_rules_that_never_alerted(self):
         cluster = Cluster(BUILD, ['serverA', 'serverB'])
         self.addCleanup(cluster.__exit__, None, None, None)
@@ -784,6 +797,7 @@ class Login(unittest.TestCase):
 class Cut(unittest.TestCase):
     """Members that do not reach each other, and a browser that reaches both."""
 
+    @soak_only
     def test_a_member_does_not_agree(self):
         net = Net(BUILD, ('m1', 'm2'))
         self.addCleanup(net.close)

@@ -13,7 +13,7 @@ import threading
 import time
 import unittest
 
-from cluster import Cluster, Sink, wait_for
+from cluster import Cluster, Sink, soak_only, wait_for
 
 BUILD = RELEASE = None
 THREE = ('serverA', 'serverB', 'serverC')
@@ -134,6 +134,7 @@ class Faults(unittest.TestCase):
 class InAHandler(Faults):
     names = THREE
 
+    @soak_only
     def test_the_delivery_and_then_the_handler_are_quarantined(self):
         self.define('bad')
         self.handler('bad', headers={'X-Fault': 'planted-crash'})
@@ -189,6 +190,7 @@ class InANode(Faults):
 class InTheLoop(Faults):
     names = THREE
 
+    @soak_only
     def test_members_that_hang_end_and_the_definition_is_quarantined(self):
         self.supervise()
         self.handler('good', 'bad', wait=False, headers={'X-Fault': 'planted-hang'})
@@ -288,6 +290,7 @@ class Watchdog(Faults):
         self.until('/health passes', lambda: self.status(self.first, '/health') == 200)
         self.until('the heartbeat is sent', lambda: len(self.beats.all()) > beats)
 
+    @soak_only
     def test_a_slow_endpoint_and_a_suspended_process_are_no_hangs(self):
         slow = Sink()
         self.addCleanup(slow.close)

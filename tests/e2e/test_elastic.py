@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, duplicates, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 and sys.argv[2] else sys.argv[1]).resolve()
 ROUNDS = int(os.environ.get('ELASTIC_ROUNDS', '1'))
@@ -50,6 +50,7 @@ class Flow:
 
 
 class Elastic(unittest.TestCase):
+    @soak_only
     def test_members_come_and_go_while_alerts_fire(self):
         sink = Sink()
         self.addCleanup(sink.close)

@@ -17,7 +17,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, duplicates, kill_together, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, kill_together, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 KILLS = int(os.environ.get('KILLS', '10'))
@@ -157,6 +157,7 @@ class Failures(unittest.TestCase):
             self.fail(f'{event} came twice without need: {deliveries}; kills: {near}\n{self.story(at)}')
         self.assertLessEqual(len(twice), max(4, EVENTS // 1000), twice)
 
+    @soak_only
     def test_a_graceful_restart_of_all_in_turn(self):
         for member in self.cluster.members:
             for _ in range(20):
@@ -171,6 +172,7 @@ class Failures(unittest.TestCase):
         time.sleep(1)
         self.assertEqual(duplicates(self.sink.all()), {})
 
+    @soak_only
     def test_all_are_stopped_in_turn_and_started_together(self):
         """The member that was stopped last has the newest state, whichever is back first. Clients keep the missed data of each member."""
         kept, lives = {m: [] for m in self.cluster.members}, set(self.cluster.members)
@@ -201,6 +203,7 @@ class Failures(unittest.TestCase):
         times = [d.event['time'] for d in self.sink.all()]
         self.assertEqual(times, [f'1970-01-01T00:00:{n:02}Z' for n in range(1, self.sent + 1)])
 
+    @soak_only
     def test_aggregate_and_previous_levels_over_restarts_of_all(self):
         """As on a single server: each event is in one summary, and has the level of the event before it."""
         members, summaries = self.cluster.members, Sink()
@@ -235,6 +238,7 @@ class Failures(unittest.TestCase):
                          [('OK', 'CRITICAL') if n % 2 else ('CRITICAL', 'OK') for n in range(1, len(lines) + 1)])
         self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), len(lines))
 
+    @soak_only
     def test_aggregate_keeps_its_events_while_all_are_restarted_in_turn(self):
         """A member that joins gets the collected events. The summary has them all, and comes when its interval ends."""
         members, summaries, interval = self.cluster.members, Sink(), 20
@@ -289,6 +293,7 @@ class Failures(unittest.TestCase):
         wait_for('a later event arrives', lambda: 'e00001' in self.ids())
         self.assertEqual(self.ids(), ['x'] * 6 + ['e00001'])
 
+    @soak_only
     def test_a_short_pause_is_no_death(self):
         self.send()
         self.wait_all()

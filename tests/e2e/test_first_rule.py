@@ -13,7 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Member, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Member, Sink, soak_only, wait_for  # noqa: E402
 from telegraf import Host  # noqa: E402
 from test_console import CUT, TASK, chromium  # noqa: E402
 
@@ -153,6 +153,7 @@ class FirstRule(Page):
         wait_for('the end of the alert', lambda: self.sink.all()[-1].event['level'] == 'OK')
         self.assertEqual([(d.event['id'], d.event['level']) for d in self.sink.all()[1:]], [('cpu_limit:web-2', 'CRITICAL'), ('cpu_limit:web-2', 'OK')])
 
+    @soak_only
     def test_a_member_without_data_leads_to_one_that_has_them(self):
         other = Member(BUILD, self.member.folder.parent, 'serverB')
         self.addCleanup(other.stop)
@@ -174,6 +175,7 @@ class FirstRule(Page):
                               field.dispatchEvent(new Event("input", {{ bubbles: true }})) }}''')
         self.click('.range button')
 
+    @soak_only
     def test_filters_and_the_curve(self):
         self.b.devtools('Emulation.setTimezoneOverride', {'timezoneId': 'Asia/Tokyo'})
         self.addCleanup(self.b.devtools, 'Emulation.setTimezoneOverride', {'timezoneId': ''})
@@ -227,6 +229,7 @@ class FirstRule(Page):
         self.assertNotIn('No value reached', self.b.text())
         self.open('/new?form=week_ago', '0 alerts in', 'No value reached the alert in this range')
 
+    @soak_only
     def test_each_var_of_a_template_has_a_field(self):
         self.write_past()
         self.member.post('/templates', {'id': 'generic', 'type': 'stream', 'script': TEMPLATE})
@@ -290,6 +293,7 @@ class Receivers(Page):
         self.click('.ask .main')
         self.b.sees('slack is deleted', 'There are no handlers')
 
+    @soak_only
     def test_each_kind_has_a_form(self):
         kinds = self.member.get('/alerts/kinds')['kinds']
         self.assertGreater(len(kinds), 30)
@@ -301,6 +305,7 @@ class Receivers(Page):
             names = [o['name'] for o in kind['options'] + service['options'] * has_switch if o['name'] != service.get('key')]
             self.b.until(f'{json.dumps(names)}.every((name) => document.querySelector(`dialog [name="${{name}}"]`))', 10)
 
+    @soak_only
     def test_a_schedule_is_made_and_notified(self):
         self.write_past()
         self.open('/oncall', 'There is no schedule')
@@ -351,6 +356,7 @@ class Receivers(Page):
         self.click('Hand over to')
         self.b.sees('db-1 is handed over to eva', 'acknowledged by eva')
 
+    @soak_only
     def test_an_incident_is_escalated_and_handed_over(self):
         self.define_escalation()
         hosts = [f'warehouse-database-replica-{i}' for i in range(3)]

@@ -11,7 +11,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import wait_for  # noqa: E402
+from cluster import soak_only, wait_for  # noqa: E402
 from test_security import Members, statistics  # noqa: E402
 
 
@@ -46,6 +46,7 @@ class Flood(Members):
     def test_garbage_on_every_port_costs_nothing_but_a_counter(self):
         self.flood(self.start().join(), 5000)
 
+    @soak_only
     def test_the_same_in_plain_text(self):
         """Everything gets as far as the parsers here."""
         cluster = self.start()

@@ -20,7 +20,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for  # noqa: E402
 from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -142,6 +142,7 @@ class Forwarding(unittest.TestCase):
         time.sleep(1)
         self.assertEqual(len(sink.all()), len(alerts), 'known points raise no alerts')
 
+    @soak_only
     def test_influxdb_gets_each_point_once_and_all_when_the_sender_dies(self):
         self.check_influxdb(lambda i: [self.members[i % 2]])
 
@@ -239,6 +240,7 @@ class Forwarding(unittest.TestCase):
         for member in members:
             wait_for(f'{member.hostname} has the samples', lambda m=member: (self.sum_at(m, 'last') or 0) > before)
 
+    @soak_only
     def test_good_lines_of_a_bad_write_reach_all_once(self):
         a, b, c = self.make()
         self.define('sum', COUNT, 3)
@@ -254,6 +256,7 @@ class Forwarding(unittest.TestCase):
         for member in (b, c):
             self.assertNotIn('a forwarded write was refused', member.log.read_text())
 
+    @soak_only
     def test_alerts_with_a_member_that_is_killed_while_others_are_written_to(self):
         a, b, c = self.make()
         sink = Sink()
@@ -308,6 +311,7 @@ class Forwarding(unittest.TestCase):
         c.process.send_signal(signal.SIGCONT)
         self.finish(40, 39)
 
+    @soak_only
     def test_what_any_member_answers_reaches_all_while_they_are_restarted(self):
         """As behind a balancer: a write that one member does not take goes to the next."""
         members = self.make()
@@ -337,6 +341,7 @@ class Forwarding(unittest.TestCase):
             flow.join()
         self.finish(at, at)
 
+    @soak_only
     def test_one_of_five_is_replaced_behind_a_balancer(self):
         """Each answered point reaches all members, and status reports no problem afterwards."""
         a, old, *_ = members = self.make(names=[f'server{c}' for c in 'ABCDE'])
@@ -367,6 +372,7 @@ class Forwarding(unittest.TestCase):
             wait_for(f'{member.hostname} has all points',
                      lambda m=member: m.get('/tasks/count/out')['series'][0]['values'][0][1] == len(answered) + 1)
 
+    @soak_only
     def test_what_each_member_is_sent_comes_late_and_in_no_order(self):
         """Without forwarding: 40 writers bring at once what a member missed while it was restarted, as InfluxDB does."""
         members = self.make()

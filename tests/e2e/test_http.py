@@ -20,7 +20,7 @@ import unittest
 import urllib.request
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PING = b'GET /kapacitor/v1/ping HTTP/1.1\r\nHost: a\r\n\r\n'
@@ -238,6 +238,7 @@ class Many(WithServer):
             sockets[-1].sendall(PING)
         return sockets
 
+    @soak_only
     def test_ten_thousand_connections_and_no_leak(self):
         """All open at one time, each asks twice; the server's own limit of open files is raised by itself."""
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)

@@ -13,7 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Member, wait_for  # noqa: E402
+from cluster import Member, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 and sys.argv[2] else None
 MIB = 1 << 20
@@ -50,6 +50,7 @@ class Idle(unittest.TestCase):
         self.member = Member(BUILD, self.folder.name, 'idle')
         self.addCleanup(self.member.stop)
 
+    @soak_only
     def test_start(self):
         """A first start, from nothing to the first answer and to the end, in instructions: what else the machine does at the
         same time does not change them. Those of the kernel are not counted."""

@@ -12,7 +12,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import Cluster, Feeder, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Feeder, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 NAME = 'silent: 200 of 200 hosts in ams'
@@ -62,6 +62,7 @@ class Incidents(unittest.TestCase):
     def incidents(self, member, last='1h'):
         return {i['name']: i for i in member.get(f'/alerts/incidents?last={last}')['incidents']}
 
+    @soak_only
     def test_a_site_falls_silent(self):
         wait_for('all hosts are known', lambda: self.feeder.sent > 1500)
         self.world.ams_is_silent = True

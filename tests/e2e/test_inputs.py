@@ -20,7 +20,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, free_ports, self_signed, wait_for  # noqa: E402
+from cluster import Cluster, free_ports, self_signed, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 
@@ -334,6 +334,7 @@ class Inputs(unittest.TestCase):
         self.assertIn('cannot resolve _metrics._tcp.test.lan', self.member.log.read_text())
 
     @unittest.skipUnless(shutil.which('collectd', path='/usr/sbin:/usr/bin'), 'collectd is not installed: NOT TESTED')
+    @soak_only
     def test_collectd(self):
         port, = free_ports(1)
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

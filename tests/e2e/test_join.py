@@ -11,7 +11,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_for  # noqa: E402
 from test_auth import basic, guard  # noqa: E402
 from test_namespaces import HOSTS, Hosts  # noqa: E402
 
@@ -126,6 +126,7 @@ class Joining(unittest.TestCase):
         self.cluster.wait_alive()
         self.well(a)
 
+    @soak_only
     def test_what_settles_is_no_fault(self):
         """A removed member is added again, and definitions change: every `status` meanwhile is well, and quick."""
         a, b, c = self.make(join=False)
@@ -211,6 +212,7 @@ class NotWhatItSeems(unittest.TestCase):
         self.cluster.wait_alive()
         wait_for('it runs the task', lambda: c.running() == {'differs'})
 
+    @soak_only
     def test_a_removed_server_takes_no_data_until_it_is_added(self):
         members = a, _, c = self.make(secret=None)
         self.start(members)
@@ -224,6 +226,7 @@ class NotWhatItSeems(unittest.TestCase):
         self.ready(c)
         wait_for('it runs the task again', c.running)
 
+    @soak_only
     def test_a_member_without_its_catalog_waits_for_the_others(self):
         """Also without `join`, and over a restart."""
         a, b = self.make(('serverA', 'serverB'), join=False)
@@ -239,6 +242,7 @@ class NotWhatItSeems(unittest.TestCase):
         wait_for('it runs the task', b.running)
         self.cluster.wait_alive()
 
+    @soak_only
     def test_definitions_survive_when_all_members_lose_their_keys(self):
         members = a, *_ = self.make(secret=None)
         self.start(members)

@@ -14,7 +14,7 @@ import unittest
 import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Member, free_ports, wait_for  # noqa: E402
+from cluster import Cluster, Member, free_ports, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 TASK = {'id': 'task', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled',
@@ -92,6 +92,7 @@ class Membership(unittest.TestCase):
         wait_for('it is alone', lambda: self.a.cluster()['state'] == 'uninitialized')
         self.assertEqual(self.a.cluster()['cluster-id'], cluster_id)
 
+    @soak_only
     def test_a_copied_data_folder_ends_the_copy_and_not_the_member(self):
         self.b.stop()
         shutil.copytree(self.b.folder / 'data', self.cluster.folder / 'copy/data')
@@ -110,6 +111,7 @@ class Membership(unittest.TestCase):
         for member in (self.a, self.c, stays):
             wait_for('the one that stays is listed', lambda m=member: listed(m) == (stays.rpc_address, 'alive'), 30)
 
+    @soak_only
     def test_the_options_of_gossip_count(self):
         options = ((self.a, 'gossip-interval = "1000h"'), (self.b, 'gossip-members = 1'),
                    (self.c, 'gossip-sync-interval = "100ms"'))
@@ -182,6 +184,7 @@ class Adding(unittest.TestCase):
         self.addCleanup(self.cluster.__exit__, None, None, None)
         self.a, self.b = self.cluster.start().members
 
+    @soak_only
     def test_two_add_each_other_then_all_move_then_the_removed_one_adds(self):
         with concurrent.futures.ThreadPoolExecutor() as both:
             said = list(both.map(lambda pair: pair[0].client('kapacitor-ctl', 'member', 'add', pair[1].rpc_address, check=False),

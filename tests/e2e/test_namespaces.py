@@ -16,7 +16,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import wait_for  # noqa: E402
+from cluster import soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 HOSTS = {'serverA': '10.99.7.1', 'serverB': '10.99.7.2'}
@@ -107,6 +107,7 @@ class Localhost(Hosts):
     """The packaged configuration, on machines with IPv6 only."""
     addresses, hostname = IPV6, 'localhost'
 
+    @soak_only
     def test_what_was_typed_is_listed_and_blocked_ports_are_named(self):
         a, b = self.hosts
         for host in self.hosts:

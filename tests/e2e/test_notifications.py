@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 
@@ -233,6 +233,7 @@ class Notifications(unittest.TestCase):
                     self.assertEqual(got, want)
 
 
+@soak_only
 class ClusterNotifications(Notifications):
     names = ('serverA', 'serverB', 'serverC')
 

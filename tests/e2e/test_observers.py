@@ -11,7 +11,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster, soak_only  # noqa: E402
 from test_serf_interop import BUILD, CLUSTER, Agent, wait_for  # noqa: E402
 
 
@@ -86,6 +86,7 @@ class Observers(unittest.TestCase):
     def test_encrypted_with_the_clusters_own_key(self):
         self.walk('', True)
 
+    @soak_only
     def test_plain_text(self):
         self.walk('gossip-plain-text = true', False)
 

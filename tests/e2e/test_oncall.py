@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, free_ports, wait_for  # noqa: E402
+from cluster import Cluster, Sink, free_ports, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 and pathlib.Path(sys.argv[2]).is_dir() else BUILD
@@ -212,6 +212,7 @@ class OnCall(unittest.TestCase):
         wait_for('all are sent the end', lambda: all(self.levels(person)[-1] == 'OK' for person in self.pagers))
         self.assertEqual((self.levels('ann'), self.levels('eva')), (['CRITICAL', 'CRITICAL', 'WARNING', 'OK'], ['CRITICAL', 'WARNING', 'OK']))
 
+    @soak_only
     def test_services_that_are_down_and_repetitions(self):
         """One test, as both take their time: 20 s until a contact has failed, and a minute until a repetition."""
         self.begin(('serverA',), BUILD, [{'notify': 'on-call'}, {'notify': 'next', 'after': '10m'}])
@@ -299,6 +300,7 @@ class OnCall(unittest.TestCase):
         a.client('kapacitor', 'oncall', 'override', '-to', '2099-01-01', 'db', 'ben')
         self.assertEqual(a.get('/oncall')['schedules'][0]['on-call'], ['ben'])
 
+    @soak_only
     def test_steps_follow_what_another_member_saw_alone(self):
         """An alert began there and another one ended, while the members that lead later were down."""
         self.begin(('serverA', 'serverB', 'serverC'), BUILD, [{'notify': 'on-call'}, {'notify': ['eva'], 'after': '25s'}])

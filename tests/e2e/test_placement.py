@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Member, Sink, kill_together, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Member, Sink, kill_together, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FAST = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 else sys.argv[1]).resolve()
@@ -140,6 +140,7 @@ class Placement(unittest.TestCase):
                 member = next(m for m in members if m.hostname == hostname)
                 self.assertEqual(self.output(member, task), self.output(self.steady, task), f'{task} on {hostname}')
 
+    @soak_only
     def test_a_member_that_is_added_takes_its_share_while_data_flows(self):
         cluster = self.make(('serverA', 'serverB', 'serverC'))
         a, b, c = cluster.members
@@ -181,6 +182,7 @@ class Placement(unittest.TestCase):
             member.write(lines(at, at + 90), precision='s')
         self.check_equal((a, b))
 
+    @soak_only
     def test_a_member_that_is_removed_hands_its_tasks_over(self):
         cluster = self.make(('serverA', 'serverB'))
         a, b = cluster.members
@@ -235,9 +237,11 @@ class Placement(unittest.TestCase):
     def test_a_copy_that_comes_back_takes_its_state_from_the_other(self):
         self.come_back(late=1)
 
+    @soak_only
     def test_a_copy_that_comes_back_gets_points_before_the_other(self):
         self.come_back(late=0)
 
+    @soak_only
     def test_what_was_kept_for_members_that_were_away_counts_once(self):
         """As Telegraf does: each member's output keeps what it did not take, and sends it with the next. One is killed and
         one is stopped, in turn, so the second takes its state from one that took its own before. Both ask again."""
@@ -268,6 +272,7 @@ class Placement(unittest.TestCase):
         flush(*everyone)
         self.check_equal((a, b, c))
 
+    @soak_only
     def test_the_other_dies_while_its_state_is_asked_for(self):
         """What came from the first moment on has been kept, so the own checkpoint will do."""
         cluster = self.make(('serverA', 'serverB'), redundancy=0)
@@ -314,6 +319,7 @@ class Alerts(unittest.TestCase):
 
 
 class AfterAnOutage(unittest.TestCase):
+    @soak_only
     def test_all_tasks_run_although_members_stay_down(self):
         """A task with a replica on each member also gets the points that were written while it waited for them."""
         sink, tasks, back = Sink(), {f't{i}' for i in range(9)}, []
@@ -359,6 +365,7 @@ class ManyTasks(unittest.TestCase):
                 except (OSError, Failed):
                     pass
 
+    @soak_only
     def test_many_tasks_come_back_while_much_data_flows(self):
         cluster = Cluster(FAST, ('serverA', 'serverB'), '')
         self.addCleanup(cluster.__exit__, None, None, None)

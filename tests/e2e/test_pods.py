@@ -21,7 +21,7 @@ import unittest
 import yaml
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Failed, Sink, wait_for  # noqa: E402
+from cluster import ROOT, Failed, Sink, soak_only, wait_for  # noqa: E402
 from netns import NET, Net, sh  # noqa: E402
 from test_doors import modules  # noqa: E402
 
@@ -263,6 +263,7 @@ class Pods(unittest.TestCase):
                  lambda: pod.request('POST', '/kapacitor/v1/write?db=telegraf&rp=autogen', line)[0] == 204)
         wait_for('the alert is sent', lambda: len(self.sink.all()) >= self.alerts)
 
+    @soak_only
     def test_three_pods_an_update_and_lost_volumes(self):
         with self.logs_of_a_failure():
             self.become_a_cluster()

@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Member, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Member, Sink, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
@@ -60,6 +60,7 @@ class EveryMember(WithMembers):
         self.assertEqual((sorted((d['event'], json.loads(d['body'])['level']) for d in deliveries['deliveries']), deliveries['total']), (wanted, len(wanted)))
         self.assertEqual(audit(member).count(('task', 'task', 'created')), 1)
 
+    @soak_only
     def test_all_machines_are_replaced_in_turn(self):
         members = list(self.members('serverA', 'serverB'))
         self.cluster.start().join()

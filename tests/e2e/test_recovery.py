@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, kill_together, wait_for  # noqa: E402
+from cluster import Cluster, Sink, kill_together, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
@@ -112,6 +112,7 @@ class Recovery(unittest.TestCase):
         self.points(31, 31, [b])
         self.expect_count(31, [b])
 
+    @soak_only
     def test_a_point_that_one_member_has_survives_restarts_of_both(self):
         a, b = self.make(COUNT)
         self.points(1, 10)
@@ -124,6 +125,7 @@ class Recovery(unittest.TestCase):
         self.points(12, 12)
         self.expect_count(12)
 
+    @soak_only
     def test_a_point_that_one_member_has_survives_its_suspension(self):
         a, b = self.make(COUNT)
         self.points(1, 10)

@@ -14,7 +14,7 @@ import tempfile
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Failed, wait_for  # noqa: E402
+from cluster import ROOT, Failed, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[-1]).resolve()
 UUID = re.compile(r'[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}')
@@ -149,6 +149,7 @@ class Repair(unittest.TestCase):
     def has_task(self, host, status='enabled'):
         wait_for(f'the task is {status}', lambda: re.search(rf'(?m)^cpu +stream +{status}', host.run('kapacitor list tasks').stdout))
 
+    @soak_only
     def test_the_page(self):
         a, b, c, d, e = self.hosts
         self.address(self.hosts, 1)

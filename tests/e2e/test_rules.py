@@ -15,7 +15,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from browser import Browser  # noqa: E402
-from cluster import Cluster, wait_for  # noqa: E402
+from cluster import Cluster, soak_only, wait_for  # noqa: E402
 from influxdb import InfluxDB  # noqa: E402
 
 BUILD = pathlib.Path((sys.argv[2:] or sys.argv[1:])[0]).resolve()
@@ -223,6 +223,7 @@ class Rules(unittest.TestCase):
         b.sees('Write ==')
         self.shown('editor')
 
+    @soak_only
     def test_a_form(self):
         b = self.open('/tasks', 'New rule')
         b.press('n')
@@ -241,6 +242,7 @@ class Rules(unittest.TestCase):
         self.addCleanup(self.a.request, 'DELETE', '/kapacitor/v1/tasks/cpu_limit')
         self.assertTrue(self.a.get('/tasks/cpu_limit')['executing'])
 
+    @soak_only
     def test_a_template(self):
         self.a.post('/templates', {'id': 'busy', 'type': 'stream', 'script': RULE.replace('dbrp "telegraf"."autogen"\n', '')})
         self.addCleanup(self.a.request, 'DELETE', '/kapacitor/v1/templates/busy')
@@ -259,6 +261,7 @@ class Rules(unittest.TestCase):
         task = self.a.get('/tasks/cpu_busy')
         self.assertEqual((task['template-id'], task['vars']['warn']['value']), ('busy', 82))
 
+    @soak_only
     def test_the_phone(self):
         self.browser.screen(320, 740, True)
         b = self.open('/tasks/cpu/edit', 'as before')

@@ -18,7 +18,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, wait_for  # noqa: E402
+from cluster import Cluster, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FINGERPRINT = r'(?:[0-9a-f]{4}-){7}[0-9a-f]{4}'
@@ -105,6 +105,7 @@ class Keys(Members):
 
 
 class GossipKey(Members):
+    @soak_only
     def test_rotation_loses_nobody_also_not_who_is_away(self):
         a, b, c = self.start().join().members
         old = keys(a)
@@ -217,6 +218,7 @@ class OperatorsCa(Members):
         self.assertNotEqual(c.process.wait(timeout=20), 0)
         self.assertIn('belong together', c.tail())
 
+    @soak_only
     def test_certificates_are_renewed_by_sighup_and_their_expiry_is_shown(self):
         cluster = Cluster(BUILD, ('serverA', 'serverB'))
         self.addCleanup(cluster.__exit__, None, None, None)

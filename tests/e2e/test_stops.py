@@ -18,7 +18,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, Sink, kill_together, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Sink, kill_together, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 DBRPS = [{'db': 'machine', 'rp': 'autogen'}]
@@ -209,6 +209,7 @@ scrape-interval = "1s"\nscrape-timeout = "1s"
         member.write('m v=1')
         return member
 
+    @soak_only
     def test_every_stop_ends_and_nothing_is_lost(self):
         self.sink = Sink()
         self.addCleanup(self.sink.close)

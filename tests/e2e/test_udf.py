@@ -14,7 +14,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, soak_only, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 EXAMPLES = ROOT / 'docs/examples/udf'
@@ -224,6 +224,7 @@ class Functions(unittest.TestCase):
         since = next(values)
         wait_for('all go on', lambda: go_on(since), 60)
 
+    @soak_only
     def test_a_task_that_cannot_run_is_an_alert(self):
         self.assertIn('Warning: topic kapacitor has no handler', self.status_with_a_task())
         self.define('late', "stream|from()@movingAvg().field('usage')")
