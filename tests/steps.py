@@ -15,7 +15,7 @@ DURATIONS = HERE / 'e2e/durations.json'
 SECONDS_PER_TEST = 10  # the estimate for a step that DURATIONS does not have
 PYTHON = sys.executable
 RELEASE, PROGRAMS = 'build/programs', 'build/test-programs'
-SIMULATORS = {'delivery': 50, 'membership': 4, 'catalog': 125, 'feeds': 125}  # random runs in `make check`
+SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'feeds': 125}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check`. Each takes less than two minutes.
 JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '94', 'twin.telegraf': '7', 'twin.subscription': '8',
@@ -70,11 +70,14 @@ def end_to_end(b: Builds, variables: str, of_file: dict[str, str]) -> list[Step]
     return steps
 
 
-def quick(b: Builds, seed: int) -> list[Step]:
+def unit_tests(b: Builds) -> str:
     # Meson shows the output only of tests that failed, but a skipped test has to be seen as well.
-    unit = (f'meson test -C {b.debug} --no-rebuild --print-errorlogs --no-suite sim --num-processes 2 --timeout-multiplier 3 '
+    return (f'meson test -C {b.debug} --no-rebuild --print-errorlogs --no-suite sim --num-processes 2 --timeout-multiplier 3 '
             f'--logbase unit && ! grep -a "^.  SKIPPED " {b.debug}/meson-logs/unit.txt')
-    return [Step('unit', Load.WAITS, unit, slots=3),  # with the seeds of the fuzz targets
+
+
+def quick(b: Builds, seed: int) -> list[Step]:
+    return [Step('unit', Load.WAITS, unit_tests(b), slots=3),  # with the seeds of the fuzz targets
             Step('golden', Load.WAITS, f'scripts/run-golden {b.debug}', slots=3),
             Step('compare', Load.COMPUTES, f'{PYTHON} tests/compare/test_differences.py'),
             Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs')]
@@ -105,11 +108,12 @@ def soak(b: Builds, seed: int) -> list[Step]:
                  'churn': f'{b.release}/tests/soak/soak_churn 1000000',
                  'moving-states': f'KAP_SEED={seed} KAP_SEEDS=2000 {b.debug}/tests/unit/test_engine_moving',
                  'alert-table': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.debug}/tests/unit/test_state_model',
-                 **{f'sim/{name}': f'KAP_SEED={seed} KAP_SEEDS=10000 {b.release}/tests/sim/sim_{name}' for name in SIMULATORS},
+                 **{f'sim/{name}': f'KAP_SOAK=1 KAP_SEED={seed} KAP_SEEDS=10000 {b.release}/tests/sim/sim_{name}' for name in SIMULATORS},
                  'sim/sanitizers': f'meson test -C {b.debug} --no-rebuild --print-errorlogs --suite sim --num-processes 1 '
                                    '--timeout-multiplier 8',
                  'fuzz': 'scripts/fuzz build/fuzz "${FUZZ_SECONDS:-60}"'}
-    waiting = {'golden': f'scripts/run-golden {b.release}',
+    waiting = {'unit': f'KAP_SOAK=1 {unit_tests(b)}',
+               'golden': f'scripts/run-golden {b.release}',
                'upgrade': f'{PYTHON} tests/soak/upgrade.py {b.release}',
                'kills': f'KILLS=100 EVENTS=10000 {PYTHON} tests/e2e/test_failures.py {b.release}',
                'kubernetes': f'{PYTHON} tests/soak/kubernetes.py'}

@@ -1121,5 +1121,7 @@ int main(int argc, char **argv)
     tests[KAP_COUNT(scenarios) + 8] = (struct CMUnitTest)cmocka_unit_test(newest_again_only_if_the_order_is_unknown);
     if (argc > 1)
         cmocka_set_test_filter(argv[1]);
+    else if (!getenv("KAP_SOAK")) /* it tests the simulator, and takes longer than all the others together */
+        cmocka_set_skip_filter("each_rule_is_needed");
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

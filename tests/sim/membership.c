@@ -13,11 +13,7 @@
 
 static uint64_t base_seed;
 static uint64_t chaos_runs = 16; /* KAP_SEEDS; from 1000 on the long forms run too */
-#ifdef NDEBUG
-static const int many = 100;
-#else
-static const int many = 40; /* a hundred take the speed of the optimised build, which `make check` tries as well */
-#endif
+static int many = 40;            /* members; with KAP_SOAK a hundred, which take the speed of an optimised build */
 
 /* A failure frees its cluster, so that the report of leaks does not bury the history. KAP_SEED in the message is the
  * one to repeat the program with; a cluster's own seed is derived from it. */
@@ -592,6 +588,8 @@ int main(int argc, char **argv)
     base_seed = sim_seed();
     if (getenv("KAP_SEEDS") && kap_str_to_i64(kap_str(getenv("KAP_SEEDS")), &runs) && runs > 0)
         chaos_runs = (uint64_t)runs;
+    if (getenv("KAP_SOAK"))
+        many = 100;
     if (chaos_runs < 1000)
         cmocka_set_skip_filter("a_day_*");
     printf("KAP_SEED=%llu\n", (unsigned long long)base_seed);

@@ -1,4 +1,5 @@
 /* Who is on call, for each minute around the changes of summer time. */
+#include "soak.h"
 #include "test.h"
 
 #include "base/duration.h"
@@ -93,9 +94,9 @@ static void check_each_minute(const char *zone, const char *change, int minute, 
 
 TEST(each_minute_around_the_changes_of_summer_time)
 {
-    static const char *const changes[] = { "mon 09:00", "02:30", "mon,thu 00:00", "sun 02:00", "sat-tue 23:59" };
-    static const int minutes[] = { 540, 150, 0, 120, 1439 };
-    for (size_t i = 0; i < KAP_COUNT(changes); i++) {
+    static const char *const changes[] = { "sun 02:00", "02:30", "mon,thu 00:00", "mon 09:00", "sat-tue 23:59" };
+    static const int minutes[] = { 120, 150, 0, 540, 1439 };
+    for (size_t i = 0; i < short_or_long(2, KAP_COUNT(changes)); i++) {
         check_each_minute("Europe/Berlin", changes[i], minutes[i], "2027-03-05T00:00:00Z", "2027-04-10T00:00:00Z");
         check_each_minute("Europe/Berlin", changes[i], minutes[i], "2027-10-08T00:00:00Z", "2027-11-20T00:00:00Z");
         check_each_minute("America/New_York", changes[i], minutes[i], "2027-02-20T00:00:00Z", "2027-04-01T00:00:00Z");

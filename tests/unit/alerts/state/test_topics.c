@@ -1,3 +1,4 @@
+#include "soak.h"
 #include "bytes.h"
 #include "sample.h"
 
@@ -737,7 +738,7 @@ static void old_ok_states_are_deleted(void **state)
 
 /* --- a state costs the same in a topic of ten events as in one of a million --- */
 
-enum { FEW = 10, MANY = 1000000, CHANGES = 2000, TIMES = 25 };
+enum { FEW = 10, CHANGES = 2000, TIMES = 25 };
 
 static struct kap_topics *topic_of(int events, struct kap_event **last)
 {
@@ -775,13 +776,14 @@ static int64_t change(struct kap_topics *ts, struct kap_event *ev)
 /* Measured alternately, with the minimum of many runs, to exclude the load of other processes. */
 static void cost_does_not_depend_on_size(void **state)
 {
+    const int many = (int)short_or_long(50000, 1000000);
     struct kap_event *ev[2] = { 0 };
-    struct kap_topics *ts[2] = { topic_of(FEW, &ev[0]), topic_of(MANY, &ev[1]) };
+    struct kap_topics *ts[2] = { topic_of(FEW, &ev[0]), topic_of(many, &ev[1]) };
     int64_t best[2] = { INT64_MAX, INT64_MAX };
     for (int i = 0; i < 2 * TIMES; i++)
         best[i % 2] = KAP_MIN(best[i % 2], change(ts[i % 2], ev[i % 2]));
     print_message("a change of state: %lld ns among %d events, %lld ns among %d\n", (long long)best[0] / CHANGES, FEW,
-                  (long long)best[1] / CHANGES, MANY);
+                  (long long)best[1] / CHANGES, many);
     assert_true(best[1] < 2 * best[0]);
     for (int i = 0; i < 2; i++) {
         kap_event_unref(ev[i]);

@@ -1,5 +1,6 @@
 /* Line protocol: the forms and errors recorded from the reference, both parsers against each other, and back.
  */
+#include "soak.h"
 #include "test.h"
 
 #include "base/mem.h"
@@ -270,7 +271,7 @@ static void test_both_parsers_agree(void **state)
     };
     struct kap_random r;
     kap_random_seed(&r, 42);
-    for (int round = 0; round < 60000; round++) {
+    for (size_t round = 0; round < short_or_long(15000, 60000); round++) {
         char body[256];
         size_t n;
         if (round % 2) {

@@ -1,5 +1,6 @@
 /* Input that is equal per group gives output that is equal per group, byte for byte: however the groups are
  * mixed, cut into writes and spread over writers, on any number of workers. */
+#include "soak.h"
 #include "base/map.h"
 #include "stream/engine/engine.h"
 #include "stream/nodes/script.h"
@@ -404,13 +405,13 @@ static void run_on_many(uint64_t seed, enum order order, size_t at_least)
     static const struct {
         unsigned workers;
         int writers;
-    } runs[] = { { 1, 3 }, { 2, 1 }, { 2, 3 }, { 4, 3 }, { 8, 1 }, { 8, 3 } };
+    } runs[] = { { 2, 1 }, { 8, 3 }, { 1, 3 }, { 2, 3 }, { 4, 3 }, { 8, 1 } };
     static struct lines groups[GROUPS];
     for (int g = 0; g < GROUPS; g++)
         make_lines(&groups[g], (char)('a' + g), seed, order);
     struct kap_map *want = run(groups, 1, 1, 1000 + seed, order);
     assert_true(kap_map_len(want) >= at_least);
-    for (size_t i = 0; i < KAP_COUNT(runs); i++) {
+    for (size_t i = 0; i < short_or_long(2, KAP_COUNT(runs)); i++) {
         KAP_AUTO_FREE char *how = kap_asprintf("seed %d, %u workers, %d writers", (int)seed, runs[i].workers,
                                                runs[i].writers);
         struct kap_map *got = run(groups, runs[i].workers, runs[i].writers, seed * 10 + i, order);
@@ -426,7 +427,7 @@ static void run_on_many(uint64_t seed, enum order order, size_t at_least)
 /* With the alerts; but in some tasks no NaN can be looked at. */
 static void output_depends_on_the_group_alone(void **state)
 {
-    for (uint64_t seed = 1; seed <= 2; seed++)
+    for (uint64_t seed = 1; seed <= short_or_long(1, 2); seed++)
         run_on_many(seed, ANY_ORDER, (size_t)(TASKS + 3 - 2) * GROUPS);
 }
 

@@ -1,4 +1,5 @@
 /* Time advances at nodes that wait for it, though a side is silent: their output while the input continues. */
+#include "soak.h"
 #include "stream/nodes/script.h"
 
 #define S "000000000"
@@ -265,8 +266,8 @@ static void what_waits_for_a_side_that_is_gone_is_bounded(void **state)
                                   "var f = stream|from().measurement('f').groupBy('g', 'h')\n"
                                   "f|join(a).as('f', 'a').on('g')|log()";
     assert_bounded(TWO "a|join(b).as('x', 'y')|log()", "a", 100000, 8, 140 << 20);
-    assert_bounded(on, "f,h=1", 30000, 20, 110 << 20);
-    assert_bounded(on, "a", 30000, 20, 110 << 20);
+    for (size_t i = 0; i < short_or_long(0, 2); i++)
+        assert_bounded(on, i ? "a" : "f,h=1", 30000, 20, 110 << 20);
 }
 
 static void a_window_that_is_due_goes_with_points_that_were_dropped(void **state)

@@ -1,5 +1,6 @@
 /* Functions over windows read columns and keep parts of what they found; a window whose output is watched hands its
  * points on one by one. Both must say the same, to the last bit: values, times, fields and tags. */
+#include "soak.h"
 #include "stream/nodes/script.h"
 
 static const char *const functions[] = {
@@ -107,8 +108,8 @@ static void compare(size_t window, size_t shape, uint64_t seed)
 static void columns_say_what_points_say(void **state)
 {
     for (size_t window = 0; window < WINDOWS; window++)
-        for (size_t shape = 0; shape < 3; shape++)
-            compare(window, shape, window * 10 + shape);
+        for (size_t shape = 0; shape < short_or_long(1, 3); shape++)
+            compare(window, (window + shape) % 3, window * 10 + (window + shape) % 3);
 }
 
 int main(void)

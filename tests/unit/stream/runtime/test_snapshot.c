@@ -1,4 +1,5 @@
 /* A state that is saved at any point and loaded into a new task continues without a difference. */
+#include "soak.h"
 #include "stream/nodes/script.h"
 #include "stream/runtime/snapshot.h"
 
@@ -122,7 +123,7 @@ static void sort_lines(struct kap_buf *b)
 static void a_run_that_is_cut_equals_one_that_is_not(void **state)
 {
     struct kap_graph *g = graph();
-    for (uint64_t seed = 1; seed <= 12; seed++) {
+    for (uint64_t seed = 1; seed <= short_or_long(4, 12); seed++) {
         struct kap_random r;
         struct kap_buf whole_out[NODES_MAX] = { 0 }, cut_out[NODES_MAX] = { 0 };
         KAP_AUTO_BUF struct kap_buf b = { 0 };
