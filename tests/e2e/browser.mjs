@@ -10,7 +10,15 @@ const axe = readFileSync(packages.resolve('axe-core/axe.min.js'), 'utf8')
 const browser = await puppeteer.launch({
   protocolTimeout: 30_000,
   executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
-  args: ['--no-sandbox', '--hide-scrollbars', '--disable-dev-shm-usage', '--disable-gpu', '--host-resolver-rules=MAP server* 127.0.0.1']
+  args: [
+    '--no-sandbox',
+    '--hide-scrollbars',
+    '--disable-dev-shm-usage',
+    '--disable-gpu',
+    '--host-resolver-rules=MAP server* 127.0.0.1',
+    // Parts of Chromium's own window are web pages, which it loads even when headless. It also keeps a spare renderer.
+    '--disable-features=InitialWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI,SpareRendererForSitePerProcess'
+  ]
 })
 const page = await browser.newPage()
 const complaints = []
