@@ -146,7 +146,7 @@ class Console(unittest.TestCase):
         cls.a.post('/tasks', {'id': 'disk_filling', 'type': 'stream', 'script': TASK, 'status': 'enabled'})
         cls.a.post('/tasks', {'id': 'stopped', 'type': 'stream', 'script': TASK})
         for member in cls.cluster.members:
-            wait_for('the task runs', lambda m=member: m.get('/tasks/disk_filling')['executing'])
+            wait_for('the task runs', lambda m=member: 'disk_filling' in m.running())
         cls.world = World()
         feeder = Writer(cls.cluster.members, cls.world.lines)
         cls.addClassCleanup(feeder.stop)
@@ -265,7 +265,11 @@ class Console(unittest.TestCase):
         b = self.open('/alerts/disk/db-07', 'not acknowledged')
         b.eval('localStorage.setItem("name", "ann")')
         taken = {'alerts': [{'topic': 'disk', 'id': 'db-07'}], 'by': 'ben', 'if-free': True}
-        self.a.post('/alerts/take', taken)
+        # Ben's request goes right before hers. If the page knew of it, the key would take the alert over.
+        b.eval(f'''window.fetch = ((ask) => async (to, how) => {{
+                     if (/take$/.test(to)) await ask(to, {{ ...how, body: JSON.stringify({json.dumps(taken)}) }})
+                     return ask(to, how)
+                   }})(window.fetch)''')
         b.press('a')
         b.sees('acknowledged by ben', 'Take it over')
         status, _ = self.a.request('POST', '/kapacitor/v1/alerts/take', taken | {'by': 'ann'})
@@ -446,6 +450,7 @@ class Console(unittest.TestCase):
         self.shown('silences')
         silenced = wait_for('all members know it', lambda: self.c.get('/alerts/events?state=silenced')['events'])
         self.assertEqual([e['id'] for e in silenced], ['db-03'])
+        wait_for('all members know it', lambda: self.b.get('/alerts/events?state=silenced')['events'])
         page = self.b.get('/alerts/silences?limit=1&filter=BEN')
         self.assertEqual((page['total'], [s['hits'] for s in page['silences']]), (1, [1]))
         self.assertEqual(self.b.get('/alerts/silences?limit=1&filter=ann')['total'], 0)
@@ -465,7 +470,7 @@ class Console(unittest.TestCase):
                   }""")
         b.press('Control+Enter')
         b.sees('mon-fri 22:00 to 06:00', 'until it is ended')
-        [silence] = self.b.get('/alerts/silences')['silences']
+        [silence] = wait_for('another member knows it', lambda: self.b.get('/alerts/silences')['silences'])
         self.assertEqual(silence['windows'], [{'days': 'mon,tue,wed,thu,fri', 'from': '22:00', 'to': '06:00'}])
 
     # --- deliveries ---
@@ -526,7 +531,7 @@ class Console(unittest.TestCase):
             b.type(value)
         b.click('.settings button[type=submit]')
         b.sees('tickets is saved.')
-        self.assertEqual(self.b.get(f'{where}/tickets')['options'], {'channel': '#new'})
+        wait_for('another member knows it', lambda: self.b.get(f'{where}/tickets')['options'] == {'channel': '#new'})
         slack = wait_for('the token is set', lambda: self.a.get('/config/slack')['elements'][0]['options']['token'])
         self.assertIs(slack, True)
 

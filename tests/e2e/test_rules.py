@@ -71,6 +71,7 @@ class Rules(unittest.TestCase):
     def setUp(self):
         self.browser.screen(1440, 900, False)
         self.a.request('DELETE', '/kapacitor/v1/tasks/cpu')
+        wait_for('the other member has deleted it', lambda: self.b.request('GET', '/kapacitor/v1/tasks/cpu')[0] == 404)
         self.a.post('/tasks', {'id': 'cpu', 'type': 'stream', 'script': RULE, 'status': 'enabled', 'note': 'first', 'by': 'ann'})
         wait_for('the other member has it', lambda: self.b.request('GET', '/kapacitor/v1/tasks/cpu')[0] == 200)
 
@@ -104,6 +105,7 @@ class Rules(unittest.TestCase):
         (folder / 'tasks').mkdir(parents=True, exist_ok=True)
         (folder / 'tasks/cpu.tick').write_text(RULE.replace('80.0', '84.0'))
         self.a.client('kapacitor', 'define', 'cpu', '-tick', folder / 'tasks/cpu.tick', '-note', 'fewer alerts')
+        wait_for('the other member has it', lambda: len(self.versions(self.b)) == 2)
         (folder / 'tasks/cpu.tick').write_text(RULE.replace('80.0', '86.0'))
         self.b.client('kapacitor', 'apply', '-note', 'for the night', folder)
         self.assertEqual(self.versions(self.b), [(3, '', 'for the night'), (2, '', 'fewer alerts'), (1, 'ann', 'first')])
@@ -129,7 +131,7 @@ class Rules(unittest.TestCase):
         self.assertEqual(sorted(v[1] for v in self.versions()), ['ann', 'ben', 'tom'])
         latest = self.versions()[0][1]
         for member in self.a, self.b:
-            self.assertEqual(member.get('/tasks/cpu?script-format=raw')['script'], f'{RULE}// {latest}\n')
+            wait_for('the task has the latest', lambda m=member: m.get('/tasks/cpu?script-format=raw')['script'] == f'{RULE}// {latest}\n')
 
     def test_check(self):
         def errors(script):
