@@ -72,8 +72,7 @@ class Doors(unittest.TestCase):
         cls.members[0].post('/tasks', {'id': task, 'type': 'stream', 'status': 'enabled', 'dbrps': [{'db': db, 'rp': rp}],
                                         'script': script})
         for member in cls.members:
-            wait_for('the task runs', lambda m=member: m.request('GET', f'/kapacitor/v1/tasks/{task}')[0] == 200 and
-                     m.get(f'/tasks/{task}')['executing'])
+            wait_for('the task runs', lambda m=member: task in m.running())
 
     @staticmethod
     def last(member, task):
@@ -176,6 +175,8 @@ class Doors(unittest.TestCase):
         self.define('room', 'prometheus', 'autogen', LAST.format('up'))
         (port,) = free_ports(1)
         self.members[0].post('/alerts/topics/rules/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': self.sink.url}})
+        for member in self.members:
+            wait_for('the handler is everywhere', lambda m=member: m.get('/alerts/topics/rules/handlers/h'))
         (self.folder / 'rules.yml').write_text('''groups:
 - name: g
   rules:
@@ -267,15 +268,21 @@ remote_write:
         self.addCleanup(sink.close)
         a, b, c = self.members
         a.post('/alerts/topics/alertmanager/handlers', {'id': 'h', 'kind': 'post', 'options': {'url': sink.url}})
-        wait_for('the handler is everywhere', lambda: c.request('GET', '/kapacitor/v1/alerts/topics/alertmanager/handlers/h')[0] == 200)
+        for member in (b, c):
+            wait_for('the handler is everywhere', lambda m=member: m.get('/alerts/topics/alertmanager/handlers/h'))
 
         def told():
             return [(d.event['id'], d.event['level'], d.event['message']) for d in sink.all()]
-        backup, end = 'Backup{host="db1",severity="info"}', time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + 4))
-        self.amtool(b, 'alert', 'add', 'Backup', 'severity=info', 'host=db1', '--annotation=summary=it fails', f'--end={end}')
+
+        def add(seconds):
+            end = time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + seconds))
+            self.amtool(b, 'alert', 'add', 'Backup', 'severity=info', 'host=db1', '--annotation=summary=it fails', f'--end={end}')
+        backup = 'Backup{host="db1",severity="info"}'
+        add(3600)
         wait_for('it is told', lambda: told() == [(backup, 'INFO', 'it fails')])
-        shown = json.loads(self.amtool(c, 'alert', 'query', '-o', 'json', 'Backup'))[0]
+        shown = wait_for('it is shown', lambda: json.loads(self.amtool(c, 'alert', 'query', '-o', 'json', 'Backup')), every=0.3)[0]
         self.assertEqual(shown['labels'], {'alertname': 'Backup', 'host': 'db1', 'severity': 'info'})
+        add(3)
         wait_for('it ends', lambda: told()[1:] == [(backup, 'OK', 'it fails')], 20)
         alert = {'labels': {'alertname': 'Job'}, 'endsAt': '0001-01-01T00:00:00.000Z'}     # as Go writes that there is no end
         for member in (a, b, c, a):

@@ -63,14 +63,18 @@ class Flood(Members):
         lines = {m: len(m.log.read_text().splitlines()) for m in (a, b, c)}
         udp = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.addCleanup(udp.close)
-        for n in range(20000):
-            packet = mutated(random.choice(GOSSIP)) if n % 2 else random.randbytes(random.randrange(1, 1400))
-            udp.sendto(packet, ('127.0.0.1', a.gossip))
+
+        def datagrams():
+            for n in range(20000):
+                packet = mutated(random.choice(GOSSIP)) if n % 2 else random.randbytes(random.randrange(1, 1400))
+                udp.sendto(packet, ('127.0.0.1', a.gossip))
+            return statistics(a)['gossip_bad_datagrams'] - before['gossip_bad_datagrams'] > bad_at_least
+        wait_for('the datagrams are counted', datagrams, 30)  # the kernel drops those that come while the member gets no processor
         rpc = [HELLO, HELLO[:3], HELLO[:50], b'GET / HTTP/1.1\r\n\r\n', b'\x00\x00\x00\x10\x01\x01' + bytes(26), b'\xff' * 16, b'']
         for _ in range(100):
             self.streams(a.rpc, [mutated(x) if x and random.randrange(2) else x for x in rpc], hold)
             self.streams(a.gossip, [mutated(x) for x in GOSSIP] + [random.randbytes(3000)], hold)
-        wait_for('all is well', lambda: a.client('kapacitor-ctl', 'status', check=False)[0] == 0)
+        wait_for('all is well', lambda: a.client('kapacitor-ctl', 'status', check=False)[0] == 0, every=0.3)
         for s in hold:
             s.close()
         for m in (a, b, c):
@@ -78,7 +82,6 @@ class Flood(Members):
             new = m.log.read_text().splitlines()[lines[m]:]
             self.assertFalse([x for x in new if 'has failed' in x or 'link down' in x], new)
         after = statistics(a)
-        self.assertGreater(after['gossip_bad_datagrams'] - before['gossip_bad_datagrams'], bad_at_least)
         bad = sum(after[k] - before[k] for k in ('rpc_bad_handshakes', 'rpc_bad_frames', 'rpc_refused'))
         self.assertGreater(bad, 200)
         self.assertLess(len(a.log.read_text().splitlines()), 200, 'a flood does not fill the log')

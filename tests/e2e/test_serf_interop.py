@@ -270,9 +270,10 @@ class Interop(unittest.TestCase):
         third = self.node(2, '-join', first.addr)
         wait_for('all three', lambda: self.all_alive([first, agent, third]))
         os.kill(third.process.pid, signal.SIGSTOP)
-        time.sleep(4)
+        # A suspicion becomes a failure after 4 s. A pause of a fixed length near that would be too long when this thread is late.
+        wait_for('it is suspected', lambda: 'Suspect node-2' in agent.output() or any(e.startswith('event suspect node-2') for e in first.events))
         os.kill(third.process.pid, signal.SIGCONT)
-        time.sleep(4)
+        time.sleep(5)
         self.assertEqual(agent.status('node-2'), 'alive')
         self.assertNotIn('EventMemberFailed', agent.output())
         self.assertFalse([e for e in first.events + third.events if e.startswith('event failed')])
