@@ -63,7 +63,7 @@ class Joining(WithMembers):
         token.write_text(self.ctl('member', 'token'))
         os.environ['KAPACITOR_URL'] = f'http://root:toor@127.0.0.1:{foreign.http}'
         self.assertIn('added', self.ctl('member', 'add', '-token-file', str(token), ours.rpc_address))
-        self.assertEqual(len(self.ask(ours, 'GET', '/cluster')[1]['members']), 2)
+        wait_for('it lists both', lambda: len(self.ask(ours, 'GET', '/cluster')[1]['members']) == 2)
         for member in (ours, foreign):
             self.assertNotIn(token.read_text().strip(), member.log.read_text())
 
@@ -127,7 +127,7 @@ class Starts(WithMembers):
         self.assertEqual([t['id'] for t in member.get('/tasks')['tasks']], ['good'])
         self.assertEqual(member.stop(), 0)
         member.start()
-        self.assertTrue(member.get('/tasks/good')['executing'])
+        wait_for('the other task runs', lambda: member.get('/tasks/good')['executing'])
 
     def test_unions_of_unions_start_at_once(self):
         member, = self.members(('serverA',))

@@ -45,8 +45,8 @@ class Insight(unittest.TestCase):
         a = cls.cluster.members[0]
         a.post('/tasks', {'id': 'busy', 'type': 'stream', 'script': SCRIPT, 'status': 'enabled'})
         a.post('/tasks', {'id': 'off', 'type': 'stream', 'script': SCRIPT})
-        wait_for('one member to run it', lambda: any(m.client('kapacitor', 'explain', '-wait', '0s', 'busy', check=False)[0] == 0
-                                                     for m in cls.cluster.members))
+        for member in cls.cluster.members:
+            wait_for('one member to run it', lambda m=member: m.get('/explain/busy'))
         cls.stop = threading.Event()
         cls.feeder = threading.Thread(target=cls.feed)
         cls.feeder.start()
@@ -133,7 +133,7 @@ class Insight(unittest.TestCase):
     def test_a_trace_ends_with_its_task(self):
         a = self.both()[0]
         a.post('/tasks', {'id': 'brief', 'type': 'stream', 'script': SCRIPT, 'status': 'enabled'})
-        wait_for('it to run', lambda: a.client('kapacitor', 'explain', '-wait', '0s', 'brief', check=False)[0] == 0)
+        wait_for('it to run', lambda: a.get('/explain/brief'))
         with subprocess.Popen([BUILD / 'cmd/kapacitor', '-url', a.url, 'trace', 'brief'], stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as trace:
             self.assertIn('cpu,host=', trace.stdout.readline())

@@ -134,7 +134,7 @@ class Localhost(Hosts):
             def named(text=f'port {port} blocked'):
                 status = a.ctl('status')
                 return status.returncode == 5 and text in status.stdout
-            wait_for(f'the blocked port {port} is named', named, 25)
+            wait_for(f'the blocked port {port} is named', named, 25, 0.5)
 
 
 class Interfaces(Hosts):
@@ -198,7 +198,7 @@ class Guide(Hosts):
 
     def restart_is_a_rejoin(self, a, b, ids):
         b.stop()
-        wait_for('serverB is failed', lambda: ' failed' in self.list(a), 20)
+        wait_for('serverB is failed', lambda: ' failed' in self.list(a), 20, 0.5)
         b.start()
         for host in (a, b):
             wait_for(f'{host.name} sees both', lambda h=host: self.list(h).count(' alive') == 2)
@@ -208,10 +208,10 @@ class Guide(Hosts):
         """Both live, the link does not: each sees the other failed, then one cluster again without a command."""
         sh('ip', '-n', a.netns, 'link', 'set', 'veth0', 'down')
         for host in (a, b):
-            wait_for(f'{host.name} sees the other failed', lambda h=host: ' failed' in self.list(h), 30)
+            wait_for(f'{host.name} sees the other failed', lambda h=host: ' failed' in self.list(h), 30, 0.5)
         sh('ip', '-n', a.netns, 'link', 'set', 'veth0', 'up')
         for host in (a, b):
-            wait_for(f'{host.name} sees both again', lambda h=host: self.list(h).count(' alive') == 2, 40)
+            wait_for(f'{host.name} sees both again', lambda h=host: self.list(h).count(' alive') == 2, 40, 0.2)
 
 
 if __name__ == '__main__':

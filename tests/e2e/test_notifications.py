@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, soak_only, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 
@@ -258,11 +258,11 @@ class ManyAtOnce(unittest.TestCase):
         member.write(''.join(f'ping,host=web-{i:03} ok=0i {START}000000000\n' for i in range(200)))
         wait_for('all alerts', lambda: len(sinks['all'].all()) == 200)
         wait_for('the message', lambda: sinks['newest'].all())
-        time.sleep(0.5)
+        wait_delivered([member])
         messages = [d.event['message'] for d in sinks['newest'].all()]
         self.assertEqual(len(messages), 1)
         self.assertRegex(messages[0], r'^ping: 200 of 200 hosts\. 200 alerts \(200 CRITICAL\): web-\d+, .* and 190 more$')
-        self.assertFalse(member.get('/alerts/deliveries')['deliveries'])
+        wait_for('no delivery waits', lambda: not member.get('/alerts/deliveries')['deliveries'])
 
         member.write(f'ping,host=late ok=0i {START}000000000\n')
         wait_for('it waits for the pause', lambda: len(sinks['all'].all()) == 201)
@@ -301,7 +301,7 @@ class OpenAlerts(unittest.TestCase):
         handler('second', second)
         report(1)
         member.write(f'ping,host=new ok=0i {START + 2}000000000\n')
-        wait_for('a new alert', lambda: second.all(), 30)
+        wait_for('a new alert', lambda: second.all() and len(first.all()) > 1000, 30)
         time.sleep(1)
         self.assertEqual((len(first.all()), len(second.all())), (1001, 1))
 
@@ -335,7 +335,7 @@ class Why(unittest.TestCase):
         sent = r'(?s)^CRITICAL since 20.*other +post +sent +20.*post +post +not sent +its match is level\(\) == WARNING|'\
             r'^CRITICAL since 20.*post +post +not sent +its match is level\(\) == WARNING.*other +post +sent +20'
         for member in cluster.members:
-            wait_for('the answer', lambda m=member: re.search(sent, why(m)), 10)
+            wait_for('the answer', lambda m=member: re.search(sent, why(m)), 10, 0.3)
         while_critical = utc()
         case.step('silence')
         case.step('a O')
@@ -344,7 +344,8 @@ class Why(unittest.TestCase):
         wait_for('the end', lambda: len(other.all()) == 2)
         for member in cluster.members:
             self.assertRegex(why(member, '-at', while_critical), sent)
-            self.assertRegex(why(member, '-at', in_silence), r'(?s)^OK since 20.*other +post +sent +20')
+            wait_for('it knows that the end was sent',
+                     lambda m=member: re.search(r'(?s)^OK since 20.*other +post +sent +20', why(m, '-at', in_silence)), every=0.3)
             self.assertIn('has no state of alert', why(member, '-at', '2020-01-01'))
             self.assertIn('is no time', why(member, '-at', 'noon'))
 

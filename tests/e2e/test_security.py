@@ -130,10 +130,9 @@ class GossipKey(Members):
 
     def test_a_removal_takes_the_key_away(self):
         a, b, c = self.start().join().members
-        old = keys(a)
+        old, c_id = keys(a), c.member_id
         c.kill()
-        self.ctl(a, 'member', 'remove', [m for m in a.statuses() if a.statuses()[m] != 'alive' or m not in
-                                         (a.member_id, b.member_id)][0])
+        self.ctl(a, 'member', 'remove', c_id)
         wait_for('rotated', lambda: keys(a) == keys(b) and len(keys(a)) == 1 and keys(a) != old)
         c.start()
         wait_for('it learns of its removal', lambda: c.cluster()['state'] == 'uninitialized')
@@ -286,10 +285,10 @@ class Operators(Members):
         b_id = b.member_id
         b.kill()
         text = wait_for('the loss is told', lambda: (t := a.client('kapacitor-ctl', 'status', check=False)) and
-                        f'member {b_id}' in t[1] and t, 20)
+                        f'member {b_id}' in t[1] and t, 20, 0.3)
         self.assertEqual(text[0], 5)
         wait_for('it is failed', lambda: f'Problem: member {b_id} ({b.rpc_address}) is failed'
-                 in a.client('kapacitor-ctl', 'status', check=False)[1], 20)
+                 in a.client('kapacitor-ctl', 'status', check=False)[1], 20, 0.5)
         self.assertEqual(json.loads(a.client('kapacitor-ctl', '-json', 'status', check=False)[1])['health'], 'degraded')
         for words, code in ((('status', 'x'), 2), (('topic', 'owners', 'a', 'b'), 2), (('member', 'add'), 2),
                             (('topic',), 1), (('nonsense',), 1), (('member', 'add', 'nowhere'), 3)):
