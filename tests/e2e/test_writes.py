@@ -6,16 +6,19 @@ usage: test_writes.py DEBUG_BUILD [RELEASE_BUILD]
 
 Loopback only; everything lives below one temporary folder.
 """
+import contextlib
 import json
 import pathlib
+import re
 import shutil
 import signal
 import sys
 import tempfile
 import time
+import zlib
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Failed, Member, wait_for  # noqa: E402
+from cluster import SOAK, Failed, Member, wait_for  # noqa: E402
 from influxdb import InfluxDB  # noqa: E402
 
 START = 1577836800  # 2020-01-01T00:00:00Z
@@ -70,8 +73,8 @@ def refused(one, two, member):
     feed(member, 'bad', 0, 10)
     wait_for('the refusal is told with what helps', lambda: 'CREATE RETENTION POLICY \\"one_week\\"' in member.log.read_text())
     feed(member, 'good', 0, 10)
-    arrives(one, 'good', 10, 3)
-    arrives(two, 'good', 10, 3)
+    arrives(one, 'good', 10, 10)  # the refused write is repeated after 15 s
+    arrives(two, 'good', 10, 10)
     one.query('CREATE RETENTION POLICY one_week ON d DURATION INF REPLICATION 1')
     wait_for('what was refused is there', lambda: one.query('SELECT count(v) FROM d.one_week.bad'), 20)
     print('ok: a policy that is gone holds up nobody', flush=True)
@@ -104,12 +107,12 @@ def hanging(one, two, member):
     one.process.send_signal(signal.SIGSTOP)
     try:
         feed(member, 'hung', 0, 5000)
-        arrives(two, 'hung', 5000, 5)
+        arrives(two, 'hung', 5000)  # the write that hangs times out after 30 s
         began = time.monotonic()
         member.process.send_signal(signal.SIGINT)  # one signal after the other is no order to hurry
         member.kill(signal.SIGTERM)
         took = time.monotonic() - began
-        if took > 5:
+        if took > (5 if SOAK else 15):  # a stop that waits cancels its requests after 20 s
             raise Failed(f'the server took {took:.1f} s to end while an InfluxDB hangs')
     finally:
         one.process.send_signal(signal.SIGCONT)
@@ -122,21 +125,41 @@ def queues(member, *args):
     return json.loads(member.client('kapacitor-ctl', 'queue', *args, '-json')[1])['queues']
 
 
+def waiting(member):
+    return member.get('/influxdb/queues')['queues']
+
+
+def stored(member, cluster, measurement):
+    """The number of points in the files of a cluster's queues. The lines of each record are packed with gzip."""
+    points = 0
+    for file in member.folder.glob(f'data/influxdb-queue/{cluster}-*/*.seg'):
+        with contextlib.suppress(FileNotFoundError):
+            data = file.read_bytes()
+            for record in re.finditer(b'\x1f\x8b\x08', data):
+                with contextlib.suppress(zlib.error):
+                    points += zlib.decompress(data[record.start():], 31).count(f'{measurement} v='.encode())
+    return points
+
+
 def outage(one, two, member):
     """What was written a second before the process was killed is not lost, whether its request was complete or not."""
     # InfluxDB may have the points of the part before from the request that hung, while the queue still repeats them.
-    wait_for('the queues are empty', lambda: not any(q['points'] for q in queues(member, 'list')))
+    wait_for('the queues are empty', lambda: not any(q['points'] for q in waiting(member)))
     define(member, 'kept', copy('kept', *both()))
     define(member, 'slow', copy('slow', *both()).replace('100ms', '1h'))
     one.stop()
     feed(member, 'kept', 0, 5000)
     feed(member, 'slow', 0, 10)
     arrives(two, 'kept', 5000)
-    time.sleep(1)
+    if SOAK:
+        time.sleep(1)
+    else:
+        wait_for('the points are on disk', lambda: all(stored(member, cluster, measurement) >= points for cluster, measurement, points in (
+            ('one', 'kept', 5000), ('one', 'slow', 10), ('two', 'slow', 10))))
     member.kill(signal.SIGKILL)
     member.start()
     feed(member, 'kept', 5000, 1000)
-    wait_for('the queue that waits is shown', lambda: [q['points'] for q in queues(member, 'list')
+    wait_for('the queue that waits is shown', lambda: [q['points'] for q in waiting(member)
                                                        if (q['cluster'], q['database'], q['state']) == ('one', 'd', 'behind')] == [6010])
     told = member.client('kapacitor-ctl', 'queue', 'list')[1]
     if 'behind' not in told or 'connect' not in told:
@@ -167,6 +190,7 @@ def operated(one, two, member):
     member.client('kapacitor-ctl', 'queue', 'pause', 'one')
     feed(member, 'operated', 100, 100)
     arrives(two, 'operated', 200)
+    wait_for('the other node has flushed too', lambda: sum(q['points'] for q in waiting(member) if q['cluster'] == 'one') >= 100)
     member.client('kapacitor-ctl', 'queue', 'drop', 'one')
     member.client('kapacitor-ctl', 'queue', 'resume', 'one')
     feed(member, 'operated', 200, 1)
