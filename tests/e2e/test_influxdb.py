@@ -91,10 +91,11 @@ def live_batch(influx, member):
     |influxDBOut()
         .database('out')
         .measurement('found')
+        .flushInterval(100ms)
         .create()
 ''')
-    found = wait_for('results of the live task', lambda: rows(influx.query(
-        'SELECT last(v) FROM found GROUP BY host', 'out')), 20)
+    found = wait_for('results of the live task', lambda: (lambda r: len(r) >= 2 and r)(rows(influx.query(
+        'SELECT last(v) FROM found GROUP BY host', 'out'))), 20)
     expect('a live batch task writes back what it queried', found, [['a', 4], ['b', 7]])
     _, task = call(member, 'GET', '/tasks/live')
     if task['stats']['node-stats']['query1']['batches_queried'] < 2:
@@ -221,9 +222,10 @@ def version_3(member):
         .database('out')
         .retentionPolicy('week')
         .measurement('found')
+        .flushInterval(100ms)
         .create()
 """)
-    found = wait_for('results in InfluxDB 3', lambda: three.buckets.get('out/week'))
+    found = wait_for('results in InfluxDB 3', lambda: (lambda p: len(p) >= 2 and p)(three.buckets.get('out/week', [])))
     expect('InfluxDB 3 is asked and written to', sorted({(name, tags['host'], fields['v']) for name, tags, fields, _ in found}),
            [('found', 'a', 4.0), ('found', 'b', 7.0)])
     if 'failed to create database' in member.log.read_text():
