@@ -67,10 +67,11 @@ class Inputs(unittest.TestCase):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
             s.sendto(b'servers.b.cpu.idle 3 1500000000\nservers.b.cpu.user.all 5 1500000000', ('127.0.0.1', udp))
         wait_for('the datagram', lambda: self.rows().get('b', {}).get('user.all') == 5)
-        status, text = self.member.request('GET', '/kapacitor/v1/debug/vars')
-        counted = [s['values'] for s in json.loads(text)['kapacitor'].values() if s['name'] == 'graphite']
-        self.assertEqual(sorted(v['points_parse_fail'] for v in counted), [0, 1])
-        self.assertEqual(sorted(v['points_rx'] for v in counted), [2, 2])
+
+        def counted(name):
+            return sorted(s['values'][name] for s in self.member.get('/debug/vars')['kapacitor'].values() if s['name'] == 'graphite')
+        # A listener counts points after it has handed them to the tasks.
+        wait_for('all lines are counted', lambda: (counted('points_rx'), counted('points_parse_fail')) == ([2, 2], [0, 1]))
 
     def test_opentsdb(self):
         port, = free_ports(1)
@@ -272,6 +273,11 @@ class Inputs(unittest.TestCase):
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.addCleanup(dns.wait)
         self.addCleanup(dns.terminate)
+
+        def dns_listens():
+            with socket.socket() as s:
+                return s.connect_ex((resolver, 53)) == 0
+        wait_for('dnsmasq listens', dns_listens)  # only the first failure of a discoverer is logged
         sections = {'dns': ['srv', 'a'], 'consul': ['c'], 'kubernetes': ['node', 'pod', 'endpoint'], 'marathon': ['m'], 'triton': ['t']}
         scrapers = ''.join(f'''
 [[scraper]]
@@ -330,8 +336,8 @@ class Inputs(unittest.TestCase):
         self.assertEqual(self.try_service('kubernetes', 'pod'), {'success': True, 'message': ''})
         self.assertEqual(self.try_service('dns', 'x')['message'], 'discoverer "x" is not enabled or does not exist')
         dns.terminate()
-        wait_for('it is told', lambda: 'keeping the previous targets' in self.member.log.read_text(), 30)
-        self.assertIn('cannot resolve _metrics._tcp.test.lan', self.member.log.read_text())
+        wait_for('it is told', lambda: any('keeping the previous targets' in line and 'cannot resolve _metrics._tcp.test.lan' in line
+                                           for line in self.member.log.read_text().splitlines()), 30)
 
     @unittest.skipUnless(shutil.which('collectd', path='/usr/sbin:/usr/bin'), 'collectd is not installed: NOT TESTED')
     @soak_only
