@@ -14,7 +14,7 @@ import sys
 import tarfile
 import unittest
 
-from cluster import Cluster, Sink, wait_for
+from cluster import Cluster, Failed, Sink, wait_for
 
 BUILD = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else 'build/debug')
 EXPECTED = {'h0': ['CRITICAL', 'OK'], 'h1': ['CRITICAL', 'OK'], 'h2': ['CRITICAL'], 'h3': ['CRITICAL'], 'h4': ['CRITICAL']}
@@ -57,8 +57,10 @@ class Upgrade(unittest.TestCase):
                 old.extractall(moved.folder)
             cluster.start()
             self.assertEqual((moved.folder / 'data/server.id').read_text(), moved.member_id)
+            # A start that takes long ends in the background, while the server answers already.
+            wait_for('all tasks run', lambda: all(t['executing'] for t in moved.get('/tasks?limit=1000')['tasks']))
             tasks = moved.get('/tasks?limit=1000')['tasks']
-            self.assertEqual((len(tasks), {t['executing'] for t in tasks}), (27, {True}))
+            self.assertEqual(len(tasks), 27)
             plain = [t['id'] for t in tasks if 'httpOut' in t['script']]
             for task in tasks:
                 steady.post('/tasks', {key: task[key] for key in ('id', 'dbrps', 'status', 'script', 'vars')})
@@ -70,8 +72,12 @@ class Upgrade(unittest.TestCase):
                 (answer.get('series') or []).sort(key=lambda series: json.dumps(series.get('tags')))
                 return answer
 
-            def said(member):
-                return {name: out(member, name) for name in plain}
+            def is_same(name):
+                """httpOut answers with its previous result if the task is busy for a second."""
+                ours, theirs = out(moved, name), out(steady, name)
+                if ours != theirs:
+                    raise Failed(f'{ours} != {theirs}')
+                return True
 
             def states(member):
                 return [(e['id'], e['state']['level'], e['state']['time'], e['state']['duration'])
@@ -82,10 +88,9 @@ class Upgrade(unittest.TestCase):
                                 f'k,g={g} w={rng.randrange(99)} {at}\n' for at in range(first, first + 8) for g in 'abc')
                 for member in (moved, steady):
                     member.write(lines, precision='s')
-                wait_for('the last point is there', lambda: 'series' in said(steady)['sums'])
-                ours, theirs = said(moved), said(steady)
+                wait_for('the last point is there', lambda: 'series' in out(steady, 'sums'))
                 for name in plain:
-                    self.assertEqual(ours[name], theirs[name], f'{name} after {first}')
+                    wait_for(f'{name} is the same after {first}', lambda: is_same(name))
                 wait_for('alerts are the same', lambda: states(moved) == states(steady))
 
             self.assertEqual(moved.get('/templates/high')['id'], 'high')
