@@ -19,7 +19,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import ROOT, Cluster, Sink, self_signed, wait_for  # noqa: E402
+from cluster import ROOT, Cluster, Sink, self_signed, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 VECTORS = ROOT / 'tests/vectors/stock'
@@ -45,6 +45,8 @@ class Moving(unittest.TestCase):
         return cluster
 
     def check_all(self, member):
+        # A start that takes long ends in the background, while the server answers already.
+        wait_for('the enabled tasks run', lambda: all(t['executing'] for t in member.get('/tasks')['tasks'] if t['status'] == 'enabled'))
         tasks = {t['id']: t for t in member.get('/tasks')['tasks']}
         self.assertEqual({k: (t['status'], t['executing'], t['type'], t['error']) for k, t in tasks.items()},
                          {'from_template': ('enabled', True, 'stream', ''), 'inline': ('enabled', True, 'stream', ''),
@@ -174,6 +176,7 @@ class Backups(unittest.TestCase):
         wait_for('the problems are told', lambda: len(sink.all()) == 6)
         old.write('m,host=c v=0 2', db='d', rp='r')
         wait_for('one is over', lambda: len(sink.all()) == 8)
+        wait_delivered([old])
         backup = old.folder / 'backup.db'
         old.client('kapacitor', 'backup', str(backup))
         old.kill()
@@ -202,7 +205,7 @@ class Backups(unittest.TestCase):
         checkpoint, = (data / 'checkpoints').iterdir()
         checkpoint.write_bytes(b'x' + checkpoint.read_bytes()[1:])
         member.start()
-        self.assertTrue(log_of(member, 'the saved state is lost'))
+        wait_for('the task reads its checkpoint', lambda: log_of(member, 'the saved state is lost'))
         member.stop()
         (data / 'catalog.db').write_bytes(b'')
         member.start()
