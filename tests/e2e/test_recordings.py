@@ -87,12 +87,13 @@ def streams(t):
     def feed():
         at = START
         while not stopped.wait(0.02):
-            t.member.write(f'm,host=a v=1 {at}\nother,host=a v=1 {at}', 'd', 'autogen', 's')
-            at += 1
+            # One write fills a window, and the recording outlasts a delay of this thread.
+            t.member.write(''.join(f'm,host=a v=1 {s}\nother,host=a v=1 {s}\n' for s in range(at, at + 20)), 'd', 'autogen', 's')
+            at += 20
     feeder = threading.Thread(target=feed)
     feeder.start()
     try:
-        expect('record stream', t.client('record', 'stream', '-task', 'stream', '-duration', '1s', '-recording-id', 's1'), 's1')
+        expect('record stream', t.client('record', 'stream', '-task', 'stream', '-duration', '4s', '-recording-id', 's1'), 's1')
     finally:
         stopped.set()
         feeder.join()
@@ -113,30 +114,28 @@ def streams(t):
 
 
 def clocks(t):
-    """A recording of three seconds takes three with the real clock; -no-wait does not wait for it."""
+    """A recording of three seconds takes three with the real clock. -no-wait and the fast clock do not wait for one of an hour."""
     points = ''.join(f'd\nautogen\nm,host=a v={i} {(START + i) * 10**9}\n' for i in range(4))
     t.file('slow.srpl').write_bytes(points.encode())  # plain is read too
+    t.file('hour.srpl').write_text(f'{points}d\nautogen\nm,host=a v=4 {(START + 3600) * 10**9}\n')
     t.member.stop()
     t.member.start()
     expect('a file in the folder is a recording', 'slow' in t.client('list', 'recordings'), True)
-    began = time.monotonic()
-    t.client('replay', '-task', 'quiet', '-recording', 'slow', '-real-clock', '-replay-id', 'real', '-no-wait')
-    if time.monotonic() - began > 2:
-        raise Failed('-no-wait waited')
-    status, _ = t.member.request('GET', '/kapacitor/v1/replays/real')
+    t.client('replay', '-task', 'quiet', '-recording', 'hour', '-real-clock', '-replay-id', 'long', '-no-wait')
+    status, _ = t.member.request('GET', '/kapacitor/v1/replays/long')
     expect('it runs', status, 202)
-    shown = t.client('show', '-replay', 'real', 'quiet')
+    shown = t.client('show', '-replay', 'long', 'quiet')
     if 'Executing:' not in shown or 'true' not in shown:
         raise Failed(f'show -replay: {shown}')
     print('ok: the task in its replay is shown', flush=True)
+    t.client('delete', 'replays', 'long')
+    began = time.monotonic()
+    t.client('replay', '-task', 'quiet', '-recording', 'slow', '-real-clock', '-replay-id', 'real', '-no-wait')
     wait_for('it ends', lambda: t.member.request('GET', '/kapacitor/v1/replays/real')[0] == 200, 20)
     if time.monotonic() - began < 2.9:
         raise Failed(f'the real clock took {time.monotonic() - began:.1f} s')
     print('ok: -real-clock takes as long as the data did', flush=True)
-    began = time.monotonic()
-    t.client('replay', '-task', 'quiet', '-recording', 'slow', '-rec-time')
-    if time.monotonic() - began > 2.5:
-        raise Failed('the fast clock waited')
+    t.client('replay', '-task', 'quiet', '-recording', 'hour', '-rec-time')  # a client that waits is ended after a minute
     t.client('delete', 'replays', 'real')
     expect('a deleted replay is gone', t.member.request('GET', '/kapacitor/v1/replays/real')[0], 404)
 
