@@ -8,6 +8,7 @@ Loopback only; all endpoints are here and count what they get.
 import http.server
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -131,9 +132,10 @@ class Shadow(unittest.TestCase):
         wait_for('both alert', both_alert)
         self.assertEqual({d.event['id'] for d in self.sink.all()}, {'a'})
         self.assertEqual(len(self.sink.all()), 2, 'production sends each once, the shadow nothing')
+        wait_for('each kind of handler is listed',
+                 lambda: {'post', 'exec', 'log'} <= {d['kind'] for d in shadow.get('/alerts/deliveries?done=true')['deliveries']})
         done = shadow.get('/alerts/deliveries?done=true&body=true')['deliveries']
         self.assertEqual({d['answer'] for d in done}, {'would have been sent: this server runs in shadow mode'})
-        self.assertLessEqual({'post', 'exec', 'log'}, {d['kind'] for d in done})
         wait_for('httpPost looks as if it had worked', lambda: '200' in shadow.request('GET', '/kapacitor/v1/tasks/all/out')[1])
         wait_for('the query is refused', lambda: 'not executed in shadow mode' in shadow.log.read_text())
         self.assertEqual((count.all(), list(other.iterdir())), ([], []))
@@ -180,16 +182,21 @@ class Shadow(unittest.TestCase):
 
     def test_a_server_without_history_is_compared(self):
         """Its alerts are collected, or written by a log handler."""
-        one, collected, logged = self.member('one').start(), self.folder / 'one.alerts', self.folder / 'one.log'
+        one, collected, logged = self.member('one'), self.folder / 'one.alerts', self.folder / 'one.log'
+        one.config.write_text(one.config.read_text().replace('log-enabled = false', 'log-enabled = true'))
+        one.start()
         self.define(one, 'cpu', alert(self.sink).replace('.stateChangesOnly()', f".log('{logged}')"))
-        collecting = subprocess.Popen([BUILD / 'cmd/kapacitor', 'compare', '-collect', collected, '-every', '100ms', '-for', '1500ms', one.url])
+        collecting = subprocess.Popen([BUILD / 'cmd/kapacitor', 'compare', '-collect', collected, '-every', '100ms', one.url])
         self.addCleanup(collecting.wait)
         self.addCleanup(collecting.kill)
-        wait_for('collecting', lambda: collected.exists() and collected.stat().st_size)
-        for value in (0, 42, 42, 0):
-            one.write(f'cpu,host=a v={value}', 'd')
-            time.sleep(0.2)
-        self.assertEqual(collecting.wait(timeout=10), 0)
+        # The levels of its first round are no changes.
+        wait_for('its second round', lambda: len(re.findall('/alerts/topics(?!/)', one.log.read_text())) >= 2)
+        for values, level in (((0, 42, 42), 'CRITICAL'), ((0,), 'OK')):
+            for value in values:
+                one.write(f'cpu,host=a v={value}', 'd')
+            wait_for(f'{level} is collected', lambda: f'"level":"{level}"' in collected.read_text())
+        collecting.terminate()
+        wait_for('all is recorded', lambda: one.get('/alerts/history?limit=0')['total'] == 2 and logged.exists() and logged.read_text().count('\n') == 3)
         self.assertEqual(collected.stat().st_mode & 0o777, 0o600)
         for file in (collected, logged):
             self.assertIn('2 changes of alerts are equal, 0 differ', self.compare(file, one.url))
@@ -258,18 +265,18 @@ class Shadow(unittest.TestCase):
                 for member in members:
                     member.write('cpu,host=a v=1', 'd')
                 time.sleep(0.2)
+
+        def goes_on(members, before):
+            feed(members, 0.2)
+            return len(beats) > before
         began = time.monotonic()
         feed((a, b), 2)
-        self.assertLessEqual(1, len(beats))
+        wait_for('a heartbeat', lambda: goes_on((a, b), 0))
         self.assertLessEqual(len(beats), time.monotonic() - began + 1, 'one for the cluster at each interval')
         self.assertEqual({key for _, key in beats}, {'k'})
         b.kill()
         before = len(beats)
-
-        def goes_on():
-            feed((a,), 0.2)
-            return len(beats) > before
-        wait_for('it goes on while one member lives', goes_on)
+        wait_for('it goes on while one member lives', lambda: goes_on((a,), before))
         wait_for('no heartbeat without data', lambda: time.monotonic() - beats[-1][0] > 1.8)
 
     def test_no_heartbeat_while_a_handler_refuses_its_alerts(self):
@@ -284,10 +291,11 @@ class Shadow(unittest.TestCase):
             wait_for(f'a heartbeat is {name}', lambda: member.stats('kapacitor_heartbeat')[name] > before)
         self.sink.status = 401
         member.write('cpu,host=a v=20', 'd')
+        letter, = wait_for('the alert is refused', lambda: member.get('/alerts/dead-letters')['dead-letters'])
         next_is('withheld')
-        self.assertIn('has accepted no alerts', member.log.read_text())
+        wait_for('the reason is logged', lambda: 'has accepted no alerts' in member.log.read_text())
         self.sink.status = 200
-        member.post(f'/alerts/dead-letters/{member.get("/alerts/dead-letters")["dead-letters"][0]["id"]}/replay', None)
+        member.post(f'/alerts/dead-letters/{letter["id"]}/replay', None)
         next_is('sent')
 
 
