@@ -131,6 +131,11 @@ class Functions(unittest.TestCase):
         self.member.start()
         wait_for('its tasks run', lambda: all(t['executing'] for t in self.member.get('/tasks')['tasks']))
 
+    def listens(self):
+        """The file of the socket exists before that."""
+        with socket.socket(socket.AF_UNIX) as connection:
+            return connection.connect_ex(str(self.socket)) == 0
+
     def saved_at(self):
         return (self.member.folder / 'data/checkpoints/average.checkpoint').stat().st_mtime_ns
 
@@ -179,7 +184,7 @@ class Functions(unittest.TestCase):
         server = subprocess.Popen([sys.executable, '-c', SERVER, self.socket])
         self.addCleanup(server.wait)
         self.addCleanup(server.kill)
-        wait_for('the socket', self.socket.exists)
+        wait_for('the socket', self.listens)
         self.define('remote', "stream|from().measurement('cpu').groupBy('host')@elsewhere().field('usage').size(2)")
         self.write(0, [1.0, 3.0])
         wait_for('an average', lambda: self.field('remote', 'avg') == 2)
@@ -202,7 +207,7 @@ class Functions(unittest.TestCase):
         """An error in a point, a function without snapshots, and a server at a socket that is restarted."""
         server = subprocess.Popen([sys.executable, '-c', SERVER, self.socket])
         self.addCleanup(lambda: (server.kill(), server.wait()))
-        wait_for('the socket', self.socket.exists)
+        wait_for('the socket', self.listens)
         self.define('forgets', "stream|from().measurement('cpu')@forgets()")
         self.define('stumbles', "stream|from().measurement('cpu')@stumbles()")
         self.define('remote', "stream|from().measurement('cpu')@elsewhere().field('usage').size(1).as('usage')")
