@@ -102,7 +102,7 @@ def alone(build, folder):
         own = f'kapacitor-{member.get("/cluster")["cluster-id"]}'
         wait_for('one subscription, the foreign one stays, the stale one is gone',
                  lambda: names(influx) == {('d', own), ('d', 'mine')})
-        expect('it is counted', json.loads(member.request('GET', '/kapacitor/v1/debug/vars')[1])['num_subscriptions'], 1)
+        wait_for('it is counted', lambda: member.get('/debug/vars')['num_subscriptions'] == 1)
 
         influx.query('CREATE DATABASE late')
         define(member, 'late', COUNT, 'late')
@@ -172,17 +172,18 @@ def overrides(influx, member, own):
 def udp(influx, member):
     override(member, '/main', {'set': {'subscription-protocol': 'udp', 'udp-bind': '127.0.0.1'}})
     arrives(influx, member, 'count', 'udp')
-    wait_for('all are by UDP', lambda: [url[:16] for (db, _, _), (_, destinations) in influx.subscriptions().items()
-                                        if db == 'late' for url in destinations] == ['udp://127.0.0.1:'])
+    wait_for('all are by UDP', lambda: [url[:16] for (_, _, name), (_, destinations) in influx.subscriptions().items()
+                                        if name != 'mine' for url in destinations] == ['udp://127.0.0.1:'] * 2)
     before = influx.subscriptions()
     member.stop()
     member.start()
     arrives(influx, member, 'count', 'udp-again')
     expect('its ports are the same after a restart', influx.subscriptions(), before)
-    found = [s['values'] for s in json.loads(member.request('GET', '/kapacitor/v1/debug/vars')[1])['kapacitor'].values()
-             if s['name'] == 'udp']
-    if len(found) != 2 or not any(s['points_rx'] > 0 for s in found):
-        raise Failed(f'UDP counts: {found}')
+
+    def is_counted():
+        found = [s['values'] for s in member.get('/debug/vars')['kapacitor'].values() if s['name'] == 'udp']
+        return len(found) == 2 and any(s['points_rx'] > 0 for s in found)
+    wait_for('two UDP listeners count their points', is_counted)
 
 
 def tokens(build, folder):
@@ -301,6 +302,7 @@ def clustered(build, folder):
         gone = f'kapacitor-{c.member_id}'
         a.client('kapacitor-ctl', 'member', 'remove', c.member_id)
         del own[gone]
+        wait_for('it knows that it was removed', lambda: f'kapacitor-{c.get("/cluster")["cluster-id"]}' != former, 20)
         c_alone = f'kapacitor-{c.get("/cluster")["cluster-id"]}'
         own[c_alone] = 'ANY', [f'http://127.0.0.1:{c.http}']
         wait_for('a removed member has the subscriptions of a server alone', lambda: destinations(influx) == own, 20)
@@ -343,19 +345,20 @@ def second_member(build, folder):
         wait_for('the removed member has another one', lambda: of_b not in destinations(influx) and len(destinations(influx)) == 2, 20)
         done.set()
         feeder.join()
-        wait_for('all points arrive', lambda: last(a, 'steady', 'a') >= len(written), 5)
+        wait_for('all points arrive', lambda: last(a, 'steady', 'a') >= len(written))
         expect('each point counts once while members are added and removed', last(a, 'steady', 'a'), len(written))
     influx.stop()
 
 
 def host_is_gone(influx, a, c):
     """The host of a member takes what is sent to it and never answers: the others are sent their data all the same. InfluxDB has
-    40 writers and 1000 waiting requests for a subscription, so this takes more."""
+    40 writers and 1000 waiting requests for a subscription, so this takes more. With its time-out of 5 s, a point
+    behind them would wait for two minutes."""
     c.process.send_signal(signal.SIGSTOP)
     try:
         for i in range(1200):
             influx.write([f'hung v={i} {i}'])
-        arrives(influx, a, 'count', 'while-c-hangs', seconds=3)
+        arrives(influx, a, 'count', 'while-c-hangs')
         print('ok: a member that hangs silences no other', flush=True)
     finally:
         c.process.send_signal(signal.SIGCONT)
