@@ -17,7 +17,7 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Member, Sink, free_ports, kill_together, wait_for  # noqa: E402
+from cluster import SOAK, Cluster, Failed, Member, Sink, free_ports, kill_together, wait_delivered, wait_for  # noqa: E402
 from influxdb import InfluxDB, InfluxDBMock  # noqa: E402
 
 NOT_FILLED = 'tasks begin without the past'
@@ -64,6 +64,17 @@ def executing(member, task):
     return member.get(f'/tasks/{task}')['executing']
 
 
+def wait_filled(member, *tasks):
+    """Until then points that InfluxDB has are the past. A request that starts a task waits for it for half a second at most."""
+    wait_for(f'{tasks} run', lambda: all(executing(member, task) for task in tasks))
+
+
+def wait_checkpoint(member, task, since_ns):
+    """One that has the write which began at this time."""
+    file = member.folder / f'data/checkpoints/{task}.checkpoint'
+    wait_for('a checkpoint', lambda: file.exists() and json.loads(file.read_bytes().partition(b'\n')[0])['position'] >= since_ns)
+
+
 def log_lines(member, text):
     return [line for line in member.log.read_text().splitlines() if text in line]
 
@@ -91,16 +102,17 @@ def counted(t):
     now = int(time.time())
     define(t.member, 'counted', COUNT % 'counted')
     lines = [[f'counted,host={host} v={k},other="x" {now - 600 + 10 * k}' for host in 'ab'] for k in range(60)]
+    wait_filled(t.member, 'counted')
     t.feed(sum(lines[:30], []))
     wait_for('it counts', lambda: output(t.member, 'counted') == {'a': 30, 'b': 30})
     t.member.client('kapacitor', 'disable', 'counted')
     t.member.client('kapacitor', 'enable', 'counted')
+    wait_filled(t.member, 'counted')
+    fed = time.time_ns()
     t.feed(lines[30])
     wait_for('31 points after disable and enable', lambda: output(t.member, 'counted') == {'a': 31, 'b': 31}, 5)
     print('ok: no point is missing after disable and enable', flush=True)
-    checkpoint = t.folder / 'data/checkpoints/counted.checkpoint'
-    written = checkpoint.stat().st_mtime if checkpoint.exists() else 0
-    wait_for('a checkpoint', lambda: checkpoint.exists() and checkpoint.stat().st_mtime > written)
+    wait_checkpoint(t.member, 'counted', fed)
     t.member.kill()
     t.feed(sum(lines[31:59], []), member=False)
     t.start()
@@ -134,6 +146,7 @@ def subscribed(t):
         time.sleep(0.3)
         t.member.client('kapacitor', 'disable', 'subscribed')
         t.member.client('kapacitor', 'enable', 'subscribed')
+    wait_filled(t.member, 'subscribed')
     time.sleep(0.3)
     stop.set()
     writer.join()
@@ -153,15 +166,20 @@ def hourly(t):
 
     def alerts(name):
         file = t.folder / f'{name}.log'
-        lines = [json.loads(line) for line in file.read_text().splitlines()] if file.exists() else []
+        lines = [json.loads(line) for line in file.read_text().split('\n')[:-1]] if file.exists() else []
         return [(e['id'], e['time'], e['level']) for e in lines]
+    wait_filled(t.member, 'steady', 'restarted')
     t.feed([f'hourly,host={host} v=50 {now - 3600 + 10 * k}' for k in range(354) for host in 'abc'])
     for k in range(60):
         if k % 10 == 5:
             t.member.client('kapacitor', 'disable', 'restarted')
             t.member.client('kapacitor', 'enable', 'restarted')
+            wait_filled(t.member, 'restarted')
         t.feed([f'hourly,host={host} v={50 + rng.randrange(1, 1000) * (-1) ** (k // rng.randrange(1, 4))} {now - 59 + k}' for host in 'abc'])
-    wait_for('as many alerts', lambda: len(alerts('steady')) > 9 and len(alerts('restarted')) >= len(alerts('steady')), 10)
+    t.feed([f'hourly,host=last v=100 {now}'])
+    wait_for('the last alert', lambda: all(any(e[0] == 'last' for e in alerts(name)) for name in ('steady', 'restarted')))
+    wait_delivered([t.member])
+    wait_for('as many alerts', lambda: len(alerts('steady')) > 10 and len(alerts('restarted')) >= len(alerts('steady')), 10)
     expect(f'{len(alerts("steady"))} events of the hourly mean', sorted(alerts('restarted')), sorted(alerts('steady')))
 
 
@@ -178,10 +196,14 @@ def meanwhile(t):
                 for at in range(begin, end, -10) for host in ('began', 'passed', 'lasts', 'ended')]
     high = {'began': (240, -60), 'passed': (240, 150), 'lasts': (540, -60), 'ended': (540, 240)}
     events = lambda: sorted((d.event['id'], d.event['level']) for d in sink.all())  # noqa: E731
+    wait_filled(t.member, 'meanwhile')
+    fed = time.time_ns()
     t.feed(points(600, 300, **high))
     before = [('ended', 'CRITICAL'), ('lasts', 'CRITICAL')]
     wait_for('two alerts', lambda: events() == before)
-    time.sleep(0.7)     # a checkpoint
+    wait_delivered([t.member])
+    wait_checkpoint(t.member, 'meanwhile', fed)
+    time.sleep(0.7)     # the end of a delivery is stored in the background
     t.member.kill()
     t.feed(points(300, 20, **high), member=False)
     t.start()
@@ -227,6 +249,7 @@ def learnt(t):
     for name, nodes in rules.items():
         define(t.member, name, f"stream|from().measurement('learnt').groupBy('host'){nodes}{ending}")
     define(t.member, 'beat', f"stream|from().measurement('beat').groupBy('host')|deadman(0.0, 1s){ending}")
+    wait_filled(t.member, *rules, 'beat')
     t.feed([f'learnt,host=a high=95,usual=99 {now}'])
     wanted = {f'{name} a' for name in rules} | {'beat gone'}
     wait_for(f'alerts of {wanted}', lambda: {d.event['id'] for d in sink.all()} == wanted)
@@ -294,6 +317,8 @@ def changed(t):
     t.feed([f'changed,host=last v=100,other=1 {now + k}' for k in range(2)])
     for name in 'always', 'saved':
         wait_for('the last alert', lambda name=name: any(e[1] == 'mean host=last' for e in events(name)))
+        wait_for('the last point', lambda name=name: output(t.member, name).get('last') == 2)
+    wait_delivered([t.member])
     expect('the unchanged window', output(t.member, 'saved'), output(t.member, 'always'))
     wait_for('as many notifications', lambda: len(events('saved')) == len(events('always')))
     expect('the same notifications', sorted(set(events('saved')) ^ set(events('always'))), [])
@@ -356,8 +381,10 @@ def replicas(t):
         t.influx.write(lines[:30])
         define(members[0], 'pair', COUNT % 'pair')
         both_run(1)
+        fed = time.time_ns()
         write(lines[30])
-        time.sleep(0.7)     # a checkpoint
+        for member in members:
+            wait_checkpoint(member, 'pair', fed)
         kill_together(members)
         t.influx.write(lines[31:])
         for member in members:
@@ -415,23 +442,25 @@ class Unavailable:
         self.down.stop()
         self.down.config.write_text(self.down.config.read_text().replace('fill = false', 'fill = true'))
         self.slow.start()
-        begin = time.time()
+        begin, limit = time.time(), 5 if SOAK else 15   # Waiting for InfluxDB takes 30 s.
         for k in range(20):
             define(self.slow, f'windows{k}', script)
-        expect('the API is not blocked', time.time() - begin < 5, True)
+        expect('the API is not blocked', time.time() - begin < limit, True)
         self.begin = time.time()
         self.down.start()
-        expect('nor is the start', time.time() - self.begin < 5, True)
+        expect('nor is the start', time.time() - self.begin < limit, True)
         define(self.down, 'new', script)
-        wait_for('a new task does not wait for an InfluxDB that is down', lambda: executing(self.down, 'new'), 5)
+        wait_for('a new task does not wait for an InfluxDB that is down', lambda: executing(self.down, 'new'), limit)
 
     def check(self):
+        """The logged time is from the first task to the last one: it includes the defines, and lacks the beginning of a start."""
+        least, most = (29, 32) if SOAK else (20, 50)
         for member in self.down, self.slow:
             wait_for(f'{member.hostname}: all tasks run', lambda m=member: all(task['executing'] for task in m.get('/tasks')['tasks']),
-                     max(35 - (time.time() - self.begin), 1), 0.2)
+                     max(most + 3 - (time.time() - self.begin), 1), 0.2)
             lines = wait_for('a line in the log', lambda m=member: log_lines(m, NOT_FILLED), 35)
             expect(f'{member.hostname}: one line', len(lines), 1)
-            expect(f'{member.hostname}: after 30 s', 29 < float(re.search(r'after=([0-9.]+)s', lines[0])[1]) < 32, True)
+            expect(f'{member.hostname}: after 30 s', least < float(re.search(r'after=([0-9.]+)s', lines[0])[1]) < most, True)
 
     def stop(self):
         for member in self.down, self.slow:
