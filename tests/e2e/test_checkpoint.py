@@ -100,10 +100,11 @@ class Checkpoints(unittest.TestCase):
 
     def test_a_kill_loses_what_came_after_the_last_checkpoint(self):
         stopped, steady = self.make('200ms')
+        fed = time.time_ns()
         self.feed((stopped, steady), 0, 47)
         folder = stopped.folder / 'data/checkpoints'
-        wait_for('five checkpoints', lambda: len(list(folder.glob('*.checkpoint'))) == len(SCRIPTS))
-        time.sleep(0.6)
+        wait_for('five checkpoints with these points', lambda: len(SCRIPTS) == sum(
+            json.loads(file.read_bytes().partition(b'\n')[0])['position'] >= fed for file in folder.glob('*.checkpoint')))
         stopped.kill(signal.SIGKILL)
         stopped.start()
         self.feed((stopped, steady), 47, 130)
@@ -132,6 +133,7 @@ class Checkpoints(unittest.TestCase):
         (folder / 'join.checkpoint').write_bytes((folder / 'window.checkpoint').read_bytes())
         before = len(stopped.log.read_text().splitlines())
         stopped.start()
+        wait_for('all tasks run', lambda: stopped.running() == set(SCRIPTS))    # a slow start ends in the background
         lines = stopped.log.read_text().splitlines()[before:]
         reported = [line.split('/checkpoints/')[1].split()[0] for line in lines if 'a file is damaged' in line]
         self.assertEqual(sorted(reported), ['join.checkpoint', 'sigma.checkpoint'])
