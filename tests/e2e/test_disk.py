@@ -107,6 +107,8 @@ class FullDisk(unittest.TestCase):
         self.begin()
         self.sink.status = 503
         hosts = self.fill_and_write(5)
+        wait_for('all wait', lambda: self.member.stats('kapacitor_alerts')['pending'] == len(hosts))
+        wait_for('it is in the log', lambda: self.disk.fill() or self.count_lines(FULL) == 1)
         self.disk.empty()
         wait_for('it is over', lambda: self.count_lines(WELL) == 1)
         self.member.kill()
@@ -122,6 +124,8 @@ class FullDisk(unittest.TestCase):
             stored = self.write(self.member, how.__name__)
             wait_for('they are stored', lambda: self.member.stats('kapacitor_alerts')['pending'] == 10)
             time.sleep(1)  # an event is stored 0.2 s after it came
+            wait_for('they are on the disk', lambda s=stored: all(
+                any(host.encode() in file.read_bytes() for file in self.disk.folder.glob('alert.db*')) for host in s))
             self.disk.fill()
             how()
             self.disk.fill()
@@ -129,6 +133,7 @@ class FullDisk(unittest.TestCase):
             self.member.start()
             hosts = self.write(self.member, f'after-{how.__name__}')
             wait_for('old and new alerts arrive', lambda s=stored | hosts: set(self.told()) >= s, 30)
+            wait_delivered([self.member])
             self.disk.empty()
             wait_for('there is room again', lambda: self.member.stats('kapacitor_disk')['failing'] == 0)
 
