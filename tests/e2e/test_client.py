@@ -115,8 +115,8 @@ class Tasks(WithServer):
         self.assertEqual([t['id'] for t in self.parsed('list', '-json', 'tasks', 'cpu_*')], ['cpu_alert'])
 
         self.server.write('cpu,host=a idle=95 1600000000000000000\ncpu,host=b idle=5 1600000000000000000', db='telegraf')
-        topic = wait_for('the event is there', lambda: self.ok('show-topic', 'cpu') if 'a is CRITICAL' in self.ok(
-            'show-topic', 'cpu') else None)
+        wait_for('the event is there', lambda: self.server.get('/alerts/topics/cpu/events/a'))
+        topic = self.ok('show-topic', 'cpu')
         self.assertRegex(topic, r'^ID: cpu\nLevel: CRITICAL\nCollected: \d+\nHandlers: \[\]\nEvents:\n'
                                 r'Event Level    Message       Date {19}\n')
         self.assertRegex(topic, f'(?m)^a     CRITICAL a is CRITICAL {DATE} *$')
@@ -239,7 +239,7 @@ class Replays(WithServer):
         recording = subprocess.Popen([BUILD / 'cmd/kapacitor', 'record', 'stream', '-task', 'replayed', '-duration', '3s',
                                       '-recording-id', 'rec'], stdout=subprocess.PIPE, text=True)
         self.addCleanup(recording.kill)
-        wait_for('it records', lambda: self.parsed('list', 'recordings', '-json'))
+        wait_for('it records', lambda: self.server.get('/recordings')['recordings'])
         for i in range(10):
             self.server.write(f'm v={i} {1600000000 + i}000000000', db='d', rp='r')
         self.end_recording()
@@ -418,7 +418,7 @@ class Server(WithServer):
             alert = {'labels': {'alertname': 'Full', 'topic': name}}
             self.assertEqual(self.server.request('POST', '/api/v2/alerts', [alert])[0], 200)
             self.addCleanup(self.server.request, 'POST', '/api/v2/alerts', [alert | {'endsAt': '2020-01-01T00:00:00Z'}])
-        wait_for('topics are there', lambda: 'evil:a*' in self.ok('list', 'topics'))
+        wait_for('topics are there', lambda: set(names) <= {t['id'] for t in self.server.get('/alerts/topics')['topics']})
         env = {**os.environ, 'PATH': f'{BUILD}/cmd:{os.environ["PATH"]}', 'HOME': str(self.folder)}
 
         def shell(*command):
