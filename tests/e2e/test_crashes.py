@@ -128,7 +128,7 @@ class Faults(unittest.TestCase):
         return [line for m in self.members for line in m.log.read_text().splitlines() if 'the server has crashed' in line]
 
     def status(self, member, path):
-        return member.request('GET', path, timeout=2)[0]
+        return member.request('GET', path)[0]
 
 
 class InAHandler(Faults):
