@@ -5,6 +5,7 @@ usage: test_alertmanager.py DEBUG_BUILD [RELEASE_BUILD]
 
 Loopback only; everything lives below one temporary folder.
 """
+import datetime
 import json
 import pathlib
 import re
@@ -54,6 +55,9 @@ class Alertmanager(unittest.TestCase):
         cls.both = f'http://127.0.0.1:{port}', cls.member.url
         wait_for('Alertmanager answers', lambda: cls.ask(cls.both[0], '/api/v2/status')[0] == 200, 30)
 
+    def setUp(self):
+        self.began = time.time()
+
     def tearDown(self):
         """No silence holds for the next test."""
         for url in self.both:
@@ -88,10 +92,14 @@ class Alertmanager(unittest.TestCase):
 
     def alerts(self, *filters, **parameters):
         """Whole, but for the receivers and what depends on the moment."""
+        def minute(text):
+            """Counted from shortly before the test: each server sets times itself, and a minute of the clock may end between them."""
+            return (datetime.datetime.fromisoformat(text).timestamp() - self.began + 5) // 60
+
         def known(answer):
             kept = ('labels', 'annotations', 'fingerprint', 'generatorURL')
             return answer if not isinstance(answer, list) else sorted(
-                [{k: a.get(k, '') for k in kept} | {'state': a['status']['state'], 'starts': a['startsAt'][:16], 'ends': a['endsAt'][:16]} for a in answer],
+                [{k: a.get(k, '') for k in kept} | {'state': a['status']['state'], 'starts': minute(a['startsAt']), 'ends': minute(a['endsAt'])} for a in answer],
                 key=lambda a: a['fingerprint'])
         query = urllib.parse.urlencode([('filter', f) for f in filters] + list(parameters.items()))
         return self.same('/api/v2/alerts?' + query, what=known)
@@ -171,9 +179,10 @@ class Alertmanager(unittest.TestCase):
         self.same('/api/v2/silence/6f6cf6ad-3a22-4f10-aaf0-6a3c8c7a1b2e', what=lambda answer: None)
         self.assertEqual(self.ask(self.both[1], '/api/v2/silence/6f6cf6ad-3a22-4f10-aaf0-6a3c8c7a1b2e', method='DELETE'), (404, 'silence not found'))
 
+        later = at(7200)
         for url, id, other in zip(self.both, ids[0], ids[5]):
             now = self.ask(url, f'/api/v2/silence/{id}')[1]
-            change = {k: now[k] for k in ('id', 'matchers', 'startsAt', 'createdBy')} | {'comment': 'takes longer', 'endsAt': at(7200)}
+            change = {k: now[k] for k in ('id', 'matchers', 'startsAt', 'createdBy')} | {'comment': 'takes longer', 'endsAt': later}
             self.assertEqual(self.ask(url, '/api/v2/silences', change), (200, {'silenceID': id}), 'it keeps its ID')
             status, answer = self.ask(url, '/api/v2/silences', change | {'matchers': silence(('a', 'd'))['matchers']})
             self.assertNotEqual(answer['silenceID'], id, 'another silence takes its place')
