@@ -9,7 +9,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RULE = """dbrp "machine"."autogen"
@@ -163,9 +163,11 @@ class Ends(Table):
         self.write('a', 99)
         self.write('b', 99)
         member = self.members[0]
-        wait_for('all are refused', lambda: member.client('kapacitor', 'dead-letters', 'list')[1].count('CRITICAL') == 4)
+        wait_for('all are refused', lambda: len(member.get('/alerts/dead-letters')['dead-letters']) == 4)
+        self.assertEqual(member.client('kapacitor', 'dead-letters', 'list')[1].count('CRITICAL'), 4)
         self.write('b', 0)
         wait_for('b has ended', lambda: member.get('/alerts/events/t/b')['state'] == 'ended')
+        wait_delivered(self.members)  # or its end could be accepted before the replay
         for sink in self.sinks.values():
             sink.status = 200
         member.client('kapacitor', 'dead-letters', 'replay', 'all')

@@ -85,7 +85,7 @@ class Answers(unittest.TestCase):
         cls.a.post('/alerts/topics/disk/handlers', {'id': 'pager', 'kind': 'ntfy', 'match': 'level() == WARNING', 'options': {'topic': 'x'}})
         cls.a.post('/tasks', {'id': 'disks', 'type': 'stream', 'script': TASK, 'status': 'enabled'})
         for member in cls.cluster.members:
-            wait_for('the task runs', lambda m=member: m.get('/tasks/disks')['executing'])
+            wait_for('the task runs', lambda m=member: 'disks' in m.running())
         cls.browser = Browser()
         cls.addClassCleanup(cls.browser.end)
 
@@ -137,7 +137,7 @@ class Answers(unittest.TestCase):
         script = TASK.replace("measurement('disk')", "measurement('raid')").replace("topic('disk')", "onCall('db')")
         self.a.post('/tasks', {'id': 'raids', 'type': 'stream', 'script': script, 'status': 'enabled'})
         for member in self.cluster.members:
-            wait_for('the task runs', lambda m=member: m.get('/tasks/raids')['executing'])
+            wait_for('the task runs', lambda m=member: 'raids' in m.running())
         for member in self.cluster.members:
             host = f'raid-{member.hostname}'
             self.a.write(f'raid,host={host} used=96.5 {time.time_ns()}\n', db='telegraf')
@@ -159,6 +159,7 @@ class Answers(unittest.TestCase):
         wait_for('another member knows it', lambda: self.state('db-2', self.b)[:2] == ('taken', 'phone'))
         self.assertEqual(self.b.get('/alerts/events/disk/db-2')['by']['note'], 'by a link that phone was sent')
         after = self.state('db-2')
+        wait_for('it knows the key', lambda: self.b.request('GET', take)[0] == 200)
         self.assertEqual(self.b.request('POST', take), (200, 'Done: acknowledged by phone.\n'))  # it is repeated
         self.assertEqual(self.state('db-2'), after)
         self.assertEqual(self.a.request('POST', silence), (200, 'Done: acknowledged by phone, and it is silenced.\n'))

@@ -30,7 +30,7 @@ class AnyMember(unittest.TestCase):
         for task in cls.tasks:
             cls.members[0].post('/tasks', {'id': task, 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': SCRIPT})
         for member in cls.members:
-            wait_for('all tasks run somewhere', lambda m=member: all(cls.listed(m).values()))
+            wait_for('all tasks run somewhere', lambda m=member: cls.listed(m) == dict.fromkeys(cls.tasks, True))
 
     @classmethod
     def tearDownClass(cls):
@@ -67,8 +67,8 @@ class AnyMember(unittest.TestCase):
         for task in self.tasks[:4]:
             def outputs(t=task):
                 answers = [m.request('GET', f'/kapacitor/v1/tasks/{t}/out') for m in self.members]
-                return all(status == 200 for status, _ in answers) and {body for _, body in answers}
-            self.assertEqual(len(wait_for('all have it', outputs)), 1)
+                return all(status == 200 for status, _ in answers) and len({body for _, body in answers}) == 1
+            wait_for('all have the same', outputs)  # the point may arrive between two of the requests
         self.assertEqual(self.members[0].request('GET', f'/kapacitor/v1/tasks/{self.tasks[0]}/none')[0], 404)
 
     def test_watching_a_task(self):
@@ -77,7 +77,6 @@ class AnyMember(unittest.TestCase):
             connection.request('GET', f'/kapacitor/v1/logs?task={self.tasks[0]}')
             answer = connection.getresponse()
             self.assertEqual(answer.status, 200)
-            time.sleep(0.3)
             self.write(100 + i)
             line = answer.readline().decode()
             self.assertIn(f'task={self.tasks[0]}', line)

@@ -142,7 +142,7 @@ class Directories(unittest.TestCase):
                                             '    |httpOut(\'sum\')\n    |alert()').replace('"v"', '"sum"')
         self.write('tasks/cpu.tick', script)
         self.client('apply', self.dir)
-        wait_for('both members to run it', lambda: all(m.get('/tasks/cpu')['executing'] for m in (self.a, self.b)))
+        wait_for('both members to run it', lambda: all('cpu' in m.running() for m in (self.a, self.b)))
         lines = [f'cpu v={i} {i}' for i in range(1, 5)]
         for m in (self.a, self.b):
             m.write('\n'.join(lines[:2]), db='telegraf')
@@ -150,7 +150,7 @@ class Directories(unittest.TestCase):
         self.assertIn('0 added, 1 changed', self.client('apply', self.dir).stdout)
         wait_for('the other member to have it', lambda: '> 20' in self.b.get('/tasks/cpu')['script'])
         for m in (self.a, self.b):
-            wait_for('the task to run again', lambda m=m: m.get('/tasks/cpu')['executing'])
+            wait_for('the task to run again', lambda m=m: 'cpu' in m.running())
             m.write('\n'.join(lines[2:]), db='telegraf')
             series = wait_for('the sum of the window', lambda m=m: m.get('/tasks/cpu/sum').get('series'))
             self.assertEqual(series[0]['values'][0][1], 10)

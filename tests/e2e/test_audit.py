@@ -75,6 +75,7 @@ class Audit(unittest.TestCase):
             self.assertIn(('', 'cluster', 'members', 'POST', 'serverA'), found)
             self.assertIn('url: ***\n', changes(member, '-kind', 'config')[0]['difference'])
         self.assertIn('-         .crit(lambda: "v" > 10)', changes(a, '-user', 'bob')[0]['difference'])
+        wait_for('the change has come back', lambda: '> 20' in a.get('/tasks/cpu')['script'])
         versions = self.client(a.url, 'versions', 'cpu')
         self.assertTrue('ann' in versions and 'bob' in versions, versions)
         text = self.client(a.url, 'audit')
@@ -101,8 +102,8 @@ class Audit(unittest.TestCase):
         self.addCleanup(os.environ.pop, 'KAPACITOR_HTPP_BIND_ADDRESS')
         member.start()
         url = member.url.replace('://', '://root:secret1@')
-        wait_for('the first admin', lambda: subprocess.run([BUILD / 'cmd/kapacitor', '-url', url, 'user', 'list'],
-                                                           capture_output=True).returncode == 0)
+        wait_for('the first admin', lambda: 'the first admin was created' in member.log.read_text())
+        self.client(url, 'user', 'list')
         log = [json.loads(line) for line in member.log.read_text().splitlines() if line.startswith('{')]
         self.assertIn('the first admin was created', [line['msg'] for line in log])
         self.assertTrue(any('KAPACITOR_HTPP_BIND_ADDRESS' in line['msg'] for line in log))

@@ -9,11 +9,10 @@ import re
 import socket
 import subprocess
 import sys
-import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 ALERT = "stream|from().measurement('m')|alert().crit(lambda: \"v\" > 10).id('{{ .Name }}').topic('t')"
@@ -86,6 +85,8 @@ class Membership(WithCluster):
 
         a.client('kapacitor-ctl', 'member', 'add', b.rpc_address)
         c.client('kapacitor-ctl', 'member', 'add', d.rpc_address)
+        for pair in (a, b), (c, d):
+            self.cluster.wait_alive(pair)
         code, text = a.client('kapacitor-ctl', 'member', 'add', d.rpc_address, check=False)
         self.assertNotEqual(code, 0)
         self.assertIn('belongs to cluster', text)
@@ -169,12 +170,11 @@ class Input(WithCluster):
         log = next(ln for ln in self.member.log.read_text().splitlines() if 'will retry' in ln and '503' in ln)
         self.assertIn('topic=t', log)
         self.assertIn('handler=h', log)
-        stats = self.member.request('GET', '/kapacitor/v1/debug/vars')[1]
-        self.assertRegex(stats, r'"retries":\s*[1-9]')
+        wait_for('it is counted', lambda: self.member.stats('kapacitor_alerts')['retries'])
         self.assertEqual(sink.all(), [])
         sink.status = 200
         wait_for('all five arrive', lambda: len(sink.all()) == 5, 40)
-        time.sleep(1)
+        wait_delivered([self.member])
         self.assertEqual([d.event['level'] for d in sink.all()], ['CRITICAL', 'OK'] * 2 + ['CRITICAL'])
 
 

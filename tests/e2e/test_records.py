@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Member, Sink, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Member, Sink, soak_only, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 API = '/kapacitor/v1'
@@ -43,9 +43,11 @@ class WithMembers(unittest.TestCase):
     def alert(self, members, host):
         """It begins and ends, so that no member learns of it as an open alert."""
         wait_for('the task runs', lambda: all('task' in m.running() for m in members))
+        wait_for('the handler is known', lambda: all(m.get('/alerts/topics/t/handlers')['handlers'] for m in members))
         for member in members:
             member.write(f'm,host={host} v=2 1000\nm,host={host} v=0 1001', precision='s')
         wait_for('it is delivered', lambda: sum(d.event['id'] == host for d in self.sink.all()) == 2)
+        wait_delivered(members)
 
 
 class EveryMember(WithMembers):
@@ -102,6 +104,7 @@ class Incidents(WithMembers):
             member.config.write_text(member.config.read_text().replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
         self.cluster.start()
         a.client('kapacitor-ctl', 'member', 'add', b.rpc_address)
+        self.cluster.wait_alive([a, b])  # or the task could move after it has started
         self.define(a)
         runs = wait_for('the task runs', lambda: [m for m in (a, b) if 'task' in m.running()])[0]
 
