@@ -48,10 +48,12 @@ class Clocks(unittest.TestCase):
         for seconds, word in ((300, 'ahead of'), (-300, 'behind')):
             self.restart(b, seconds)
             wait_for('the clock is named', lambda w=word: w in b.client('kapacitor-ctl', 'status', check=False)[1])
+            wait_for('the other member names it', lambda: 'clock' in a.client('kapacitor-ctl', 'status', check=False)[1])
             code, status = a.client('kapacitor-ctl', 'status', check=False)
             self.assertEqual((code, 'clock' in status), (5, True), status)
             said = self.edit(b, f'there{seconds}')
-            self.assertRegex(said, r'^Warning: the clock of .* is (299s|5m|301s) (ahead of|behind) .*: correct ')
+            # The difference includes the delay of the latest message.
+            self.assertRegex(said, r'^Warning: the clock of .* is (29[5-9]s|5m|30[1-5]s) (ahead of|behind) .*: correct ')
             self.edit(a, f'here{seconds}')
             self.edit(b, f'again{seconds}')
         self.restart(b, 0)
@@ -129,7 +131,10 @@ class Jumps(unittest.TestCase):
         self.cluster.start()
 
     def set_clock(self, by):
-        self.clock.write_text(by)
+        """The server reads the file at any moment, and must not find it empty."""
+        new = self.clock.with_suffix('.new')
+        new.write_text(by)
+        new.replace(self.clock)
 
     def define(self, script, kind='stream'):
         self.member.post('/tasks', {'id': 't', 'type': kind, 'dbrps': [{'db': 'machine', 'rp': 'autogen'}], 'script': script,
