@@ -206,7 +206,7 @@ class Placement(unittest.TestCase):
         cluster.join()
         self.define(a, self.steady)
         self.wait_settled((a, b, c))
-        for member in (a, b, c, self.steady):
+        for member in (a, c, self.steady, b):  # points that a member gets after b's checkpoint count as newer than it
             member.write(lines(0, 47), precision='s')
         time.sleep(1.5)  # several checkpoints
         b.kill(signal.SIGKILL)
@@ -312,6 +312,9 @@ class Alerts(unittest.TestCase):
                 'script': f"stream|from().measurement('m')|alert().id('{task}').crit(lambda: \"v\" > 0).post('{sink.url}')"})
         for task in tasks:
             wait_for(f'{task} runs', lambda t=task: cluster.members[0].get(f'/tasks/{t}')['executing'])
+        for member in cluster.members:
+            wait_for(f'{member.hostname} has the tasks', lambda m=member: len(m.get('/tasks')['tasks']) == len(tasks))
+            wait_for(f'{member.hostname} accepts writes', lambda m=member: m.request('GET', '/ready')[0] == 200)
         for member in cluster.members:
             member.write('m v=1 1700000000', precision='s')
         wait_for('an alert of each', lambda: {d.event['id'] for d in sink.all()} == tasks)
