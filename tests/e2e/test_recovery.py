@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, kill_together, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
@@ -43,7 +43,8 @@ class Recovery(unittest.TestCase):
         """Returns when the points are in the logs, unless they are known."""
         for member in members or self.members:
             member.write('\n'.join(lines), 'd', 'r', 's')
-        time.sleep(0.2)
+        for member in members or self.members:
+            member.get('/input/schema?db=d')  # waits for the log
 
     def points(self, first, last, members=None):
         self.write([f'm v=1 {t}' for t in range(first, last + 1)], members)
@@ -178,6 +179,7 @@ class Recovery(unittest.TestCase):
         self.make(ALERT % sink.url)
         self.write(['m,host=a v=1 1', 'm,host=a v=0 2', 'm,host=a v=1 3'])
         self.levels(sink, 3)
+        wait_delivered(self.members)
         time.sleep(0.5)  # states are stored every 50 ms
         self.kill_all()
         self.start_all()
@@ -256,7 +258,8 @@ class Recovery(unittest.TestCase):
         lines = 'other v=1\n' * 500000
         wait_for('points are left out', lambda: a.write(lines, 'unread', 'r') or a.stats('kapacitor_input_log')['points_left_out'], 60)
         self.assertGreater(a.stats('kapacitor_handover')['points_not_journaled'], 0)
-        self.points(1, 10)
+        for member in self.members:  # not write(), which would read the large log
+            member.write('\n'.join(f'm v=1 {t}' for t in range(1, 11)), 'd', 'r', 's')
         self.expect_count(10)
         self.assertIn('the input log leaves out points', a.client('kapacitor-ctl', 'status', check=False)[1])
 
