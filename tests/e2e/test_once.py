@@ -128,8 +128,8 @@ class Once(unittest.TestCase):
   urls = ["{influx.url}"]
   disable-subscriptions = true
 ''')
+        start, began = len(influx.ranges), time.monotonic()  # before the task, as queries that are late come in a burst
         self.define(QUERY, 'batch')
-        start, began = len(influx.ranges), time.monotonic()
         wait_for('five queries', lambda: len(influx.ranges) >= start + 5)
         self.assertGreater(time.monotonic() - began, 3, 'one query a second')
         self.assertEqual(len(set(influx.ranges)), len(influx.ranges), 'no range twice')
