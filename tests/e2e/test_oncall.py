@@ -75,6 +75,7 @@ class OnCall(unittest.TestCase):
         # Somebody acknowledges: no further step. He lets go: the first step again.
         self.write('b', 99)
         wait_for('the person on call', lambda: self.levels('ann', 'b') == ['CRITICAL'])
+        wait_for('this member lists it', lambda: 'b' in self.listed())
         self.a.post('/alerts/take', {'alerts': [{'topic': 't', 'id': 'b'}], 'by': 'ann'})
         self.write('marker', 99)
         wait_for('the second step of a later alert', lambda: self.levels('ben', 'marker'))
@@ -145,6 +146,7 @@ class OnCall(unittest.TestCase):
             sent.append(level)
             wait_for(f'the person on call is sent {sent}', lambda: self.levels('ann') == sent)
             self.assertEqual(list(self.listed()), ['a'] * (level != 'OK'))
+            wait_for('the history has it', lambda: len(self.a.get('/alerts/history?event=a')['changes']) >= len(sent))
             self.assertEqual(len(self.a.get('/alerts/report?last=1h')['open']), int(level != 'OK'))
         self.assertCountEqual([c['level'] for c in self.a.get('/alerts/history?event=a')['changes']], sent)
 
@@ -202,7 +204,7 @@ class OnCall(unittest.TestCase):
         self.a.client('kapacitor', 'oncall', 'remove', 'override', override)  # eva is no longer in the schedule
         wait_for('ann begins her shift with the open alert', lambda: self.levels('ann') == ['CRITICAL'] * 2)
         self.write('a', 7)
-        wait_for('both steps name ann', lambda: 'WARNING' in self.levels('ann') and 'WARNING' in self.levels('ben'))
+        wait_for('both steps name ann', lambda: all('WARNING' in self.levels(person) for person in self.pagers))
         self.a.post('/alerts/silences', {'tags': {'host': 'a'}, 'duration': '1h', 'id': 'quiet'})
         self.write('a', 0)
         wait_for('it has ended', lambda: not self.listed())
