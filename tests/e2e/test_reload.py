@@ -7,6 +7,7 @@ import concurrent.futures
 import pathlib
 import sys
 import threading
+import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -42,10 +43,11 @@ class Reload(unittest.TestCase):
     def sum_after(self, marker):
         """Writes one more point, and returns the sum that includes it."""
         self.server.write(f'm v=1i {marker}', precision='s')
+        at = time.strftime('%FT%TZ', time.gmtime(marker))
 
         def latest():
             series = self.server.get('/tasks/t/out')['series']
-            return series and series[0]['values'][0][0].startswith('2033') and series[0]['values'][0]
+            return series and series[0]['values'][0][0] == at and series[0]['values'][0]
         return wait_for('the last point', latest)[1]
 
     def test_every_point_counts_once(self):
