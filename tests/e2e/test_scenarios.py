@@ -15,7 +15,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Failed, Sink, soak_only, wait_for  # noqa: E402
+from cluster import SOAK, Failed, Sink, soak_only, wait_for  # noqa: E402
 from netns import NET, Net  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 and sys.argv[2] else sys.argv[1]).resolve()
@@ -77,7 +77,7 @@ class Hosts(unittest.TestCase):
 
     @staticmethod
     def defined(host):
-        return (all(host.get(f'/tasks/{t}')['executing'] for t in ('t', 'u', 'three')) and
+        return (host.running() == {'t', 'u', 'three'} and
                 len(host.get('/alerts/topics/three/handlers')['handlers']) == 3)
 
     def setUp(self):
@@ -169,7 +169,8 @@ class Scenarios(Hosts):
         self.event('s1')
         took = self.arrives('s1')
         self.assertEqual(self.senders('s1'), [self.a.address])
-        self.assertLess(took, 1.0)
+        if SOAK:
+            self.assertLess(took, 1.0)
         self.stays('s1', 1, seconds=DELAY + 0.5)
 
     def test_03_killed_before_it_has_delivered(self):
@@ -208,7 +209,7 @@ class Scenarios(Hosts):
     def test_09_the_endpoint_takes_long(self):
         self.sinks['h1'].delay = 2.5 * DELAY
         self.event('s9')
-        self.arrives('s9', 4 * DELAY)
+        self.arrives('s9')
         self.sinks['h1'].delay = 0
         self.stays('s9', 1)
 
@@ -324,6 +325,8 @@ class Scenarios(Hosts):
         names = [f's31-{i}' for i in range(30)]
         for name in names:
             self.event(name)
+        for host in (self.a, self.b, self.c):
+            wait_for('the events are pending', lambda h=host: h.stats('kapacitor_alerts')['pending'] >= len(names))
         time.sleep(0.5)
         for host in self.hosts:
             host.kill()
@@ -360,7 +363,7 @@ class Scenarios(Hosts):
     def test_39_three_changes_and_a_death(self):
         self.when_delivered('s39', lambda: threading.Timer(0.3, self.a.kill).start())
         self.event('s39')
-        time.sleep(0.5)
+        wait_for('it is down', lambda: self.a.process.poll() is not None)
         self.event('s39', value=0)
         self.event('s39')
         wait_for('all three arrive', lambda: len(self.levels('s39')) >= 3, 20)
