@@ -11,7 +11,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for  # noqa: E402
 from test_auth import basic, guard  # noqa: E402
 from test_namespaces import HOSTS, Hosts  # noqa: E402
 
@@ -91,6 +91,8 @@ class Joining(unittest.TestCase):
             member.post('/alerts/topics/t/handlers', {'id': 'sink', 'kind': 'post', 'options': {'url': sink.url}})
             member.write(f'm,id={member.hostname} v=1 {time.time_ns()}', 'd', 'r')
             wait_for('its alert is sent', lambda m=member: [d for d in sink.all() if d.event['id'] == m.hostname])
+            wait_for('each task has raised it', lambda m=member: m.stats('kapacitor_alerts')['submitted'] >= 3)
+            wait_delivered([member])
             member.stop()
         sent = len(sink.all())
         self.configure()
@@ -118,6 +120,8 @@ class Joining(unittest.TestCase):
                 '[cluster]\n', f'[cluster]\n  gossip-join = ["127.0.0.1:{other.gossip}"]\n'))
             member.start()
         for member, other in ((a, b), (b, a)):
+            # A member that gets no answer within a second asks again after 30 s.
+            wait_for('the other one has answered', lambda m=member: 'is a Kapacitor server' in self.problems(m), 40)
             code, text = member.client('kapacitor-ctl', 'status', check=False)
             self.assertEqual(code, 5, text)
             self.assertIn('is a Kapacitor server and no member of this cluster: both send every alert', text)
