@@ -142,7 +142,7 @@ class InputLog(unittest.TestCase):
             return sorted((e['id'].split()[1], e['time'], e['level'], e['duration']) for e in found)
 
         def settle(count):
-            wait_for('all is delivered', lambda: self.server.stats('kapacitor_alerts')['pending'] == 0 and count())
+            wait_for('all is delivered', lambda: count() and self.server.stats('kapacitor_alerts')['pending'] == 0)
         feed('m', [*values[:150], ('middle', 1, begin + 30), ('middle', 1, begin + 31)])
         settle(lambda: all(events(name) and any(e[0] == 'middle' for e in events(name)) for name in tasks))
         time.sleep(0.5)  # states are stored every 50 ms
