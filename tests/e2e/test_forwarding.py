@@ -72,14 +72,13 @@ class Forwarding(unittest.TestCase):
         self.assertEqual(code, 0)
         for member in self.members:
             wait_for('all know what is forwarded', lambda m=member: m.get('/cluster/databases')['databases'])
+            wait_for(f'{member.hostname} accepts writes', lambda m=member: m.write('other v=1', 'd', 'r') is None)
         self.assertIn('d', a.client('kapacitor-ctl', 'forwarding', 'list')[1].split())
         return self.members
 
     def define(self, task, script, copies, db='d'):
         self.members[0].post('/tasks', {'id': task, 'dbrps': [{'db': db, 'rp': 'r'}], 'status': 'enabled', 'script': script})
         wait_for(f'{copies} copies run', lambda: self.copies(task) == copies)
-        for member in self.members:
-            wait_for(f'{member.hostname} accepts writes', lambda m=member: m.request('GET', '/ready')[0] == 200)
 
     def copies(self, task):
         return sum(task in m.running() for m in self.members)
