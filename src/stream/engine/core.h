@@ -111,6 +111,7 @@ struct kap_task { /* a running task, or a tap */
     size_t nbranches;
     struct kap_tap tap;
     size_t timer_place;             /* in the worker's heap, SIZE_MAX: not in it */
+    int64_t wall_ahead_ns;          /* of the monotonic clock, when its nodes were opened */
     struct kap_contains contains;   /* what its state had before it came here */
     int64_t started_ns, stopped_ns; /* positions in the input log: see stream/engine/recovery.h */
     struct kap_point_set *read;     /* see already_read.c; NULL: nothing of it may still arrive */
@@ -184,7 +185,7 @@ struct kap_worker {
     struct kap_route *routes;
     uint32_t nroutes;
     struct kap_heap timers;             /* tasks by their next timer */
-    int64_t wall_ahead_ns;              /* of the monotonic clock; 0: there was no timer yet */
+    int64_t wall_ahead_ns;              /* of the monotonic clock, when the worker has last looked */
     const struct kap_line_batch *batch; /* that is being worked off */
     uint64_t number_of_point;           /* that is being worked off; 0: it has none */
     uint64_t number_before;             /* when it came the last time; 0: never */
@@ -356,5 +357,11 @@ void kap_hold_begin(struct kap_hold *h);                      /* on the worker, 
 struct kap_worker *kap_hold_worker(const struct kap_hold *h); /* the only one that has its points; else NULL */
 /* On the worker of the task, which is there already. */
 void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held);
+
+/* It changes only when the wall clock is set. */
+static inline int64_t kap_engine_wall_ahead(const struct kap_engine *e)
+{
+    return kap_clock_wall(e->clock) - kap_clock_mono(e->clock);
+}
 
 #endif

@@ -187,6 +187,7 @@ static void task_free(struct kap_task *t)
 static enum kap_status new_shard(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
                                  struct kap_error *err)
 {
+    t->wall_ahead_ns = kap_engine_wall_ahead(e);
     KAP_TRY(kap_shard_new(opts->graph, t->id, e->services, &t->shard, err));
     kap_lanes_prepare(t->shard, e->nworkers);
     return KAP_OK;

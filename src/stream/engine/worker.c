@@ -143,11 +143,9 @@ static void shard_timers_moved(struct kap_shard *s, void *ctx)
 /* Timers are set by the wall clock: one that is set back by days would hold them up for days. */
 static void follow_clock(struct kap_worker *w)
 {
-    const struct kap_clock *clock = w->engine->clock;
-    const bool is_first = w->wall_ahead_ns == 0;
-    const int64_t ahead_ns = kap_clock_wall(clock) - kap_clock_mono(clock), back_ns = w->wall_ahead_ns - ahead_ns;
+    const int64_t ahead_ns = kap_engine_wall_ahead(w->engine), back_ns = w->wall_ahead_ns - ahead_ns;
     w->wall_ahead_ns = ahead_ns;
-    for (size_t i = 0; !is_first && back_ns > SET_BACK_NS && i < w->timers.n; i++)
+    for (size_t i = 0; back_ns > SET_BACK_NS && i < w->timers.n; i++)
         kap_shard_clock_set_back(((struct kap_task *)w->timers.items[i])->shard, back_ns);
 }
 
@@ -155,8 +153,6 @@ static int64_t fire_timers(struct kap_worker *w)
 {
     if (kap_heap_peek(&w->timers))
         follow_clock(w);
-    else
-        w->wall_ahead_ns = 0; /* timers to come are set by the clock as it is then */
     for (;;) {
         struct kap_task *t = (struct kap_task *)kap_heap_peek(&w->timers);
         if (!t)
@@ -541,7 +537,11 @@ void kap_worker_add_task(struct kap_worker *w, struct kap_task *t)
 {
     for (size_t i = 0; i < t->nbranches; i++)
         kap_index_add(w->index, t->branches[i]);
+    follow_clock(w);
     if (t->shard) {
+        /* Another thread has opened its nodes, and the clock may have been set since. */
+        if (t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS)
+            kap_shard_clock_set_back(t->shard, t->wall_ahead_ns - w->wall_ahead_ns);
         t->shard->timers_ctx = t;
         t->shard->timers_moved = shard_timers_moved;
         kap_shard_attach(t->shard, call_in, t);
@@ -610,6 +610,7 @@ static void *work(void *arg)
         const int64_t next_ns = fire_timers(w);
         struct kap_msg *m = take(w, next_ns, aging_in_ns, &quit);
         look_for_quiet(w, m != NULL);
+        follow_clock(w); /* before a message sets the first timer */
         while (m) {
             struct kap_msg *next = m->next;
             bundle_alerts(w, true);
