@@ -251,7 +251,8 @@ static void open_tasks(struct server *s)
 static void restart(struct server *s, bool clean)
 {
     KAP_AUTO_FREE char *copy = kap_asprintf("%s.copy", dir);
-    KAP_AUTO_FREE char *keep = kap_asprintf("rm -rf %s && cp -r %s %s", copy, dir, copy);
+    /* Not with cp, which fails if the next checkpoint is committed meanwhile. */
+    KAP_AUTO_FREE char *keep = kap_asprintf("mkdir %s && cat %s/a.checkpoint > %s/a.checkpoint", copy, dir, copy);
     KAP_AUTO_FREE char *back = kap_asprintf("rm -rf %s && mv %s %s", dir, copy, dir);
     if (!clean)
         assert_int_equal(system(keep), 0); /* NOLINT: paths of this test */
@@ -340,6 +341,16 @@ TEST(a_restart_goes_on_where_it_stopped)
     assert_int_equal(count_files(), 1);
 }
 
+/* The checkpoint has the present state. */
+static bool is_saved(struct server *s)
+{
+    KAP_AUTO_BUF struct kap_buf present = { 0 }, saved = { 0 };
+    struct kap_error err;
+    OK(kap_engine_task_save(s->engine, KAP_STR("a"), &present, &err), &err);
+    return kap_checkpoint_read(dir, KAP_STR("a"), 0, &saved, &changed, &err) == KAP_OK &&
+           kap_str_eq(kap_buf_str(&saved), kap_buf_str(&present));
+}
+
 TEST(a_crash_goes_on_from_the_last_checkpoint)
 {
     struct server *s = *cmocka_state;
@@ -348,7 +359,9 @@ TEST(a_crash_goes_on_from_the_last_checkpoint)
     create(s, "{\"id\": \"a\", " DBRP SUMS("v") ", \"status\": \"enabled\"}");
     count_on(s, 1);
     count_on(s, 2);
-    usleep(200000);
+    for (int i = 0; i < 10000 && !is_saved(s); i++)
+        usleep(1000);
+    assert_true(is_saved(s));
     s->interval_ns = 0;
     restart(s, false);
     count_on(s, 3);
@@ -455,6 +468,8 @@ static void fail_node(struct kap_shard *s, void *ctx)
 static void crash(struct server *s)
 {
     struct kap_error err;
+    for (int i = 0; i < 10000 && !kap_engine_executing(s->engine, KAP_STR("a")); i++) /* it may have been set aside */
+        usleep(1000);
     OK(kap_engine_with_task(s->engine, KAP_STR("a"), fail_node, NULL, &err), &err);
     assert_false(kap_engine_executing(s->engine, KAP_STR("a")));
 }

@@ -111,11 +111,16 @@ static struct server *start_with_a_slow_task(size_t task_bytes)
     return s;
 }
 
+static bool is_starting(struct server *s)
+{
+    return kap_tasks_is_aside(s->tasks, KAP_STR("a_slow")) || kap_tasks_is_aside(s->tasks, KAP_STR("good"));
+}
+
 static void wait_for_starts(struct server *s)
 {
-    for (int i = 0; i < WAITED_S * 100 && kap_tasks_is_aside(s->tasks, KAP_STR("a_slow")); i++)
+    for (int i = 0; i < WAITED_S * 100 && is_starting(s); i++)
         usleep(10000);
-    assert_false(kap_tasks_is_aside(s->tasks, KAP_STR("a_slow")));
+    assert_false(is_starting(s));
 }
 
 static void finish(struct server *s)

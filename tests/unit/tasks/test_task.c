@@ -349,21 +349,6 @@ TEST(a_template_keeps_its_databases_while_tasks_use_it)
     OK(kap_template_update(s->tasks, KAP_STR("t"), kap_str(without), true, &out, &err), &err);
 }
 
-TEST(definitions_survive_a_restart)
-{
-    struct server *s = *cmocka_state;
-    create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
-    create(s, "{\"id\": \"b\", " SCRIPT ", \"vars\": {\"v\": {\"type\": \"duration\", \"value\": \"90s\"}}}");
-    close_tasks(s);
-    open_tasks(s);
-    check_task(s, "a", "executing", "true");
-    check_task(s, "b", "executing", "false");
-    check_task(s, "b", "vars", "{\"v\":{\"type\":\"duration\",\"value\":90000000000,\"description\":\"\"}}");
-    check_task(s, "a", "script", "dbrp \"d\".\"r\"\n\nstream\n    |from()\n");
-}
-
-/* --- other members --- */
-
 static bool wait_executing(struct server *s, const char *id, bool want)
 {
     for (int i = 0; i < 5000; i++) {
@@ -373,6 +358,22 @@ static bool wait_executing(struct server *s, const char *id, bool want)
     }
     return false;
 }
+
+TEST(definitions_survive_a_restart)
+{
+    struct server *s = *cmocka_state;
+    create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
+    create(s, "{\"id\": \"b\", " SCRIPT ", \"vars\": {\"v\": {\"type\": \"duration\", \"value\": \"90s\"}}}");
+    close_tasks(s);
+    open_tasks(s);
+    assert_true(wait_executing(s, "a", true)); /* a start that is delayed is set aside */
+    check_task(s, "a", "executing", "true");
+    check_task(s, "b", "executing", "false");
+    check_task(s, "b", "vars", "{\"v\":{\"type\":\"duration\",\"value\":90000000000,\"description\":\"\"}}");
+    check_task(s, "a", "script", "dbrp \"d\".\"r\"\n\nstream\n    |from()\n");
+}
+
+/* --- other members --- */
 
 TEST(changes_of_other_members_take_effect)
 {
