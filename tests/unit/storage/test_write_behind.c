@@ -1,5 +1,6 @@
 #include "storage/write_behind.h"
 
+#include "base/duration.h"
 #include "base/log.h"
 #include "dir.h"
 #include "storage/damage.h"
@@ -45,13 +46,24 @@ static void drop(struct kap_behind *b, int64_t k)
     kap_behind_run(b, &(struct kap_db_operation){ .steps = &step, .n = 1 });
 }
 
-static struct kap_behind *open_it(const char *path)
+static struct kap_behind *open_with(const char *path, int64_t apply_ns)
 {
     struct kap_error err;
     struct kap_behind *b;
-    assert_int_equal(kap_behind_open(path, &schema, (struct kap_behind_times){ LINGER_NS, APPLY_NS }, &b, &err),
+    assert_int_equal(kap_behind_open(path, &schema, (struct kap_behind_times){ LINGER_NS, apply_ns }, &b, &err),
                      KAP_OK);
     return b;
+}
+
+static struct kap_behind *open_it(const char *path)
+{
+    return open_with(path, APPLY_NS);
+}
+
+/* Changes stay in the log alone until they are settled. */
+static struct kap_behind *open_patient(const char *path)
+{
+    return open_with(path, KAP_HOUR);
 }
 
 static void flush(struct kap_behind *b)
@@ -89,7 +101,7 @@ static void test_what_is_undone_in_time_never_gets_there(void **state)
 {
     KAP_AUTO_FREE char *path = test_path("a.db");
     for (int logged = 0; logged < 2; logged++) { /* undone before it is in the log, or behind */
-        struct kap_behind *b = open_it(path);
+        struct kap_behind *b = open_patient(path);
         done_ok = 0;
         put(b, 1, "old", "one");
         put(b, 2, "two", "two");
@@ -249,7 +261,7 @@ static void crash(struct kap_behind *b, const char *path)
 static void test_a_start_on_a_full_disk(void **state)
 {
     KAP_AUTO_FREE char *path = test_path("full.db");
-    struct kap_behind *b = open_it(path);
+    struct kap_behind *b = open_patient(path);
     put(b, 1, "settled", "");
     settle(b);
     put(b, 2, "logged", "");
@@ -279,7 +291,7 @@ static void test_a_start_on_a_nearly_full_disk(void **state)
     KAP_AUTO_FREE char *path = test_path("nearly.db"), *large = kap_alloc(LARGE + 1);
     memset(large, 'v', LARGE);
     large[LARGE] = '\0';
-    struct kap_behind *b = open_it(path);
+    struct kap_behind *b = open_patient(path);
     put(b, 1, "settled", "");
     settle(b);
     put(b, 2, large, "");

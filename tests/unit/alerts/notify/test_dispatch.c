@@ -44,7 +44,8 @@ static enum kap_verdict block(const void *options, const struct kap_handler_env 
 /* Accepts several events in one attempt; the one with the ID "bad" is given up. */
 static size_t together[64];
 static _Atomic int calls;
-static char taken[64]; /* their IDs, of one letter */
+static _Atomic bool is_held; /* an attempt at one event does not end */
+static char taken[64];       /* their IDs, of one letter */
 
 static void note(const struct kap_event *ev)
 {
@@ -58,7 +59,8 @@ static enum kap_verdict take_one(const void *options, const struct kap_handler_e
 {
     note(ev);
     together[calls++] = 1;
-    usleep((useconds_t)((const struct options *)options)->wait_ms * 1000);
+    while (is_held)
+        usleep(1000);
     return KAP_SENT;
 }
 
@@ -151,6 +153,26 @@ static void rig_open(struct rig *r, int64_t backoff_ns)
                                                .backoff_min_ns = backoff_ns,
                                                .backoff_max_ns = 4 * backoff_ns,
                                                .grace_ns = 200 * KAP_MS };
+    r->d = kap_dispatch_new(&opts);
+}
+
+static _Atomic int64_t still_ns;
+
+static int64_t still(void *ctx)
+{
+    return still_ns;
+}
+
+/* The dispatcher's clock moves only when the test moves it. */
+static void rig_open_still(struct rig *r, bool confirm)
+{
+    static const struct kap_clock clock = { still, still, NULL };
+    rig_open(r, 20 * KAP_MS);
+    kap_dispatch_free(r->d);
+    still_ns = KAP_HOUR;
+    const struct kap_dispatch_options opts = {
+        .topics = r->topics, .clock = &clock, .done = done, .ctx = r, .confirm = confirm
+    };
     r->d = kap_dispatch_new(&opts);
 }
 
@@ -337,7 +359,7 @@ static void retries_alternate(void **state)
 static void permanent_failures_are_given_up(void **state)
 {
     struct rig r;
-    rig_open(&r, 20 * KAP_MS);
+    rig_open_still(&r, false);
     struct http_sink *s = sink_open(0);
     s->status = 404;
     define(&r, "h", "http", s->port, 0);
@@ -348,9 +370,10 @@ static void permanent_failures_are_given_up(void **state)
     assert_true(wait_for(&r.given_up, 2));
     assert_string_equal(r.error, "no such thing");
     send_one(&r, "gone", "a", 1); /* retried, as the handler may be defined later */
+    assert_true(wait_for(&r.retried, 1));
+    still_ns += KAP_HOUR;
     assert_true(wait_for(&r.given_up, 3));
     assert_string_equal(r.error, "handler \"gone\" of topic \"t\" does not exist");
-    assert_true(r.retried > 0);
     rig_close(&r);
     sink_close(s);
 }
@@ -499,10 +522,7 @@ static void cancelled_deliveries_are_not_made(void **state)
 static void order_across_event_ids(void **state)
 {
     struct rig r;
-    rig_open(&r, 20 * KAP_MS);
-    kap_dispatch_free(r.d);
-    const struct kap_dispatch_options opts = { .topics = r.topics, .done = done, .ctx = &r, .confirm = true };
-    r.d = kap_dispatch_new(&opts);
+    rig_open_still(&r, true);
     struct http_sink *s = sink_open(0);
     define(&r, "h", "http", s->port, 0);
     struct kap_event *ev[3];
@@ -533,7 +553,8 @@ static void waiting_events_are_combined(void **state)
 {
     struct rig r;
     rig_open(&r, 20 * KAP_MS);
-    define(&r, "h", "many", 0, 100);
+    define(&r, "h", "many", 0, 0);
+    is_held = true;
     send_one(&r, "h", "first", 0);
     assert_true(wait_for(&calls, 1));
     for (int i = 0; i < 40; i++) {
@@ -541,19 +562,13 @@ static void waiting_events_are_combined(void **state)
         snprintf(id, sizeof id, i == 7 ? "bad" : "id%d", i);
         send_one(&r, "h", id, 0);
     }
+    is_held = false;
     assert_true(wait_for(&r.sent, 40));
     assert_true(wait_for(&r.given_up, 1));
     assert_int_equal(calls, 2);
     assert_int_equal(together[1], 40);
     assert_string_equal(r.error, "not this one");
     rig_close(&r);
-}
-
-static _Atomic int64_t still_ns;
-
-static int64_t still(void *ctx)
-{
-    return still_ns;
 }
 
 static void send_at(struct rig *r, const char *id, uint64_t order)
@@ -568,12 +583,7 @@ static void send_at(struct rig *r, const char *id, uint64_t order)
 static void events_are_sent_in_order(void **state)
 {
     struct rig r;
-    const struct kap_clock clock = { still, still, NULL };
-    rig_open(&r, 20 * KAP_MS);
-    kap_dispatch_free(r.d);
-    still_ns = KAP_HOUR;
-    const struct kap_dispatch_options opts = { .topics = r.topics, .clock = &clock, .done = done, .ctx = &r };
-    r.d = kap_dispatch_new(&opts);
+    rig_open_still(&r, false);
     define(&r, "many", "many", 0, 0);
     memset(taken, 0, sizeof taken);
     for (uint64_t order = 1; order <= 6; order++)
@@ -654,12 +664,7 @@ static void no_event_is_sent_without_a_lease(void **state)
 static void isolated_members_wait_for_a_stable_network(void **state)
 {
     struct rig r;
-    const struct kap_clock clock = { still, still, NULL };
-    rig_open(&r, 20 * KAP_MS);
-    kap_dispatch_free(r.d);
-    still_ns = KAP_HOUR;
-    const struct kap_dispatch_options opts = { .topics = r.topics, .clock = &clock, .done = done, .ctx = &r };
-    r.d = kap_dispatch_new(&opts);
+    rig_open_still(&r, false);
     const struct kap_caution caution = { 20 * KAP_MS, still_ns };
     kap_dispatch_lease(r.d, INT64_MAX, &caution);
     struct http_sink *s = sink_open(0);

@@ -93,12 +93,6 @@ static void later(void *ctx, struct kap_request *rq)
     pthread_detach(t);
 }
 
-static void slow(void *ctx, struct kap_request *rq)
-{
-    usleep(300000);
-    kap_reply(rq, 200);
-}
-
 static sem_t held, go_on;
 
 static void hold(void *ctx, struct kap_request *rq)
@@ -131,7 +125,7 @@ static const struct kap_route routes[] = {
     { "POST", "//write", echo, KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS, 0, "q" },
     { "POST", "/pieces", report_taken, KAP_ROUTE_TEXT_ERRORS, 0, "q", NULL, &intake },
     { "GET", "/later", later, KAP_ROUTE_INLINE, 0 },
-    { "GET", "/slow", slow, 0, 0 },
+    { "GET", "/slow", hold, 0, 0 },
     { "GET", "/hold", hold, KAP_ROUTE_INLINE, 0 },
     { "GET", "/silent", silent, 0, 0 },
     { "GET", "/stream", stream, 0, 0 },
@@ -369,18 +363,19 @@ static void expect_status(int fd, int status)
 TEST(a_slow_call_holds_up_nobody)
 {
     int fds[4];
+    sem_init(&held, 0, 0);
+    sem_init(&go_on, 0, 0);
     for (size_t i = 0; i < KAP_COUNT(fds); i++) {
         fds[i] = client_connect(port);
         client_send(fds[i], KAP_STR("GET /kapacitor/v1/slow HTTP/1.1\r\nHost: x\r\n\r\n"));
     }
-    struct timespec before, after;
-    clock_gettime(CLOCK_MONOTONIC, &before);
+    sem_wait(&held);
     for (int i = 0; i < 4; i++)
         CALLS(port, "GET", "/kapacitor/v1/ping", NULL, NULL, 204, "");
-    clock_gettime(CLOCK_MONOTONIC, &after);
-    assert_true((after.tv_sec - before.tv_sec) * 1000 + (after.tv_nsec - before.tv_nsec) / 1000000 < 250);
+    for (size_t i = 0; i < KAP_COUNT(fds); i++)
+        sem_post(&go_on);
     for (size_t i = 0; i < KAP_COUNT(fds); i++) {
-        expect_status(fds[i], 200);
+        expect_status(fds[i], 204);
         close(fds[i]);
     }
 }

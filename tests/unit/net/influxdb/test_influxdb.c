@@ -277,8 +277,8 @@ static void count_room(void *ctx)
 TEST(an_influxdb_that_works_brakes_those_who_write)
 {
     struct server s;
-    const struct server_answer answers[] = { { .status = 204 }, { .status = 204, .delay_ms = 500 }, { .status = 204 } };
-    server_start(&s, answers, 3);
+    const struct server_answer ok = { .status = 204 };
+    server_start(&s, &ok, 1);
     const struct kap_str url = kap_str(s.url);
     struct kap_influxdb *db = OPEN(.urls = &url, .nurls = 1);
     atomic_int rooms = 0;
@@ -290,11 +290,15 @@ TEST(an_influxdb_that_works_brakes_those_who_write)
     memset(large, 'x', 2 << 20);
     large[2 << 20] = '\0';
     int written = 1;
+    pthread_mutex_lock(&s.lock); /* the server answers nothing meanwhile */
     for (; atomic_load(kap_influxdb_brake(db)) == 0 && written < 30; written++)
         write_lines(db, large);
+    pthread_mutex_unlock(&s.lock);
     assert_in_range(written, 17, 29);
     while (kap_influxdb_stats(db).points < written)
         nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
+    for (int i = 0; i < 10000 && rooms == 0; i++) /* it is reported after the statistics */
+        usleep(1000);
     assert_int_equal(atomic_load(kap_influxdb_brake(db)), 0);
     assert_int_equal(rooms, 1);
     assert_int_equal(kap_influxdb_stats(db).dropped, 0);

@@ -1,5 +1,6 @@
 /* Recordings and replays over a real engine, without InfluxDB. */
 #include "tasks/offline/replay/replay.h"
+#include "base/duration.h"
 #include "base/mem.h"
 #include "stream/engine/engine.h"
 #include "stream/runtime/rig.h"
@@ -40,6 +41,20 @@ static void keep_post(void *ctx, const struct kap_http_request *req, struct kap_
     *ret = (struct kap_http_reply){ .status = 200, .body = KAP_STR("") };
 }
 
+/* The system's clock, which a test can put forward. */
+static _Atomic int64_t ahead_ns;
+
+static int64_t wall(void *ctx)
+{
+    return kap_clock_wall(&kap_clock_system) + ahead_ns;
+}
+
+static int64_t mono(void *ctx)
+{
+    return kap_clock_mono(&kap_clock_system) + ahead_ns;
+}
+static const struct kap_clock clock_of_test = { wall, mono, NULL };
+
 static void open_service(void)
 {
     struct kap_error err;
@@ -47,7 +62,7 @@ static void open_service(void)
                                                  .tasks = t.tasks,
                                                  .influxdb = t.influxdb,
                                                  .services = &t.services,
-                                                 .clock = &kap_clock_system,
+                                                 .clock = &clock_of_test,
                                                  .zone = &kap_zone_utc,
                                                  .dir = t.dir,
                                                  .data_dir = t.dir };
@@ -59,6 +74,7 @@ static int set_up(void **state)
     struct kap_error err;
     snprintf(t.dir, sizeof t.dir, "/tmp/kap-replay-XXXXXX");
     assert_non_null(mkdtemp(t.dir));
+    ahead_ns = 0;
     t.arena = kap_arena_new();
     t.services = kap_services_none;
     t.services.clock = &kap_clock_system;
@@ -129,7 +145,6 @@ static void record_stream(const char *id)
         .kind = KAP_RECORD_STREAM, .id = kap_str(id), .task = KAP_STR("t"), .stop_ns = INT64_C(300) * 1000000000
     };
     OK(kap_record(t.replays, &rq, t.arena, &rec, &err), &err);
-    nanosleep(&(const struct timespec){ .tv_nsec = 200000000 }, NULL); /* until it listens */
     kap_buf_adds(&lines, "m,h=a v=1 4000000000\n"); /* from a clock that is wrong: it is not the end */
     for (int i = 0; i < 302; i++)
         kap_buf_addf(&lines, "m,h=%c v=%d.5 %d\nother v=1 %d\n", 'a' + i % 3, i, i, i);
@@ -223,7 +238,7 @@ TEST(a_recording_ends_though_nothing_comes)
     const struct kap_record_request rq = { .kind = KAP_RECORD_STREAM,
                                            .id = KAP_STR("quiet"),
                                            .task = KAP_STR("t"),
-                                           .stop_ns = kap_clock_wall(&kap_clock_system) + 100000000 };
+                                           .stop_ns = kap_clock_wall(&clock_of_test) + KAP_MINUTE };
     const struct kap_replay_request again = {
         .kind = KAP_REPLAY_RECORDING, .id = KAP_STR("early"), .task = KAP_STR("t"), .recording = KAP_STR("quiet")
     };
@@ -233,6 +248,7 @@ TEST(a_recording_ends_though_nothing_comes)
     const struct kap_replay rep = replayed(&again);
     assert_int_equal(rep.status, KAP_RUN_FAILED);
     assert_non_null(strstr(rep.error.p, "recording 'quiet' is still running"));
+    ahead_ns = KAP_MINUTE + KAP_S;
     rec = recorded("quiet");
     STR_EQ(rec.error, "");
     assert_int_equal(rec.status, KAP_RUN_FINISHED);
