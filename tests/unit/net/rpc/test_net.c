@@ -368,15 +368,18 @@ static void test_who_was_seen_is_dialled_anew(void **state)
     kap_rpc_net_peers(a.net, &p, 1);
     for (int i = 0; i < PATIENCE_MS && kap_rpc_net_stats(a.net).reconnects < 1; i++)
         run_for(1);
+    const uint64_t nudged_ns = uv_hrtime();
     kap_rpc_net_nudge(a.net, kap_str(ids[1]));
     run_for(20);
     assert_int_equal(kap_rpc_net_stats(a.net).reconnects, 2);
-    kap_rpc_net_nudge(a.net, kap_str(ids[1])); /* that attempt has had no time yet */
+    kap_rpc_net_nudge(a.net, kap_str(ids[1]));                        /* that attempt has had no time yet */
+    const bool was_delayed = uv_hrtime() - nudged_ns >= 250 * KAP_MS; /* then it has */
     run_for(300);
-    assert_int_equal(kap_rpc_net_stats(a.net).reconnects, 2);
+    const uint64_t attempts = kap_rpc_net_stats(a.net).reconnects;
+    assert_in_range(attempts, 2, was_delayed ? 3 : 2);
     kap_rpc_net_nudge(a.net, kap_str(ids[1]));
     run_for(20);
-    assert_int_equal(kap_rpc_net_stats(a.net).reconnects, 3);
+    assert_int_equal(kap_rpc_net_stats(a.net).reconnects, attempts + 1);
     kap_rpc_net_close(a.net);
     close(first);
     close(silent);
@@ -659,7 +662,7 @@ static void test_what_a_newer_member_says_does_no_harm(void **state)
 static void test_a_member_that_falls_silent_is_given_up(void **state)
 {
     static struct node a;
-    keep_alive_ns = 100 * KAP_MS;
+    keep_alive_ns = 400 * KAP_MS; /* a tick that is up to 250 ms late counts as silence */
     node_open_with(&a, 0, cluster, NULL);
     keep_alive_ns = 0;
     const int s = link_by_hand(&a);
