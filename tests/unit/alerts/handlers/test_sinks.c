@@ -74,14 +74,18 @@ static bool file_holds(const char *path, const char *text)
     return false;
 }
 
+/* A TCP port stays bound until the program ends, so that the kernel gives it to nobody else. A server that sets
+ * SO_REUSEADDR can listen on it; without a server, connections are refused. */
 static int free_port(int type)
 {
-    const int fd = socket(AF_INET, type, 0);
+    const int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0), reuse = type == SOCK_STREAM;
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse);
     struct sockaddr_in a = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
     socklen_t size = sizeof a;
     assert_int_equal(bind(fd, (struct sockaddr *)&a, sizeof a), 0);
     getsockname(fd, (struct sockaddr *)&a, &size);
-    close(fd);
+    if (!reuse)
+        close(fd);
     return ntohs(a.sin_port);
 }
 
@@ -430,10 +434,17 @@ static int count_mails(const char *folder)
     return n;
 }
 
+static void wait_for_no_mails(const char *folder)
+{
+    for (int i = 0; i < 500 && count_mails(folder); i++)
+        usleep(10000);
+    assert_int_equal(count_mails(folder), 0);
+}
+
 static void email(void **state)
 {
     static const char server[] =
-        "import sys, time\n"
+        "import asyncio, os, sys, time\n"
         "from aiosmtpd.controller import Controller\n"
         "class Sink:\n"
         "    asked = False\n"
@@ -441,6 +452,8 @@ static void email(void **state)
         "        if address.startswith('bad'): return '550 no such user'\n"
         "        if address.startswith('late') and not self.asked:\n"
         "            self.asked = True; return '451 greylisted'\n"
+        "        while address.startswith('late') and not os.path.exists(sys.argv[2] + '.go'):\n"
+        "            await asyncio.sleep(0.01)\n"
         "        envelope.rcpt_tos.append(address); return '250 OK'\n"
         "    async def handle_DATA(self, server, session, envelope):\n"
         "        if len(envelope.content) > 100000: return '552 too large'\n"
@@ -495,6 +508,7 @@ static void email(void **state)
     kap_mail_keep_in(waiting, &m.env);
     kap_arena_free(m.a);
     assert_true(file_holds(in_dir(a, "mail"), "TO ['dora@example.org']\nSubject: x\r\n"));
+    wait_for_no_mails(waiting);
     make(&m, &kap_handler_smtp, "{to: ['bad@example.org, late@example.org, carl@example.org']}");
     *(bool *)member(&m, "enabled") = true;
     *(struct kap_str *)member(&m, "host") = KAP_STR("127.0.0.1");
@@ -502,10 +516,9 @@ static void email(void **state)
     must_send(&m, ev);
     assert_true(file_holds(in_dir(a, "mail"), "TO ['carl@example.org']\n"));
     assert_int_equal(count_mails(waiting), 1);
+    spit(in_dir(a, "mail.go"), ""); /* the server answers the second attempt */
     assert_true(file_holds(in_dir(a, "mail"), "TO ['late@example.org']\n"));
-    for (int i = 0; i < 500 && count_mails(waiting); i++)
-        usleep(10000);
-    assert_int_equal(count_mails(waiting), 0);
+    wait_for_no_mails(waiting);
     /* what is too large goes without its data */
     char *long_text = kap_arena_alloc(ev->arena, 200001);
     memset(long_text, 'x', 200000);
@@ -1072,7 +1085,7 @@ static void kafka_token(void **state)
                               "sasl-oauth-token-url") = kap_str(kap_arena_printf(m.a, "http://127.0.0.1:%d/", s->port));
     assert_int_equal(attempt(&m, ev, &err), KAP_RETRY); /* there is no broker */
     assert_non_null(strstr(err.msg, "kafka: Local: Message timed out: "));
-    assert_true(s->n > 0);
+    assert_true(sink_wait(s, 1));
     assert_string_equal(s->bodies[0], "grant_type=client_credentials");
     assert_non_null(strstr(s->heads[0], "Authorization: Basic bWU6YStiJTI2Yw==\r\n")); /* me:a+b%26c */
     kap_arena_free(m.a);
@@ -1324,8 +1337,9 @@ int main(void)
 #endif
     };
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    static const char *const files[] = { "log",     "many",    "exec",   "sink.py",        "mail",           "mail-tls",
-                                         "tls.key", "tls.crt", "passwd", "mosquitto.conf", "snmptrapd.conf", "traps" };
+    static const char *const files[] = { "log",     "many",    "exec",    "sink.py", "mail",           "mail-tls",
+                                         "mail.go", "tls.key", "tls.crt", "passwd",  "mosquitto.conf", "snmptrapd.conf",
+                                         "traps" };
     for (size_t i = 0; i < KAP_COUNT(files); i++) {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, files[i]);
         unlink(path);
