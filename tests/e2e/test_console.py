@@ -56,7 +56,7 @@ class World:
     """Disks whose values a test sets."""
 
     def __init__(self):
-        self.used = {}
+        self.used, self.rounds = {}, 0
         self.reset()
 
     def reset(self):
@@ -65,10 +65,12 @@ class World:
         self.used.update({f'idle-{i}': 10.0 for i in range(20)})  # else half of all hosts would have an alert: one incident
 
     def lines(self):
-        now = time.time_ns()
+        """Idle hosts report less often: "why" is up to date only while a node gets at most 2,048 points a minute."""
+        now, has_idle = time.time_ns(), self.rounds % 4 == 0
+        self.rounds += 1
         dc = {'w': 'west', 'd': 'north', '<': 'south', 'i': 'spare'}  # alerts of one place that begin together are one row
         return ''.join('disk,host={},dc={} used={} {}\n'.format(host.replace('=', r'\='), 'east' if host == 'db-01' else dc[host[0]], used, now)
-                       for host, used in self.used.items())
+                       for host, used in self.used.items() if has_idle or not host.startswith('idle'))
 
 
 class Writer(Feeder):
