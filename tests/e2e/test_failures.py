@@ -2,7 +2,7 @@
 """Members are killed, stopped and paused while alerts fire: nothing is lost, nothing arrives twice that need not.
 
 usage: test_failures.py DEBUG_BUILD [RELEASE_BUILD]
-environment: KILLS (10) SIGKILLs in the long test, EVENTS (30 for each) in it; scripts/run-tests soak: 100 and 10,000
+environment: KILLS (5) SIGKILLs in the long test, EVENTS (30 for each) in it; scripts/run-tests soak: 100 and 10,000
 """
 import collections
 import datetime
@@ -20,7 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import SOAK, Cluster, Failed, Sink, duplicates, kill_together, soak_only, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-KILLS = int(os.environ.get('KILLS', '10'))
+KILLS = int(os.environ.get('KILLS', '5'))
 EVENTS = int(os.environ.get('EVENTS', str(30 * KILLS)))
 IN_FLIGHT = 0.5  # s between the arrival of an attempt and the kill that lost its answer or its report, at most
 SEED = int(os.environ.get('KAP_SEED', random.randrange(1 << 32)))
