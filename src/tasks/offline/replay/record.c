@@ -91,10 +91,8 @@ static bool is_over(const struct kap_job *job, const struct tap *t, bool is_past
 }
 
 /* Until a point is later than the end, or none comes. */
-static void wait_for_end(struct kap_job *job, struct tap *t)
+static void wait_for_end(struct kap_job *job, struct tap *t, bool is_past)
 {
-    t->came_ns = kap_clock_wall(t->clock);
-    const bool is_past = t->came_ns >= t->stop_ns;
     kap_lock(&t->lock);
     while (!t->ended && !atomic_load(&job->cancel) && !is_over(job, t, is_past))
         kap_cond_wait_for(&t->changed, &t->lock, LOOK_NS);
@@ -110,13 +108,15 @@ static enum kap_status record_stream(struct kap_job *job, struct kap_error *err)
                      .changed = PTHREAD_COND_INITIALIZER };
     KAP_TRY(kap_srpl_create(job->path, &t.writer, err));
     find_names(job->task.graph, &t);
+    t.came_ns = kap_clock_wall(t.clock);
+    const bool is_past = t.came_ns >= t.stop_ns;
     struct kap_engine *engine = job->owner->opt.engine;
     const uint64_t handle = kap_engine_tap(engine, job->task.dbrps, job->task.ndbrps, take_point, &t);
     kap_lock(&job->owner->lock);
     job->listens = true;
     pthread_cond_broadcast(&job->owner->changed);
     kap_unlock(&job->owner->lock);
-    wait_for_end(job, &t);
+    wait_for_end(job, &t, is_past);
     kap_engine_untap(engine, handle);
     kap_free((void *)t.names);
     const enum kap_status st = kap_srpl_finish(t.writer, err);
