@@ -25,6 +25,10 @@
 #define AWAITED_NS (10 * KAP_S)  /* by who changed the task, without the change lock */
 #define HELD_BYTES (16u << 20)   /* of input, on each worker */
 
+#define STILL_STARTING \
+    "it is still starting: its script is large, or a file or server that it reads from does not respond; its input " \
+    "is held until then"
+
 struct start {
     struct start *next, *next_aside;
     struct kap_tasks *tasks;
@@ -183,6 +187,12 @@ static void fill_first(struct start *s)
         kap_fill_drop(s->fill);
 }
 
+static bool is_shown_as_starting(struct kap_tasks *t, struct kap_str id)
+{
+    KAP_AUTO_FREE char *error = kap_tasks_error(t, id);
+    return error && strcmp(error, STILL_STARTING) == 0;
+}
+
 /* The caller did not wait for the result. */
 static void report_late(const struct start *s)
 {
@@ -224,18 +234,21 @@ static void run_one(struct kap_starts *all, struct start *s)
     take_change_lock(s);
     fill_first(s);
     const bool is_own = s->locks; /* else it is the caller's, who may free it as soon as it is done */
-    if (is_own) {
+    if (is_own)
         report_late(s);
-        kap_unlock(&s->tasks->change);
-    }
     kap_lock(&all->lock);
     s->done = true;
     if (is_own)
         remove_aside(all, s);
     pthread_cond_broadcast(&all->moved);
     kap_unlock(&all->lock);
-    if (is_own)
-        start_free(s);
+    if (!is_own)
+        return;
+    /* The task was disabled meanwhile, or is being filled now. */
+    if (!kap_tasks_is_aside(s->tasks, s->def->id) && is_shown_as_starting(s->tasks, s->def->id))
+        kap_tasks_set_error(s->tasks, s->def->id, NULL);
+    kap_unlock(&s->tasks->change);
+    start_free(s);
 }
 
 static void *starter_main(void *arg)
@@ -309,10 +322,7 @@ static void set_aside(struct start *s)
         (void)kap_hold_mark(s->hold);
     }
     s->generation = kap_tasks_running(t, def->id).generation;
-    kap_tasks_set_error(
-        t, def->id,
-        "it is still starting: its script is large, or a file or server that it reads from does not respond; its input "
-        "is held until then");
+    kap_tasks_set_error(t, def->id, STILL_STARTING);
     kap_log(KAP_LOG_WARN, "task_store", "task takes long to start and is set aside", kap_kv_n("task", def->id));
 }
 
@@ -395,7 +405,8 @@ enum kap_status kap_tasks_await_start(struct kap_tasks *t, struct kap_str id, st
     const bool in_time = await_aside(t->starts, id);
     kap_lock(&t->change);
     t->request = request;
-    KAP_AUTO_FREE char *error = in_time ? kap_tasks_error(t, id) : NULL;
+    /* Another request may have started it again meanwhile. */
+    KAP_AUTO_FREE char *error = in_time && !is_shown_as_starting(t, id) ? kap_tasks_error(t, id) : NULL;
     return error ? kap_fail(err, KAP_EINTERNAL, "%s", error) : KAP_OK;
 }
 

@@ -197,6 +197,20 @@ TEST(it_can_be_deleted_meanwhile)
     finish(s);
 }
 
+TEST(it_can_be_disabled_meanwhile)
+{
+    struct server *s = start_with_a_slow_task(0);
+    KAP_AUTO_BUF struct kap_buf out = { 0 };
+    struct kap_error err;
+    OK(kap_task_update(s->tasks, KAP_STR("a_slow"), KAP_STR("{\"status\": \"disabled\"}"), true, &out, &err), &err);
+    sem_post(&s->answers);
+    wait_for_starts(s);
+    kap_lock(&s->tasks->change); /* the start ends with it */
+    kap_unlock(&s->tasks->change);
+    assert_false(shows(s, "a_slow", "it is still starting"));
+    finish(s);
+}
+
 TEST(it_can_be_defined_anew_meanwhile)
 {
     struct server *s = start_with_a_slow_task(0);
@@ -226,6 +240,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_slow_start_is_set_aside_and_misses_nothing),
         cmocka_unit_test(it_can_be_deleted_meanwhile),
+        cmocka_unit_test(it_can_be_disabled_meanwhile),
         cmocka_unit_test(it_can_be_defined_anew_meanwhile),
         cmocka_unit_test(it_may_fail_with_the_input_that_was_held),
     };
