@@ -25,6 +25,7 @@
 #define MEMORY_BYTES ((rlim_t)1 << 30)
 #define PROCESSOR_S 300
 #define INPUT_BYTES (64 << 20)
+#define NICENESS 10          /* a tenth of a processor that a task wants too */
 #define IDLE_CLASS (3 << 13) /* ioprio_set(2) */
 
 struct work {
@@ -36,11 +37,12 @@ struct work {
 
 /* --- limits --- */
 
-/* What others leave is enough. */
+/* Tasks come first. SCHED_IDLE would leave the person who waits almost nothing on a server whose processors are busy. */
 static void step_back(void)
 {
     const struct sched_param none = { 0 };
-    (void)sched_setscheduler(0, SCHED_IDLE, &none);
+    (void)sched_setscheduler(0, SCHED_BATCH, &none);
+    (void)setpriority(PRIO_PROCESS, 0, NICENESS);
     (void)syscall(SYS_ioprio_set, 1, 0, IDLE_CLASS);
 }
 
