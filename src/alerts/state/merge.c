@@ -1,6 +1,7 @@
 /* Combines the versions of a row from both sides of a partition. In doubt, a destination is notified once too often. */
 #include "alerts/state/occurrence.h"
 
+#include "alerts/notify/destination.h"
 #include "base/duration.h"
 #include "base/mem.h"
 
@@ -24,6 +25,18 @@ static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_recei
     r->is_unsure |= both_changed && !is_new && ours.is_open != theirs->is_open;
     r->is_unsure |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
     r->is_behind |= r->level != o->level;
+}
+
+/* A side that was cut off has continued the steps of an occurrence that had ended, but could send nothing. These people are
+ * not woken for the present one before their turn. They get its end, as the page may have arrived after all. */
+static void doubt_page(struct kap_alert_receipt *r)
+{
+    if (!kap_is_contact(kap_sym_str(r->handler)) || !kap_alert_receipt_is_pending(r) || r->confirmed != KAP_LEVEL_OK)
+        return;
+    r->is_unsure |= r->is_open;
+    r->is_open = false;
+    r->level = KAP_LEVEL_OK;
+    r->result = KAP_RESULT_NONE;
 }
 
 static bool is_further(const struct kap_escalation *a, const struct kap_escalation *b)
@@ -65,8 +78,12 @@ void kap_occurrence_merge(struct kap_occurrence *o, const struct kap_occurrence 
 {
     if (trusted == o)
         return;
+    const bool is_earlier = o->level != KAP_LEVEL_OK && o->open_ns != other->open_ns;
+    const size_t nown = o->nreceipts;
     for (size_t i = 0; i < other->nreceipts; i++)
         merge_receipt(o, &other->receipts[i], trusted == other, !trusted);
+    for (size_t i = nown; i < o->nreceipts && is_earlier; i++)
+        doubt_page(&o->receipts[i]);
     if (o->level == KAP_LEVEL_OK || other->level == KAP_LEVEL_OK || o->open_ns != other->open_ns)
         return;
     merge_marks(&o->marks, &other->marks, o->level_ns == other->level_ns);

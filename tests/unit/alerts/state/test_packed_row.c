@@ -199,6 +199,26 @@ WORLD_TEST(a_pager_is_not_sent_the_state_again_if_the_other_side_has_sent_nothin
     world_free(other);
 }
 
+WORLD_TEST(steps_that_a_side_could_not_send_wake_nobody_for_the_next_occurrence)
+{
+    add_handler(w, "oncall", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    advance(w, 3 * KAP_MINUTE);
+    struct world *other = split(w);
+    other->is_stalled = true;
+    advance(other, STEP_NS - 2 * KAP_MINUTE);
+    SENT(other, "bob/chat:CRITICAL");
+    raise_level(w, KAP_LEVEL_OK);
+    advance(w, STEP_NS - 5 * KAP_MINUTE);
+    raise_level(w, KAP_LEVEL_WARNING);
+    advance(w, 3 * KAP_MINUTE);
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    SENT(w, "ann/chat:WARNING ann/pager:WARNING"); /* the sides have sent her different levels */
+    advance(w, STEP_NS - 3 * KAP_MINUTE);
+    SENT(w, "bob/chat:WARNING");
+    world_free(other);
+}
+
 WORLD_TEST(what_both_sides_have_sent_is_not_sent_again)
 {
     add_handler(w, "chat", "");
@@ -285,6 +305,7 @@ int main(void)
         IN_WORLD(what_only_the_other_side_has_done_is_not_done_again),
         IN_WORLD(a_pager_is_sent_the_state_again_if_the_other_side_was_behind),
         IN_WORLD(a_pager_is_not_sent_the_state_again_if_the_other_side_has_sent_nothing),
+        IN_WORLD(steps_that_a_side_could_not_send_wake_nobody_for_the_next_occurrence),
         IN_WORLD(what_both_sides_have_sent_is_not_sent_again),
         IN_WORLD(a_destination_that_may_have_another_level_gets_the_present_one),
         IN_WORLD(people_whom_only_the_other_side_has_notified_get_the_end),
