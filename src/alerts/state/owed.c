@@ -490,7 +490,9 @@ static void inherit(struct kap_occurrence *o, struct kap_alert_receipt *r)
 static void catch_up(struct kap_review *v, struct kap_alert_receipt *r, struct kap_handler *h, enum kap_level level)
 {
     const enum kap_level previous = r->level != level ? r->level : level ? KAP_LEVEL_OK : v->o->previous;
-    bool sends = (r->level != level || r->is_unsure) && kap_owed_matches(v, h, previous);
+    /* A handler that gets each event keeps its receipt when it is given another address, which has not heard of the problem. */
+    const bool is_new_to_it = level != KAP_LEVEL_OK && gets_events(h) && r->version && r->version != h->version;
+    bool sends = (r->level != level || r->is_unsure || is_new_to_it) && kap_owed_matches(v, h, previous);
     if (level == KAP_LEVEL_OK)
         sends = matches_end(r, h, sends);
     if (sends)

@@ -73,6 +73,18 @@ WORLD_TEST(the_end_for_a_former_address_waits_for_the_problem)
     SENT(w, "pager:OK");
 }
 
+WORLD_TEST(a_new_address_is_sent_a_problem_that_came_back_during_a_silence)
+{
+    define(w, "t", "h", "log", "old", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    silence(w, SILENCE);
+    raise_level(w, KAP_LEVEL_OK);
+    define(w, "t", "h", "log", "new", "");
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    advance(w, 6 * KAP_MINUTE);
+    SENT(w, "old:CRITICAL new:CRITICAL");
+}
+
 WORLD_TEST(a_renamed_handler_repeats_nothing)
 {
     define(w, "t", "a", "pager", "pager", "");
@@ -477,6 +489,7 @@ int main(void)
         IN_WORLD(a_pager_gets_the_end_after_its_handler_was_removed),
         IN_WORLD(the_next_leader_can_deliver_the_end_to_a_former_address),
         IN_WORLD(the_end_for_a_former_address_waits_for_the_problem),
+        IN_WORLD(a_new_address_is_sent_a_problem_that_came_back_during_a_silence),
         IN_WORLD(a_renamed_handler_repeats_nothing),
         IN_WORLD(a_handler_that_is_renamed_during_an_outage_sends_the_problem_again),
         IN_WORLD(a_handler_that_is_renamed_during_a_silence_gets_the_end),
