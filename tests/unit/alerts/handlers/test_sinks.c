@@ -349,6 +349,7 @@ static void post(void **state)
     assert_memory_equal(s->bodies[0], BODY, strlen(BODY));
     assert_non_null(strstr(s->heads[0], "POST /x HTTP/1.1\r\n"));
     assert_non_null(strstr(s->heads[0], "X-A: b c\r\n"));
+    assert_non_null(strstr(s->heads[0], "\r\nIdempotency-Key: "));
     assert_non_null(strstr(s->heads[0], "Authorization: Bearer q\r\n"));
     assert_non_null(strstr(s->heads[0], "Content-Type: application/json\r\n"));
     s->status = 500;

@@ -74,6 +74,9 @@ static void what_compares_two_points_goes_on_with_those_that_are_older(void **st
     static const char lines[] = "m v=1 1" S "\nm v=11 11" S "\nm v=11 " FUTURE "\nm v=31 31" S "\nm v=41 41" S "\n";
     assert_live("stream|from()|derivative('v').nonNegative()|log()", lines, "derivative2",
                 "point m nil {} {v=1} 11" S "\npoint m nil {} {v=0} " FUTURE "\npoint m nil {} {v=1} 41" S "\n");
+    assert_live("stream|from()|derivative('v').nonNegative()|log()", /* a counter restarts among late points */
+                "m v=100 100" S "\nm v=50 50" S "\nm v=0 60" S "\nm v=10 70" S "\n", "derivative2",
+                "point m nil {} {v=1} 70" S "\n");
     assert_live("stream|from()|elapsed('v', 1s)|log()", lines, "elapsed2",
                 "point m nil {} {elapsed=10i} 11" S "\npoint m nil {} {elapsed=2999999989i} " FUTURE
                 "\npoint m nil {} {elapsed=0i} " FUTURE "\npoint m nil {} {elapsed=10i} 41" S "\n");
