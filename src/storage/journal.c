@@ -18,12 +18,20 @@ enum {
     LEAST_FILE = 64 << 10,
     WAITING_MAX = 8 << 20, /* bytes that are not written yet */
     NUMBER_DIGITS = 8,
+    MARKS = 32, /* of a file */
+};
+
+struct mark { /* a border between two records, so that a reader can begin or pause there */
+    uint64_t offset;
+    int64_t newest_ns; /* of all records before it */
 };
 
 struct file {
     unsigned number;
     uint64_t bytes;
     int64_t oldest_ns, newest_ns; /* if it has records */
+    size_t nmarks;
+    struct mark marks[MARKS];
 };
 
 struct kap_journal {
@@ -54,11 +62,13 @@ static bool is_empty(const struct file *f)
     return f->bytes <= JOURNAL_FORM_BYTES;
 }
 
-static void count_record(struct file *f, const struct journal_record *r)
+static void count_record(const struct kap_journal *j, struct file *f, const struct journal_record *r)
 {
     f->oldest_ns = is_empty(f) ? r->time_ns : KAP_MIN(f->oldest_ns, r->time_ns);
     f->newest_ns = is_empty(f) ? r->time_ns : KAP_MAX(f->newest_ns, r->time_ns);
     f->bytes += JOURNAL_HEAD_BYTES + r->bytes.n;
+    if (f->nmarks < MARKS && f->bytes >= (f->nmarks + 1) * (j->file_bytes / MARKS))
+        f->marks[f->nmarks++] = (struct mark){ f->bytes, f->newest_ns };
 }
 
 /* Records before this time are too old. */
@@ -88,8 +98,9 @@ static void add_file(struct kap_journal *j, const char *name)
     if (!journal_file_load(path, j->clock != NULL, &bytes))
         return;
     for (size_t at = 0; journal_file_next(kap_buf_str(&bytes), &at, &r);)
-        count_record(&f, &r);
+        count_record(j, &f, &r);
     j->is_torn = j->is_torn || f.bytes != bytes.n; /* it could not be repaired */
+    f.nmarks = f.bytes == bytes.n ? f.nmarks : 0;
     f.bytes = bytes.n;
     KAP_GROW(j->files, j->cap, j->n + 1);
     j->files[j->n++] = f;
@@ -227,7 +238,7 @@ static enum kap_status write_some(struct kap_journal *j, struct kap_str *records
         const struct journal_record r = journal_file_first(kap_strn(records->p + size, records->n - size));
         if (size && !has_room(j, &after, r.time_ns))
             break;
-        count_record(&after, &r);
+        count_record(j, &after, &r);
         size += JOURNAL_HEAD_BYTES + r.bytes.n;
     }
     while (done < size) {
@@ -313,10 +324,11 @@ static void list_files(struct kap_journal *j, int64_t from_ns, struct listing *l
 }
 
 /* A file that is gone since it was listed is empty. */
-static struct kap_str read_listed(struct listed *f, uint64_t offset)
+static struct kap_str read_listed(struct listed *f, uint64_t offset, uint64_t end)
 {
     KAP_AUTO_FREE char *path = path_of(f->journal, f->file.number);
-    if (offset >= f->file.bytes || !journal_file_read(path, offset, f->file.bytes - offset, &f->bytes))
+    kap_buf_reset(&f->bytes);
+    if (offset >= end || !journal_file_read(path, offset, end - offset, &f->bytes))
         return KAP_STR("");
     return kap_buf_str(&f->bytes);
 }
@@ -332,7 +344,7 @@ struct unread {
 static void load_records(struct listed *f, struct unread *all)
 {
     struct journal_record r;
-    const struct kap_str bytes = read_listed(f, 0);
+    const struct kap_str bytes = read_listed(f, 0, f->file.bytes);
     for (size_t at = 0; journal_file_next(bytes, &at, &r);) {
         if (r.time_ns < f->from_ns)
             continue;
@@ -423,6 +435,23 @@ struct kap_journal_position kap_journal_end(struct kap_journal *j)
     return end;
 }
 
+/* Reads from mark to mark. Members ask for a few recent records many times a second, which must not cost the whole file. */
+static bool read_from(struct listed *f, uint64_t *offset, int64_t to_ns, kap_journal_fn fn, void *ctx)
+{
+    bool more = true;
+    for (size_t i = 0; more && i <= f->file.nmarks; i++) {
+        const struct mark end = i < f->file.nmarks ? f->file.marks[i] : (struct mark){ f->file.bytes, INT64_MAX };
+        const struct kap_str bytes = end.newest_ns < f->from_ns ? KAP_STR("") : read_listed(f, *offset, end.offset);
+        struct journal_record r;
+        size_t at = 0;
+        while (more && journal_file_next(bytes, &at, &r))
+            more = r.time_ns < f->from_ns || r.time_ns > to_ns || fn(ctx, r.time_ns, r.bytes);
+        *offset = more ? KAP_MAX(*offset, end.offset) : *offset + at;
+    }
+    kap_buf_done(&f->bytes);
+    return more;
+}
+
 bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *position, int64_t from_ns,
                             int64_t to_ns, kap_journal_fn fn, void *ctx)
 {
@@ -431,16 +460,11 @@ bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *
     list_files(j, from_ns, &files);
     for (size_t i = 0; more && i < files.n; i++) {
         struct listed *f = &files.v[i];
-        struct journal_record r;
-        size_t at = 0;
         if (f->file.number < position->file || f->file.oldest_ns > to_ns)
             continue;
-        const uint64_t offset = f->file.number == position->file ? position->offset : 0;
-        const struct kap_str bytes = read_listed(f, offset);
-        while (more && journal_file_next(bytes, &at, &r))
-            more = r.time_ns < from_ns || r.time_ns > to_ns || fn(ctx, r.time_ns, r.bytes);
-        *position = (struct kap_journal_position){ f->file.number, more ? f->file.bytes : offset + at };
-        kap_buf_done(&f->bytes);
+        if (f->file.number != position->file)
+            *position = (struct kap_journal_position){ f->file.number, 0 };
+        more = read_from(f, &position->offset, to_ns, fn, ctx);
     }
     listing_done(&files);
     return more;

@@ -360,6 +360,27 @@ TEST(records_of_any_order_are_read_by_time_and_by_position)
     kap_journal_close(j);
 }
 
+TEST(a_range_has_all_its_records_wherever_they_stand)
+{
+    enum { N = 1500, LATE = 700 };
+    static struct times read;
+    clear();
+    struct kap_journal *j = open_with_clock(0);
+    add(j, 0, LATE);
+    add(j, LATE + 1, N);
+    add(j, LATE, LATE + 1);
+    for (int from = 0; from + 10 <= N; from += 7) {
+        read.n = 0;
+        assert_true(kap_journal_read_after(j, &(struct kap_journal_position){ 0 }, from, from + 9, note_time, &read));
+        assert_int_equal(read.n, 10);
+        if (from == 7 * 50) { /* the marks are found again in the files */
+            kap_journal_close(j);
+            j = open_with_clock(0);
+        }
+    }
+    kap_journal_close(j);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -373,6 +394,7 @@ int main(void)
         cmocka_unit_test(records_end_by_age),
         cmocka_unit_test(a_wrong_time_affects_only_its_own_record),
         cmocka_unit_test(records_of_any_order_are_read_by_time_and_by_position),
+        cmocka_unit_test(a_range_has_all_its_records_wherever_they_stand),
     };
     return cmocka_run_group_tests(tests, make_test_dir, drop_test_dir);
 }
