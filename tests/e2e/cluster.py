@@ -129,6 +129,12 @@ data_dir = "{self.folder}/data"
   name = "default"
 {extra}''')
 
+    def set_task_redundancy(self, count):
+        """Writes are forwarded then, and a member refuses them after a join or a stall. write() repeats them, as clients do."""
+        self.config.write_text(self.config.read_text().replace('[cluster]\n', f'[cluster]\n  task-redundancy = {count}\n'))
+        self.repeats_refused_writes = True
+
+    repeats_refused_writes = False
     tls = None  # an SSL context: the member uses HTTPS
 
     @property
@@ -198,8 +204,11 @@ data_dir = "{self.folder}/data"
 
     def write(self, lines, db='machine', rp='autogen', precision='n'):
         """As clients do, it repeats a write of which nothing was taken because the tasks are behind."""
+        def send():
+            answer = self.request('POST', f'/kapacitor/v1/write?db={db}&rp={rp}&precision={precision}', lines)
+            return None if self.repeats_refused_writes and answer[0] == 503 and 'try another one' in answer[1] else answer
         for _ in range(8):
-            status, body = self.request('POST', f'/kapacitor/v1/write?db={db}&rp={rp}&precision={precision}', lines)
+            status, body = wait_for(f'{self.hostname} accepts a forwarded write', send)
             if status != 503 or 'the tasks are behind' not in str(body):
                 break
         if status != 204:

@@ -22,8 +22,7 @@ class AnyMember(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = Cluster(BUILD)
         for member in cls.cluster.members:
-            text = member.config.read_text()
-            member.config.write_text(text.replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
+            member.set_task_redundancy(1)
         cls.cluster.start().join()
         cls.members = cls.cluster.members
         cls.tasks = [f'task{i}' for i in range(12)]

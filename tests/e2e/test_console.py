@@ -670,7 +670,7 @@ class Later(unittest.TestCase):
         self.addCleanup(cluster.__exit__, None, None, None)
         a, b = cluster.members
         for member in (a, b):  # each task runs at one of them, and moves
-            member.config.write_text(member.config.read_text().replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
+            member.set_task_redundancy(1)
         a.start()
         for name in ('fires', 'never'):
             script = TASK.replace("'disk'", f"'{name}'")

@@ -5,6 +5,7 @@ usage: test_insight.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import json
 import pathlib
+import select
 import signal
 import subprocess
 import sys
@@ -37,8 +38,7 @@ class Insight(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = Cluster(BUILD, ('serverA', 'serverB'))
         for member in cls.cluster.members:
-            text = member.config.read_text()
-            member.config.write_text(text.replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
+            member.set_task_redundancy(1)
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.cluster.start()
         cls.cluster.join()
@@ -136,6 +136,8 @@ class Insight(unittest.TestCase):
         wait_for('it to run', lambda: a.get('/explain/brief'))
         with subprocess.Popen([BUILD / 'cmd/kapacitor', '-url', a.url, 'trace', 'brief'], stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as trace:
+            if not select.select([trace.stdout], [], [], 30)[0]:
+                trace.kill()
             self.assertIn('cpu,host=', trace.stdout.readline())
             a.client('kapacitor', 'disable', 'brief')
             rest, _ = trace.communicate(timeout=20)

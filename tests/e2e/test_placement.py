@@ -98,8 +98,7 @@ class Placement(unittest.TestCase):
         config = CONFIG.format(interval=interval)
         cluster = Cluster(BUILD, names, config)
         for member in cluster.members:
-            text = member.config.read_text()
-            member.config.write_text(text.replace('[cluster]\n', f'[cluster]\n  task-redundancy = {redundancy}\n'))
+            member.set_task_redundancy(redundancy)
         self.addCleanup(cluster.__exit__, None, None, None)
         cluster.start()
         self.steady = Member(BUILD, cluster.folder, 'steady', config)
@@ -298,8 +297,7 @@ class Alerts(unittest.TestCase):
     def test_handlers_in_scripts_of_tasks_that_the_deliverer_does_not_run(self):
         cluster = Cluster(BUILD, ('serverA', 'serverB', 'serverC'), '')
         for member in cluster.members:
-            text = member.config.read_text()
-            member.config.write_text(text.replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
+            member.set_task_redundancy(1)
         self.addCleanup(cluster.__exit__, None, None, None)
         cluster.start()
         cluster.join()
@@ -330,8 +328,7 @@ class AfterAnOutage(unittest.TestCase):
         for redundancy, returning in (0, 2), (1, 2), (1, 1):
             cluster = Cluster(BUILD)
             for member in cluster.members:
-                text = member.config.read_text()
-                member.config.write_text(text.replace('[cluster]\n', f'[cluster]\n  task-redundancy = {redundancy}\n'))
+                member.set_task_redundancy(redundancy)
             self.addCleanup(cluster.__exit__, None, None, None)
             members = cluster.start().join().members
             for task in tasks:

@@ -101,7 +101,7 @@ class Incidents(WithMembers):
     def test_a_member_without_the_task_and_a_new_one_have_the_same_incidents(self):
         a, b, c = members = self.members('serverA', 'serverB', 'serverC')
         for member in members:
-            member.config.write_text(member.config.read_text().replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
+            member.set_task_redundancy(1)
         self.cluster.start()
         a.client('kapacitor-ctl', 'member', 'add', b.rpc_address)
         self.cluster.wait_alive([a, b])  # or the task could move after it has started

@@ -238,7 +238,7 @@ class Recovery(unittest.TestCase):
         self.addCleanup(cluster.__exit__, None, None, None)
         self.members, sink = cluster.members, self.sink()
         for member in self.members:
-            member.config.write_text(member.config.read_text().replace('[cluster]\n', '[cluster]\n  task-redundancy = 1\n'))
+            member.set_task_redundancy(1)
         cluster.start().join()
         script = ALERT.replace('|alert()', "|stateCount(lambda: TRUE).as('n')|alert()").replace('"v" > 0', '"n" %% 2 == 0') % sink.url
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
