@@ -1,21 +1,26 @@
-/* Databases whose writes go to all members that need them, for the layers that take writes in. cluster/forwarding
- * implements it. */
+/* The input of a cluster, for the layers that receive writes. cluster/input implements it. Threads: any but the loop's. */
 #ifndef KAP_BASE_FORWARDING_SERVICE_H
 #define KAP_BASE_FORWARDING_SERVICE_H
 
 #include "base/error.h"
 #include "base/str.h"
 
-struct kap_write; /* stream/engine/engine.h */
+struct kap_input; /* stream/engine/engine.h */
+struct kap_write;
+
+/* What the client gets: KAP_OK when the write is committed and the tasks of this member have it, KAP_ELIMIT if a point is too
+ * large, else a reason to try again. Called on any thread. */
+typedef void (*kap_forwarded_fn)(void *ctx, enum kap_status status, const char *why);
 
 struct kap_forwarding_service {
     void *ctx;
-    bool (*wants)(void *ctx, struct kap_str database);
-    bool (*away)(void *ctx);  /* this process was suspended, and its tasks do not hold back yet what it missed */
-    bool (*ready)(void *ctx); /* false: this member cannot promise that the others get what it takes in */
-    /* Sends it to the others; done() is called on any thread, with `taken` once each has it or is not waited for. `w` is
-     * borrowed until then, its now_ns set. */
-    void (*send)(void *ctx, const struct kap_write *w, void (*done)(void *done_ctx, bool taken), void *done_ctx);
+    bool (*has_members)(void *ctx); /* false: points go straight to the engine */
+    /* Takes input that was parsed with kap_write.is_ordered. `must_be_taken`: its client does not repeat writes. */
+    void (*send)(void *ctx, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx);
+    /* For line protocol with times in nanoseconds, whose sender gets no answer. KAP_ELIMIT: too many lines wait, and
+     * `may_wait` is false. */
+    enum kap_status (*send_lines)(void *ctx, const struct kap_write *w, bool may_wait, struct kap_error *err);
+    /* The databases whose clients can use another member, so that a minority refuses their writes. */
     void (*list)(void *ctx, void (*fn)(void *fn_ctx, struct kap_str database), void *fn_ctx); /* in byte order */
     enum kap_status (*set)(void *ctx, struct kap_str database, bool on, struct kap_error *err);
 };

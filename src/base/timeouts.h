@@ -9,7 +9,7 @@
 
 #define KAP_HEARTBEAT_NS (500 * KAP_MS)          /* the longest time between two messages about alerts */
 #define KAP_SEEK_NS (100 * KAP_MS)               /* the same to members that are missed */
-#define KAP_WRITE_WAIT_NS (800 * KAP_MS)         /* a forwarded write is answered without it */
+#define KAP_WRITE_WAIT_NS (800 * KAP_MS)         /* a write is answered without it */
 #define KAP_SILENCE_NS (2 * KAP_HEARTBEAT_NS)    /* it is slow or cut off, or this member is */
 #define KAP_LEASE_NS (1500 * KAP_MS)             /* the leader stops sending alerts */
 #define KAP_FRESH_NS (2 * KAP_S)                 /* what it said last is out of date */
@@ -18,13 +18,11 @@
 #define KAP_TAKEOVER_NS (4 * KAP_S)              /* it is removed from the view; the next member leads */
 #define KAP_ONCE_CALL_NS (4500 * KAP_MS)         /* another replica does the work that it had claimed */
 #define KAP_LINK_DOWN_NS (3 * KAP_KEEP_ALIVE_NS) /* its connection is closed */
-#define KAP_ONCE_RETRY_NS (10 * KAP_S)           /* it is asked for claims again */
-#define KAP_CUT_OFF_NS (60 * KAP_S)              /* a member that reaches no majority accepts writes again */
-#define KAP_DOWN_NS (10 * KAP_MINUTE)            /* its silence no longer means that this member may be cut off */
+#define KAP_CUT_OFF_NS (60 * KAP_S)              /* its silence no longer means that this member may be cut off */
 
 /* ---- since the start of this member, for members that were not heard yet ---- */
 
-#define KAP_START_NS (3 * KAP_S)         /* writes are accepted, and tasks begin with their own checkpoints */
+#define KAP_START_NS (3 * KAP_S)         /* tasks begin with their own checkpoints */
 #define KAP_START_LEAD_NS (5 * KAP_S)    /* this member leads */
 #define KAP_START_ABSENT_NS (10 * KAP_S) /* they count as absent, also those that have newer states */
 

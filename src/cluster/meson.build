@@ -1,5 +1,6 @@
 subdir('alerts')
 subdir('forwarding')
 subdir('history')
+subdir('input')
 subdir('membership')
 subdir('transfer')

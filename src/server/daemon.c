@@ -15,6 +15,7 @@
 #include "inputs/scaling/scaling.h"
 #include "storage/damage.h"
 #include "storage/restore.h"
+#include "stream/engine/ordered.h"
 #include <malloc.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -116,6 +117,32 @@ static void room_at_influxdb(void *ctx)
     kap_engine_room(ctx);
 }
 
+static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
+{
+    const struct kap_order_options order = { .self = d->identity.server_id,
+                                             .loop = d->loop,
+                                             .peers = d->peers,
+                                             .alerts = d->alerts,
+                                             .engine = d->engine,
+                                             .log = d->input_log,
+                                             .definitions = d->definitions,
+                                             .clock = &kap_clock_system };
+    kap_daemon_begin(d, KAP_PART_ORDER);
+    KAP_TRY(kap_order_new(&order, &d->order, err));
+    d->api_forwarding = kap_order_service(d->order);
+    d->services.input = &d->api_forwarding;
+    kap_daemon_begin(d, KAP_PART_ONCE);
+    d->once = kap_once_service_new(&(struct kap_once_service_options){ .self = d->identity.server_id,
+                                                                       .loop = d->loop,
+                                                                       .cluster = d->cluster,
+                                                                       .peers = d->peers,
+                                                                       .clock = &kap_clock_system,
+                                                                       .coordinator = kap_order_coordinator,
+                                                                       .ctx = d->order });
+    d->services.once = kap_once_service_api(d->once);
+    return KAP_OK;
+}
+
 static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
 {
     d->services.alerts = d->alerts;
@@ -132,13 +159,6 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     };
     kap_daemon_begin(d, KAP_PART_STANDBY);
     d->services.standby = kap_standby_service_new(&standby);
-    kap_daemon_begin(d, KAP_PART_ONCE);
-    d->once = kap_once_service_new(&(struct kap_once_service_options){ .self = d->identity.server_id,
-                                                                       .loop = d->loop,
-                                                                       .cluster = d->cluster,
-                                                                       .peers = d->peers,
-                                                                       .clock = &kap_clock_system });
-    d->services.once = kap_once_service_api(d->once);
     kap_daemon_begin(d, KAP_PART_UDFS);
     KAP_TRY(kap_udfs_new(d->config, d->data_dir, &d->udfs, err));
     const struct kap_config_task *limits = kap_config_section(d->config, "task");
@@ -154,6 +174,8 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     kap_engine_set_brake(d->engine, kap_influxdb_brake(d->influxdb));
     kap_influxdb_on_room(d->influxdb, room_at_influxdb, d->engine);
     d->services.engine = d->engine;
+    d->services.api.clock = kap_engine_clock(d->engine);
+    KAP_TRY(open_order(d, err));
     struct kap_batches_options batches = { .engine = d->engine,
                                            .influxdb = d->influxdb,
                                            .clock = &kap_clock_system,
@@ -167,15 +189,6 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
 
 static enum kap_status open_transfers(struct kap_daemon *d, struct kap_error *err)
 {
-    const struct kap_forwarding_options forwarding = { .self = d->identity.server_id,
-                                                       .loop = d->loop,
-                                                       .cluster = d->cluster,
-                                                       .peers = d->peers,
-                                                       .engine = d->engine,
-                                                       .clock = &kap_clock_system,
-                                                       .definitions = d->definitions };
-    kap_daemon_begin(d, KAP_PART_FORWARDING);
-    KAP_TRY(kap_forwarding_new(&forwarding, &d->forwarding, err));
     const struct kap_config_task *task = kap_config_section(d->config, "task");
     struct kap_handover_options handover = { .self = d->identity.server_id,
                                              .loop = d->loop,
@@ -186,14 +199,7 @@ static enum kap_status open_transfers(struct kap_daemon *d, struct kap_error *er
                                              .data_dir = d->data_dir,
                                              .log = d->input_log,
                                              .checkpoint_interval_ns = task->snapshot_interval_ns,
-                                             .feed = { .ctx = d->forwarding,
-                                                       .announce = kap_forwarding_announce,
-                                                       .held = kap_forwarding_held,
-                                                       .refuse = kap_forwarding_refuse,
-                                                       .accept = kap_forwarding_accept,
-                                                       .in_step = kap_forwarding_in_step,
-                                                       .others_live = kap_forwarding_others_live,
-                                                       .is_behind = kap_forwarding_is_behind } };
+                                             .feed = kap_order_feed(d->order) };
     kap_daemon_handover_links(d, &handover);
     kap_daemon_begin(d, KAP_PART_HANDOVER);
     d->handover = kap_handover_new(&handover);
@@ -228,7 +234,6 @@ static enum kap_status open_tasks(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(kap_tasks_new(&tasks, &d->tasks, err));
     kap_daemon_begin(d, KAP_PART_TRANSFERS);
     kap_handover_attach(d->handover, d->tasks);
-    kap_forwarding_attach(d->forwarding, d->tasks, d->handover);
     const struct kap_config_replay *replay = kap_config_section(d->config, "replay");
     KAP_AUTO_FREE char *recordings = replay->dir.n ? kap_strndup(replay->dir.p, replay->dir.n)
                                                    : kap_asprintf("%s/replay", d->data_dir);
@@ -358,7 +363,6 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
     kap_cluster_api(d->cluster, &d->api_cluster);
     if (kap_is_shadow())
         d->api_cluster.add = add_no_member;
-    kap_forwarding_api(d->forwarding, &d->api_forwarding);
     kap_proxy_api(d->proxy, &d->api_peers);
     kap_alerts_dead_letters(d->alerts, &d->api_dead_letters);
     const struct kap_disk_options disk = { .loop = d->loop,
@@ -505,6 +509,7 @@ static enum kap_status start(struct kap_daemon *d, struct kap_error *err)
     kap_console_locate(d->console, d->engine);
     start_tasks(d); /* before the server answers: what it takes in then is for them */
     kap_handover_hold(d->handover);
+    KAP_TRY(kap_order_start(d->order, d->handover, err));
     if (kap_httpd_start(d->httpd, err) != KAP_OK)
         return kap_wrap(err, "[http] bind-address");
     kap_cluster_start(d->cluster);

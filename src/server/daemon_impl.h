@@ -17,7 +17,7 @@
 #include "server/daemon.h"
 #include "cluster/membership/definitions.h"
 #include "server/disk.h"
-#include "cluster/forwarding/forwarding.h"
+#include "cluster/input/order.h"
 #include "cluster/transfer/handover.h"
 #include "server/input_log.h"
 #include "server/inputs.h"
@@ -68,7 +68,7 @@ enum kap_part {
     KAP_PART_CURVE,
     KAP_PART_DISK,
     KAP_PART_ENGINE,
-    KAP_PART_FORWARDING,
+    KAP_PART_ORDER,
     KAP_PART_HANDLERS,
     KAP_PART_HANDOVER,
     KAP_PART_HEARTBEAT,
@@ -127,7 +127,7 @@ struct kap_daemon {
     struct kap_peers *peers;
     struct kap_once_service *once;
     struct kap_handover *handover;
-    struct kap_forwarding *forwarding;
+    struct kap_order *order;
     struct kap_proxy *proxy;
     struct kap_outputs *outputs;
     struct kap_influxdb *influxdb;

@@ -12,8 +12,6 @@ static void definition_changed(void *ctx, const struct kap_catalog_entry *e, boo
 {
     struct kap_daemon *d = ctx;
     kap_catalog_definitions_changed(d->catalog, e, local);
-    if (e->kind == KAP_CATALOG_TASK && d->forwarding)
-        kap_forwarding_tasks_changed(d->forwarding);
     kap_console_defined(d->console, e->kind == KAP_CATALOG_SILENCE, e->kind == KAP_CATALOG_HANDLER, e->id);
 }
 
@@ -36,11 +34,11 @@ static void members_changed(void *ctx, const struct kap_member_life *members, si
 {
     struct kap_daemon *d = ctx;
     kap_crashes_members_changed(d->crashes); /* first, so that the others know before work moves to them */
+    kap_order_members(d->order, members, n);
     kap_alerts_members(d->alerts, members, n);
     kap_tasks_replace(d->tasks);
     kap_handover_members_changed(d->handover);
     poke_inputs(d);
-    kap_forwarding_members(d->forwarding, members, n);
     kap_standby_service_members_changed(d->services.standby);
     kap_proxy_members_changed(d->proxy);
     kap_records_wake(d->records);
@@ -71,7 +69,6 @@ static void detached(void *ctx)
 {
     struct kap_daemon *d = ctx;
     kap_alerts_detach(d->alerts);
-    kap_forwarding_removed(d->forwarding);
     kap_handover_was_removed(d->handover);
 }
 
@@ -183,10 +180,11 @@ static bool gives(void *ctx, struct kap_str id)
     return kap_handover_gives(d->handover, id);
 }
 
-static void saved(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state)
+static void saved(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
+                  int64_t position_ns)
 {
     const struct kap_daemon *d = ctx;
-    kap_handover_saved(d->handover, id, run_ns, graph, state);
+    kap_handover_saved(d->handover, id, run_ns, graph, state, position_ns);
 }
 
 static void deleted(void *ctx, struct kap_str id, int64_t run_ns)

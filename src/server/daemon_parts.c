@@ -68,14 +68,10 @@ static void stop_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_REPLAYS: kap_replays_free(d->replays); break;
     case KAP_PART_TRANSFERS:
         kap_handover_stop(d->handover);
-        kap_forwarding_stop(d->forwarding);
+        kap_order_stop(d->order);
         break;
     case KAP_PART_TASKS: stop_tasks(d); break;
     case KAP_PART_HANDOVER: kap_handover_free(d->handover); break;
-    case KAP_PART_FORWARDING:
-        if (d->forwarding)
-            kap_forwarding_stop(d->forwarding);
-        break;
     case KAP_PART_BATCHES: kap_batches_free(d->batches); break;
     case KAP_PART_ENGINE: stop_engine(d); break;
     case KAP_PART_INPUT_LOG: kap_input_log_close(d->input_log); break;
@@ -95,7 +91,7 @@ static void close_part(struct kap_daemon *d, enum kap_part part)
         for (size_t i = 0; i < d->nsignals; i++)
             uv_close((uv_handle_t *)&d->signals[i], NULL);
         break;
-    case KAP_PART_FORWARDING: kap_forwarding_close(d->forwarding); break;
+    case KAP_PART_ORDER: kap_order_close(d->order); break;
     case KAP_PART_ALERTS: kap_alerts_close(d->alerts); break;
     case KAP_PART_CRASH_REPORTS: kap_crashes_close(d->crashes); break;
     case KAP_PART_CLUSTER:
@@ -113,7 +109,7 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_DISK: kap_disk_free(d->disk); break;
     case KAP_PART_ON_CALL: kap_oncall_free(d->oncall); break;
     case KAP_PART_PROXY: kap_proxy_free(d->proxy); break;
-    case KAP_PART_FORWARDING: kap_forwarding_free(d->forwarding); break;
+    case KAP_PART_ORDER: kap_order_free(d->order); break;
     case KAP_PART_ONCE: kap_once_service_free(d->once); break;
     case KAP_PART_STANDBY: kap_standby_service_free(d->services.standby); break;
     case KAP_PART_ALERTS: kap_alerts_free(d->alerts); break;

@@ -70,6 +70,8 @@ bool kap_daemon_waits(void *ctx, bool for_data, struct kap_buf *why)
 {
     const struct kap_daemon *d = ctx;
     const enum kap_cluster_standing standing = kap_cluster_standing(d->cluster, NULL);
+    if (kap_order_waits(d->order, why))
+        return true;
     if (standing == KAP_CLUSTER_WORKS && !d->is_setting_up)
         return false;
     const bool is_passing = standing == KAP_CLUSTER_WORKS || standing == KAP_CLUSTER_JOINS;

@@ -62,7 +62,6 @@ static void stop_input(struct kap_daemon *d)
     const struct kap_config_http *http = kap_config_section(d->config, "http");
     kap_daemon_stop_step(d, "other members to take the tasks");
     kap_handover_leave(d->handover, LEAVE_NS);
-    kap_forwarding_leave(d->forwarding);
     kap_daemon_stop_step(d, "requests of other members");
     kap_proxy_stop(d->proxy);
     kap_daemon_stop_step(d, "listeners, scrapers and subscriptions");
@@ -78,9 +77,9 @@ static void stop_input(struct kap_daemon *d)
     kap_alerts_store_silences(d->alerts, NULL);
     kap_daemon_stop_step(d, "recordings and replays");
     kap_replays_free(KAP_STEAL(d->replays)); /* their events need the loop */
-    kap_daemon_stop_step(d, "state transfers and forwarded writes");
+    kap_daemon_stop_step(d, "state transfers and the input of the cluster");
     kap_handover_stop(d->handover);
-    kap_forwarding_stop(d->forwarding);
+    kap_order_stop(d->order);
 }
 
 /* Not on the loop: what it waits for may need the loop. */
@@ -186,6 +185,7 @@ static void on_overdue(void *ctx)
     if (atomic_load(&d->stop.stage) >= KAP_STOP_OUTBOX_STORED) /* The loop has ended, and parts are being freed. */
         return;
     kap_udfs_shorten_timeouts(d->udfs);
+    kap_order_refuse(d->order);
     kap_alerts_store(d->alerts); /* This also releases tasks that wait for the outbox. */
 }
 

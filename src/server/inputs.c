@@ -17,7 +17,7 @@ enum { DATAGRAMS = 1000 }; /* of Graphite and collectd that may wait */
 
 struct kap_inputs {
     struct kap_inputs_options opt;
-    struct kap_intake *intake;
+    struct kap_point_intake intake;
     struct kap_udp *udp;
     struct kap_tcp *tcp; /* NULL: nothing listens */
     struct kap_graphite **graphites;
@@ -133,7 +133,7 @@ static enum kap_status listen_tcp(struct kap_inputs *in, const struct kap_tcp_op
 {
     int port;
     if (!in->tcp)
-        KAP_TRY(kap_tcp_new(in->intake, &in->tcp, err));
+        KAP_TRY(kap_tcp_new(&in->intake, &in->tcp, err));
     return kap_tcp_listen(in->tcp, o, &port, err);
 }
 
@@ -227,18 +227,14 @@ static bool is_first(void *ctx, struct kap_str url)
 
 static enum kap_status open_inputs(struct kap_inputs *in, struct kap_error *err)
 {
-    const struct kap_forwarding_service *f = in->opt.forwarding;
-    const struct kap_intake_options intake = {
-        .engine = in->opt.engine, .forwards = f->wants, .forward = f->send, .ctx = f->ctx
-    };
-    KAP_TRY(kap_intake_new(&intake, &in->intake, err));
-    KAP_TRY(kap_udp_new(in->intake, &in->udp, err));
+    in->intake = (struct kap_point_intake){ in->opt.engine, in->opt.forwarding };
+    KAP_TRY(kap_udp_new(&in->intake, &in->udp, err));
     KAP_TRY(open_udp(in, err));
     KAP_TRY(open_graphites(in, err));
     KAP_TRY(open_collectd(in, err));
     KAP_TRY(open_opentsdb(in, err));
     const struct kap_scraper_options scraper = {
-        .ctx = in, .config = current_config, .intake = in->intake, .is_first = is_first
+        .ctx = in, .config = current_config, .intake = &in->intake, .is_first = is_first
     };
     KAP_TRY(kap_scraper_new(&scraper, &in->scraper, err));
     in->tokens = (struct kap_subscription_tokens){
@@ -281,7 +277,6 @@ void kap_inputs_stop(struct kap_inputs *in)
     kap_udp_stop(in->udp);
     kap_tcp_stop(in->tcp);
     kap_scraper_stop(in->scraper);
-    kap_intake_free(KAP_STEAL(in->intake));
 }
 
 void kap_inputs_free(struct kap_inputs *in)
@@ -292,7 +287,6 @@ void kap_inputs_free(struct kap_inputs *in)
     kap_udp_free(in->udp);
     kap_tcp_free(in->tcp);
     kap_scraper_free(in->scraper);
-    kap_intake_free(in->intake);
     for (size_t i = 0; i < in->ngraphites; i++)
         kap_graphite_free(in->graphites[i]);
     kap_free((void *)in->graphites);

@@ -4,6 +4,7 @@
 #include "cluster/forwarding/standby.h"
 #include "alerts/notify/httppost.h"
 #include "base/activity.h"
+#include "base/data/line.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/shadow.h"
@@ -91,10 +92,18 @@ static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
     kap_outputs_unpublish(s->outputs, task, endpoint);
 }
 
+/* In a cluster each replica proposes the point, and it counts once. */
 static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap_error *err)
 {
     const struct kap_daemon_services *s = ctx;
-    return kap_engine_loop(s->engine, p, err);
+    if (!s->input->has_members(s->input->ctx))
+        return kap_engine_loop(s->engine, p, err);
+    KAP_AUTO_BUF struct kap_buf line = { 0 };
+    kap_line_write(&line, p, 1);
+    const struct kap_write w = {
+        .db = kap_sym_str(p->db), .rp = kap_sym_str(p->rp), .body = kap_buf_str(&line), .is_own = true
+    };
+    return s->input->send_lines(s->input->ctx, &w, false, err);
 }
 
 /* Before a node waits for an answer from outside. Afterwards: kap_engine_pause(false). */

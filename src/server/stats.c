@@ -17,14 +17,16 @@ static void write_all(const struct kap_stats_service *s, int64_t now_ns)
 {
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
     struct kap_error err;
-    size_t n;
+    const struct kap_forwarding_service *cluster = s->api->forwarding;
     kap_api_stats_lines(s->api, s->httpd, now_ns, &lines);
     const struct kap_write w = { .db = s->config->database,
                                  .rp = s->config->retention_policy,
                                  .precision = KAP_STR("n"),
                                  .body = kap_buf_str(&lines),
                                  .is_own = true };
-    if (kap_engine_write(s->api->engine, &w, &n, &err) != KAP_OK)
+    const enum kap_status st = cluster->has_members(cluster->ctx) ? cluster->send_lines(cluster->ctx, &w, false, &err)
+                                                                  : kap_engine_write(s->api->engine, &w, NULL, &err);
+    if (st != KAP_OK)
         kap_log(KAP_LOG_ERROR, "stats", "cannot write statistics", kap_kv_s("err", err.msg));
 }
 

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "stream/engine/holdings.h"
+#include "stream/engine/ordered.h"
 #include "stream/engine/recovery.h"
 #include "inputs/backfill/fill.h"
 #include "inputs/backfill/sources.h"
@@ -45,7 +46,7 @@ struct kap_fill {
     struct kap_holding *holding; /* NULL: `from` has held input */
     char *sources;               /* what it reads */
     bool reads_influxdb, reads_log;
-    int64_t held_ns;             /* by the wall clock: the points that arrive later are held */
+    int64_t held_ns;             /* in the input log: the points that arrive later are held */
     int64_t recovered_ns;        /* see kap_fill_recovered(); 0: it was not called */
     struct kap_recovery *missed; /* of past.missed; NULL: there are none */
     int64_t reach_ns;
@@ -201,7 +202,7 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
         f->from.held.hold = kap_holding_points(f->holding);
         f->from.held.since = 1;
     }
-    f->held_ns = from->held_ns ? from->held_ns : kap_clock_wall(all->tasks->opt.clock);
+    f->held_ns = from->held_ns ? from->held_ns : kap_engine_position(all->tasks->opt.engine);
     return true;
 }
 
@@ -214,7 +215,7 @@ void kap_fill_recovered(struct kap_fill *f, int64_t position_ns)
 void kap_fill_queue(struct kap_fills *all, struct kap_fill *f)
 {
     struct kap_tasks *t = all->tasks;
-    kap_tasks_set_running(t, f->def->id, f->def->run_ns, 0, false);
+    kap_tasks_set_running(t, f->def->id, f->def->run_ns, 0);
     kap_tasks_set_presence(t, f->def->id, true, false);
     kap_lock(&all->lock);
     if (!all->first)

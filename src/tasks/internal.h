@@ -36,7 +36,6 @@ struct kap_running {      /* what was started here */
     uint64_t saved_moves; /* kap_engine_task_moves() of the state that was written last */
     bool seeking;         /* nothing runs yet: the state is asked for */
     bool leaving;         /* not placed here any more */
-    bool empty;           /* it was started without any state */
 };
 
 struct kap_restart {    /* of a task that has failed */
@@ -156,7 +155,7 @@ void kap_tasks_put(struct kap_tasks *t, enum kap_definition_kind kind, struct ka
 void kap_tasks_drop(struct kap_tasks *t, enum kap_definition_kind kind, struct kap_str id);
 void kap_tasks_free_tables(struct kap_tasks *t);
 struct kap_running kap_tasks_running(struct kap_tasks *t, struct kap_str id); /* zeros: no such task */
-void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph, bool empty);
+void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph);
 void kap_tasks_set_next_run(struct kap_tasks *t, struct kap_str id, int64_t run_ns);
 int64_t kap_tasks_next_run(struct kap_tasks *t, struct kap_str id);
 void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving);

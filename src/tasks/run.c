@@ -23,7 +23,7 @@ static enum kap_status begin(struct kap_tasks *t, struct kap_definition *def, co
     struct kap_error *e = err ? err : &local;
     kap_tasks_set_error(t, def->id, NULL);
     /* remembered also when it fails: restart.c starts it again */
-    kap_tasks_set_running(t, def->id, def->run_ns, 0, false);
+    kap_tasks_set_running(t, def->id, def->run_ns, 0);
     if (kap_tasks_note_quarantine(t, def->id)) {
         if (from->release)
             from->release(from->release_ctx);
@@ -107,7 +107,7 @@ void kap_tasks_seek(struct kap_tasks *t, struct kap_definition *def)
     if (t->opt.seeks && t->opt.engine && t->started && kap_tasks_is_placed(t, def->id)) {
         kap_tasks_unpark(t, def);
         kap_tasks_set_error(t, def->id, NULL);
-        kap_tasks_set_running(t, def->id, def->run_ns, 0, false);
+        kap_tasks_set_running(t, def->id, def->run_ns, 0);
         kap_tasks_set_presence(t, def->id, true, false); /* before another thread checks whether it looks for a state */
         if (t->opt.seeks(t->opt.placed_ctx, def->id, def->run_ns))
             return;
@@ -128,7 +128,7 @@ void kap_tasks_halt(struct kap_tasks *t, struct kap_str id, bool settle)
 void kap_tasks_halted(struct kap_tasks *t, struct kap_str id)
 {
     kap_tasks_forgive(t, id);
-    kap_tasks_set_running(t, id, 0, 0, false);
+    kap_tasks_set_running(t, id, 0, 0);
     kap_log(KAP_LOG_DEBUG, "task_store", "stopped task", kap_kv_n("task", id));
 }
 
@@ -140,20 +140,6 @@ void kap_tasks_on_failure(void *ctx, struct kap_str id, const char *reason)
 }
 
 /* --- tasks that move --- */
-
-static bool has_seen_nothing(struct kap_tasks *t, struct kap_str id)
-{
-    struct kap_task_stats stats;
-    struct kap_graph *graph;
-    if (kap_engine_task_stats(t->opt.engine, id, &stats, &graph, NULL) != KAP_OK)
-        return false;
-    int64_t collected = 0;
-    for (size_t i = 0; i < stats.n; i++)
-        collected += stats.nodes[i].collected;
-    kap_task_stats_done(&stats);
-    kap_graph_unref(graph);
-    return collected == 0;
-}
 
 static enum kap_task_presence presence_of(struct kap_tasks *t, struct kap_str id, const struct kap_running *r)
 {
@@ -179,7 +165,6 @@ struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id)
     struct kap_task_here here = { .presence = presence_of(t, id, &r), .run_ns = r.run_ns, .graph = r.graph };
     here.fills = here.presence == KAP_TASK_SEEKING && kap_fills_has(t->fills, id);
     here.starts = here.presence == KAP_TASK_ABSENT && r.run_ns != 0 && !has_failed(t, id);
-    here.blank = here.presence >= KAP_TASK_PRESENT && r.empty && has_seen_nothing(t, id);
     return here;
 }
 

@@ -96,7 +96,7 @@ static bool on_opened(void *ctx, struct kap_held *held)
         };
     if (!is_wanted(s))
         return false;
-    if (held->hold && !kap_hold_complete(held->hold, held->since))
+    if (held->hold && !kap_hold_complete(held))
         kap_log(KAP_LOG_WARN, "task_store", "task starts with a gap: more points arrived before it than are kept",
                 kap_kv_n("task", s->def->id));
     kap_tasks_starting(s->tasks, s->def->id);
@@ -141,6 +141,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
                                           .snapshot = s->from.has_state ? s->from.state : kap_buf_str(&state),
                                           .snapshot_changed = changed,
                                           .held = s->from.held,
+                                          .replica_ns = s->from.replica_ns,
                                           .filled_from_ns = s->from.filled_from_ns,
                                           .opened = on_opened,
                                           .opened_ctx = s };
@@ -149,9 +150,9 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
         return KAP_OK;
     }
     KAP_TRY(kap_engine_start(t->opt.engine, &opt, &s->err));
-    kap_tasks_set_running(t, def->id, def->run_ns, fingerprint, opt.snapshot.n == 0);
+    kap_tasks_set_running(t, def->id, def->run_ns, fingerprint);
     s->generation = kap_tasks_running(t, def->id).generation;
-    if (opt.held.contains.history || opt.held.recovery || opt.filled_from_ns)
+    if (opt.replica_ns || opt.held.recovery || opt.filled_from_ns)
         kap_tasks_save_soon(t); /* the input log does not lead from its checkpoint to this state */
     if (!t->opt.source_start)
         return KAP_OK;

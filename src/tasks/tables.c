@@ -128,14 +128,12 @@ void kap_tasks_set_error(struct kap_tasks *t, struct kap_str id, const char *err
     kap_unlock(&t->lock);
 }
 
-void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph, bool empty)
+void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph)
 {
     kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e)
-        e->running = (struct kap_running){
-            .run_ns = run_ns, .graph = graph, .empty = empty, .generation = ++t->generation
-        };
+        e->running = (struct kap_running){ .run_ns = run_ns, .graph = graph, .generation = ++t->generation };
     kap_unlock(&t->lock);
 }
 

@@ -54,7 +54,8 @@ struct kap_tasks_options {
      * ends it. Must not call back. NULL: never. */
     bool (*gives)(void *ctx, struct kap_str id);
     /* A checkpoint was written. On the timer of the checkpoints. May be NULL. */
-    void (*saved)(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state);
+    void (*saved)(void *ctx, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
+                  int64_t position_ns);
     /* A task was deleted, here or by another member, and has stopped here; `run_ns`: when it was last started. Must
      * not call back. May be NULL. */
     void (*deleted)(void *ctx, struct kap_str id, int64_t run_ns);
@@ -101,19 +102,19 @@ struct kap_task_here {
     enum kap_task_presence presence;
     int64_t run_ns;
     uint64_t graph; /* fingerprint of what its state means something to */
-    bool blank;     /* present, started without any state, and without input since */
     bool fills;     /* seeking: its state is being read from InfluxDB */
     bool starts;    /* absent: it has its state, and is present in a moment */
 };
 struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id);
 
 struct kap_task_begin {
-    struct kap_str state;   /* of another member; "" with has_state: it was empty */
-    bool has_state;         /* false: this member's latest checkpoint, if there is one */
-    struct kap_held held;   /* and what came since, but for what the state has seen */
-    int64_t held_ns;        /* by the wall clock: since then it is held; 0: since a moment ago, or not at all */
-    bool is_restart;        /* it ran in the previous process, and no other member has continued it */
-    bool is_last;           /* the past of this task was read, or cannot be: it begins now */
+    struct kap_str state; /* of another member; "" with has_state: it was empty */
+    bool has_state;       /* false: this member's latest checkpoint, if there is one */
+    struct kap_held held; /* and what came since, but for what the state has seen */
+    int64_t held_ns;    /* the position in the input log after which it is held; 0: since a moment ago, or not at all */
+    int64_t replica_ns; /* see struct kap_task_options */
+    bool is_restart;    /* it ran in the previous process, and no other member has continued it */
+    bool is_last;       /* the past of this task was read, or cannot be: it begins now */
     int64_t filled_from_ns; /* the state has points of the past, from then on; 0: none */
     /* Called once, on any thread, when neither of them is needed any more. May be NULL. */
     void (*release)(void *ctx);
@@ -130,7 +131,8 @@ void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id);
 /* The checkpoint of a member that runs the task. This member keeps it, in case it has to take over. Refused
  * (KAP_ESTATE) while this member runs the task. */
 enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph,
-                                    struct kap_str state, struct kap_error *err);
+                                    struct kap_str state, int64_t position_ns, struct kap_error *err);
+
 /* Enabled tasks: where they read from, and since when they run. In byte order of their IDs. */
 struct kap_task_input {
     struct kap_str id;

@@ -128,16 +128,15 @@ static bool write_part(void *ctx, struct kap_str bytes)
 
 /* KAP_ENOTFOUND: the task has no state. KAP_ESTATE: it does not execute any more. */
 static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint64_t graph, char **temporary,
-                                   struct kap_buf *copy, struct kap_error *err)
+                                   struct kap_buf *copy, int64_t *ret_position_ns, struct kap_error *err)
 {
     struct writing wr = { .copy = copy, .err = err };
     struct kap_error gone;
-    int64_t position_ns = 0;
     KAP_TRY(kap_checkpoint_begin(t->opt.checkpoints, id, graph, &wr.w, err));
-    const struct kap_save_sink sink = { .part = write_part, .ctx = &wr, .ret_position_ns = &position_ns };
+    const struct kap_save_sink sink = { .part = write_part, .ctx = &wr, .ret_position_ns = ret_position_ns };
     const enum kap_status st = kap_engine_task_save_to(t->opt.engine, id, &sink, &gone);
     if (st == KAP_OK && wr.bytes)
-        return kap_checkpoint_end(wr.w, position_ns, temporary, err);
+        return kap_checkpoint_end(wr.w, *ret_position_ns, temporary, err);
     kap_checkpoint_drop(wr.w);
     if (wr.failed)
         return KAP_EIO;
@@ -155,7 +154,8 @@ static void save(struct kap_tasks *t, struct kap_str id)
     const uint64_t moves = r.run_ns == 0 || r.seeking ? 0 : kap_engine_task_moves(t->opt.engine, id);
     if (moves == 0 || moves == r.saved_moves)
         return;
-    enum kap_status st = write_state(t, id, r.graph, &temporary, t->opt.saved ? &state : NULL, &err);
+    int64_t position_ns = 0;
+    enum kap_status st = write_state(t, id, r.graph, &temporary, t->opt.saved ? &state : NULL, &position_ns, &err);
     if (st == KAP_ESTATE) /* the latest checkpoint stays */
         return;
     kap_lock(&t->change);
@@ -179,7 +179,7 @@ static void save(struct kap_tasks *t, struct kap_str id)
     if (st != KAP_OK)
         log_failure("task's state is not kept", id, &err);
     else if (t->opt.saved)
-        t->opt.saved(t->opt.placed_ctx, id, r.run_ns, r.graph, kap_buf_str(&state));
+        t->opt.saved(t->opt.placed_ctx, id, r.run_ns, r.graph, kap_buf_str(&state), position_ns);
 }
 
 /* Without the change lock, which the thread that hangs may hold. */
@@ -193,7 +193,8 @@ void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
         struct kap_error err;
         if (kap_engine_worker_of(t->opt.engine, ids[i]) != (int)worker)
             continue;
-        enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, &temporary, NULL, &err);
+        enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, &temporary, NULL,
+                                         &(int64_t){ 0 }, &err);
         if (st == KAP_OK)
             st = kap_checkpoint_commit(t->opt.checkpoints, ids[i], temporary, &err);
         if (st == KAP_ENOTFOUND)
@@ -203,14 +204,14 @@ void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
     }
 }
 
-/* The state was taken a moment ago, so the present is its position in the input log of this member. */
+/* Positions are the same in the input logs of all members. */
 enum kap_status kap_tasks_keep_copy(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph,
-                                    struct kap_str state, struct kap_error *err)
+                                    struct kap_str state, int64_t position_ns, struct kap_error *err)
 {
     KAP_AUTO_FREE char *temporary = NULL;
     if (!keeps(t))
         return kap_fail(err, KAP_ESTATE, "checkpoints are not kept here");
-    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, kap_clock_wall(t->opt.clock), &temporary, err));
+    KAP_TRY(kap_checkpoint_write(t->opt.checkpoints, id, graph, state, position_ns, &temporary, err));
     kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const bool wanted = def && def->enabled && def->run_ns == run_ns && kap_tasks_running(t, id).run_ns == 0;

@@ -209,6 +209,7 @@ class Recovery(unittest.TestCase):
         for member in self.members:
             for file in (member.folder / 'data').glob('alert.db*'):
                 shutil.move(file, member.folder)
+            (member.folder / 'data/checkpoints/t.checkpoint').unlink(missing_ok=True)
         self.start_all()
         self.write(['m,host=a v=0 2'])
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'CRITICAL'), ('a', 'OK')])

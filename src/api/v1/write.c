@@ -7,30 +7,28 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config.h"
+#include "stream/engine/ordered.h"
 
 #define FLAGS (KAP_FOR_WRITERS | KAP_ROUTE_INLINE | KAP_ROUTE_TEXT_ERRORS | KAP_ROUTE_LARGE)
 
-enum { FORWARDED_BYTES = 24 << 20 }; /* what a call between members can hold, and room for its head */
-
-/* Telegraf waits 5 s for an answer. Other members may take 1.6 s more for a write that is forwarded. */
-#define WAIT_NS (4 * KAP_S)
-#define FORWARDED_WAIT_NS (3 * KAP_S)
+#define WAIT_NS (4 * KAP_S)       /* Telegraf waits 5 s for an answer. */
 #define LEAST_WAIT_NS (2 * KAP_S) /* after a body that took long to arrive */
 
 #define NO_ROOM "the tasks are behind, and no point of this write was taken: try again"
-#define NOT_IN_STEP "this member does not reach the others, or has just started: try another one"
 
 struct pending {
     const struct kap_api *api;
     struct kap_input *input;
     struct kap_request *rq;
-    struct kap_write write; /* while it is forwarded, with the packed points as its body */
+    struct kap_write write;
     size_t points;
     const char *bad_lines; /* what was left out; NULL: nothing */
     struct kap_write_answers answers;
-    bool goes_to_others; /* it is still to be forwarded */
-    /* It is never refused for its wait: the client does not repeat writes, or other members have the points. */
-    _Atomic bool must_be_taken;
+    bool goes_to_others;    /* the input belongs into the log of a cluster */
+    enum kap_status status; /* the answer of the cluster, and its reason */
+    const char *why;
+    /* It is never refused for its wait: the client does not repeat writes. */
+    bool must_be_taken;
     int64_t until_ns; /* the age of the request at which it is refused */
 };
 
@@ -45,7 +43,7 @@ static void accepted(const struct pending *p)
         kap_reply(p->rq, 204);
 }
 
-/* --- waiting for room, and for the members that a database is forwarded to --- */
+/* --- waiting for room, and for the other members --- */
 
 static void refuse_waiting(struct pending *p, const char *why)
 {
@@ -70,15 +68,22 @@ static void there_is_room(void *arg)
     kap_request_later(p->rq, try_again);
 }
 
-static void refuse_not_in_step(void *ctx, struct kap_request *rq)
+static void answer_client(void *ctx, struct kap_request *rq)
 {
-    refuse_waiting(kap_request_data(rq), NOT_IN_STEP);
+    struct pending *p = kap_request_data(rq);
+    if (p->status == KAP_OK)
+        accepted(p);
+    else
+        p->answers.refused(p->api, rq, &p->write, p->status == KAP_ELIMIT ? 413 : 503, p->why);
+    kap_request_resume(rq);
 }
 
-static void on_forwarded(void *ctx, bool taken)
+static void on_forwarded(void *ctx, enum kap_status status, const char *why)
 {
     struct pending *p = ctx;
-    kap_request_later(p->rq, taken ? try_again : refuse_not_in_step);
+    p->status = status;
+    p->why = why;
+    kap_request_later(p->rq, answer_client);
 }
 
 /* Once the engine has been given there_is_room(), another thread may have the request. */
@@ -91,9 +96,7 @@ static void go_on(struct pending *p)
         accepted(p);
         kap_request_resume(p->rq);
     } else if (kap_engine_has_room(api->engine, p->input, there_is_room, p)) {
-        p->goes_to_others = false;
-        p->must_be_taken = true;
-        api->forwarding->send(api->forwarding->ctx, &p->write, on_forwarded, p);
+        api->forwarding->send(api->forwarding->ctx, KAP_STEAL(p->input), p->must_be_taken, on_forwarded, p);
     }
 }
 
@@ -105,24 +108,17 @@ static bool is_given_up(const struct pending *p)
 static void try_again(void *ctx, struct kap_request *rq)
 {
     struct pending *p = kap_request_data(rq);
-    const struct kap_forwarding_service *forwarding = p->api->forwarding;
     if (!p->must_be_taken && kap_request_client_left(rq))
         give_up(p);
-    else if (p->goes_to_others && !forwarding->ready(forwarding->ctx))
-        refuse_waiting(p, NOT_IN_STEP);
     else
         go_on(p);
 }
 
-/* On the connection's thread. The request is its own only once the wait is cancelled; it may have been forwarded just before. */
+/* On the connection's thread. The request is its own only once the wait is cancelled. */
 static void watch(void *ctx)
 {
     struct pending *p = ctx;
-    if (!is_given_up(p) || !kap_engine_cancel_wait(p->api->engine, p))
-        return;
-    if (p->must_be_taken)
-        there_is_room(p);
-    else
+    if (is_given_up(p) && kap_engine_cancel_wait(p->api->engine, p))
         give_up(p);
 }
 
@@ -138,7 +134,7 @@ static void suspend(const struct pending *now)
     struct pending *p = KAP_ARENA_NEW(kap_request_arena(now->rq), struct pending);
     *p = *now;
     p->must_be_taken = is_subscription(p->rq);
-    p->until_ns = KAP_MAX(p->goes_to_others ? FORWARDED_WAIT_NS : WAIT_NS, kap_request_age_ns(p->rq) + LEAST_WAIT_NS);
+    p->until_ns = KAP_MAX(WAIT_NS, kap_request_age_ns(p->rq) + LEAST_WAIT_NS);
     kap_request_set_data(p->rq, p);
     kap_request_watch(p->rq, watch, p);
     kap_request_suspend(p->rq);
@@ -147,37 +143,15 @@ static void suspend(const struct pending *now)
 
 static void submit(const struct pending *now)
 {
-    if (kap_engine_submit(now->api->engine, now->input, NULL, NULL))
+    if (!now->goes_to_others && kap_engine_submit(now->api->engine, now->input, NULL, NULL))
         accepted(now);
     else
         suspend(now);
 }
 
-static void forward(struct pending *now, size_t bytes)
+static bool has_members(const struct kap_api *api)
 {
-    struct kap_write packed = {
-        .db = now->write.db, .rp = now->write.rp, .packed = true, .bad_line_ctx = now->write.bad_line_ctx
-    };
-    if (!kap_input_pack(now->input, &packed.body)) { /* forwarding was enabled while the body was received */
-        kap_input_free(now->input);
-        now->answers.refused(now->api, now->rq, &now->write, 503,
-                             "writes to this database go to other members from now on: try again");
-        return;
-    }
-    if (KAP_MAX(bytes, packed.body.n) > FORWARDED_BYTES) {
-        kap_input_free(now->input);
-        kap_reply_text(now->rq, 413, "a write to a database that is forwarded may have %d bytes at most",
-                       FORWARDED_BYTES);
-        return;
-    }
-    now->write = packed;
-    now->goes_to_others = true;
-    suspend(now);
-}
-
-static bool is_forwarded(const struct kap_api *api, struct kap_str db)
-{
-    return api->forwarding && api->forwarding->wants(api->forwarding->ctx, db);
+    return api->forwarding && api->forwarding->has_members(api->forwarding->ctx);
 }
 
 static bool is_wide(struct kap_str s)
@@ -208,7 +182,7 @@ void *kap_write_intake(const struct kap_api *api, struct kap_request *rq, const 
     if (is_traced(api)) /* the log needs the whole text */
         return NULL;
     w.rp = w.rp.n ? w.rp : api->default_rp;
-    w.is_forwarded = is_forwarded(api, w.db);
+    w.is_ordered = has_members(api);
     if (w.db.n == 0 || !kap_request_may_write(rq, w.db))
         return NULL;
     const char *length = kap_request_header(rq, "Content-Length");
@@ -268,7 +242,7 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     w.body = kap_strn(w.body.p + mark, w.body.n - mark);
     w.rp = w.rp.n ? w.rp : api->default_rp;
     w.now_ns = kap_clock_wall(api->clock);
-    w.is_forwarded = is_forwarded(api, w.db);
+    w.is_ordered = has_members(api);
     struct intake *intake = kap_request_intake(rq);
     st->write_requests++;
     const size_t bytes = intake ? intake->bytes : w.body.n;
@@ -283,10 +257,6 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     KAP_AUTO_BUF struct kap_buf outside = { 0 };
     if (api->waits && api->waits(api->waits_ctx, true, &outside)) {
         answers->refused(api, rq, &w, 503, outside.p);
-        return;
-    }
-    if (api->forwarding && api->forwarding->away(api->forwarding->ctx)) {
-        answers->refused(api, rq, &w, 503, "this member was suspended and takes missed data from others: try again");
         return;
     }
     if (is_traced(api) && !w.remote_write)
@@ -316,16 +286,12 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     } else if (w.db.n == 0) {
         kap_input_free(input);
         answers->refused(api, rq, &w, 400, "database is required");
-    } else if (points > 0 && w.is_forwarded && !api->forwarding->ready(api->forwarding->ctx)) {
-        kap_input_free(input);
-        answers->refused(api, rq, &w, 503, NOT_IN_STEP);
     } else {
         const char *bad_lines = parsed == KAP_OK ? NULL : kap_arena_strdup(kap_request_arena(rq), err.msg);
-        struct pending p = { api, input, rq, w, points, bad_lines, *answers };
-        if (points > 0 && w.is_forwarded)
-            forward(&p, bytes);
-        else
-            submit(&p);
+        struct pending p = {
+            api, input, rq, w, points, bad_lines, *answers, points > 0 && kap_input_is_ordered(input)
+        };
+        submit(&p);
     }
 }
 

@@ -13,7 +13,7 @@
 
 static void settle(void *arg);
 
-void alerts_touch(struct kap_alerts *a)
+void kap_alerts_touch(struct kap_alerts *a)
 {
     if (a->touched || a->closed)
         return;
@@ -52,7 +52,7 @@ static void drop_on_loop(void *arg)
 {
     struct topic_call *call = arg;
     kap_delivery_drop_topic(call->a->delivery, kap_str(call->topic));
-    alerts_touch(call->a);
+    kap_alerts_touch(call->a);
     kap_free(call->topic);
     kap_free(call);
 }
@@ -174,7 +174,7 @@ void kap_alerts_overrides(struct kap_alerts *a, const struct kap_overrides *over
 
 static void on_timer(uv_timer_t *timer)
 {
-    alerts_touch(timer->data);
+    kap_alerts_touch(timer->data);
 }
 
 static void finish_drain(struct kap_alerts *a)
@@ -331,7 +331,7 @@ void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster)
     a->cluster = cluster;
     a->started = true;
     a->is_woken = false;
-    alerts_touch(a);
+    kap_alerts_touch(a);
 }
 
 static void on_drain_timer(uv_timer_t *timer)
@@ -362,13 +362,13 @@ void kap_alerts_tasks_ended(struct kap_alerts *a)
 void kap_alerts_stay(struct kap_alerts *a)
 {
     kap_delivery_stay(a->delivery);
-    alerts_touch(a);
+    kap_alerts_touch(a);
 }
 
 void kap_alerts_renewed(struct kap_alerts *a)
 {
     kap_delivery_renewed(a->delivery);
-    alerts_touch(a);
+    kap_alerts_touch(a);
 }
 
 struct took_call {
@@ -380,7 +380,7 @@ static void take_on_loop(void *arg)
 {
     const struct took_call *c = arg;
     kap_delivery_took_state(c->a->delivery, kap_str(c->member));
-    alerts_touch(c->a);
+    kap_alerts_touch(c->a);
 }
 
 void kap_alerts_took_state(struct kap_alerts *a, const char *member)
@@ -397,7 +397,7 @@ void kap_alerts_drain(struct kap_alerts *a, int64_t for_ns, void (*done)(void *c
     alerts_read_all(a);
     kap_delivery_leave(a->delivery);
     uv_timer_start(&a->drain_timer, on_drain_timer, (uint64_t)(for_ns / 1000000), 0);
-    alerts_touch(a);
+    kap_alerts_touch(a);
 }
 
 void kap_alerts_store(struct kap_alerts *a)
@@ -467,6 +467,11 @@ void kap_alerts_free(struct kap_alerts *a)
     kap_free(a);
 }
 
+struct kap_delivery *kap_alerts_delivery(struct kap_alerts *a)
+{
+    return a->delivery;
+}
+
 struct kap_topics *kap_alerts_topics(struct kap_alerts *a)
 {
     return a->topics;
@@ -484,12 +489,12 @@ void kap_alerts_members(struct kap_alerts *a, const struct kap_member_life *memb
     atomic_store(&a->members, n);
     kap_delivery_members(a->delivery, members, n);
     alerts_links_members(a);
-    alerts_touch(a);
+    kap_alerts_touch(a);
 }
 
 void kap_alerts_message(struct kap_alerts *a, struct kap_str member, struct kap_str bytes)
 {
     alerts_read_inbox(a); /* the member that has loaded the state also needs the events from before */
     kap_delivery_message(a->delivery, member, bytes);
-    alerts_touch(a);
+    kap_alerts_touch(a);
 }

@@ -107,7 +107,6 @@ struct kap_alerts {
 };
 
 /* alerts.c */
-void alerts_touch(struct kap_alerts *a); /* the loop's timer has to be set again */
 /* Passes the requested deliveries to the dispatcher. */
 void alerts_dispatch_all(struct kap_alerts *a);
 void alerts_topic_drop(void *ctx, struct kap_str topic);

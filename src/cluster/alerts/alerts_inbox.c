@@ -202,7 +202,7 @@ void alerts_read_inbox(void *arg)
     kap_unlock(&a->lock);
     process_outcomes(a, in.outcomes, in.noutcomes); /* so that handlers continue while the events are processed */
     process_events(a, in.events.first, in.commands);
-    alerts_touch(a);
+    kap_alerts_touch(a);
 }
 
 void alerts_read_all(void *alerts)

@@ -137,7 +137,7 @@ static void on_woken(void *arg)
 {
     struct kap_alerts *a = arg;
     a->is_woken = a->closed;
-    alerts_touch(a);
+    kap_alerts_touch(a);
 }
 
 static void wake(void *ctx)

@@ -11,19 +11,12 @@
 enum { PIECE_BYTES = 1 << 20 };
 #define UNSHARED UINT64_MAX /* size of data that is too large to share */
 
-struct silent {
-    kap_uuid id;
-    int64_t until_ns;
-};
-
 struct kap_once_service {
     struct kap_once_service_options opts;
     kap_mutex lock; /* all below */
     pthread_cond_t news;
     struct kap_claims *claims;
     struct kap_once_results *results;
-    struct silent silent[KAP_MEMBERS_MAX];
-    size_t nsilent;
 };
 
 struct work { /* under way */
@@ -65,51 +58,15 @@ static bool is_alone(const struct kap_once_service *s)
     return kap_peers_list(s->opts.peers, &any, 1) == 0;
 }
 
-static bool is_silent(struct kap_once_service *s, const char *member)
-{
-    const int64_t now_ns = now(s);
-    bool found = false;
-    kap_lock(&s->lock);
-    for (size_t i = 0; i < s->nsilent; i++)
-        found = found || (now_ns < s->silent[i].until_ns && strcmp(s->silent[i].id, member) == 0);
-    kap_unlock(&s->lock);
-    return found;
-}
-
-static void remember_silent(struct kap_once_service *s, const char *member)
-{
-    kap_lock(&s->lock);
-    size_t i = 0;
-    while (i < s->nsilent && strcmp(s->silent[i].id, member) != 0 && now(s) < s->silent[i].until_ns)
-        i++;
-    if (i < KAP_COUNT(s->silent)) {
-        memcpy(s->silent[i].id, member, sizeof s->silent[i].id);
-        s->silent[i].until_ns = now(s) + KAP_ONCE_RETRY_NS;
-        s->nsilent = KAP_MAX(s->nsilent, i + 1);
-    }
-    kap_unlock(&s->lock);
-}
-
-static void coordinator_of(struct kap_once_service *s, struct kap_str task, kap_uuid ret)
+bool kap_once_service_is_first(struct kap_once_service *s, struct kap_str name)
 {
     uint32_t order[KAP_MEMBERS_MAX];
     const struct kap_placement p = kap_cluster_placement(s->opts.cluster);
-    const size_t n = kap_placement_rank(&p, task, order);
-    memcpy(ret, s->opts.self, sizeof(kap_uuid));
-    for (size_t i = 0; i < n; i++) {
-        const char *member = p.members[order[i]];
-        if (!is_self(s, member) && (!is_reached(s, member) || is_silent(s, member)))
-            continue;
-        memcpy(ret, member, sizeof(kap_uuid));
-        return;
-    }
-}
-
-bool kap_once_service_is_first(struct kap_once_service *s, struct kap_str name)
-{
-    kap_uuid member;
-    coordinator_of(s, name, member);
-    return is_self(s, member);
+    const size_t n = kap_placement_rank(&p, name, order);
+    for (size_t i = 0; i < n; i++)
+        if (lives(s, p.members[order[i]]))
+            return is_self(s, p.members[order[i]]);
+    return true;
 }
 
 /* --- claims --- */
@@ -141,12 +98,10 @@ static enum kap_claim ask_member(const struct work *w, const char *member, struc
     call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
     call.claim = &claim;
     const enum kap_status st = kap_peers_call(w->s->opts.peers, member, &call, KAP_ONCE_CALL_NS, &answer, &err);
-    enum kap_claim claimed = KAP_CLAIM_TAKEN; /* no answer: the next member is asked */
+    enum kap_claim claimed = KAP_CLAIM_TAKEN; /* without an answer it asks again */
     if (st == KAP_OK && answer->claim && answer->claim->answer <= KAP_CLAIM_DONE) {
         claimed = answer->claim->answer;
         read_result(answer->claim, ret);
-    } else {
-        remember_silent(w->s, member);
     }
     if (answer)
         kap__rpc__peer_answer__free_unpacked(answer, NULL);
@@ -166,7 +121,8 @@ static enum kap_claim ask(const struct work *w, struct kap_claim_result *ret)
     kap_uuid member;
     if (is_known(w, ret))
         return KAP_CLAIM_DONE;
-    coordinator_of(w->s, w->w->task, member);
+    if (!w->s->opts.coordinator(w->s->opts.ctx, member))
+        return KAP_CLAIM_TAKEN;
     return is_self(w->s, member) ? ask_here(w, ret) : ask_member(w, member, ret);
 }
 
@@ -198,9 +154,12 @@ static void report_members(void *arg)
     call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
     call.claim = &t->claim;
     (void)kap_placement_rank(&t->placement, kap_str(t->task), order);
-    for (size_t i = 0; i < kap_placement_copies(&t->placement); i++) {
+    kap_uuid coordinator = "";
+    (void)s->opts.coordinator(s->opts.ctx, coordinator);
+    for (size_t i = 0; i < t->placement.n; i++) {
         const char *member = t->placement.members[order[i]];
-        if (!is_self(s, member) && is_reached(s, member))
+        const bool needs_it = i < kap_placement_copies(&t->placement) || strcmp(member, coordinator) == 0;
+        if (needs_it && !is_self(s, member) && is_reached(s, member))
             kap_peers_send(s->opts.peers, member, &call, KAP_ONCE_CALL_NS);
     }
     kap_free(t->task);

@@ -1,6 +1,5 @@
 /* The replicas of a task do some work once for all of them: requests of httpPost nodes, queries of batch tasks. Which
- * replica does it: protocol/forwarding/claims.h. The coordinator is the first member of the task's placement that this one reaches.
- * Members of version 0.1 know no claims: they do all of the work themselves, and coordinate nothing.
+ * replica does it: protocol/forwarding/claims.h. The coordinator is the leader of the view.
  * Ownership: owned by the daemon; all options are borrowed. */
 #ifndef KAP_CLUSTER_FORWARDING_ONCE_H
 #define KAP_CLUSTER_FORWARDING_ONCE_H
@@ -16,6 +15,8 @@ struct kap_once_service_options {
     struct kap_cluster *cluster;
     struct kap_peers *peers;
     const struct kap_clock *clock;
+    bool (*coordinator)(void *ctx, kap_uuid ret); /* false: there is none at present */
+    void *ctx;
 };
 
 /* Before the cluster starts. */

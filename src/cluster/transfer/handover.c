@@ -7,7 +7,7 @@
 #include "net/rpc/wire.h"
 
 #define ROUND_NS (250 * HANDOVER_MS)
-#define KEEP_POINTS_NS (60000 * HANDOVER_MS)
+#define LAG_NS (1000 * HANDOVER_MS) /* by which members of a view differ in the entries that they have passed on */
 #define LEAVE_AGAIN_NS (30000 * HANDOVER_MS) /* a member whose removal failed takes tasks again */
 #define ENDS_NS (1000 * HANDOVER_MS)         /* for other members to stop a task that was changed here */
 #define ACCEPTED_NS (150 * HANDOVER_MS)      /* for their last events to be offered to the leader, and accepted */
@@ -170,12 +170,7 @@ void kap_handover_was_removed(struct kap_handover *h)
     kap_lock(&h->lock);
     h->refuses_until_ns = handover_now(h) + LEAVE_AGAIN_NS;
     kap_unlock(&h->lock);
-}
-
-static void refuse_clients(struct kap_handover *h)
-{
-    kap_handover_was_removed(h);
-    h->opts.feed.refuse(h->opts.feed.ctx);
+    h->opts.feed.refuse(h->opts.feed.ctx, true);
 }
 
 /* A removed member disables its tasks. Those that it has not disabled yet run, but are not placed here. */
@@ -203,7 +198,7 @@ static void see_to_clients(struct kap_handover *h, bool alone)
     kap_lock(&h->lock);
     h->refuses_until_ns = 0;
     kap_unlock(&h->lock);
-    h->opts.feed.accept(h->opts.feed.ctx);
+    h->opts.feed.refuse(h->opts.feed.ctx, false);
 }
 
 static enum kap_status hand_over_all(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
@@ -213,7 +208,7 @@ static enum kap_status hand_over_all(void *ctx, struct kap_str from, const Kap__
     kap_handover_leave(h, 8000 * HANDOVER_MS);
     if (h->tasks)
         (void)release(h, true, true); /* what ran on here would raise its alerts once more, alone */
-    refuse_clients(h);
+    kap_handover_was_removed(h);
     h->opts.drain(h->opts.drain_ctx, true);
     return KAP_OK;
 }
@@ -238,7 +233,7 @@ void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member)
     }
     if (kap_cluster_is_self(h->opts.cluster, member)) {
         kap_handover_leave(h, 8000 * HANDOVER_MS);
-        refuse_clients(h);
+        kap_handover_was_removed(h);
     }
 }
 
@@ -333,13 +328,13 @@ bool handover_pass(struct kap_handover *h, int64_t ns)
     return go_on;
 }
 
-/* A member that is alone sends its state to no other one. */
-static void note_points(struct kap_handover *h, bool alone)
+bool handover_await_position(struct kap_handover *h, int64_t position_ns)
 {
-    if (h->notes == !alone)
-        return;
-    h->notes = !alone;
-    kap_engine_note_points(h->opts.engine, h->notes);
+    const int64_t until_ns = handover_now(h) + LAG_NS;
+    while (h->opts.feed.position(h->opts.feed.ctx) < position_ns)
+        if (handover_now(h) > until_ns || !handover_pass(h, HANDOVER_MS))
+            return false;
+    return true;
 }
 
 static void move_arrived(struct kap_handover *h)
@@ -400,20 +395,13 @@ static void *drive(void *arg)
     while (wait(h)) {
         struct kap_peer other;
         const bool alone = kap_peers_list(h->opts.peers, &other, 1) == 0;
-        note_points(h, alone);
-        if (!alone)
-            handover_watch_contacts(h);
         handover_see_to_missed(h);
         if (h->seekers)
             handover_seek(h);
-        else if (!alone)
-            h->opts.feed.announce(h->opts.feed.ctx);
         see_to_clients(h, alone);
         if (!leaves(h) && !alone)
             (void)release(h, true, false);
         handover_give_expire(h, false);
-        if (h->kept_ns ? handover_now(h) - h->kept_ns > KEEP_POINTS_NS : !h->seekers)
-            handover_keep_points(h);
         size_t seeking = 0;
         for (const struct seeker *s = h->seekers; s; s = s->next)
             seeking++;
@@ -430,7 +418,7 @@ void kap_handover_members_changed(struct kap_handover *h)
 {
     kap_lock(&h->lock);
     h->wake = true;
-    pthread_cond_signal(&h->woken);
+    pthread_cond_broadcast(&h->woken);
     kap_unlock(&h->lock);
 }
 
@@ -468,7 +456,6 @@ struct kap_handover *kap_handover_new(const struct kap_handover_options *options
     pthread_condattr_destroy(&attr);
     kap_holdings_init(&h->held, options->engine);
     handover_give_serve(h);
-    handover_missed_serve(h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__LEAVING, peer_leaves, h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__HAND_OVER, hand_over_all, h);
     return h;
@@ -483,16 +470,12 @@ void kap_handover_hold(struct kap_handover *h)
 {
     size_t n;
     struct kap_peer other;
-    note_points(h, kap_peers_list(h->opts.peers, &other, 1) == 0);
-    h->kept_ns = handover_now(h); /* what is on disk belongs to the states there, and tasks do not run yet */
-    if (h->notes)
-        handover_recall_points(h);
+    handover_take_arrived(h);
+    if (kap_peers_list(h->opts.peers, &other, 1) > 0)
+        handover_recall(h);
     else
         atomic_store(&h->state_ns, 0);
-    handover_take_arrived(h);
-    handover_recover(h, true);
     kap_free(handover_all_seekers(h, &n));
-    atomic_store(&h->awaits_members, n > 0);
 }
 
 enum kap_status kap_handover_start(struct kap_handover *h, struct kap_error *err)
@@ -524,9 +507,7 @@ void kap_handover_free(struct kap_handover *h)
     if (!h)
         return;
     kap_handover_stop(h);
-    handover_missed_free(h);
     kap_holdings_done(&h->held);
-    handover_sources_free(h);
     kap_mutex_destroy(&h->lock);
     pthread_cond_destroy(&h->woken);
     kap_free(h);

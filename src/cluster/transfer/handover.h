@@ -2,18 +2,11 @@
  * from the latest checkpoint if none does.
  *
  * A task that is to start here and has run before *seeks*: from that moment its input is held back, and the others
- * are asked which of them has it. If a member runs the task:
- *  1. SKEW_NS pass: data that arrived here before have then reached that member too, as they are written to all;
- *  2. the state is taken, with the number of the last point in it;
- *  3. so are that member's records of received points (stream/engine/received.h);
- *  4. the task starts with the state, and with the held points that the state does not contain. Points of the state
- *     that arrive here later are recognised by the records.
+ * are asked which of them has it. If a member of the view runs the task, its state is taken, with the position of the last
+ * entry in it. The task starts with that state and the held entries after that position.
  * If no member runs it, it starts with the newest checkpoint here, the points of the input log that this
  * lacks (stream/engine/recovery.h), and all held points. A task that is no
  * longer placed here continues until its new members have it.
- *
- * A replica that missed input seeks again. Until it has a new state it raises no alerts, as they could be wrong. It
- * continues alone only if there can be no other member.
  *
  * Threads: one of its own does everything that waits; functions as they say. Ownership: owned by the daemon.
  * Limits: bytes held back, bytes of a state. */
@@ -27,19 +20,15 @@ struct kap_engine;
 struct kap_handover;
 struct kap_input_log;
 
-/* What write forwarding does for tasks that move (protocol/forwarding/forwarder.h), on the thread of the hand-over. */
+/* The input of the cluster (cluster/input/order.h). Any thread. */
 struct kap_handover_feed {
     void *ctx;
-    /* Waits until the others know which databases' points are wanted here. Called now and then, and before a state is
-     * asked for. */
-    void (*announce)(void *ctx);
-    /* Clients are refused from now on, and those that wait have their answer; and accepted again. */
-    void (*refuse)(void *ctx);
-    void (*accept)(void *ctx);
-    void (*held)(void *ctx);                          /* after kap_handover_was_away(): input is held back */
-    bool (*in_step)(void *ctx);                       /* a state that is taken now has all that does not come here */
-    bool (*others_live)(void *ctx);                   /* a member that reaches no other one waits for them */
-    bool (*is_behind)(void *ctx, const char *member); /* its states are not the ones to take */
+    /* This member has all input of its view, and the view contains that member, unless its ID is empty. */
+    bool (*in_step)(void *ctx, struct kap_str with);
+    int64_t (*position)(void *ctx); /* of the latest entry that the engine was given */
+    /* Appends the answer to kap_handover_take_input() of another member. */
+    enum kap_status (*give)(void *ctx, struct kap_str to, int64_t apart_ns, struct kap_buf *out, struct kap_error *err);
+    void (*refuse)(void *ctx, bool refuses); /* clients that can use another member */
 };
 
 struct kap_handover_options {
@@ -73,24 +62,22 @@ void kap_handover_hold(struct kap_handover *h);
 enum kap_status kap_handover_start(struct kap_handover *h, struct kap_error *err);
 /* Nothing moves any more. Any thread but the loop's, while the loop runs. */
 void kap_handover_stop(struct kap_handover *h);
-/* After the states of tasks were saved: also saves the records that identify repeated points. */
+/* After the states of tasks were saved: notes whether other members continue. */
 void kap_handover_keep(struct kap_handover *h);
 void kap_handover_free(struct kap_handover *h); /* NULL is fine */
 
 /* For kap_tasks_options. */
 bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_ns);
 bool kap_handover_gives(struct kap_handover *h, struct kap_str id);
-void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph,
-                        struct kap_str state);
+void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
+                        int64_t position_ns);
 
-/* This member missed points: all its tasks that run elsewhere too seek. Until they do, what is written to it is better
- * refused. Any thread. */
-void kap_handover_was_away(struct kap_handover *h);
-bool kap_handover_is_away(const struct kap_handover *h);
-/* This member has just started, no member that it reaches runs its tasks, and others may be starting too. Forwarded
- * writes are refused meanwhile: a member that starts later would get those of each other member in turn, not in their
- * order. Any thread. */
-bool kap_handover_awaits_members(const struct kap_handover *h);
+/* For a member that has missed input, on the thread that passes entries to the engine. */
+/* Asks a member for what it has up to `position_ns` at least. `apart_ns`: up to there both had the same input. */
+enum kap_status kap_handover_take_input(struct kap_handover *h, const char *member, int64_t position_ns,
+                                        int64_t apart_ns, struct kap_buf *ret, struct kap_error *err);
+/* Returns when the tasks that also run on a member that is in step have stopped, and seek. */
+void kap_handover_stop_replicas(struct kap_handover *h);
 /* Members, or how they live, changed. Any thread. */
 void kap_handover_members_changed(struct kap_handover *h);
 /* This member takes no tasks any more; returns when others have what it runs, or out of time. Any thread but the loop's. */

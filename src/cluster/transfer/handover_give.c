@@ -42,7 +42,7 @@ static struct presence presence_for(struct kap_handover *h, const Kap__Rpc__Task
     const struct kap_task_here here = kap_tasks_here(h->tasks, kap_pb_str(ask->id));
     const bool same = here.run_ns == ask->run_ns &&
                       (ask->graph == 0 || here.graph == ask->graph || here.presence == KAP_TASK_SEEKING || here.starts);
-    return same ? (struct presence){ here.presence, here.blank, here.fills, here.starts } : (struct presence){ 0 };
+    return same ? (struct presence){ here.presence, here.fills, here.starts } : (struct presence){ 0 };
 }
 
 static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
@@ -50,6 +50,7 @@ static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerC
 {
     struct kap_handover *h = ctx;
     answer->state_ns = atomic_load(&h->state_ns);
+    answer->in_step = h->opts.feed.in_step(h->opts.feed.ctx, from);
     answer->tasks = KAP_ARENA_ARRAY(arena, Kap__Rpc__TaskTell *, call->n_tasks + 1);
     for (size_t i = 0; i < call->n_tasks; i++) {
         const Kap__Rpc__TaskAsk *ask = call->tasks[i];
@@ -58,7 +59,6 @@ static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerC
         *tell = (Kap__Rpc__TaskTell)KAP__RPC__TASK_TELL__INIT;
         tell->id = ask->id;
         tell->presence = (uint32_t)has.presence;
-        tell->blank = has.blank;
         tell->fills = has.fills;
         tell->starts = has.starts;
         answer->tasks[answer->n_tasks++] = tell;
@@ -101,15 +101,15 @@ static struct transfer *transfer_new(struct transfer **list, uint64_t number, st
 }
 
 static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to, struct kap_str id,
-                                      struct kap_buf *bytes, struct kap_span has, size_t read_bytes, uint64_t *number,
-                                      struct kap_error *err)
+                                      struct kap_buf *bytes, struct kap_entry_time at, size_t read_bytes,
+                                      uint64_t *number, struct kap_error *err)
 {
     if (bytes->failed)
         return kap_fail(err, KAP_ELIMIT, "the state of task %.*s is too large to be handed over", KAP_STR_ARG(id));
     kap_lock(&h->lock);
     struct transfer *t = transfer_new(&h->outgoing, ++h->last_transfer, to, id);
     if (t) {
-        t->has = has;
+        t->at = at;
         t->read_bytes = read_bytes;
         kap_buf_done(&t->bytes);
         t->bytes = *bytes;
@@ -120,27 +120,39 @@ static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to,
     return t ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many tasks are handed over at a time");
 }
 
+/* Positions mean the same only within a view. */
+static enum kap_status check_step(struct kap_handover *h, struct kap_str with, struct kap_error *err)
+{
+    return h->opts.feed.in_step(h->opts.feed.ctx, with)
+               ? KAP_OK
+               : kap_fail(err, KAP_ESTATE, "this member is not in step with the caller");
+}
+
 static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
                                     uint64_t *number, struct kap_error *err)
 {
     const struct kap_str id = kap_pb_str(asked->task->id);
     KAP_AUTO_BUF struct kap_buf state = { .max = HANDOVER_STATE_BYTES };
-    struct kap_span has;
+    /* The worker may not have been sent the latest entries, as it has no task for them. */
+    const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
+    struct kap_entry_time at = { 0 };
     if (presence_for(h, asked->task).presence < KAP_TASK_PRESENT)
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
-    KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &has, err));
+    KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &at, err));
+    at.position_ns = KAP_MAX(at.position_ns, position_ns);
+    KAP_TRY(check_step(h, to, err));
     const size_t state_bytes = state.n;
     if (asked->wants_read)
         kap_engine_take_read(h->opts.engine, id, READ_KEYS_MAX, &state);
-    return transfer_begin(h, to, id, &state, has, state.n - state_bytes, number, err);
+    return transfer_begin(h, to, id, &state, at, state.n - state_bytes, number, err);
 }
 
 static enum kap_status begin_points(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
                                     uint64_t *number, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf points = { .max = HANDOVER_STATE_BYTES };
-    kap_engine_points(h->opts.engine, asked->origin, asked->since, &points);
-    return transfer_begin(h, to, KAP_STR(""), &points, (struct kap_span){ 0 }, 0, number, err);
+    KAP_TRY(h->opts.feed.give(h->opts.feed.ctx, to, asked->apart_ns, &points, err));
+    return transfer_begin(h, to, KAP_STR(""), &points, (struct kap_entry_time){ 0 }, 0, number, err);
 }
 
 static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
@@ -148,12 +160,16 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
 {
     struct kap_handover *h = ctx;
     const Kap__Rpc__TaskPiece *asked = call->piece;
-    const bool points = call->kind == KAP__RPC__PEER_CALL__KIND__POINTS;
+    const bool points = call->kind == KAP__RPC__PEER_CALL__KIND__INPUT;
     if (!h->tasks || !asked || !(asked->task || points))
         return kap_fail(err, KAP_EINVAL, "no task was named");
     uint64_t number = asked->transfer;
-    if (number == 0)
+    if (number == 0) {
+        KAP_TRY(check_step(h, from, err));
+        if (!handover_await_position(h, asked->position_ns))
+            return kap_fail(err, KAP_ETIMEOUT, "this member is behind the caller");
         KAP_TRY((points ? begin_points : begin_giving)(h, from, asked, &number, err));
+    }
     Kap__Rpc__TaskPiece *piece = KAP_ARENA_NEW(arena, Kap__Rpc__TaskPiece);
     *piece = (Kap__Rpc__TaskPiece)KAP__RPC__TASK_PIECE__INIT;
     kap_lock(&h->lock);
@@ -167,8 +183,8 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
     piece->offset = asked->offset;
     piece->size = t->bytes.n;
     piece->read_bytes = t->read_bytes;
-    piece->upto = t->has.upto;
-    piece->from = t->has.from;
+    piece->position_ns = t->at.position_ns;
+    piece->clock_ns = t->at.clock_ns;
     piece->data = kap_pb(kap_arena_str(arena, kap_strn(t->bytes.p ? t->bytes.p + asked->offset : "", n)));
     t->until_ns = handover_now(h) + KEEP_TRANSFER_NS;
     if (asked->offset + n == t->bytes.n) {
@@ -196,7 +212,8 @@ static bool send_piece(struct kap_handover *h, const char *to, Kap__Rpc__TaskPie
     return true;
 }
 
-void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state)
+void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
+                        int64_t position_ns)
 {
     const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
     const char *first = kap_placement_first(&p, id), *standby = kap_placement_standby(&p, id);
@@ -209,6 +226,7 @@ void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_n
     task.graph = graph;
     piece.task = &task;
     piece.size = state.n;
+    piece.position_ns = position_ns;
     kap_lock(&h->lock);
     piece.transfer = ++h->last_transfer;
     kap_unlock(&h->lock);
@@ -258,7 +276,7 @@ static enum kap_status keep(void *ctx, struct kap_str from, const Kap__Rpc__Peer
     if (!whole)
         return st;
     st = kap_tasks_keep_copy(h->tasks, kap_str(whole->id), piece->task->run_ns, piece->task->graph,
-                             kap_buf_str(&whole->bytes), err);
+                             kap_buf_str(&whole->bytes), piece->position_ns, err);
     handover_transfer_free(whole);
     kap_lock(&h->lock);
     h->stats.copies_kept += st == KAP_OK;
@@ -270,6 +288,6 @@ void handover_give_serve(struct kap_handover *h)
 {
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__WHO, who, h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__TAKE, take, h);
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__POINTS, take, h);
+    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__INPUT, take, h);
     kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__KEEP, keep, h);
 }

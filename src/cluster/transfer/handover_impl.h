@@ -5,6 +5,7 @@
 #include "base/timeouts.h"
 #include "cluster/transfer/handover.h"
 #include "stream/engine/holdings.h"
+#include "stream/engine/ordered.h"
 #include "inputs/log/feed.h"
 #include "tasks/task.h"
 #include "base/lock.h"
@@ -20,11 +21,11 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     _Atomic int refs; /* + 1: a start that takes long uses its state and what is held for it */
     char *id;
     int64_t run_ns, since_ns;
-    int64_t held_ns;  /* by the wall clock: just before its input was held */
-    int64_t asked_ns; /* when others were first asked: by then its input arrives; 0: not yet */
-    bool started;     /* off the list when this is set */
+    int64_t held_ns; /* the position in the input log after which its input is held */
+    bool started;    /* off the list when this is set */
     struct kap_task_copy copy;
     bool has_copy;
+    bool is_new_run;               /* it was enabled a moment ago, and has run nowhere */
     bool is_restart;               /* it seeks since this process has started */
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
     struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
@@ -32,32 +33,11 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     bool has_recovery;             /* the input log was read for one of these two */
     uint32_t since;                /* the mark at which it began to seek */
     kap_uuid donor;                /* "": none yet */
-    bool yields;        /* another member is starting it, or seeks it too and has a newer state on its disk */
-    bool awaits_fill;   /* another member reads its past, or does so first */
-    int64_t awaited_ns; /* when that was so for the last time; 0: never */
-    bool has_state;     /* taken from the donor */
-    struct kap_buf state;
-    struct kap_span has;        /* the donor's points that are in it */
-    struct kap_point_set *read; /* and those that it has from filling; NULL: none */
-};
-
-/* A member from which states were taken, and what is known of the points that came to it. */
-struct source {
-    struct source *next;
-    kap_uuid member;
-    struct kap_history_id points;
-};
-
-struct contact { /* with another member */
-    struct contact *next;
-    kap_uuid member;
-    bool touch;      /* it lives and is linked */
-    int64_t lost_ns; /* when it was not any more, the last time; 0: never */
-};
-
-enum { HANDOVER_SAMPLES = 1024 }; /* seconds for which is known how many points came: 17 minutes */
-struct sample {
-    int64_t at_ns, points;
+    bool yields;                /* another member is starting it, or seeks it too and has a newer state on its disk */
+    bool awaits_fill;           /* another member reads its past, or does so first */
+    int64_t awaited_ns;         /* when that was so for the last time; 0: never */
+    struct kap_buf state;       /* taken from the donor */
+    struct kap_point_set *read; /* the points that it has from filling; NULL: none */
 };
 
 struct transfer { /* a state under way, in either direction */
@@ -66,7 +46,7 @@ struct transfer { /* a state under way, in either direction */
     kap_uuid peer;
     char *id;
     struct kap_buf bytes;
-    struct kap_span has; /* these two: see TaskPiece */
+    struct kap_entry_time at; /* these two: see TaskPiece */
     size_t read_bytes;
     int64_t until_ns;
 };
@@ -81,14 +61,10 @@ struct kap_handover {
     struct kap_tasks *tasks;
     struct kap_holdings held;
     struct seeker *seekers; /* the thread's, as are the next two */
-    struct source *sources;
-    bool notes;     /* the engine notes which points come */
-    bool was_alone; /* since it refuses clients */
-    bool outlived;  /* others continued when this member was stopped before this start */
+    bool was_alone;         /* since it refuses clients */
+    bool outlived;          /* others continued when this member was stopped before this start */
     /* when the states were saved that tasks started with here, by the wall clock; 0: there were none */
     _Atomic int64_t state_ns;
-    int64_t kept_ns; /* when these notes were written to disk; 0: they are due when no task seeks */
-    struct contact *contacts;
     pthread_t thread;
     bool running;
     kap_mutex lock; /* of all that follows */
@@ -96,11 +72,8 @@ struct kap_handover {
     struct seeker *arrived;
     bool wake, stopping, leaving;
     int64_t leaving_until_ns;
-    int64_t refuses_until_ns;                /* clients, as it is being removed; 0: it does not */
-    _Atomic bool away;                       /* it was, and its tasks do not seek yet */
-    _Atomic bool awaits_members;             /* see kap_handover_awaits_members() */
-    struct sample samples[HANDOVER_SAMPLES]; /* a ring */
-    size_t nsamples;
+    int64_t refuses_until_ns; /* clients, as it is being removed; 0: it does not */
+    bool has_missed;          /* see kap_handover_stop_replicas() */
     struct transfer *outgoing, *incoming;
     uint64_t last_transfer;
     struct kap_handover_stats stats;
@@ -113,8 +86,9 @@ static inline int64_t handover_now(const struct kap_handover *h)
 
 struct presence {
     enum kap_task_presence presence;
-    bool blank, fills, starts; /* see struct kap_task_here */
-    int64_t state_ns;          /* see struct kap_handover */
+    bool fills, starts; /* see struct kap_task_here */
+    int64_t state_ns;   /* see struct kap_handover */
+    bool in_step;       /* both members have all input of one view */
 };
 
 /* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */
@@ -127,28 +101,20 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
 void handover_take_arrived(struct kap_handover *h); /* new ones are among those that seek */
 struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n);
 void handover_seeker_free(struct seeker *s);
-/* All pieces of what a member gives, as the first one is asked for: a state, or which points have come. */
+/* All pieces of what a member gives, as the first one is asked for: a state, or the input. Sets the other
+ * members of `ask` to those of the answer. */
 enum kap_status handover_take_pieces(struct kap_handover *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
-                                     Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_span *has,
-                                     struct kap_error *err);
-/* Points: handover_points.c. */
-struct source *handover_source(struct kap_handover *h, const char *member);
-void handover_sources_free(struct kap_handover *h);
-/* `in_states`: its points that are in the states that were taken from there. */
-enum kap_status handover_learn_points(struct kap_handover *h, struct source *s, struct kap_span in_states,
-                                      struct kap_error *err);
-void handover_keep_points(struct kap_handover *h);
-void handover_recall_points(struct kap_handover *h);
-/* Gives points of the input log to the seekers whose input is not held yet. */
-void handover_recover(struct kap_handover *h, bool is_start);
+                                     Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_error *err);
+/* Waits for a moment until the engine was given the entry of that position. False: it was not. */
+bool handover_await_position(struct kap_handover *h, int64_t position_ns);
+
 bool handover_somebody_stays(struct kap_handover *h); /* another member that can be reached */
 /* Sleeps, but not into the end. False: it has come. */
 bool handover_pass(struct kap_handover *h, int64_t ns);
-/* Points that were missed: handover_missed.c. */
-void handover_watch_contacts(struct kap_handover *h);
+/* After a start, and after input was missed: handover_missed.c. */
+void handover_recall(struct kap_handover *h);
 void handover_see_to_missed(struct kap_handover *h);
-void handover_missed_serve(struct kap_handover *h);
-void handover_missed_free(struct kap_handover *h);
+
 void handover_give_serve(struct kap_handover *h);
 /* Drops transfers that were not continued; all of them when `all`. */
 void handover_give_expire(struct kap_handover *h, bool all);

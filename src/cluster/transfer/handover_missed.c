@@ -1,32 +1,86 @@
-/* Points that this member missed: its tasks then take their state from a member that has them. The others report
- * this, or the member notices it: the process was suspended, or another member received far more points while it
- * was not reached. Points that were kept for this member, or arrive late and out of order, are then recognised
- * (stream/engine/received.h). */
+/* Tasks that have missed input: those of a process that has just started, and of a member that has joined a view. */
 #include "cluster/transfer/handover_impl.h"
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "net/rpc/wire.h"
+#include "tasks/checkpoint.h"
 
-#define SAMPLE_NS (1000 * HANDOVER_MS)
-#define UNNOTICED_NS \
-    (KAP_LINK_DOWN_NS + 500 * KAP_MS) /* silence, before this thread sees that a connection is closed */
-enum { FEW = 10 };                    /* so few points have no meaning */
+#define OUTLIVED KAP_STR("others-went-on") /* is there after a stop that others outlived */
+#define STOPPED KAP_STR("received-points") /* begins with the time of the last stop */
 
-void kap_handover_was_away(struct kap_handover *h)
+/* --- over a restart --- */
+
+static void commit(struct kap_handover *h, struct kap_str name, struct kap_str bytes)
+{
+    KAP_AUTO_FREE char *temporary = NULL;
+    struct kap_error err;
+    if (kap_checkpoint_write(h->opts.data_dir, name, 0, bytes, 0, &temporary, &err) != KAP_OK ||
+        kap_checkpoint_commit(h->opts.data_dir, name, temporary, &err) != KAP_OK)
+        kap_log(KAP_LOG_WARN, "cluster", "cannot note that this member has stopped", kap_kv_s("err", err.msg));
+}
+
+void kap_handover_keep(struct kap_handover *h)
+{
+    const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
+    struct kap_peer other;
+    if (kap_peers_list(h->opts.peers, &other, 1) == 0)
+        return;
+    commit(h, STOPPED, kap_strn((const char *)&position_ns, sizeof position_ns));
+    if (handover_somebody_stays(h))
+        commit(h, OUTLIVED, KAP_STR("1"));
+}
+
+/* Once: after a crash nothing of the kind is known. */
+static bool take_note(struct kap_handover *h, struct kap_str name, struct kap_buf *ret)
+{
+    struct kap_error err;
+    bool changed;
+    kap_buf_reset(ret);
+    const bool is_there = kap_checkpoint_read(h->opts.data_dir, name, 0, ret, &changed, &err) == KAP_OK;
+    if (is_there)
+        kap_checkpoint_remove(h->opts.data_dir, name);
+    return is_there;
+}
+
+void handover_recall(struct kap_handover *h)
+{
+    const struct kap_handover_options *o = &h->opts;
+    KAP_AUTO_BUF struct kap_buf note = { 0 };
+    int64_t stopped_ns = 0;
+    h->outlived = take_note(h, OUTLIVED, &note);
+    if (take_note(h, STOPPED, &note) && note.n >= sizeof stopped_ns)
+        memcpy(&stopped_ns, note.p, sizeof stopped_ns);
+    atomic_store(&h->state_ns, KAP_MAX(stopped_ns, o->log ? kap_input_log_stats(o->log).last_ns : 0));
+    struct kap_recovery *recovery = h->seekers ? kap_input_log_read_last(o->log, o->engine, o->checkpoint_interval_ns)
+                                               : NULL;
+    for (struct seeker *s = h->seekers; s; s = s->next) {
+        s->is_restart = s->has_recovery = true;
+        s->recovery = kap_recovery_ref(recovery);
+    }
+    kap_recovery_unref(recovery);
+}
+
+/* --- after joining a view --- */
+
+enum kap_status kap_handover_take_input(struct kap_handover *h, const char *member, int64_t position_ns,
+                                        int64_t apart_ns, struct kap_buf *ret, struct kap_error *err)
+{
+    Kap__Rpc__TaskPiece ask = KAP__RPC__TASK_PIECE__INIT;
+    ask.position_ns = position_ns;
+    ask.apart_ns = apart_ns;
+    return handover_take_pieces(h, member, KAP__RPC__PEER_CALL__KIND__INPUT, &ask, ret, err);
+}
+
+void kap_handover_stop_replicas(struct kap_handover *h)
 {
     kap_lock(&h->lock);
-    atomic_store(&h->away, h->running && !h->stopping);
-    h->wake = true;
-    pthread_cond_signal(&h->woken);
+    h->has_missed = h->wake = true;
+    pthread_cond_broadcast(&h->woken);
+    while (h->has_missed && !h->stopping)
+        kap_cond_wait(&h->woken, &h->lock);
     kap_unlock(&h->lock);
 }
-
-bool kap_handover_is_away(const struct kap_handover *h)
-{
-    return atomic_load(&h->away);
-}
-
-/* --- tasks that seek again --- */
 
 struct running {
     struct seeker **v;
@@ -43,15 +97,14 @@ static void note_running(void *ctx, const struct kap_task_input *in)
     *r->v[r->n++] = (struct seeker){ .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns };
 }
 
-/* The tasks that other members run too. False: no member can be asked yet. */
-static bool seek_all(struct kap_handover *h)
+/* The tasks that other members run too. */
+static void seek_all(struct kap_handover *h)
 {
     struct running r = { 0 };
     size_t nheard = 0, n = 0;
     kap_tasks_each_enabled(h->tasks, note_running, &r);
     if (r.n > 0)
         (void)handover_find_donors(h, r.v, r.n, &nheard);
-    const bool asked = r.n == 0 || nheard > 0 || !h->opts.feed.others_live(h->opts.feed.ctx);
     for (size_t i = 0; i < r.n; i++) {
         if (r.v[i]->donor[0]) {
             if (n == 0)
@@ -65,126 +118,21 @@ static bool seek_all(struct kap_handover *h)
     if (n > 0)
         kap_log(KAP_LOG_WARN, "cluster", "points were missed: tasks take their state from another member",
                 kap_kv_i("tasks", (int64_t)n));
-    return asked;
 }
 
 void handover_see_to_missed(struct kap_handover *h)
 {
     size_t seeking;
-    if (!atomic_load(&h->away) || !seek_all(h))
+    kap_lock(&h->lock);
+    const bool has_missed = h->has_missed;
+    kap_unlock(&h->lock);
+    if (!has_missed)
         return;
+    seek_all(h);
     handover_take_arrived(h);
-    handover_recover(h, false);
-    kap_free(handover_all_seekers(h, &seeking)); /* their input is held back from now on */
-    atomic_store(&h->away, false);
-    h->opts.feed.held(h->opts.feed.ctx);
-}
-
-/* --- after an interruption --- */
-
-static int64_t points(struct kap_handover *h)
-{
-    struct kap_engine_stats st;
-    kap_engine_stats(h->opts.engine, &st);
-    return st.points;
-}
-
-/* How many points had come by each second. */
-static void take_sample(struct kap_handover *h)
-{
-    const int64_t now_ns = handover_now(h), now = points(h);
+    kap_free((void *)handover_all_seekers(h, &seeking)); /* Their input is held from now on. */
     kap_lock(&h->lock);
-    const struct sample *last = &h->samples[(h->nsamples + HANDOVER_SAMPLES - 1) % HANDOVER_SAMPLES];
-    if (h->nsamples == 0 || now_ns - last->at_ns >= SAMPLE_NS)
-        h->samples[h->nsamples++ % HANDOVER_SAMPLES] = (struct sample){ now_ns, now };
+    h->has_missed = false;
+    pthread_cond_broadcast(&h->woken);
     kap_unlock(&h->lock);
-}
-
-static int64_t points_since(struct kap_handover *h, int64_t at_ns)
-{
-    const int64_t now = points(h);
-    kap_lock(&h->lock);
-    int64_t then = now;
-    for (size_t i = 1; i <= KAP_MIN(h->nsamples, (size_t)HANDOVER_SAMPLES); i++) {
-        const struct sample *s = &h->samples[(h->nsamples - i) % HANDOVER_SAMPLES];
-        then = s->points;
-        if (s->at_ns <= at_ns)
-            break;
-    }
-    kap_unlock(&h->lock);
-    return now - then;
-}
-
-/* The hand-over's thread. */
-static struct contact *contact_with(struct kap_handover *h, const char *member)
-{
-    struct contact *c = h->contacts;
-    while (c && strcmp(c->member, member) != 0)
-        c = c->next;
-    if (c)
-        return c;
-    c = KAP_NEW(struct contact);
-    c->next = h->contacts;
-    memcpy(c->member, member, sizeof c->member);
-    h->contacts = c;
-    return c;
-}
-
-static enum kap_status since_contact(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call,
-                                     struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
-{
-    struct kap_handover *h = ctx;
-    const int64_t ms = (int64_t)KAP_MIN(call->silence_ms, (uint64_t)INT32_MAX);
-    answer->points = (uint64_t)points_since(h, handover_now(h) - ms * HANDOVER_MS);
-    return KAP_OK;
-}
-
-/* Points that a member got in this time. */
-static int64_t ask(struct kap_handover *h, const char *member, int64_t silence_ns)
-{
-    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
-    Kap__Rpc__PeerAnswer *answer;
-    struct kap_error err;
-    call.kind = KAP__RPC__PEER_CALL__KIND__CONTACT;
-    call.silence_ms = (uint64_t)(silence_ns / HANDOVER_MS);
-    if (kap_peers_call(h->opts.peers, member, &call, HANDOVER_CALL_NS, &answer, &err) != KAP_OK)
-        return 0;
-    const int64_t n = (int64_t)KAP_MIN(answer->points, (uint64_t)INT64_MAX);
-    kap__rpc__peer_answer__free_unpacked(answer, NULL);
-    return n;
-}
-
-void handover_watch_contacts(struct kap_handover *h)
-{
-    struct kap_peer peers[KAP_MEMBERS_MAX];
-    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
-    take_sample(h);
-    for (size_t i = 0; i < n; i++) {
-        const bool touch = peers[i].lives && peers[i].linked;
-        struct contact *c = contact_with(h, peers[i].id);
-        if (c->touch && !touch)
-            c->lost_ns = handover_now(h);
-        const bool back = !c->touch && touch && c->lost_ns;
-        c->touch = touch;
-        if (!back)
-            continue;
-        const int64_t silence_ns = handover_now(h) - c->lost_ns + UNNOTICED_NS;
-        const int64_t here = points_since(h, handover_now(h) - silence_ns);
-        if (ask(h, peers[i].id, silence_ns) > 2 * here + FEW)
-            kap_handover_was_away(h);
-    }
-}
-
-void handover_missed_serve(struct kap_handover *h)
-{
-    kap_peers_serve(h->opts.peers, KAP__RPC__PEER_CALL__KIND__CONTACT, since_contact, h);
-}
-
-void handover_missed_free(struct kap_handover *h)
-{
-    while (h->contacts) {
-        struct contact *c = h->contacts;
-        h->contacts = c->next;
-        kap_free(c);
-    }
 }

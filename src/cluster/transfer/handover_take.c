@@ -7,15 +7,14 @@
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
-#define SKEW_NS (400 * HANDOVER_MS)     /* data written to all members reaches all within this time */
 #define NEWER_NS (100 * HANDOVER_MS)    /* states that were saved at the same time are as good */
 #define FILLED_NS (35000 * HANDOVER_MS) /* for a member that reads a task's past */
 #define KNOWN_NS (500 * HANDOVER_MS)    /* after which it is known who does */
 #define BEGINS_NS (2000 * HANDOVER_MS)  /* in which a task that no longer waits begins to run */
-#define TAKING_NS (1000 * HANDOVER_MS)  /* for states that are taken together */
+#define TAKING_NS (1000 * HANDOVER_MS)  /* then the members are asked again */
 #define NEW_RUN_NS (2000 * HANDOVER_MS) /* a task that was enabled so shortly before has run nowhere */
-#define TAKEN_BYTES (64u << 20)         /* of states that wait together, and the last of them */
-enum { AT_A_TIME = 256, ASKED_AT_A_TIME = 512 };
+
+enum { ASKED_AT_A_TIME = 512 };
 
 /* --- calls --- */
 
@@ -25,8 +24,8 @@ static void read_presences(const Kap__Rpc__PeerAnswer *answer, struct seeker *co
     for (size_t i = 0; i < n; i++) {
         const Kap__Rpc__TaskTell *tell = i < answer->n_tasks ? answer->tasks[i] : NULL;
         if (tell && kap_str_is(kap_pb_str(tell->id), tasks[i]->id) && tell->presence <= KAP_TASK_LEAVING)
-            presences[i] = (struct presence){ (enum kap_task_presence)tell->presence, tell->blank, tell->fills,
-                                              tell->starts, answer->state_ns };
+            presences[i] = (struct presence){ (enum kap_task_presence)tell->presence, tell->fills, tell->starts,
+                                              answer->state_ns, answer->in_step };
     }
 }
 
@@ -60,8 +59,7 @@ bool handover_who(struct kap_handover *h, const char *member, struct seeker *con
 }
 
 enum kap_status handover_take_pieces(struct kap_handover *h, const char *member, Kap__Rpc__PeerCall__Kind kind,
-                                     Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_span *has,
-                                     struct kap_error *err)
+                                     Kap__Rpc__TaskPiece *ask, struct kap_buf *bytes, struct kap_error *err)
 {
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     enum kap_status st = KAP_OK;
@@ -79,7 +77,8 @@ enum kap_status handover_take_pieces(struct kap_handover *h, const char *member,
             kap_buf_add(bytes, kap_pb_str(got->data));
             ask->transfer = got->transfer;
             ask->read_bytes = KAP_MIN(got->read_bytes, got->size);
-            *has = (struct kap_span){ got->from, got->upto };
+            ask->position_ns = got->position_ns;
+            ask->clock_ns = got->clock_ns;
             size = got->size;
         }
         kap__rpc__peer_answer__free_unpacked(answer, NULL);
@@ -111,6 +110,7 @@ bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_n
         return false;
     struct seeker *s = KAP_NEW(struct seeker);
     *s = (struct seeker){ .id = kap_strndup(id.p, id.n), .run_ns = run_ns, .since_ns = handover_now(h) };
+    s->is_new_run = kap_clock_wall(h->opts.clock) - run_ns < NEW_RUN_NS;
     kap_lock(&h->lock);
     const bool goes = !h->stopping;
     if (goes) {
@@ -175,12 +175,11 @@ static struct kap_held held_after(const struct seeker *s, uint32_t mark)
 static void recover_moved(struct kap_handover *h, struct seeker *s)
 {
     const struct kap_handover_options *o = &h->opts;
-    if (s->has_recovery || !s->held || s->held_ns - s->run_ns < NEW_RUN_NS)
+    if (s->has_recovery || !s->held || s->is_new_run)
         return;
     struct kap_recovery *recovery = kap_input_log_read_before(o->log, o->engine, o->checkpoint_interval_ns, s->held_ns);
     for (struct seeker *other = h->seekers; other; other = other->next) {
-        if (other->started || other->has_recovery || other->held_ns != s->held_ns ||
-            other->held_ns - other->run_ns < NEW_RUN_NS)
+        if (other->started || other->has_recovery || other->held_ns != s->held_ns || other->is_new_run)
             continue;
         other->has_recovery = true;
         other->moved = kap_recovery_ref(recovery);
@@ -194,8 +193,10 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
     struct kap_task_begin from = { .held = held_after(s, s->since),
                                    .held_ns = s->held_ns,
                                    .is_restart = s->is_restart };
-    if (s->moved)
+    if (s->moved) {
         from.held.recovery = s->moved;
+        from.held.after_ns = s->held_ns;
+    }
     begin(h, s, &from);
     kap_lock(&h->lock);
     h->stats.from_checkpoint++;
@@ -211,16 +212,9 @@ static void fail_taking(struct kap_handover *h, const struct seeker *s, const st
     kap_unlock(&h->lock);
 }
 
-static void drop_state(struct seeker *s)
+static enum kap_status take_state(struct kap_handover *h, struct seeker *s, struct kap_task_begin *ret,
+                                  struct kap_error *err)
 {
-    kap_buf_done(&s->state);
-    kap_point_set_unref(KAP_STEAL(s->read));
-    s->has_state = false;
-}
-
-static void take_state(struct kap_handover *h, struct seeker *s)
-{
-    struct kap_error err;
     Kap__Rpc__TaskAsk task = KAP__RPC__TASK_ASK__INIT;
     Kap__Rpc__TaskPiece ask = KAP__RPC__TASK_PIECE__INIT;
     task.id = kap_pb(kap_str(s->id));
@@ -228,29 +222,35 @@ static void take_state(struct kap_handover *h, struct seeker *s)
     task.graph = s->copy.fingerprint;
     ask.task = &task;
     ask.wants_read = true;
+    ask.position_ns = h->opts.feed.position(h->opts.feed.ctx); /* Later entries are held here. */
     s->state = (struct kap_buf){ .max = HANDOVER_STATE_BYTES };
-    s->has_state = handover_take_pieces(h, s->donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, &s->has, &err) ==
-                   KAP_OK;
-    if (!s->has_state) {
-        fail_taking(h, s, &err);
-        drop_state(s);
-    } else if (ask.read_bytes) {
-        s->state.n -= ask.read_bytes;
-        s->read = kap_point_set_read(kap_strn(s->state.p + s->state.n, ask.read_bytes));
-    }
-}
-
-static void begin_from_state(struct kap_handover *h, struct seeker *s)
-{
-    struct kap_task_begin from = {
+    KAP_TRY(handover_take_pieces(h, s->donor, KAP__RPC__PEER_CALL__KIND__TAKE, &ask, &s->state, err));
+    if (!handover_await_position(h, ask.position_ns) || !h->opts.feed.in_step(h->opts.feed.ctx, kap_str(s->donor)))
+        return kap_fail(err, KAP_ETIMEOUT, "this member is behind the other one");
+    s->state.n -= ask.read_bytes;
+    *ret = (struct kap_task_begin){
         .state = kap_buf_str(&s->state),
         .has_state = true,
-        .held = held_after(s, s->since),
+        .replica_ns = ask.clock_ns,
+        .held = { .hold = kap_holding_points(s->held), .since = s->since, .after_ns = KAP_MAX(ask.position_ns, 1) }
     };
-    h->kept_ns = 0; /* the disk needs the records of the other member too */
+    if (!kap_hold_complete(&ret->held))
+        return kap_fail(err, KAP_ELIMIT, "too many points came in meanwhile");
+    if (ask.read_bytes)
+        ret->held.read = s->read = kap_point_set_read(kap_strn(s->state.p + s->state.n, ask.read_bytes));
+    return KAP_OK;
+}
+
+static void begin_from_donor(struct kap_handover *h, struct seeker *s)
+{
+    struct kap_task_begin from;
+    struct kap_error err;
+    if (take_state(h, s, &from, &err) != KAP_OK) {
+        fail_taking(h, s, &err);
+        kap_buf_done(&s->state);
+        return;
+    }
     h->opts.took_state(h->opts.renewed_ctx, s->donor);
-    from.held.read = s->read;
-    from.held.contains = (struct kap_contains){ handover_source(h, s->donor)->points.id, (uint32_t)s->has.upto };
     begin(h, s, &from);
     kap_log(KAP_LOG_INFO, "cluster", "task continues here with its state", kap_kv_s("task", s->id),
             kap_kv_s("from", s->donor), kap_kv_i("bytes", (int64_t)s->state.n));
@@ -259,88 +259,13 @@ static void begin_from_state(struct kap_handover *h, struct seeker *s)
     kap_unlock(&h->lock);
 }
 
-/* Its input is held back from now on, without what was lost. */
-static void hold_anew(struct kap_handover *h, struct seeker *s)
-{
-    s->held_ns = kap_clock_wall(h->opts.clock);
-    kap_holdings_mark(&h->held);
-    s->since = kap_holding_mark(s->held);
-    s->asked_ns = handover_now(h);
-}
-
-static void begin_taken(struct kap_handover *h, struct seeker *s)
-{
-    struct kap_error err;
-    if (!s->has_state)
-        return;
-    if (kap_hold_complete(kap_holding_points(s->held), s->since)) {
-        begin_from_state(h, s); /* which keeps the state for as long as it takes */
-    } else {
-        (void)kap_fail(&err, KAP_ELIMIT, "too many points came in meanwhile");
-        fail_taking(h, s, &err);
-        hold_anew(h, s);
-        drop_state(s);
-    }
-}
-
-/* What is in any of the states that were taken from there. */
-static struct kap_span taken_from(const char *donor, struct seeker *const *tasks, size_t n)
-{
-    struct kap_span all = { UINT64_MAX, 0 };
-    for (size_t i = 0; i < n; i++) {
-        if (!tasks[i]->has_state || strcmp(tasks[i]->donor, donor) != 0)
-            continue;
-        all.from = KAP_MIN(all.from, tasks[i]->has.from);
-        all.upto = KAP_MAX(all.upto, tasks[i]->has.upto);
-    }
-    return all;
-}
-
-/* For those whose state was taken. */
-static void learn_all_points(struct kap_handover *h, struct seeker *const *tasks, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        struct kap_error err;
-        const char *donor = tasks[i]->donor;
-        bool known = !tasks[i]->has_state;
-        for (size_t k = 0; k < i && !known; k++)
-            known = tasks[k]->has_state && strcmp(tasks[k]->donor, donor) == 0;
-        if (known || handover_learn_points(h, handover_source(h, donor), taken_from(donor, tasks, n), &err) == KAP_OK)
-            continue;
-        fail_taking(h, tasks[i], &err);
-        for (size_t k = i; k < n; k++)
-            if (strcmp(tasks[k]->donor, donor) == 0)
-                drop_state(tasks[k]);
-    }
-}
-
-/* Steps 2 to 4 of the header, for as many tasks as memory and time permit; the others follow in the next round. */
-static void take_some(struct kap_handover *h, struct seeker *const *tasks, size_t n)
-{
-    int64_t latest_ns = 0;
-    for (size_t i = 0; i < n; i++)
-        latest_ns = KAP_MAX(latest_ns, tasks[i]->asked_ns);
-    if (!handover_pass(h, latest_ns + SKEW_NS - handover_now(h)))
-        return;
-    size_t taken = 0, bytes = 0;
-    for (const int64_t until = handover_now(h) + TAKING_NS; taken < n && bytes < TAKEN_BYTES && handover_now(h) < until;
-         taken++) {
-        if (is_wanted(h, tasks[taken]))
-            take_state(h, tasks[taken]);
-        bytes += tasks[taken]->state.n;
-    }
-    learn_all_points(h, tasks, taken);
-    for (size_t i = 0; i < taken; i++)
-        begin_taken(h, tasks[i]);
-}
-
 /* Members that start together seek tasks that no member runs: the one that was stopped last goes first. */
 static bool has_newer_state(const struct kap_handover *h, const struct presence *there)
 {
     return there->presence == KAP_TASK_SEEKING && there->state_ns > atomic_load(&h->state_ns) + NEWER_NS;
 }
 
-/* Of members that seek a task that none runs one reads its past from InfluxDB, and the others take its state: replicas would
+/* Of members that seek a task that none runs one begins it, and the others take its state: replicas would
  * differ otherwise. It is the one with the newest state, else the one that comes first for the task. This does not depend on
  * which members are known to be alive, as both may have just started.
  * After a restart it is the same member for all tasks. A member that takes a state holds its events back until the donor's are
@@ -348,7 +273,7 @@ static bool has_newer_state(const struct kap_handover *h, const struct presence 
 static bool fills_first(const struct kap_handover *h, const struct seeker *s, const char *member,
                         const struct presence *there)
 {
-    if (there->presence != KAP_TASK_SEEKING || !kap_tasks_fill(h->tasks))
+    if (there->presence != KAP_TASK_SEEKING)
         return false;
     if (there->fills || has_newer_state(h, there))
         return true;
@@ -377,13 +302,13 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             continue;
         }
         ++*nheard;
-        const bool behind = h->opts.feed.is_behind(h->opts.feed.ctx, peers[p].id);
         for (size_t i = 0; i < n; i++) {
-            tasks[i]->yields = tasks[i]->yields || presences[i].starts || has_newer_state(h, &presences[i]);
+            tasks[i]->yields = tasks[i]->yields || presences[i].starts || presences[i].presence >= KAP_TASK_PRESENT ||
+                               has_newer_state(h, &presences[i]);
             tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
-            if (presences[i].presence < KAP_TASK_PRESENT || presences[i].blank)
-                continue; /* there is nothing to take */
-            const int worth = 1 + (presences[i].presence == KAP_TASK_PRESENT) + 2 * !behind;
+            if (presences[i].presence < KAP_TASK_PRESENT || !presences[i].in_step)
+                continue;
+            const int worth = 1 + (presences[i].presence == KAP_TASK_PRESENT);
             if (worth <= best[i])
                 continue;
             best[i] = worth;
@@ -414,13 +339,10 @@ static void drop_started(struct kap_handover *h)
 /* All that seek, as an array. */
 struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n)
 {
-    const int64_t now_ns = kap_clock_wall(h->opts.clock);
     size_t n = 0, nfresh = 0;
-    for (struct seeker *s = h->seekers; s; s = s->next) {
+    for (const struct seeker *s = h->seekers; s; s = s->next) {
         n++;
         nfresh += !s->has_copy;
-        if (!s->has_copy)
-            s->held_ns = now_ns;
     }
     if (nfresh > 0)
         kap_holdings_mark(&h->held);
@@ -432,6 +354,10 @@ struct seeker **handover_all_seekers(struct kap_handover *h, size_t *ret_n)
         else
             s->started = true; /* disabled, deleted, moved on: of no interest here */
     }
+    const int64_t position_ns = nfresh > 0 ? kap_engine_position(h->opts.engine) : 0;
+    for (size_t i = 0; i < *ret_n; i++)
+        if (!v[i]->held_ns && v[i]->has_copy)
+            v[i]->held_ns = position_ns;
     return v;
 }
 
@@ -445,41 +371,25 @@ static bool is_alone(struct kap_handover *h, const struct seeker *s, bool all_he
         return false;
     if (all_heard && nheard > 0)
         return true;
-    return (all_heard || waits_ns > (h->outlived ? KAP_START_ABSENT_NS : KAP_START_NS)) &&
-           !h->opts.feed.others_live(h->opts.feed.ctx);
-}
-
-bool kap_handover_awaits_members(const struct kap_handover *h)
-{
-    return atomic_load(&h->awaits_members);
+    return all_heard || waits_ns > (h->outlived ? KAP_START_ABSENT_NS : KAP_START_NS);
 }
 
 void handover_seek(struct kap_handover *h)
 {
     const struct kap_handover_feed *feed = &h->opts.feed;
-    size_t n, nheard = 0, ntake = 0;
+    size_t n, nheard = 0;
     struct seeker **v = handover_all_seekers(h, &n);
-    if (n > 0)
-        feed->announce(feed->ctx);
-    const bool all_heard = n > 0 && handover_find_donors(h, v, n, &nheard), in_step = feed->in_step(feed->ctx);
-    struct seeker *some[AT_A_TIME];
-    bool runs_nowhere = false;
-    for (size_t i = 0; i < n; i++) {
-        if (!v[i]->asked_ns)
-            v[i]->asked_ns = handover_now(h);
+    const bool was_in_step = feed->in_step(feed->ctx, KAP_STR(""));
+    const bool all_heard = n > 0 && was_in_step && handover_find_donors(h, v, n, &nheard);
+    const int64_t until_ns = handover_now(h) + TAKING_NS;
+    for (size_t i = 0; i < n && was_in_step && feed->in_step(feed->ctx, KAP_STR("")); i++) {
         if (v[i]->donor[0] && v[i]->held) {
-            if (ntake < AT_A_TIME && in_step)
-                some[ntake++] = v[i];
+            if (handover_now(h) < until_ns && is_wanted(h, v[i]))
+                begin_from_donor(h, v[i]);
         } else if (is_alone(h, v[i], all_heard, nheard)) {
             begin_alone(h, v[i]);
-        } else {
-            runs_nowhere = true;
         }
     }
-    if (all_heard || !runs_nowhere)
-        atomic_store(&h->awaits_members, false);
-    if (ntake > 0)
-        take_some(h, some, ntake);
     kap_free(v);
     drop_started(h);
 }

@@ -30,7 +30,7 @@ struct connection { /* the thread's own */
 };
 
 struct kap_tcp {
-    struct kap_intake *intake;
+    struct kap_point_intake *intake;
     int epoll, wake;
     pthread_t thread;
     bool running;
@@ -171,7 +171,7 @@ static void *run(void *arg)
 
 /* ---- life ---- */
 
-enum kap_status kap_tcp_new(struct kap_intake *intake, struct kap_tcp **ret, struct kap_error *err)
+enum kap_status kap_tcp_new(struct kap_point_intake *intake, struct kap_tcp **ret, struct kap_error *err)
 {
     struct kap_tcp *t = KAP_NEW(struct kap_tcp);
     struct epoll_event wake = { .events = EPOLLIN };

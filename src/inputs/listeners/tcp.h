@@ -9,7 +9,7 @@
 
 struct kap_tcp;
 
-enum kap_status kap_tcp_new(struct kap_intake *intake, struct kap_tcp **ret, struct kap_error *err);
+enum kap_status kap_tcp_new(struct kap_point_intake *intake, struct kap_tcp **ret, struct kap_error *err);
 void kap_tcp_stop(struct kap_tcp *t); /* reads no more; figures stay. NULL is fine */
 void kap_tcp_free(struct kap_tcp *t); /* NULL is fine */
 

@@ -39,7 +39,7 @@ struct datagram {
 };
 
 struct kap_udp {
-    struct kap_intake *intake;
+    struct kap_point_intake *intake;
     int epoll, wake;
     pthread_t reader;
     bool reads;
@@ -235,7 +235,7 @@ static void drop_waiting(struct kap_udp *u, const struct kap_udp_socket *s)
 
 /* --- life --- */
 
-enum kap_status kap_udp_new(struct kap_intake *intake, struct kap_udp **ret, struct kap_error *err)
+enum kap_status kap_udp_new(struct kap_point_intake *intake, struct kap_udp **ret, struct kap_error *err)
 {
     struct kap_udp *u = KAP_NEW(struct kap_udp);
     struct epoll_event wake = { .events = EPOLLIN };

@@ -15,7 +15,7 @@
 struct kap_udp;
 struct kap_udp_socket;
 
-enum kap_status kap_udp_new(struct kap_intake *intake, struct kap_udp **ret, struct kap_error *err);
+enum kap_status kap_udp_new(struct kap_point_intake *intake, struct kap_udp **ret, struct kap_error *err);
 void kap_udp_stop(struct kap_udp *u); /* reads no more; figures stay */
 void kap_udp_free(struct kap_udp *u); /* closes all sockets; NULL is fine */
 

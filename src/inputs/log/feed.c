@@ -34,8 +34,8 @@ void kap_input_log_attach(struct kap_input_log *log, struct kap_engine *engine)
 /* --- reading --- */
 
 struct reading {
-    int64_t span_ns; /* before the newest entry; 0: all */
-    bool is_start, begins_at_stop;
+    int64_t span_ns;  /* before the newest entry; 0: all */
+    bool is_single;   /* a single server has no input after its tasks have stopped */
     int64_t until_ns; /* see kap_input_log_read_before(); 0: it is another reading */
 };
 
@@ -66,20 +66,56 @@ static struct kap_recovery *recover(struct kap_input_log *log, struct kap_engine
                                .after_ns = how.span_ns ? kap_input_log_stats(log).last_ns - how.span_ns : 0,
                                .most_bytes = SEGMENTS_BYTES,
                                .until_ns = how.until_ns,
-                               .only_read = how.until_ns == 0 };
-    if (how.begins_at_stop && kap_log_reader_stop(reader) > q.after_ns)
+                               .only_read = how.is_single };
+    if (how.is_single && kap_log_reader_stop(reader) > q.after_ns)
         q.after_ns = kap_log_reader_stop(reader);
     kap_log_reader_points(reader, &q, take_points);
     kap_log_reader_close(reader);
     if (how.until_ns)
         kap_recovery_set_unsent(r, MOVE_NS);
-    const size_t points = kap_recovery_finish(r, how.is_start);
+    const size_t points = kap_recovery_finish(r);
     if (points == 0) {
         kap_recovery_unref(r);
         return NULL;
     }
     kap_log(KAP_LOG_INFO, "input_log", "read the input log", kap_kv_i("points", (int64_t)points));
     return r;
+}
+
+struct span {
+    struct kap_recovery *names; /* has the sources */
+    bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *points);
+    void *ctx;
+};
+
+static const struct kap_source *source_in_span(void *span, const struct kap_logged_family *f)
+{
+    return source_of(((const struct span *)span)->names, f);
+}
+
+static bool pass_points(void *span, int64_t arrived_ns, struct kap_line_batch *points)
+{
+    const struct span *s = span;
+    return s->fn(s->ctx, arrived_ns, points);
+}
+
+void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engine, int64_t after_ns, int64_t until_ns,
+                             bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *points), void *ctx)
+{
+    kap_input_log_flush(log);
+    struct span s = { kap_recovery_new(engine), fn, ctx };
+    struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
+    const struct kap_log_query q = { .cache = kap_recovery_cache(s.names),
+                                     .source_of = source_in_span,
+                                     .ctx = &s,
+                                     .from_ns = INT64_MIN,
+                                     .to_ns = INT64_MAX,
+                                     .after_ns = after_ns,
+                                     .until_ns = until_ns,
+                                     .most_bytes = SEGMENTS_BYTES };
+    kap_log_reader_points(reader, &q, pass_points);
+    kap_log_reader_close(reader);
+    kap_recovery_unref(s.names);
 }
 
 static int64_t span_of(int64_t checkpoint_interval_ns)
@@ -90,18 +126,13 @@ static int64_t span_of(int64_t checkpoint_interval_ns)
 struct kap_recovery *kap_input_log_read_unsaved(struct kap_input_log *log, struct kap_engine *engine,
                                                 int64_t checkpoint_interval_ns)
 {
-    return recover(log, engine, (struct reading){ span_of(checkpoint_interval_ns), true, true });
+    return recover(log, engine, (struct reading){ span_of(checkpoint_interval_ns), true });
 }
 
 struct kap_recovery *kap_input_log_read_last(struct kap_input_log *log, struct kap_engine *engine,
                                              int64_t checkpoint_interval_ns)
 {
-    return recover(log, engine, (struct reading){ span_of(checkpoint_interval_ns), true, false });
-}
-
-struct kap_recovery *kap_input_log_read_unshared(struct kap_input_log *log, struct kap_engine *engine)
-{
-    return recover(log, engine, (struct reading){ KAP_UNSHARED_NS, false, false });
+    return recover(log, engine, (struct reading){ span_of(checkpoint_interval_ns), false });
 }
 
 struct kap_recovery *kap_input_log_read_before(struct kap_input_log *log, struct kap_engine *engine,

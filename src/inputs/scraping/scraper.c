@@ -219,7 +219,7 @@ static void ask(struct kap_scraper *s, struct target *t, int64_t now_ns)
     if (t->due_ns <= now_ns) /* what was missed is not made up for */
         t->due_ns = now_ns + c->interval_ns;
     t->asked_ns = now_ns;
-    if (kap_intake_forwards(s->opt.intake, c->db) && !s->opt.is_first(s->opt.ctx, kap_str(t->url)))
+    if (kap_intake_has_members(s->opt.intake) && !s->opt.is_first(s->opt.ctx, kap_str(t->url)))
         return;
     if (!kap_input_request_begin(&t->request, t->url, &c->tls))
         return;

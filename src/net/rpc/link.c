@@ -42,6 +42,19 @@ static void part_later(struct conn *c)
     c->part_at = kap_rpc_now_ns() + PART_NS;
 }
 
+/* Only what the member itself says counts: the connection has proved its key. */
+static void note_version(const struct conn *c)
+{
+    struct peer *p = kap_rpc_peer_find(c->net, kap_str(c->hello.member_id));
+    const struct kap_str key = kap_strn(c->hello.key, c->hello.key_n);
+    if (!p || (p->key.n && !kap_str_eq(kap_buf_str(&p->key), key)))
+        return;
+    p->version = (struct kap_rpc_version){ .protocol = kap_rpc_common_protocol(&c->hello),
+                                           .min = c->hello.version_min,
+                                           .max = c->hello.version_max };
+    memcpy(p->version.program, c->hello.program, sizeof p->version.program);
+}
+
 static void become_link(struct conn *c, struct peer *p)
 {
     struct conn *old = p->link;
@@ -57,6 +70,7 @@ static void become_link(struct conn *c, struct peer *p)
     }
     p->link = c;
     c->link = p;
+    note_version(c); /* It may not have been a member when it said hello. */
     p->pause_ns = KAP_RPC_DIAL_MIN_NS;
     p->attempts = 0;
     c->net->stats.links++;
@@ -99,19 +113,6 @@ static void take_key(struct conn *c)
     c->hello.key_n = key.n;
     if (key.n)
         memcpy(c->hello.key, key.p, key.n);
-}
-
-/* Only what the member itself says counts: the connection has proved its key. */
-static void note_version(const struct conn *c)
-{
-    struct peer *p = kap_rpc_peer_find(c->net, kap_str(c->hello.member_id));
-    const struct kap_str key = kap_strn(c->hello.key, c->hello.key_n);
-    if (!p || (p->key.n && !kap_str_eq(kap_buf_str(&p->key), key)))
-        return;
-    p->version = (struct kap_rpc_version){ .protocol = kap_rpc_common_protocol(&c->hello),
-                                           .min = c->hello.version_min,
-                                           .max = c->hello.version_max };
-    memcpy(p->version.program, c->hello.program, sizeof p->version.program);
 }
 
 bool kap_rpc_net_version(const struct kap_rpc_net *net, struct kap_str member, struct kap_rpc_version *ret)

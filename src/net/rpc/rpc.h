@@ -26,8 +26,9 @@ enum { KAP_IP_BYTES = 46 }; /* an IP address as text, and its end */
  *   1  the first builds of Kapacitor 0.1.0: not supported any more
  *   2  Kapacitor 0.1.0
  *   3  the first builds of Kapacitor 0.2.0
- *   4  Kapacitor 0.2.0: forwarded writes are packed (base/data/packed.h) */
-enum { KAP_RPC_PROTOCOL_MIN = 2, KAP_RPC_PROTOCOL_PACKED = 4, KAP_RPC_PROTOCOL_MAX = 4 };
+ *   4  Kapacitor 0.2.0: forwarded writes are packed (base/data/packed.h)
+ *   5  the input is part of the delivery log. With older members only definitions and requests are exchanged */
+enum { KAP_RPC_PROTOCOL_MIN = 2, KAP_RPC_PROTOCOL_ONE_LOG = 5, KAP_RPC_PROTOCOL_MAX = 5 };
 /* The format of frames. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };
 enum { KAP_RPC_PROGRAM_BYTES = 32 };
@@ -55,7 +56,7 @@ enum kap_rpc_channel {
     KAP_RPC_NONE,
     KAP_RPC_MEMBER,  /* add, remove: message MemberCall */
     KAP_RPC_CATALOG, /* message CatalogMessage */
-    /* (3 belongs to version 1) what the daemon asks other members: status, write forwarding; opaque here */
+    /* (3 belongs to version 1) what the daemon asks other members: status, states of tasks; opaque here */
     KAP_RPC_DAEMON = 4,
     KAP_RPC_DELIVERY, /* see protocol/delivery/delivery.h; opaque here */
     KAP_RPC_CHANNELS,

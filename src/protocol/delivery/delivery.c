@@ -59,6 +59,8 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
     case PART_DROP: lead_on_drop(d, bytes); break;
     case PART_COMMAND: commands_on_command(d, from, &r); break;
     case PART_EXECUTED: commands_on_executed(d, &r); break;
+    case PART_WRITE: input_on_write(d, from, &r); break;
+    case PART_WRITE_KNOWN: input_on_known(d, from, &r); break;
     case PART_STATE_TAKEN: transfer_on_taken(d, from, &r); break;
     case PART_STATE_CONFIRMED: transfer_on_confirmed(d, from, &r); break;
     default: join_on_item(d, from, part, &r);
@@ -108,7 +110,6 @@ enum kap_status kap_delivery_submit(struct kap_delivery *d, const struct kap_del
         d->stats.refused++;
         return kap_fail(err, KAP_ELIMIT, "%zu alert events are pending", d->stats.pending);
     }
-    isolation_note_event(d);
     struct source *s = source_of(d, ev.source);
     const struct report report = next_report(d, s, &ev);
     proposal_new(d, s, &ev, &report);
@@ -175,8 +176,6 @@ bool kap_delivery_outcome(struct kap_delivery *d, struct kap_delivery_key key, s
 {
     delivery_enter(d);
     d->unseen = true;
-    if (verdict == KAP_DELIVERY_SENT)
-        isolation_note_sent(d);
     return lead_outcome(d, key, handler_name(d, handler), verdict);
 }
 
@@ -202,6 +201,7 @@ static struct peer *free_place(struct kap_delivery *d)
     for (size_t i = 0; i < d->npeers; i++)
         if (!d->peers[i].listed) {
             join_forget(&d->peers[i]);
+            input_forget(&d->peers[i]);
             link_free(&d->peers[i].link);
             return &d->peers[i];
         }
@@ -299,6 +299,7 @@ void kap_delivery_tick(struct kap_delivery *d)
     delivery_enter(d);
     link_tick(d);
     view_tick(d);
+    input_tick(d);
     commands_tick(d);
     proposals_tick(d);
     commit(d);
@@ -310,12 +311,14 @@ void kap_delivery_tick(struct kap_delivery *d)
     link_flush(d);
     d->ticked_at = d->now;
     delivery_check(d);
+    if (d->input.reader.ticked)
+        d->input.reader.ticked(d->input.reader.ctx);
 }
 
 int64_t kap_delivery_deadline(const struct kap_delivery *d)
 {
     const int64_t times[] = { link_deadline(d), view_deadline(d), proposals_deadline(d), store_deadline(d),
-                              sync_deadline(d), lead_deadline(d), transfer_deadline(d) };
+                              sync_deadline(d), lead_deadline(d), transfer_deadline(d),  input_deadline(d) };
     int64_t at = d->unseen ? d->now : d->config.forget_ns > 0 ? d->sources.forget_at : INT64_MAX;
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         at = KAP_MIN(at, times[i]);
@@ -387,6 +390,7 @@ struct kap_delivery *kap_delivery_new(const struct kap_delivery_config *config, 
     view_init(d);
     pending_init(d);
     sources_init(d);
+    input_init(d);
     d->handlers = kap_map_new();
     d->routes = kap_map_new();
     return d;
@@ -417,6 +421,7 @@ void kap_delivery_free(struct kap_delivery *d)
     lead_done(d);
     sources_done(d);
     commands_done(d);
+    input_done(d);
     kap_free((void *)d->named.v);
     kap_buf_done(&d->named.note);
     free_all(d->handlers);
@@ -439,7 +444,6 @@ void kap_delivery_load_position(struct kap_delivery *d, struct kap_str blob)
     log_restart_at(d, last);
     log_set_terms(d, terms, n, incomplete);
     log_note_restart(d);
-    isolation_restarted(d);
     view_restore(d, n ? terms[n - 1].number : 0);
 }
 

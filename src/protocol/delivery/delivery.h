@@ -5,8 +5,7 @@
  * leads. It alone accepts events, writes them into a log that all members apply, and has them delivered. An event
  * that a replica of a task raises on another member is a proposal. It is dropped when the log has it; if the log
  * does not get it in time, it is offered to the leader. A delivery starts when the members have the log up to its
- * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings
- * its own events along when it joins the others again.
+ * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings its own events along when it joins the others again. The log also has the input of the tasks: see input.h.
  *
  * Inputs: kap_delivery_submit (from a task of this member), _command, _message, _outcome, _members, _tick. Outputs are calls
  * of struct kap_delivery_io while an input is handled; they must not call inputs. Messages are sent by _tick, which
@@ -47,7 +46,7 @@ struct kap_delivery_event {
     bool is_owed; /* of a repetition: if a merge drops it, the driver repeats it, and no other handler is concerned */
     void *form;   /* the driver's, which frees it with release(); NULL: there is only the blob */
     /* Bytes for the driver. Of a submitted event they reach accept() on the leader, and must live as long as the form. On
-     * followers they are those of kap_delivery_note(), which leaders of release 0.2.0 do not write. */
+     * followers they are those of kap_delivery_note(). */
     struct kap_str note;
     /* Set on followers: the leader has decided whether a silence holds the event back. */
     bool is_decided, held_back;
@@ -176,7 +175,7 @@ enum kap_delivery_rule {
     KAP_DELIVERY_NEW_REPLICA,      /* a replica that was restarted, or took a state, is no longer primary */
     KAP_DELIVERY_WAIT_FOR_PRIMARY, /* events of other replicas wait for the report of the primary.. */
     KAP_DELIVERY_STATE_GAP,        /* ..and for events that are part of a transferred state and not accepted yet */
-    KAP_DELIVERY_LATE_DATA,        /* events of a member that was cut off wait for those of the others for a while */
+    KAP_DELIVERY_LATE_DATA,        /* a leader that may be cut off adds no input to the log for a while */
     KAP_DELIVERY_COMMIT,           /* an event is sent when the members have it.. */
     KAP_DELIVERY_IN_ORDER,         /* ..and know that the previous one was delivered */
     KAP_DELIVERY_LEASE,            /* a leader that does not hear the others sends nothing */
@@ -264,6 +263,8 @@ void kap_delivery_drop_topic(struct kap_delivery *d, struct kap_str topic);
  * is 0. */
 void kap_delivery_leave(struct kap_delivery *d);
 void kap_delivery_stay(struct kap_delivery *d);
+/* This member leaves its view, and begins none before that time. It joins one that others have begun. */
+void kap_delivery_pause(struct kap_delivery *d, int64_t until_ns);
 /* Our replicas are about to take the states of others: the others need not wait for their reports. */
 void kap_delivery_renewed(struct kap_delivery *d);
 /* A replica of this member has taken a state of `member`. It contains events that may not be accepted yet: later

@@ -10,7 +10,7 @@
  *   join       how a member joins a view
  *   sync       sends a joining member the changes that it lacks
  *   transfer   events that are part of a transferred task state and are not accepted yet
- *   isolation  members that were cut off, and late data
+ *   input      the writes of all members, as entries of the log
  *   link       numbered messages between two processes
  *   relay      messages by way of a third member
  *   sources    the records of all series
@@ -28,6 +28,7 @@
 #include "base/sym.h"
 #include "base/table.h"
 #include "base/timeouts.h"
+#include "protocol/delivery/input.h"
 #include "protocol/delivery/record.h"
 #include "protocol/delivery/wire.h"
 #include <stdio.h>
@@ -95,8 +96,10 @@ struct contact {                 /* what the messages of a member show */
     struct status {              /* in the header of its latest message */
         enum role role;
         uint64_t number, leader, index, replica;
-        size_t size; /* members of its view that the leader hears */
+        size_t size;  /* members of its view that the leader hears */
+        uint64_t fed; /* see struct input */
         bool leaves, incomplete;
+        bool awaits, is_full; /* it has writes that wait for their answer; see kap_delivery_set_full() */
     } status;
     bool left_well; /* it left its view before its restart, and has delivered nothing since */
 };
@@ -114,15 +117,16 @@ struct peer_view {
     uint64_t claims, claims_after; /* the view that it claims, until it is answered, and its last log entry */
 };
 
-struct peer_join {     /* on the leader, while the member joins */
-    uint64_t round;    /* number of its latest request */
-    uint64_t since;    /* the last log entry that we have in common.. */
-    uint64_t agreed;   /* ..and the entry up to which its log was the same as ours; its disk may lack some of these */
-    uint64_t admitted; /* the log entry that added it to the view, until it has that; 0: it has */
-    uint64_t overlaps; /* deliveries that ended here after this entry arrived after all of its deliveries */
-    bool kept_running; /* it was not restarted: an event that is not pending there was delivered */
-    bool stored_all;   /* it was restarted, and its disk had all undelivered events up to its last log entry */
-    bool incomplete;   /* an event that is not pending there may not have been delivered: see struct log */
+struct peer_join {       /* on the leader, while the member joins */
+    uint64_t round;      /* number of its latest request */
+    uint64_t since;      /* the last log entry that we have in common.. */
+    uint64_t agreed;     /* ..and the entry up to which its log was the same as ours; its disk may lack some of these */
+    uint64_t admitted;   /* the log entry that added it to the view, until it has that; 0: it has */
+    uint64_t overlaps;   /* deliveries that ended here after this entry arrived after all of its deliveries */
+    int64_t position_ns; /* of its latest input */
+    bool kept_running;   /* it was not restarted: an event that is not pending there was delivered */
+    bool stored_all;     /* it was restarted, and its disk had all undelivered events up to its last log entry */
+    bool incomplete;     /* an event that is not pending there may not have been delivered: see struct log */
     bool has_unknown_events;       /* some events were accepted and delivered there, and not here */
     struct kap_map *progress;      /* of each source there */
     struct kap_map *pending_there; /* keys of events that are pending there too */
@@ -134,6 +138,21 @@ struct peer_transfer { /* of task states */
     int64_t taken_at;
     /* taken by it: the number of its latest transfer until it is answered, and our latest proposal at that time */
     uint64_t asked, upto;
+};
+
+struct received_write { /* of another member, on the leader */
+    struct received_write *next;
+    uint64_t digest;
+    int64_t arrived_ns;     /* at that member, by the cluster's clock */
+    bool is_data, is_known; /* known: the log has it, and its bytes were not copied */
+    size_t n;
+    char bytes[];
+};
+
+struct peer_input {
+    struct received_write *first, *last; /* not in the log yet */
+    int64_t full_at;                     /* since when it is full; 0: it is not */
+    int64_t found_at;                    /* the last time that it was in our view, or in none */
 };
 
 struct peer { /* another member */
@@ -150,6 +169,7 @@ struct peer { /* another member */
     struct peer_join join;
     struct sync sync;
     struct peer_transfer transfer;
+    struct peer_input input;
 };
 
 struct view_member { /* of the view */
@@ -286,10 +306,11 @@ struct view {
     size_t n;
     uint64_t number, leader; /* outside: the number of the latest view */
     uint64_t leads_from;     /* the view with which this member began to lead */
-    uint64_t follows;   /* the leader whose view was received. A member that only claims the lead accepts no offers */
-    int64_t changed_at; /* the view, or which other members are heard */
-    int64_t rival_at;   /* since when a member of another view is heard; 0: none is heard */
-    int64_t better_at;  /* since when there is a stronger view; 0: there is none */
+    uint64_t follows;     /* the leader whose view was received. A member that only claims the lead accepts no offers */
+    int64_t changed_at;   /* the view, or which other members are heard */
+    int64_t rival_at;     /* since when a member of another view is heard; 0: none is heard */
+    int64_t better_at;    /* since when there is a stronger view; 0: there is none */
+    int64_t paused_until; /* see kap_delivery_pause() */
     bool leaving, left;
     int64_t leaving_at;
 };
@@ -337,11 +358,23 @@ struct join {       /* of this member */
     size_t nterms;
 };
 
-struct isolation {
-    int64_t heard_at;          /* the latest message of another member */
-    int64_t fed_at, fed_since; /* the latest event of our replicas, and since when they have come without a gap */
-    int64_t sent_at;           /* the first successful delivery while no other member was heard */
-    int64_t catches_up_until, late_until;
+struct input {
+    struct kap_delivery_reader reader;
+    /* Writes of this member until their answer; the first one that the log lacks, and that the leader was not sent. */
+    struct kap_delivery_write *first, *last, *unlogged, *unsent;
+    uint64_t view;                 /* in which they were sent */
+    uint64_t committed;            /* the log entry up to which writes are answered */
+    struct kap_map *newer, *older; /* digests of the latest entries */
+    int64_t aged_at, looked_at;
+    int64_t position_ns, clock_ns; /* of the latest entry */
+    int64_t ahead_ns, slewed_at;   /* see struct kap_delivery_entry */
+    uint64_t fed;                  /* seconds in which the log got data */
+    int64_t fed_at;
+    int64_t unsure_at;     /* since when it misses as many members as are with it; 0: it does not */
+    int64_t data_at;       /* when the first data arrived after that; 0: none have */
+    bool is_minority;      /* it misses more */
+    int64_t gathers_until; /* the leader waits for older writes of the others */
+    int64_t full_at;       /* see struct peer_input */
 };
 
 struct proposals {
@@ -411,7 +444,7 @@ struct kap_delivery {
     struct log log;
     struct lead lead;
     struct join join;
-    struct isolation isolation;
+    struct input input;
     struct proposals proposals;
     struct pending_events pending;
     struct sources sources;
@@ -454,12 +487,14 @@ enum part {
     /* a task state was taken from this member: asks for a confirmation when all events in it are accepted */
     PART_STATE_TAKEN,
     PART_STATE_CONFIRMED, /* the confirmation */
-    PART_COLLECTED,       /* an event that an internal handler of the leader has collected; 0.1.0 ignores it */
-    PART_COMMAND,         /* to the leader; 0.2.0 ignores it */
+    PART_COLLECTED,       /* an event that an internal handler of the leader has collected */
+    PART_COMMAND,         /* to the leader */
+    PART_WRITE,           /* to the leader */
+    PART_WRITE_KNOWN,     /* the answer if the log has an equal one */
     PART_EXECUTED,        /* the answer, which follows the log entries that the command has caused */
 };
 
-enum log_kind { LOG_EVENT = 1, LOG_DELIVERED, LOG_VIEW, LOG_TOPIC, LOG_STATE, LOG_RECORD };
+enum log_kind { LOG_EVENT = 1, LOG_DELIVERED, LOG_VIEW, LOG_TOPIC, LOG_STATE, LOG_RECORD, LOG_INPUT };
 
 /* delivery.c */
 void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
@@ -693,16 +728,20 @@ void transfer_tick(struct kap_delivery *d);
 void transfer_forget(struct peer *p); /* it was restarted */
 int64_t transfer_deadline(const struct kap_delivery *d);
 
-/* isolation.c */
-void isolation_note_event(struct kap_delivery *d); /* of our replicas */
-void isolation_note_sent(struct kap_delivery *d);  /* an endpoint accepted a delivery of this member */
-/* After a message of another member. `restarted`: the sender, if it is a new process, whose silence was a restart;
- * else NULL. */
-void isolation_heard(struct kap_delivery *d, const struct peer *restarted);
-void isolation_restarted(struct kap_delivery *d);
-void isolation_view_changed(struct kap_delivery *d);
-bool isolation_has_late_data(const struct kap_delivery *d); /* it is possible */
-bool isolation_is_unsure(const struct kap_delivery *d);     /* our events wait for those of other replicas */
+/* input.c */
+void input_init(struct kap_delivery *d);
+void input_done(struct kap_delivery *d);
+void input_tick(struct kap_delivery *d);
+int64_t input_deadline(const struct kap_delivery *d);
+void input_step(struct kap_delivery *d, enum kap_delivery_step step);
+void input_begin_leading(struct kap_delivery *d);
+void input_admit(struct kap_delivery *d,
+                 int64_t position_ns); /* after a member with input up to there was added to the view */
+void input_forget(struct peer *p);     /* its writes that are not in the log */
+void input_note_status(struct kap_delivery *d, struct peer *p, uint64_t committed); /* after the header of a message */
+void input_on_entry(struct kap_delivery *d, struct reader *r);
+void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r);
+void input_on_known(struct kap_delivery *d, const struct peer *from, struct reader *r);
 
 /* join.c */
 /* False: we are still joining, and this view does not contain us. */

@@ -71,7 +71,7 @@ void join_ask(struct kap_delivery *d, struct peer *leader)
     put_number(&b, d->log.last);
     put_terms(d, &b);
     put_number(&b, !d->log.restarted && !d->log.lacks_from);
-    put_number(&b, 1); /* Kapacitor 0.1.0 sends log entries before the member is in the view only if this is 1 */
+    put_signed(&b, d->input.position_ns);
     put_number(&b, ++d->join.round);
     put_number(&b, d->log.restarted && d->config.persist_states);
     put_number(&b, down_ms(d));
@@ -199,10 +199,10 @@ void join_on_request(struct kap_delivery *d, struct peer *from, struct reader *r
     const uint64_t last = get_number(r);
     const size_t n = get_terms(r, terms);
     from->join.kept_running = get_number(r) != 0;
-    get_number(r); /* always 1, see join_ask() */
+    from->join.position_ns = get_signed(r);
     from->join.round = get_number(r);
-    from->join.stored_all = r->in.n > 0 && get_number(r); /* Kapacitor 0.1.0 sends neither this nor the next number */
-    const int64_t down_ns = r->in.n > 0 ? (int64_t)(uint32_t)get_number(r) * KAP_MS : 0;
+    from->join.stored_all = get_number(r) != 0;
+    const int64_t down_ns = (int64_t)(uint32_t)get_number(r) * KAP_MS;
     from->join.overlaps = log_last_at(d, d->now - down_ns + IN_FLIGHT_NS);
     from->join.incomplete = from->contact.status.incomplete;
     from->join.has_unknown_events = false;
@@ -397,7 +397,7 @@ static void merge_state(struct kap_delivery *d, struct peer *from, struct reader
     const bool was_delivered = get_number(r);
     const uint32_t delivered_key = (uint32_t)get_number(r);
     const uint64_t index = get_number(r);
-    const bool held_back = r->in.n > 0 && get_number(r); /* Kapacitor 0.1.0 does not send it */
+    const bool held_back = get_number(r);
     if (r->bad)
         return;
     struct chain *c = chain_of(d, topic, id);
@@ -469,6 +469,7 @@ void join_admit(struct kap_delivery *d, struct peer *to)
     d->stats.joins++;
     view_append(d, members, n + 1);
     to->join.admitted = d->log.last;
+    input_admit(d, to->join.position_ns);
     route_member_joined(d, to);
 }
 

@@ -308,7 +308,7 @@ void lead_on_delivered(struct kap_delivery *d, const struct peer *from, struct r
 {
     const struct kap_delivery_key key = get_key(r);
     const char *handler = handler_name(d, get_text(r));
-    const bool gave_up = r->in.n > 0 && get_number(r); /* Kapacitor 0.2.0 does not send it */
+    const bool gave_up = get_number(r);
     struct target *t = target_find(d, key, handler);
     if (r->bad || !t || d->view.role != LEADS)
         return;
@@ -626,7 +626,7 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
     get_event(r, &ev, &report);
     const uint64_t view = get_number(r);
     const uint32_t after = (uint32_t)get_number(r);
-    ev.note = get_note(r);
+    ev.note = get_text(r);
     if (r->bad || d->view.role != LEADS || report.at.n == 0)
         return;
     if (view < d->view.leads_from)

@@ -4,6 +4,8 @@ enum {
     HAS_GAP = 1,
     LEAVES = 2,
     INCOMPLETE = 4,
+    AWAITS = 8,
+    IS_FULL = 16,
     /* sent and not acknowledged; more would make the other side work for longer than milliseconds */
     WINDOW_BYTES = 512 << 10
 };
@@ -90,14 +92,17 @@ static void put_head(const struct kap_delivery *d, const struct peer *p, uint64_
     put_number(b, number);
     put_number(b, p->link.in_stream);
     put_number(b, p->link.in_number);
-    put_number(b,
-               (p->link.has_gap ? HAS_GAP : 0) | (view_may_go(d) ? LEAVES : 0) | (d->log.incomplete ? INCOMPLETE : 0));
+    put_number(b, (p->link.has_gap ? HAS_GAP : 0) | (view_may_go(d) ? LEAVES : 0) |
+                      (d->log.incomplete ? INCOMPLETE : 0) | (d->input.first ? AWAITS : 0) |
+                      (d->input.full_at ? IS_FULL : 0));
     put_number(b, d->view.role);
     put_number(b, d->view.number);
     put_word(b, d->view.leader);
     put_word(b, d->replica);
     put_number(b, d->log.last);
     put_number(b, d->lead.stable);
+    put_number(b, d->input.committed);
+    put_number(b, d->input.fed);
     put_number(b, view_size(d));
     put_number(b, (uint64_t)d->now);
     put_number(b, p->contact.clock);
@@ -236,7 +241,7 @@ int64_t link_deadline(const struct kap_delivery *d)
 struct head {
     uint64_t from, to, stream, number, in_stream, in_number, flags;
     struct status status;
-    uint64_t stable, clock, echo;
+    uint64_t stable, committed, clock, echo;
 };
 
 static bool get_head(struct reader *r, struct head *h)
@@ -256,6 +261,10 @@ static bool get_head(struct reader *r, struct head *h)
     h->status.replica = get_word(r);
     h->status.index = get_number(r);
     h->stable = get_number(r);
+    h->committed = get_number(r);
+    h->status.fed = get_number(r);
+    h->status.awaits = h->flags & AWAITS;
+    h->status.is_full = h->flags & IS_FULL;
     h->status.size = (size_t)get_number(r);
     h->status.leaves = h->flags & LEAVES;
     h->status.incomplete = h->flags & INCOMPLETE;
@@ -319,6 +328,7 @@ static void is_another_process(struct peer *p, uint64_t process)
     p->contact.answered_at = 0;
     view_forget(p);
     transfer_forget(p);
+    input_forget(p);
     link_reset(&p->link);
     p->link.in_stream = p->link.in_number = 0;
     p->link.has_gap = false;
@@ -363,10 +373,8 @@ void delivery_receive(struct kap_delivery *d, struct peer *p, struct kap_str byt
     }
     if (h.from == p->contact.former)
         return; /* from before its restart */
-    const bool is_new = h.from != p->contact.process;
-    if (is_new)
+    if (h.from != p->contact.process)
         is_another_process(p, h.from);
-    isolation_heard(d, is_new ? p : NULL);
     note_heard(d, p, &h, direct);
     relay_get_hears(d, p, &r);
     if (h.to != d->process) {
@@ -376,4 +384,5 @@ void delivery_receive(struct kap_delivery *d, struct peer *p, struct kap_str byt
     note_status(d, p, &h);
     if (h.number && is_next(&p->link, &h))
         read_parts(d, p, &r);
+    input_note_status(d, p, h.committed);
 }

@@ -247,7 +247,7 @@ static void take_event(struct kap_delivery *d, struct reader *r, uint64_t index)
     const uint64_t replica = get_word(r), from = get_word(r), serial = get_number(r);
     const char *handlers[HANDLERS_MAX];
     const size_t n = get_handlers(d, r, handlers);
-    ev.note = get_note(r);
+    ev.note = get_text(r);
     if (r->bad)
         return;
     if (ev.again) {
@@ -287,9 +287,8 @@ static void take_delivered(struct kap_delivery *d, struct reader *r, uint64_t in
 {
     const struct kap_delivery_key key = get_key(r);
     const char *handler = handler_name(d, get_text(r));
-    const bool has_verdict = r->in.n > 0; /* Kapacitor 0.2.0 writes neither it nor the time */
-    const uint64_t verdict = has_verdict ? get_number(r) : KAP_DELIVERY_SENT;
-    const int64_t wall_ns = has_verdict ? (int64_t)get_word(r) : kap_clock_wall(d->config.clock);
+    const uint64_t verdict = get_number(r);
+    const int64_t wall_ns = (int64_t)get_word(r);
     struct pending *e = pending_find(d, key);
     if (e)
         pending_delivered(d, e, handler, index,
@@ -373,6 +372,7 @@ static void log_take(struct kap_delivery *d, struct kap_str bytes)
     case LOG_VIEW: take_view(d, &r, index); break;
     case LOG_TOPIC: topic_forget(d, r.in, index, false); break;
     case LOG_STATE: take_state(d, &r, index); break;
+    case LOG_INPUT: input_on_entry(d, &r); break;
     case LOG_RECORD: take_record(d, &r, index); break;
     default: r.bad = true;
     }

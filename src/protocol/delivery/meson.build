@@ -1,8 +1,8 @@
 sources += files(
     'commands.c',
     'delivery.c',
+    'input.c',
     'invariants.c',
-    'isolation.c',
     'join.c',
     'lead.c',
     'link.c',

@@ -33,7 +33,7 @@ static bool is_alone(const struct kap_delivery *d)
 
 static bool is_primary(const struct kap_delivery *d, const struct source *s)
 {
-    return (primary_of(d, s) == d->replica && !isolation_is_unsure(d)) || (is_alone(d) && d->view.role == LEADS);
+    return primary_of(d, s) == d->replica || (is_alone(d) && d->view.role == LEADS);
 }
 
 static int64_t wait_for_primary_ns(const struct kap_delivery *d, const struct source *s, const struct proposal *p,
@@ -57,29 +57,17 @@ static bool goes_on(const struct source *s, const struct proposal *p)
     return s->record.reached && !p->is_before;
 }
 
-/* Events of other members are not in the log yet. */
-static bool has_to_wait(const struct kap_delivery *d)
-{
-    return transfer_is_ahead(d) || isolation_is_unsure(d);
-}
-
-static bool is_up_to_date(const struct kap_delivery *d)
-{
-    return !has_to_wait(d) && !isolation_has_late_data(d);
-}
-
 /* Has it waited long enough for the primary? */
 static bool is_due(const struct kap_delivery *d, const struct source *s, const struct proposal *p)
 {
-    const bool others_first = isolation_has_late_data(d) && d->view.n > 1;
-    const bool lives = view_has_replica(d, primary_of(d, s)) || others_first;
+    const bool lives = view_has_replica(d, primary_of(d, s));
     if (p->report.derived && d->view.role == FOLLOWS)
         return false;
     if (d->view.leaving)
         return true;
-    if (has_to_wait(d) || (lives && goes_on(s, p) && record_has(&s->record, &p->report)))
+    if (transfer_is_ahead(d) || (lives && goes_on(s, p) && record_has(&s->record, &p->report)))
         return false; /* data times went backwards: for the leader it is old as long as the primary runs */
-    const int64_t wait_ns = wait_for_primary_ns(d, s, p, lives) + (others_first ? 3 * OFFER_AFTER_NS : 0);
+    const int64_t wait_ns = wait_for_primary_ns(d, s, p, lives);
     const int64_t least = d->view.role == LEADS ? 0 : OFFER_AFTER_NS;
     if (d->now - p->since < KAP_MAX(wait_ns, least))
         return false;
@@ -122,7 +110,7 @@ static bool is_old(const struct kap_delivery *d, const struct source *s, const s
 {
     if (!has_rule(d, KAP_DELIVERY_POSITION) || goes_on(s, p))
         return false;
-    const bool knows_all = p == s->first && (!has_to_wait(d) || d->view.leaving);
+    const bool knows_all = p == s->first && (!transfer_is_ahead(d) || d->view.leaving);
     return knows_all ? record_is_old(&s->record, &p->report) : record_has(&s->record, &p->report);
 }
 
@@ -140,13 +128,13 @@ static bool settle(struct kap_delivery *d, struct proposal *p)
 {
     struct source *s = p->source;
     p->report.corrects = corrects(d, s, p);
-    if (d->view.role == LEADS && goes_on(s, p) && is_up_to_date(d) && !view_has_replica(d, primary_of(d, s)))
+    if (d->view.role == LEADS && goes_on(s, p) && !transfer_is_ahead(d) && !view_has_replica(d, primary_of(d, s)))
         s->record.primary = replica_number(d, d->replica);
     if (!is_primary(d, s) && is_old(d, s, p)) {
         if (record_is_latest(&s->record, &p->report)) {
             mark_earlier(s, p);
             s->record.reached = true;
-            if (d->view.role == LEADS && is_up_to_date(d))
+            if (d->view.role == LEADS && !transfer_is_ahead(d))
                 s->record.primary = replica_number(d, d->replica);
         }
         d->stats.old++;

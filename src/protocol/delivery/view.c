@@ -48,14 +48,13 @@ static void notify_role(struct kap_delivery *d)
 void view_set(struct kap_delivery *d, uint64_t number, const struct view_member *members, size_t n, uint64_t index)
 {
     const uint64_t leader_before = d->view.follows;
-    const bool led = d->view.role == LEADS;
+    const bool led = d->view.role == LEADS, joins = d->view.role == OUTSIDE;
     memmove(d->view.members, members, n * sizeof *members);
     d->view.n = n;
     d->view.number = number;
     d->view.leader = d->view.follows = n ? members[0].process : 0;
     d->view.changed_at = d->now;
     d->view.better_at = 0;
-    isolation_view_changed(d);
     d->stats.views++;
     store_soon(d); /* the disk must show after a restart that this member was in this view */
     log_begin_term(d, (struct term){ number, d->view.leader, index });
@@ -70,10 +69,13 @@ void view_set(struct kap_delivery *d, uint64_t number, const struct view_member 
         return;
     }
     d->view.role = d->view.leader == d->process ? LEADS : FOLLOWS;
+    if (joins)
+        input_step(d, KAP_DELIVERY_JOINED);
     if (d->view.leader != leader_before || (d->view.role == LEADS && !led))
         notify_role(d);
     if (d->view.role == LEADS && !led) {
         d->view.leads_from = number;
+        input_begin_leading(d);
         lead_begin(d);
     } else if (d->view.role == LEADS) {
         route_members_changed(d);
@@ -114,6 +116,7 @@ void view_leave(struct kap_delivery *d, const char *why)
     d->view.better_at = 0;
     d->view.changed_at = d->now;
     delivery_new_replica(d);
+    input_step(d, KAP_DELIVERY_LEFT);
 }
 
 static struct view_member own_view_member(const struct kap_delivery *d)
@@ -129,6 +132,7 @@ static void begin_view(struct kap_delivery *d)
     const struct view_member view_member = own_view_member(d);
     log_skip(d); /* its first log entry has a number of its own */
     d->view.role = CLAIMS;
+    input_step(d, KAP_DELIVERY_BEGAN);
     view_set(d, d->view.number + 1, &view_member, 1, d->log.last);
 }
 
@@ -327,10 +331,10 @@ size_t view_size(const struct kap_delivery *d)
     return n;
 }
 
-/* of a view: a complete one is stronger than an incomplete one, then a larger one than a smaller one */
+/* of a view: a complete one is stronger than an incomplete one, then a larger one than a smaller one, then one that has had data for longer */
 struct strength {
     bool incomplete;
-    uint64_t size, number, leader;
+    uint64_t size, fed, number, leader;
 };
 
 static bool is_stronger(struct strength a, struct strength b)
@@ -339,13 +343,15 @@ static bool is_stronger(struct strength a, struct strength b)
         return b.incomplete;
     if (a.size != b.size)
         return a.size > b.size;
+    if (a.fed != b.fed)
+        return a.fed > b.fed;
     return a.number != b.number ? a.number > b.number : a.leader > b.leader;
 }
 
 static struct strength strength_of(const struct peer *p)
 {
-    return (struct strength){ p->contact.status.incomplete, p->contact.status.size, p->contact.status.number,
-                              p->contact.process };
+    return (struct strength){ p->contact.status.incomplete, p->contact.status.size, p->contact.status.fed,
+                              p->contact.status.number, p->contact.process };
 }
 
 static bool is_fresh(const struct kap_delivery *d, const struct peer *p)
@@ -394,7 +400,7 @@ static void join_or_begin(struct kap_delivery *d)
             join_ask(d, leader);
         return;
     }
-    if (!d->defined && d->now - d->started_at < KAP_START_LEAD_NS)
+    if ((!d->defined && d->now - d->started_at < KAP_START_LEAD_NS) || d->now < d->view.paused_until)
         return;
     for (size_t i = 0; i < d->npeers; i++)
         if (may_wait_for(d, &d->peers[i]))
@@ -473,8 +479,8 @@ static bool leader_is_incomplete(struct kap_delivery *d)
 static bool has_better(struct kap_delivery *d)
 {
     const struct peer *p = has_rule(d, KAP_DELIVERY_ONE_VIEW) ? best_leader(d) : NULL;
-    if (!p || !is_stronger(strength_of(p), (struct strength){ leader_is_incomplete(d), view_size(d), d->view.number,
-                                                              d->view.leader })) {
+    if (!p || !is_stronger(strength_of(p), (struct strength){ leader_is_incomplete(d), view_size(d), d->input.fed,
+                                                              d->view.number, d->view.leader })) {
         d->view.better_at = 0;
         return false;
     }
@@ -590,6 +596,14 @@ void view_stay(struct kap_delivery *d)
     d->view.leaving = d->view.left = false;
     if (d->view.role == LEADS)
         lead_begin(d);
+}
+
+void kap_delivery_pause(struct kap_delivery *d, int64_t until_ns)
+{
+    delivery_input(d);
+    d->view.paused_until = until_ns;
+    if (d->view.role != OUTSIDE && until_ns > d->now)
+        view_leave(d, "a member of an older release runs");
 }
 
 void view_confirm(struct kap_delivery *d, struct peer *p)

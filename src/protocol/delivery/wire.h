@@ -99,10 +99,4 @@ static inline struct kap_str get_text(struct reader *r)
     return get_bytes(r, get_number(r));
 }
 
-/* The driver's bytes at the end of an event. Kapacitor 0.2.0 does not write them. */
-static inline struct kap_str get_note(struct reader *r)
-{
-    return r->in.n ? get_text(r) : KAP_STR("");
-}
-
 #endif

@@ -1,6 +1,3 @@
 sources += files(
     'claims.c',
-    'forward.c',
-    'forwarder.c',
-    'forwarder_step.c',
 )

@@ -9,7 +9,7 @@
 #include "base/data/line.h"
 #include "base/lock.h"
 #include "stream/engine/engine.h"
-#include "stream/engine/received.h"
+#include "stream/engine/ordered.h"
 #include "stream/engine/recovery.h"
 #include "stream/runtime/lanes.h"
 #include "stream/runtime/rows.h"
@@ -62,11 +62,8 @@ struct kap_input {
     bool loop;                  /* counts against loop_bytes */
     bool is_for_log, is_logged; /* its points belong into the input log; and it had room when they began to arrive */
     int64_t logged_ns;          /* the time of its entries there; 0: it has none */
-    /* While received points are noted (numbering.c): */
-    uint64_t first; /* number of the first one; 0: they are not noted */
-    bool from_member;
-    struct kap_buf packed; /* see kap_input_pack() */
-    struct kap_repeats repeats;
+    bool is_ordered, is_own;    /* see struct kap_write */
+    struct kap_entry_time at;   /* zeros: it is no entry of a cluster */
     _Atomic unsigned refs;
     struct kap_input *next;      /* pool */
     struct kap_input_msg msgs[]; /* one for each worker */
@@ -112,7 +109,6 @@ struct kap_task { /* a running task, or a tap */
     struct kap_tap tap;
     size_t timer_place;             /* in the worker's heap, SIZE_MAX: not in it */
     int64_t wall_ahead_ns;          /* of the monotonic clock, when its nodes were opened */
-    struct kap_contains contains;   /* what its state had before it came here */
     int64_t started_ns, stopped_ns; /* positions in the input log: see stream/engine/recovery.h */
     struct kap_point_set *read;     /* see already_read.c; NULL: nothing of it may still arrive */
     struct kap_task *next_read;
@@ -187,9 +183,8 @@ struct kap_worker {
     struct kap_heap timers;             /* tasks by their next timer */
     int64_t wall_ahead_ns;              /* of the monotonic clock, when the worker has last looked */
     const struct kap_line_batch *batch; /* that is being worked off */
-    uint64_t number_of_point;           /* that is being worked off; 0: it has none */
-    uint64_t number_before;             /* when it came the last time; 0: never */
-    uint64_t upto;                      /* of the latest point that was worked off */
+    struct kap_entry_time at;           /* of the latest entry of a cluster */
+    int64_t ticked_ns;                  /* monotonic: when it has asked for a tick; 0: an entry has come since */
     int64_t logged_ns;                  /* of the latest input that was worked off */
     struct kap_lanes *waiting;          /* tasks whose points of it are worked off at its end, by several workers */
     struct kap_by_task by_task;         /* the others */
@@ -239,12 +234,15 @@ struct kap_engine {
     _Atomic unsigned nwaiters;
     const atomic_uint *brake; /* NULL: input is not slowed down */
 
-    kap_mutex order_lock; /* numbered or logged input reaches all workers in the same order */
-    struct kap_received *received;
+    kap_mutex order_lock;      /* logged input reaches all workers in the same order */
     struct kap_engine_log log; /* zeroed: there is none */
     int64_t logged_ns;         /* later entries of the log have later times */
-    uint64_t loaded;           /* number of the last point before this start: all states have them */
-    _Atomic bool notes;        /* received points are noted */
+    /* ordered.c */
+    _Atomic bool is_ordered;
+    _Atomic int64_t ahead_ns; /* see struct kap_entry_time */
+    void (*tick)(void *ctx);
+    void *tick_ctx;
+    struct kap_clock node_clock;
 
     kap_mutex saves_lock; /* one snapshot at a time */
     _Atomic int64_t save_pause_max_ns, save_cpu_max_ns;
@@ -270,6 +268,9 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m);
 /* On the worker: takes a task in, or out (its shard is left to the caller). */
 void kap_worker_add_task(struct kap_worker *w, struct kap_task *t);
 void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t);
+/* On the worker: fires the timers that are due before an entry of a cluster. */
+void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *at);
+void kap_worker_fire_until(struct kap_worker *w, int64_t clock_ns);
 void kap_worker_forget_series(struct kap_worker *w, uint32_t id);
 /* On the worker: false if the task reads no point of the series. */
 bool kap_worker_may_feed(const struct kap_task *t, const struct kap_series *s);
@@ -313,16 +314,14 @@ void kap_index_remove(struct kap_index *ix, struct kap_branch *b);
 /* Branches that may want a series, in any order, each once. The array is the index's, until the next call. */
 size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, struct kap_branch ***ret);
 
-/* numbering.c */
-/* Before input goes to the workers: true: the order lock is held until it has reached all of them. */
-bool kap_numbering_begin(struct kap_input *in);
-void kap_numbering_end(struct kap_engine *e);
-uint64_t kap_point_hash(const struct kap_point *p);
-void kap_numbering_hash(const struct kap_line_batch *b, struct kap_arrival *ret); /* of each point */
-
-/* logging.c */
-void kap_logging_write(struct kap_input *in, bool is_read); /* under the order lock, after it is numbered */
-int64_t kap_logging_position(struct kap_engine *e);         /* after all entries so far, and before later ones */
+/* ordered.c */
+/* Nodes on this thread get this time from their clock; 0: the present. Returns the value before. */
+int64_t kap_pin_time(int64_t time_ns);
+int64_t kap_engine_now(const struct kap_engine *e);
+static inline bool kap_engine_is_ordered(const struct kap_engine *e)
+{
+    return e->is_ordered;
+}
 
 /* recovery.c */
 int64_t kap_recovery_position(const struct kap_recovery *r); /* the time of its last entry */
@@ -333,6 +332,7 @@ void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct ka
 void kap_input_done(struct kap_input *in); /* NULL is fine */
 struct kap_ingress_db *kap_ingress_db_get(struct kap_engine *e, struct kap_str db, struct kap_str rp, bool bounded);
 void kap_ingress_db_use(struct kap_engine *e, struct kap_ingress_db *en, unsigned worker, int add);
+void kap_input_apply(struct kap_input *in); /* see kap_engine_apply() */
 void kap_input_unref(struct kap_input *in);
 void kap_input_quiet(struct kap_engine *e); /* gives memory back that the next input would have used */
 void kap_input_family_met(void *ctx, struct kap_family *f);

@@ -108,7 +108,6 @@ void kap_engine_free(struct kap_engine *e)
     kap_mutex_destroy(&e->waiters_lock);
     kap_mutex_destroy(&e->saves_lock);
     kap_mutex_destroy(&e->order_lock);
-    kap_received_free(e->received);
     pthread_cond_destroy(&e->tasks_changed);
     kap_free(e);
 }

@@ -17,17 +17,17 @@
 #define KAP_STREAM_ENGINE_ENGINE_H
 
 #include "base/clock.h"
-#include "stream/engine/received.h"
 #include "stream/runtime/stats.h"
 #include "stream/runtime/services.h"
 
 #include <stdatomic.h>
 
 struct kap_engine;
-struct kap_hold;      /* stream/engine/held_input.h */
-struct kap_input;     /* parsed points on their way */
-struct kap_point_set; /* stream/runtime/point_set.h */
-struct kap_recovery;  /* stream/engine/recovery.h */
+struct kap_entry_time; /* stream/engine/ordered.h */
+struct kap_hold;       /* stream/engine/held_input.h */
+struct kap_input;      /* parsed points on their way */
+struct kap_point_set;  /* stream/runtime/point_set.h */
+struct kap_recovery;   /* stream/engine/recovery.h */
 
 struct kap_engine_limits {   /* 0: the default */
     size_t queue_bytes;      /* of parsed points waiting per worker (4 MiB: more would not be in its caches any more) */
@@ -65,7 +65,7 @@ struct kap_held {
     /* Replicas on other members have processed the first held points before they were replaced too. Alert nodes skip those
      * for which their topic has an event. */
     bool overlaps;
-    struct kap_contains contains;
+    int64_t after_ns; /* held entries of a cluster up to this position are left out; 0: none is */
     /* Points that the state has from InfluxDB. They may still arrive here, and do not count again: NULL: there are none. */
     struct kap_point_set *read;
     const struct kap_recovery *recovery; /* points from before the restart; stays the caller's; NULL: none */
@@ -81,6 +81,7 @@ struct kap_task_options {
     struct kap_str snapshot; /* of kap_engine_task_save(); "": start empty. Refused: start empty, logged */
     bool snapshot_changed;   /* it is of an earlier form of the task: nodes that are still the same take their state */
     struct kap_held held;    /* what came before the start */
+    int64_t replica_ns;      /* the snapshot is that of another member at this time of the cluster; 0: it is not */
     int64_t filled_from_ns;  /* the state has points that were read from InfluxDB, from then on; 0: none */
     /* Called when the nodes are open, or could not be opened. It may change what is held; false: the task is not wanted any more.
      * NULL: it is. */
@@ -123,10 +124,10 @@ enum kap_status kap_engine_task_stats(struct kap_engine *e, struct kap_str id, s
  * worker in parts of about a millisecond, with messages worked off in between, and is yet that of one moment: see
  * stream/runtime/run.h. One snapshot is taken at a time, others wait. */
 struct kap_save_sink {
-    void (*began)(void *ctx);                      /* on the worker, at that moment; may be NULL */
     bool (*part)(void *ctx, struct kap_str bytes); /* on the calling thread; false: no more is wanted */
     void *ctx;
-    int64_t *ret_position_ns; /* of the snapshot, see stream/engine/recovery.h; may be NULL */
+    int64_t *ret_position_ns;      /* of the snapshot, see stream/engine/recovery.h; may be NULL */
+    struct kap_entry_time *ret_at; /* see kap_engine_take(); may be NULL */
 };
 /* KAP_ENOTFOUND: the task does not execute, or was stopped meanwhile. KAP_EIO: part() said no. */
 enum kap_status kap_engine_task_save_to(struct kap_engine *e, struct kap_str id, const struct kap_save_sink *sink,
@@ -158,8 +159,7 @@ struct kap_write {
     bool is_own;              /* made by this server: no sign that data come */
     bool remote_write;        /* the body is no line protocol, but one of Prometheus (base/data/remote_write.h) */
     bool packed;              /* the body is no line protocol, but points of another member (base/data/packed.h) */
-    bool is_forwarded;        /* its fields are needed also if no task of this member reads them */
-    bool from_member;         /* another member has forwarded it */
+    bool is_ordered;          /* for or from an entry of a cluster: see stream/engine/ordered.h */
     bool all_or_nothing;      /* a bad line refuses the others as well */
     /* See struct kap_line_options. */
     void (*bad_line)(void *ctx, size_t number, struct kap_str line, const char *why);
@@ -172,8 +172,6 @@ struct kap_write {
 enum kap_status kap_engine_parse(struct kap_engine *e, const struct kap_write *w, struct kap_input **ret, size_t *n,
                                  struct kap_error *err);
 void kap_input_free(struct kap_input *in); /* NULL is fine */
-/* Its points as base/data/packed.h has them; borrowed from `in`. False: their fields were not kept. */
-bool kap_input_pack(struct kap_input *in, struct kap_str *ret);
 /* Appends the points of a write as line protocol, with times in nanoseconds. */
 void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct kap_buf *ret);
 /* kap_engine_parse() for line protocol that is still being received: w->body is not looked at. NULL: too many databases. */

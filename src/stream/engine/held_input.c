@@ -11,12 +11,10 @@ struct held {
     const struct kap_source *source;
     size_t at;
     uint32_t n;
-    uint32_t mark;   /* the latest one before it */
-    uint32_t name;   /* hash of the measurement's */
-    uint64_t number; /* see stream/engine/received.h */
-    uint64_t before; /* when it came here the time before; 0: never */
-    uint64_t hash;
-    uint64_t key; /* see stream/runtime/point_set.h */
+    uint32_t mark;                 /* the latest one before it */
+    uint32_t name;                 /* hash of the measurement's */
+    int64_t position_ns, clock_ns; /* of its entry; 0: it has none */
+    uint64_t key;                  /* see stream/runtime/point_set.h */
 };
 
 /* What one worker gets; all but `worker` and `tap` is its thread's own. */
@@ -28,6 +26,7 @@ struct part {
     bool is_early;       /* the task that is being replaced still gets the points */
     bool brakes;         /* when it is full, input waits and nothing is dropped */
     uint32_t mark, lost; /* points were dropped that are behind the mark `lost` */
+    int64_t lost_ns;     /* the position of the latest one of them */
     struct kap_buf text;
     struct held *v;
     size_t n, cap;
@@ -59,6 +58,7 @@ static void drop_older_half(struct part *p)
 {
     const size_t gone = (p->n + 1) / 2, at = gone < p->n ? p->v[gone].at : p->text.n;
     p->lost = p->v[gone - 1].mark;
+    p->lost_ns = p->v[gone - 1].position_ns;
     p->n -= gone;
     memmove(p->v, p->v + gone, p->n * sizeof *p->v);
     for (size_t i = 0; i < p->n; i++)
@@ -86,9 +86,8 @@ static void on_point(void *ctx, const struct kap_point *point)
         .n = (uint32_t)line.n,
         .mark = p->mark,
         .name = name_hash(point->name),
-        .number = p->worker->number_of_point,
-        .before = p->worker->number_before,
-        .hash = kap_point_hash(point),
+        .position_ns = p->worker->at.position_ns,
+        .clock_ns = p->worker->at.clock_ns,
         .key = kap_point_key(point),
     };
     if (p->text.n + p->n * sizeof *p->v <= p->max_bytes)
@@ -211,23 +210,25 @@ uint32_t kap_hold_mark(struct kap_hold *h)
 }
 
 struct look {
-    const struct kap_hold *h;
-    uint32_t lost;
+    const struct kap_held *held;
+    bool has_lost;
 };
 
 static void look(struct kap_worker *w, void *ctx)
 {
     struct look *l = ctx;
-    l->lost = KAP_MAX(l->lost, l->h->parts[w->number].lost);
+    const struct part *p = &l->held->hold->parts[w->number];
+    l->has_lost |= p->lost >= l->held->since && (!l->held->after_ns || p->lost_ns > l->held->after_ns);
 }
 
-bool kap_hold_complete(const struct kap_hold *h, uint32_t mark)
+bool kap_hold_complete(const struct kap_held *held)
 {
-    struct look l = { .h = h };
+    const struct kap_hold *h = held->hold;
+    struct look l = { .held = held };
     for (unsigned i = 0; i < h->engine->nworkers; i++)
         if (h->parts[i].tap)
             kap_worker_call(h->parts[i].worker, look, &l);
-    return l.lost < mark;
+    return !l.has_lost;
 }
 
 /* Where the points behind a mark begin. */
@@ -258,35 +259,38 @@ static void feed_piece(struct kap_worker *w, struct kap_task *t, const struct ka
 }
 
 /* Whether the state that the task starts with has the point. */
-static bool is_contained(struct kap_engine *e, const struct kap_task *t, const struct kap_held *held,
-                         const struct held *v)
+static bool is_contained(const struct kap_held *held, const struct held *v)
 {
-    if (held->read && kap_point_set_has(held->read, v->key))
-        return true;
-    if (!v->number)
-        return false;
-    kap_lock(&e->order_lock);
-    const bool had = kap_received_had(e->received, &t->contains, v->hash, v->before);
-    kap_unlock(&e->order_lock);
-    return had;
+    return (held->after_ns && v->position_ns <= held->after_ns) ||
+           (held->read && kap_point_set_has(held->read, v->key));
 }
 
+static bool has_timer_before(const struct kap_task *t, const struct held *v)
+{
+    const int64_t timer_ns = t->shard ? kap_shard_next_timer(t->shard) : 0;
+    return timer_ns && timer_ns <= v->clock_ns;
+}
+
+/* In a cluster the task's timers fire between the same points as those of the other replicas. */
 void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held)
 {
     const struct part *p = &held->hold->parts[w->number];
     KAP_AUTO_BUF struct kap_buf lines = { 0 };
-    const size_t first = first_behind(p, held->since);
-    if (t->contains.history || t->contains.from) /* else its state was kept here, and has what came before */
-        t->contains.from = first < p->n ? p->v[first].number : KAP_MAX(w->upto, w->engine->loaded) + 1;
     kap_recovery_feed(w, t, held);
-    for (size_t i = first; i < p->n; i++) {
+    for (size_t i = first_behind(p, held->since); i < p->n; i++) {
         const struct held *v = &p->v[i];
-        if (may_read(t, v->name) && !is_contained(w->engine, t, held, v))
+        if (may_read(t, v->name) && !is_contained(held, v)) {
+            if (lines.n == 0)
+                kap_worker_fire_until(w, v->clock_ns);
             kap_buf_addn(&lines, p->text.p + v->at, v->n);
-        const bool ends = i + 1 == p->n || v[1].source != v->source || lines.n >= PIECE_BYTES;
+        }
+        const bool ends = i + 1 == p->n || v[1].source != v->source || lines.n >= PIECE_BYTES ||
+                          has_timer_before(t, v + 1);
         if (!ends || lines.n == 0)
             continue;
+        (void)kap_pin_time(v->clock_ns);
         feed_piece(w, t, v->source, kap_buf_str(&lines));
+        (void)kap_pin_time(0);
         kap_buf_reset(&lines);
     }
 }

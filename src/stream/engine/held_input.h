@@ -1,5 +1,4 @@
-/* What a task needs to continue on another member without missing or repeating a point: its state, the points that
- * the state contains (stream/engine/received.h), and the input that is held back until the state has arrived.
+/* Input that is held back while a task waits for its state, or is replaced.
  *
  * Tasks that read the same databases share a hold. Each starts with the points after its mark.
  *
@@ -12,9 +11,6 @@
 
 struct kap_hold;
 
-/* Starts or stops recording which points arrive. Off at first: a single server does not need it. */
-void kap_engine_note_points(struct kap_engine *e, bool on);
-
 /* Collects the points written to these databases and policies from now on, on each worker up to `max_bytes` of them. */
 struct kap_hold *kap_engine_hold(struct kap_engine *e, const struct kap_dbrp *dbrps, size_t n, size_t max_bytes);
 /* For a task that is about to be replaced: collects the points from the moment at which the task is stopped, behind
@@ -25,27 +21,19 @@ struct kap_hold *kap_engine_hold_after(struct kap_engine *e, struct kap_str id, 
 void kap_hold_release_brake(struct kap_hold *h); /* must be called once for such a hold */
 /* A new mark: what comes after this call is behind it and behind all earlier ones. 1 and up. */
 uint32_t kap_hold_mark(struct kap_hold *h);
-/* False: more came after the mark than is kept. */
-bool kap_hold_complete(const struct kap_hold *h, uint32_t mark);
+/* False: points that the task is to get were dropped, as more came than is kept. */
+bool kap_hold_complete(const struct kap_held *held);
 /* Adds the keys of the points that a hold of kap_engine_hold_after() has so far. Waits for its worker. */
 void kap_hold_keys(const struct kap_hold *h, struct kap_point_set *to);
 /* Whether it is such a hold. NULL is none. */
 bool kap_hold_is_of_reload(const struct kap_hold *h);
 void kap_hold_free(struct kap_hold *h); /* NULL is fine */
 
-/* The state of an executing task (appended), and which points are in it. KAP_ENOTFOUND. */
-enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *state, struct kap_span *has,
-                                struct kap_error *err);
+/* As kap_engine_task_save(). *ret_at: the latest entry that the task's worker has had, and the time of the state. */
+enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                struct kap_entry_time *ret_at, struct kap_error *err);
 /* Appends the keys of the points that the task's state has from filling and that may still arrive (stream/runtime/point_set.h).
  * Nothing is appended if there are more than `most`. */
 void kap_engine_take_read(struct kap_engine *e, struct kap_str id, size_t most, struct kap_buf *out);
-/* Which points have come, for kap_engine_learn_points() of another member: see kap_received_give(). */
-void kap_engine_points(struct kap_engine *e, uint64_t origin, uint64_t last, struct kap_buf *out);
-enum kap_status kap_engine_learn_points(struct kap_engine *e, struct kap_str points, struct kap_span in_states,
-                                        struct kap_history_id *ret, struct kap_error *err);
-/* For the next start of this member: appended; and taken in before any point comes. `away_ns`: since it was saved. */
-void kap_engine_save_points(struct kap_engine *e, struct kap_buf *out);
-enum kap_status kap_engine_load_points(struct kap_engine *e, struct kap_str saved, int64_t away_ns,
-                                       struct kap_error *err);
 
 #endif

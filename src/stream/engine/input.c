@@ -12,7 +12,7 @@
 
 /* Kept for the next request; few when all is quiet. */
 enum { POOLED_INPUTS = 16, POOLED_QUIET = 1 };
-enum { FORWARDED_QUEUES = 8 }; /* see full() */
+
 #define POOLED_BYTES (8u << 20)
 
 /* ---- ingress_dbs ---- */
@@ -242,8 +242,6 @@ void kap_input_done(struct kap_input *in)
         return;
     kap_line_batch_done(&in->batch);
     kap_line_parser_free(in->parser);
-    kap_buf_done(&in->packed);
-    kap_free(in->repeats.v);
     kap_free(in);
 }
 
@@ -253,7 +251,7 @@ void kap_input_free(struct kap_input *in)
         return;
     struct kap_engine *e = in->engine;
     kap_line_batch_clear(&in->batch);
-    const bool keep = kap_line_batch_bytes(&in->batch) + in->packed.cap <= POOLED_BYTES;
+    const bool keep = kap_line_batch_bytes(&in->batch) <= POOLED_BYTES;
     kap_lock(&e->pool_lock);
     if (keep && e->npool < POOLED_INPUTS) {
         in->next = e->pool;
@@ -314,7 +312,7 @@ static void age_series(struct kap_engine *e, int64_t now_ns)
     kap_series_age(e->cache, KAP_MIN((size_t)n + AGE_AT_LEAST, (size_t)AGE_AT_MOST));
 }
 
-/* Members of version 0.1.0 forward what their clients gave, and take any other word for nanoseconds: so must their copies here. */
+/* Any other word means nanoseconds. */
 static int64_t unit_of(struct kap_str precision)
 {
     const int64_t unit_ns = kap_line_precision(precision);
@@ -328,7 +326,7 @@ static int64_t unit_of(struct kap_str precision)
 static struct kap_ingress_db *ingress_db_of(struct kap_engine *e, const struct kap_write *w)
 {
     struct kap_ingress_db *en = kap_ingress_db_get(e, w->db, w->rp, true);
-    if (!en || w->rp.n || atomic_load(&en->workers))
+    if (!en || w->rp.n || w->packed || atomic_load(&en->workers))
         return en;
     return kap_ingress_db_get(e, w->db, KAP_STR("autogen"), true);
 }
@@ -345,12 +343,14 @@ static struct kap_input *begin(struct kap_engine *e, const struct kap_write *w, 
     struct kap_input *in = input_new(e);
     in->db = en;
     in->loop = false;
-    in->from_member = w->from_member;
+    in->is_ordered = w->is_ordered;
+    in->is_own = w->is_own;
+    in->at = (struct kap_entry_time){ 0 };
     in->began_ns = kap_clock_wall(e->clock);
     const bool is_read = atomic_load(&en->workers) != 0;
     in->is_for_log = e->log.add && (is_read || !w->is_own); /* statistics would keep the disk of an idle server busy */
     in->is_logged = in->is_for_log && e->log.wants(e->log.ctx);
-    in->discard = !is_read && !in->is_logged && !w->is_forwarded;
+    in->discard = !is_read && !in->is_logged && !w->is_ordered;
     age_series(e, in->began_ns);
     *ret_opts = (struct kap_line_options){
         .unit_ns = unit_of(w->precision),
@@ -370,6 +370,16 @@ static void log_capped(const struct kap_input *in)
                       kap_kv_s("database", in->db->source.db->s), kap_kv_s("field", in->batch.capped->s));
 }
 
+static void count_input(const struct kap_input *in)
+{
+    struct kap_engine *e = in->engine;
+    count(e, &in->batch, in->began_ns);
+    if (in->batch.n && !in->is_own)
+        atomic_store_explicit(&e->came_ns, in->began_ns, memory_order_relaxed);
+    if (in->is_for_log && !in->is_logged && in->batch.n)
+        e->log.leave_out(e->log.ctx, in->batch.n);
+}
+
 /* Sets *ret to `in`, or frees it when nothing of it counts. */
 static enum kap_status parsed(struct kap_input *in, enum kap_status st, const struct kap_write *w,
                               struct kap_input **ret, size_t *n)
@@ -383,11 +393,8 @@ static enum kap_status parsed(struct kap_input *in, enum kap_status st, const st
         return st;
     }
     log_capped(in);
-    count(e, &in->batch, in->began_ns);
-    if (in->batch.n && !w->is_own)
-        atomic_store_explicit(&e->came_ns, in->began_ns, memory_order_relaxed);
-    if (in->is_for_log && !in->is_logged && in->batch.n)
-        e->log.leave_out(e->log.ctx, in->batch.n);
+    if (!in->is_ordered)
+        count_input(in);
     *n = in->batch.n;
     in->bytes = sizeof *in + kap_line_batch_used(&in->batch);
     if (in->discard) /* no task reads them; a task that starts now gets the points that are written later */
@@ -436,14 +443,6 @@ void kap_engine_rewrite(struct kap_engine *e, const struct kap_write *w, struct 
     kap_input_free(in);
 }
 
-bool kap_input_pack(struct kap_input *in, struct kap_str *ret)
-{
-    kap_buf_reset(&in->packed);
-    kap_packed_write(&in->batch, &in->packed);
-    *ret = kap_buf_str(&in->packed);
-    return !in->discard;
-}
-
 struct kap_input *kap_engine_parse_pieces(struct kap_engine *e, const struct kap_write *w)
 {
     struct kap_line_options opts;
@@ -470,12 +469,10 @@ enum kap_status kap_input_end(struct kap_input **in, size_t *n, struct kap_error
     return parsed(*in, st, &from_outside, in, n);
 }
 
-/* A write of another member may exceed the limit. That member makes its clients wait when its own queue is full, and would
- * continue without this one if it had to wait here too. */
 static bool full(const struct kap_input *in, uint64_t workers)
 {
     const struct kap_engine *e = in->engine;
-    const size_t limit = e->limits.queue_bytes * (in->from_member ? FORWARDED_QUEUES : 1);
+    const size_t limit = e->limits.queue_bytes;
     if (e->brake && atomic_load_explicit(e->brake, memory_order_relaxed))
         return true;
     for (unsigned i = 0; i < e->nworkers; i++)
@@ -568,10 +565,32 @@ bool kap_engine_has_room(struct kap_engine *e, const struct kap_input *in, void 
     return workers == 0 || has_room(in, workers, wake, ctx);
 }
 
+void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, int64_t latest_ns)
+{
+    kap_lock(&e->order_lock);
+    e->log = *log;
+    e->logged_ns = KAP_MAX(latest_ns, e->logged_ns);
+    kap_unlock(&e->order_lock);
+}
+
+/* Under the order lock. */
+static void write_to_log(struct kap_input *in, bool is_read)
+{
+    struct kap_engine *e = in->engine;
+    const int64_t time_ns = in->at.position_ns ? in->at.position_ns : kap_clock_wall(e->clock);
+    in->logged_ns = e->logged_ns = KAP_MAX(e->logged_ns + 1, time_ns);
+    e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read);
+}
+
 static void send(struct kap_input *in, uint64_t workers)
 {
     struct kap_engine *e = in->engine;
-    const bool ordered = kap_numbering_begin(in);
+    const bool is_logged = in->is_logged;
+    in->logged_ns = 0;
+    if (is_logged) {
+        kap_lock(&e->order_lock);
+        write_to_log(in, true);
+    }
     atomic_store(&in->refs, (unsigned)__builtin_popcountll(workers));
     atomic_fetch_add(&e->inflight, 1);
     const size_t bytes = in->bytes;
@@ -584,25 +603,37 @@ static void send(struct kap_input *in, uint64_t workers)
         if (workers == 0)
             break;
     }
-    if (ordered)
-        kap_numbering_end(e);
+    if (is_logged)
+        kap_unlock(&e->order_lock);
+}
+
+static void pass_on(struct kap_input *in, uint64_t workers)
+{
+    struct kap_engine *e = in->engine;
+    if (workers) {
+        send(in, workers);
+        return;
+    }
+    if (in->is_logged && in->batch.n) {
+        kap_lock(&e->order_lock);
+        write_to_log(in, false);
+        kap_unlock(&e->order_lock);
+    }
+    kap_input_free(in);
+}
+
+void kap_input_apply(struct kap_input *in)
+{
+    count_input(in);
+    pass_on(in, in->batch.n ? atomic_load(&in->db->workers) : 0);
 }
 
 bool kap_engine_submit(struct kap_engine *e, struct kap_input *in, void (*wake)(void *ctx), void *ctx)
 {
     const uint64_t workers = in->batch.n ? atomic_load(&in->db->workers) : 0;
-    if (workers == 0) {
-        if (in->is_logged && in->batch.n) {
-            kap_lock(&e->order_lock);
-            kap_logging_write(in, false);
-            kap_unlock(&e->order_lock);
-        }
-        kap_input_free(in);
-        return true;
-    }
-    if (!has_room(in, workers, wake, ctx))
+    if (workers && !has_room(in, workers, wake, ctx))
         return false;
-    send(in, workers);
+    pass_on(in, workers);
     return true;
 }
 

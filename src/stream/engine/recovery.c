@@ -17,8 +17,6 @@ struct record {
     int64_t time_ns;
     const struct kap_source *source;
     struct kap_line_batch batch;
-    struct kap_arrival *arrivals; /* NULL: received points are not noted */
-    uint64_t first;               /* number of its first point: see stream/engine/received.h */
 };
 
 struct kap_recovery {
@@ -57,14 +55,7 @@ const struct kap_source *kap_recovery_source(struct kap_recovery *r, struct kap_
 
 static size_t record_bytes(const struct record *record)
 {
-    return sizeof *record + kap_line_batch_bytes(&record->batch) +
-           (record->arrivals ? record->batch.n * sizeof *record->arrivals : 0);
-}
-
-static void record_done(struct record *record)
-{
-    kap_line_batch_done(&record->batch);
-    kap_free(KAP_STEAL(record->arrivals));
+    return sizeof *record + kap_line_batch_bytes(&record->batch);
 }
 
 void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_batch *points)
@@ -73,15 +64,11 @@ void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_b
     *points = (struct kap_line_batch){ 0 };
     for (size_t i = 0; i < record.batch.n; i++)
         r->last_series_id = KAP_MAX(r->last_series_id, record.batch.points[i].series_id);
-    if (r->engine->received) {
-        record.arrivals = KAP_ARRAY(struct kap_arrival, record.batch.n);
-        kap_numbering_hash(&record.batch, record.arrivals);
-    }
     while (r->ndropped < r->n && r->bytes + record_bytes(&record) > PARSED_BYTES) {
         struct record *oldest = &r->v[r->ndropped++];
         r->bytes -= record_bytes(oldest);
         r->dropped_points += oldest->batch.n;
-        record_done(oldest);
+        kap_line_batch_done(&oldest->batch);
     }
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n++] = record;
@@ -124,10 +111,8 @@ static enum kap_recovery_phase phase_of(const struct kap_recovery *r, size_t k, 
     return is_recent(r, k) && !is_overtaken ? KAP_RECOVERY_RECENT : KAP_RECOVERY_OLD;
 }
 
-size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
+size_t kap_recovery_finish(struct kap_recovery *r)
 {
-    struct kap_engine *e = r->engine;
-    struct kap_repeats repeats = { 0 };
     size_t points = 0;
     if (r->ndropped) {
         r->n -= r->ndropped;
@@ -136,19 +121,8 @@ size_t kap_recovery_finish(struct kap_recovery *r, bool is_start)
                 kap_kv_i("points", (int64_t)r->dropped_points));
     }
     find_steps_back(r);
-    kap_lock(&e->order_lock);
-    for (size_t i = 0; i < r->n; i++) {
-        struct record *record = &r->v[i];
-        points += record->batch.n;
-        if (!record->arrivals)
-            continue;
-        record->first = kap_received_add(e->received, record->arrivals, record->batch.n, kap_clock_mono(e->clock),
-                                         &repeats);
-        if (is_start)
-            e->loaded = record->first + record->batch.n - 1;
-    }
-    kap_unlock(&e->order_lock);
-    kap_free(repeats.v);
+    for (size_t i = 0; i < r->n; i++)
+        points += r->v[i].batch.n;
     return points;
 }
 
@@ -197,7 +171,7 @@ void kap_recovery_unref(struct kap_recovery *r)
     if (!r || atomic_fetch_sub(&r->refs, 1) > 1)
         return;
     for (size_t i = 0; i < r->n; i++)
-        record_done(&r->v[i]);
+        kap_line_batch_done(&r->v[i].batch);
     kap_series_unpin(r->engine->cache, r->pin);
     kap_free(r->stepped_back);
     kap_free(r->v);
@@ -212,11 +186,6 @@ static bool reads_database(const struct kap_task *t, const struct record *record
         if (&t->ingress_dbs[i]->source == record->source)
             return true;
     return false;
-}
-
-static bool reads_point(const struct kap_task *t, const struct record *record, size_t i)
-{
-    return kap_task_reads(t, record->batch.points[i].series->family->name);
 }
 
 /* False: the task has failed. */
@@ -261,41 +230,10 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
         if (record->time_ns <= after_ns || !reads_database(t, record))
             continue;
         kap_progress_made();
-        t->contains.from = KAP_MIN(t->contains.from, record->first);
         for (size_t i = 0; i < record->batch.n; i++)
             if (reads_series(t, &record->batch.points[i], by_id) && !(held->read && was_read(held->read, record, i)) &&
                 !feed_point(w, t, record, i, phase_of(r, k, i)))
                 return;
-    }
-}
-
-static bool other_member_had(struct kap_engine *e, const struct kap_task *t, uint64_t hash)
-{
-    kap_lock(&e->order_lock);
-    const bool had = kap_received_had(e->received, &t->contains, hash, 0);
-    kap_unlock(&e->order_lock);
-    return had;
-}
-
-/* The other member has forgotten old points. So a point is known to be missing there only if it has an earlier one. */
-static void feed_transferred(struct kap_worker *w, struct kap_task *t, const struct kap_recovery *r)
-{
-    bool had_earlier = false;
-    for (size_t k = 0; k < r->n; k++) {
-        const struct record *record = &r->v[k];
-        if (r->v[r->n - 1].time_ns - record->time_ns > KAP_UNSHARED_NS || !record->arrivals ||
-            !reads_database(t, record))
-            continue;
-        for (size_t i = 0; i < record->batch.n; i++) {
-            if (!reads_point(t, record, i))
-                continue;
-            if (other_member_had(w->engine, t, record->arrivals[i].hash)) {
-                had_earlier = true;
-                t->contains.from = KAP_MIN(t->contains.from, record->first + i);
-            } else if (had_earlier && !feed_point(w, t, record, i, KAP_RECOVERY_OLD)) {
-                return;
-            }
-        }
     }
 }
 
@@ -306,8 +244,6 @@ void kap_recovery_feed(struct kap_worker *w, struct kap_task *t, const struct ka
     if (held->recovery->is_missed)
         for (size_t i = 0; i < held->recovery->n; i++)
             kap_worker_feed(w, t, &held->recovery->v[i].batch);
-    else if (t->contains.history)
-        feed_transferred(w, t, held->recovery);
     else if (held->position_ns)
         feed_checkpoint(w, t, held);
 }

@@ -2,9 +2,7 @@
  *
  * The engine passes each new point to the log, in the order in which the workers get them. An entry of the log has a time,
  * which increases with each write. The state of a task contains the entries up to such a time: its *position*. A task
- * that starts again gets the points of the log that its state lacks:
- *  - with its own checkpoint, those after the position of the checkpoint;
- *  - with the state of another member, those of the last KAP_UNSHARED_NS that the other member has not received.
+ * that starts again from its checkpoint gets the points after that position.
  * These points change the states of nodes. Only alert nodes have output for them: see enum kap_recovery_phase.
  *
  * Ownership: a recovery is counted, and is released before its engine. Threads: any except workers; it is filled by
@@ -15,8 +13,6 @@
 #include "base/duration.h"
 #include "base/data/line.h"
 #include "stream/engine/engine.h"
-
-#define KAP_UNSHARED_NS (15 * KAP_S) /* a client has written a point to all members within this time */
 
 /* See inputs/log/log.h. None of these may wait for the disk; `add` is called with a lock of the engine held. */
 struct kap_engine_log {
@@ -34,12 +30,10 @@ struct kap_series_cache *kap_recovery_cache(const struct kap_recovery *r);
 const struct kap_source *kap_recovery_source(struct kap_recovery *r, struct kap_str db, struct kap_str rp);
 /* Takes points of one source, the oldest first, and leaves a zeroed batch. */
 void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_batch *points);
-/* After the last points, and before input is held for the tasks: they count as received now. Returns their number.
- * `is_start`: no input has arrived yet. */
-size_t kap_recovery_finish(struct kap_recovery *r, bool is_start);
+size_t kap_recovery_finish(struct kap_recovery *r); /* after the last points; returns their number */
 /* Before kap_recovery_finish(): the alerts of its last `ns` may not have been sent; at first two seconds. */
 void kap_recovery_set_unsent(struct kap_recovery *r, int64_t ns);
-/* Points that no task has had. Tasks process all of them as live ones, and they do not count as received. Copies them. */
+/* Points that no task has had. Tasks process all of them as live ones. Copies them. */
 struct kap_recovery *kap_recovery_of_missed(struct kap_engine *e, struct kap_point *const *points, size_t n);
 /* Runs a task on opts->held.recovery alone, and appends its state. *ret_position_ns: of this state. */
 enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_options *opts, struct kap_buf *state,

@@ -1,5 +1,6 @@
 /* Starting, stopping and watching tasks. */
 #include "stream/engine/core.h"
+#include "stream/engine/held_input.h"
 #include "stream/runtime/lanes.h"
 #include <stdatomic.h>
 
@@ -228,10 +229,13 @@ static enum kap_status open_from_snapshot(struct kap_engine *e, struct kap_task 
 static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, const struct kap_task_options *opts,
                                   struct kap_error *err)
 {
-    KAP_TRY(open_from_snapshot(e, t, opts, err));
+    const int64_t before_ns = kap_pin_time(opts->replica_ns);
+    const enum kap_status st = open_from_snapshot(e, t, opts, err);
+    (void)kap_pin_time(before_ns);
+    KAP_TRY(st);
     t->shard->run = t->run;
     t->shard->filled_from_ns = opts->filled_from_ns;
-    t->shard->continues_replica = opts->held.contains.history != 0;
+    t->shard->continues_replica = opts->replica_ns != 0;
     t->shard->budget_bytes = (int64_t)KAP_MIN(e->limits.task_bytes, (size_t)INT64_MAX);
     return KAP_OK;
 }
@@ -239,7 +243,6 @@ static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, cons
 struct add {
     struct kap_msg msg;
     struct kap_task *t;
-    bool fresh;
     const struct kap_held *held; /* the caller's until `fed`; NULL: none */
     sem_t *fed;
 };
@@ -247,8 +250,6 @@ struct add {
 static void run_add(struct kap_worker *w, struct kap_msg *m)
 {
     struct add *a = (struct add *)(void *)m;
-    if (a->fresh)
-        a->t->contains.from = w->upto + 1;
     kap_worker_add_task(w, a->t);
     if (a->held) {
         a->t->shard->overlaps = a->held->overlaps;
@@ -265,10 +266,10 @@ static void run_add(struct kap_worker *w, struct kap_msg *m)
     kap_free(a);
 }
 
-static void let_in(struct kap_engine *e, struct kap_task *t, bool fresh, const struct kap_held *held, sem_t *fed)
+static void let_in(struct kap_engine *e, struct kap_task *t, const struct kap_held *held, sem_t *fed)
 {
     struct add *a = KAP_NEW(struct add);
-    *a = (struct add){ { .run = run_add }, t, fresh, held, fed };
+    *a = (struct add){ { .run = run_add }, t, held, fed };
     for (size_t i = 0; i < t->ningress_dbs; i++)
         kap_ingress_db_use(e, t->ingress_dbs[i], t->worker->number, 1);
     kap_worker_send(t->worker, &a->msg);
@@ -305,12 +306,6 @@ static void give_up_id(struct kap_engine *e, struct kap_task *t)
     kap_map_del(e->tasks, t->id);
     pthread_cond_broadcast(&e->tasks_changed);
     kap_unlock(&e->tasks_lock);
-}
-
-/* Points that came before are new to it when they come again, as they are to its author, who tries it out. */
-static bool is_fresh(const struct kap_task_options *opts)
-{
-    return opts->snapshot.n == 0 || opts->snapshot_changed;
 }
 
 /* *ret has its ID, and no worker yet. */
@@ -352,8 +347,7 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
         t->shard->entered = entered;
         t->shard->entered_ctx = t;
     }
-    t->contains = held.contains;
-    t->started_ns = kap_logging_position(e);
+    t->started_ns = kap_engine_position(e);
     t->worker = kap_hold_worker(held.hold) ? kap_hold_worker(held.hold) : idlest(e);
     atomic_fetch_add(&t->worker->ntasks, 1);
     const bool is_fed = held.hold || held.recovery;
@@ -362,7 +356,7 @@ enum kap_status kap_engine_start(struct kap_engine *e, const struct kap_task_opt
     kap_lock(&e->tasks_lock);
     t->state = KAP_TASK_RUNNING;
     t->opening = false;
-    let_in(e, t, is_fresh(opts), is_fed ? &held : NULL, &fed); /* before another thread can stop it */
+    let_in(e, t, is_fed ? &held : NULL, &fed); /* before another thread can stop it */
     pthread_cond_broadcast(&e->tasks_changed);
     kap_unlock(&e->tasks_lock);
     if (is_fed)
@@ -710,6 +704,7 @@ struct save {
     const struct kap_save_sink *sink;
     const struct kap_shard *shard; /* NULL: not begun */
     uint32_t number;
+    int64_t time_ns;       /* of the state */
     bool all, lost, early; /* early: a node has to fetch its state first */
     struct kap_buf out;
 };
@@ -728,6 +723,13 @@ static void raise_to(_Atomic int64_t *max, int64_t value)
         continue;
 }
 
+/* In a cluster a timer may be due and wait for its entry. The state is then that of the moment before. */
+static int64_t time_of_state(const struct kap_engine *e, const struct kap_shard *s)
+{
+    const int64_t now_ns = kap_engine_now(e), timer_ns = kap_shard_next_timer(s);
+    return timer_ns && kap_engine_is_ordered(e) ? KAP_MIN(now_ns, timer_ns - 1) : now_ns;
+}
+
 static void save_part(struct kap_shard *s, void *ctx)
 {
     struct save *sv = ctx;
@@ -737,19 +739,23 @@ static void save_part(struct kap_shard *s, void *ctx)
     if (sv->early || sv->lost)
         return;
     if (!sv->shard) {
+        sv->time_ns = time_of_state(sv->e, s);
+        (void)kap_pin_time(sv->time_ns);
         kap_shard_save_begin(s);
         sv->shard = s;
         sv->number = s->saves;
         const struct kap_task *t = kap_worker_task(kap_worker_self(), s->task, 0);
         if (t && sv->sink->ret_position_ns)
             *sv->sink->ret_position_ns = position_of(t);
-        if (sv->sink->began)
-            sv->sink->began(sv->sink->ctx);
+        if (t && sv->sink->ret_at)
+            *sv->sink->ret_at = (struct kap_entry_time){ t->worker->at.position_ns, sv->time_ns };
     } else if (sv->shard != s || !s->saving || sv->number != s->saves) { /* it was started anew meanwhile */
         sv->lost = true;
         return;
     }
+    (void)kap_pin_time(sv->time_ns);
     sv->all = kap_shard_save_part(s, SAVE_PART_NS, &sv->out);
+    (void)kap_pin_time(0);
     if (sv->all)
         kap_shard_save_end(s);
     raise_to(&sv->e->save_pause_max_ns, read_ns(CLOCK_MONOTONIC) - start_ns);
@@ -822,15 +828,21 @@ static bool append(void *ctx, struct kap_str bytes)
     return true;
 }
 
-enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
-                                     struct kap_error *err)
+enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                struct kap_entry_time *ret_at, struct kap_error *err)
 {
     const size_t n = out->n;
-    const enum kap_status st = kap_engine_task_save_to(e, id, &(struct kap_save_sink){ .part = append, .ctx = out },
-                                                       err);
+    const enum kap_status st = kap_engine_task_save_to(
+        e, id, &(struct kap_save_sink){ .part = append, .ctx = out, .ret_at = ret_at }, err);
     if (st != KAP_OK)
         out->n = n;
     return st;
+}
+
+enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
+                                     struct kap_error *err)
+{
+    return kap_engine_take(e, id, out, NULL, err);
 }
 
 uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id)
@@ -870,7 +882,7 @@ uint64_t kap_engine_tap_on(struct kap_engine *e, struct kap_worker *w, const str
     const uint64_t handle = t->seq;
     t->tap = (struct kap_tap){ handle, fn, ctx };
     kap_map_put(e->taps, handle_key(&handle), t);
-    let_in(e, t, false, NULL, NULL);
+    let_in(e, t, NULL, NULL);
     kap_unlock(&e->tasks_lock);
     return handle;
 }

@@ -2,6 +2,7 @@
 #include "stream/engine/lane_workers.h"
 
 #include "base/activity.h"
+#include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -13,6 +14,10 @@
 /* How long a worker sleeps at most while timers are set: the wall clock may be moved under it. */
 #define SLEEP_MAX_NS INT64_C(1000000000)
 #define SET_BACK_NS INT64_C(1000000000) /* what is less passes by itself */
+/* The clock of a cluster. */
+#define TICK_AGAIN_NS (20 * KAP_MS)    /* a worker asks for a tick again, unless an entry has come */
+#define ENTRY_SET_BACK_NS (45 * KAP_S) /* entries that a member has missed are not that old */
+#define MADE_UP_NS (10 * KAP_S)        /* timers that are overdue for longer fire once, as after a suspension */
 /* After this time without a message it is quiet. */
 #define QUIET_NS INT64_C(1000000000)
 
@@ -50,7 +55,7 @@ static void sleep_until(struct kap_worker *w, int64_t next_timer_ns, int64_t wai
     if (!w->quiet)
         wait_ns = KAP_MIN(wait_ns, QUIET_NS);
     if (next_timer_ns) {
-        const int64_t timer_ns = next_timer_ns - kap_clock_wall(w->engine->clock);
+        const int64_t timer_ns = next_timer_ns - kap_engine_now(w->engine);
         wait_ns = KAP_MIN(wait_ns, KAP_MIN(timer_ns, SLEEP_MAX_NS));
     }
     if (wait_ns <= 0)
@@ -141,34 +146,78 @@ static void shard_timers_moved(struct kap_shard *s, void *ctx)
 }
 
 /* Timers are set by the wall clock: one that is set back by days would hold them up for days. */
+static void set_timers_back(struct kap_worker *w, int64_t by_ns)
+{
+    for (size_t i = 0; i < w->timers.n; i++)
+        kap_shard_clock_set_back(((struct kap_task *)w->timers.items[i])->shard, by_ns);
+}
+
 static void follow_clock(struct kap_worker *w)
 {
     const int64_t ahead_ns = kap_engine_wall_ahead(w->engine), back_ns = w->wall_ahead_ns - ahead_ns;
     w->wall_ahead_ns = ahead_ns;
-    for (size_t i = 0; back_ns > SET_BACK_NS && i < w->timers.n; i++)
-        kap_shard_clock_set_back(((struct kap_task *)w->timers.items[i])->shard, back_ns);
+    if (back_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
+        set_timers_back(w, back_ns);
 }
 
+static void fire(struct kap_worker *w, struct kap_task *t, int64_t now_ns)
+{
+    out_of_timers(w, t);
+    t->shard->timers_moved = NULL;
+    (void)kap_shard_fire(t->shard, now_ns);
+    t->shard->timers_moved = shard_timers_moved;
+    if (atomic_load_explicit(&t->shard->failed, memory_order_relaxed))
+        kap_worker_task_failed(w, t);
+    else
+        into_timers(w, t);
+}
+
+/* Each timer fires with its own time. So its result depends only on the points before it, not on which ticks there are. */
+void kap_worker_fire_until(struct kap_worker *w, int64_t clock_ns)
+{
+    for (struct kap_task *t; (t = kap_heap_peek(&w->timers)) && kap_shard_next_timer(t->shard) <= clock_ns;) {
+        const int64_t at_ns = kap_shard_next_timer(t->shard);
+        const int64_t now_ns = clock_ns - at_ns > MADE_UP_NS ? clock_ns : at_ns;
+        const int64_t before_ns = kap_pin_time(now_ns);
+        fire(w, t, now_ns);
+        (void)kap_pin_time(before_ns);
+    }
+}
+
+void kap_worker_begin_entry(struct kap_worker *w, const struct kap_entry_time *at)
+{
+    const int64_t back_ns = (w->at.clock_ns ? w->at.clock_ns : kap_clock_wall(w->engine->clock)) - at->clock_ns;
+    if (at->clock_ns && back_ns > ENTRY_SET_BACK_NS)
+        set_timers_back(w, back_ns);
+    w->at = *at;
+    w->ticked_ns = 0;
+    kap_worker_fire_until(w, at->clock_ns);
+}
+
+static int64_t ask_for_tick(struct kap_worker *w, int64_t now_ns)
+{
+    const int64_t mono_ns = kap_clock_mono(w->engine->clock);
+    if (!w->ticked_ns || mono_ns - w->ticked_ns >= TICK_AGAIN_NS) {
+        w->ticked_ns = mono_ns;
+        w->engine->tick(w->engine->tick_ctx);
+    }
+    return now_ns + TICK_AGAIN_NS;
+}
+
+/* Returns when to call it again; 0: there is no timer. */
 static int64_t fire_timers(struct kap_worker *w)
 {
     if (kap_heap_peek(&w->timers))
         follow_clock(w);
-    for (;;) {
-        struct kap_task *t = (struct kap_task *)kap_heap_peek(&w->timers);
-        if (!t)
-            return 0;
-        const int64_t at_ns = kap_shard_next_timer(t->shard), now_ns = kap_clock_wall(w->engine->clock);
+    for (struct kap_task *t; (t = kap_heap_peek(&w->timers));) {
+        const int64_t at_ns = kap_shard_next_timer(t->shard), now_ns = kap_engine_now(w->engine);
         if (at_ns > now_ns)
             return at_ns;
-        out_of_timers(w, t);
-        t->shard->timers_moved = NULL;
-        (void)kap_shard_fire(t->shard, now_ns);
-        t->shard->timers_moved = shard_timers_moved;
-        if (atomic_load_explicit(&t->shard->failed, memory_order_relaxed))
-            kap_worker_task_failed(w, t);
-        else
-            into_timers(w, t);
+        if (kap_engine_is_ordered(w->engine))
+            return ask_for_tick(w, now_ns);
+        fire(w, t, now_ns);
     }
+    return 0;
 }
 
 /* ---- routes ---- */
@@ -430,23 +479,6 @@ static bool needs_help(const struct kap_worker *w, size_t present_bytes)
     return false;
 }
 
-/* Whether the task's state has the i-th point already; `at`: where what is known of it begins. */
-static bool is_repeat(const struct kap_repeats *r, size_t at, size_t i, const struct kap_branch *b)
-{
-    bool had = false;
-    for (size_t k = at; k < r->n && r->v[k].point == i && b->node && !b->dead; k++)
-        had = had || kap_contains(&b->task->contains, &r->v[k]);
-    return had;
-}
-
-/* For whoever holds the i-th point back. */
-static void report_numbers(struct kap_worker *w, const struct kap_input *in, size_t i, size_t repeat)
-{
-    const struct kap_repeat *r = repeat < in->repeats.n ? &in->repeats.v[repeat] : NULL;
-    w->number_of_point = in->first ? in->first + i : 0;
-    w->number_before = r && r->point == i && !r->history ? r->number : 0;
-}
-
 static inline void take_in(struct kap_worker *w, const struct kap_target *to, size_t i, bool spread)
 {
     const struct kap_branch *b = to->branch;
@@ -469,30 +501,27 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     struct kap_input *in = ((struct kap_input_msg *)(void *)m)->in;
     const struct kap_line_batch *b = &in->batch;
     const bool spread = w->engine->spread_always || needs_help(w, in->bytes);
-    size_t repeat = 0;
+    if (in->at.position_ns)
+        kap_worker_begin_entry(w, &in->at);
+    (void)kap_pin_time(in->at.clock_ns);
     w->batch = b;
     kap_already_read_expire(w, in->began_ns);
     for (size_t i = 0; i < b->n; i++) {
         fetch_ahead(w, b, i);
         const struct kap_route *r = route_of(w, &b->points[i]);
         const struct kap_target *targets = kap_route_targets(r);
-        if (r->one.n == 1 && r->one.branch == w->by_task.branch && in->repeats.n == 0 && !w->reads) {
+        if (r->one.n == 1 && r->one.branch == w->by_task.branch && !w->reads) {
             kap_by_task_add(w, &r->one, (uint32_t)i);
             continue;
         }
-        while (repeat < in->repeats.n && in->repeats.v[repeat].point < i)
-            repeat++;
-        report_numbers(w, in, i, repeat);
         for (uint32_t k = 0; k < r->one.n; k++)
-            if (!is_repeat(&in->repeats, repeat, i, targets[k].branch) &&
-                !(w->reads && kap_already_read(w, targets[k].branch, i)))
+            if (!w->reads || !kap_already_read(w, targets[k].branch, i))
                 take_in(w, &targets[k], i, spread);
     }
     run_lanes(w);
     kap_by_task_run(w);
     w->batch = NULL;
-    if (in->first)
-        w->upto = in->first + b->n - 1;
+    (void)kap_pin_time(0);
     w->logged_ns = KAP_MAX(w->logged_ns, in->logged_ns);
     atomic_fetch_sub(&w->queued_bytes, in->bytes);
     struct kap_engine *e = w->engine;
@@ -540,7 +569,7 @@ void kap_worker_add_task(struct kap_worker *w, struct kap_task *t)
     follow_clock(w);
     if (t->shard) {
         /* Another thread has opened its nodes, and the clock may have been set since. */
-        if (t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS)
+        if (t->wall_ahead_ns - w->wall_ahead_ns > SET_BACK_NS && !kap_engine_is_ordered(w->engine))
             kap_shard_clock_set_back(t->shard, t->wall_ahead_ns - w->wall_ahead_ns);
         t->shard->timers_ctx = t;
         t->shard->timers_moved = shard_timers_moved;

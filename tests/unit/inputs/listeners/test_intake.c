@@ -36,16 +36,16 @@ static void forward(void *ctx, const struct kap_write *w, void (*done)(void *don
         done(done_ctx, true);
 }
 
-static struct kap_intake *open_intake(struct others *o)
+static struct kap_point_intake *open_intake(struct others *o)
 {
-    struct kap_intake *in;
+    struct kap_point_intake *in;
     struct kap_error err;
     const struct kap_intake_options opts = { .engine = engine, .forwards = forwards, .forward = forward, .ctx = o };
     assert_int_equal(kap_intake_new(&opts, &in, &err), KAP_OK);
     return in;
 }
 
-static enum kap_status write_line(struct kap_intake *in, const char *db, const char *line, size_t *n)
+static enum kap_status write_line(struct kap_point_intake *in, const char *db, const char *line, size_t *n)
 {
     struct kap_error err;
     const struct kap_write w = {
@@ -57,7 +57,7 @@ static enum kap_status write_line(struct kap_intake *in, const char *db, const c
 TEST(other_members_get_all_points)
 {
     struct others o = { .wait = true };
-    struct kap_intake *in = open_intake(&o);
+    struct kap_point_intake *in = open_intake(&o);
     KAP_AUTO_BUF struct kap_buf all = { 0 };
     size_t n;
     for (int i = 0; i < 200; i++) {
@@ -80,7 +80,7 @@ TEST(other_members_get_all_points)
 TEST(a_bad_line_costs_itself)
 {
     struct others o = { 0 };
-    struct kap_intake *in = open_intake(&o);
+    struct kap_point_intake *in = open_intake(&o);
     size_t n;
     assert_int_equal(write_line(in, "forwarded", "m v=1 1\nm v= 2\nm v=3 3\n", &n), KAP_EINVAL);
     assert_int_equal(n, 2);
@@ -92,7 +92,7 @@ TEST(a_bad_line_costs_itself)
 TEST(other_databases_stay_here)
 {
     struct others o = { 0 };
-    struct kap_intake *in = open_intake(&o);
+    struct kap_point_intake *in = open_intake(&o);
     size_t n;
     assert_int_equal(write_line(in, "other", "m v=1 1", &n), KAP_OK);
     kap_intake_free(in);

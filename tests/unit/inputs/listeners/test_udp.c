@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 static struct kap_engine *engine;
-static struct kap_intake *intake;
+static struct kap_point_intake *intake;
 
 static void send_to(int port, const char *text)
 {

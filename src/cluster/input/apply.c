@@ -1,0 +1,214 @@
+/* The thread that passes the entries to the engine. A write is answered here too, so the tasks of this member have it then. */
+#include "cluster/input/order_impl.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/thread.h"
+
+enum {
+    FULL_BYTES = 8 << 20,    /* of entries that wait; then the leader is asked to add no more */
+    STUCK_BYTES = 128 << 20, /* then they are dropped */
+};
+
+/* ---- the queue ---- */
+
+struct order_item *order_item_new(int kind, struct kap_str bytes)
+{
+    struct order_item *item = kap_alloc(sizeof *item + bytes.n);
+    *item = (struct order_item){ .kind = kind, .n = bytes.n };
+    if (bytes.n)
+        memcpy(item->bytes, bytes.p, bytes.n);
+    return item;
+}
+
+static size_t size_of(const struct order_item *item)
+{
+    return sizeof *item + item->n;
+}
+
+/* Under the lock, as is the next one. */
+static void add_item(struct kap_order *o, struct order_item *item)
+{
+    item->next = NULL;
+    *(o->items ? &o->last_item->next : &o->items) = item;
+    o->last_item = item;
+    o->item_bytes += size_of(item);
+}
+
+/* This member then continues as if it had been away. */
+static void drop_entries(struct kap_order *o)
+{
+    o->item_bytes = 0;
+    for (struct order_item *item = KAP_STEAL(o->items), *next; item; item = next) {
+        next = item->next;
+        if (item->kind == ITEM_ENTRY)
+            kap_free(item);
+        else
+            add_item(o, item);
+    }
+    struct order_item *joined = order_item_new(ITEM_JOINED, KAP_STR(""));
+    joined->epoch = ++o->epoch;
+    add_item(o, joined);
+}
+
+static void report_full(void *order)
+{
+    struct kap_order *o = order;
+    if (o->is_closed)
+        return;
+    kap_lock(&o->lock);
+    const bool is_full = o->item_bytes >= FULL_BYTES;
+    kap_unlock(&o->lock);
+    kap_delivery_set_full(o->delivery, is_full);
+    kap_alerts_touch(o->opts.alerts);
+}
+
+void order_queue(struct kap_order *o, struct order_item *item)
+{
+    kap_lock(&o->lock);
+    const bool is_taken = !o->is_stopping, was_full = o->item_bytes >= FULL_BYTES;
+    const bool is_stuck = is_taken && o->item_bytes >= STUCK_BYTES && item->kind == ITEM_ENTRY;
+    if (is_stuck)
+        drop_entries(o);
+    if (is_taken)
+        add_item(o, item);
+    if (was_full != (o->item_bytes >= FULL_BYTES))
+        kap_loop_post(o->opts.loop, report_full, o);
+    kap_unlock(&o->lock);
+    pthread_cond_signal(&o->has_items);
+    if (is_stuck)
+        kap_log_often(KAP_LOG_ERROR, "cluster",
+                      "the tasks of this member do not keep up with those of the others, and miss points");
+    if (!is_taken && item->committed)
+        order_answer(o, item->committed, true);
+    if (!is_taken)
+        kap_free(item);
+}
+
+/* NULL: the thread is to end. */
+static struct order_item *take_item(struct kap_order *o)
+{
+    kap_lock(&o->lock);
+    while (!o->items && !o->is_stopping)
+        kap_cond_wait(&o->has_items, &o->lock);
+    struct order_item *item = o->items;
+    if (item) {
+        const bool was_full = o->item_bytes >= FULL_BYTES;
+        o->items = item->next;
+        o->item_bytes -= size_of(item);
+        if (was_full && o->item_bytes < FULL_BYTES)
+            kap_loop_post(o->opts.loop, report_full, o);
+    }
+    kap_unlock(&o->lock);
+    return item;
+}
+
+static bool is_stopping(struct kap_order *o)
+{
+    kap_lock(&o->lock);
+    const bool stops = o->is_stopping;
+    kap_unlock(&o->lock);
+    return stops;
+}
+
+bool order_pause(struct kap_order *o, int64_t ns)
+{
+    kap_sleep(ns);
+    return !is_stopping(o);
+}
+
+/* ---- entries ---- */
+
+static void wake(void *sem)
+{
+    sem_post(sem);
+}
+
+/* A stop does not wait for room: what is queued here is limited as well, and other members have committed it. */
+static void await_room(struct kap_order *o, const struct kap_input *in)
+{
+    while (!is_stopping(o) && !kap_engine_has_room(o->opts.engine, in, wake, &o->room)) {
+        kap_sem_wait(&o->room);
+        (void)kap_engine_cancel_wait(o->opts.engine, &o->room);
+    }
+}
+
+static struct kap_input *parse(struct kap_order *o, struct kap_str bytes)
+{
+    struct kap_input *in = NULL;
+    struct kap_write w;
+    struct kap_error err;
+    size_t n;
+    if (bytes.n && order_read_write(bytes, &w) && kap_engine_parse(o->opts.engine, &w, &in, &n, &err) != KAP_OK)
+        kap_log_often(KAP_LOG_ERROR, "cluster", "points of the cluster were refused here", kap_kv_n("database", w.db),
+                      kap_kv_s("err", err.msg));
+    return in;
+}
+
+static void remove_known(struct kap_order *o, struct kap_line_batch *b, int64_t position_ns)
+{
+    const size_t n = b->n;
+    if (o->known)
+        kap_known_add(o->known, b, position_ns);
+    if (o->merge.former)
+        kap_known_remove_from(o->merge.former, b);
+    o->received++;
+    o->repeated += b->n < n;
+}
+
+void order_apply(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at)
+{
+    struct kap_input *in = parse(o, bytes);
+    if (in)
+        await_room(o, in);
+    kap_lock(&o->known_lock);
+    if (in)
+        remove_known(o, kap_input_points(in), at->position_ns);
+    kap_engine_apply(o->opts.engine, in, at);
+    o->applied_ns = at->position_ns;
+    o->clock_ns = at->clock_ns;
+    kap_unlock(&o->known_lock);
+}
+
+static void forget_points(struct kap_order *o)
+{
+    kap_lock(&o->known_lock);
+    kap_known_free(KAP_STEAL(o->known));
+    kap_unlock(&o->known_lock);
+}
+
+static void process(struct kap_order *o, struct order_item *item)
+{
+    switch (item->kind) {
+    case ITEM_ENTRY:
+        if (o->merge.is_due)
+            order_begin_merge(o, &item->at);
+        order_apply(o, kap_strn(item->bytes, item->n), &item->at);
+        break;
+    case ITEM_ANSWER: order_answer(o, item->committed, true); break;
+    case ITEM_BEGAN:
+    case ITEM_JOINED:
+        o->merge.epoch = item->epoch;
+        o->merge.is_due = item->kind == ITEM_JOINED;
+        if (item->kind == ITEM_BEGAN)
+            order_end_merge(o);
+        break;
+    case ITEM_MEMBERS: order_recall_points(o, item->at.position_ns); break;
+    case ITEM_ALONE:
+        order_end_merge(o);
+        forget_points(o);
+        break;
+    }
+    order_continue_merge(o);
+}
+
+void *order_apply_all(void *order)
+{
+    struct kap_order *o = order;
+    for (struct order_item *item; (item = take_item(o)); kap_free(item))
+        process(o, item);
+    kap_known_free(KAP_STEAL(o->merge.theirs));
+    kap_known_free(KAP_STEAL(o->merge.former));
+    forget_points(o);
+    return NULL;
+}

@@ -1,0 +1,119 @@
+#include "cluster/input/hashes.h"
+
+#include "base/expect.h"
+
+enum { FETCH_AHEAD = 64 }; /* points */
+
+static uint64_t mix(uint64_t hash, uint64_t v)
+{
+    hash = (hash ^ v) * UINT64_C(0x9e3779b97f4a7c15);
+    return hash ^ hash >> 32;
+}
+
+static uint64_t value_bits(const struct kap_value *v)
+{
+    switch (v->type) {
+    case KAP_STRING: return kap_str_hash(v->s);
+    case KAP_BOOL: return v->b;
+    default: return (uint64_t)v->i;
+    }
+}
+
+static uint64_t family_hash(const struct kap_sym *db, const struct kap_sym *rp, const struct kap_sym *name)
+{
+    return mix(mix(db->hash, rp->hash), name->hash);
+}
+
+static uint64_t field_hash(const struct kap_field *f)
+{
+    return mix(f->key->hash, f->v.type);
+}
+
+static uint64_t point_hash(uint64_t series, int64_t time_ns, uint64_t fields)
+{
+    return mix(mix(series, (uint64_t)time_ns), fields);
+}
+
+static uint64_t fields_hash(const struct kap_field *fields, uint32_t n)
+{
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < n; i++)
+        if (fields[i].v.type != KAP_MISSING)
+            sum += mix(field_hash(&fields[i]), value_bits(&fields[i].v));
+    return sum;
+}
+
+/* The part of the hashes that points with the same shape and family have in common. */
+struct shape_hashes {
+    const struct kap_line_shape *shape;
+    const struct kap_family *family;
+    uint64_t of_family, of_names, of_fields[KAP_LINE_FIELDS];
+    bool only_numbers; /* and their values are in cells */
+};
+
+static void hash_shape(struct shape_hashes *h, const struct kap_line_shape *shape, const struct kap_family *family)
+{
+    h->shape = shape;
+    h->family = family;
+    h->of_family = family_hash(family->source->db, family->source->rp, family->name);
+    h->of_names = 0;
+    h->only_numbers = !shape->whole;
+    for (uint32_t k = 0; k < shape->n; k++) {
+        const enum kap_type type = shape->fields[k].v.type;
+        h->of_names += type == KAP_MISSING ? 0 : shape->fields[k].key->hash;
+        h->only_numbers &= type == KAP_FLOAT || type == KAP_INT;
+        if (h->only_numbers)
+            h->of_fields[k] = field_hash(&shape->fields[k]);
+    }
+}
+
+static inline struct kap_arrival arrival_of(const struct shape_hashes *h, const struct kap_line_point *p,
+                                            uint64_t fields)
+{
+    const uint64_t series = mix(h->of_family, kap_series_tags(p->series)->hash);
+    return (struct kap_arrival){ .hash = point_hash(series, p->time_ns, fields),
+                                 .time_ns = p->time_ns,
+                                 .stream = (uint32_t)((series + h->of_names) >> 32) };
+}
+
+static bool has_shape(const struct shape_hashes *h, const struct kap_line_point *p)
+{
+    return p->shape == h->shape && p->series->family == h->family;
+}
+
+/* These two hash the points from the i-th on that have the shape and family of `h`, and return the index after them. */
+static __attribute__((noinline)) size_t hash_numbers(const struct kap_line_batch *b, size_t i,
+                                                     const struct shape_hashes *h, struct kap_arrival *restrict ret)
+{
+    for (const uint32_t nfields = h->shape->n; i < b->n && has_shape(h, &b->points[i]); i++) {
+        const union kap_cell *cells = b->cells + b->points[i].first;
+        uint64_t sum = 0;
+        kap_expect(b->points + i + FETCH_AHEAD); /* another processor may have parsed them */
+        kap_expect(cells + (size_t)2 * FETCH_AHEAD);
+        for (uint32_t k = 0; k < nfields; k++)
+            sum += mix(h->of_fields[k], (uint64_t)cells[k].i);
+        ret[i] = arrival_of(h, &b->points[i], sum);
+    }
+    return i;
+}
+
+static size_t hash_values(const struct kap_line_batch *b, size_t i, const struct shape_hashes *h,
+                          struct kap_arrival *ret)
+{
+    for (; i < b->n && has_shape(h, &b->points[i]); i++) {
+        struct kap_line_room room;
+        struct kap_point p;
+        kap_line_batch_point(b, i, &room, &p);
+        ret[i] = arrival_of(h, &b->points[i], fields_hash(p.fields, p.nfields));
+    }
+    return i;
+}
+
+void kap_hash_points(const struct kap_line_batch *b, struct kap_arrival *ret)
+{
+    struct shape_hashes h;
+    for (size_t i = 0; i < b->n;) {
+        hash_shape(&h, b->points[i].shape, b->points[i].series->family);
+        i = h.only_numbers ? hash_numbers(b, i, &h, ret) : hash_values(b, i, &h, ret);
+    }
+}

@@ -1,0 +1,10 @@
+sources += files(
+    'apply.c',
+    'forwarded.c',
+    'hashes.c',
+    'known.c',
+    'merge.c',
+    'order.c',
+    'streams.c',
+    'writes.c',
+)

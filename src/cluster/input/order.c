@@ -1,0 +1,355 @@
+#include "cluster/input/order_impl.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+
+#include "base/thread.h"
+#include "base/timeouts.h"
+#include "inputs/log/log.h"
+#include "net/rpc/rpc.h"
+
+#include <stdio.h>
+
+#define UNCOMMITTED_NS \
+    (15 * KAP_S) /* Members may differ in the input of this time before they notice that they have parted. */
+#define LAST_WRITES_NS KAP_S /* at a stop */
+
+/* ---- members and views ---- */
+
+/* Under the lock. NULL: it is not listed. */
+static struct order_member *member_named(struct kap_order *o, struct kap_str id)
+{
+    for (size_t i = 0; i < o->nmembers; i++)
+        if (kap_str_is(id, o->members[i].id))
+            return &o->members[i];
+    return NULL;
+}
+
+bool order_find_member(struct kap_order *o, struct kap_str id, struct order_member *ret)
+{
+    kap_lock(&o->lock);
+    const struct order_member *m = member_named(o, id);
+    *ret = m ? *m : (struct order_member){ .in_view = false };
+    kap_unlock(&o->lock);
+    return ret->in_view;
+}
+
+size_t order_copy_view(struct kap_order *o, kap_uuid ret[static KAP_MEMBERS_MAX])
+{
+    kap_lock(&o->lock);
+    const size_t n = o->nview;
+    memcpy(ret, o->view, n * sizeof *ret);
+    kap_unlock(&o->lock);
+    return n;
+}
+
+bool order_is_linked(struct kap_order *o, const char *member)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(peers[i].id, member) == 0)
+            return peers[i].linked;
+    return false;
+}
+
+bool order_is_in_step(const struct kap_order *o)
+{
+    return o->merged == o->epoch;
+}
+
+bool kap_order_coordinator(void *order, kap_uuid ret)
+{
+    struct kap_order *o = order;
+    kap_uuid view[KAP_MEMBERS_MAX];
+    const size_t n = order_copy_view(o, view);
+    for (size_t i = 0; i < n; i++) {
+        const bool is_self = strcmp(view[i], o->opts.self) == 0;
+        if (!is_self && !order_is_linked(o, view[i]))
+            continue;
+        memcpy(ret, view[i], sizeof(kap_uuid));
+        return !is_self || kap_clock_mono(o->opts.clock) < o->lease_ns;
+    }
+    return false;
+}
+
+static void note_view(struct kap_order *o)
+{
+    struct kap_str ids[KAP_MEMBERS_MAX];
+    const size_t n = kap_delivery_view(o->delivery, ids, KAP_COUNT(ids));
+    const int64_t apart_ns = kap_delivery_position(o->delivery) - UNCOMMITTED_NS;
+    kap_lock(&o->lock);
+    bool has_changed = n != o->nview;
+    o->nview = n;
+    for (size_t i = 0; i < n; i++) {
+        if (kap_str_is(ids[i], o->view[i]))
+            continue;
+        has_changed = true;
+        snprintf(o->view[i], sizeof o->view[i], "%.*s", KAP_STR_ARG(ids[i]));
+    }
+    for (size_t k = 0; k < o->nmembers; k++) {
+        struct order_member *m = &o->members[k];
+        bool in_view = false;
+        for (size_t i = 0; i < n && !in_view; i++)
+            in_view = kap_str_is(ids[i], m->id);
+        if (m->in_view && !in_view)
+            m->apart_ns = apart_ns;
+        m->in_view = in_view;
+    }
+    kap_unlock(&o->lock);
+    if (has_changed)
+        kap_handover_members_changed(o->handover);
+}
+
+static void set_has_members(struct kap_order *o, bool has_members, int64_t position_ns)
+{
+    struct order_item *item = order_item_new(has_members ? ITEM_MEMBERS : ITEM_ALONE, KAP_STR(""));
+    item->at.position_ns = position_ns;
+    o->has_members = has_members;
+    if (has_members) {
+        kap_engine_begin_order(o->opts.engine, order_tick, o);
+        kap_delivery_had_input(o->delivery, position_ns);
+    } else {
+        kap_engine_end_order(o->opts.engine);
+    }
+    order_queue(o, item);
+}
+
+/* `apart_ns`: of members that are new in the list. */
+static void set_members(struct kap_order *o, const struct kap_peer *peers, size_t n, int64_t apart_ns)
+{
+    struct order_member members[KAP_MEMBERS_MAX];
+    kap_lock(&o->lock);
+    for (size_t i = 0; i < n; i++) {
+        const struct order_member *known = member_named(o, kap_str(peers[i].id));
+        members[i] = known ? *known : (struct order_member){ .apart_ns = apart_ns };
+        memcpy(members[i].id, peers[i].id, sizeof members[i].id);
+    }
+    memcpy(o->members, members, n * sizeof *members);
+    o->nmembers = n;
+    kap_unlock(&o->lock);
+    if (n > 0 && !o->has_members)
+        set_has_members(o, true, kap_engine_position(o->opts.engine));
+    o->is_alone = n == 0;
+    o->views = UINT64_MAX;
+}
+
+/* The member that stops last has the newest state. So the others wait for it, as after any stop of all members. */
+static void await_older(struct kap_order *o, bool some_run)
+{
+    if (atomic_exchange(&o->awaits_older, some_run) == some_run)
+        return;
+    kap_log(KAP_LOG_WARN, "cluster",
+            some_run ? "this member takes no input and sends no alerts while a member of an older release runs"
+                     : "no member of an older release runs any more");
+    kap_delivery_pause(o->delivery, some_run ? INT64_MAX : kap_clock_mono(o->opts.clock) + KAP_START_ABSENT_NS);
+}
+
+void kap_order_members(struct kap_order *o, const struct kap_member_life *members, size_t n)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    size_t npeers = 0;
+    bool has_older = false;
+    for (size_t i = 0; i < n && npeers < KAP_COUNT(peers); i++) {
+        if (kap_str_is(members[i].id, o->opts.self))
+            continue;
+        struct kap_peer *p = &peers[npeers++];
+        snprintf(p->id, sizeof p->id, "%.*s", KAP_STR_ARG(members[i].id));
+        const unsigned protocol = kap_peers_protocol(o->opts.peers, p->id);
+        has_older |= members[i].linked && protocol && protocol < KAP_RPC_PROTOCOL_ONE_LOG;
+    }
+    set_members(o, peers, npeers, kap_engine_position(o->opts.engine));
+    await_older(o, has_older);
+}
+
+bool kap_order_waits(struct kap_order *o, struct kap_buf *why)
+{
+    const bool waits = o->awaits_older;
+    if (waits)
+        kap_buf_adds(why, "this member waits until no member of an older release runs: upgrade the others");
+    return waits;
+}
+
+/* ---- the replicated log, on the loop ---- */
+
+static void on_entry(void *order, const struct kap_delivery_entry *e)
+{
+    struct order_item *item = order_item_new(ITEM_ENTRY, e->bytes);
+    item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns };
+    order_queue(order, item);
+}
+
+static void on_step(void *order, enum kap_delivery_step step)
+{
+    struct kap_order *o = order;
+    const unsigned epoch = ++o->epoch;
+    note_view(o);
+    if (step == KAP_DELIVERY_LEFT)
+        return;
+    struct order_item *item = order_item_new(step == KAP_DELIVERY_JOINED ? ITEM_JOINED : ITEM_BEGAN, KAP_STR(""));
+    item->epoch = epoch;
+    order_queue(o, item);
+}
+
+static void on_answer(void *order, struct kap_delivery_write *w, bool is_committed)
+{
+    struct order_write *write = (struct order_write *)(void *)w;
+    if (!is_committed) {
+        order_answer(order, write, false);
+        return;
+    }
+    struct order_item *item = order_item_new(ITEM_ANSWER, KAP_STR(""));
+    item->committed = write;
+    order_queue(order, item);
+}
+
+static bool has_writes(struct kap_order *o)
+{
+    kap_lock(&o->lock);
+    const bool has = o->write_bytes > 0;
+    kap_unlock(&o->lock);
+    return has;
+}
+
+static void on_ticked(void *order)
+{
+    struct kap_order *o = order;
+    if (!o->has_members)
+        return;
+    const uint64_t views = kap_delivery_stats(o->delivery).views;
+    o->lease_ns = kap_delivery_lease(o->delivery).until_ns;
+    if (views != o->views)
+        note_view(o);
+    o->views = views;
+    if (o->is_alone && !has_writes(o)) /* Later writes would overtake them. */
+        set_has_members(o, false, 0);
+}
+
+/* ---- for other parts ---- */
+
+static bool has_members(void *order)
+{
+    return ((const struct kap_order *)order)->has_members;
+}
+
+struct kap_forwarding_service kap_order_service(struct kap_order *o)
+{
+    return (struct kap_forwarding_service){
+        o, has_members, order_send, order_send_lines, order_list_databases, order_set_database
+    };
+}
+
+static bool is_in_step(void *order, struct kap_str with)
+{
+    struct order_member member;
+    return order_is_in_step(order) && (with.n == 0 || order_find_member(order, with, &member));
+}
+
+static int64_t position(void *order)
+{
+    return ((const struct kap_order *)order)->applied_ns;
+}
+
+static void set_refuses(void *order, bool refuses)
+{
+    ((struct kap_order *)order)->refuses = refuses;
+}
+
+struct kap_handover_feed kap_order_feed(struct kap_order *o)
+{
+    return (struct kap_handover_feed){ o, is_in_step, position, order_give_input, set_refuses };
+}
+
+void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w)
+{
+    kap_stat_begin(w, "kapacitor_forwarding", NULL);
+    kap_stat(w, KAP_STAT_COUNTER, "sent", (int64_t)o->sent);
+    kap_stat(w, KAP_STAT_COUNTER, "received", (int64_t)o->received);
+    kap_stat(w, KAP_STAT_COUNTER, "repeated", (int64_t)o->repeated);
+    kap_stat(w, KAP_STAT_COUNTER, "gaps", (int64_t)o->gaps);
+    kap_stat(w, KAP_STAT_COUNTER, "not_answered", 0);
+    kap_stat(w, KAP_STAT_COUNTER, "fell_behind", (int64_t)o->joins);
+    kap_stat(w, KAP_STAT_COUNTER, "refused", (int64_t)o->refused);
+    kap_stat_end(w);
+}
+
+/* ---- life ---- */
+
+enum kap_status kap_order_new(const struct kap_order_options *options, struct kap_order **ret, struct kap_error *err)
+{
+    struct kap_order *o = *ret = KAP_NEW(struct kap_order);
+    o->opts = *options;
+    o->delivery = kap_alerts_delivery(options->alerts);
+    o->epoch = 1;
+    kap_mutex_init(&o->lock, "input/order");
+    kap_mutex_init(&o->known_lock, "input/order:known");
+    pthread_cond_init(&o->has_items, NULL);
+    pthread_cond_init(&o->has_room, NULL);
+    sem_init(&o->room, 0, 0);
+    return order_watch_databases(o, err);
+}
+
+enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handover, struct kap_error *err)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(o->opts.peers, peers, KAP_COUNT(peers));
+    const int64_t last_ns = o->opts.log ? kap_input_log_stats(o->opts.log).last_ns : 0;
+    o->handover = handover;
+    kap_delivery_set_reader(o->delivery, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, o });
+    set_members(o, peers, n, (last_ns ? last_ns : kap_clock_wall(o->opts.clock)) - UNCOMMITTED_NS);
+    o->runs = kap_thread_start(&o->thread, "cluster input", order_apply_all, o) == 0;
+    return o->runs ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of the cluster's input");
+}
+
+void kap_order_stop(struct kap_order *o)
+{
+    if (!o || !o->runs)
+        return;
+    const int64_t until_ns = kap_clock_mono(o->opts.clock) + LAST_WRITES_NS;
+    kap_lock(&o->lock);
+    while (o->write_bytes > 0 && kap_clock_mono(o->opts.clock) < until_ns)
+        (void)kap_cond_wait_for(&o->has_room, &o->lock, LAST_WRITES_NS / 10);
+    o->is_stopping = true;
+    kap_unlock(&o->lock);
+    pthread_cond_signal(&o->has_items);
+    sem_post(&o->room);
+    kap_thread_join(o->thread);
+    o->runs = false;
+}
+
+void kap_order_refuse(struct kap_order *o)
+{
+    kap_lock(&o->lock);
+    o->is_ended = true;
+    pthread_cond_broadcast(&o->has_room);
+    kap_unlock(&o->lock);
+    order_propose_all(o);
+    kap_delivery_refuse_writes(o->delivery);
+}
+
+void kap_order_close(struct kap_order *o)
+{
+    if (!o)
+        return;
+    o->is_closed = true;
+    kap_order_refuse(o);
+    kap_delivery_set_reader(o->delivery, &(struct kap_delivery_reader){ 0 });
+    kap_definitions_unregister(o->opts.definitions, KAP_DEFINITION_DATABASE);
+}
+
+void kap_order_free(struct kap_order *o)
+{
+    if (!o)
+        return;
+    for (struct order_item *next; o->items; o->items = next) { /* The thread was not started. */
+        next = o->items->next;
+        kap_free(o->items);
+    }
+    kap_map_free(o->forwarded);
+    sem_destroy(&o->room);
+    pthread_cond_destroy(&o->has_room);
+    pthread_cond_destroy(&o->has_items);
+    kap_mutex_destroy(&o->known_lock);
+    kap_mutex_destroy(&o->lock);
+    kap_free(o);
+}

@@ -1,0 +1,48 @@
+/* One order of input for all members. Writes become entries of the replicated log (protocol/delivery/input.h). A thread
+ * reads the entries, leaves out the points that are known (cluster/input/known.h), and passes the others to the engine.
+ * A server without other members does not use any of this.
+ * Ownership: owned by the daemon; options are borrowed. Threads: as each function says. */
+#ifndef KAP_CLUSTER_INPUT_ORDER_H
+#define KAP_CLUSTER_INPUT_ORDER_H
+
+#include "base/forwarding_service.h"
+#include "cluster/alerts/alerts.h"
+#include "cluster/transfer/handover.h"
+#include "config/definitions/definitions.h"
+
+struct kap_order;
+
+struct kap_order_options {
+    const char *self; /* the member's ID */
+    struct kap_loop *loop;
+    struct kap_peers *peers;
+    struct kap_alerts *alerts; /* has the replicated log */
+    struct kap_engine *engine;
+    struct kap_input_log *log; /* NULL: there is none */
+    struct kap_definitions *definitions;
+    const struct kap_clock *clock;
+};
+
+/* Sets *ret also when it fails. */
+enum kap_status kap_order_new(const struct kap_order_options *options, struct kap_order **ret, struct kap_error *err);
+/* Before any input arrives, on the loop's thread. */
+enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handover, struct kap_error *err);
+/* Waits for a moment until the writes so far are committed. No entry reaches the engine afterwards. Not on a running loop. */
+void kap_order_stop(struct kap_order *o);
+void kap_order_refuse(struct kap_order *o); /* all writes, also those that wait; the loop's thread */
+void kap_order_close(struct kap_order *o);  /* the loop's thread; NULL is fine */
+void kap_order_free(struct kap_order *o);   /* after the loop has drained; NULL is fine */
+
+/* Before the replicated log gets the same list. The loop's thread. */
+void kap_order_members(struct kap_order *o, const struct kap_member_life *members, size_t n);
+
+/* The rest may be called on any thread. */
+struct kap_forwarding_service kap_order_service(struct kap_order *o);
+struct kap_handover_feed kap_order_feed(struct kap_order *o);
+/* Appends why this member takes no input. False: it does. */
+bool kap_order_waits(struct kap_order *o, struct kap_buf *why);
+/* The first member of the view that this one reaches. False: there is none, or it is this one and may have been replaced. */
+bool kap_order_coordinator(void *order, kap_uuid ret);
+void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w);
+
+#endif

@@ -1,0 +1,141 @@
+/* What the files of cluster/input share:
+ *   order      members and views, on the loop        writes     from any thread to the replicated log
+ *   apply      the thread that reads the entries     merge      what that thread does after this member has joined a view
+ *   forwarded  the databases behind a balancer */
+#ifndef KAP_CLUSTER_INPUT_ORDER_IMPL_H
+#define KAP_CLUSTER_INPUT_ORDER_IMPL_H
+
+#include "base/lock.h"
+#include "base/map.h"
+#include "cluster/input/known.h"
+#include "cluster/input/order.h"
+#include "protocol/delivery/input.h"
+#include "stream/engine/ordered.h"
+
+#include <semaphore.h>
+#include <stdatomic.h>
+
+/* The bytes of an entry are flags, database, policy, the time for lines without one, and the points. */
+enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2 /* see kap_write.is_own */ };
+
+struct order_client { /* waits for the writes into which its points were divided */
+    kap_forwarded_fn done;
+    void *ctx;
+    _Atomic size_t left;
+    _Atomic bool is_refused;
+};
+
+struct order_write {
+    struct kap_delivery_write w;
+    struct kap_buf bytes;
+    struct order_client *client; /* NULL: there is none */
+    struct order_write *next;    /* on the way to the loop */
+};
+
+struct order_item { /* for the thread that reads the entries */
+    struct order_item *next;
+    enum { ITEM_ENTRY, ITEM_ANSWER, ITEM_BEGAN, ITEM_JOINED, ITEM_MEMBERS, ITEM_ALONE } kind;
+    struct kap_entry_time at;
+    unsigned epoch;
+    struct order_write *committed;
+    size_t n;
+    char bytes[];
+};
+
+struct order_member {
+    kap_uuid id;
+    bool in_view;
+    int64_t apart_ns; /* up to this position it has certainly had the same input as this member */
+};
+
+struct order_merge {
+    struct kap_known *theirs; /* the known points of the view, up to the position `until_ns`; NULL: they are in use */
+    int64_t until_ns, apart_ns;
+    struct kap_known *former;  /* this member's own ones, until the view has all of them; NULL: it has */
+    _Atomic size_t unanswered; /* writes of those points */
+    unsigned epoch;
+    bool is_due; /* it begins with the next entry */
+};
+
+struct kap_order {
+    struct kap_order_options opts;
+    struct kap_handover *handover;
+    struct kap_delivery *delivery;
+
+    _Atomic bool has_members;
+    _Atomic bool refuses;       /* forwarded databases, as this member is being removed */
+    _Atomic bool awaits_older;  /* a member of an older release runs */
+    _Atomic bool wants_tick;    /* a tick is on its way */
+    _Atomic unsigned epoch;     /* counts how often this member has entered or left a view */
+    _Atomic unsigned merged;    /* the epoch in which it has all input of its view */
+    _Atomic int64_t applied_ns; /* the position of the latest entry that the engine was given */
+    _Atomic int64_t lease_ns;   /* see struct kap_delivery_lease */
+    _Atomic uint64_t sent, received, repeated, refused, joins, gaps;
+
+    /* The loop's own. */
+    uint64_t views;
+    bool is_closed, is_alone; /* alone: it has no members, but writes from the time when it had */
+
+    /* The thread's own. */
+    pthread_t thread;
+    bool runs;
+    sem_t room;
+    struct order_merge merge;
+
+    kap_mutex known_lock;    /* is held while an entry is passed on */
+    struct kap_known *known; /* NULL: this server has no members */
+    int64_t clock_ns;        /* of the latest entry */
+
+    kap_mutex lock; /* of all that follows */
+    pthread_cond_t has_items, has_room;
+    struct order_item *items, *last_item;
+    size_t item_bytes;
+    struct order_write *writes, *last_write;      /* for the loop */
+    size_t write_bytes;                           /* of all writes without an answer */
+    bool is_posted, is_stopping, is_ended;        /* ended: writes are refused */
+    struct order_member members[KAP_MEMBERS_MAX]; /* the others */
+    size_t nmembers;
+    kap_uuid view[KAP_MEMBERS_MAX];
+    size_t nview;
+    struct kap_map *forwarded; /* names of databases */
+};
+
+/* order.c; any thread */
+bool order_is_in_step(const struct kap_order *o);
+/* False: that member is not in the view. */
+bool order_find_member(struct kap_order *o, struct kap_str id, struct order_member *ret);
+size_t order_copy_view(struct kap_order *o, kap_uuid ret[static KAP_MEMBERS_MAX]);
+bool order_is_linked(struct kap_order *o, const char *member);
+
+/* writes.c */
+void order_put_points(struct kap_buf *out, const struct kap_line_batch *b); /* of one database and policy */
+bool order_read_write(struct kap_str bytes, struct kap_write *ret);
+void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx);
+enum kap_status order_send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err);
+void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done); /* with `o` as ctx */
+void order_tick(void *order);
+void order_answer(struct kap_order *o, struct order_write *w, bool is_committed); /* frees it */
+void order_propose_all(void *order);                                              /* on the loop */
+
+/* apply.c */
+struct order_item *order_item_new(int kind, struct kap_str bytes);
+void order_queue(struct kap_order *o, struct order_item *item); /* on the loop */
+void *order_apply_all(void *order);
+void order_apply(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at);
+bool order_pause(struct kap_order *o, int64_t ns); /* false: the thread is to end */
+
+/* merge.c; on that thread, except for the last one */
+void order_recall_points(struct kap_order *o, int64_t position_ns);
+void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first);
+void order_continue_merge(struct kap_order *o);
+void order_end_merge(struct kap_order *o);
+enum kap_status order_give_input(void *order, struct kap_str to, int64_t apart_ns, struct kap_buf *out,
+                                 struct kap_error *err);
+
+/* forwarded.c */
+enum kap_status order_watch_databases(struct kap_order *o, struct kap_error *err);
+bool order_is_forwarded(struct kap_order *o, struct kap_str database);
+void order_list_databases(void *order, void (*fn)(void *fn_ctx, struct kap_str database), void *fn_ctx);
+enum kap_status order_set_database(void *order, struct kap_str database, bool on, struct kap_error *err);
+
+#endif

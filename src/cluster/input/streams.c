@@ -1,0 +1,91 @@
+#include "cluster/input/streams.h"
+
+#include "base/mem.h"
+
+void kap_streams_done(struct kap_streams *t)
+{
+    kap_free(t->v);
+    kap_free(t->slots);
+    *t = (struct kap_streams){ 0 };
+}
+
+size_t kap_streams_bytes(const struct kap_streams *t)
+{
+    return t->cap * (sizeof *t->v + 2 * sizeof *t->slots);
+}
+
+static uint32_t *slot_of(const struct kap_streams *t, uint32_t hash)
+{
+    const size_t nslots = 2 * t->cap;
+    size_t i = (size_t)((uint64_t)hash * nslots >> 32);
+    while (t->slots[i] && t->v[t->slots[i] - 1].hash != hash)
+        i = i + 1 == nslots ? 0 : i + 1;
+    return &t->slots[i];
+}
+
+const struct kap_stream *kap_streams_find(const struct kap_streams *t, uint32_t hash)
+{
+    const uint32_t slot = t->cap ? *slot_of(t, hash) : 0;
+    return slot ? &t->v[slot - 1] : NULL;
+}
+
+/* The index of a stream, which is added if need be. */
+static size_t index_of(struct kap_streams *t, uint32_t hash)
+{
+    uint32_t *slot = slot_of(t, hash);
+    if (!*slot) {
+        t->v[t->n] = (struct kap_stream){ .hash = hash, .newest_ns = INT64_MIN };
+        *slot = (uint32_t)++t->n;
+    }
+    return *slot - 1;
+}
+
+void kap_streams_set(struct kap_streams *t, const struct kap_stream *v, size_t n, size_t cap)
+{
+    struct kap_streams old = *t;
+    *t = (struct kap_streams){ .v = KAP_ARRAY(struct kap_stream, cap + 1),
+                               .cap = cap,
+                               .slots = KAP_ARRAY(uint32_t, 2 * cap + 1) };
+    for (size_t i = 0; i < n; i++)
+        t->v[index_of(t, v[i].hash)] = v[i];
+    kap_streams_done(&old);
+}
+
+void kap_streams_reserve(struct kap_streams *t, size_t more, uint32_t oldest)
+{
+    if (t->n + more <= t->cap)
+        return;
+    size_t kept = 0;
+    for (size_t i = 0; i < t->n; i++)
+        if ((int32_t)(t->v[i].number - oldest) >= 0)
+            t->v[kept++] = t->v[i];
+    kap_streams_set(t, t->v, kept, (kept + more) * 3 / 2);
+}
+
+/* A step that is more than two and a half times the one before is a gap. An agent may skip one interval. */
+static inline void add_newest(struct kap_stream *s, int64_t time_ns)
+{
+    const uint64_t step = (uint64_t)time_ns - (uint64_t)s->newest_ns, before = (uint64_t)s->step_ns;
+    const bool is_first = s->newest_ns == INT64_MIN;
+    if (is_first || (before && step / 5 * 2 > before))
+        s->since_ns = time_ns;
+    s->step_ns = is_first ? 0 : (int64_t)step;
+    s->newest_ns = time_ns;
+}
+
+size_t kap_streams_advance(struct kap_streams *t, const struct kap_arrival *points, size_t n, uint32_t number)
+{
+    struct kap_stream *const v = t->v;
+    size_t i = 0, next = t->next;
+    for (; i < n; i++) {
+        if (next >= t->n || v[next].hash != points[i].stream)
+            next = index_of(t, points[i].stream);
+        struct kap_stream *s = &v[next++];
+        s->number = number + (uint32_t)i;
+        if (points[i].time_ns <= s->newest_ns)
+            break;
+        add_newest(s, points[i].time_ns);
+    }
+    t->next = next;
+    return i;
+}

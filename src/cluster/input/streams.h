@@ -1,0 +1,38 @@
+/* The times of each stream of points, which is a series with one set of field names.
+ *
+ * A point that is later than all others of its stream is new, so most points need no search among the known ones. And the
+ * times of a steady stream take no more room however long it is, so they are known when its points are forgotten.
+ * Streams with the same hash share an entry: some of their new points then look late, which costs a search.
+ * Ownership: embedded by value; zeros are an empty table. Threads: one at a time. */
+#ifndef KAP_CLUSTER_INPUT_STREAMS_H
+#define KAP_CLUSTER_INPUT_STREAMS_H
+
+#include "cluster/input/hashes.h"
+
+struct kap_stream {
+    uint32_t hash;
+    uint32_t number; /* of its latest point; the lower half */
+    int64_t newest_ns;
+    int64_t step_ns;  /* between its two newest points; 0: it has only one */
+    int64_t since_ns; /* the first point after its latest gap */
+};
+
+struct kap_streams {
+    struct kap_stream *v; /* in the order of their first points: clients usually repeat that order */
+    size_t n, cap;
+    size_t next;     /* the index after that of the latest point's stream */
+    uint32_t *slots; /* open addressing, twice `cap` of them: 1 + an index of `v`; 0: free */
+};
+
+void kap_streams_done(struct kap_streams *t);
+size_t kap_streams_bytes(const struct kap_streams *t);
+void kap_streams_set(struct kap_streams *t, const struct kap_stream *v, size_t n, size_t cap); /* n <= cap */
+
+/* Makes room for `more` streams. It may forget streams whose latest point has a number below `oldest`. */
+void kap_streams_reserve(struct kap_streams *t, size_t more, uint32_t oldest);
+/* Records points with the numbers from `number` on, after kap_streams_reserve(). It stops at the first late point: one that
+ * is not later than all others of its stream. Returns the index of that point, or `n`. */
+size_t kap_streams_advance(struct kap_streams *t, const struct kap_arrival *points, size_t n, uint32_t number);
+const struct kap_stream *kap_streams_find(const struct kap_streams *t, uint32_t hash); /* NULL: it is not known */
+
+#endif

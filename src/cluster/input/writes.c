@@ -1,0 +1,228 @@
+/* Writes of this member, from the thread that has received them to their answer. */
+#include "cluster/input/order_impl.h"
+
+#include "base/data/binary.h"
+#include "base/data/packed.h"
+#include "base/mem.h"
+#include "base/random.h"
+
+#define PATIENCE_NS (8 * KAP_S) /* longer than it takes to replace a leader that hangs */
+#define NOT_COMMITTED \
+    "this member does not reach the others, or the tasks are behind: try again at any member; the points count once"
+#define REMOVED "this member is being removed from its cluster: try another one"
+enum {
+    ENTRY_BYTES = 8 << 20,  /* a larger entry would delay the alerts behind it */
+    POINT_BYTES = 24 << 20, /* what a message between members can hold, and room for its head */
+    LINES_BYTES = 64 << 20, /* of all writes without an answer; then lines are not taken */
+};
+
+/* ---- the form of an entry ---- */
+
+static void put_head(struct kap_buf *out, unsigned flags, const struct kap_write *w)
+{
+    char *to = kap_buf_reserve(out, (size_t)4 * KAP_U64_BYTES + w->db.n + w->rp.n);
+    to = kap_put_str(kap_put_str(kap_put_u64(to, flags), w->db), w->rp);
+    out->n = (size_t)(kap_put_i64(to, w->now_ns) - out->p);
+}
+
+void order_put_points(struct kap_buf *out, const struct kap_line_batch *b)
+{
+    const struct kap_source *source = b->points[0].series->family->source;
+    put_head(out, ORDER_PACKED, &(struct kap_write){ .db = kap_sym_str(source->db), .rp = kap_sym_str(source->rp) });
+    kap_packed_write(b, out);
+}
+
+bool order_read_write(struct kap_str bytes, struct kap_write *ret)
+{
+    struct kap_reader in = { .in = bytes };
+    const uint64_t flags = kap_get_u64(&in, "flags");
+    *ret = (struct kap_write){ .packed = flags & ORDER_PACKED, .is_own = flags & ORDER_OWN, .is_ordered = true };
+    ret->db = kap_get_bytes(&in, "database");
+    ret->rp = kap_get_bytes(&in, "policy");
+    ret->now_ns = kap_get_i64(&in, "time");
+    ret->body = in.in;
+    return !in.bad;
+}
+
+/* ---- on the way to the loop ---- */
+
+static void write_free(struct order_write *w)
+{
+    kap_buf_done(&w->bytes);
+    kap_free(w);
+}
+
+void order_answer(struct kap_order *o, struct order_write *w, bool is_committed)
+{
+    struct order_client *c = w->client;
+    if (w->bytes.n == 0)
+        o->wants_tick = false;
+    kap_lock(&o->lock);
+    o->write_bytes -= w->bytes.n;
+    pthread_cond_broadcast(&o->has_room);
+    kap_unlock(&o->lock);
+    write_free(w);
+    if (c && !is_committed)
+        c->is_refused = true;
+    if (!c || --c->left > 0)
+        return;
+    o->refused += c->is_refused;
+    c->done(c->ctx, c->is_refused ? KAP_ETIMEOUT : KAP_OK, NOT_COMMITTED);
+    kap_free(c);
+}
+
+void order_propose_all(void *order)
+{
+    struct kap_order *o = order;
+    kap_lock(&o->lock);
+    struct order_write *w = KAP_STEAL(o->writes);
+    const bool is_ended = o->is_ended;
+    o->is_posted = false;
+    kap_unlock(&o->lock);
+    for (struct order_write *next; w; w = next) {
+        next = w->next;
+        if (is_ended) {
+            order_answer(o, w, false);
+            continue;
+        }
+        w->w.bytes = kap_buf_str(&w->bytes);
+        if (!w->w.digest)
+            w->w.digest = w->bytes.n ? kap_str_hash(w->w.bytes) : kap_random_system_seed();
+        o->sent += w->bytes.n > 0;
+        kap_delivery_propose(o->delivery, &w->w);
+    }
+    if (!is_ended)
+        kap_alerts_touch(o->opts.alerts);
+}
+
+/* Under the lock. */
+static void add_write(struct kap_order *o, struct order_write *w)
+{
+    w->next = NULL;
+    *(o->writes ? &o->last_write->next : &o->writes) = w;
+    o->last_write = w;
+    o->write_bytes += w->bytes.n;
+    if (!o->is_posted)
+        kap_loop_post(o->opts.loop, order_propose_all, o);
+    o->is_posted = true;
+}
+
+void order_tick(void *order)
+{
+    struct kap_order *o = order;
+    if (atomic_exchange(&o->wants_tick, true))
+        return;
+    kap_lock(&o->lock);
+    if (!o->is_stopping)
+        add_write(o, KAP_NEW(struct order_write));
+    kap_unlock(&o->lock);
+}
+
+/* ---- parsed points ---- */
+
+/* The next entry has the first points of the batch, which loses them. */
+static struct order_write *take_points(struct kap_line_batch *rest, size_t *points)
+{
+    struct order_write *w = KAP_NEW(struct order_write);
+    struct kap_line_batch part = *rest;
+    for (part.n = KAP_MIN(rest->n, *points);; *points = part.n /= 2) {
+        kap_buf_reset(&w->bytes);
+        order_put_points(&w->bytes, &part);
+        if (w->bytes.n <= ENTRY_BYTES || part.n == 1)
+            break;
+    }
+    rest->points += part.n;
+    rest->n -= part.n;
+    return w;
+}
+
+static void send_points(struct kap_order *o, const struct kap_line_batch *b, const struct kap_delivery_write *how,
+                        kap_forwarded_fn done, void *ctx)
+{
+    struct order_client *c = KAP_NEW(struct order_client);
+    struct order_write *first = NULL, **end = &first;
+    bool is_too_large = false;
+    size_t points = b->n;
+    *c = (struct order_client){ .done = done, .ctx = ctx };
+    for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
+        struct order_write *w = *end = take_points(&rest, &points);
+        w->w = *how;
+        w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
+        w->client = c;
+        c->left++;
+        is_too_large |= w->bytes.n > POINT_BYTES;
+    }
+    kap_lock(&o->lock);
+    for (struct order_write *next; first; first = next) {
+        next = first->next;
+        if (is_too_large)
+            write_free(first);
+        else
+            add_write(o, first);
+    }
+    kap_unlock(&o->lock);
+    if (is_too_large) {
+        kap_free(c);
+        done(ctx, KAP_ELIMIT, "in a cluster a point may have 24 MiB at most");
+    }
+}
+
+void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx)
+{
+    struct kap_order *o = order;
+    const struct kap_line_batch *b = kap_input_points(in);
+    const bool is_balanced = !must_be_taken &&
+                             order_is_forwarded(o, kap_sym_str(b->points[0].series->family->source->db));
+    const struct kap_delivery_write how = { .is_data = true,
+                                            .is_balanced = is_balanced,
+                                            .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
+    if (is_balanced && o->refuses)
+        done(done_ctx, KAP_ESTATE, REMOVED);
+    else
+        send_points(o, b, &how, done, done_ctx);
+    kap_input_free(in);
+}
+
+void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done)
+{
+    send_points(o, b, &(struct kap_delivery_write){ 0 }, done, o);
+}
+
+/* ---- lines ---- */
+
+/* Lines that arrive while the loop is busy share an entry. Under the lock. */
+static struct order_write *write_for(struct kap_order *o, const struct kap_write *w)
+{
+    struct order_write *last = o->writes ? o->last_write : NULL;
+    struct kap_write has;
+    if (last && !last->client && last->bytes.n + w->body.n < ENTRY_BYTES &&
+        order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own && kap_str_eq(has.db, w->db) &&
+        kap_str_eq(has.rp, w->rp))
+        return last;
+    struct kap_write head = *w;
+    head.now_ns = kap_clock_wall(o->opts.clock);
+    last = KAP_NEW(struct order_write);
+    last->w.is_data = !w->is_own;
+    put_head(&last->bytes, w->is_own ? ORDER_OWN : 0, &head);
+    add_write(o, last);
+    return last;
+}
+
+enum kap_status order_send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err)
+{
+    struct kap_order *o = order;
+    if (w->body.n > POINT_BYTES)
+        return kap_fail(err, KAP_ELIMIT, "in a cluster a scrape or a message may have 24 MiB at most");
+    kap_lock(&o->lock);
+    while (may_wait && o->write_bytes >= LINES_BYTES && !o->is_ended)
+        kap_cond_wait(&o->has_room, &o->lock);
+    const bool is_taken = o->write_bytes < LINES_BYTES && !o->is_ended;
+    if (is_taken) {
+        struct order_write *to = write_for(o, w);
+        kap_buf_add(&to->bytes, w->body);
+        kap_buf_addc(&to->bytes, '\n');
+        o->write_bytes += w->body.n + 1;
+    }
+    kap_unlock(&o->lock);
+    return is_taken ? KAP_OK : kap_fail(err, KAP_ELIMIT, "too many points are waiting for the other members");
+}

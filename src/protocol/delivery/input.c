@@ -1,0 +1,481 @@
+#include "protocol/delivery/impl.h"
+
+#define REACHED_NS (3 * KAP_S)     /* after data arrive again, the other members are heard within this time */
+#define GATHER_NS (100 * KAP_MS)   /* in which the members send a leader the writes that they have kept */
+#define REFUSE_NS (600 * KAP_MS)   /* after a member has found itself in a minority */
+#define LOOK_NS (50 * KAP_MS)      /* between two looks at writes that wait */
+#define REMEMBERED_NS (20 * KAP_S) /* a digest is known for at least this long.. */
+#define CLOCK_JUMPS_NS KAP_MINUTE  /* a smaller difference between the cluster's clock and the leader's is slewed */
+enum {
+    DIGESTS = 16384,      /* ..or for this many entries */
+    SLEW = 20,            /* the cluster's clock runs faster or slower by one part in so many */
+    LINK_BYTES = 4 << 20, /* not acknowledged by a member; then the leader adds no entries */
+};
+
+/* ---- writes that the log has ---- */
+
+static struct kap_str digest_text(const uint64_t *digest)
+{
+    return kap_strn((const char *)digest, sizeof *digest);
+}
+
+static void age_digests(struct kap_delivery *d)
+{
+    kap_map_free(d->input.older);
+    d->input.older = d->input.newer;
+    d->input.newer = kap_map_new();
+    d->input.aged_at = d->now;
+}
+
+static void forget_digests(struct kap_delivery *d)
+{
+    age_digests(d);
+    age_digests(d);
+}
+
+static bool is_in_log(struct kap_delivery *d, uint64_t digest)
+{
+    return kap_map_get(d->input.newer, digest_text(&digest)) || kap_map_get(d->input.older, digest_text(&digest));
+}
+
+static void note_logged(struct kap_delivery *d)
+{
+    for (; d->input.unlogged && is_in_log(d, d->input.unlogged->digest); d->input.unlogged = d->input.unlogged->next) {
+        d->input.unlogged->index = d->log.last;
+        if (d->input.unsent == d->input.unlogged)
+            d->input.unsent = d->input.unsent->next;
+    }
+}
+
+static void remember(struct kap_delivery *d, uint64_t digest)
+{
+    if (kap_map_len(d->input.newer) >= DIGESTS || d->now - d->input.aged_at >= REMEMBERED_NS)
+        age_digests(d);
+    kap_map_put(d->input.newer, digest_text(&digest), d);
+    note_logged(d);
+}
+
+/* ---- entries ---- */
+
+static void read_entry(struct kap_delivery *d, uint64_t digest, struct kap_str bytes)
+{
+    const struct kap_delivery_entry e = { bytes, d->input.position_ns, d->input.clock_ns, d->input.ahead_ns };
+    if (d->view.role == OUTSIDE || !d->input.reader.entry)
+        return;
+    remember(d, digest);
+    d->input.reader.entry(d->input.reader.ctx, &e);
+}
+
+void input_on_entry(struct kap_delivery *d, struct reader *r)
+{
+    const uint64_t digest = get_word(r), fed = get_number(r);
+    const int64_t position_ns = (int64_t)get_word(r), clock_ns = (int64_t)get_word(r), now_ns = (int64_t)get_word(r);
+    if (r->bad)
+        return;
+    d->input.position_ns = position_ns;
+    d->input.clock_ns = clock_ns;
+    d->input.ahead_ns = now_ns - d->now;
+    d->input.slewed_at = d->now;
+    d->input.fed = fed;
+    read_entry(d, digest, r->in);
+}
+
+/* The clock of a new leader may differ from that of the former one. A jump would shorten an interval of `deadman`. */
+static void slew_clock(struct kap_delivery *d)
+{
+    const int64_t off_ns = kap_clock_wall(d->config.clock) - d->now - d->input.ahead_ns;
+    const int64_t most_ns = (d->now - d->input.slewed_at) / SLEW;
+    const bool jumps = off_ns > CLOCK_JUMPS_NS || off_ns < -CLOCK_JUMPS_NS;
+    d->input.ahead_ns += jumps ? off_ns : KAP_MAX(KAP_MIN(off_ns, most_ns), -most_ns);
+    d->input.slewed_at = d->now;
+    if (jumps)
+        d->input.clock_ns = d->now + d->input.ahead_ns;
+}
+
+static void append(struct kap_delivery *d, uint64_t digest, int64_t arrived_ns, struct kap_str bytes)
+{
+    const int64_t now_ns = d->now + d->input.ahead_ns;
+    const int64_t clock_ns = KAP_MAX(KAP_MIN(arrived_ns, now_ns), d->input.clock_ns);
+    /* A position that is ahead of the clock keeps moving, a little slower, as positions also measure spans of time. */
+    const int64_t passed_ns = KAP_MIN(clock_ns - d->input.clock_ns, CLOCK_JUMPS_NS);
+    d->input.position_ns = KAP_MAX(d->input.position_ns + 1 + passed_ns - passed_ns / SLEW, clock_ns);
+    d->input.clock_ns = clock_ns;
+    struct kap_buf *entry = log_begin_entry(d, LOG_INPUT);
+    if (entry) {
+        put_word(entry, digest);
+        put_number(entry, d->input.fed);
+        put_word(entry, (uint64_t)d->input.position_ns);
+        put_word(entry, (uint64_t)clock_ns);
+        put_word(entry, (uint64_t)now_ns);
+        kap_buf_add(entry, bytes);
+        log_end_entry(d);
+    }
+    read_entry(d, digest, bytes);
+}
+
+/* ---- whether the leader adds entries ---- */
+
+/* A member that does not reach the others may have lost its network. Without their data its `deadman` nodes would raise
+ * alerts, and afterwards its own data come late and in no order. */
+static void count_members(struct kap_delivery *d)
+{
+    size_t with_us = 1, missed = 0;
+    for (size_t i = 0; i < d->npeers; i++) {
+        struct peer *p = &d->peers[i];
+        const bool is_heard = p->contact.process && d->now - p->contact.heard_at < KAP_SILENCE_NS;
+        const bool is_with_us = is_heard && view_has(d, p->contact.process);
+        const bool has_no_view = liveness(d, p) == KAP_DOWN || p->contact.status.leaves ||
+                                 (is_heard && p->contact.status.role == OUTSIDE);
+        if (is_with_us || has_no_view)
+            p->input.found_at = d->now;
+        with_us += is_with_us;
+        missed += p->listed && d->now - KAP_MAX(p->input.found_at, p->listed_at) < KAP_CUT_OFF_NS && !is_with_us &&
+                  !has_no_view;
+    }
+    const bool is_unsure = missed >= with_us && has_rule(d, KAP_DELIVERY_LATE_DATA);
+    if (d->input.unsure_at && !is_unsure && (!d->input.data_at || d->now - d->input.data_at < REACHED_NS))
+        d->input.gathers_until = d->now + GATHER_NS;
+    d->input.unsure_at = !is_unsure ? 0 : d->input.unsure_at ? d->input.unsure_at : d->now;
+    d->input.data_at = is_unsure ? d->input.data_at : 0;
+    d->input.is_minority = missed > with_us;
+}
+
+/* Data that keep arriving show that the others are down or in another partition. */
+static void note_data(struct kap_delivery *d)
+{
+    if (d->input.unsure_at && !d->input.data_at)
+        d->input.data_at = d->now;
+}
+
+static bool is_heard_follower(const struct kap_delivery *d, const struct peer *p)
+{
+    return view_has(d, p->contact.process) && d->now - p->contact.heard_at < KAP_SILENCE_NS;
+}
+
+/* A member that has been full for long is stuck. It misses entries, unless no member works. */
+static bool is_any_full(const struct kap_delivery *d)
+{
+    int64_t latest_at = d->input.full_at;
+    bool some_work = !latest_at;
+    for (size_t i = 0; i < d->npeers; i++) {
+        const struct peer *p = &d->peers[i];
+        if (!is_heard_follower(d, p))
+            continue;
+        if (p->link.waits >= LINK_BYTES)
+            return true;
+        latest_at = KAP_MAX(latest_at, p->input.full_at);
+        some_work |= !p->input.full_at;
+    }
+    return latest_at && (!some_work || d->now - latest_at < KAP_TAKEOVER_NS);
+}
+
+static bool may_append(const struct kap_delivery *d)
+{
+    const bool has_network = d->input.data_at && d->now - d->input.data_at >= REACHED_NS;
+    const bool hands_over = d->view.leaving && d->view.n > 1;
+    return (!d->input.unsure_at || has_network) && !hands_over && !d->view.better_at &&
+           d->now >= d->input.gathers_until && !is_any_full(d);
+}
+
+/* ---- the leader ---- */
+
+static void drop_received(struct peer *p)
+{
+    struct received_write *w = p->input.first;
+    p->input.first = w->next;
+    kap_free(w);
+}
+
+void input_forget(struct peer *p)
+{
+    while (p->input.first)
+        drop_received(p);
+}
+
+void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r)
+{
+    const uint64_t view = get_number(r), digest = get_word(r);
+    const int64_t arrived_ns = (int64_t)get_word(r);
+    const bool is_data = get_number(r);
+    /* A write from before this member led would overtake earlier ones, which are all sent again. */
+    if (r->bad || d->view.role != LEADS || view < d->view.leads_from)
+        return;
+    const size_t n = is_in_log(d, digest) ? 0 : r->in.n;
+    struct received_write *w = kap_alloc(sizeof *w + n);
+    *w = (struct received_write){
+        .digest = digest, .arrived_ns = arrived_ns, .is_data = is_data, .is_known = n < r->in.n, .n = n
+    };
+    memcpy(w->bytes, r->in.p, n);
+    *(from->input.first ? &from->input.last->next : &from->input.first) = w;
+    from->input.last = w;
+    if (is_data)
+        note_data(d);
+    delivery_input(d);
+}
+
+/* The number stands still while two views compare their strength. */
+static void count_fed(struct kap_delivery *d, bool is_data)
+{
+    if (is_data && d->now - d->input.fed_at >= KAP_S && !d->view.rival_at) {
+        d->input.fed++;
+        d->input.fed_at = d->now;
+    }
+}
+
+/* The member whose first write is the oldest one; NULL: there is none. */
+static struct peer *first_to_write(struct kap_delivery *d)
+{
+    struct peer *first = NULL;
+    for (struct peer *p = d->peers; p < d->peers + d->npeers; p++)
+        if (p->input.first && (!first || p->input.first->arrived_ns < first->input.first->arrived_ns))
+            first = p;
+    return first;
+}
+
+static void append_received(struct kap_delivery *d, struct peer *from)
+{
+    const struct received_write *w = from->input.first;
+    if (w->is_known || is_in_log(d, w->digest)) { /* The sender may have joined after that entry. */
+        link_part(from, PART_WRITE_KNOWN, digest_text(&w->digest));
+    } else {
+        count_fed(d, w->is_data);
+        append(d, w->digest, w->arrived_ns, kap_strn(w->bytes, w->n));
+    }
+    drop_received(from);
+}
+
+/* The oldest write comes first: a member that was cut off lacks the points before its own. */
+static void append_all(struct kap_delivery *d)
+{
+    for (bool is_slewed = false; may_append(d); is_slewed = true) {
+        const struct kap_delivery_write *own = d->input.unlogged;
+        struct peer *other = first_to_write(d);
+        if (!own && !other)
+            return;
+        if (!is_slewed)
+            slew_clock(d);
+        if (other && (!own || other->input.first->arrived_ns < own->arrived_at + d->input.ahead_ns)) {
+            append_received(d, other);
+        } else if (own) {
+            count_fed(d, own->is_data);
+            append(d, own->digest, own->arrived_at + d->input.ahead_ns, own->bytes);
+        }
+    }
+}
+
+/* A write does not wait for a member that hangs, as long as half of the view has it. */
+static void commit(struct kap_delivery *d)
+{
+    uint64_t index = d->log.last;
+    size_t awaited = 1, others = 0;
+    for (size_t i = 0; i < d->npeers; i++) {
+        const struct peer *p = &d->peers[i];
+        if (!view_has(d, p->contact.process) || p->join.admitted)
+            continue;
+        const uint64_t has = p->contact.status.leader == d->process ? p->contact.status.index : 0;
+        if (has < d->log.last && (d->now - p->contact.heard_at > KAP_WRITE_WAIT_NS || view_lags(d, p))) {
+            others++;
+        } else {
+            index = KAP_MIN(index, has);
+            awaited++;
+        }
+    }
+    if (awaited < others || index <= d->input.committed)
+        return;
+    d->input.committed = index;
+    for (size_t i = 0; i < d->npeers; i++)
+        if (d->peers[i].contact.status.awaits && view_has(d, d->peers[i].contact.process))
+            link_greet(&d->peers[i]);
+}
+
+/* ---- writes of this member ---- */
+
+static void send_writes(struct kap_delivery *d, struct peer *leader)
+{
+    if (d->input.view != d->view.number)
+        d->input.unsent = d->input.unlogged;
+    d->input.view = d->view.number;
+    for (; d->input.unsent && link_has_room(leader); d->input.unsent = d->input.unsent->next) {
+        const struct kap_delivery_write *w = d->input.unsent;
+        kap_buf_reset(&d->blob);
+        put_number(&d->blob, d->view.number);
+        put_word(&d->blob, w->digest);
+        put_word(&d->blob, (uint64_t)(w->arrived_at + d->input.ahead_ns));
+        put_number(&d->blob, w->is_data);
+        kap_buf_add(&d->blob, w->bytes);
+        link_part(leader, PART_WRITE, kap_buf_str(&d->blob));
+    }
+}
+
+void input_on_known(struct kap_delivery *d, const struct peer *from, struct reader *r)
+{
+    const uint64_t digest = get_word(r);
+    if (!r->bad && from == view_leader(d))
+        remember(d, digest);
+}
+
+/* `before`: the write in front of it; NULL: it is the first one. */
+static void answer(struct kap_delivery *d, struct kap_delivery_write *before, bool is_committed)
+{
+    struct kap_delivery_write *w = before ? before->next : d->input.first;
+    *(before ? &before->next : &d->input.first) = w->next;
+    if (d->input.last == w)
+        d->input.last = before;
+    if (d->input.unlogged == w)
+        d->input.unlogged = w->next;
+    if (d->input.unsent == w)
+        d->input.unsent = w->next;
+    d->input.reader.answer(d->input.reader.ctx, w, is_committed);
+}
+
+static void refuse_overdue(struct kap_delivery *d)
+{
+    const bool is_cut_off = d->input.is_minority && d->input.unsure_at && d->now - d->input.unsure_at >= REFUSE_NS;
+    if (!is_cut_off && d->now - d->input.looked_at < LOOK_NS)
+        return;
+    d->input.looked_at = d->now;
+    for (struct kap_delivery_write *before = NULL, *w; (w = before ? before->next : d->input.first);) {
+        if ((is_cut_off && w->is_balanced) || (w->patience_ns && d->now - w->arrived_at >= w->patience_ns))
+            answer(d, before, false);
+        else
+            before = w;
+    }
+}
+
+void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w)
+{
+    delivery_input(d);
+    w->next = NULL;
+    w->arrived_at = d->now;
+    w->index = 0;
+    *(d->input.last ? &d->input.last->next : &d->input.first) = w;
+    d->input.last = w;
+    if (!d->input.unlogged)
+        d->input.unlogged = w;
+    if (!d->input.unsent)
+        d->input.unsent = w;
+    count_members(d);
+    if (w->is_data && !(w->is_balanced && d->input.is_minority))
+        note_data(d);
+}
+
+void kap_delivery_refuse_writes(struct kap_delivery *d)
+{
+    while (d->input.first)
+        answer(d, NULL, false);
+}
+
+static void answer_committed(struct kap_delivery *d)
+{
+    while (d->input.first && d->input.first->index && d->input.first->index <= d->input.committed)
+        answer(d, NULL, true);
+}
+
+/* ---- messages and views ---- */
+
+void input_note_status(struct kap_delivery *d, struct peer *p, uint64_t committed)
+{
+    const struct status *s = &p->contact.status;
+    p->input.full_at = !s->is_full ? 0 : p->input.full_at ? p->input.full_at : d->now;
+    if (p == view_leader(d) && s->role == LEADS && s->number == d->view.number)
+        d->input.committed = KAP_MAX(d->input.committed, KAP_MIN(committed, d->log.last));
+    if (d->input.first || p->input.first || s->awaits)
+        delivery_input(d);
+}
+
+void input_step(struct kap_delivery *d, enum kap_delivery_step step)
+{
+    if (step == KAP_DELIVERY_LEFT) { /* The next log has other indexes, and may lack these writes. */
+        for (struct kap_delivery_write *w = d->input.first; w; w = w->next)
+            w->index = 0;
+        d->input.unlogged = d->input.unsent = d->input.first;
+        d->input.committed = 0;
+        forget_digests(d);
+    }
+    if (d->input.reader.step)
+        d->input.reader.step(d->input.reader.ctx, step);
+}
+
+void input_begin_leading(struct kap_delivery *d)
+{
+    d->input.gathers_until = d->view.n > 1 ? d->now + GATHER_NS : 0;
+}
+
+/* The entry tells the member from which position on it has the input. That position is after all of its own, with room for
+ * the entries that it has missed. */
+void input_admit(struct kap_delivery *d, int64_t position_ns)
+{
+    if (!d->input.reader.entry)
+        return;
+    d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns + KAP_MS);
+    append(d, kap_random_u64(&d->random), d->input.clock_ns, KAP_STR(""));
+}
+
+void input_tick(struct kap_delivery *d)
+{
+    struct peer *leader = view_leader(d);
+    count_members(d);
+    refuse_overdue(d);
+    if (d->now - d->input.aged_at >= 2 * REMEMBERED_NS)
+        forget_digests(d);
+    note_logged(d);
+    if (leader)
+        send_writes(d, leader);
+    if (d->view.role == LEADS) {
+        append_all(d);
+        commit(d);
+    }
+    for (size_t i = 0; i < d->npeers && d->view.role != LEADS; i++)
+        input_forget(&d->peers[i]);
+    answer_committed(d);
+}
+
+int64_t input_deadline(const struct kap_delivery *d)
+{
+    const int64_t at = d->input.first ? d->ticked_at + LOOK_NS : INT64_MAX;
+    return d->input.gathers_until > d->ticked_at ? KAP_MIN(at, d->input.gathers_until) : at;
+}
+
+/* ---- life ---- */
+
+void kap_delivery_set_reader(struct kap_delivery *d, const struct kap_delivery_reader *reader)
+{
+    d->input.reader = *reader;
+}
+
+void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns)
+{
+    delivery_enter(d);
+    d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns);
+    d->input.clock_ns = kap_clock_wall(d->config.clock);
+    d->input.ahead_ns = d->input.clock_ns - d->now;
+}
+
+int64_t kap_delivery_position(const struct kap_delivery *d)
+{
+    return d->input.position_ns;
+}
+
+void kap_delivery_set_full(struct kap_delivery *d, bool is_full)
+{
+    if (is_full == (d->input.full_at != 0))
+        return;
+    delivery_input(d);
+    d->input.full_at = is_full ? d->now : 0;
+    if (view_leader(d))
+        link_greet(view_leader(d));
+}
+
+void input_init(struct kap_delivery *d)
+{
+    forget_digests(d);
+    kap_delivery_had_input(d, 0);
+}
+
+void input_done(struct kap_delivery *d)
+{
+    for (size_t i = 0; i < d->npeers; i++)
+        input_forget(&d->peers[i]);
+    kap_map_free(d->input.newer);
+    kap_map_free(d->input.older);
+}

@@ -1,0 +1,56 @@
+/* The input of a cluster, as entries of the delivery log (delivery.h). A member proposes each write to the leader until the
+ * log has it. All members of the view read the entries in one order, each with a position and a time.
+ *
+ * The log does not interpret a write. It may have one twice, so its reader has to recognise points that it knows.
+ * Threads and time: as in delivery.h. */
+#ifndef KAP_PROTOCOL_DELIVERY_INPUT_H
+#define KAP_PROTOCOL_DELIVERY_INPUT_H
+
+#include "protocol/delivery/delivery.h"
+
+struct kap_delivery_write { /* belongs to the driver, which keeps it until it is answered */
+    struct kap_str bytes;   /* "": a tick, which only makes time pass */
+    uint64_t digest;  /* equal for equal bytes: the log has such writes once, if they arrive at about the same time */
+    bool is_data;     /* it has come from outside, which shows that this member has a network */
+    bool is_balanced; /* its client can use another member, so a minority refuses it */
+    int64_t patience_ns; /* it is refused if it is not committed in this time; 0: never */
+
+    struct kap_delivery_write *next; /* This and the rest belong to the protocol. */
+    int64_t arrived_at;
+    uint64_t index; /* the log has it up to this entry; 0: it does not */
+};
+
+struct kap_delivery_entry {
+    struct kap_str bytes;
+    int64_t position_ns; /* increases with each entry, at about the pace of the clock */
+    int64_t clock_ns;    /* when the write arrived, by the cluster's clock. It goes back only if a clock is set */
+    int64_t ahead_ns;    /* how far the cluster's clock is ahead of this member's monotonic one */
+};
+
+enum kap_delivery_step {
+    KAP_DELIVERY_BEGAN,  /* a view of this member alone: the next entries continue those that it has read */
+    KAP_DELIVERY_JOINED, /* the view of others: it lacks some of their entries, and they may lack some of its own */
+    KAP_DELIVERY_LEFT,
+};
+
+struct kap_delivery_reader {
+    void (*entry)(void *ctx, const struct kap_delivery_entry *e);
+    void (*step)(void *ctx, enum kap_delivery_step step);
+    /* A write that is not committed may still be in the log, or reach it later. */
+    void (*answer)(void *ctx, struct kap_delivery_write *w, bool is_committed);
+    void (*ticked)(void *ctx); /* after each kap_delivery_tick(); may be NULL */
+    void *ctx;
+};
+
+/* Before the first input. */
+void kap_delivery_set_reader(struct kap_delivery *d, const struct kap_delivery_reader *reader);
+/* This member has had input up to that position outside of the log. Later entries have higher ones. */
+void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns);
+int64_t kap_delivery_position(const struct kap_delivery *d);
+
+void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w);
+void kap_delivery_refuse_writes(struct kap_delivery *d); /* all that wait for their answer */
+/* The reader has too many entries waiting. The leader then adds none, unless only this member is stuck. */
+void kap_delivery_set_full(struct kap_delivery *d, bool is_full);
+
+#endif

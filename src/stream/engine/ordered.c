@@ -1,0 +1,109 @@
+#include "stream/engine/ordered.h"
+
+#include "base/mem.h"
+#include "stream/engine/core.h"
+
+#include <stdatomic.h>
+
+/* ---- the clock ---- */
+
+static _Thread_local int64_t pinned_ns;
+
+int64_t kap_pin_time(int64_t time_ns)
+{
+    const int64_t before_ns = pinned_ns;
+    pinned_ns = time_ns;
+    return before_ns;
+}
+
+int64_t kap_engine_now(const struct kap_engine *e)
+{
+    return kap_engine_is_ordered(e) ? kap_clock_mono(e->clock) + e->ahead_ns : kap_clock_wall(e->clock);
+}
+
+static int64_t wall_for_nodes(void *engine)
+{
+    return pinned_ns ? pinned_ns : kap_engine_now(engine);
+}
+
+static int64_t mono_for_nodes(void *engine)
+{
+    return kap_clock_mono(((const struct kap_engine *)engine)->clock);
+}
+
+const struct kap_clock *kap_engine_clock(struct kap_engine *e)
+{
+    e->node_clock = (struct kap_clock){ wall_for_nodes, mono_for_nodes, e };
+    return &e->node_clock;
+}
+
+/* ---- entries ---- */
+
+struct tick {
+    struct kap_msg msg;
+    struct kap_entry_time at;
+};
+
+static void run_tick(struct kap_worker *w, struct kap_msg *m)
+{
+    kap_worker_begin_entry(w, &((struct tick *)(void *)m)->at);
+    kap_free(m);
+}
+
+static void send_tick(struct kap_worker *w, const struct kap_entry_time *at)
+{
+    struct tick *t = KAP_NEW(struct tick);
+    *t = (struct tick){ { .run = run_tick }, *at };
+    kap_worker_send(w, &t->msg);
+}
+
+void kap_engine_begin_order(struct kap_engine *e, void (*tick)(void *ctx), void *ctx)
+{
+    if (!e->tick) {
+        e->tick = tick;
+        e->tick_ctx = ctx;
+    }
+    e->ahead_ns = kap_engine_wall_ahead(e);
+    e->is_ordered = true;
+}
+
+void kap_engine_end_order(struct kap_engine *e)
+{
+    e->is_ordered = false;
+    for (unsigned i = 0; i < e->nworkers; i++) /* They may be waiting for a tick. */
+        send_tick(&e->workers[i], &(struct kap_entry_time){ 0 });
+}
+
+bool kap_input_is_ordered(const struct kap_input *in)
+{
+    return in->is_ordered;
+}
+
+struct kap_line_batch *kap_input_points(struct kap_input *in)
+{
+    return &in->batch;
+}
+
+void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct kap_entry_time *at)
+{
+    if (at->ahead_ns)
+        e->ahead_ns = at->ahead_ns;
+    if (in) {
+        in->at = *at;
+        kap_input_apply(in);
+        return;
+    }
+    for (unsigned i = 0; i < e->nworkers; i++)
+        send_tick(&e->workers[i], at);
+}
+
+/* In a cluster only entries advance the position, as it has the same meaning on all members. */
+int64_t kap_engine_position(struct kap_engine *e)
+{
+    kap_lock(&e->order_lock);
+    if (!kap_engine_is_ordered(e))
+        e->logged_ns = KAP_MAX(e->logged_ns, kap_clock_wall(e->clock));
+    const int64_t latest_ns = e->logged_ns;
+    kap_unlock(&e->order_lock);
+    return latest_ns;
+}

@@ -1,0 +1,36 @@
+/* Input in the order of a cluster. All members pass the same entries to their engines, each with a *position* and a time.
+ * So the replicas of a task get the same points, and their timers fire between the same two points.
+ *
+ * While the engine is ordered, time passes for its tasks only with entries. A worker whose timer is due asks for a *tick*,
+ * which is an entry without points.
+ * Threads: entries come from one thread. The other functions may be called on any thread but a worker. */
+#ifndef KAP_STREAM_ENGINE_ORDERED_H
+#define KAP_STREAM_ENGINE_ORDERED_H
+
+#include "base/data/line.h"
+#include "stream/engine/engine.h"
+
+struct kap_entry_time {
+    int64_t position_ns; /* increases with each entry, and is its time in the input log */
+    int64_t clock_ns;    /* by which timers fire before the entry */
+    int64_t ahead_ns;    /* how far the cluster's clock is ahead of this member's monotonic one */
+};
+
+/* The clock for nodes: the cluster's while the engine is ordered, else that of its options. */
+const struct kap_clock *kap_engine_clock(struct kap_engine *e);
+
+/* `tick` is called on workers, and must not wait. It may still be called shortly after kap_engine_end_order(). */
+void kap_engine_begin_order(struct kap_engine *e, void (*tick)(void *ctx), void *ctx);
+void kap_engine_end_order(struct kap_engine *e);
+
+/* For input that was parsed with kap_write.is_ordered. The caller may remove points from the batch. */
+bool kap_input_is_ordered(const struct kap_input *in);
+struct kap_line_batch *kap_input_points(struct kap_input *in);
+
+/* Takes the input, whether or not there is room: see kap_engine_has_room(). NULL: the entry is a tick. */
+void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct kap_entry_time *at);
+
+/* Input so far has times up to this one in the input log, and later input has later times. */
+int64_t kap_engine_position(struct kap_engine *e);
+
+#endif
