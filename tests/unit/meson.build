@@ -192,8 +192,6 @@ unit_tests = {
     ],
     'protocol/forwarding': [
         'claims',
-        'forward',
-        'forwarder',
     ],
     'protocol/members': [
         'consent',
@@ -228,7 +226,6 @@ unit_tests = {
         'idle_cpus',
         'lanes',
         'moving',
-        'received',
     ],
     'stream/nodes': [
         'absent',

@@ -428,7 +428,6 @@ TEST(a_task_waits_for_its_state_and_stays_until_others_have_it)
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_SEEKING);
     kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns, &empty);
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
-    assert_true(kap_tasks_here(s->tasks, KAP_STR("a")).blank);
     check_task(s, "a", "executing", "true");
     kap_tasks_let_go(s->tasks, KAP_STR("a")); /* it does not leave */
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);

@@ -1,102 +1,90 @@
-/* Points of listeners: with write forwarding the other members get them first, in their order. */
+/* Points of listeners: in a cluster they go to its log, and else to the engine. */
 #include "inputs/listeners/intake.h"
 
 #include "base/log.h"
 #include "stream/runtime/rig.h"
 #include "test.h"
 
-#include <stdatomic.h>
-#include <time.h>
-
 static struct kap_engine *engine;
 
-struct others {
+struct cluster {
+    bool has_members, refuses;
     struct kap_buf lines;
-    atomic_int calls;
-    bool wait; /* the test answers */
-    void (*done)(void *ctx, bool taken);
-    void *done_ctx;
 };
 
-static bool forwards(void *ctx, struct kap_str database)
+static bool has_members(void *ctx)
 {
-    return kap_str_is(database, "forwarded");
+    return ((const struct cluster *)ctx)->has_members;
 }
 
-static void forward(void *ctx, const struct kap_write *w, void (*done)(void *done_ctx, bool taken), void *done_ctx)
+static enum kap_status send_lines(void *ctx, const struct kap_write *w, bool may_wait, struct kap_error *err)
 {
-    struct others *o = ctx;
-    assert_true(w->now_ns > 0);
-    kap_buf_add(&o->lines, w->body);
-    o->done = done;
-    o->done_ctx = done_ctx;
-    const bool answers = !o->wait;
-    o->calls++;
-    if (answers)
-        done(done_ctx, true);
+    struct cluster *c = ctx;
+    assert_true(may_wait);
+    STR_EQ(w->db, "db");
+    STR_EQ(w->rp, "autogen");
+    if (c->refuses)
+        return kap_fail(err, KAP_ELIMIT, "no room");
+    kap_buf_add(&c->lines, w->body);
+    return KAP_OK;
 }
 
-static struct kap_point_intake *open_intake(struct others *o)
-{
-    struct kap_point_intake *in;
-    struct kap_error err;
-    const struct kap_intake_options opts = { .engine = engine, .forwards = forwards, .forward = forward, .ctx = o };
-    assert_int_equal(kap_intake_new(&opts, &in, &err), KAP_OK);
-    return in;
-}
-
-static enum kap_status write_line(struct kap_point_intake *in, const char *db, const char *line, size_t *n)
+static enum kap_status write_lines(struct cluster *c, const char *lines, size_t *n)
 {
     struct kap_error err;
+    const struct kap_forwarding_service service = { .ctx = c, .has_members = has_members, .send_lines = send_lines };
     const struct kap_write w = {
-        .db = kap_str(db), .rp = KAP_STR("autogen"), .precision = KAP_STR("n"), .body = kap_str(line)
+        .db = KAP_STR("db"), .rp = KAP_STR("autogen"), .precision = KAP_STR("n"), .body = kap_str(lines)
     };
-    return kap_intake_write(in, &w, n, &err);
+    return kap_intake_write(&(struct kap_point_intake){ engine, &service }, &w, n, &err);
 }
 
-TEST(other_members_get_all_points)
+static int64_t points_in_engine(void)
 {
-    struct others o = { .wait = true };
-    struct kap_point_intake *in = open_intake(&o);
-    KAP_AUTO_BUF struct kap_buf all = { 0 };
+    struct kap_engine_stats stats;
+    kap_engine_stats(engine, &stats);
+    return (int64_t)stats.points;
+}
+
+TEST(points_of_a_member_go_only_to_the_cluster)
+{
+    struct cluster c = { .has_members = true };
+    const int64_t before = points_in_engine();
     size_t n;
-    for (int i = 0; i < 200; i++) {
-        char line[32];
-        snprintf(line, sizeof line, "m v=%di %d", i, i + 1);
-        assert_int_equal(write_line(in, "forwarded", line, &n), KAP_OK);
-        assert_int_equal(n, 1);
-        kap_buf_addf(&all, "%s\n", line);
-    }
-    while (o.calls == 0)
-        nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
-    o.wait = false;
-    o.done(o.done_ctx, true);
-    kap_intake_free(in);
-    assert_true(kap_str_eq(kap_buf_str(&o.lines), kap_buf_str(&all)));
-    assert_true(o.calls <= 3); /* what comes while the others are busy is sent together */
-    kap_buf_done(&o.lines);
+    assert_int_equal(write_lines(&c, "m v=1i 1\nm v=2i 2\n", &n), KAP_OK);
+    assert_int_equal(n, 2);
+    assert_int_equal(write_lines(&c, "m v=3i 3\n", &n), KAP_OK);
+    STR_EQ(kap_buf_str(&c.lines), "m v=1i 1\nm v=2i 2\nm v=3i 3\n");
+    assert_int_equal(points_in_engine(), before);
+    kap_buf_done(&c.lines);
 }
 
 TEST(a_bad_line_costs_itself)
 {
-    struct others o = { 0 };
-    struct kap_point_intake *in = open_intake(&o);
+    struct cluster c = { .has_members = true };
     size_t n;
-    assert_int_equal(write_line(in, "forwarded", "m v=1 1\nm v= 2\nm v=3 3\n", &n), KAP_EINVAL);
+    assert_int_equal(write_lines(&c, "m v=1 1\nm v= 2\nm v=3 3\n", &n), KAP_EINVAL);
     assert_int_equal(n, 2);
-    kap_intake_free(in);
-    assert_true(kap_str_is(kap_buf_str(&o.lines), "m v=1 1\nm v=3 3\n"));
-    kap_buf_done(&o.lines);
+    assert_int_equal(write_lines(&c, "m v= 4\n", &n), KAP_EINVAL);
+    STR_EQ(kap_buf_str(&c.lines), "m v=1 1\nm v=3 3\n");
+    kap_buf_done(&c.lines);
 }
 
-TEST(other_databases_stay_here)
+TEST(a_refusal_of_the_cluster_is_returned)
 {
-    struct others o = { 0 };
-    struct kap_point_intake *in = open_intake(&o);
+    struct cluster c = { .has_members = true, .refuses = true };
     size_t n;
-    assert_int_equal(write_line(in, "other", "m v=1 1", &n), KAP_OK);
-    kap_intake_free(in);
-    assert_int_equal(o.calls, 0);
+    assert_int_equal(write_lines(&c, "m v=1 1", &n), KAP_ELIMIT);
+}
+
+TEST(points_of_a_single_server_go_to_its_engine)
+{
+    struct cluster c = { 0 };
+    const int64_t before = points_in_engine();
+    size_t n;
+    assert_int_equal(write_lines(&c, "m v=1 1", &n), KAP_OK);
+    assert_int_equal(c.lines.n, 0);
+    assert_int_equal(points_in_engine(), before + 1);
 }
 
 int main(void)
@@ -107,9 +95,10 @@ int main(void)
     if (kap_engine_new(&o, &engine, &err) != KAP_OK)
         return 1;
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(other_members_get_all_points),
+        cmocka_unit_test(points_of_a_member_go_only_to_the_cluster),
         cmocka_unit_test(a_bad_line_costs_itself),
-        cmocka_unit_test(other_databases_stay_here),
+        cmocka_unit_test(a_refusal_of_the_cluster_is_returned),
+        cmocka_unit_test(points_of_a_single_server_go_to_its_engine),
     };
     const int failed = RUN_TESTS(tests);
     kap_engine_free(engine);

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 static struct kap_engine *engine;
-static struct kap_point_intake *intake;
+static struct kap_point_intake intake;
 
 static void send_to(int port, const char *text)
 {
@@ -54,7 +54,7 @@ TEST(bad_lines_of_a_datagram_cost_themselves)
     const struct kap_udp_options o = {
         .bind = KAP_STR("127.0.0.1:0"), .db = KAP_STR("d"), .rp = KAP_STR("r"), .read_buffer_bytes = 65536
     };
-    OK(kap_udp_new(intake, &u, &err), &err);
+    OK(kap_udp_new(&intake, &u, &err), &err);
     OK(kap_udp_open(u, &o, &s, &err), &err);
     send_to(kap_udp_port(s), "m v=1 1\nm v=2 2\n");
     send_to(kap_udp_port(s), "m v=3 3\nnonsense\n");
@@ -76,7 +76,7 @@ TEST(an_address_without_a_host_takes_both_families)
     struct kap_udp *u;
     struct kap_udp_socket *s;
     struct kap_error err;
-    OK(kap_udp_new(intake, &u, &err), &err);
+    OK(kap_udp_new(&intake, &u, &err), &err);
     OK(kap_udp_open(u, &(struct kap_udp_options){ .bind = KAP_STR(":0"), .db = KAP_STR("d"), .rp = KAP_STR("r") }, &s,
                     &err),
        &err);
@@ -99,7 +99,7 @@ TEST(a_full_buffer_is_waited_for)
     const struct kap_udp_options o = {
         .bind = KAP_STR("127.0.0.1:0"), .db = KAP_STR("d"), .rp = KAP_STR("r"), .buffer = 2
     };
-    OK(kap_udp_new(intake, &u, &err), &err);
+    OK(kap_udp_new(&intake, &u, &err), &err);
     OK(kap_udp_open(u, &o, &s, &err), &err);
     for (int i = 0; i < 100; i++)
         send_to(kap_udp_port(s), "m v=1 1");
@@ -113,7 +113,7 @@ TEST(a_port_in_use_is_named)
     struct kap_udp *u;
     struct kap_udp_socket *s, *again;
     struct kap_error err;
-    OK(kap_udp_new(intake, &u, &err), &err);
+    OK(kap_udp_new(&intake, &u, &err), &err);
     OK(kap_udp_open(u, &(struct kap_udp_options){ .bind = KAP_STR("127.0.0.1:0") }, &s, &err), &err);
     KAP_AUTO_FREE char *bind = kap_asprintf("127.0.0.1:%d", kap_udp_port(s));
     KAP_AUTO_FREE char *message = kap_asprintf("listen udp %s: Address already in use", bind);
@@ -132,8 +132,7 @@ int main(void)
     kap_log_set_level(KAP_LOG_OFF);
     if (kap_engine_new(&o, &engine, &err) != KAP_OK)
         return 1;
-    if (kap_intake_new(&(struct kap_intake_options){ .engine = engine }, &intake, &err) != KAP_OK)
-        return 1;
+    intake.engine = engine;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bad_lines_of_a_datagram_cost_themselves),
         cmocka_unit_test(a_full_buffer_is_waited_for),
@@ -141,7 +140,6 @@ int main(void)
         cmocka_unit_test(a_port_in_use_is_named),
     };
     const int failed = RUN_TESTS(tests);
-    kap_intake_free(intake);
     kap_engine_free(engine);
     return failed;
 }

@@ -2,7 +2,9 @@
  * under load. */
 #include "test.h"
 
+#include "base/data/packed.h"
 #include "base/mem.h"
+#include "stream/engine/ordered.h"
 #include "stream/engine/watched.h"
 #include "stream/runtime/run.h"
 
@@ -344,12 +346,14 @@ TEST(test_rewrite)
                                 "m v=9223372036854775807i 2000000000\n";
     STR_EQ(kap_buf_str(&text), lines);
 
+    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
     struct kap_input *input;
     struct kap_write packed = { .db = w.db, .rp = w.rp, .packed = true };
     size_t n;
-    w.is_forwarded = true; /* no task reads the database */
+    w.is_ordered = true; /* The fields are kept although no task reads the database. */
     assert_int_equal(kap_engine_parse(e, &w, &input, &n, NULL), KAP_EINVAL);
-    assert_true(kap_input_pack(input, &packed.body));
+    kap_packed_write(kap_input_points(input), &bytes);
+    packed.body = kap_buf_str(&bytes);
     kap_buf_reset(&text);
     kap_engine_rewrite(e, &packed, &text);
     kap_input_free(input);
