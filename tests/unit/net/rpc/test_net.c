@@ -615,6 +615,28 @@ static void test_other_versions_are_understood_or_refused_clearly(void **state)
     kap_rpc_net_close(a.net);
 }
 
+static void test_the_version_of_a_member_that_is_listed_after_its_hello_is_known(void **state)
+{
+    static struct node a;
+    struct kap_rpc_version known;
+    node_open_with(&a, 0, cluster, NULL);
+    const int s = dial_node(&a);
+    say_hello(s, 2, 4);
+    for (int i = 0; i < PATIENCE_MS && !a.hellos; i++)
+        run_for(1);
+    assert_int_equal(a.hellos, 1);
+    assert_false(kap_rpc_net_version(a.net, kap_str(ids[1]), &known));
+    char address[32]; /* It is linked at once, so this address is not dialled. */
+    snprintf(address, sizeof address, "127.0.0.1:%d", kap_rpc_net_port(a.net));
+    kap_rpc_net_peers(a.net, &(struct kap_rpc_peer){ kap_str(ids[1]), kap_str(address), KAP_STR("") }, 1);
+    assert_true(a.linked);
+    assert_true(kap_rpc_net_version(a.net, kap_str(ids[1]), &known));
+    assert_int_equal(known.protocol, 4);
+    assert_int_equal(known.min, 2);
+    close(s);
+    kap_rpc_net_close(a.net);
+}
+
 /* A member that the test itself simulates. */
 static int link_by_hand(struct node *a)
 {
@@ -841,6 +863,7 @@ int main(void)
         TEST(test_plain_text_and_tls_do_not_mix),
         TEST(test_strangers_do_not_keep_members_out),
         TEST(test_other_versions_are_understood_or_refused_clearly),
+        TEST(test_the_version_of_a_member_that_is_listed_after_its_hello_is_known),
         TEST(test_what_a_newer_member_says_does_no_harm),
         TEST(test_a_member_that_falls_silent_is_given_up),
         TEST(test_what_is_too_large_is_refused_before_it_is_sent),
