@@ -105,6 +105,9 @@ unit_tests = {
         'past',
         'record_pages',
     ],
+    'cluster/input': [
+        'known',
+    ],
     'config': [
         'config',
         'toml',
