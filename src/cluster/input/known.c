@@ -282,6 +282,11 @@ static struct times times_of(const struct kap_arrival *points, size_t n)
     return t;
 }
 
+static uint64_t oldest_number(const struct kap_known *k)
+{
+    return k->npieces ? k->pieces[0]->first : k->is.next;
+}
+
 /* After index_times(). Only records with a number below `before` count. */
 static bool is_known(const struct kap_known *k, const struct kap_arrival *p, uint64_t before)
 {
@@ -289,7 +294,7 @@ static bool is_known(const struct kap_known *k, const struct kap_arrival *p, uin
     if (slot && slot->number)
         return long_number(k, slot->number) < before;
     const struct kap_stream *s = p->time_ns <= k->is.forgotten_ns ? kap_streams_find(&k->streams, p->stream) : NULL;
-    return s && s->since_ns <= p->time_ns && p->time_ns <= s->newest_ns;
+    return s && kap_stream_covers(s, p->time_ns, oldest_number(k));
 }
 
 struct part_of_batch {
@@ -324,9 +329,9 @@ static void keep(struct part_of_batch *p, size_t i, size_t n)
 static void add_part(struct kap_known *k, struct part_of_batch *p, uint64_t first, int64_t position_ns)
 {
     bool is_indexed = false;
-    kap_streams_reserve(&k->streams, p->n, (uint32_t)(k->npieces ? k->pieces[0]->first : k->is.next));
+    kap_streams_reserve(&k->streams, p->n, (uint32_t)oldest_number(k));
     for (size_t i = 0; i < p->n; i++) {
-        const size_t in_order = kap_streams_advance(&k->streams, p->points + i, p->n - i, (uint32_t)k->is.next);
+        const size_t in_order = kap_streams_advance(&k->streams, p->points + i, p->n - i, k->is.next);
         append(k, p->points + i, in_order, position_ns);
         keep(p, i, in_order);
         if ((i += in_order) == p->n)

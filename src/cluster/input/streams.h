@@ -13,8 +13,9 @@ struct kap_stream {
     uint32_t hash;
     uint32_t number; /* of its latest point; the lower half */
     int64_t newest_ns;
-    int64_t step_ns;  /* between its two newest points; 0: it has only one */
-    int64_t since_ns; /* the first point after its latest gap */
+    int64_t step_ns;       /* between its two newest points; 0: it has only one */
+    int64_t since_ns;      /* the first point after its latest gap */
+    uint64_t since_number; /* of that point, or of the next one */
 };
 
 struct kap_streams {
@@ -32,7 +33,9 @@ void kap_streams_set(struct kap_streams *t, const struct kap_stream *v, size_t n
 void kap_streams_reserve(struct kap_streams *t, size_t more, uint32_t oldest);
 /* Records points with the numbers from `number` on, after kap_streams_reserve(). It stops at the first late point: one that
  * is not later than all others of its stream. Returns the index of that point, or `n`. */
-size_t kap_streams_advance(struct kap_streams *t, const struct kap_arrival *points, size_t n, uint32_t number);
+size_t kap_streams_advance(struct kap_streams *t, const struct kap_arrival *points, size_t n, uint64_t number);
 const struct kap_stream *kap_streams_find(const struct kap_streams *t, uint32_t hash); /* NULL: it is not known */
+/* Whether the stream had no gap at that time, and has lost records since: those with numbers below `oldest` are gone. */
+bool kap_stream_covers(const struct kap_stream *s, int64_t time_ns, uint64_t oldest);
 
 #endif

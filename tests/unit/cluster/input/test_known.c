@@ -257,6 +257,29 @@ TEST(a_point_that_is_dated_far_ahead_hides_no_others)
     kap_known_free(k);
 }
 
+TEST(the_first_step_of_a_stream_may_be_a_gap)
+{
+    struct kap_known *k = make();
+    ALL_STAY(k, NOW_NS, "cpu v=1 0\ncpu v=1 200\ncpu v=1 210\ncpu v=1 220\n");
+    ALL_STAY(k, NOW_NS, "mem v=1 0\nmem v=1 99999999\n");
+    forget_hashes(k);
+    NONE_STAYS(k, LATER_NS, "cpu v=1 200\ncpu v=1 210\ncpu v=1 220\nmem v=1 0\n");
+    ALL_STAY(k, LATER_NS, "cpu v=1 100\n");
+    ALL_STAY(k, LATER_NS, "mem v=1 100\n");
+    kap_known_free(k);
+}
+
+TEST(old_data_of_a_new_stream_may_come_in_any_order)
+{
+    struct kap_known *k = make();
+    add_others(k, NOW_NS, 1);
+    forget_hashes(k);
+    ALL_STAY(k, LATER_NS, "cpu v=1 10\ncpu v=1 30\ncpu v=1 50\n");
+    ALL_STAY(k, LATER_NS, "cpu v=1 20\ncpu v=1 40\ncpu v=2 50\ncpu v=1 60\ncpu v=1 60\n");
+    NONE_STAYS(k, LATER_NS, "cpu v=1 10\ncpu v=1 20\ncpu v=2 50\n");
+    kap_known_free(k);
+}
+
 /* ---- random input ---- */
 
 enum { HOSTS = 20, VALUES = 2, ROUNDS = 60, SECONDS = 40 * ROUNDS, BATCH_MAX = 700 };
@@ -441,6 +464,8 @@ int main(void)
         cmocka_unit_test(old_points_of_a_steady_stream_stay_known),
         cmocka_unit_test(old_points_in_a_gap_are_new),
         cmocka_unit_test(a_point_that_is_dated_far_ahead_hides_no_others),
+        cmocka_unit_test(the_first_step_of_a_stream_may_be_a_gap),
+        cmocka_unit_test(old_data_of_a_new_stream_may_come_in_any_order),
         cmocka_unit_test(within_its_limits_it_is_a_set),
         cmocka_unit_test(recent_points_are_told_apart_while_old_ones_are_forgotten),
         cmocka_unit_test(a_copy_behaves_like_the_original),
