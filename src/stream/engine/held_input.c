@@ -265,13 +265,8 @@ static bool is_contained(const struct kap_held *held, const struct held *v)
            (held->read && kap_point_set_has(held->read, v->key));
 }
 
-static bool has_timer_before(const struct kap_task *t, const struct held *v)
-{
-    const int64_t timer_ns = t->shard ? kap_shard_next_timer(t->shard) : 0;
-    return timer_ns && timer_ns <= v->clock_ns;
-}
-
-/* In a cluster the task's timers fire between the same points as those of the other replicas. */
+/* In a cluster the task gets each point at the time of its entry, and its timers fire between the same points as those of
+ * the other replicas. */
 void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_held *held)
 {
     const struct part *p = &held->hold->parts[w->number];
@@ -285,7 +280,7 @@ void kap_hold_feed(struct kap_worker *w, struct kap_task *t, const struct kap_he
             kap_buf_addn(&lines, p->text.p + v->at, v->n);
         }
         const bool ends = i + 1 == p->n || v[1].source != v->source || lines.n >= PIECE_BYTES ||
-                          has_timer_before(t, v + 1);
+                          v[1].clock_ns != v->clock_ns;
         if (!ends || lines.n == 0)
             continue;
         (void)kap_pin_time(v->clock_ns);
