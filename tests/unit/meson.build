@@ -229,6 +229,7 @@ unit_tests = {
         'idle_cpus',
         'lanes',
         'moving',
+        'ordered',
     ],
     'stream/nodes': [
         'absent',
