@@ -1,0 +1,34 @@
+/* The known points of another member: whatever is read can be searched, added to, and copied again. */
+#include "cluster/input/known.h"
+
+#include <assert.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void use(struct kap_known *k)
+{
+    const struct kap_source source = { kap_sym_c("db"), kap_sym_c("rp"), 0 };
+    struct kap_series_cache *cache = kap_series_cache_new(100, NULL);
+    struct kap_line_parser *parser = kap_line_parser_new();
+    struct kap_line_batch batch = { 0 };
+    (void)kap_line_parse(parser, cache, &source, KAP_STR("cpu v=1 2\ncpu v=1 1\nmem v=1 3\ncpu v=2 2\n"),
+                         &(struct kap_line_options){ .unit_ns = 1 }, &batch, NULL);
+    kap_known_remove_from(k, &batch);
+    kap_known_add(k, &batch, KAP_HOUR);
+    kap_line_batch_done(&batch);
+    kap_line_parser_free(parser);
+    kap_series_cache_free(cache);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    KAP_AUTO_BUF struct kap_buf again = { 0 };
+    struct kap_known *k = kap_known_read(kap_strn((const char *)data, size));
+    if (!k)
+        return 0;
+    kap_known_write(k, &again);
+    assert(again.n <= size);
+    use(k);
+    kap_known_free(k);
+    return 0;
+}
