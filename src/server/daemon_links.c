@@ -193,19 +193,31 @@ static void deleted(void *ctx, struct kap_str id, int64_t run_ns)
     kap_alerts_forget_task(d->alerts, id, run_ns);
 }
 
+static bool changes_together(void *ctx)
+{
+    return kap_handover_is_in_step(((const struct kap_daemon *)ctx)->handover);
+}
+
+static void changes(void *ctx, struct kap_str id, int64_t run_ns, int64_t next_run_ns)
+{
+    kap_handover_await_change(((const struct kap_daemon *)ctx)->handover, id, run_ns, next_run_ns);
+}
+
 static bool reloads(void *ctx, struct kap_str id, int64_t run_ns)
 {
     const struct kap_daemon *d = ctx;
+    kap_handover_changed(d->handover);
     const bool has_others = run_ns && kap_handover_await_end(d->handover, id, run_ns);
     kap_alerts_catch_up(d->alerts);
     return has_others;
 }
 
 static enum kap_status source_start(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
-                                    bool is_restart, struct kap_error *err)
+                                    const struct kap_task_begin *from, struct kap_error *err)
 {
     const struct kap_daemon *d = ctx;
-    return kap_batches_start(d->batches, id, task->graph, task->dbrps, task->ndbrps, run_ns, is_restart, err);
+    return kap_batches_start(d->batches, id, task->graph, task->dbrps, task->ndbrps, run_ns,
+                             (struct kap_batch_past){ from->queried_ns, from->is_restart }, err);
 }
 
 static void source_stop(void *ctx, struct kap_str id)
@@ -245,6 +257,8 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret)
     ret->gives = gives;
     ret->saved = saved;
     ret->deleted = deleted;
+    ret->in_step = changes_together;
+    ret->changes = changes;
     ret->reloads = reloads;
     ret->placed_ctx = d;
     ret->source_start = source_start;

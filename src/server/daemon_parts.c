@@ -18,6 +18,7 @@ void kap_daemon_begin(struct kap_daemon *d, enum kap_part part)
 
 static void stop_http(struct kap_daemon *d)
 {
+    kap_order_refuse(d->order); /* After a start that has failed, the loop would never answer the writes that wait. */
     kap_httpd_free(d->httpd);
     kap_auth_free(d->auth);
     kap_origins_free(d->origins);

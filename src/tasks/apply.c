@@ -13,6 +13,13 @@ static bool gives(struct kap_tasks *t, const struct kap_definition *def, const s
            (r->leaving || (kap_engine_executing(t->opt.engine, def->id) && t->opt.gives(t->opt.placed_ctx, def->id)));
 }
 
+/* All replicas then change at the same entry. A template may have thousands of tasks, whose replicas take a state instead. */
+static bool changes_in_step(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
+{
+    return def->reloading && def->type == KAP_TASK_STREAM && def->template_id.n == 0 && r->run_ns != def->run_ns &&
+           t->opt.in_step && kap_engine_executing(t->opt.engine, def->id) && t->opt.in_step(t->opt.placed_ctx);
+}
+
 /* Brings what runs here in line with the definition. */
 static void align(struct kap_tasks *t, struct kap_definition *def)
 {
@@ -25,6 +32,10 @@ static void align(struct kap_tasks *t, struct kap_definition *def)
     }
     if (r.leaving)
         kap_tasks_set_presence(t, def->id, false, false);
+    if (wanted && changes_in_step(t, def, &r)) {
+        (void)kap_tasks_reload(t, def, true, NULL);
+        return;
+    }
     if (running != 0 && def->reloading && (!def->enabled || (wanted && running != def->run_ns)))
         kap_tasks_pause(t, def->id);
     else if (running != 0 && (!def->enabled || (wanted && running != def->run_ns)))

@@ -83,6 +83,8 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
                                   : NULL;
     if (hold) /* Other members wait for this state. Their own would lack the points since they stopped the task. */
         kap_tasks_set_next_run(t, def->id, def->run_ns);
+    if (hold && awaits_replicas && t->opt.changes)
+        t->opt.changes(t->opt.placed_ctx, def->id, old_run_ns, def->run_ns);
     kap_tasks_pause(t, def->id);
     const bool overlaps = t->opt.reloads &&
                           t->opt.reloads(t->opt.placed_ctx, def->id, hold && awaits_replicas ? old_run_ns : 0);

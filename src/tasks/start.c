@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "base/timeouts.h"
 #include "stream/engine/held_input.h"
 #include "stream/engine/recovery.h"
 #include "tasks/checkpoint.h"
@@ -131,6 +132,9 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
         kap_tasks_recall(t, def->id, fingerprint, &state, &changed);
     if (s->from.held.recovery)
         s->from.held.position_ns = kap_tasks_position(t, def);
+    if (s->from.has_moved && def->type == KAP_TASK_BATCH)
+        s->from.queried_ns = KAP_MAX(kap_tasks_position(t, def),
+                                     state.n ? 0 : kap_clock_wall(t->opt.clock) - KAP_MOVE_NS);
     char run[24];
     snprintf(run, sizeof run, "%lld", (long long)def->run_ns);
     const struct kap_task_options opt = { .id = def->id,
@@ -157,8 +161,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     if (!t->opt.source_start)
         return KAP_OK;
     const struct kap_task_copy copy = { .graph = graph, .dbrps = def->dbrps, .ndbrps = def->ndbrps };
-    const enum kap_status st = t->opt.source_start(t->opt.source_ctx, &copy, def->id, def->run_ns, s->from.is_restart,
-                                                   &s->err);
+    const enum kap_status st = t->opt.source_start(t->opt.source_ctx, &copy, def->id, def->run_ns, &s->from, &s->err);
     if (st != KAP_OK)
         (void)kap_engine_stop(t->opt.engine, def->id, false, NULL);
     return st;

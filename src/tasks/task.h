@@ -22,6 +22,7 @@ struct kap_influxdb; /* net/influxdb/influxdb.h */
 struct kap_tasks;
 struct kap_input_log;
 struct kap_task_copy;
+struct kap_task_begin;
 
 /* Stream tasks that begin without the state of another member get it from the past: see tasks/fill.c. */
 struct kap_task_filling {
@@ -40,9 +41,9 @@ struct kap_tasks_options {
     const struct kap_clock *clock;
     /* What drives tasks from outside the engine, such as the queries of batch tasks; NULL: nothing does. Started after
      * the task with `run_ns`, the same on every member; stopped before it, also when it has not been started.
-     * `is_restart`: see struct kap_task_begin. */
+     * */
     enum kap_status (*source_start)(void *ctx, const struct kap_task_copy *task, struct kap_str id, int64_t run_ns,
-                                    bool is_restart, struct kap_error *err);
+                                    const struct kap_task_begin *from, struct kap_error *err);
     void (*source_stop)(void *ctx, struct kap_str id);
     void *source_ctx;
     /* Does this member run a copy? NULL: always. */
@@ -59,11 +60,16 @@ struct kap_tasks_options {
     /* A task was deleted, here or by another member, and has stopped here; `run_ns`: when it was last started. Must
      * not call back. May be NULL. */
     void (*deleted)(void *ctx, struct kap_str id, int64_t run_ns);
+    /* This member has all input of its cluster, so its replica is as good as any other. May be NULL. */
+    bool (*in_step)(void *ctx);
+    /* A task is about to be stopped and started with `next_run_ns`. Returns at the entry at which all its replicas do so. No
+     * input arrives until reloads() is called. May be NULL. */
+    void (*changes)(void *ctx, struct kap_str id, int64_t run_ns, int64_t next_run_ns);
     /* A task has stopped and starts again at once. Returns when the topics have its last alert events, as changed alert
      * nodes take their levels from there. Unless `run_ns` is 0, also those of that run on other members; true: there are
      * other members. May be NULL. */
     bool (*reloads)(void *ctx, struct kap_str id, int64_t run_ns);
-    void *placed_ctx; /* of these six */
+    void *placed_ctx; /* of these eight */
     /* Directory of the states of running tasks. They are saved by kap_tasks_stop(), before a reload, and every
      * interval (0: only then), and used at the next start. Borrowed. NULL: states are not kept. */
     const char *checkpoints;
@@ -112,6 +118,8 @@ struct kap_task_begin {
     bool has_state;       /* false: this member's latest checkpoint, if there is one */
     struct kap_held held; /* and what came since, but for what the state has seen */
     int64_t held_ns;    /* the position in the input log after which it is held; 0: since a moment ago, or not at all */
+    int64_t queried_ns; /* of a batch task: see struct kap_batch_past; 0: not known */
+    bool has_moved;     /* it ran on a member that is gone */
     int64_t replica_ns; /* see struct kap_task_options */
     bool is_restart;    /* it ran in the previous process, and no other member has continued it */
     bool is_last;       /* the past of this task was read, or cannot be: it begins now */

@@ -286,11 +286,13 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
     } else if (w.db.n == 0) {
         kap_input_free(input);
         answers->refused(api, rq, &w, 400, "database is required");
+    } else if (points > 0 && w.is_ordered && kap_input_points(input)->n == 0) {
+        kap_input_free(input); /* No task of this server reads them, so their fields were not kept. */
+        answers->refused(api, rq, &w, 503, "this server has just become a member of a cluster: try again");
     } else {
         const char *bad_lines = parsed == KAP_OK ? NULL : kap_arena_strdup(kap_request_arena(rq), err.msg);
-        struct pending p = {
-            api, input, rq, w, points, bad_lines, *answers, points > 0 && kap_input_is_ordered(input)
-        };
+        struct pending p = { api,    input,     rq,       w,
+                             points, bad_lines, *answers, points > 0 && (w.is_ordered || kap_input_is_ordered(input)) };
         submit(&p);
     }
 }

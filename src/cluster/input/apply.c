@@ -150,15 +150,16 @@ static void remove_known(struct kap_order *o, struct kap_line_batch *b, int64_t 
     const size_t n = b->n;
     if (o->known)
         kap_known_add(o->known, b, position_ns);
-    if (o->merge.former)
-        kap_known_remove_from(o->merge.former, b);
+    for (size_t i = 0; i < o->merge.nformer; i++)
+        kap_known_remove_from(o->merge.former[i], b);
     o->received++;
     o->repeated += b->n < n;
 }
 
 void order_apply(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at)
 {
-    struct kap_input *in = parse(o, bytes);
+    const int64_t run_ns = order_read_change(bytes);
+    struct kap_input *in = run_ns ? NULL : parse(o, bytes);
     if (in)
         await_room(o, in);
     kap_lock(&o->known_lock);
@@ -168,6 +169,8 @@ void order_apply(struct kap_order *o, struct kap_str bytes, const struct kap_ent
     o->applied_ns = at->position_ns;
     o->clock_ns = at->clock_ns;
     kap_unlock(&o->known_lock);
+    if (run_ns)
+        kap_handover_change_is_due(o->handover, run_ns);
 }
 
 static void forget_points(struct kap_order *o)
@@ -208,7 +211,7 @@ void *order_apply_all(void *order)
     for (struct order_item *item; (item = take_item(o)); kap_free(item))
         process(o, item);
     kap_known_free(KAP_STEAL(o->merge.theirs));
-    kap_known_free(KAP_STEAL(o->merge.former));
+    order_drop_former(&o->merge);
     forget_points(o);
     return NULL;
 }

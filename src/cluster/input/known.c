@@ -229,7 +229,7 @@ static void drop_old(struct kap_known *k, int64_t position_ns)
     while (k->npieces && (k->npieces >= k->is.most_pieces || k->pieces[0]->latest_ns < position_ns - KAP_KNOWN_NS)) {
         const struct records *old = k->pieces[0];
         /* A point that is dated far ahead says nothing about the times of the others. */
-        k->is.forgotten_ns = KAP_MAX(k->is.forgotten_ns, KAP_MIN(old->times.max_ns, old->latest_ns + KAP_MINUTE));
+        k->is.forgotten_ns = KAP_MAX(k->is.forgotten_ns, KAP_MIN(old->times.max_ns, old->latest_ns));
         k->is.since_ns = KAP_MAX(k->is.since_ns, old->latest_ns);
         drop_piece(k);
     }

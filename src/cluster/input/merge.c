@@ -182,28 +182,41 @@ static bool propose_unknown(void *order, int64_t position_ns, struct kap_line_ba
     return true;
 }
 
+void order_drop_former(struct order_merge *m)
+{
+    while (m->nformer > 0)
+        kap_known_free(m->former[--m->nformer]);
+}
+
 /* No other thread uses the known points while this member is not in step. */
+static void use_theirs(struct kap_order *o)
+{
+    struct order_merge *m = &o->merge;
+    if (m->nformer == ORDER_MERGES)
+        order_drop_former(m);
+    kap_lock(&o->known_lock);
+    m->former[m->nformer++] = o->known;
+    o->known = KAP_STEAL(m->theirs);
+    kap_unlock(&o->known_lock);
+    read_log(o, KAP_MAX(m->apart_ns, kap_known_since(o->known)), INT64_MAX, propose_unknown, o);
+}
+
 void order_continue_merge(struct kap_order *o)
 {
     struct order_merge *m = &o->merge;
     if (m->is_due)
         return;
-    if (m->theirs && o->applied_ns >= m->until_ns) {
-        kap_lock(&o->known_lock);
-        kap_known_free(m->former);
-        m->former = o->known;
-        o->known = KAP_STEAL(m->theirs);
-        kap_unlock(&o->known_lock);
-        read_log(o, KAP_MAX(m->apart_ns, kap_known_since(o->known)), INT64_MAX, propose_unknown, o);
-    }
-    if (m->former && !m->theirs && m->unanswered == 0)
-        order_end_merge(o);
+    if (m->theirs && o->applied_ns >= m->until_ns)
+        use_theirs(o);
+    if (m->nformer == 0 || m->theirs || m->unanswered > 0)
+        return;
+    order_drop_former(m);
+    order_end_merge(o);
 }
 
 void order_end_merge(struct kap_order *o)
 {
     kap_known_free(KAP_STEAL(o->merge.theirs));
-    kap_known_free(KAP_STEAL(o->merge.former));
     o->merge.is_due = false;
     o->merged = o->merge.epoch;
     kap_handover_members_changed(o->handover);

@@ -12,6 +12,7 @@
 
 #define UNCOMMITTED_NS \
     (15 * KAP_S) /* Members may differ in the input of this time before they notice that they have parted. */
+#define ADDED_NS (2 * KAP_S) /* A point reaches two servers within this time, one before and one after they have met. */
 #define LAST_WRITES_NS KAP_S /* at a stop */
 
 /* ---- members and views ---- */
@@ -108,7 +109,7 @@ static void set_has_members(struct kap_order *o, bool has_members, int64_t posit
     o->has_members = has_members;
     if (has_members) {
         kap_engine_begin_order(o->opts.engine, order_tick, o);
-        kap_delivery_had_input(o->delivery, position_ns);
+        kap_delivery_had_input(o->delivery, position_ns, kap_engine_count(o->opts.engine) > 0);
     } else {
         kap_engine_end_order(o->opts.engine);
     }
@@ -158,7 +159,7 @@ void kap_order_members(struct kap_order *o, const struct kap_member_life *member
         const unsigned protocol = kap_peers_protocol(o->opts.peers, p->id);
         has_older |= members[i].linked && protocol && protocol < KAP_RPC_PROTOCOL_ONE_LOG;
     }
-    set_members(o, peers, npeers, kap_engine_position(o->opts.engine));
+    set_members(o, peers, npeers, kap_engine_position(o->opts.engine) - ADDED_NS);
     await_older(o, has_older);
 }
 
@@ -257,7 +258,7 @@ static void set_refuses(void *order, bool refuses)
 
 struct kap_handover_feed kap_order_feed(struct kap_order *o)
 {
-    return (struct kap_handover_feed){ o, is_in_step, position, order_give_input, set_refuses };
+    return (struct kap_handover_feed){ o, is_in_step, position, order_give_input, order_propose_change, set_refuses };
 }
 
 void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w)

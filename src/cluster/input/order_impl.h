@@ -17,6 +17,8 @@
 
 /* The bytes of an entry are flags, database, policy, the time for lines without one, and the points. */
 enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2 /* see kap_write.is_own */ };
+/* With this flag the entry has no points, and its time is the next run of a task: see kap_handover_change_is_due(). */
+enum { ORDER_CHANGE = 4 };
 
 struct order_client { /* waits for the writes into which its points were divided */
     kap_forwarded_fn done;
@@ -48,10 +50,14 @@ struct order_member {
     int64_t apart_ns; /* up to this position it has certainly had the same input as this member */
 };
 
+enum { ORDER_MERGES = 4 };
+
 struct order_merge {
     struct kap_known *theirs; /* the known points of the view, up to the position `until_ns`; NULL: they are in use */
     int64_t until_ns, apart_ns;
-    struct kap_known *former;  /* this member's own ones, until the view has all of them; NULL: it has */
+    /* Those that this member has used before, until the view has all of them. A merge may begin before that. */
+    struct kap_known *former[ORDER_MERGES];
+    size_t nformer;
     _Atomic size_t unanswered; /* writes of those points */
     unsigned epoch;
     bool is_due; /* it begins with the next entry */
@@ -114,6 +120,8 @@ void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwa
 enum kap_status order_send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err);
 void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done); /* with `o` as ctx */
 void order_tick(void *order);
+void order_propose_change(void *order, int64_t run_ns);
+int64_t order_read_change(struct kap_str bytes);                                  /* 0: it is another entry */
 void order_answer(struct kap_order *o, struct order_write *w, bool is_committed); /* frees it */
 void order_propose_all(void *order);                                              /* on the loop */
 
@@ -129,6 +137,7 @@ void order_recall_points(struct kap_order *o, int64_t position_ns);
 void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first);
 void order_continue_merge(struct kap_order *o);
 void order_end_merge(struct kap_order *o);
+void order_drop_former(struct order_merge *m);
 enum kap_status order_give_input(void *order, struct kap_str to, int64_t apart_ns, struct kap_buf *out,
                                  struct kap_error *err);
 

@@ -118,6 +118,23 @@ void order_tick(void *order)
     kap_unlock(&o->lock);
 }
 
+void order_propose_change(void *order, int64_t run_ns)
+{
+    struct kap_order *o = order;
+    struct order_write *w = KAP_NEW(struct order_write);
+    w->w.patience_ns = PATIENCE_NS;
+    put_head(&w->bytes, ORDER_CHANGE, &(struct kap_write){ .now_ns = run_ns });
+    kap_lock(&o->lock);
+    add_write(o, w);
+    kap_unlock(&o->lock);
+}
+
+int64_t order_read_change(struct kap_str bytes)
+{
+    struct kap_write w;
+    return bytes.n && bytes.p[0] == ORDER_CHANGE && order_read_write(bytes, &w) ? w.now_ns : 0;
+}
+
 /* ---- parsed points ---- */
 
 /* The next entry has the first points of the batch, which loses them. */
@@ -153,17 +170,20 @@ static void send_points(struct kap_order *o, const struct kap_line_batch *b, con
         is_too_large |= w->bytes.n > POINT_BYTES;
     }
     kap_lock(&o->lock);
+    const bool is_refused = is_too_large || o->is_ended;
     for (struct order_write *next; first; first = next) {
         next = first->next;
-        if (is_too_large)
+        if (is_refused)
             write_free(first);
         else
             add_write(o, first);
     }
     kap_unlock(&o->lock);
-    if (is_too_large) {
+    if (is_refused) {
         kap_free(c);
-        done(ctx, KAP_ELIMIT, "in a cluster a point may have 24 MiB at most");
+        done(ctx, is_too_large ? KAP_ELIMIT : KAP_ESTATE,
+             is_too_large ? "in a cluster a point may have 24 MiB at most"
+                          : "this member is stopping: try another one");
     }
 }
 
@@ -195,7 +215,7 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
 {
     struct order_write *last = o->writes ? o->last_write : NULL;
     struct kap_write has;
-    if (last && !last->client && last->bytes.n + w->body.n < ENTRY_BYTES &&
+    if (last && !last->client && !last->w.patience_ns && last->bytes.n + w->body.n < ENTRY_BYTES &&
         order_read_write(kap_buf_str(&last->bytes), &has) && has.is_own == w->is_own && kap_str_eq(has.db, w->db) &&
         kap_str_eq(has.rp, w->rp))
         return last;

@@ -9,8 +9,6 @@
 #define ROUND_NS (250 * HANDOVER_MS)
 #define LAG_NS (1000 * HANDOVER_MS) /* by which members of a view differ in the entries that they have passed on */
 #define LEAVE_AGAIN_NS (30000 * HANDOVER_MS) /* a member whose removal failed takes tasks again */
-#define ENDS_NS (1000 * HANDOVER_MS)         /* for other members to stop a task that was changed here */
-#define ACCEPTED_NS (150 * HANDOVER_MS)      /* for their last events to be offered to the leader, and accepted */
 
 /* --- tasks that leave --- */
 
@@ -136,6 +134,7 @@ static void count_placed_elsewhere(void *ctx, const struct kap_task_input *in)
 void kap_handover_leave(struct kap_handover *h, int64_t timeout_ns)
 {
     const int64_t until = handover_now(h) + timeout_ns;
+    kap_peers_meet(h->opts.peers); /* A member may have started a moment ago. */
     if (!h->tasks || !handover_somebody_stays(h))
         return;
     kap_lock(&h->lock);
@@ -256,19 +255,6 @@ bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t 
     return found;
 }
 
-bool kap_handover_await_end(struct kap_handover *h, struct kap_str task, int64_t run_ns)
-{
-    char member[KAP_UUID_LEN + 1];
-    const int64_t until_ns = handover_now(h) + ENDS_NS;
-    if (!handover_somebody_stays(h))
-        return false;
-    while (kap_handover_who_runs(h, task, run_ns, member) && handover_now(h) < until_ns &&
-           handover_pass(h, 10 * HANDOVER_MS))
-        continue;
-    (void)handover_pass(h, ACCEPTED_NS);
-    return true;
-}
-
 struct not_here {
     struct seeker **v;
     size_t n, cap;
@@ -312,17 +298,17 @@ size_t kap_handover_elsewhere(struct kap_handover *h, struct kap_arena *arena, s
 
 /* --- the thread --- */
 
+void handover_wait(struct kap_handover *h, int64_t ns)
+{
+    (void)kap_cond_wait_for(&h->woken, &h->lock, ns);
+}
+
 bool handover_pass(struct kap_handover *h, int64_t ns)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_MONOTONIC, &until);
-    const int64_t at = until.tv_nsec + KAP_MAX(ns, 0);
-    until.tv_sec += at / 1000000000;
-    until.tv_nsec = at % 1000000000;
+    const int64_t until_ns = handover_now(h) + ns;
     kap_lock(&h->lock);
-    int rc = 0;
-    while (!h->stopping && rc == 0)
-        rc = kap_cond_wait_until(&h->woken, &h->lock, &until);
+    while (!h->stopping && handover_now(h) < until_ns)
+        handover_wait(h, until_ns - handover_now(h));
     const bool go_on = !h->stopping;
     kap_unlock(&h->lock);
     return go_on;

@@ -28,7 +28,8 @@ struct kap_handover_feed {
     int64_t (*position)(void *ctx); /* of the latest entry that the engine was given */
     /* Appends the answer to kap_handover_take_input() of another member. */
     enum kap_status (*give)(void *ctx, struct kap_str to, int64_t apart_ns, struct kap_buf *out, struct kap_error *err);
-    void (*refuse)(void *ctx, bool refuses); /* clients that can use another member */
+    void (*propose_change)(void *ctx, int64_t run_ns); /* an entry for kap_handover_change_is_due() */
+    void (*refuse)(void *ctx, bool refuses);           /* clients that can use another member */
 };
 
 struct kap_handover_options {
@@ -89,6 +90,12 @@ void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member);
 
 /* Another member on which a task runs. Any thread but the loop's. */
 bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, char ret_member[37]);
+/* See kap_tasks_options.in_step and .changes. kap_handover_changed() lets the input continue. */
+bool kap_handover_is_in_step(struct kap_handover *h);
+void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns);
+void kap_handover_changed(struct kap_handover *h);
+/* On the thread that passes entries to the engine: returns when the task that changes to this run has stopped. */
+void kap_handover_change_is_due(struct kap_handover *h, int64_t run_ns);
 /* Waits until no other member has this run of the task, for a second at most, and then for their last alert events. False:
  * no other member is reached. */
 bool kap_handover_await_end(struct kap_handover *h, struct kap_str task, int64_t run_ns);

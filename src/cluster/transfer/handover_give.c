@@ -40,7 +40,7 @@ void handover_give_expire(struct kap_handover *h, bool all)
 static struct presence presence_for(struct kap_handover *h, const Kap__Rpc__TaskAsk *ask)
 {
     const struct kap_task_here here = kap_tasks_here(h->tasks, kap_pb_str(ask->id));
-    const bool same = here.run_ns == ask->run_ns &&
+    const bool same = (ask->run_ns == 0 || here.run_ns == ask->run_ns) &&
                       (ask->graph == 0 || here.graph == ask->graph || here.presence == KAP_TASK_SEEKING || here.starts);
     return same ? (struct presence){ here.presence, here.fills, here.starts } : (struct presence){ 0 };
 }
@@ -101,16 +101,15 @@ static struct transfer *transfer_new(struct transfer **list, uint64_t number, st
 }
 
 static enum kap_status transfer_begin(struct kap_handover *h, struct kap_str to, struct kap_str id,
-                                      struct kap_buf *bytes, struct kap_entry_time at, size_t read_bytes,
-                                      uint64_t *number, struct kap_error *err)
+                                      struct kap_buf *bytes, struct transfer_head head, uint64_t *number,
+                                      struct kap_error *err)
 {
     if (bytes->failed)
         return kap_fail(err, KAP_ELIMIT, "the state of task %.*s is too large to be handed over", KAP_STR_ARG(id));
     kap_lock(&h->lock);
     struct transfer *t = transfer_new(&h->outgoing, ++h->last_transfer, to, id);
     if (t) {
-        t->at = at;
-        t->read_bytes = read_bytes;
+        t->head = head;
         kap_buf_done(&t->bytes);
         t->bytes = *bytes;
         *bytes = (struct kap_buf){ 0 };
@@ -135,16 +134,17 @@ static enum kap_status begin_giving(struct kap_handover *h, struct kap_str to, c
     KAP_AUTO_BUF struct kap_buf state = { .max = HANDOVER_STATE_BYTES };
     /* The worker may not have been sent the latest entries, as it has no task for them. */
     const int64_t position_ns = h->opts.feed.position(h->opts.feed.ctx);
-    struct kap_entry_time at = { 0 };
+    struct transfer_head head = { 0 };
     if (presence_for(h, asked->task).presence < KAP_TASK_PRESENT)
         return kap_fail(err, KAP_ENOTFOUND, "task %.*s does not run here", KAP_STR_ARG(id));
-    KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &at, err));
-    at.position_ns = KAP_MAX(at.position_ns, position_ns);
+    KAP_TRY(kap_engine_take(h->opts.engine, id, &state, &head.at, &head.queried_ns, err));
+    head.at.position_ns = KAP_MAX(head.at.position_ns, position_ns);
     KAP_TRY(check_step(h, to, err));
     const size_t state_bytes = state.n;
     if (asked->wants_read)
         kap_engine_take_read(h->opts.engine, id, READ_KEYS_MAX, &state);
-    return transfer_begin(h, to, id, &state, at, state.n - state_bytes, number, err);
+    head.read_bytes = state.n - state_bytes;
+    return transfer_begin(h, to, id, &state, head, number, err);
 }
 
 static enum kap_status begin_points(struct kap_handover *h, struct kap_str to, const Kap__Rpc__TaskPiece *asked,
@@ -152,7 +152,7 @@ static enum kap_status begin_points(struct kap_handover *h, struct kap_str to, c
 {
     KAP_AUTO_BUF struct kap_buf points = { .max = HANDOVER_STATE_BYTES };
     KAP_TRY(h->opts.feed.give(h->opts.feed.ctx, to, asked->apart_ns, &points, err));
-    return transfer_begin(h, to, KAP_STR(""), &points, (struct kap_entry_time){ 0 }, 0, number, err);
+    return transfer_begin(h, to, KAP_STR(""), &points, (struct transfer_head){ 0 }, number, err);
 }
 
 static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,
@@ -182,9 +182,10 @@ static enum kap_status take(void *ctx, struct kap_str from, const Kap__Rpc__Peer
     piece->transfer = number;
     piece->offset = asked->offset;
     piece->size = t->bytes.n;
-    piece->read_bytes = t->read_bytes;
-    piece->position_ns = t->at.position_ns;
-    piece->clock_ns = t->at.clock_ns;
+    piece->read_bytes = t->head.read_bytes;
+    piece->queried_ns = t->head.queried_ns;
+    piece->position_ns = t->head.at.position_ns;
+    piece->clock_ns = t->head.at.clock_ns;
     piece->data = kap_pb(kap_arena_str(arena, kap_strn(t->bytes.p ? t->bytes.p + asked->offset : "", n)));
     t->until_ns = handover_now(h) + KEEP_TRANSFER_NS;
     if (asked->offset + n == t->bytes.n) {

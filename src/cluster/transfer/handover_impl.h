@@ -40,14 +40,19 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     struct kap_point_set *read; /* the points that it has from filling; NULL: none */
 };
 
+struct transfer_head { /* see TaskPiece */
+    struct kap_entry_time at;
+    int64_t queried_ns;
+    size_t read_bytes;
+};
+
 struct transfer { /* a state under way, in either direction */
     struct transfer *next;
     uint64_t number;
     kap_uuid peer;
     char *id;
     struct kap_buf bytes;
-    struct kap_entry_time at; /* these two: see TaskPiece */
-    size_t read_bytes;
+    struct transfer_head head;
     int64_t until_ns;
 };
 
@@ -73,6 +78,8 @@ struct kap_handover {
     bool wake, stopping, leaving;
     int64_t leaving_until_ns;
     int64_t refuses_until_ns; /* clients, as it is being removed; 0: it does not */
+    int64_t changes_to_ns;    /* the next run of the task that waits for its change; 0: none does */
+    bool is_change_due;       /* then: its entry has come, and the input waits */
     bool has_missed;          /* see kap_handover_stop_replicas() */
     struct transfer *outgoing, *incoming;
     uint64_t last_transfer;
@@ -108,7 +115,8 @@ enum kap_status handover_take_pieces(struct kap_handover *h, const char *member,
 /* Waits for a moment until the engine was given the entry of that position. False: it was not. */
 bool handover_await_position(struct kap_handover *h, int64_t position_ns);
 
-bool handover_somebody_stays(struct kap_handover *h); /* another member that can be reached */
+bool handover_somebody_stays(struct kap_handover *h);   /* another member that can be reached */
+void handover_wait(struct kap_handover *h, int64_t ns); /* under the lock, for any change */
 /* Sleeps, but not into the end. False: it has come. */
 bool handover_pass(struct kap_handover *h, int64_t ns);
 /* After a start, and after input was missed: handover_missed.c. */

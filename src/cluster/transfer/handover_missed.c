@@ -94,7 +94,9 @@ static void note_running(void *ctx, const struct kap_task_input *in)
         return;
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n] = KAP_NEW(struct seeker);
-    *r->v[r->n++] = (struct seeker){ .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns };
+    *r->v[r->n++] = (struct seeker){
+        .id = kap_strndup(in->id.p, in->id.n),
+    }; /* The others may have changed it meanwhile. */
 }
 
 /* The tasks that other members run too. */

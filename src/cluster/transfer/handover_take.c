@@ -79,6 +79,7 @@ enum kap_status handover_take_pieces(struct kap_handover *h, const char *member,
             ask->read_bytes = KAP_MIN(got->read_bytes, got->size);
             ask->position_ns = got->position_ns;
             ask->clock_ns = got->clock_ns;
+            ask->queried_ns = got->queried_ns;
             size = got->size;
         }
         kap__rpc__peer_answer__free_unpacked(answer, NULL);
@@ -192,7 +193,8 @@ static void begin_alone(struct kap_handover *h, struct seeker *s)
     recover_moved(h, s);
     struct kap_task_begin from = { .held = held_after(s, s->since),
                                    .held_ns = s->held_ns,
-                                   .is_restart = s->is_restart };
+                                   .is_restart = s->is_restart,
+                                   .has_moved = !s->is_restart && !s->is_new_run };
     if (s->moved) {
         from.held.recovery = s->moved;
         from.held.after_ns = s->held_ns;
@@ -232,6 +234,7 @@ static enum kap_status take_state(struct kap_handover *h, struct seeker *s, stru
         .state = kap_buf_str(&s->state),
         .has_state = true,
         .replica_ns = ask.clock_ns,
+        .queried_ns = ask.queried_ns,
         .held = { .hold = kap_holding_points(s->held), .since = s->since, .after_ns = KAP_MAX(ask.position_ns, 1) }
     };
     if (!kap_hold_complete(&ret->held))

@@ -1,5 +1,6 @@
 sources += files(
     'handover.c',
+    'handover_change.c',
     'handover_give.c',
     'handover_missed.c',
     'handover_take.c',

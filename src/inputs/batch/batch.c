@@ -12,6 +12,7 @@
 
 #define WAIT_MAX_NS INT64_C(1000000000) /* a wall clock that is set is noticed within this time */
 #define SET_BACK_NS INT64_C(1000000000) /* what is less passes by itself */
+#define AHEAD_NS INT64_C(60000000000)
 #define PAUSE_MIN_NS INT64_C(1000000000)
 #define QUERY_NS INT64_C(60000000000) /* when an answer takes longer, another replica asks as well */
 #define PAUSE_MAX_NS INT64_C(10000000000)
@@ -28,6 +29,7 @@ struct asker { /* a query node of a running task */
     bool busy;
     _Atomic bool stopped;
     struct asker *next;
+    struct asker *sibling; /* a ring of those of one task, which are stopped together */
 };
 
 struct kap_batches {
@@ -63,6 +65,7 @@ struct delivery {
     struct asker *asker;
     int64_t tick_ns;
     struct kap_block *block;
+    int64_t queried_ns; /* of the task, after this answer */
 };
 
 static void deliver(struct kap_shard *s, void *ctx)
@@ -137,6 +140,7 @@ static void report_progress(struct kap_shard *s, void *ctx)
     struct kap_node *node = kap_shard_node(s, kap_batch_source_node(a->source)->name);
     kap_shard_answered(s, node, kap_batch_source_time(a->source, d->tick_ns));
     kap_shard_progress(s, node, &p);
+    s->queried_ns = KAP_MAX(s->queried_ns, d->queried_ns);
 }
 
 struct query {
@@ -176,13 +180,28 @@ static enum kap_status ask_once(struct delivery *d, struct kap_error *err)
     return q.status;
 }
 
+/* The time before the first tick that a node of the task has not asked for. */
+static int64_t queried_after(struct asker *a, int64_t tick_ns)
+{
+    int64_t next_ns = INT64_MAX;
+    kap_lock(&a->owner->lock);
+    if (!kap_batch_source_due(a->source, a->anchor_ns, tick_ns, &next_ns))
+        next_ns = tick_ns + 1;
+    for (const struct asker *other = a->sibling; other != a && !atomic_load(&a->stopped); other = other->sibling)
+        next_ns = KAP_MIN(next_ns, other->tick_ns);
+    kap_unlock(&a->owner->lock);
+    return next_ns - 1;
+}
+
 static enum kap_status ask(struct asker *a, int64_t tick_ns)
 {
     struct delivery d = { .asker = a, .tick_ns = tick_ns };
     struct kap_error err = { 0 };
     const enum kap_status st = ask_once(&d, &err);
-    if (st == KAP_OK)
+    if (st == KAP_OK) {
+        d.queried_ns = queried_after(a, tick_ns);
         return kap_engine_with_task(a->owner->opt.engine, kap_str(a->task), report_progress, &d, NULL);
+    }
     if (!atomic_load(&a->stopped))
         (void)kap_engine_with_task(a->owner->opt.engine, kap_str(a->task), report_failure,
                                    &(struct failure){ a, err.msg }, NULL);
@@ -412,14 +431,25 @@ static enum kap_status add_asker(struct kap_batches *b, const struct kap_graph_n
     a->graph = kap_graph_ref(node->graph);
     a->task = kap_strndup(id.p, id.n);
     a->place = SIZE_MAX;
+    a->sibling = *list ? (*list)->sibling : a;
+    if (*list)
+        (*list)->sibling = a;
     a->next = *list;
     *list = a;
     return kap_batch_source_check_dbrps(source, dbrps, ndbrps, err);
 }
 
+/* The clock of another member may be ahead of this one. */
+static int64_t first_time(const struct kap_batches *b, struct kap_batch_past past, int64_t anchor_ns, int64_t now_ns)
+{
+    if (past.queried_ns)
+        return KAP_MAX(past.queried_ns > now_ns + AHEAD_NS ? now_ns : past.queried_ns, anchor_ns);
+    return past.is_restart && b->opt.done_ns ? KAP_MIN(KAP_MAX(b->opt.done_ns, anchor_ns), now_ns) : now_ns;
+}
+
 enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
-                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns, bool is_restart,
-                                  struct kap_error *err)
+                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns,
+                                  struct kap_batch_past past, struct kap_error *err)
 {
     struct asker *list = NULL;
     enum kap_status st = KAP_OK;
@@ -431,8 +461,7 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
     const int64_t now_ns = kap_clock_wall(b->opt.clock);
     if (b->opt.done && !b->opt.done_ns) /* the process may end before its first query */
         b->opt.done(b->opt.done_ctx, now_ns);
-    const int64_t after_ns = is_restart && b->opt.done_ns ? KAP_MIN(KAP_MAX(b->opt.done_ns, anchor_ns), now_ns)
-                                                          : now_ns;
+    const int64_t after_ns = first_time(b, past, anchor_ns, now_ns);
     kap_lock(&b->lock);
     while (list) {
         struct asker *a = list;

@@ -33,12 +33,16 @@ struct kap_batches_options {
 struct kap_batches *kap_batches_new(const struct kap_batches_options *options);
 void kap_batches_free(struct kap_batches *b); /* ends what is under way; NULL is fine */
 
+struct kap_batch_past { /* zeros: the task begins with the next tick */
+    int64_t queried_ns; /* another member has made its queries up to this time */
+    bool is_restart;    /* else it begins with the first tick after kap_batches_options.done_ns */
+};
+
 /* Begins to ask for a task that the engine runs. Nothing happens for a stream task. Refused: a query from a
- * database that is not the task's. `anchor_ns`: see inputs/batch/source.h. `is_restart`: it begins with the
- * first tick after kap_batches_options.done_ns. */
+ * database that is not the task's. `anchor_ns`: see inputs/batch/source.h. */
 enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
-                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns, bool is_restart,
-                                  struct kap_error *err);
+                                  const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns,
+                                  struct kap_batch_past past, struct kap_error *err);
 /* Waits for its queries that are under way, which are cut off. Nothing happens for an unknown one. */
 void kap_batches_stop(struct kap_batches *b, struct kap_str id);
 

@@ -2,10 +2,10 @@
 
 #include "base/activity.h"
 #include "base/log.h"
+#include "base/timeouts.h"
 #include "inputs/log/reader.h"
 
 #define MARGIN_NS (30 * KAP_S)     /* for writing the checkpoints of all tasks */
-#define MOVE_NS (15 * KAP_S)       /* from the death of a member until its tasks are placed elsewhere, at most */
 #define SEGMENTS_BYTES (96u << 20) /* more would not fit into a recovery */
 
 /* --- writing --- */
@@ -72,7 +72,7 @@ static struct kap_recovery *recover(struct kap_input_log *log, struct kap_engine
     kap_log_reader_points(reader, &q, take_points);
     kap_log_reader_close(reader);
     if (how.until_ns)
-        kap_recovery_set_unsent(r, MOVE_NS);
+        kap_recovery_set_unsent(r, KAP_MOVE_NS);
     const size_t points = kap_recovery_finish(r);
     if (points == 0) {
         kap_recovery_unref(r);

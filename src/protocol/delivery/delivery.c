@@ -88,6 +88,7 @@ void kap_delivery_message(struct kap_delivery *d, struct kap_str member, struct 
 
 static struct report next_report(struct kap_delivery *d, struct source *s, struct kap_delivery_event *ev)
 {
+    record_resume(&s->record, &s->own, ev);
     const struct report report = { .at = record_next(&s->own, ev->time_ns),
                                    .level = ev->level,
                                    .previous = ev->previous,

@@ -198,7 +198,7 @@ struct kap_delivery_config {
     const struct kap_clock *clock;
     uint64_t seed;     /* must differ at each start */
     size_t redundancy; /* members that must have an event before it is sent; 0: all */
-    /* delay-per-member: how long an event that only another replica repeats waits for the primary; 0: 10 s */
+    /* delay-per-member: the longest time that an event of another replica waits for the primary; 0: 10 s */
     int64_t delay_ns;
     int64_t forget_ns;  /* event IDs and series that were OK and without events for this long are forgotten; 0: never */
     size_t max_pending; /* events; 0: 1,000,000 */

@@ -443,9 +443,10 @@ void kap_delivery_set_reader(struct kap_delivery *d, const struct kap_delivery_r
     d->input.reader = *reader;
 }
 
-void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns)
+void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns, bool runs_tasks)
 {
     delivery_enter(d);
+    d->input.fed = runs_tasks;
     d->input.position_ns = KAP_MAX(d->input.position_ns, position_ns);
     d->input.clock_ns = kap_clock_wall(d->config.clock);
     d->input.ahead_ns = d->input.clock_ns - d->now;
@@ -469,7 +470,7 @@ void kap_delivery_set_full(struct kap_delivery *d, bool is_full)
 void input_init(struct kap_delivery *d)
 {
     forget_digests(d);
-    kap_delivery_had_input(d, 0);
+    kap_delivery_had_input(d, 0, false);
 }
 
 void input_done(struct kap_delivery *d)

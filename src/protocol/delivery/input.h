@@ -44,8 +44,9 @@ struct kap_delivery_reader {
 
 /* Before the first input. */
 void kap_delivery_set_reader(struct kap_delivery *d, const struct kap_delivery_reader *reader);
-/* This member has had input up to that position outside of the log. Later entries have higher ones. */
-void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns);
+/* This member has had input up to that position outside of the log. Later entries have higher ones. If it runs
+ * tasks, a member without any joins its view. */
+void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns, bool runs_tasks);
 int64_t kap_delivery_position(const struct kap_delivery *d);
 
 void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w);

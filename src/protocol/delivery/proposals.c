@@ -36,14 +36,6 @@ static bool is_primary(const struct kap_delivery *d, const struct source *s)
     return primary_of(d, s) == d->replica || (is_alone(d) && d->view.role == LEADS);
 }
 
-static int64_t wait_for_primary_ns(const struct kap_delivery *d, const struct source *s, const struct proposal *p,
-                                   bool lives)
-{
-    if (!has_rule(d, KAP_DELIVERY_WAIT_FOR_PRIMARY))
-        return 0;
-    return record_wait_ns(&s->record, &p->report, lives, d->config.delay_ns);
-}
-
 /* `counts` is the latest accepted event: marks the proposals before it. */
 static void mark_earlier(struct source *s, const struct proposal *counts)
 {
@@ -67,11 +59,10 @@ static bool is_due(const struct kap_delivery *d, const struct source *s, const s
         return true;
     if (transfer_is_ahead(d) || (lives && goes_on(s, p) && record_has(&s->record, &p->report)))
         return false; /* data times went backwards: for the leader it is old as long as the primary runs */
-    const int64_t wait_ns = wait_for_primary_ns(d, s, p, lives);
-    const int64_t least = d->view.role == LEADS ? 0 : OFFER_AFTER_NS;
-    if (d->now - p->since < KAP_MAX(wait_ns, least))
-        return false;
-    return !lives || !record_repeats(&s->record, &p->report) || (p->next && d->now - p->next->since >= wait_ns);
+    const int64_t wait_ns = has_rule(d, KAP_DELIVERY_WAIT_FOR_PRIMARY)
+                                ? record_wait_ns(&s->record, lives, d->config.delay_ns)
+                                : 0;
+    return d->now - p->since >= KAP_MAX(wait_ns, d->view.role == LEADS ? 0 : OFFER_AFTER_NS);
 }
 
 static void offer(struct kap_delivery *d, struct proposal *p)

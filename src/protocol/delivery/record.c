@@ -3,8 +3,7 @@
 #include "base/duration.h"
 #include "base/mem.h"
 
-/* wait for a running primary: the usual difference between the data of members */
-#define CHANGE_WAITS_NS (500 * KAP_MS)
+#define PRIMARY_NS (300 * KAP_MS) /* for a running primary, whose member may be slower than this one */
 
 #define AHEAD_NS (10 * KAP_MINUTE) /* more than the usual difference between clocks */
 
@@ -45,7 +44,14 @@ struct place record_next(struct pace *own, int64_t time_ns)
     return (struct place){ time_ns, own->n };
 }
 
-bool record_repeats(const struct record *r, const struct report *report)
+/* The pace of a replica is not part of a task's state. */
+void record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev)
+{
+    if (!own->n && r->known && ev->time_ns == r->newest.time_ns && ev->previous == r->level && ev->level != r->level)
+        *own = (struct pace){ .time = (uint64_t)ev->time_ns, .n = r->newest.n };
+}
+
+static bool record_repeats(const struct record *r, const struct report *report)
 {
     return r->known && report->tells_changes && report->level == r->level;
 }
@@ -78,11 +84,9 @@ bool record_knows_less(const struct record *r, const struct record *other)
     return order < 0 || (order == 0 && r->total < other->total);
 }
 
-int64_t record_wait_ns(const struct record *r, const struct report *report, bool lives, int64_t delay_ns)
+int64_t record_wait_ns(const struct record *r, bool lives, int64_t delay_ns)
 {
-    if (!r->known || !lives)
-        return 0;
-    return record_repeats(r, report) ? delay_ns : KAP_MIN(CHANGE_WAITS_NS, delay_ns);
+    return r->known && lives ? KAP_MIN(PRIMARY_NS, delay_ns) : 0;
 }
 
 void record_accept(struct record *r, const struct report *report, uint16_t primary, uint64_t index)

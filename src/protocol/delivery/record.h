@@ -64,6 +64,8 @@ struct report {
     uint32_t ordinal; /* number of this event among the accepted ones of its source, from 1; 0: not accepted yet */
 };
 
+/* Before the first event of a replica: it may follow the latest accepted one at the same data time. */
+void record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev);
 /* The position of the replica's next event, which has this data time. */
 struct place record_next(struct pace *own, int64_t time_ns);
 /* Is the latest event of this replica the latest accepted one? */
@@ -77,9 +79,7 @@ bool record_has(const struct record *r, const struct report *report);
 /* For the first event of a replica that is not accepted yet. */
 bool record_is_old(const struct record *r, const struct report *report);
 /* How long an event that is not old waits for the primary. `lives`: the primary's member is in the view. */
-int64_t record_wait_ns(const struct record *r, const struct report *report, bool lives, int64_t delay_ns);
-/* It does not change the known level. It can wait until the replica raises another one. */
-bool record_repeats(const struct record *r, const struct report *report);
+int64_t record_wait_ns(const struct record *r, bool lives, int64_t delay_ns);
 void record_accept(struct record *r, const struct report *report, uint16_t primary, uint64_t index);
 /* Does the record of another member, which accepted events independently, contain more? */
 bool record_knows_less(const struct record *r, const struct record *other);

@@ -112,6 +112,9 @@ struct kap_task { /* a running task, or a tap */
     int64_t started_ns, stopped_ns; /* positions in the input log: see stream/engine/recovery.h */
     struct kap_point_set *read;     /* see already_read.c; NULL: nothing of it may still arrive */
     struct kap_task *next_read;
+    bool is_counted; /* a stats node watches its root */
+    int64_t entered; /* then: the points of its databases that its worker has had */
+    struct kap_task *next_counted;
     struct kap_hold *hold_after; /* see kap_engine_hold_after(); NULL: there is none */
     /* While a batch is worked off: see by_task.c. */
     struct kap_task *next_by_task;
@@ -190,6 +193,7 @@ struct kap_worker {
     struct kap_by_task by_task;         /* the others */
     struct kap_task *reads;             /* tasks with points that were read from InfluxDB a moment ago */
     _Atomic int64_t reads_until_ns;
+    struct kap_task *counted; /* see kap_task.is_counted */
     _Atomic uint32_t ntasks;
     /* outputs.c: a node waits for an answer from outside the process; its task does not change meanwhile */
     kap_mutex paused_lock;

@@ -62,7 +62,7 @@ static void set_bases(struct kap_engine *e, struct kap_task *t)
         t->bases = kap_realloc(t->bases, t->nbases * sizeof *t->bases);
 }
 
-/* `st` gets the time of the latest input; may be NULL. */
+/* `st` gets the time  of the latest input. */
 static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
 {
     int64_t sum = 0, per_second = 0;
@@ -80,7 +80,7 @@ static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct ka
             per_second += kap_ingress_rate(in, now_ns);
             per_minute += kap_ingress_per_minute(in, now_ns);
             const int64_t latest_ns = atomic_load(&in->second) * INT64_C(1000000000);
-            if (st && latest_ns >= st->latest_ns) {
+            if (latest_ns >= st->latest_ns) {
                 st->latest_ns = latest_ns;
                 st->is_steady = atomic_load(&in->npauses) >= STEADY;
                 st->pause_ns = atomic_load(&in->pauses[st->is_steady]) * INT64_C(1000000000);
@@ -88,18 +88,15 @@ static int64_t came_in(struct kap_engine *e, const struct kap_task *t, struct ka
         }
     }
     kap_unlock(&e->ingress_lock);
-    if (st) {
-        st->throughput = (double)per_second;
-        st->points_a_minute = per_minute;
-    }
+    st->throughput = (double)per_second;
+    st->points_a_minute = per_minute;
     return sum;
 }
 
 /* For a stats node at the root, on the task's worker. */
 static int64_t entered(void *ctx)
 {
-    const struct kap_task *t = ctx;
-    return came_in(t->worker->engine, t, NULL);
+    return ((const struct kap_task *)ctx)->entered;
 }
 
 static void show_root(struct kap_engine *e, const struct kap_task *t, struct kap_task_stats *st)
@@ -144,6 +141,7 @@ static void find_branches(struct kap_task *t)
         struct kap_node *root = &t->shard->nodes[i];
         if (root->gn->nparents || strcmp(root->gn->type->kind, "stream") != 0) /* stats are roots too, but no input */
             continue;
+        t->is_counted |= root->watch != NULL;
         for (size_t k = 0; k < root->nout; k++)
             add_branch(t, root->out[k].to);
     }
@@ -235,6 +233,7 @@ static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, cons
     KAP_TRY(st);
     t->shard->run = t->run;
     t->shard->filled_from_ns = opts->filled_from_ns;
+    t->shard->has_replicas = kap_engine_is_ordered(e);
     t->shard->continues_replica = opts->replica_ns != 0;
     t->shard->budget_bytes = (int64_t)KAP_MIN(e->limits.task_bytes, (size_t)INT64_MAX);
     return KAP_OK;
@@ -378,7 +377,7 @@ static void leave(struct kap_engine *e, struct kap_task *t)
 /* On its worker: see stream/engine/recovery.h. */
 static int64_t position_of(const struct kap_task *t)
 {
-    return KAP_MAX(t->started_ns, t->worker->logged_ns);
+    return t->shard && t->shard->queried_ns ? t->shard->queried_ns : KAP_MAX(t->started_ns, t->worker->logged_ns);
 }
 
 static void run_stop(struct kap_worker *w, void *ctx)
@@ -829,11 +828,13 @@ static bool append(void *ctx, struct kap_str bytes)
 }
 
 enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
-                                struct kap_entry_time *ret_at, struct kap_error *err)
+                                struct kap_entry_time *ret_at, int64_t *ret_position_ns, struct kap_error *err)
 {
     const size_t n = out->n;
     const enum kap_status st = kap_engine_task_save_to(
-        e, id, &(struct kap_save_sink){ .part = append, .ctx = out, .ret_at = ret_at }, err);
+        e, id,
+        &(struct kap_save_sink){ .part = append, .ctx = out, .ret_position_ns = ret_position_ns, .ret_at = ret_at },
+        err);
     if (st != KAP_OK)
         out->n = n;
     return st;
@@ -842,7 +843,7 @@ enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct 
 enum kap_status kap_engine_task_save(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
                                      struct kap_error *err)
 {
-    return kap_engine_take(e, id, out, NULL, err);
+    return kap_engine_take(e, id, out, NULL, NULL, err);
 }
 
 uint64_t kap_engine_task_moves(struct kap_engine *e, struct kap_str id)

@@ -437,8 +437,19 @@ bool kap_worker_may_feed(const struct kap_task *t, const struct kap_series *s)
     return false;
 }
 
+/* The counters of the engine would be ahead of the task's timers. */
+static void count_at_root(struct kap_task *t, const struct kap_line_batch *b)
+{
+    if (b->n == 0 || !enters(t, b->points[0].series->family->source))
+        return;
+    for (size_t i = 0; i < b->n; i++)
+        t->entered += t->all_names || kap_task_reads(t, b->points[i].series->family->name);
+}
+
 void kap_worker_feed(struct kap_worker *w, struct kap_task *t, const struct kap_line_batch *b)
 {
+    if (t->is_counted)
+        count_at_root(t, b);
     for (size_t i = 0; i < b->n; i++)
         for (size_t k = 0; k < t->nbranches; k++) /* none are left once it has failed */
             feed_branch(w, t->branches[k], b, i); /* NOLINT(clang-analyzer-unix.Malloc): then there are none */
@@ -503,6 +514,10 @@ void kap_worker_input(struct kap_worker *w, struct kap_msg *m)
     const bool spread = w->engine->spread_always || needs_help(w, in->bytes);
     if (in->at.position_ns)
         kap_worker_begin_entry(w, &in->at);
+    else
+        w->at.clock_ns = 0;
+    for (struct kap_task *t = w->counted; t; t = t->next_counted)
+        count_at_root(t, b);
     (void)kap_pin_time(in->at.clock_ns);
     w->batch = b;
     kap_already_read_expire(w, in->began_ns);
@@ -576,6 +591,10 @@ void kap_worker_add_task(struct kap_worker *w, struct kap_task *t)
         kap_shard_attach(t->shard, call_in, t);
     }
     into_timers(w, t);
+    if (t->is_counted) {
+        t->next_counted = w->counted;
+        w->counted = t;
+    }
     t->is_added = true;
     w->version++;
 }
@@ -590,6 +609,12 @@ void kap_worker_remove_task(struct kap_worker *w, struct kap_task *t)
     kap_free((void *)t->branches);
     t->branches = NULL;
     t->nbranches = 0;
+    for (struct kap_task **at = &w->counted; *at; at = &(*at)->next_counted) {
+        if (*at != t)
+            continue;
+        *at = t->next_counted;
+        break;
+    }
     kap_already_read_end(w, t);
     out_of_timers(w, t);
     if (t->shard) {

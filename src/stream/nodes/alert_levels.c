@@ -271,7 +271,8 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     if (alert_replays(n) && time_ns <= known.time_ns)
         return false;
     /* Other replicas are ahead, and this one will compute their event itself. The history must not count it twice. */
-    if (s->cfg->use_flapping && kap_node_continues_replica(n) && time_ns <= known.time_ns)
+    if ((kap_node_continues_replica(n) || (s->cfg->use_flapping && kap_node_has_replicas(n))) &&
+        time_ns <= known.time_ns)
         return true;
     const int64_t last_ns = of->is == ALERTED ? of->alerted->last_ns : of->last_ns;
     if (of->restored ? known.time_ns <= last_ns : known.level == KAP_LEVEL_OK)

@@ -42,6 +42,11 @@ bool kap_node_recovers(const struct kap_node *n)
     return n->shard->recovery != KAP_RECOVERY_NONE || n->shard->first->overlaps;
 }
 
+bool kap_node_has_replicas(const struct kap_node *n)
+{
+    return n->shard->first->has_replicas;
+}
+
 bool kap_node_continues_replica(const struct kap_node *n)
 {
     return n->shard->first->continues_replica;

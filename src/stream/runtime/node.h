@@ -230,6 +230,7 @@ const struct kap_graph_node *kap_node_graph(const struct kap_node *n);
 const char *kap_node_name(const struct kap_node *n);        /* "window2" */
 struct kap_str kap_node_task(const struct kap_node *n);     /* task ID */
 struct kap_str kap_node_task_run(const struct kap_node *n); /* enable revision or replay; identity of its events */
+bool kap_node_has_replicas(const struct kap_node *n);       /* other members may run the task too */
 bool kap_node_continues_replica(const struct kap_node *n);  /* the task began with the state of another member */
 bool kap_node_recovers(const struct kap_node *n);           /* the present message was processed before a restart */
 const struct kap_services *kap_node_services(const struct kap_node *n);

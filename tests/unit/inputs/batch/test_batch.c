@@ -57,7 +57,9 @@ static void open_all(const char *script, const struct server_answer *answers, si
     OK(kap_engine_start(t.engine, &o, &err), &err);
     const struct kap_batches_options bo = { t.engine, t.db, &test_clock, &kap_zone_utc };
     t.batches = kap_batches_new(&bo);
-    OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, atomic_load(&now_ns), false, &err), &err);
+    OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, atomic_load(&now_ns), (struct kap_batch_past){ 0 },
+                         &err),
+       &err);
 }
 
 static void close_all(void)

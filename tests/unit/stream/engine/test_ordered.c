@@ -229,6 +229,7 @@ TEST(the_end_of_the_order_returns_to_the_local_clock)
 static const char *const scripts[] = {
     "var s = " FROM ".groupBy('host')\ns|gather()\ns|stats(1s)|gather()",
     FROM ".groupBy('host')|stats(1s)|derivative('emitted').unit(1s).nonNegative()|gather()", /* as in a deadman */
+    "stream|stats(1s)|gather()",
     /* With this interval no two groups are due at once. Their order would not be part of the state. */
     FROM ".groupBy('host')|barrier().idle(701ms)|window().period(500ms).every(500ms)|count('v')|gather()",
 };
@@ -301,7 +302,7 @@ static void check_transfer(struct kap_random *r)
         const uint32_t since = kap_hold_mark(hold);
         apply_to_both(first, second, entries, taken);
         pass_until(first, taken[-1].ms + (int64_t)kap_random_below(r, 1500)); /* Its timers may be overdue. */
-        OK(kap_engine_take(first->engine, KAP_STR("t"), &state, &at, &err), &err);
+        OK(kap_engine_take(first->engine, KAP_STR("t"), &state, &at, NULL, &err), &err);
         kap_buf_reset(&first->out);
         apply_to_both(first, second, taken, started);
         start(second, scripts[s],

@@ -1,0 +1,80 @@
+/* The replicas of a task change to its next run at the same entry of the input. Each waits until the others are ready too, and
+ * proposes an entry for the change. The first of these entries stops the input until the replica has stopped. A replica that
+ * is not ready then changes later, and alerts of the points in between can be sent twice. */
+#include "cluster/transfer/handover_impl.h"
+
+#define ENDS_NS (1000 * HANDOVER_MS)  /* for other members to get ready, and for a replica to stop */
+#define ENTRY_NS (2000 * HANDOVER_MS) /* for the entry */
+#define ACCEPTED_NS \
+    (150 * HANDOVER_MS) /* for the last events of the others to be offered to the leader, and accepted */
+
+bool kap_handover_is_in_step(struct kap_handover *h)
+{
+    return handover_somebody_stays(h) && h->opts.feed.in_step(h->opts.feed.ctx, KAP_STR(""));
+}
+
+/* True: the entry has come. */
+static bool await_entry(struct kap_handover *h, int64_t for_ns)
+{
+    const int64_t until_ns = handover_now(h) + for_ns;
+    kap_lock(&h->lock);
+    while (!h->is_change_due && !h->stopping && handover_now(h) < until_ns)
+        handover_wait(h, until_ns - handover_now(h));
+    const bool is_due = h->is_change_due;
+    kap_unlock(&h->lock);
+    return is_due;
+}
+
+static void set_change(struct kap_handover *h, int64_t run_ns)
+{
+    kap_lock(&h->lock);
+    h->changes_to_ns = run_ns;
+    h->is_change_due = false;
+    pthread_cond_broadcast(&h->woken);
+    kap_unlock(&h->lock);
+}
+
+void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns)
+{
+    const int64_t until_ns = handover_now(h) + ENDS_NS;
+    kap_uuid member;
+    if (!kap_handover_is_in_step(h))
+        return;
+    set_change(h, next_run_ns);
+    while (kap_handover_who_runs(h, task, run_ns, member) && handover_now(h) < until_ns)
+        if (await_entry(h, 10 * HANDOVER_MS))
+            return;
+    h->opts.feed.propose_change(h->opts.feed.ctx, next_run_ns);
+    (void)await_entry(h, ENTRY_NS);
+}
+
+void kap_handover_change_is_due(struct kap_handover *h, int64_t run_ns)
+{
+    const int64_t until_ns = handover_now(h) + ENDS_NS;
+    kap_lock(&h->lock);
+    if (h->changes_to_ns == run_ns) {
+        h->is_change_due = true;
+        pthread_cond_broadcast(&h->woken);
+    }
+    while (h->changes_to_ns == run_ns && !h->stopping && handover_now(h) < until_ns)
+        handover_wait(h, until_ns - handover_now(h));
+    kap_unlock(&h->lock);
+}
+
+void kap_handover_changed(struct kap_handover *h)
+{
+    set_change(h, 0);
+}
+
+bool kap_handover_await_end(struct kap_handover *h, struct kap_str task, int64_t run_ns)
+{
+    char member[KAP_UUID_LEN + 1];
+    const int64_t until_ns = handover_now(h) + ENDS_NS;
+    if (!handover_somebody_stays(h))
+        return false;
+    while (kap_handover_who_runs(h, task, run_ns, member) && handover_now(h) < until_ns &&
+           handover_pass(h, 10 * HANDOVER_MS))
+        continue;
+    (void)handover_pass(h, ACCEPTED_NS);
+    return true;
+}
