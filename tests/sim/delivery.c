@@ -20,6 +20,17 @@ struct scenario {
     struct members_options options;
 };
 
+/* Prints what is wrong with the input, unless a rule is disabled. */
+static bool has_all_input(const struct members_verdict *v, bool is_quiet)
+{
+    const struct members_input_verdict *in = &v->input;
+    const bool ok = members_count_once(in) && !in->disorder;
+    if (!ok && !is_quiet)
+        print_message("points: %d missing, %d twice, %d out of order, %d replicas differ, %d positions go back\n",
+                      in->missing, in->twice, in->disorder, in->differ, in->backwards);
+    return ok;
+}
+
 static struct members_verdict run_scenario(const struct scenario *s, uint32_t without, bool *ok)
 {
     struct members_options o = s->options;
@@ -36,8 +47,8 @@ static struct members_verdict run_scenario(const struct scenario *s, uint32_t wi
     s->play(m);
     members_run(m, KAP_MAX(end_ns - members_sim(m)->now_ns, 0) + 20 * KAP_S);
     const struct members_verdict v = members_judge(m);
-    *ok = v.events > 100 && !v.lost && !v.twice && !v.disorder && !v.stale && !v.differ && v.link_bytes <= LINK_BYTES &&
-          v.pause_ns <= s->pause_ns;
+    *ok = has_all_input(&v, without) && v.events > 100 && !v.lost && !v.twice && !v.disorder && !v.stale && !v.differ &&
+          v.link_bytes <= LINK_BYTES && v.pause_ns <= s->pause_ns;
     if (!*ok && !without)
         members_report(m);
     members_free(m);
@@ -254,7 +265,7 @@ static void leaves_as_others_are_added(struct members *m)
     members_start(m, 0);
 }
 
-/* The replicas of one member get no data for a while, then the data that were kept. */
+/* One member is sent no data for a while, then the data that were kept. */
 static void late_data(struct members *m)
 {
     for (int i = 0; i < 3; i++) {
@@ -476,7 +487,7 @@ static void fails_with_unknown_events(struct members *m)
     members_start(m, leader);
 }
 
-/* Only one member has the data of some events. They are in the logs of this member and of the leader, which fails. */
+/* Only one member is sent some data. They are in the logs of this member and of the leader, which fails. */
 static void next_lacks_log_entries(struct members *m)
 {
     const int leader = members_leader(m), next = (leader + 1) % 3;
@@ -487,25 +498,24 @@ static void next_lacks_log_entries(struct members *m)
     members_run(m, 200 * KAP_MS); /* a third member would have them soon */
     members_kill(m, leader);
     members_break(m, leader, next, false);
-    members_forget_feed(m, leader);
-    members_forget_feed(m, next);
+    members_run(m, 3 * KAP_S);
     members_deafen(m, leader, false);
     members_deafen(m, next, false);
     members_run(m, 10 * KAP_S);
     members_start(m, leader);
 }
 
-/* Only one member gets data, so its replica is the primary. Data that are sent to it again after a restart are old. */
-static void primary_restarts(struct members *m)
+/* Only one member is sent data. Data that are sent to it again after a restart are old. */
+static void only_receiver_restarts(struct members *m)
 {
-    const int leader = members_leader(m), primary = (leader + 1) % 3, third = (leader + 2) % 3;
+    const int leader = members_leader(m), receiver = (leader + 1) % 3, third = (leader + 2) % 3;
     members_deafen(m, leader, true);
     members_deafen(m, third, true);
     members_run(m, 3 * KAP_S);
-    members_kill(m, primary);
+    members_kill(m, receiver);
     members_run(m, 2 * KAP_S);
-    members_start(m, primary);
-    members_feed_again(m, primary, 4 * SOURCES);
+    members_start(m, receiver);
+    members_feed_again(m, receiver, 4 * SOURCES);
     members_run(m, 3 * KAP_S);
     members_deafen(m, leader, false);
     members_deafen(m, third, false);
@@ -527,19 +537,17 @@ static void answered_late(struct members *m)
     members_refuse(m, false);
 }
 
-/* The leader's replicas take a state that contains events which the leader has not received yet. */
+/* The leader's replica takes a state that contains events which the others have not offered to it yet. */
 static void state_ahead_of_log(struct members *m)
 {
     const int leader = members_leader(m);
-    members_deafen(m, leader, true);
-    members_renew(m, leader);
+    for (int i = 1; i < 3; i++)
+        members_lag(m, (leader + i) % 3, 300 * KAP_MS);
     members_run(m, 2 * KAP_S);
-    part_from_all(m, leader, true);
-    members_run(m, KAP_S);
-    members_take_state(m, leader, (leader + 1) % 3);
-    members_deafen(m, leader, false);
-    members_run(m, 1200 * KAP_MS);
-    part_from_all(m, leader, false);
+    members_renew(m, leader, 2 * KAP_S);
+    members_run(m, 5 * KAP_S);
+    for (int i = 1; i < 3; i++)
+        members_lag(m, (leader + i) % 3, 0);
 }
 
 /* Answers take so long that a joining member asks again, while events wait for their endpoint. */
@@ -563,7 +571,6 @@ static void joins_twice(struct members *m)
     members_run(m, 30 * KAP_S);
 }
 
-/* Its host is overloaded: the others do not wait for it. */
 /* Only the leader has the data, and its disk has their events. */
 static void killed_before_its_position_is_stored(struct members *m)
 {
@@ -578,19 +585,19 @@ static void killed_before_its_position_is_stored(struct members *m)
         members_deafen(m, leader, true);
         members_run(m, 10 * KAP_MS); /* events are stored after 5 ms, and the position after 50 ms */
         members_kill(m, leader);
-        members_deafen(m, leader, false);
-        for (size_t i = 0; i < KAP_COUNT(others); i++) {
+        for (size_t i = 0; i < KAP_COUNT(others); i++)
             members_miss_feed(m, others[i], leader);
-            members_deafen(m, others[i], false);
-        }
         part_from_all(m, leader, false);
         members_start(m, leader);
-        members_run(m, KAP_S);
+        members_run(m, KAP_S); /* later points would overtake those that it brings along */
+        for (int i = 0; i < 3; i++)
+            members_deafen(m, i, false);
         members_refuse(m, false);
         members_run(m, 2 * KAP_S);
     }
 }
 
+/* Its host is overloaded: the others do not wait for it. */
 static void one_is_slow(struct members *m)
 {
     const int slow = (members_leader(m) + 1) % 3;
@@ -625,7 +632,7 @@ static const struct scenario scenarios[] = {
     { "killed, back after 10 s", killed_and_back, 2 * KAP_S, RULE(POSITION) },
     { "suspended for 15 s", suspended, 8 * KAP_S, RULE(LEASE) },
     { "cut off for 20 s", cut_off, 8 * KAP_S, RULE(WAIT_FOR_OTHERS) },
-    { "cut off for 3 s, and late data", short_cuts, 6 * KAP_S, RULE(LATE_DATA), { .subscribes = true } },
+    { "cut off for 3 s, and late data", short_cuts, 6 * KAP_S, RULE(LATE_DATA), { .feed = MEMBERS_SUBSCRIPTION } },
     { "partition for 15 s", partition, 8 * KAP_S, RULE(ONE_VIEW) },
     { "a partition whose sides end differently", sides_end_differently, 8 * KAP_S, RULE(NEWEST_AGAIN) },
     { "two members do not reach each other", broken_connection, 2 * KAP_S, RULE(RELAY) },
@@ -638,7 +645,7 @@ static const struct scenario scenarios[] = {
     { "all members replaced", all_replaced, KAP_S, .options = { .spares = 3 } },
     { "a single server leaves as others are added", leaves_as_others_are_added, 2 * KAP_S,
       .options = { .members = 1, .spares = 2, .endpoint_ns = 400 * KAP_MS } },
-    { "some replicas get data late", late_data, KAP_S },
+    { "some members are sent data late", late_data, KAP_S },
     { "hosts share an event ID", leader_killed_twice, 2 * KAP_S, .options = { .shares_id = true } },
     /* A batch task queries at different moments on each member: replicas see a change at different data times. */
     { "replicas query at different moments", killed_and_back, 2 * KAP_S, RULE(LEVEL), { .phase_ns = 100 * KAP_MS } },
@@ -660,7 +667,7 @@ static const struct scenario scenarios[] = {
       { .endpoint_ns = 200 * KAP_MS } },
     { "the leader fails with unknown events", fails_with_unknown_events, 8 * KAP_S, RULE(COMMIT) },
     { "the next leader lacks log entries", next_lacks_log_entries, 8 * KAP_S, RULE(CLAIM_ANSWERS) },
-    { "the primary is restarted", primary_restarts, 8 * KAP_S, RULE(NEW_REPLICA) },
+    { "the only member with a writer is restarted", only_receiver_restarts, 8 * KAP_S, RULE(NEW_REPLICA) },
     { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) },
     { "a joining member asks twice", joins_twice, 8 * KAP_S, .options = { .event_bytes = 2000 } },
     { "connections lose 30 %", connections_lose, (30 + 8) * KAP_S }, /* the loss, and a takeover */
@@ -748,7 +755,7 @@ static bool run_once(uint64_t seed, const struct members_options *more, bool ver
                                        .endpoint_ns = (1 + (int64_t)kap_random_below(&r, 30)) * KAP_MS,
                                        .shares_id = seed % 4 == 0,
                                        .phase_ns = seed % 4 == 1 ? 100 * KAP_MS : 0,
-                                       .takes_states = seed % 8 >= 4,
+                                       .slow_states = seed % 8 >= 4,
                                        .redundancy = seed % 7 == 3 ? 2 : 0,
                                        .silences = more->silences,
                                        .without = more->without,
@@ -776,7 +783,7 @@ static bool run_once(uint64_t seed, const struct members_options *more, bool ver
         members_run(c.m, 10 * KAP_S); /* events of one ID are delivered one after the other */
     const struct members_verdict v = members_judge(c.m);
     /* What a silence held back may be sent again after a change of the leader. */
-    const bool ok = v.events > 1000 && !v.lost && !v.stale && !v.differ &&
+    const bool ok = has_all_input(&v, o.without) && v.events > 1000 && !v.lost && !v.stale && !v.differ &&
                     (o.silences || (v.twice == 0 && v.disorder == 0));
     if (!ok || verbose)
         print_message("run %llu: %d members, %d faults, %d events, %d lost, %d twice, %d out of order, %d stale, %d "
@@ -856,7 +863,7 @@ static bool run_restarts(uint64_t seed, bool verbose)
     kap_random_seed(&r, seed);
     const struct members_options o = { .members = 2 + (int)kap_random_below(&r, 3),
                                        .flush_ns = (1 + (int64_t)kap_random_below(&r, 300)) * KAP_MS,
-                                       .takes_states = seed % 2 };
+                                       .slow_states = seed % 2 };
     struct members *m = members_new(seed, &o);
     members_sim(m)->only = verbose ? getenv("KAP_ONLY") : NULL;
     members_sim(m)->silent = !verbose;
@@ -871,7 +878,8 @@ static bool run_restarts(uint64_t seed, bool verbose)
     members_refuse(m, false);
     members_run(m, 60 * KAP_S);
     const struct members_verdict v = members_judge(m);
-    const bool ok = v.events > 1000 && !v.lost && !v.stale && !v.differ && !v.twice && !v.disorder;
+    const bool ok = has_all_input(&v, false) && v.events > 1000 && !v.lost && !v.stale && !v.differ && !v.twice &&
+                    !v.disorder;
     if (!ok || verbose)
         print_message(
             "run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states differ\n",
@@ -912,7 +920,7 @@ static bool run_stalled(uint64_t seed, bool verbose)
     members_run(m, KAP_MAX(end_ns - members_sim(m)->now_ns, 40 * KAP_S));
     const struct members_verdict v = members_judge(m);
     /* each side of a partition delivers its own events */
-    const bool ok = v.events > 500 && !v.lost && !v.stale && !v.differ;
+    const bool ok = has_all_input(&v, false) && v.events > 500 && !v.lost && !v.stale && !v.differ;
     if (!ok || verbose)
         print_message(
             "stalled run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states "
@@ -935,7 +943,7 @@ static bool run_cuts_without(uint64_t seed, uint32_t without, bool verbose)
     struct kap_random r;
     kap_random_seed(&r, seed);
     const struct members_options o = { .members = 2 + (int)kap_random_below(&r, 3),
-                                       .subscribes = true,
+                                       .feed = MEMBERS_SUBSCRIPTION,
                                        .without = without };
     struct members *m = members_new(seed, &o);
     members_sim(m)->only = verbose ? getenv("KAP_ONLY") : NULL;
@@ -952,7 +960,8 @@ static bool run_cuts_without(uint64_t seed, uint32_t without, bool verbose)
     }
     members_run(m, 40 * KAP_S);
     const struct members_verdict v = members_judge(m);
-    const bool ok = v.events > 500 && !v.lost && !v.stale && !v.twice && !v.disorder && !v.differ;
+    const bool ok = has_all_input(&v, without) && v.events > 500 && !v.lost && !v.stale && !v.twice && !v.disorder &&
+                    !v.differ;
     if (!ok || verbose)
         print_message("cut run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states "
                       "differ\n",

@@ -1,10 +1,9 @@
-#include "members.h"
+#include "members_impl.h"
 
 #include "base/mem.h"
 #include <stdio.h>
 
-enum { KIND = 9, DATED_AHEAD = 14 /* the number of that event */ };
-#define GONE_AFTER_NS KAP_S       /* of a killed member: its address refuses connections */
+enum { KIND = 9 };
 #define DEAD_AFTER_NS (7 * KAP_S) /* of a silent member, as gossip declares it */
 #define RETRY_NS (250 * KAP_MS)
 #define TIMEOUT_NS (30 * KAP_S)  /* of an attempt without an answer */
@@ -12,21 +11,8 @@ enum { KIND = 9, DATED_AHEAD = 14 /* the number of that event */ };
 #define RESEND_NS (200 * KAP_MS) /* the system's repetition on a connection; the interval doubles each time */
 #define SILENCE_NS (6 * KAP_S)   /* after which a connection is closed */
 
-enum { IDS = 4096, FILLED_FROM = 256 };
 enum { UNSENT = 1 << 30 };     /* in states: a silence held the event back */
 #define LOOK_NS (250 * KAP_MS) /* for silences that have ended */
-
-struct point {
-    int source, number;
-    int64_t time_ns, given_at, first_at;
-    int32_t level, previous;
-    bool silenced; /* when it was accepted */
-    int count[MEMBERS_HANDLERS];
-    struct {
-        int member;
-        int64_t at;
-    } first[MEMBERS_HANDLERS];
-};
 
 struct form {
     int point;
@@ -49,63 +35,10 @@ struct stored_event {
     bool handlers[MEMBERS_HANDLERS];
 };
 
-struct node {
-    struct members *m;
-    int number;
-    char id[16];
-    struct kap_delivery *core;
-    int life;
-    bool frozen, dark, deaf, leaves, listed, barred;
-    int64_t slow_ns;
-    int64_t away_since;
-    int64_t linked_at;      /* connections are opened again after a while without any */
-    int fed;                /* points that its replica has */
-    int32_t *levels;        /* by source, as its replica has them, if each point has a write of its own */
-    int64_t seeks_until;    /* when its replica takes the state that it looks for; 0: it runs */
-    struct delivery *queue; /* of the dispatcher */
-    struct kap_reach reach[MEMBERS_HANDLERS];
-    int *states; /* by event ID: point + 1 */
-    int *disk_states;
-    uint64_t *disk_index;
-    char *position;
-    size_t position_n;
-    struct stored_event *events;
-    size_t nevents, events_cap;
-    int64_t leave_by;
-};
-
-struct members {
-    struct sim *sim;
-    struct members_options options;
-    struct kap_random random;
-    struct node nodes[MEMBERS_MAX];
-    int n;
-    struct point *points;
-    size_t npoints, points_cap;
-    struct arrival {
-        int point, handler, member;
-        int64_t at;
-    } * arrivals;
-    size_t narrivals, arrivals_cap;
-    struct strike { /* deliveries that were in progress at that time may be repeated */
-        int member;
-        int64_t at;
-    } * strikes;
-    size_t nstrikes, strikes_cap;
-    int deliveries;
-    size_t link_bytes; /* the largest amount that it had for others */
-    bool refuses, broken[MEMBERS_MAX][MEMBERS_MAX];
-    int lost_percent[MEMBERS_MAX][MEMBERS_MAX];
-    int64_t stalled_until[MEMBERS_MAX][MEMBERS_MAX]; /* a connection that has lost packets */
-    int connection[MEMBERS_MAX][MEMBERS_MAX];        /* packets of an earlier connection never arrive */
-    unsigned left;
-    int64_t parted_at, whole_at;       /* the latest partition */
-    int64_t silent_until[FILLED_FROM]; /* by event ID */
-    int64_t well_since;                /* the endpoint */
-};
-
-static void settle(struct node *n)
+void node_settle(struct node *n)
 {
+    if (n->core && !n->frozen)
+        input_work(n);
     sim_wake_at(n->m->sim, n->number, n->core ? kap_delivery_deadline(n->core) : INT64_MAX);
 }
 
@@ -145,7 +78,7 @@ static void run_later(void *ctx)
         return;
     }
     l->fn(l);
-    settle(n);
+    node_settle(n);
     kap_free(l);
 }
 
@@ -501,9 +434,17 @@ static struct kap_delivery_event event_of(const struct node *n, int point)
                                         .id = kap_str(f->id),
                                         .time_ns = p->time_ns + n->number * m->options.phase_ns,
                                         .level = p->level,
-                                        .previous = p->previous,
                                         .tells_changes = !m->options.shares_id,
                                         .form = f };
+}
+
+void node_raise(struct node *n, int point, int32_t previous)
+{
+    struct kap_delivery_event ev = event_of(n, point);
+    struct kap_error err;
+    ev.previous = previous;
+    if (kap_delivery_submit(n->core, &ev, &err) != KAP_OK)
+        sim_trace(n->m->sim, "member %d refuses: %s", n->number, err.msg);
 }
 
 static void load(struct node *n)
@@ -572,14 +513,29 @@ static void send_on_stream(const struct node *from, const struct node *to, struc
     sim_at(m->sim, at, run_later, p);
 }
 
+static bool is_linked(const struct node *n, const struct node *other)
+{
+    const struct members *m = n->m;
+    const bool parted = m->left && (m->left >> n->number & 1) != (m->left >> other->number & 1);
+    return m->sim->now_ns >= KAP_MAX(n->linked_at, other->linked_at) && !n->dark && !other->dark && !parted &&
+           !m->broken[n->number][other->number];
+}
+
+bool node_reaches(const struct node *n, const struct node *other)
+{
+    const struct members *m = n->m;
+    const int64_t stalled_until = KAP_MAX(m->stalled_until[n->number][other->number],
+                                          m->stalled_until[other->number][n->number]);
+    return other->core && !other->frozen && is_linked(n, other) &&
+           stalled_until <= m->sim->now_ns + n->slow_ns + other->slow_ns;
+}
+
 static void send_to(void *ctx, struct kap_str member, struct kap_str bytes)
 {
     const struct node *n = ctx;
     const int to = member.p[1] - '0';
     const struct node *other = &n->m->nodes[to];
-    const bool parted = n->m->left && (n->m->left >> n->number & 1) != (n->m->left >> to & 1);
-    const bool linked = n->m->sim->now_ns >= KAP_MAX(n->linked_at, other->linked_at);
-    if (!linked || n->dark || other->dark || parted || n->m->broken[n->number][to])
+    if (!is_linked(n, other))
         return;
     if (n->slow_ns || other->slow_ns || n->m->lost_percent[n->number][to] ||
         n->m->stalled_until[n->number][to] > n->m->sim->now_ns)
@@ -594,7 +550,7 @@ static void on_datagram(void *ctx, int from, int kind, struct kap_str bytes)
     if (!n->core)
         return;
     kap_delivery_message(n->core, kap_str(n->m->nodes[from].id), bytes);
-    settle(n);
+    node_settle(n);
 }
 
 static void on_wake(void *ctx)
@@ -604,7 +560,7 @@ static void on_wake(void *ctx)
         return;
     kap_delivery_tick(n->core);
     n->m->link_bytes = KAP_MAX(n->m->link_bytes, kap_delivery_stats(n->core).link_bytes);
-    settle(n);
+    node_settle(n);
 }
 
 static void notice(void *ctx, const struct kap_delivery_notice *what)
@@ -628,12 +584,13 @@ static void report_members(struct node *n)
         const int64_t away = m->sim->now_ns - other->away_since;
         const bool is_silent = other->core && (other->away_since || n->away_since) &&
                                m->sim->now_ns - KAP_MAX(other->away_since, n->away_since) > DEAD_AFTER_NS;
-        const bool is_down = !other->core && !n->dark && away > GONE_AFTER_NS;
+        const bool is_down = !other->core && !n->dark && away > m->options.gone_ns;
         list[count++] = (struct kap_member_life){ .id = kap_str(other->id),
                                                   .life = other != n && is_silent ? KAP_LIFE_DEAD : KAP_LIFE_ALIVE,
                                                   .refuses = other != n && is_down };
     }
     kap_delivery_members(n->core, list, count);
+    input_members(n, count > 1);
 }
 
 static void look_around(void *ctx)
@@ -644,176 +601,17 @@ static void look_around(void *ctx)
         if (!n->core || n->frozen)
             continue;
         report_members(n);
-        settle(n);
-        if (n->leaves && (kap_delivery_stats(n->core).busy == 0 || m->sim->now_ns > n->leave_by)) {
+        if (n->leaves && !n->leave_by && input_stop(n)) {
+            n->leave_by = m->sim->now_ns + 10 * KAP_S;
+            kap_delivery_leave(n->core);
+        }
+        node_settle(n);
+        if (n->leave_by && (kap_delivery_stats(n->core).busy == 0 || m->sim->now_ns > n->leave_by)) {
             kap_delivery_save(n->core);
             members_kill(m, i);
         }
     }
     sim_at(m->sim, m->sim->now_ns + 20 * KAP_MS, look_around, m);
-}
-
-/* ---- feeds ---- */
-
-static void submit(struct node *n, const struct kap_delivery_event *ev)
-{
-    struct kap_error err;
-    if (kap_delivery_submit(n->core, ev, &err) != KAP_OK)
-        sim_trace(n->m->sim, "member %d refuses: %s", n->number, err.msg);
-}
-
-static void feed_one(struct node *n)
-{
-    struct members *m = n->m;
-    while (n->fed < (int)m->npoints) {
-        const int point = n->fed++;
-        const struct kap_delivery_event ev = event_of(n, point);
-        if (!m->points[point].given_at)
-            m->points[point].given_at = m->sim->now_ns;
-        submit(n, &ev);
-    }
-    settle(n);
-}
-
-/* A write to a subscriber, on a connection of its own. While it does not arrive, the system sends it again, with an
- * interval that doubles each time. */
-struct write {
-    struct node *node;
-    int point;
-    int64_t pause_ns;
-};
-
-static void take_write(struct node *n, int point)
-{
-    struct point *p = &n->m->points[point];
-    struct kap_delivery_event ev = event_of(n, point);
-    ev.previous = n->levels[p->source];
-    n->levels[p->source] = ev.level;
-    if (!p->given_at)
-        p->given_at = n->m->sim->now_ns;
-    sim_trace(n->m->sim, "member %d gets %d/%d%s", n->number, p->source, p->number,
-              ev.level == ev.previous ? ", which changes nothing" : "");
-    if (ev.level == ev.previous)
-        release(n, ev.form);
-    else
-        submit(n, &ev);
-    settle(n);
-}
-
-static void arrive_at_subscriber(void *ctx)
-{
-    struct write *w = ctx;
-    struct node *n = w->node;
-    if (n->dark || n->frozen) {
-        w->pause_ns *= 2;
-        sim_at(n->m->sim, n->m->sim->now_ns + w->pause_ns, arrive_at_subscriber, w);
-        return;
-    }
-    if (n->core && !n->leaves && n->listed)
-        take_write(n, w->point);
-    kap_free(w);
-}
-
-static void send_to_subscribers(struct members *m, int point)
-{
-    for (int i = 0; i < m->n; i++) {
-        struct write *w = KAP_NEW(struct write);
-        *w = (struct write){ &m->nodes[i], point, (200 + (int64_t)kap_random_below(&m->random, 300)) * KAP_MS };
-        sim_at(m->sim, m->sim->now_ns + 1 + (int64_t)kap_random_below(&m->random, 20 * KAP_MS), arrive_at_subscriber,
-               w);
-    }
-}
-
-/* A member that was down when its data arrived. */
-static void seek(struct node *n)
-{
-    const struct members *m = n->m;
-    if (m->options.takes_states && m->npoints)
-        n->seeks_until = m->sim->now_ns + (400 + (int64_t)kap_random_below(&n->m->random, 4000)) * KAP_MS;
-}
-
-static void look_for_state(struct node *n)
-{
-    struct members *m = n->m;
-    if (!n->seeks_until || m->sim->now_ns < n->seeks_until || n->dark || n->frozen || !n->core)
-        return;
-    for (int i = 0; i < m->n; i++) {
-        const struct node *o = &m->nodes[i];
-        const bool reached = o->core && !o->frozen && !o->dark && !m->broken[n->number][i] &&
-                             m->sim->now_ns > KAP_MAX(n->linked_at, o->linked_at) + KAP_MS;
-        if (o == n || !reached || !o->listed || o->leaves || o->seeks_until)
-            continue;
-        n->seeks_until = 0;
-        members_take_state(m, n->number, i);
-        return;
-    }
-    if (m->sim->now_ns - n->seeks_until > 3 * KAP_S)
-        n->seeks_until = 0;
-}
-
-static void flush(void *ctx)
-{
-    struct node *n = ctx;
-    look_for_state(n);
-    if (!n->listed)
-        n->fed = (int)n->m->npoints; /* writers do not know it */
-    if (n->core && !n->frozen && !n->dark && !n->deaf && !n->leaves && !n->seeks_until && !n->m->options.subscribes)
-        feed_one(n);
-    sim_at(n->m->sim, n->m->sim->now_ns + n->m->options.flush_ns, flush, n);
-}
-
-struct source_of_points {
-    struct members *m;
-    int source, number;
-    int64_t every_ns, until;
-};
-
-static void make_point(void *ctx)
-{
-    struct source_of_points *s = ctx;
-    struct members *m = s->m;
-    if (m->sim->now_ns > s->until) {
-        kap_free(s);
-        return;
-    }
-    KAP_GROW(m->points, m->points_cap, m->npoints + 1);
-    const bool is_bad = m->options.repeats || s->number % 2 == 0;
-    const bool is_ahead = m->options.ahead_ns && s->number == DATED_AHEAD;
-    const int64_t epoch_ns = m->options.ahead_ns ? SIM_EPOCH_NS : 0;
-    const int64_t late_ns = m->options.late_ns && s->source % 2
-                                ? (int64_t)kap_random_below(&m->random, (uint64_t)m->options.late_ns)
-                                : 0;
-    /* Hosts that share an ID have different clocks. */
-    m->points[m->npoints++] = (struct point){ .source = s->source,
-                                              .number = s->number,
-                                              .time_ns = epoch_ns + m->sim->now_ns +
-                                                         (is_ahead ? m->options.ahead_ns : 0) - late_ns -
-                                                         (m->options.shares_id ? s->source * 3 * KAP_S : 0),
-                                              .level = is_bad ? 3 : 0,
-                                              .previous = is_bad && !m->options.repeats ? 0 : 3 };
-    s->number++;
-    if (m->options.subscribes)
-        send_to_subscribers(m, (int)m->npoints - 1);
-    sim_at(m->sim, m->sim->now_ns + s->every_ns, make_point, s);
-}
-
-void members_feed(struct members *m, int sources, int64_t every_ns, int64_t for_ns)
-{
-    for (int i = 0; i < sources; i++) {
-        struct source_of_points *s = KAP_NEW(struct source_of_points);
-        *s = (struct source_of_points){ .m = m, .source = i, .every_ns = every_ns, .until = m->sim->now_ns + for_ns };
-        sim_at(m->sim, m->sim->now_ns + every_ns * i / sources, make_point, s);
-    }
-}
-
-void members_fill(struct members *m, int ids)
-{
-    for (int i = 0; i < ids; i++) {
-        struct source_of_points *s = KAP_NEW(struct source_of_points);
-        const int64_t at = m->sim->now_ns + i * KAP_MS;
-        *s = (struct source_of_points){ .m = m, .source = FILLED_FROM + i, .every_ns = KAP_MS, .until = at };
-        sim_at(m->sim, at, make_point, s);
-    }
 }
 
 /* ---- life ---- */
@@ -835,7 +633,7 @@ static void look_at_silences(struct node *n)
                                                .id = kap_str(name),
                                                .form = latest(n, KAP_STR("t"), kap_str(name)) };
         kap_delivery_notify(n->core, &ev, handlers, MEMBERS_HANDLERS);
-        settle(n);
+        node_settle(n);
     }
 }
 
@@ -868,9 +666,11 @@ static void start(struct node *n)
     n->core = kap_delivery_new(&config, &io);
     n->away_since = 0;
     n->leaves = false;
+    n->leave_by = 0;
     load(n);
+    input_start(n);
     report_members(n);
-    settle(n);
+    node_settle(n);
 }
 
 static const struct sim_ops ops = { .datagram = on_datagram, .wake = on_wake };
@@ -881,6 +681,7 @@ struct members *members_new(uint64_t seed, const struct members_options *options
     m->options = *options;
     m->options.flush_ns = options->flush_ns ? options->flush_ns : 50 * KAP_MS;
     m->options.endpoint_ns = options->endpoint_ns ? options->endpoint_ns : 5 * KAP_MS;
+    m->options.gone_ns = options->gone_ns ? options->gone_ns : KAP_S;
     m->sim = sim_new(seed);
     m->sim->link.jitter_ns = 0; /* messages on a connection keep their order, unless a test disables that */
     kap_random_seed(&m->random, seed);
@@ -892,13 +693,12 @@ struct members *members_new(uint64_t seed, const struct members_options *options
         n->states = KAP_ARRAY(int, IDS);
         n->disk_states = KAP_ARRAY(int, IDS);
         n->disk_index = KAP_ARRAY(uint64_t, IDS);
-        n->levels = KAP_ARRAY(int32_t, IDS);
+        input_new(n);
         sim_add(m->sim, &ops, n);
     }
-    for (int i = 0; i < m->n; i++) {
+    for (int i = 0; i < m->n; i++)
         start(&m->nodes[i]);
-        sim_at(m->sim, m->sim->now_ns + i * m->options.flush_ns / m->n, flush, &m->nodes[i]);
-    }
+    writers_start(m);
     look_around(m);
     return m;
 }
@@ -907,6 +707,7 @@ static void drop_core(struct node *n)
 {
     kap_delivery_free(n->core);
     n->core = NULL;
+    input_end(n);
     n->life++;
     while (n->queue) {
         struct delivery *del = n->queue;
@@ -926,9 +727,10 @@ void members_free(struct members *m)
         kap_free(n->states);
         kap_free(n->disk_states);
         kap_free(n->disk_index);
-        kap_free(n->levels);
+        input_free(n);
         kap_free(n->position);
     }
+    writers_free(m);
     kap_free(m->points);
     kap_free(m->arrivals);
     kap_free(m->strikes);
@@ -991,7 +793,6 @@ void members_start(struct members *m, int member)
     sim_trace(m->sim, "member %d is started", member);
     sim_restart(m->sim, member, n);
     start(n);
-    seek(n);
 }
 
 void members_wipe(struct members *m, int member)
@@ -1004,6 +805,8 @@ void members_wipe(struct members *m, int member)
     n->nevents = 0;
     kap_free(n->position);
     n->position = NULL;
+    input_free(n);
+    input_new(n);
 }
 
 void members_stop(struct members *m, int member)
@@ -1013,9 +816,6 @@ void members_stop(struct members *m, int member)
         return;
     sim_trace(m->sim, "member %d is stopped", member);
     n->leaves = true;
-    n->leave_by = m->sim->now_ns + 10 * KAP_S;
-    kap_delivery_leave(n->core);
-    settle(n);
 }
 
 void members_freeze(struct members *m, int member, bool frozen)
@@ -1027,10 +827,6 @@ void members_freeze(struct members *m, int member, bool frozen)
     n->frozen = frozen;
     if (!frozen && m->sim->now_ns - n->away_since > 5 * KAP_S)
         n->linked_at = m->sim->now_ns + (int64_t)kap_random_below(&m->random, 2500) * KAP_MS;
-    if (!frozen && m->options.takes_states && m->sim->now_ns - n->away_since > KAP_S) {
-        members_renew(m, member);
-        seek(n);
-    }
     n->away_since = frozen ? m->sim->now_ns : 0;
     if (frozen)
         strike(m, member);
@@ -1048,10 +844,6 @@ void members_cut(struct members *m, int member, bool dark)
     strike(m, member); /* after this it reaches the endpoint before others hear it, until its lease ends */
     if (!dark)
         n->linked_at = m->sim->now_ns + (int64_t)kap_random_below(&m->random, 2500) * KAP_MS;
-    if (!dark && n->core && m->options.takes_states && m->sim->now_ns - n->away_since > KAP_S) {
-        members_renew(m, member);
-        seek(n);
-    }
     if (n->core)
         n->away_since = dark ? m->sim->now_ns : 0;
 }
@@ -1108,41 +900,6 @@ void members_lose_between(struct members *m, int a, int b, int percent)
     m->lost_percent[a][b] = m->lost_percent[b][a] = percent;
 }
 
-void members_deafen(struct members *m, int member, bool deaf)
-{
-    sim_trace(m->sim, "member %d gets %s", member, deaf ? "no data" : "data again");
-    m->nodes[member].deaf = deaf;
-}
-
-void members_renew(struct members *m, int member)
-{
-    kap_delivery_renewed(m->nodes[member].core);
-}
-
-void members_take_state(struct members *m, int member, int from)
-{
-    struct node *n = &m->nodes[member];
-    sim_trace(m->sim, "member %d takes the state of %d", member, from);
-    n->fed = KAP_MAX(n->fed, m->nodes[from].fed);
-    kap_delivery_took_state(n->core, kap_str(m->nodes[from].id));
-    settle(n);
-}
-
-void members_forget_feed(struct members *m, int member)
-{
-    m->nodes[member].fed = (int)m->npoints;
-}
-
-void members_miss_feed(struct members *m, int member, int other)
-{
-    m->nodes[member].fed = KAP_MAX(m->nodes[member].fed, m->nodes[other].fed);
-}
-
-void members_feed_again(struct members *m, int member, int points)
-{
-    m->nodes[member].fed = KAP_MAX(m->nodes[member].fed - points, 0);
-}
-
 void members_slow(struct members *m, int64_t endpoint_ns)
 {
     m->options.endpoint_ns = endpoint_ns;
@@ -1190,9 +947,12 @@ bool members_is_up(const struct members *m, int member)
     return m->nodes[member].core;
 }
 
-bool members_seeks(const struct members *m, int member)
+bool members_are_united(const struct members *m)
 {
-    return m->nodes[member].seeks_until;
+    size_t listed = 0;
+    for (int i = 0; i < m->n; i++)
+        listed += m->nodes[i].listed;
+    return members_view(m) == listed;
 }
 
 size_t members_view(const struct members *m)
@@ -1272,7 +1032,9 @@ static int differences(const struct members *m)
 
 struct members_verdict members_judge(struct members *m)
 {
-    struct members_verdict v = { .link_bytes = m->link_bytes, .differ = differences(m) };
+    struct members_verdict v = { .link_bytes = m->link_bytes,
+                                 .differ = differences(m),
+                                 .input = members_judge_input(m) };
     for (size_t i = 0; i < m->npoints; i++)
         judge_point(m, &m->points[i], &v);
     int newest[MEMBERS_HANDLERS][IDS], last[MEMBERS_HANDLERS][IDS], numbers[IDS] = { 0 };

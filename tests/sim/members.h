@@ -1,10 +1,10 @@
-/* Simulated members that deliver alert events with src/protocol/delivery, and their environment: feeders, disks, an
+/* Simulated members that deliver alert events with src/protocol/delivery, and their environment: writers, disks, an
  * endpoint.
  *
- * The simulation makes points, and each point raises an event. Each member has a feeder, which writes the points in
- * order to the member's replica of the task. It keeps points that the member cannot receive and sends them later,
- * as Telegraf does. The endpoint records what arrives. members_judge() counts what users would notice: events that
- * are lost, repeated, out of order or late.
+ * The simulation makes points, and writers send them to the members, which propose them to the replicated log. Each
+ * member has a replica of one task, which raises an event when the level of a source changes: in the right order, each
+ * point does that. The endpoint records what arrives. members_judge() counts what users would notice: points and events
+ * that are lost, repeated, out of order or late.
  * Ownership: members_free() frees all. */
 #ifndef KAP_TESTS_SIM_MEMBERS_H
 #define KAP_TESTS_SIM_MEMBERS_H
@@ -17,22 +17,28 @@ enum { MEMBERS_MAX = 8, MEMBERS_HANDLERS = 2 };
 
 struct members;
 
+enum members_feed {
+    MEMBERS_TELEGRAF, /* each member has a writer, which sends all points in order and keeps those that are not taken */
+    MEMBERS_SUBSCRIPTION, /* each point has a write of its own to each member: after a cut they arrive late, in no order */
+    MEMBERS_BALANCER, /* clients write to any one member, in order, and to the next one after a refusal or a timeout */
+};
+
 struct members_options {
+    enum members_feed feed;
     int members;
     int spares; /* running, each alone, until they are added */
     size_t redundancy;
-    int64_t flush_ns;    /* of the feeders; 0: 50 ms */
+    int64_t flush_ns;    /* of Telegraf; 0: 50 ms */
+    int64_t gone_ns;     /* until the others find that the address of a killed member refuses connections; 0: 1 s */
     int64_t endpoint_ns; /* duration of a request; 0: 5 ms */
     int64_t delay_ns;    /* delay-per-member */
     bool shares_id;      /* all sources raise events of one ID */
     bool repeats;        /* all events are CRITICAL */
-    /* the data of each member are later by this time than those of the previous one, also in data time */
+    /* as with a batch task, the events of each member are dated this much later than those of the previous one */
     int64_t phase_ns;
-    int64_t late_ns;  /* half of the sources date their data up to this time ago, in no order */
-    int64_t ahead_ns; /* data are dated by the wall clock, and one event of each source this much ahead */
-    bool subscribes;  /* each point has a write of its own to each member: after a cut they arrive late, in no order */
-    /* a member that was down gets no data of that time: its replica takes the state of another one */
-    bool takes_states;
+    int64_t late_ns;     /* half of the sources date their data up to this time ago, in no order */
+    int64_t ahead_ns;    /* data are dated by the wall clock, and one event of each source this much ahead */
+    bool slow_states;    /* it takes seconds to get the state of another replica */
     bool leaves_at_once; /* an attempt that has begun is completed, whatever happens meanwhile */
     size_t state_bytes;  /* additional size of each state */
     size_t event_bytes;  /* additional size of each event */
@@ -47,6 +53,7 @@ struct kap_random *members_random(struct members *m);
 
 /* Each source gets a point every `every_ns`, for this time; the simulation continues. */
 void members_feed(struct members *m, int sources, int64_t every_ns, int64_t for_ns);
+void members_end_feed(struct members *m);      /* no more points are made */
 void members_fill(struct members *m, int ids); /* each ID gets one event, within as many milliseconds */
 void members_run(struct members *m, int64_t for_ns);
 
@@ -56,7 +63,7 @@ void members_start(struct members *m, int member);
 void members_wipe(struct members *m, int member); /* it is down, and its disk is lost */
 void members_stop(struct members *m, int member); /* gracefully; it is down when it has left, after 10 s at most */
 void members_freeze(struct members *m, int member, bool frozen);
-/* disconnects it from everything: members, feeders, endpoint */
+/* disconnects it from everything: members, writers, endpoint */
 void members_cut(struct members *m, int member, bool dark);
 void members_partition(struct members *m, unsigned left);         /* between members only; 0: heals */
 void members_break(struct members *m, int a, int b, bool broken); /* the connection between two members */
@@ -66,12 +73,14 @@ void members_lose(struct members *m, int percent);
 void members_stall(struct members *m, int from, int to, int64_t for_ns);
 void members_lag(struct members *m, int member, int64_t slow_ns); /* messages from it and to it take this much longer */
 void members_lose_between(struct members *m, int a, int b, int percent);
-void members_deafen(struct members *m, int member, bool deaf);      /* it gets no data; the feeder keeps them */
-void members_renew(struct members *m, int member);                  /* its replicas begin to take states from others */
-void members_take_state(struct members *m, int member, int from);   /* its replicas have taken the states */
-void members_forget_feed(struct members *m, int member);            /* the feeder loses the data that it keeps */
-void members_miss_feed(struct members *m, int member, int other);   /* it never gets what only the other has got */
+void members_deafen(struct members *m, int member, bool deaf); /* its Telegraf sends nothing, and keeps the data */
+void members_miss_feed(struct members *m, int member,
+                       int other); /* it is never sent what the other one has confirmed */
 void members_feed_again(struct members *m, int member, int points); /* the last points are sent again */
+void members_renew(struct members *m, int member,
+                   int64_t for_ns); /* its replica takes a state, which takes this long */
+/* Its tasks take this long for each entry, and a few entries fill its queue. 0 ends that. */
+void members_slow_reader(struct members *m, int member, int64_t entry_ns);
 /* Events of this ID are accepted, but not sent. The latest one is, when the silence has ended. */
 void members_silence(struct members *m, int id, int64_t for_ns);
 void members_refuse(struct members *m, bool refuses);         /* the endpoint refuses requests */
@@ -80,12 +89,33 @@ void members_bar(struct members *m, int member, bool barred); /* only this membe
 void members_add(struct members *m, int member);
 void members_remove(struct members *m, int member);
 bool members_is_up(const struct members *m, int member);
-bool members_seeks(const struct members *m, int member); /* its replica looks for a state */
+bool members_seeks(const struct members *m, int member); /* it is not in step, or its replica looks for a state */
+bool members_are_united(const struct members *m);        /* all listed members are in one view */
 size_t members_view(const struct members *m);            /* size of the largest view */
 int members_leader(const struct members *m);             /* of the largest view; -1: none */
 
 /* ---- results ---- */
+struct members_input_verdict {
+    int points;
+    int missing;  /* committed, but not in the replica of a member of the final view; or never committed */
+    int twice;    /* counted again by a replica */
+    int disorder; /* seen by a replica before an earlier point of its source, or after a later one */
+    int differ; /* replicas of the final view that do not run, or have other points or another order than the leader's */
+    int backwards;      /* entries whose position is not after all that their member has had */
+    int clock_back;     /* entries whose clock is before that of the previous one */
+    int64_t jump_ns;    /* the largest change of the cluster's clock between two entries, beyond slewing */
+    int taken, dropped; /* states from other members; queues of entries that were given up */
+    size_t queued;      /* the most entries that waited for a slow reader */
+    int refused;        /* writes that a running member did not commit */
+    int waited;         /* points that were committed after more than half a second */
+    int64_t longest_ns; /* from making a point to the answer that it is committed */
+};
+struct members_input_verdict members_judge_input(struct members *m);
+/* Each point counts once on all members, in whatever order. */
+bool members_count_once(const struct members_input_verdict *v);
+
 struct members_verdict {
+    struct members_input_verdict input;
     int events, lost, stale;
     int twice, disorder; /* except what nobody can avoid.. */
     int repeated;        /* ..which is counted here */

@@ -1,0 +1,483 @@
+/* Members count each point once and in order, whatever happens to one of them after the other. */
+#include "members.h"
+
+#include "base/mem.h"
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <cmocka.h>
+
+enum { SOURCES = 20 };
+#define HANGS_NS (5 * KAP_S) /* Tasks pause for this long while a leader hangs. */
+
+enum fault { KILL, STOP, PAUSE, DARK, PART, FAULTS };
+static const char *const fault_names[] = { "killed", "stopped", "suspended", "cut off", "parted" };
+
+static void set_fault(struct members *m, enum fault fault, int member, bool begins)
+{
+    if (fault == PAUSE) {
+        members_freeze(m, member, begins);
+    } else if (fault == DARK) {
+        members_cut(m, member, begins);
+    } else if (fault == PART) {
+        members_partition(m, begins ? 1U << member : 0);
+    } else if (begins) {
+        (fault == KILL ? members_kill : members_stop)(m, member);
+    } else {
+        while (members_is_up(m, member))
+            members_run(m, 20 * KAP_MS);
+        members_start(m, member);
+    }
+}
+
+static void away(struct members *m, enum fault fault, int member, int64_t for_ns)
+{
+    set_fault(m, fault, member, true);
+    members_run(m, for_ns);
+    set_fault(m, fault, member, false);
+}
+
+/* A cluster that is complete, and has no points yet. */
+static struct members *cluster_of(uint64_t seed, int members, enum members_feed feed)
+{
+    const struct members_options o = {
+        .members = members, .feed = feed, .flush_ns = 10 * KAP_S, .gone_ns = 100 * KAP_MS
+    };
+    struct members *m = members_new(seed, &o);
+    members_sim(m)->only = getenv("KAP_ONLY"); /* "1/11 " prints what happens to this point, and all faults */
+    members_sim(m)->silent = !members_sim(m)->only;
+    members_run(m, 8 * KAP_S);
+    return m;
+}
+
+static struct members *fed(uint64_t seed, int members, enum members_feed feed)
+{
+    struct members *m = cluster_of(seed, members, feed);
+    members_feed(m, SOURCES, KAP_S, KAP_HOUR);
+    return m;
+}
+
+static struct members *balanced(uint64_t seed, int members)
+{
+    return fed(seed, members, MEMBERS_BALANCER);
+}
+
+static bool is_whole(const struct members *m, int members)
+{
+    bool whole = members_view(m) == (size_t)members;
+    for (int i = 0; i < members; i++)
+        whole &= members_is_up(m, i) && !members_seeks(m, i);
+    return whole;
+}
+
+static int failures; /* A test makes all its runs, and fails at its end. */
+
+static int count_failures(void **state)
+{
+    const int n = failures;
+    failures = 0;
+    return n ? -1 : 0;
+}
+
+/* Lets the clients end, and frees the members. `longest_ns`: 0 for any time. */
+static struct members_input_verdict judge_as(struct members *m, const char *name, int64_t longest_ns, bool in_order)
+{
+    members_end_feed(m);
+    members_run(m, 30 * KAP_S);
+    const struct members_input_verdict v = members_judge_input(m);
+    const bool ok = v.points > 20 && members_count_once(&v) && members_are_united(m) && !(in_order && v.disorder) &&
+                    (!longest_ns || v.longest_ns <= longest_ns);
+    if (!ok || members_sim(m)->only)
+        print_message("%s, seed %llu: %d points, %d missing, %d twice, %d out of order, %d replicas differ, %d "
+                      "positions go back, %d states taken, longest %lld ms\n",
+                      name, (unsigned long long)members_sim(m)->seed, v.points, v.missing, v.twice, v.disorder,
+                      v.differ, v.backwards, v.taken, (long long)(v.longest_ns / KAP_MS));
+    failures += !ok;
+    members_free(m);
+    return v;
+}
+
+static struct members_input_verdict judge(struct members *m, const char *name, int64_t longest_ns)
+{
+    return judge_as(m, name, longest_ns, true);
+}
+
+static uint64_t seeds(uint64_t usually)
+{
+    return getenv("KAP_SOAK") ? 10 * usually : usually;
+}
+
+/* ---- behind a balancer ---- */
+
+static void calm(void **state)
+{
+    struct members *m = balanced(1, 3);
+    members_run(m, 20 * KAP_S);
+    judge(m, "calm", 50 * KAP_MS);
+}
+
+static void rolling(enum fault fault, int64_t away_ns, int64_t longest_ns)
+{
+    char name[64];
+    struct members *m = balanced(1, 3);
+    for (int i = 0; i < 6; i++) {
+        members_run(m, 2 * KAP_S);
+        away(m, fault, i % 3, away_ns);
+    }
+    snprintf(name, sizeof name, "each is %s for %lld ms", fault_names[fault], (long long)(away_ns / KAP_MS));
+    judge(m, name, longest_ns);
+}
+
+static void stops(void **state)
+{
+    rolling(STOP, 300 * KAP_MS, KAP_S);
+    rolling(STOP, 10 * KAP_S, KAP_S);
+}
+
+static void kills(void **state)
+{
+    rolling(KILL, 100 * KAP_MS, KAP_S);
+    rolling(KILL, 8 * KAP_S, KAP_S);
+}
+
+static void pauses(void **state)
+{
+    rolling(PAUSE, KAP_S, 7 * KAP_S);
+    rolling(PAUSE, 3 * KAP_S, 7 * KAP_S);
+    rolling(PAUSE, 20 * KAP_S, 20 * KAP_S);
+}
+
+static void cuts(void **state)
+{
+    rolling(DARK, KAP_S, 7 * KAP_S);
+    rolling(DARK, 4 * KAP_S, 20 * KAP_S);
+    rolling(DARK, 15 * KAP_S, 20 * KAP_S);
+    rolling(PART, 15 * KAP_S, 20 * KAP_S);
+}
+
+/* A member has a write that the next one to fail still lacks. */
+static void one_after_the_other(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(5); seed++) {
+        struct members *m = balanced(seed, 5);
+        members_run(m, 2 * KAP_S + (int64_t)seed * 7 * KAP_MS);
+        away(m, PART, (int)(seed % 5), 560 * KAP_MS);
+        members_run(m, 30 * KAP_MS);
+        away(m, PAUSE, (int)((seed + 1) % 5), 680 * KAP_MS);
+        judge(m, "one after the other", 0);
+    }
+}
+
+static void one_returns_while_another_starts(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(8); seed++) {
+        struct members *m = balanced(seed, 5);
+        const int dark = seed % 2 ? 4 : 0;
+        members_run(m, 2 * KAP_S);
+        members_kill(m, 2);
+        members_run(m, 8 * KAP_S);
+        members_cut(m, dark, true);
+        members_run(m, 9 * KAP_S);
+        members_start(m, 2);
+        members_run(m, (int64_t)(seed * 7 % 40) * 10 * KAP_MS);
+        members_cut(m, dark, false);
+        members_run(m, 5 * KAP_S);
+        judge(m, "one returns while another starts", 0);
+    }
+}
+
+/* A member starts on the smaller side, and refuses clients as the other member there does. */
+static void a_partition_ends_while_one_starts(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(9); seed++) {
+        struct members *m = balanced(seed, 5);
+        members_run(m, 2 * KAP_S);
+        members_partition(m, 3);
+        away(m, KILL, 1, 9 * KAP_S);
+        members_run(m, (int64_t)(seed * 11 % 40) * (seed % 3 ? 10 : 500) * KAP_MS);
+        members_partition(m, 0);
+        members_run(m, 10 * KAP_S);
+        assert_true(is_whole(m, 5));
+        judge(m, "a partition ends while one starts", 0);
+    }
+}
+
+/* Each write comes after a pause. The members that are left accept it at once. */
+static void rare_writes_while_one_is_down(void **state)
+{
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        struct members *m = cluster_of(seed, 2 + (int)(seed % 4), MEMBERS_BALANCER);
+        members_feed(m, 1, 1200 * KAP_MS + (int64_t)seed * 300 * KAP_MS, KAP_HOUR);
+        members_run(m, 10 * KAP_S);
+        away(m, seed <= 4 ? KILL : STOP, (int)(seed / 2 % 2), 75 * KAP_S);
+        assert_int_equal(judge(m, "rare writes while one is down", 500 * KAP_MS).refused, 0);
+    }
+}
+
+/* Its host is overloaded. Only the writes that are sent to it wait for it. */
+static void one_is_slow(void **state)
+{
+    struct members *m = balanced(1, 3);
+    const int slow = (members_leader(m) + 1) % 3;
+    members_run(m, 5 * KAP_S);
+    members_lag(m, slow, KAP_S);
+    members_run(m, 60 * KAP_S);
+    members_lag(m, slow, 0);
+    members_run(m, 10 * KAP_S);
+    judge(m, "one is slow", 4 * KAP_S);
+}
+
+/* A member that clients reach and the others do not continues alone after a minute: that is not tested here. */
+static void ten_minutes(void **state)
+{
+    for (enum fault fault = 0; fault < PART; fault++) {
+        struct members *m = cluster_of(1, 3, MEMBERS_BALANCER);
+        members_feed(m, 4, KAP_S, KAP_HOUR);
+        members_run(m, 2 * KAP_S);
+        away(m, fault, 1, 10 * KAP_MINUTE);
+        members_run(m, 5 * KAP_S);
+        judge(m, fault_names[fault], 20 * KAP_S);
+    }
+}
+
+/* Each takes the other for dead, and both are written to: no order holds, but each point counts once in the end. */
+static void two_apart(void **state)
+{
+    static const int64_t away_ns[] = { KAP_S, 4 * KAP_S, 20 * KAP_S, 70 * KAP_S };
+    for (size_t i = 0; i < KAP_COUNT(away_ns); i++) {
+        struct members *m = balanced(i + 1, 2);
+        members_run(m, 3 * KAP_S);
+        away(m, PART, (int)i % 2, away_ns[i]);
+        members_run(m, 5 * KAP_S);
+        judge_as(m, "two members are apart", 0, false);
+    }
+}
+
+/* One of two members is cut off from everything for a moment: the other one has all that clients wrote meanwhile. */
+static void one_of_two_is_cut_off(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(30); seed++) {
+        struct members *m = balanced(seed, 2);
+        members_run(m, 3 * KAP_S);
+        for (int i = 0; i < 2; i++) {
+            away(m, DARK, (int)seed % 2, (int64_t)(seed * 13 % 60 + 1) * 100 * KAP_MS + (int64_t)seed * 7 * KAP_MS);
+            members_run(m, 15 * KAP_S);
+        }
+        judge(m, "one of two is cut off", 0);
+    }
+}
+
+/* Two of five members reach only each other. They refuse clients, so their tasks never see data with gaps. */
+static void the_smaller_side(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct members *m = balanced(seed, 5);
+        members_run(m, 3 * KAP_S);
+        members_partition(m, 3U << (seed - 1));
+        members_run(m, 20 * KAP_S);
+        members_partition(m, 0);
+        members_run(m, 5 * KAP_S);
+        judge(m, "two of five are parted", 8 * KAP_S);
+    }
+}
+
+/* Two members do not reach each other, and all others reach both. */
+static void one_broken_connection(void **state)
+{
+    for (uint64_t seed = 1; seed <= seeds(12); seed++) {
+        struct members *m = balanced(seed, 3 + (int)(seed % 3));
+        members_run(m, 3 * KAP_S + (int64_t)seed * 7 * KAP_MS);
+        members_break(m, 0, 1, true);
+        members_run(m, (int64_t)(seed * 7 % 20 + 1) * KAP_S);
+        if (seed % 4 == 0) {
+            away(m, STOP, 1, 3 * KAP_S);
+            members_run(m, 10 * KAP_S);
+        }
+        members_break(m, 0, 1, false);
+        members_run(m, 5 * KAP_S);
+        judge(m, "one connection is broken", 8 * KAP_S);
+    }
+}
+
+/* In different parts of the world. */
+static void far_apart(void **state)
+{
+    static const int64_t ways[] = { 40 * KAP_MS, 150 * KAP_MS, 250 * KAP_MS };
+    for (size_t i = 0; i < KAP_COUNT(ways); i++) {
+        struct members *m = balanced(i + 1, 3);
+        members_sim(m)->link.delay_ns = ways[i];
+        members_run(m, 10 * KAP_S);
+        away(m, KILL, (int)i % 2, 3 * KAP_S);
+        members_run(m, 10 * KAP_S);
+        judge(m, "far apart", 5 * KAP_S);
+    }
+}
+
+/* ---- each member is sent all ---- */
+
+static void kept_and_sent_again(void **state)
+{
+    static const int64_t away_ns[] = { 300 * KAP_MS, 3 * KAP_S, 13 * KAP_S, 45 * KAP_S };
+    for (size_t i = 0; i < KAP_COUNT(away_ns); i++) {
+        for (enum fault fault = 0; fault < PART; fault++) {
+            struct members *m = fed(i + 1, 3, MEMBERS_TELEGRAF);
+            members_run(m, 17 * KAP_S);
+            away(m, fault, (int)i % 3, away_ns[i]);
+            members_run(m, 3 * KAP_S);
+            away(m, KILL, (int)(i + 1) % 3, away_ns[i]);
+            judge(m, fault_names[fault], 80 * KAP_S);
+        }
+    }
+}
+
+/* Old writes come late and in no order. */
+static void subscribed(void **state)
+{
+    for (uint64_t i = 0; i < 4; i++) {
+        for (enum fault fault = 0; fault < PART; fault++) {
+            struct members *m = fed(i + 1, 3, MEMBERS_SUBSCRIPTION);
+            const bool leads = i % 2;
+            members_run(m, 5 * KAP_S);
+            away(m, fault, (members_leader(m) + !leads) % 3, i < 2 ? 10 * KAP_S : 45 * KAP_S);
+            members_run(m, 5 * KAP_S);
+            judge(m, fault_names[fault], leads && fault >= PAUSE ? HANGS_NS : KAP_S);
+        }
+    }
+}
+
+/* ---- the clock ---- */
+
+/* Each member leads in its turn. The cluster's clock follows a new leader's gradually. */
+static void clocks_differ(void **state)
+{
+    static const int64_t offsets_ns[] = { 0, 20 * KAP_S, -25 * KAP_S };
+    for (enum fault fault = KILL; fault < FAULTS; fault++) {
+        struct members *m = balanced(1, 3);
+        for (int i = 0; i < 3; i++)
+            sim_set_wall_offset(members_sim(m), (members_leader(m) + i) % 3, offsets_ns[i]);
+        for (int i = 0; i < 4; i++) {
+            members_run(m, 10 * KAP_S);
+            away(m, fault, members_leader(m), 6 * KAP_S);
+        }
+        const struct members_input_verdict v = judge(m, fault_names[fault], 0);
+        assert_int_equal(v.clock_back, 0);
+        assert_in_range(v.jump_ns, 0, 50 * KAP_MS);
+    }
+}
+
+/* ---- tasks that do not keep up ---- */
+
+/* Clients wait and send larger writes, so that the slow member misses nothing. */
+static void a_full_reader_slows_the_writes(void **state)
+{
+    for (int after_leader = 0; after_leader < 2; after_leader++) {
+        struct members *m = fed(1, 3, MEMBERS_SUBSCRIPTION);
+        const int slow = (members_leader(m) + after_leader) % 3;
+        members_slow_reader(m, slow, 60 * KAP_MS);
+        members_run(m, 20 * KAP_S);
+        members_slow_reader(m, slow, 0);
+        const struct members_input_verdict v = judge(m, "a slow reader", 0);
+        print_message("a slow %s: %d of %d points waited, at most %zu entries queued\n",
+                      after_leader ? "follower" : "leader", v.waited, v.points, v.queued);
+        assert_true(v.waited > 0);
+        assert_int_equal(v.dropped, 0);
+    }
+}
+
+static void a_stuck_reader_does_not_stop_the_others(void **state)
+{
+    for (int after_leader = 0; after_leader < 2; after_leader++) {
+        struct members *m = fed(1, 3, MEMBERS_SUBSCRIPTION);
+        const int stuck = (members_leader(m) + after_leader) % 3;
+        members_slow_reader(m, stuck, KAP_HOUR);
+        members_run(m, 40 * KAP_S);
+        members_slow_reader(m, stuck, 0);
+        members_run(m, 5 * KAP_S);
+        assert_true(judge(m, "a stuck reader", HANGS_NS).dropped > 0);
+    }
+}
+
+/* No member has room, so clients keep their points. */
+static void all_readers_are_stuck(void **state)
+{
+    struct members *m = balanced(1, 3);
+    for (int i = 0; i < 3; i++)
+        members_slow_reader(m, i, KAP_HOUR);
+    members_run(m, 60 * KAP_S);
+    for (int i = 0; i < 3; i++)
+        members_slow_reader(m, i, 0);
+    const struct members_input_verdict v = judge(m, "all readers are stuck", 0);
+    assert_true(v.refused > 0);
+    assert_int_equal(v.dropped, 0);
+}
+
+/* ---- random runs ---- */
+
+/* A member that clients reach and no other member does continues alone when the others seem to be gone. If not all
+ * of them were well at that moment it cannot know this: then, as with two members, each point counts once, in no
+ * order. The same applies when no member without a fault is left. */
+static void run(uint64_t seed)
+{
+    static const int64_t longest[] = { KAP_S, 7 * KAP_S, 30 * KAP_S };
+    bool in_order = true;
+    struct kap_random random;
+    kap_random_seed(&random, seed);
+    const int members = 3 + (int)kap_random_below(&random, 3);
+    struct members *m = balanced(seed, members);
+    for (uint64_t n = 3 + kap_random_below(&random, 6); n > 0; n--) {
+        const enum fault fault = (enum fault)kap_random_below(&random, FAULTS);
+        const int member = (int)kap_random_below(&random, 3);
+        members_run(m, (int64_t)kap_random_below(&random, 3 * KAP_S));
+        bool is_last = true;
+        for (int i = 0; i < members; i++)
+            is_last &= i == member || members_seeks(m, i);
+        if (fault == KILL && is_last)
+            continue;
+        in_order = in_order && !is_last && (fault != PART || is_whole(m, members));
+        away(m, fault, member, (int64_t)kap_random_below(&random, (uint64_t)longest[kap_random_below(&random, 3)]));
+    }
+    judge_as(m, "a random run", 0, in_order);
+}
+
+static void random_runs(void **state)
+{
+    const char *number = getenv("KAP_SEEDS");
+    const uint64_t seed = getenv("KAP_SEED") ? sim_seed() : 1, n = number ? strtoull(number, NULL, 10) : 20;
+    for (uint64_t i = 0; i < n; i++)
+        run(seed + i);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, count_failures)
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(calm),
+        TEST(stops),
+        TEST(kills),
+        TEST(pauses),
+        TEST(cuts),
+        TEST(one_after_the_other),
+        TEST(one_returns_while_another_starts),
+        TEST(a_partition_ends_while_one_starts),
+        TEST(rare_writes_while_one_is_down),
+        TEST(one_is_slow),
+        TEST(ten_minutes),
+        TEST(two_apart),
+        TEST(one_of_two_is_cut_off),
+        TEST(the_smaller_side),
+        TEST(one_broken_connection),
+        TEST(far_apart),
+        TEST(kept_and_sent_again),
+        TEST(subscribed),
+        TEST(clocks_differ),
+        TEST(a_full_reader_slows_the_writes),
+        TEST(a_stuck_reader_does_not_stop_the_others),
+        TEST(all_readers_are_stuck),
+        TEST(random_runs),
+    };
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests_name("input", tests, NULL, NULL);
+}

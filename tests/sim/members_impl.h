@@ -1,0 +1,121 @@
+/* What the parts of the simulated members share: members.c has the alerts and the faults, members_input.c the server's
+ * driver of the input and the replica, members_writers.c the points and those who write them. */
+#ifndef KAP_TESTS_SIM_MEMBERS_IMPL_H
+#define KAP_TESTS_SIM_MEMBERS_IMPL_H
+
+#include "members.h"
+
+enum { IDS = 4096, FILLED_FROM = 256, POINTS = 1 << 15 };
+
+struct point {
+    int source, number;
+    int64_t time_ns, made_at, first_at;
+    int64_t given_at; /* when it first reached a member */
+    int32_t level;
+    bool is_committed; /* a writer was told so */
+    bool silenced;     /* when it was accepted */
+    int count[MEMBERS_HANDLERS];
+    struct {
+        int member;
+        int64_t at;
+    } first[MEMBERS_HANDLERS];
+};
+
+/* A write of a client to one member. All of them are kept until the simulation ends. */
+struct request {
+    struct request *next;
+    struct node *to;
+    struct writer *writer; /* NULL: nobody waits for the answer */
+    int64_t sent_at, pause_ns;
+    size_t n;
+    int points[];
+};
+
+/* It has one request at a time, so its points stay in order. */
+struct writer {
+    struct members *m;
+    int number, member;
+    int fed, sent; /* its points before these were committed, and are in the request */
+    bool holds;
+    struct request *request;
+};
+
+struct node {
+    struct members *m;
+    int number;
+    char id[16];
+    struct kap_delivery *core;
+    int life;
+    bool frozen, dark, leaves, listed, barred;
+    int64_t slow_ns;
+    int64_t away_since;
+    int64_t linked_at; /* connections are opened again after a while without any */
+    struct input *input;
+    struct delivery *queue; /* of the dispatcher */
+    struct kap_reach reach[MEMBERS_HANDLERS];
+    int *states; /* by event ID: point + 1 */
+    int *disk_states;
+    uint64_t *disk_index;
+    char *position;
+    size_t position_n;
+    struct stored_event *events;
+    size_t nevents, events_cap;
+    int64_t leave_by; /* 0: it still has input */
+};
+
+struct members {
+    struct sim *sim;
+    struct members_options options;
+    struct kap_random random;
+    struct node nodes[MEMBERS_MAX];
+    int n;
+    struct point *points;
+    size_t npoints, points_cap;
+    struct arrival {
+        int point, handler, member;
+        int64_t at;
+    } * arrivals;
+    size_t narrivals, arrivals_cap;
+    struct strike { /* deliveries that were in progress at that time may be repeated */
+        int member;
+        int64_t at;
+    } * strikes;
+    size_t nstrikes, strikes_cap;
+    struct writer writers[MEMBERS_MAX];
+    struct request *requests;
+    bool has_ended;                    /* no more points are made */
+    struct members_input_verdict seen; /* what is counted as it happens */
+    int deliveries;
+    size_t link_bytes; /* the largest amount that it had for others */
+    bool refuses, broken[MEMBERS_MAX][MEMBERS_MAX];
+    int lost_percent[MEMBERS_MAX][MEMBERS_MAX];
+    int64_t stalled_until[MEMBERS_MAX][MEMBERS_MAX]; /* a connection that has lost packets */
+    int connection[MEMBERS_MAX][MEMBERS_MAX];        /* packets of an earlier connection never arrive */
+    unsigned left;
+    int64_t parted_at, whole_at;       /* the latest partition */
+    int64_t silent_until[FILLED_FROM]; /* by event ID */
+    int64_t well_since;                /* the endpoint */
+};
+
+/* ---- members.c ---- */
+void node_settle(struct node *n);                                  /* after each input of its core */
+bool node_reaches(const struct node *n, const struct node *other); /* a call would be answered now */
+void node_raise(struct node *n, int point, int32_t previous);
+
+/* ---- members_input.c ---- */
+void input_new(struct node *n); /* an empty disk */
+void input_free(struct node *n);
+void input_start(struct node *n);
+void input_members(struct node *n, bool has_others);
+void input_write(struct node *n, struct request *r);
+void input_work(struct node *n);
+bool input_stop(struct node *n); /* False: writes still wait for their answer. */
+void input_end(struct node *n);  /* the process is gone */
+
+/* ---- members_writers.c ---- */
+void writers_start(struct members *m);
+void writers_free(struct members *m);
+void writers_answer(struct request *r, bool is_committed);
+int writers_waiting(const struct members *m); /* points that no member has confirmed, and that a writer still has */
+
+#endif

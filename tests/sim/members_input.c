@@ -1,0 +1,663 @@
+/* A model of how the server drives protocol/delivery/input.h (src/cluster/input), and of one task whose state is
+ * transferred (src/cluster/transfer). An entry is a list of point numbers. A call to another member is answered at once if
+ * that member is reached, and is tried again otherwise. No point is ever forgotten. */
+#include "members_impl.h"
+
+#include "base/mem.h"
+#include "base/timeouts.h"
+#include "protocol/delivery/input.h"
+
+/* The server has these times too. */
+#define PATIENCE_NS (8 * KAP_S)
+#define UNCOMMITTED_NS (15 * KAP_S)
+#define MISSED_NS (30 * KAP_S)
+#define NOBODY_NS (2 * KAP_S)
+#define NEWER_NS (100 * KAP_MS)
+#define FILLED_NS (35 * KAP_S)
+#define LAST_WRITES_NS KAP_S
+enum { SLEW = 20 };
+
+#define CHECKPOINT_NS (10 * KAP_S)
+enum { FULL_ENTRIES = 16, STUCK_ENTRIES = 16 * FULL_ENTRIES }; /* of a slow reader */
+
+struct point_set {
+    uint8_t bits[POINTS / 8];
+};
+
+struct replica {
+    uint64_t hash; /* of its points, in their order */
+    struct point_set counted;
+    struct {
+        int8_t level;
+        int16_t next; /* the number of the point that is due */
+    } sources[IDS];
+};
+
+struct write {
+    struct kap_delivery_write w;
+    struct write *next;      /* all that have no answer yet */
+    struct request *request; /* NULL: points that the view lacks */
+    int points[];
+};
+
+struct item {
+    struct item *next;
+    enum { ENTRY, ANSWER, BEGAN, JOINED } kind;
+    unsigned epoch;
+    struct write *committed;
+    int64_t position_ns;
+    size_t n;
+    int points[];
+};
+
+struct input {
+    struct disk {
+        struct logged {
+            int64_t position_ns;
+            int point;
+        } * log;
+        size_t n, cap;
+        struct replica checkpoint;
+        size_t checkpoint_n; /* it has so many points of the log */
+        int64_t last_ns;     /* the position of the last point, or of the stop */
+        bool is_outlived;    /* others continued after its stop */
+    } disk;
+
+    struct process {
+        bool has_members, is_stopped;
+        int64_t stops_at;
+        struct write *writes;
+        struct item *items, *last_item;
+        size_t nitems;
+        int64_t entry_ns, busy_until; /* of a slow reader */
+        struct point_set known;
+        int64_t applied_ns;
+        unsigned epoch, merged; /* it is in step while these are equal */
+        struct {
+            bool is_listed, in_view;
+            int64_t apart_ns;
+        } members[MEMBERS_MAX];
+        uint64_t views;
+        struct {
+            int64_t position_ns, clock_ns, ahead_ns, at;
+        } latest; /* entry; `at` is 0 after a step */
+
+        struct merge {
+            unsigned epoch;
+            bool is_due, has_theirs, has_former;
+            int64_t asks_since, until_ns, apart_ns;
+            struct point_set theirs, former;
+            int unanswered;
+        } merge;
+
+        struct replica replica;
+        int64_t checkpoint_at, state_ns;
+        struct seeking {
+            int64_t since, takes_at; /* since is 0 while the replica runs */
+            size_t held;             /* the points of the log from here on are held for it */
+            struct node *donor;      /* of `state` */
+            int64_t position_ns;
+            struct replica state;
+        } seeking;
+    } run;
+};
+
+static bool has(const struct point_set *s, int point)
+{
+    return s->bits[point / 8] >> point % 8 & 1;
+}
+
+/* False: it was there. */
+static bool add(struct point_set *s, int point)
+{
+    const bool is_new = !has(s, point);
+    s->bits[point / 8] |= (uint8_t)(1 << point % 8);
+    return is_new;
+}
+
+static int64_t now(const struct node *n)
+{
+    return n->m->sim->now_ns;
+}
+
+static int64_t wall(const struct node *n)
+{
+    return kap_clock_wall(sim_clock(n->m->sim, n->number));
+}
+
+/* ---- the replica ---- */
+
+static void count(struct node *n, int point)
+{
+    struct members *m = n->m;
+    struct replica *r = &n->input->run.replica;
+    const struct point *p = &m->points[point];
+    const int32_t previous = r->sources[p->source].level;
+    const bool is_new = add(&r->counted, point), is_due = p->number == r->sources[p->source].next;
+    sim_trace(m->sim, "member %d counts %d/%d%s", n->number, p->source, p->number,
+              !is_new  ? " AGAIN"
+              : is_due ? ""
+                       : " OUT OF ORDER");
+    m->seen.twice += !is_new;
+    m->seen.disorder += is_new && !is_due;
+    r->hash = (r->hash + (uint64_t)point + 1) * UINT64_C(0x9e3779b97f4a7c15);
+    r->sources[p->source].next = (int16_t)KAP_MAX(r->sources[p->source].next, p->number + 1);
+    r->sources[p->source].level = (int8_t)p->level;
+    if (p->level != previous || m->options.repeats)
+        node_raise(n, point, previous);
+}
+
+static void save_checkpoint(struct node *n)
+{
+    struct input *in = n->input;
+    if (in->run.seeking.since)
+        return;
+    in->disk.checkpoint = in->run.replica;
+    in->disk.checkpoint_n = in->disk.n;
+    in->run.checkpoint_at = now(n);
+}
+
+static void apply(struct node *n, const int *points, size_t npoints, int64_t position_ns)
+{
+    struct disk *disk = &n->input->disk;
+    struct process *run = &n->input->run;
+    for (size_t i = 0; i < npoints; i++) {
+        if (!add(&run->known, points[i]) || (run->merge.has_former && has(&run->merge.former, points[i])))
+            continue;
+        KAP_GROW(disk->log, disk->cap, disk->n + 1);
+        disk->log[disk->n++] = (struct logged){ position_ns, points[i] };
+        disk->last_ns = KAP_MAX(disk->last_ns, position_ns);
+        if (!run->seeking.since)
+            count(n, points[i]);
+    }
+    run->applied_ns = position_ns;
+    if (now(n) - run->checkpoint_at >= CHECKPOINT_NS)
+        save_checkpoint(n);
+}
+
+/* ---- states of other members ---- */
+
+static bool is_in_step(const struct node *n, const struct node *with)
+{
+    const struct process *run = &n->input->run;
+    return run->merged == run->epoch && !run->is_stopped && (!with || run->members[with->number].in_view);
+}
+
+static struct node *find_donor(struct node *n)
+{
+    for (struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++)
+        if (n->input->run.members[o->number].is_listed && node_reaches(n, o) && is_in_step(o, n) &&
+            !o->input->run.seeking.since)
+            return o;
+    return NULL;
+}
+
+static void seek(struct node *n)
+{
+    struct members *m = n->m;
+    struct seeking *s = &n->input->run.seeking;
+    const bool is_slow = m->options.slow_states && m->npoints;
+    s->since = now(n) + 1;
+    s->takes_at = now(n) + (is_slow ? 400 + (int64_t)kap_random_below(&m->random, 4000) : 20) * KAP_MS;
+    s->held = n->input->disk.n;
+    s->donor = NULL;
+}
+
+static void seek_again(struct node *n)
+{
+    sim_trace(n->m->sim, "the replica of member %d stops", n->number);
+    save_checkpoint(n);
+    kap_delivery_renewed(n->core);
+    seek(n);
+}
+
+static void begin_replica(struct node *n, const struct replica *state, size_t from, int64_t after_ns)
+{
+    struct input *in = n->input;
+    in->run.replica = *state;
+    in->run.seeking.since = 0;
+    for (size_t i = from; i < in->disk.n; i++)
+        if (in->disk.log[i].position_ns > after_ns)
+            count(n, in->disk.log[i].point);
+    save_checkpoint(n);
+}
+
+/* Of members that all seek, the one with the newest state begins, and the others take its state. */
+static bool is_alone(const struct node *n)
+{
+    const struct process *run = &n->input->run;
+    const int64_t waits_ns = now(n) - run->seeking.since;
+    bool all_heard = true;
+    for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++) {
+        if (!run->members[o->number].is_listed || !o->core)
+            continue;
+        const struct process *there = &o->input->run;
+        const bool is_first = there->state_ns > run->state_ns + NEWER_NS ||
+                              (run->state_ns <= there->state_ns + NEWER_NS && o < n);
+        if (!node_reaches(n, o) || there->is_stopped)
+            all_heard = false;
+        else if (waits_ns < (!there->seeking.since ? KAP_START_ABSENT_NS : is_first ? FILLED_NS : 0))
+            return false;
+    }
+    return all_heard || waits_ns > (n->input->disk.is_outlived ? KAP_START_ABSENT_NS : KAP_START_NS);
+}
+
+static void look_for_state(struct node *n)
+{
+    struct process *run = &n->input->run;
+    struct seeking *s = &run->seeking;
+    if (s->donor && !is_in_step(n, s->donor))
+        s->donor = NULL;
+    if (!s->since || !n->listed || !is_in_step(n, NULL))
+        return;
+    struct node *donor = s->donor ? NULL : find_donor(n);
+    if (donor && now(n) >= s->takes_at && donor->input->run.applied_ns >= run->applied_ns) {
+        s->donor = donor;
+        s->state = donor->input->run.replica;
+        s->position_ns = donor->input->run.applied_ns;
+    }
+    if (s->donor && run->applied_ns >= s->position_ns && is_in_step(n, s->donor)) {
+        sim_trace(n->m->sim, "member %d takes the state of %d", n->number, s->donor->number);
+        n->m->seen.taken++;
+        kap_delivery_took_state(n->core, kap_str(s->donor->id));
+        begin_replica(n, &s->state, s->held, s->position_ns);
+    } else if (!s->donor && !donor && is_alone(n)) {
+        sim_trace(n->m->sim, "member %d continues from its checkpoint", n->number);
+        begin_replica(n, &n->input->disk.checkpoint, n->input->disk.checkpoint_n, 0);
+    }
+}
+
+/* ---- writes ---- */
+
+static void propose(struct node *n, struct request *r, const int *points, size_t npoints)
+{
+    struct write *w = kap_alloc(sizeof *w + npoints * sizeof *points);
+    memcpy(w->points, points, npoints * sizeof *points);
+    const struct kap_str bytes = kap_strn((const char *)w->points, npoints * sizeof *points);
+    w->w = (struct kap_delivery_write){ .bytes = bytes,
+                                        .digest = kap_str_hash(bytes),
+                                        .is_data = r,
+                                        .is_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
+                                        .patience_ns = r ? PATIENCE_NS : 0 };
+    w->request = r;
+    w->next = n->input->run.writes;
+    n->input->run.writes = w;
+    kap_delivery_propose(n->core, &w->w);
+}
+
+static void answer(struct node *n, struct write *w, bool is_committed)
+{
+    struct write **at = &n->input->run.writes;
+    while (*at != w)
+        at = &(*at)->next;
+    *at = w->next;
+    if (w->request)
+        writers_answer(w->request, is_committed);
+    else
+        n->input->run.merge.unanswered--;
+    kap_free(w);
+}
+
+/* A server without other members does not use the log. */
+void input_write(struct node *n, struct request *r)
+{
+    if (n->input->run.has_members) {
+        propose(n, r, r->points, r->n);
+        return;
+    }
+    apply(n, r->points, r->n, KAP_MAX(wall(n), n->input->run.applied_ns + 1));
+    writers_answer(r, true);
+}
+
+/* ---- the merge, in the steps of src/cluster/input/merge.c ---- */
+
+static void end_merge(struct node *n)
+{
+    struct process *run = &n->input->run;
+    run->merge.is_due = run->merge.has_theirs = run->merge.has_former = false;
+    run->merged = run->merge.epoch;
+}
+
+static void take_input(struct node *n, const struct node *from, int64_t first_ns)
+{
+    struct merge *merge = &n->input->run.merge;
+    const struct input *theirs = from->input;
+    sim_trace(n->m->sim, "member %d merges with %d", n->number, from->number);
+    merge->theirs = theirs->run.known;
+    merge->has_theirs = true;
+    merge->until_ns = theirs->run.applied_ns;
+    merge->apart_ns = KAP_MIN(n->input->run.members[from->number].apart_ns, theirs->run.members[n->number].apart_ns);
+    if (!n->input->run.seeking.since && find_donor(n))
+        seek_again(n);
+    const int64_t after_ns = KAP_MAX(merge->apart_ns, merge->until_ns - MISSED_NS);
+    for (const struct logged *l = theirs->disk.log; l < theirs->disk.log + theirs->disk.n; l++)
+        if (l->position_ns > after_ns && l->position_ns < first_ns)
+            apply(n, &l->point, 1, l->position_ns);
+}
+
+/* False: it waits for a member that is in step. */
+static bool begin_merge(struct node *n, int64_t first_ns)
+{
+    struct process *run = &n->input->run;
+    struct merge *merge = &run->merge;
+    merge->has_theirs = false;
+    merge->asks_since = merge->asks_since ? merge->asks_since : now(n);
+    for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n && !merge->has_theirs; o++)
+        if (run->members[o->number].in_view && node_reaches(n, o) && is_in_step(o, n) &&
+            o->input->run.applied_ns >= first_ns)
+            take_input(n, o, first_ns);
+    const bool gives_up = run->epoch != merge->epoch || run->is_stopped ||
+                          (now(n) - merge->asks_since > NOBODY_NS && kap_delivery_stats(n->core).leads);
+    if (!merge->has_theirs && !gives_up)
+        return false;
+    merge->is_due = false;
+    merge->asks_since = 0;
+    if (!merge->has_theirs) {
+        sim_trace(n->m->sim, "member %d continues without a merge", n->number);
+        end_merge(n);
+    }
+    return true;
+}
+
+static void continue_merge(struct node *n)
+{
+    struct process *run = &n->input->run;
+    struct merge *merge = &run->merge;
+    const struct disk *disk = &n->input->disk;
+    if (merge->is_due)
+        return;
+    if (merge->has_theirs && run->applied_ns >= merge->until_ns) {
+        merge->former = run->known;
+        run->known = merge->theirs;
+        merge->has_former = true;
+        merge->has_theirs = false;
+        for (const struct logged *l = disk->log; l < disk->log + disk->n && !run->is_stopped; l++) {
+            if (l->position_ns <= merge->apart_ns || has(&run->known, l->point))
+                continue;
+            sim_trace(n->m->sim, "member %d brings %d/%d along", n->number, n->m->points[l->point].source,
+                      n->m->points[l->point].number);
+            merge->unanswered++;
+            propose(n, NULL, &l->point, 1);
+        }
+    }
+    if (merge->has_former && !merge->has_theirs && merge->unanswered == 0)
+        end_merge(n);
+}
+
+/* ---- the queue between the log and the tasks, as the log's callbacks must not call it ---- */
+
+static void add_item(struct process *run, struct item *item)
+{
+    item->next = NULL;
+    *(run->items ? &run->last_item->next : &run->items) = item;
+    run->last_item = item;
+    run->nitems += item->kind == ENTRY;
+}
+
+static void queue(struct process *run, struct item head, struct kap_str bytes)
+{
+    struct item *item = kap_alloc(sizeof *item + bytes.n);
+    *item = head;
+    item->n = bytes.n / sizeof *item->points;
+    memcpy(item->points, bytes.p, bytes.n);
+    add_item(run, item);
+}
+
+static void drop_entries(struct node *n)
+{
+    struct process *run = &n->input->run;
+    sim_trace(n->m->sim, "member %d drops its entries", n->number);
+    n->m->seen.dropped++;
+    run->nitems = 0;
+    for (struct item *item = KAP_STEAL(run->items), *next; item; item = next) {
+        next = item->next;
+        if (item->kind == ENTRY)
+            kap_free(item);
+        else
+            add_item(run, item);
+    }
+    queue(run, (struct item){ .kind = JOINED, .epoch = ++run->epoch }, KAP_STR(""));
+}
+
+static void note_view(struct node *n)
+{
+    struct process *run = &n->input->run;
+    struct kap_str ids[MEMBERS_MAX];
+    const size_t nview = kap_delivery_view(n->core, ids, MEMBERS_MAX);
+    for (int k = 0; k < n->m->n; k++) {
+        bool in_view = false;
+        for (size_t i = 0; i < nview; i++)
+            in_view |= run->members[k].is_listed && kap_str_is(ids[i], n->m->nodes[k].id);
+        if (run->members[k].in_view && !in_view)
+            run->members[k].apart_ns = kap_delivery_position(n->core) - UNCOMMITTED_NS;
+        run->members[k].in_view = in_view;
+    }
+}
+
+static void check_times(struct node *n, const struct kap_delivery_entry *e)
+{
+    struct members_input_verdict *seen = &n->m->seen;
+    struct process *run = &n->input->run;
+    if (e->position_ns <= KAP_MAX(run->latest.position_ns, n->input->disk.last_ns) && seen->backwards++ < 6)
+        sim_trace(n->m->sim, "member %d reads a position that it has had", n->number);
+    if (run->latest.at) {
+        const int64_t moved_ns = KAP_MAX(e->ahead_ns - run->latest.ahead_ns, run->latest.ahead_ns - e->ahead_ns);
+        const int64_t early_ns = e->clock_ns - (now(n) + e->ahead_ns);
+        seen->clock_back += e->clock_ns < run->latest.clock_ns;
+        seen->jump_ns = KAP_MAX(seen->jump_ns, KAP_MAX(moved_ns - (now(n) - run->latest.at) / SLEW, early_ns));
+    }
+    run->latest.position_ns = e->position_ns;
+    run->latest.clock_ns = e->clock_ns;
+    run->latest.ahead_ns = e->ahead_ns;
+    run->latest.at = now(n);
+}
+
+static void on_entry(void *node, const struct kap_delivery_entry *e)
+{
+    struct node *n = node;
+    struct process *run = &n->input->run;
+    check_times(n, e);
+    if (run->is_stopped)
+        return;
+    if (run->entry_ns && run->nitems >= STUCK_ENTRIES)
+        drop_entries(n);
+    queue(run, (struct item){ .kind = ENTRY, .position_ns = e->position_ns }, e->bytes);
+    if (run->entry_ns)
+        n->m->seen.queued = KAP_MAX(n->m->seen.queued, run->nitems);
+}
+
+static void on_step(void *node, enum kap_delivery_step step)
+{
+    struct node *n = node;
+    struct process *run = &n->input->run;
+    run->epoch++;
+    run->latest.at = 0;
+    note_view(n);
+    if (step != KAP_DELIVERY_LEFT && !run->is_stopped)
+        queue(run, (struct item){ .kind = step == KAP_DELIVERY_JOINED ? JOINED : BEGAN, .epoch = run->epoch },
+              KAP_STR(""));
+}
+
+static void on_answer(void *node, struct kap_delivery_write *w, bool is_committed)
+{
+    struct node *n = node;
+    struct write *write = (struct write *)(void *)w;
+    n->m->seen.refused += !is_committed;
+    if (is_committed && !n->input->run.is_stopped)
+        queue(&n->input->run, (struct item){ .kind = ANSWER, .committed = write }, KAP_STR(""));
+    else
+        answer(n, write, is_committed);
+}
+
+static void on_ticked(void *node)
+{
+    struct node *n = node;
+    const uint64_t views = kap_delivery_stats(n->core).views;
+    if (views != n->input->run.views)
+        note_view(n);
+    n->input->run.views = views;
+}
+
+/* False: the item has to wait. */
+static bool process(struct node *n, const struct item *item)
+{
+    struct process *run = &n->input->run;
+    switch (item->kind) {
+    case ENTRY:
+        if ((now(n) < run->busy_until && !run->is_stopped) || (run->merge.is_due && !begin_merge(n, item->position_ns)))
+            return false;
+        apply(n, item->points, item->n, item->position_ns);
+        run->busy_until = now(n) + run->entry_ns;
+        run->nitems--;
+        break;
+    case ANSWER: answer(n, item->committed, true); break;
+    case BEGAN:
+    case JOINED:
+        run->merge.epoch = item->epoch;
+        run->merge.is_due = item->kind == JOINED;
+        if (item->kind == BEGAN)
+            end_merge(n);
+        break;
+    }
+    continue_merge(n);
+    return true;
+}
+
+void input_work(struct node *n)
+{
+    struct process *run = &n->input->run;
+    for (struct item *item; (item = run->items) && process(n, item); kap_free(item))
+        run->items = item->next;
+    kap_delivery_set_full(n->core, run->entry_ns && run->nitems >= FULL_ENTRIES);
+    look_for_state(n);
+}
+
+/* ---- life ---- */
+
+void input_new(struct node *n)
+{
+    n->input = KAP_NEW(struct input);
+}
+
+void input_free(struct node *n)
+{
+    kap_free(n->input->disk.log);
+    kap_free(n->input);
+}
+
+static void list_members(struct node *n, int64_t apart_ns)
+{
+    struct process *run = &n->input->run;
+    for (int i = 0; i < n->m->n; i++) {
+        const bool is_listed = i != n->number && n->listed && n->m->nodes[i].listed;
+        if (is_listed == run->members[i].is_listed)
+            continue;
+        run->members[i].is_listed = is_listed;
+        run->members[i].apart_ns = apart_ns;
+        run->members[i].in_view = false;
+        run->views = UINT64_MAX;
+    }
+}
+
+void input_start(struct node *n)
+{
+    struct process *run = &n->input->run;
+    const struct disk *disk = &n->input->disk;
+    run->epoch = 1;
+    run->applied_ns = run->state_ns = disk->last_ns;
+    for (size_t i = 0; i < disk->n; i++)
+        add(&run->known, disk->log[i].point);
+    kap_delivery_set_reader(n->core, &(struct kap_delivery_reader){ on_entry, on_step, on_answer, on_ticked, n });
+    list_members(n, (disk->last_ns ? disk->last_ns : wall(n)) - UNCOMMITTED_NS);
+    seek(n);
+}
+
+void input_members(struct node *n, bool has_others)
+{
+    struct process *run = &n->input->run;
+    const int64_t position_ns = run->has_members ? run->applied_ns : KAP_MAX(run->applied_ns, wall(n));
+    list_members(n, position_ns);
+    if (has_others && !run->has_members)
+        kap_delivery_had_input(n->core, position_ns);
+    run->has_members = has_others || (run->has_members && run->writes);
+}
+
+bool input_stop(struct node *n)
+{
+    struct input *in = n->input;
+    bool has_clients = false;
+    for (const struct write *w = in->run.writes; w; w = w->next)
+        has_clients |= w->request != NULL;
+    if (has_clients || !in->run.stops_at)
+        in->run.stops_at = now(n) + LAST_WRITES_NS;
+    if (in->run.writes && now(n) < in->run.stops_at)
+        return false;
+    in->run.is_stopped = true;
+    input_work(n);
+    save_checkpoint(n);
+    in->disk.last_ns = KAP_MAX(in->disk.last_ns, in->run.applied_ns);
+    for (int i = 0; i < n->m->n; i++)
+        in->disk.is_outlived |= in->run.members[i].is_listed && node_reaches(n, &n->m->nodes[i]);
+    return true;
+}
+
+void input_end(struct node *n)
+{
+    struct process *run = &n->input->run;
+    n->input->disk.is_outlived &= run->is_stopped;
+    while (run->writes)
+        answer(n, run->writes, false);
+    for (struct item *next; run->items; run->items = next) {
+        next = run->items->next;
+        kap_free(run->items);
+    }
+    memset(run, 0, sizeof *run);
+}
+
+/* ---- for scenarios ---- */
+
+void members_renew(struct members *m, int member, int64_t for_ns)
+{
+    seek_again(&m->nodes[member]);
+    m->nodes[member].input->run.seeking.takes_at = m->sim->now_ns + for_ns;
+}
+
+void members_slow_reader(struct members *m, int member, int64_t entry_ns)
+{
+    sim_trace(m->sim, "member %d takes %lld ms for an entry", member, (long long)(entry_ns / KAP_MS));
+    m->nodes[member].input->run.entry_ns = entry_ns;
+    m->nodes[member].input->run.busy_until = 0;
+}
+
+bool members_seeks(const struct members *m, int member)
+{
+    return m->nodes[member].input->run.seeking.since || !is_in_step(&m->nodes[member], NULL);
+}
+
+struct members_input_verdict members_judge_input(struct members *m)
+{
+    struct members_input_verdict v = m->seen;
+    struct kap_str view[MEMBERS_MAX];
+    const int leader = members_leader(m);
+    const size_t nview = leader < 0 ? 0 : kap_delivery_view(m->nodes[leader].core, view, MEMBERS_MAX);
+    v.points = (int)m->npoints;
+    v.missing = writers_waiting(m);
+    v.differ = leader < 0;
+    for (size_t i = 0; i < nview; i++) {
+        const int member = view[i].p[1] - '0';
+        const struct replica *r = &m->nodes[member].input->run.replica;
+        if (members_seeks(m, member) || r->hash != m->nodes[leader].input->run.replica.hash) {
+            v.differ++;
+            sim_trace(m->sim, "the replica of member %d %s", member, members_seeks(m, member) ? "waits" : "differs");
+        }
+        for (int k = 0; k < v.points; k++)
+            if (m->points[k].is_committed && !has(&r->counted, k) && v.missing++ < 6)
+                sim_trace(m->sim, "member %d never counts %d/%d", member, m->points[k].source, m->points[k].number);
+    }
+    return v;
+}
+
+bool members_count_once(const struct members_input_verdict *v)
+{
+    return !v->missing && !v->twice && !v->differ && !v->backwards;
+}
