@@ -1010,12 +1010,11 @@ static uint64_t repeated_after_return(int64_t down_ns)
 {
     struct members *m = members_new(1, &(struct members_options){ .members = 2 });
     members_run(m, 8 * KAP_S);
-    members_feed(m, SOURCES, EVERY, 15 * KAP_S);
+    members_feed(m, SOURCES, EVERY, 14 * KAP_S + down_ns);
     members_partition(m, 1);
     members_run(m, 14 * KAP_S);
     members_kill(m, 0);
     members_partition(m, 0);
-    members_feed(m, SOURCES, EVERY, down_ns);
     members_run(m, down_ns + KAP_S);
     members_start(m, 0);
     members_run(m, 20 * KAP_S);

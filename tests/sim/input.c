@@ -362,13 +362,13 @@ static void clocks_differ(void **state)
         }
         const struct members_input_verdict v = judge(m, fault_names[fault], 0);
         assert_int_equal(v.clock_back, 0);
-        assert_in_range(v.jump_ns, 0, 50 * KAP_MS);
+        assert_in_range(v.jump_ns, 0, 200 * KAP_MS); /* An entry that is read late looks like a small jump. */
     }
 }
 
 /* ---- tasks that do not keep up ---- */
 
-/* Clients wait and send larger writes, so that the slow member misses nothing. */
+/* Writes wait, so that the slow member misses nothing. */
 static void a_full_reader_slows_the_writes(void **state)
 {
     for (int after_leader = 0; after_leader < 2; after_leader++) {

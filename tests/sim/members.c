@@ -584,7 +584,7 @@ static void report_members(struct node *n)
         const int64_t away = m->sim->now_ns - other->away_since;
         const bool is_silent = other->core && (other->away_since || n->away_since) &&
                                m->sim->now_ns - KAP_MAX(other->away_since, n->away_since) > DEAD_AFTER_NS;
-        const bool is_down = !other->core && !n->dark && away > m->options.gone_ns;
+        const bool is_down = !other->core && !n->dark && away > m->options.gone_ns + 3 * m->sim->link.delay_ns;
         list[count++] = (struct kap_member_life){ .id = kap_str(other->id),
                                                   .life = other != n && is_silent ? KAP_LIFE_DEAD : KAP_LIFE_ALIVE,
                                                   .refuses = other != n && is_down };

@@ -14,6 +14,7 @@
 #define NOBODY_NS (2 * KAP_S)
 #define NEWER_NS (100 * KAP_MS)
 #define FILLED_NS (35 * KAP_S)
+#define LEAVE_NS (5 * KAP_S)
 #define LAST_WRITES_NS KAP_S
 enum { SLEW = 20 };
 
@@ -65,7 +66,7 @@ struct input {
 
     struct process {
         bool has_members, is_stopped;
-        int64_t stops_at;
+        int64_t gives_until, stops_at;
         struct write *writes;
         struct item *items, *last_item;
         size_t nitems;
@@ -248,6 +249,8 @@ static void look_for_state(struct node *n)
     struct seeking *s = &run->seeking;
     if (s->donor && !is_in_step(n, s->donor))
         s->donor = NULL;
+    if (s->since && !n->listed) /* It gets the task when it is added. */
+        s->since = now(n) + 1;
     if (!s->since || !n->listed || !is_in_step(n, NULL))
         return;
     struct node *donor = s->donor ? NULL : find_donor(n);
@@ -394,10 +397,10 @@ static void add_item(struct process *run, struct item *item)
     run->nitems += item->kind == ENTRY;
 }
 
-static void queue(struct process *run, struct item head, struct kap_str bytes)
+static void queue(struct process *run, const struct item *head, struct kap_str bytes)
 {
     struct item *item = kap_alloc(sizeof *item + bytes.n);
-    *item = head;
+    *item = *head;
     item->n = bytes.n / sizeof *item->points;
     memcpy(item->points, bytes.p, bytes.n);
     add_item(run, item);
@@ -416,7 +419,7 @@ static void drop_entries(struct node *n)
         else
             add_item(run, item);
     }
-    queue(run, (struct item){ .kind = JOINED, .epoch = ++run->epoch }, KAP_STR(""));
+    queue(run, &(struct item){ .kind = JOINED, .epoch = ++run->epoch }, KAP_STR(""));
 }
 
 static void note_view(struct node *n)
@@ -461,7 +464,7 @@ static void on_entry(void *node, const struct kap_delivery_entry *e)
         return;
     if (run->entry_ns && run->nitems >= STUCK_ENTRIES)
         drop_entries(n);
-    queue(run, (struct item){ .kind = ENTRY, .position_ns = e->position_ns }, e->bytes);
+    queue(run, &(struct item){ .kind = ENTRY, .position_ns = e->position_ns }, e->bytes);
     if (run->entry_ns)
         n->m->seen.queued = KAP_MAX(n->m->seen.queued, run->nitems);
 }
@@ -474,7 +477,7 @@ static void on_step(void *node, enum kap_delivery_step step)
     run->latest.at = 0;
     note_view(n);
     if (step != KAP_DELIVERY_LEFT && !run->is_stopped)
-        queue(run, (struct item){ .kind = step == KAP_DELIVERY_JOINED ? JOINED : BEGAN, .epoch = run->epoch },
+        queue(run, &(struct item){ .kind = step == KAP_DELIVERY_JOINED ? JOINED : BEGAN, .epoch = run->epoch },
               KAP_STR(""));
 }
 
@@ -484,7 +487,7 @@ static void on_answer(void *node, struct kap_delivery_write *w, bool is_committe
     struct write *write = (struct write *)(void *)w;
     n->m->seen.refused += !is_committed;
     if (is_committed && !n->input->run.is_stopped)
-        queue(&n->input->run, (struct item){ .kind = ANSWER, .committed = write }, KAP_STR(""));
+        queue(&n->input->run, &(struct item){ .kind = ANSWER, .committed = write }, KAP_STR(""));
     else
         answer(n, write, is_committed);
 }
@@ -582,10 +585,27 @@ void input_members(struct node *n, bool has_others)
     run->has_members = has_others || (run->has_members && run->writes);
 }
 
+/* Another member looks for the state, and only this one has it. */
+static bool is_needed(const struct node *n)
+{
+    bool some_seek = false;
+    for (const struct node *o = n->m->nodes; o < n->m->nodes + n->m->n; o++) {
+        if (!n->input->run.members[o->number].is_listed || !node_reaches(n, o) || o->leaves)
+            continue;
+        if (!o->input->run.seeking.since)
+            return false;
+        some_seek = true;
+    }
+    return some_seek && !n->input->run.seeking.since;
+}
+
 bool input_stop(struct node *n)
 {
     struct input *in = n->input;
     bool has_clients = false;
+    in->run.gives_until = in->run.gives_until ? in->run.gives_until : now(n) + LEAVE_NS;
+    if (now(n) < in->run.gives_until && is_needed(n))
+        return false;
     for (const struct write *w = in->run.writes; w; w = w->next)
         has_clients |= w->request != NULL;
     if (has_clients || !in->run.stops_at)
