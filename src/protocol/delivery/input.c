@@ -140,6 +140,12 @@ static void count_members(struct kap_delivery *d)
     d->input.is_minority = missed > with_us;
 }
 
+/* A minority refuses a balanced write, so that one shows nothing. */
+static bool counts_as_data(const struct kap_delivery *d, const struct kap_delivery_write *w)
+{
+    return w->is_data && !(w->is_balanced && d->input.is_minority);
+}
+
 /* Data that keep arriving show that the others are down or in another partition. */
 static void note_data(struct kap_delivery *d)
 {
@@ -301,7 +307,7 @@ static void send_writes(struct kap_delivery *d, struct peer *leader)
         put_number(&d->blob, d->view.number);
         put_word(&d->blob, w->digest);
         put_word(&d->blob, (uint64_t)(w->arrived_at + d->input.ahead_ns));
-        put_number(&d->blob, w->is_data);
+        put_number(&d->blob, counts_as_data(d, w));
         kap_buf_add(&d->blob, w->bytes);
         link_part(leader, PART_WRITE, kap_buf_str(&d->blob));
     }
@@ -355,7 +361,7 @@ void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w)
     if (!d->input.unsent)
         d->input.unsent = w;
     count_members(d);
-    if (w->is_data && !(w->is_balanced && d->input.is_minority))
+    if (counts_as_data(d, w))
         note_data(d);
 }
 
