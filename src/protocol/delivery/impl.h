@@ -370,6 +370,7 @@ struct input {
     int64_t ahead_ns, slewed_at;   /* see struct kap_delivery_entry */
     uint64_t fed;                  /* seconds in which the log got data */
     int64_t fed_at;
+    uint64_t fed_index;    /* the first entry that has this number */
     int64_t unsure_at;     /* since when it misses as many members as are with it; 0: it does not */
     int64_t data_at;       /* when the first data arrived after that; 0: none have */
     bool is_minority;      /* it misses more */

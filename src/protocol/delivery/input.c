@@ -225,6 +225,17 @@ static void count_fed(struct kap_delivery *d, bool is_data)
     if (is_data && d->now - d->input.fed_at >= KAP_S && !d->view.rival_at) {
         d->input.fed++;
         d->input.fed_at = d->now;
+        d->input.fed_index = d->log.last + 1;
+    }
+}
+
+/* Writes are answered that a member lacks. If that member begins a view and gets no data, this one must be the stronger:
+ * their clients' next writes would overtake them otherwise. */
+static void count_ahead(struct kap_delivery *d, uint64_t has)
+{
+    if (has >= d->input.fed_index && !d->view.rival_at) {
+        d->input.fed++;
+        d->input.fed_index = d->log.last + 1;
     }
 }
 
@@ -272,7 +283,7 @@ static void append_all(struct kap_delivery *d)
 /* A write does not wait for a member that hangs, as long as half of the view has it. */
 static void commit(struct kap_delivery *d)
 {
-    uint64_t index = d->log.last;
+    uint64_t index = d->log.last, others_have = 0;
     size_t awaited = 1, others = 0;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
@@ -281,6 +292,7 @@ static void commit(struct kap_delivery *d)
         const uint64_t has = p->contact.status.leader == d->process ? p->contact.status.index : 0;
         if (has < d->log.last && (d->now - p->contact.heard_at > KAP_WRITE_WAIT_NS || view_lags(d, p))) {
             others++;
+            others_have = KAP_MAX(others_have, has);
         } else {
             index = KAP_MIN(index, has);
             awaited++;
@@ -289,6 +301,8 @@ static void commit(struct kap_delivery *d)
     if (awaited < others || index <= d->input.committed)
         return;
     d->input.committed = index;
+    if (others == awaited)
+        count_ahead(d, others_have);
     for (size_t i = 0; i < d->npeers; i++)
         if (d->peers[i].contact.status.awaits && view_has(d, d->peers[i].contact.process))
             link_greet(&d->peers[i]);
