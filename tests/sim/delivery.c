@@ -472,17 +472,15 @@ static void fails_with_many_events(struct members *m)
     members_start(m, leader);
 }
 
-/* The leader has events that the others do not know of. It reaches the endpoint just before it fails. */
+/* The leader has events that the others do not know of. It still hears them, and reaches the endpoint. */
 static void fails_with_unknown_events(struct members *m)
 {
     const int leader = members_leader(m);
-    part_from_all(m, leader, true);
-    members_refuse(m, true);
-    members_run(m, 1050 * KAP_MS);
-    members_refuse(m, false);
-    members_run(m, 350 * KAP_MS);
+    for (int i = 1; i < 3; i++)
+        sim_cut(members_sim(m), leader, (leader + i) % 3);
+    members_run(m, 600 * KAP_MS);
     members_kill(m, leader);
-    part_from_all(m, leader, false);
+    sim_heal_all(members_sim(m));
     members_run(m, 10 * KAP_S);
     members_start(m, leader);
 }
@@ -541,13 +539,14 @@ static void answered_late(struct members *m)
 static void state_ahead_of_log(struct members *m)
 {
     const int leader = members_leader(m);
-    for (int i = 1; i < 3; i++)
-        members_lag(m, (leader + i) % 3, 300 * KAP_MS);
-    members_run(m, 2 * KAP_S);
-    members_renew(m, leader, 2 * KAP_S);
-    members_run(m, 5 * KAP_S);
-    for (int i = 1; i < 3; i++)
-        members_lag(m, (leader + i) % 3, 0);
+    for (int i = 0; i < 5; i++) {
+        members_lag(m, leader, 400 * KAP_MS);
+        members_run(m, KAP_S);
+        members_renew(m, leader, (100 + 200 * i) * KAP_MS);
+        members_run(m, 2 * KAP_S);
+        members_lag(m, leader, 0);
+        members_run(m, 3 * KAP_S);
+    }
 }
 
 /* Answers take so long that a joining member asks again, while events wait for their endpoint. */
@@ -625,13 +624,13 @@ static void one_connection_loses(struct members *m)
 static const struct scenario scenarios[] = {
     { "calm", calm, 100 * KAP_MS },
     { "one member", calm, 20 * KAP_MS, .options = { .members = 1 } },
-    { "an alert at each point", calm, KAP_S, RULE(WAIT_FOR_PRIMARY), { .repeats = true, .phase_ns = 100 * KAP_MS } },
+    { "an alert at each point", calm, KAP_S, RULE(LEVEL), { .repeats = true, .phase_ns = 100 * KAP_MS } },
     { "rolling restarts", rolling_restarts, KAP_S, RULE(HAND_OVER) },
     { "all restarted within seconds", all_restarted, 8 * KAP_S },
     { "all restarted, the newest state last", newest_started_last, 8 * KAP_S },
-    { "killed, back after 10 s", killed_and_back, 2 * KAP_S, RULE(POSITION) },
-    { "suspended for 15 s", suspended, 8 * KAP_S, RULE(LEASE) },
-    { "cut off for 20 s", cut_off, 8 * KAP_S, RULE(WAIT_FOR_OTHERS) },
+    { "killed, back after 10 s", killed_and_back, 2 * KAP_S },
+    { "suspended for 15 s", suspended, 8 * KAP_S },
+    { "cut off for 20 s", cut_off, 8 * KAP_S },
     { "cut off for 3 s, and late data", short_cuts, 6 * KAP_S, RULE(LATE_DATA), { .feed = MEMBERS_SUBSCRIPTION } },
     { "partition for 15 s", partition, 8 * KAP_S, RULE(ONE_VIEW) },
     { "a partition whose sides end differently", sides_end_differently, 8 * KAP_S, RULE(NEWEST_AGAIN) },
@@ -652,10 +651,10 @@ static const struct scenario scenarios[] = {
     { "clocks differ by minutes", clocks_differ, 2 * KAP_S, .options = { .ahead_ns = 12 * KAP_MINUTE } },
     { "data are late, in no order", late_and_killed, 2 * KAP_S, .options = { .late_ns = 15 * KAP_MINUTE } },
     { "a host's clock is corrected", after_a_wrong_date, 2 * KAP_S, .options = { .ahead_ns = 5 * KAP_MINUTE } },
-    { "all are killed at once", power_cut, 8 * KAP_S },
+    { "all are killed at once", power_cut, 8 * KAP_S, RULE(POSITION) },
     { "all stopped with events to deliver", stopped_with_events_to_deliver, 10 * KAP_S },
-    { "resumes, and leads the restarted leader", resumes_and_leads, 8 * KAP_S },
-    { "resumes, and follows the restarted leader", resumes_and_follows, 8 * KAP_S },
+    { "resumes, and leads the restarted leader", resumes_and_leads, 8 * KAP_S, RULE(WAIT_FOR_OTHERS) | RULE(SETTLED) },
+    { "resumes, and follows the restarted leader", resumes_and_follows, 8 * KAP_S, RULE(STATE_GAP) },
     { "removed and added again", removed_and_added_again, 8 * KAP_S },
     { "killed as another member joins", killed_as_another_joins, 2 * KAP_S },
     { "a large state, and a lost disk", returns_without_its_disk, 300 * KAP_MS, .options = { .state_bytes = 2000 } },
@@ -667,12 +666,12 @@ static const struct scenario scenarios[] = {
       { .endpoint_ns = 200 * KAP_MS } },
     { "the leader fails with unknown events", fails_with_unknown_events, 8 * KAP_S, RULE(COMMIT) },
     { "the next leader lacks log entries", next_lacks_log_entries, 8 * KAP_S, RULE(CLAIM_ANSWERS) },
-    { "the only member with a writer is restarted", only_receiver_restarts, 8 * KAP_S, RULE(NEW_REPLICA) },
-    { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) },
-    { "a joining member asks twice", joins_twice, 8 * KAP_S, .options = { .event_bytes = 2000 } },
+    { "the only member with a writer is restarted", only_receiver_restarts, 8 * KAP_S },
+    { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) | RULE(NEW_REPLICA) },
+    { "a joining member asks twice", joins_twice, 8 * KAP_S, RULE(RESEND), { .event_bytes = 2000 } },
     { "connections lose 30 %", connections_lose, (30 + 8) * KAP_S }, /* the loss, and a takeover */
     { "one member answers late", one_is_slow, 4 * KAP_S },
-    { "one connection loses 30 %", one_connection_loses, KAP_S, RULE(RELAY) },
+    { "one connection loses 30 %", one_connection_loses, KAP_S, RULE(RELAY) | RULE(WAIT_FOR_PRIMARY) },
     { "an endpoint answers a former leader", answered_late, 20 * KAP_S, RULE(LATE_OUTCOME) },
 };
 
@@ -919,8 +918,8 @@ static bool run_stalled(uint64_t seed, bool verbose)
     members_refuse(m, false);
     members_run(m, KAP_MAX(end_ns - members_sim(m)->now_ns, 40 * KAP_S));
     const struct members_verdict v = members_judge(m);
-    /* each side of a partition delivers its own events */
-    const bool ok = has_all_input(&v, false) && v.events > 500 && !v.lost && !v.stale && !v.differ;
+    /* Each side of a partition delivers its own events. A member that is left out before its merge sees points with a gap. */
+    const bool ok = members_count_once(&v.input) && v.events > 500 && !v.lost && !v.stale && !v.differ;
     if (!ok || verbose)
         print_message(
             "stalled run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states "

@@ -96,6 +96,7 @@ struct input {
         struct seeking {
             int64_t since, takes_at; /* since is 0 while the replica runs */
             size_t held;             /* the points of the log from here on are held for it */
+            int64_t asked_ns;        /* the donor answers when it has reached this position */
             struct node *donor;      /* of `state` */
             int64_t position_ns;
             struct replica state;
@@ -201,6 +202,7 @@ static void seek(struct node *n)
     s->since = now(n) + 1;
     s->takes_at = now(n) + (is_slow ? 400 + (int64_t)kap_random_below(&m->random, 4000) : 20) * KAP_MS;
     s->held = n->input->disk.n;
+    s->asked_ns = 0;
     s->donor = NULL;
 }
 
@@ -249,12 +251,16 @@ static void look_for_state(struct node *n)
     struct seeking *s = &run->seeking;
     if (s->donor && !is_in_step(n, s->donor))
         s->donor = NULL;
+    if (!is_in_step(n, NULL))
+        s->asked_ns = 0;
     if (s->since && !n->listed) /* It gets the task when it is added. */
         s->since = now(n) + 1;
     if (!s->since || !n->listed || !is_in_step(n, NULL))
         return;
     struct node *donor = s->donor ? NULL : find_donor(n);
-    if (donor && now(n) >= s->takes_at && donor->input->run.applied_ns >= run->applied_ns) {
+    if (!donor || now(n) < s->takes_at || !s->asked_ns)
+        s->asked_ns = run->applied_ns;
+    if (donor && now(n) >= s->takes_at && donor->input->run.applied_ns >= s->asked_ns) {
         s->donor = donor;
         s->state = donor->input->run.replica;
         s->position_ns = donor->input->run.applied_ns;
