@@ -20,6 +20,17 @@ struct scenario {
     struct members_options options;
 };
 
+/* Prints what is wrong with the input, unless a rule is disabled. */
+static bool has_all_input(const struct members_verdict *v, bool is_quiet)
+{
+    const struct members_input_verdict *in = &v->input;
+    const bool ok = members_count_once(in) && !in->disorder;
+    if (!ok && !is_quiet)
+        print_message("points: %d missing, %d twice, %d out of order, %d replicas differ, %d positions go back\n",
+                      in->missing, in->twice, in->disorder, in->differ, in->backwards);
+    return ok;
+}
+
 static struct members_verdict run_scenario(const struct scenario *s, uint32_t without, bool *ok)
 {
     struct members_options o = s->options;
@@ -36,8 +47,8 @@ static struct members_verdict run_scenario(const struct scenario *s, uint32_t wi
     s->play(m);
     members_run(m, KAP_MAX(end_ns - members_sim(m)->now_ns, 0) + 20 * KAP_S);
     const struct members_verdict v = members_judge(m);
-    *ok = v.events > 100 && !v.lost && !v.twice && !v.disorder && !v.stale && !v.differ && v.link_bytes <= LINK_BYTES &&
-          v.pause_ns <= s->pause_ns;
+    *ok = has_all_input(&v, without) && v.events > 100 && !v.lost && !v.twice && !v.disorder && !v.stale && !v.differ &&
+          v.link_bytes <= LINK_BYTES && v.pause_ns <= s->pause_ns;
     if (!*ok && !without)
         members_report(m);
     members_free(m);
@@ -254,7 +265,7 @@ static void leaves_as_others_are_added(struct members *m)
     members_start(m, 0);
 }
 
-/* The replicas of one member get no data for a while, then the data that were kept. */
+/* One member is sent no data for a while, then the data that were kept. */
 static void late_data(struct members *m)
 {
     for (int i = 0; i < 3; i++) {
@@ -461,22 +472,20 @@ static void fails_with_many_events(struct members *m)
     members_start(m, leader);
 }
 
-/* The leader has events that the others do not know of. It reaches the endpoint just before it fails. */
+/* The leader has events that the others do not know of. It still hears them, and reaches the endpoint. */
 static void fails_with_unknown_events(struct members *m)
 {
     const int leader = members_leader(m);
-    part_from_all(m, leader, true);
-    members_refuse(m, true);
-    members_run(m, 1050 * KAP_MS);
-    members_refuse(m, false);
-    members_run(m, 350 * KAP_MS);
+    for (int i = 1; i < 3; i++)
+        sim_cut(members_sim(m), leader, (leader + i) % 3);
+    members_run(m, 600 * KAP_MS);
     members_kill(m, leader);
-    part_from_all(m, leader, false);
+    sim_heal_all(members_sim(m));
     members_run(m, 10 * KAP_S);
     members_start(m, leader);
 }
 
-/* Only one member has the data of some events. They are in the logs of this member and of the leader, which fails. */
+/* Only one member is sent some data. They are in the logs of this member and of the leader, which fails. */
 static void next_lacks_log_entries(struct members *m)
 {
     const int leader = members_leader(m), next = (leader + 1) % 3;
@@ -487,25 +496,24 @@ static void next_lacks_log_entries(struct members *m)
     members_run(m, 200 * KAP_MS); /* a third member would have them soon */
     members_kill(m, leader);
     members_break(m, leader, next, false);
-    members_forget_feed(m, leader);
-    members_forget_feed(m, next);
+    members_run(m, 3 * KAP_S);
     members_deafen(m, leader, false);
     members_deafen(m, next, false);
     members_run(m, 10 * KAP_S);
     members_start(m, leader);
 }
 
-/* Only one member gets data, so its replica is the primary. Data that are sent to it again after a restart are old. */
-static void primary_restarts(struct members *m)
+/* Only one member is sent data. Data that are sent to it again after a restart are old. */
+static void only_receiver_restarts(struct members *m)
 {
-    const int leader = members_leader(m), primary = (leader + 1) % 3, third = (leader + 2) % 3;
+    const int leader = members_leader(m), receiver = (leader + 1) % 3, third = (leader + 2) % 3;
     members_deafen(m, leader, true);
     members_deafen(m, third, true);
     members_run(m, 3 * KAP_S);
-    members_kill(m, primary);
+    members_kill(m, receiver);
     members_run(m, 2 * KAP_S);
-    members_start(m, primary);
-    members_feed_again(m, primary, 4 * SOURCES);
+    members_start(m, receiver);
+    members_feed_again(m, receiver, 4 * SOURCES);
     members_run(m, 3 * KAP_S);
     members_deafen(m, leader, false);
     members_deafen(m, third, false);
@@ -527,19 +535,18 @@ static void answered_late(struct members *m)
     members_refuse(m, false);
 }
 
-/* The leader's replicas take a state that contains events which the leader has not received yet. */
+/* The leader's replica takes a state that contains events which the others have not offered to it yet. */
 static void state_ahead_of_log(struct members *m)
 {
     const int leader = members_leader(m);
-    members_deafen(m, leader, true);
-    members_renew(m, leader);
-    members_run(m, 2 * KAP_S);
-    part_from_all(m, leader, true);
-    members_run(m, KAP_S);
-    members_take_state(m, leader, (leader + 1) % 3);
-    members_deafen(m, leader, false);
-    members_run(m, 1200 * KAP_MS);
-    part_from_all(m, leader, false);
+    for (int i = 0; i < 5; i++) {
+        members_lag(m, leader, 400 * KAP_MS);
+        members_run(m, KAP_S);
+        members_renew(m, leader, (100 + 200 * i) * KAP_MS);
+        members_run(m, 2 * KAP_S);
+        members_lag(m, leader, 0);
+        members_run(m, 3 * KAP_S);
+    }
 }
 
 /* Answers take so long that a joining member asks again, while events wait for their endpoint. */
@@ -563,7 +570,6 @@ static void joins_twice(struct members *m)
     members_run(m, 30 * KAP_S);
 }
 
-/* Its host is overloaded: the others do not wait for it. */
 /* Only the leader has the data, and its disk has their events. */
 static void killed_before_its_position_is_stored(struct members *m)
 {
@@ -578,19 +584,19 @@ static void killed_before_its_position_is_stored(struct members *m)
         members_deafen(m, leader, true);
         members_run(m, 10 * KAP_MS); /* events are stored after 5 ms, and the position after 50 ms */
         members_kill(m, leader);
-        members_deafen(m, leader, false);
-        for (size_t i = 0; i < KAP_COUNT(others); i++) {
+        for (size_t i = 0; i < KAP_COUNT(others); i++)
             members_miss_feed(m, others[i], leader);
-            members_deafen(m, others[i], false);
-        }
         part_from_all(m, leader, false);
         members_start(m, leader);
-        members_run(m, KAP_S);
+        members_run(m, KAP_S); /* later points would overtake those that it brings along */
+        for (int i = 0; i < 3; i++)
+            members_deafen(m, i, false);
         members_refuse(m, false);
         members_run(m, 2 * KAP_S);
     }
 }
 
+/* Its host is overloaded: the others do not wait for it. */
 static void one_is_slow(struct members *m)
 {
     const int slow = (members_leader(m) + 1) % 3;
@@ -618,14 +624,14 @@ static void one_connection_loses(struct members *m)
 static const struct scenario scenarios[] = {
     { "calm", calm, 100 * KAP_MS },
     { "one member", calm, 20 * KAP_MS, .options = { .members = 1 } },
-    { "an alert at each point", calm, KAP_S, RULE(WAIT_FOR_PRIMARY), { .repeats = true, .phase_ns = 100 * KAP_MS } },
+    { "an alert at each point", calm, KAP_S, RULE(LEVEL), { .repeats = true, .phase_ns = 100 * KAP_MS } },
     { "rolling restarts", rolling_restarts, KAP_S, RULE(HAND_OVER) },
     { "all restarted within seconds", all_restarted, 8 * KAP_S },
     { "all restarted, the newest state last", newest_started_last, 8 * KAP_S },
-    { "killed, back after 10 s", killed_and_back, 2 * KAP_S, RULE(POSITION) },
-    { "suspended for 15 s", suspended, 8 * KAP_S, RULE(LEASE) },
-    { "cut off for 20 s", cut_off, 8 * KAP_S, RULE(WAIT_FOR_OTHERS) },
-    { "cut off for 3 s, and late data", short_cuts, 6 * KAP_S, RULE(LATE_DATA), { .subscribes = true } },
+    { "killed, back after 10 s", killed_and_back, 2 * KAP_S },
+    { "suspended for 15 s", suspended, 8 * KAP_S },
+    { "cut off for 20 s", cut_off, 8 * KAP_S },
+    { "cut off for 3 s, and late data", short_cuts, 6 * KAP_S, RULE(LATE_DATA), { .feed = MEMBERS_SUBSCRIPTION } },
     { "partition for 15 s", partition, 8 * KAP_S, RULE(ONE_VIEW) },
     { "a partition whose sides end differently", sides_end_differently, 8 * KAP_S, RULE(NEWEST_AGAIN) },
     { "two members do not reach each other", broken_connection, 2 * KAP_S, RULE(RELAY) },
@@ -638,17 +644,17 @@ static const struct scenario scenarios[] = {
     { "all members replaced", all_replaced, KAP_S, .options = { .spares = 3 } },
     { "a single server leaves as others are added", leaves_as_others_are_added, 2 * KAP_S,
       .options = { .members = 1, .spares = 2, .endpoint_ns = 400 * KAP_MS } },
-    { "some replicas get data late", late_data, KAP_S },
+    { "some members are sent data late", late_data, KAP_S },
     { "hosts share an event ID", leader_killed_twice, 2 * KAP_S, .options = { .shares_id = true } },
     /* A batch task queries at different moments on each member: replicas see a change at different data times. */
     { "replicas query at different moments", killed_and_back, 2 * KAP_S, RULE(LEVEL), { .phase_ns = 100 * KAP_MS } },
     { "clocks differ by minutes", clocks_differ, 2 * KAP_S, .options = { .ahead_ns = 12 * KAP_MINUTE } },
     { "data are late, in no order", late_and_killed, 2 * KAP_S, .options = { .late_ns = 15 * KAP_MINUTE } },
     { "a host's clock is corrected", after_a_wrong_date, 2 * KAP_S, .options = { .ahead_ns = 5 * KAP_MINUTE } },
-    { "all are killed at once", power_cut, 8 * KAP_S },
+    { "all are killed at once", power_cut, 8 * KAP_S, RULE(POSITION) },
     { "all stopped with events to deliver", stopped_with_events_to_deliver, 10 * KAP_S },
-    { "resumes, and leads the restarted leader", resumes_and_leads, 8 * KAP_S },
-    { "resumes, and follows the restarted leader", resumes_and_follows, 8 * KAP_S },
+    { "resumes, and leads the restarted leader", resumes_and_leads, 8 * KAP_S, RULE(WAIT_FOR_OTHERS) | RULE(SETTLED) },
+    { "resumes, and follows the restarted leader", resumes_and_follows, 8 * KAP_S, RULE(STATE_GAP) },
     { "removed and added again", removed_and_added_again, 8 * KAP_S },
     { "killed as another member joins", killed_as_another_joins, 2 * KAP_S },
     { "a large state, and a lost disk", returns_without_its_disk, 300 * KAP_MS, .options = { .state_bytes = 2000 } },
@@ -660,12 +666,12 @@ static const struct scenario scenarios[] = {
       { .endpoint_ns = 200 * KAP_MS } },
     { "the leader fails with unknown events", fails_with_unknown_events, 8 * KAP_S, RULE(COMMIT) },
     { "the next leader lacks log entries", next_lacks_log_entries, 8 * KAP_S, RULE(CLAIM_ANSWERS) },
-    { "the primary is restarted", primary_restarts, 8 * KAP_S, RULE(NEW_REPLICA) },
-    { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) },
-    { "a joining member asks twice", joins_twice, 8 * KAP_S, .options = { .event_bytes = 2000 } },
+    { "the only member with a writer is restarted", only_receiver_restarts, 8 * KAP_S },
+    { "a transferred state is ahead of the log", state_ahead_of_log, 4 * KAP_S, RULE(STATE_GAP) | RULE(NEW_REPLICA) },
+    { "a joining member asks twice", joins_twice, 8 * KAP_S, RULE(RESEND), { .event_bytes = 2000 } },
     { "connections lose 30 %", connections_lose, (30 + 8) * KAP_S }, /* the loss, and a takeover */
     { "one member answers late", one_is_slow, 4 * KAP_S },
-    { "one connection loses 30 %", one_connection_loses, KAP_S, RULE(RELAY) },
+    { "one connection loses 30 %", one_connection_loses, KAP_S, RULE(RELAY) | RULE(WAIT_FOR_PRIMARY) },
     { "an endpoint answers a former leader", answered_late, 20 * KAP_S, RULE(LATE_OUTCOME) },
 };
 
@@ -748,7 +754,7 @@ static bool run_once(uint64_t seed, const struct members_options *more, bool ver
                                        .endpoint_ns = (1 + (int64_t)kap_random_below(&r, 30)) * KAP_MS,
                                        .shares_id = seed % 4 == 0,
                                        .phase_ns = seed % 4 == 1 ? 100 * KAP_MS : 0,
-                                       .takes_states = seed % 8 >= 4,
+                                       .slow_states = seed % 8 >= 4,
                                        .redundancy = seed % 7 == 3 ? 2 : 0,
                                        .silences = more->silences,
                                        .without = more->without,
@@ -776,7 +782,7 @@ static bool run_once(uint64_t seed, const struct members_options *more, bool ver
         members_run(c.m, 10 * KAP_S); /* events of one ID are delivered one after the other */
     const struct members_verdict v = members_judge(c.m);
     /* What a silence held back may be sent again after a change of the leader. */
-    const bool ok = v.events > 1000 && !v.lost && !v.stale && !v.differ &&
+    const bool ok = has_all_input(&v, o.without) && v.events > 1000 && !v.lost && !v.stale && !v.differ &&
                     (o.silences || (v.twice == 0 && v.disorder == 0));
     if (!ok || verbose)
         print_message("run %llu: %d members, %d faults, %d events, %d lost, %d twice, %d out of order, %d stale, %d "
@@ -856,7 +862,7 @@ static bool run_restarts(uint64_t seed, bool verbose)
     kap_random_seed(&r, seed);
     const struct members_options o = { .members = 2 + (int)kap_random_below(&r, 3),
                                        .flush_ns = (1 + (int64_t)kap_random_below(&r, 300)) * KAP_MS,
-                                       .takes_states = seed % 2 };
+                                       .slow_states = seed % 2 };
     struct members *m = members_new(seed, &o);
     members_sim(m)->only = verbose ? getenv("KAP_ONLY") : NULL;
     members_sim(m)->silent = !verbose;
@@ -871,7 +877,8 @@ static bool run_restarts(uint64_t seed, bool verbose)
     members_refuse(m, false);
     members_run(m, 60 * KAP_S);
     const struct members_verdict v = members_judge(m);
-    const bool ok = v.events > 1000 && !v.lost && !v.stale && !v.differ && !v.twice && !v.disorder;
+    const bool ok = has_all_input(&v, false) && v.events > 1000 && !v.lost && !v.stale && !v.differ && !v.twice &&
+                    !v.disorder;
     if (!ok || verbose)
         print_message(
             "run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states differ\n",
@@ -911,8 +918,8 @@ static bool run_stalled(uint64_t seed, bool verbose)
     members_refuse(m, false);
     members_run(m, KAP_MAX(end_ns - members_sim(m)->now_ns, 40 * KAP_S));
     const struct members_verdict v = members_judge(m);
-    /* each side of a partition delivers its own events */
-    const bool ok = v.events > 500 && !v.lost && !v.stale && !v.differ;
+    /* Each side of a partition delivers its own events. A member that is left out before its merge sees points with a gap. */
+    const bool ok = members_count_once(&v.input) && v.events > 500 && !v.lost && !v.stale && !v.differ;
     if (!ok || verbose)
         print_message(
             "stalled run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states "
@@ -935,7 +942,7 @@ static bool run_cuts_without(uint64_t seed, uint32_t without, bool verbose)
     struct kap_random r;
     kap_random_seed(&r, seed);
     const struct members_options o = { .members = 2 + (int)kap_random_below(&r, 3),
-                                       .subscribes = true,
+                                       .feed = MEMBERS_SUBSCRIPTION,
                                        .without = without };
     struct members *m = members_new(seed, &o);
     members_sim(m)->only = verbose ? getenv("KAP_ONLY") : NULL;
@@ -952,7 +959,8 @@ static bool run_cuts_without(uint64_t seed, uint32_t without, bool verbose)
     }
     members_run(m, 40 * KAP_S);
     const struct members_verdict v = members_judge(m);
-    const bool ok = v.events > 500 && !v.lost && !v.stale && !v.twice && !v.disorder && !v.differ;
+    const bool ok = has_all_input(&v, without) && v.events > 500 && !v.lost && !v.stale && !v.twice && !v.disorder &&
+                    !v.differ;
     if (!ok || verbose)
         print_message("cut run %llu: %d members, %d events, %d lost, %d twice, %d out of order, %d stale, %d states "
                       "differ\n",
@@ -1001,12 +1009,11 @@ static uint64_t repeated_after_return(int64_t down_ns)
 {
     struct members *m = members_new(1, &(struct members_options){ .members = 2 });
     members_run(m, 8 * KAP_S);
-    members_feed(m, SOURCES, EVERY, 15 * KAP_S);
+    members_feed(m, SOURCES, EVERY, 14 * KAP_S + down_ns);
     members_partition(m, 1);
     members_run(m, 14 * KAP_S);
     members_kill(m, 0);
     members_partition(m, 0);
-    members_feed(m, SOURCES, EVERY, down_ns);
     members_run(m, down_ns + KAP_S);
     members_start(m, 0);
     members_run(m, 20 * KAP_S);

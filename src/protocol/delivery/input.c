@@ -140,6 +140,12 @@ static void count_members(struct kap_delivery *d)
     d->input.is_minority = missed > with_us;
 }
 
+/* A minority refuses a balanced write, so that one shows nothing. */
+static bool counts_as_data(const struct kap_delivery *d, const struct kap_delivery_write *w)
+{
+    return w->is_data && !(w->is_balanced && d->input.is_minority);
+}
+
 /* Data that keep arriving show that the others are down or in another partition. */
 static void note_data(struct kap_delivery *d)
 {
@@ -219,6 +225,17 @@ static void count_fed(struct kap_delivery *d, bool is_data)
     if (is_data && d->now - d->input.fed_at >= KAP_S && !d->view.rival_at) {
         d->input.fed++;
         d->input.fed_at = d->now;
+        d->input.fed_index = d->log.last + 1;
+    }
+}
+
+/* Writes are answered that a member lacks. If that member begins a view and gets no data, this one must be the stronger:
+ * their clients' next writes would overtake them otherwise. */
+static void count_ahead(struct kap_delivery *d, uint64_t has)
+{
+    if (has >= d->input.fed_index && !d->view.rival_at) {
+        d->input.fed++;
+        d->input.fed_index = d->log.last + 1;
     }
 }
 
@@ -266,7 +283,7 @@ static void append_all(struct kap_delivery *d)
 /* A write does not wait for a member that hangs, as long as half of the view has it. */
 static void commit(struct kap_delivery *d)
 {
-    uint64_t index = d->log.last;
+    uint64_t index = d->log.last, others_have = 0;
     size_t awaited = 1, others = 0;
     for (size_t i = 0; i < d->npeers; i++) {
         const struct peer *p = &d->peers[i];
@@ -275,6 +292,7 @@ static void commit(struct kap_delivery *d)
         const uint64_t has = p->contact.status.leader == d->process ? p->contact.status.index : 0;
         if (has < d->log.last && (d->now - p->contact.heard_at > KAP_WRITE_WAIT_NS || view_lags(d, p))) {
             others++;
+            others_have = KAP_MAX(others_have, has);
         } else {
             index = KAP_MIN(index, has);
             awaited++;
@@ -283,6 +301,8 @@ static void commit(struct kap_delivery *d)
     if (awaited < others || index <= d->input.committed)
         return;
     d->input.committed = index;
+    if (others == awaited)
+        count_ahead(d, others_have);
     for (size_t i = 0; i < d->npeers; i++)
         if (d->peers[i].contact.status.awaits && view_has(d, d->peers[i].contact.process))
             link_greet(&d->peers[i]);
@@ -301,7 +321,7 @@ static void send_writes(struct kap_delivery *d, struct peer *leader)
         put_number(&d->blob, d->view.number);
         put_word(&d->blob, w->digest);
         put_word(&d->blob, (uint64_t)(w->arrived_at + d->input.ahead_ns));
-        put_number(&d->blob, w->is_data);
+        put_number(&d->blob, counts_as_data(d, w));
         kap_buf_add(&d->blob, w->bytes);
         link_part(leader, PART_WRITE, kap_buf_str(&d->blob));
     }
@@ -355,7 +375,7 @@ void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w)
     if (!d->input.unsent)
         d->input.unsent = w;
     count_members(d);
-    if (w->is_data && !(w->is_balanced && d->input.is_minority))
+    if (counts_as_data(d, w))
         note_data(d);
 }
 
