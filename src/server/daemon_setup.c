@@ -70,13 +70,11 @@ bool kap_daemon_waits(void *ctx, bool for_data, struct kap_buf *why)
 {
     const struct kap_daemon *d = ctx;
     const enum kap_cluster_standing standing = kap_cluster_standing(d->cluster, NULL);
-    if (kap_order_waits(d->order, why))
-        return true;
     if (standing == KAP_CLUSTER_WORKS && !d->is_setting_up)
-        return false;
+        return kap_order_waits(d->order, for_data, why);
     const bool is_passing = standing == KAP_CLUSTER_WORKS || standing == KAP_CLUSTER_JOINS;
     if (for_data && is_passing && kap_engine_count(d->engine) > 0)
-        return false; /* tasks that run here already get their data meanwhile */
+        return kap_order_waits(d->order, true, why); /* tasks that run here already get their data meanwhile */
     if (kap_cluster_standing(d->cluster, why) == KAP_CLUSTER_WORKS)
         kap_buf_adds(why, "this server applies its configuration");
     return true;

@@ -100,9 +100,11 @@ static enum kap_status loopback(void *ctx, const struct kap_point *p, struct kap
         return kap_engine_loop(s->engine, p, err);
     KAP_AUTO_BUF struct kap_buf line = { 0 };
     kap_line_write(&line, p, 1);
-    const struct kap_write w = {
-        .db = kap_sym_str(p->db), .rp = kap_sym_str(p->rp), .body = kap_buf_str(&line), .is_own = true
-    };
+    const struct kap_write w = { .db = kap_sym_str(p->db),
+                                 .rp = kap_sym_str(p->rp),
+                                 .body = kap_buf_str(&line),
+                                 .is_own = true,
+                                 .is_looped = true };
     return s->input->send_lines(s->input->ctx, &w, false, err);
 }
 

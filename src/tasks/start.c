@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/thread.h"
-#include "base/timeouts.h"
+
 #include "stream/engine/held_input.h"
 #include "stream/engine/recovery.h"
 #include "tasks/checkpoint.h"
@@ -24,6 +24,7 @@
 #define LEAST_PATIENCE_NS (5 * KAP_MS)
 #define ENDING_NS (300 * KAP_MS) /* for starts that are under way when the server stops */
 #define AWAITED_NS (10 * KAP_S)  /* by who changed the task, without the change lock */
+#define UNSAVED_NS KAP_MINUTE    /* of queries that a batch task repeats when it has moved without a checkpoint */
 #define HELD_BYTES (16u << 20)   /* of input, on each worker */
 
 #define STILL_STARTING \
@@ -134,7 +135,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
         s->from.held.position_ns = kap_tasks_position(t, def);
     if (s->from.has_moved && def->type == KAP_TASK_BATCH)
         s->from.queried_ns = KAP_MAX(kap_tasks_position(t, def),
-                                     state.n ? 0 : kap_clock_wall(t->opt.clock) - KAP_MOVE_NS);
+                                     state.n ? 0 : kap_clock_wall(t->opt.clock) - UNSAVED_NS);
     char run[24];
     snprintf(run, sizeof run, "%lld", (long long)def->run_ns);
     const struct kap_task_options opt = { .id = def->id,
@@ -146,6 +147,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
                                           .snapshot_changed = changed,
                                           .held = s->from.held,
                                           .replica_ns = s->from.replica_ns,
+                                          .is_behind = s->from.queried_ns != 0,
                                           .filled_from_ns = s->from.filled_from_ns,
                                           .opened = on_opened,
                                           .opened_ctx = s };

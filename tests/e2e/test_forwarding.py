@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Write forwarding: a write to any one member reaches every member that runs a task for the database, once; and so does what
+"""One order of input: a write to any one member reaches every member that runs a task for it, once; and so does what
 each member is sent.
 
 usage: test_forwarding.py DEBUG_BUILD [RELEASE_BUILD]
@@ -91,11 +91,6 @@ class Forwarding(unittest.TestCase):
     def stat(self, member, name):
         return member.stats('kapacitor_forwarding')[name]
 
-    def figures_at_rest(self):
-        """Points that were sent to other members, when all of them are counted there."""
-        figures = [[sum(self.stat(m, f) for m in self.members) for f in ('sent', 'received')] for _ in range(2) if not time.sleep(0.3)]
-        return figures[0] == figures[1] and figures[0][0] == figures[0][1] and figures[0][0]
-
     def test_a_write_to_any_member_reaches_all_once(self):
         a, b, c = self.make()
         self.define('sum', COUNT, 3)
@@ -108,16 +103,12 @@ class Forwarding(unittest.TestCase):
         random.choice((a, b, c)).write(f'm v=0 {at + 2}\n', 'd', 'r', 's')
         for member in (a, b, c):
             wait_for(f'{member.hostname} has seen all', lambda m=member: self.sum_at(m) == total)
-        sent = wait_for('the figures have followed', self.figures_at_rest)
-        self.assertLessEqual(sent, 2 * 62, 'once to each; one that was slow took the state of another instead')
-        # another database is as it always was
-        a.write('m v=1 100\n', 'other', 'r', 's')
-        self.assertEqual(sum(self.stat(m, 'sent') for m in (a, b, c)), sent)
-        # and so is this one when it is switched off
-        b.client('kapacitor-ctl', 'forwarding', 'off', 'd')
-        wait_for('all know', lambda: 'd' not in a.client('kapacitor-ctl', 'forwarding', 'list')[1])
-        a.write('m v=1 100\n', 'd', 'r', 's')
-        self.assertEqual(sum(self.stat(m, 'sent') for m in (a, b, c)), sent)
+        # No setting is needed for that.
+        self.define('other', COUNT, 3, 'other')
+        for i, member in enumerate((a, b, c, a, b)):
+            member.write(f'm v={int(i < 3)} {100 + i}\n', 'other', 'r', 's')
+        for member in (a, b, c):
+            wait_for(f'{member.hostname} has the other database', lambda m=member: self.sum_at(m, 'other') == 3)
 
     def test_a_point_counts_once_whoever_is_sent_it(self):
         """All members, one, or some; with forwarding and without; and again to one that has answered."""
@@ -197,7 +188,6 @@ class Forwarding(unittest.TestCase):
         time.sleep(1.1)
         a.write('m v=0\n', 'd', 'r', 's')
         wait_for('it has seen all', lambda: self.sum_at(holder) == sum(range(30)))
-        self.assertEqual(sum(self.stat(m, 'received') for m in (a, b, c) if m is not holder), 0)
 
     def test_points_of_listeners_and_scrapers_reach_all_once(self):
         target = http.server.ThreadingHTTPServer(('127.0.0.1', 0), Target)

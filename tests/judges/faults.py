@@ -126,7 +126,7 @@ class Stage:
         for member in list(self.rank.values()):
             getattr(member, how)()
             time.sleep(away)
-            member.start()
+            member.start(ready=True)
             self.cluster.settle()
 
     def dark(self, member: Member) -> None:

@@ -23,6 +23,7 @@ enum { FULL_ENTRIES = 16, STUCK_ENTRIES = 16 * FULL_ENTRIES }; /* of a slow read
 
 struct point_set {
     uint8_t bits[POINTS / 8];
+    int64_t since_ns; /* see kap_known_since() */
 };
 
 struct replica {
@@ -85,7 +86,7 @@ struct input {
 
         struct merge {
             unsigned epoch;
-            bool is_due, has_theirs, has_former;
+            bool is_due, is_abandoned, has_theirs, has_former;
             int64_t asks_since, until_ns, apart_ns;
             struct point_set theirs, former;
             int unanswered;
@@ -338,7 +339,8 @@ static void take_input(struct node *n, const struct node *from, int64_t first_ns
     merge->apart_ns = KAP_MIN(n->input->run.members[from->number].apart_ns, theirs->run.members[n->number].apart_ns);
     if (!n->input->run.seeking.since && find_donor(n))
         seek_again(n);
-    const int64_t after_ns = KAP_MAX(merge->apart_ns, merge->until_ns - MISSED_NS);
+    const int64_t after_ns = KAP_MAX(KAP_MAX(merge->apart_ns, merge->until_ns - MISSED_NS),
+                                     n->input->run.known.since_ns);
     for (const struct logged *l = theirs->disk.log; l < theirs->disk.log + theirs->disk.n; l++)
         if (l->position_ns > after_ns && l->position_ns < first_ns)
             apply(n, &l->point, 1, l->position_ns);
@@ -363,6 +365,7 @@ static bool begin_merge(struct node *n, int64_t first_ns)
     merge->asks_since = 0;
     if (!merge->has_theirs) {
         sim_trace(n->m->sim, "member %d continues without a merge", n->number);
+        merge->is_abandoned = run->epoch != merge->epoch;
         end_merge(n);
     }
     return true;
@@ -381,7 +384,7 @@ static void continue_merge(struct node *n)
         merge->has_former = true;
         merge->has_theirs = false;
         for (const struct logged *l = disk->log; l < disk->log + disk->n && !run->is_stopped; l++) {
-            if (l->position_ns <= merge->apart_ns || has(&run->known, l->point))
+            if (l->position_ns <= KAP_MAX(merge->apart_ns, run->known.since_ns) || has(&run->known, l->point))
                 continue;
             sim_trace(n->m->sim, "member %d brings %d/%d along", n->number, n->m->points[l->point].source,
                       n->m->points[l->point].number);
@@ -515,7 +518,8 @@ static bool process(struct node *n, const struct item *item)
     case ENTRY:
         if ((now(n) < run->busy_until && !run->is_stopped) || (run->merge.is_due && !begin_merge(n, item->position_ns)))
             return false;
-        apply(n, item->points, item->n, item->position_ns);
+        if (!run->merge.is_abandoned)
+            apply(n, item->points, item->n, item->position_ns);
         run->busy_until = now(n) + run->entry_ns;
         run->nitems--;
         break;
@@ -523,6 +527,7 @@ static bool process(struct node *n, const struct item *item)
     case BEGAN:
     case JOINED:
         run->merge.epoch = item->epoch;
+        run->merge.is_abandoned = false;
         run->merge.is_due = item->kind == JOINED;
         if (item->kind == BEGAN)
             end_merge(n);
@@ -586,8 +591,10 @@ void input_members(struct node *n, bool has_others)
     struct process *run = &n->input->run;
     const int64_t position_ns = run->has_members ? run->applied_ns : KAP_MAX(run->applied_ns, wall(n));
     list_members(n, position_ns);
-    if (has_others && !run->has_members)
-        kap_delivery_had_input(n->core, position_ns);
+    if (has_others && !run->has_members) {
+        run->known.since_ns = n->input->disk.n ? n->input->disk.log[0].position_ns - 1 : position_ns;
+        kap_delivery_had_input(n->core, position_ns, !run->seeking.since);
+    }
     run->has_members = has_others || (run->has_members && run->writes);
 }
 

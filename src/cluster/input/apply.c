@@ -186,12 +186,14 @@ static void process(struct kap_order *o, struct order_item *item)
     case ITEM_ENTRY:
         if (o->merge.is_due)
             order_begin_merge(o, &item->at);
-        order_apply(o, kap_strn(item->bytes, item->n), &item->at);
+        if (!o->merge.is_abandoned)
+            order_apply(o, kap_strn(item->bytes, item->n), &item->at);
         break;
     case ITEM_ANSWER: order_answer(o, item->committed, true); break;
     case ITEM_BEGAN:
     case ITEM_JOINED:
         o->merge.epoch = item->epoch;
+        o->merge.is_abandoned = false;
         o->merge.is_due = item->kind == ITEM_JOINED;
         if (item->kind == ITEM_BEGAN)
             order_end_merge(o);

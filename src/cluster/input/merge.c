@@ -35,8 +35,10 @@ static bool recall(void *known, int64_t position_ns, struct kap_line_batch *b)
 
 void order_recall_points(struct kap_order *o, int64_t position_ns)
 {
-    const int64_t last_ns = o->opts.log ? KAP_MIN(kap_input_log_stats(o->opts.log).last_ns, position_ns) : 0;
-    const int64_t since_ns = o->opts.log ? KAP_MAX(last_ns - KAP_KNOWN_NS, 0) : position_ns;
+    const struct kap_input_log_stats log = o->opts.log ? kap_input_log_stats(o->opts.log)
+                                                       : (struct kap_input_log_stats){ 0 };
+    const int64_t last_ns = KAP_MIN(log.last_ns, position_ns);
+    const int64_t since_ns = log.first_ns ? KAP_MAX(last_ns - KAP_KNOWN_NS, log.first_ns - 1) : position_ns;
     struct kap_known *known = kap_known_new(KAP_KNOWN_POINTS, since_ns);
     read_log(o, since_ns, position_ns, recall, known);
     kap_lock(&o->known_lock);
@@ -157,7 +159,8 @@ void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
     m->theirs = is_answered ? kap_known_read(kap_get_bytes(&in, "points")) : NULL;
     if (!m->theirs) {
         o->gaps++;
-        if (o->epoch == m->epoch)
+        m->is_abandoned = o->epoch != m->epoch;
+        if (!m->is_abandoned)
             kap_log(KAP_LOG_WARN, "cluster", "tasks may have missed points: no other member has all of them");
         order_end_merge(o);
         return;

@@ -163,12 +163,17 @@ void kap_order_members(struct kap_order *o, const struct kap_member_life *member
     await_older(o, has_older);
 }
 
-bool kap_order_waits(struct kap_order *o, struct kap_buf *why)
+/* Once it is ready, the others know it. So the next member that is restarted first hands it the states of the tasks. */
+bool kap_order_waits(struct kap_order *o, bool for_data, struct kap_buf *why)
 {
-    const bool waits = o->awaits_older;
-    if (waits)
-        kap_buf_adds(why, "this member waits until no member of an older release runs: upgrade the others");
-    return waits;
+    const char *reason = o->awaits_older
+                             ? "this member waits until no member of an older release runs: upgrade the others"
+                         : !for_data && o->has_members && o->merged == 0
+                             ? "this member has just started, and looks for the others"
+                             : NULL;
+    if (reason)
+        kap_buf_adds(why, reason);
+    return reason != NULL;
 }
 
 /* ---- the replicated log, on the loop ---- */

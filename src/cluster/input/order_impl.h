@@ -16,7 +16,7 @@
 #include <stdatomic.h>
 
 /* The bytes of an entry are flags, database, policy, the time for lines without one, and the points. */
-enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2 /* see kap_write.is_own */ };
+enum { ORDER_PACKED = 1 /* else line protocol */, ORDER_OWN = 2, ORDER_LOOPED = 8 /* see struct kap_write */ };
 /* With this flag the entry has no points, and its time is the next run of a task: see kap_handover_change_is_due(). */
 enum { ORDER_CHANGE = 4 };
 
@@ -61,6 +61,8 @@ struct order_merge {
     _Atomic size_t unanswered; /* writes of those points */
     unsigned epoch;
     bool is_due; /* it begins with the next entry */
+    bool
+        is_abandoned; /* this member has left the view meanwhile, and lacks the input before the entries that are queued */
 };
 
 struct kap_order {

@@ -36,7 +36,10 @@ bool order_read_write(struct kap_str bytes, struct kap_write *ret)
 {
     struct kap_reader in = { .in = bytes };
     const uint64_t flags = kap_get_u64(&in, "flags");
-    *ret = (struct kap_write){ .packed = flags & ORDER_PACKED, .is_own = flags & ORDER_OWN, .is_ordered = true };
+    *ret = (struct kap_write){ .packed = flags & ORDER_PACKED,
+                               .is_own = flags & ORDER_OWN,
+                               .is_looped = flags & ORDER_LOOPED,
+                               .is_ordered = true };
     ret->db = kap_get_bytes(&in, "database");
     ret->rp = kap_get_bytes(&in, "policy");
     ret->now_ns = kap_get_i64(&in, "time");
@@ -223,7 +226,7 @@ static struct order_write *write_for(struct kap_order *o, const struct kap_write
     head.now_ns = kap_clock_wall(o->opts.clock);
     last = KAP_NEW(struct order_write);
     last->w.is_data = !w->is_own;
-    put_head(&last->bytes, w->is_own ? ORDER_OWN : 0, &head);
+    put_head(&last->bytes, (w->is_own ? ORDER_OWN : 0) | (w->is_looped ? ORDER_LOOPED : 0), &head);
     add_write(o, last);
     return last;
 }

@@ -52,7 +52,8 @@ static void ask_takers(struct kap_handover *h, struct leavers *l, bool any)
         size_t have = 0;
         kap_placement_rank(&p, kap_str(s->id), order);
         for (size_t k = 0; k < copies; k++)
-            have += handover_who(h, p.members[order[k]], &s, 1, &presence) && presence.presence == KAP_TASK_PRESENT;
+            have += handover_who(h, p.members[order[k]], &s, 1, HANDOVER_CALL_NS, &presence) &&
+                    presence.presence == KAP_TASK_PRESENT;
         l->v[i].taken = copies > 0 && have >= (any ? 1 : copies);
     }
 }
@@ -238,7 +239,8 @@ void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member)
 
 /* --- who runs what, for clients --- */
 
-bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, char ret_member[37])
+bool handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t timeout_ns,
+                       kap_uuid ret_member)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
@@ -246,13 +248,18 @@ bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t 
     struct presence presence;
     bool found = false;
     for (size_t i = 0; i < n && !found; i++) {
-        found = peers[i].lives && peers[i].linked && handover_who(h, peers[i].id, &ref, 1, &presence) &&
+        found = peers[i].lives && peers[i].linked && handover_who(h, peers[i].id, &ref, 1, timeout_ns, &presence) &&
                 presence.presence >= KAP_TASK_PRESENT;
         if (found)
             memcpy(ret_member, peers[i].id, sizeof peers[i].id);
     }
     kap_free(s.id);
     return found;
+}
+
+bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member)
+{
+    return handover_who_runs(h, task, run_ns, HANDOVER_CALL_NS, ret_member);
 }
 
 struct not_here {
@@ -281,7 +288,7 @@ size_t kap_handover_elsewhere(struct kap_handover *h, struct kap_arena *arena, s
     struct presence *presences = KAP_ARRAY(struct presence, l.n + 1);
     *ret = KAP_ARENA_ARRAY(arena, struct kap_str, l.n + 1);
     for (size_t p = 0; p < npeers && l.n > 0; p++) {
-        if (!peers[p].lives || !peers[p].linked || !handover_who(h, peers[p].id, l.v, l.n, presences))
+        if (!peers[p].lives || !peers[p].linked || !handover_who(h, peers[p].id, l.v, l.n, HANDOVER_CALL_NS, presences))
             continue;
         for (size_t i = 0; i < l.n; i++)
             l.v[i]->started = l.v[i]->started || presences[i].presence >= KAP_TASK_PRESENT;

@@ -89,7 +89,7 @@ void kap_handover_was_removed(struct kap_handover *h);
 void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member);
 
 /* Another member on which a task runs. Any thread but the loop's. */
-bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, char ret_member[37]);
+bool kap_handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, kap_uuid ret_member);
 /* See kap_tasks_options.in_step and .changes. kap_handover_changed() lets the input continue. */
 bool kap_handover_is_in_step(struct kap_handover *h);
 void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns);

@@ -4,6 +4,7 @@
 #include "cluster/transfer/handover_impl.h"
 
 #define ENDS_NS (1000 * HANDOVER_MS)  /* for other members to get ready, and for a replica to stop */
+#define ANSWER_NS (400 * HANDOVER_MS) /* A member that is not reached must not keep this one from its entry. */
 #define ENTRY_NS (2000 * HANDOVER_MS) /* for the entry */
 #define ACCEPTED_NS \
     (150 * HANDOVER_MS) /* for the last events of the others to be offered to the leader, and accepted */
@@ -41,7 +42,7 @@ void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int6
     if (!kap_handover_is_in_step(h))
         return;
     set_change(h, next_run_ns);
-    while (kap_handover_who_runs(h, task, run_ns, member) && handover_now(h) < until_ns)
+    while (handover_who_runs(h, task, run_ns, ANSWER_NS, member) && handover_now(h) < until_ns)
         if (await_entry(h, 10 * HANDOVER_MS))
             return;
     h->opts.feed.propose_change(h->opts.feed.ctx, next_run_ns);
@@ -68,11 +69,11 @@ void kap_handover_changed(struct kap_handover *h)
 
 bool kap_handover_await_end(struct kap_handover *h, struct kap_str task, int64_t run_ns)
 {
-    char member[KAP_UUID_LEN + 1];
+    kap_uuid member;
     const int64_t until_ns = handover_now(h) + ENDS_NS;
     if (!handover_somebody_stays(h))
         return false;
-    while (kap_handover_who_runs(h, task, run_ns, member) && handover_now(h) < until_ns &&
+    while (handover_who_runs(h, task, run_ns, ANSWER_NS, member) && handover_now(h) < until_ns &&
            handover_pass(h, 10 * HANDOVER_MS))
         continue;
     (void)handover_pass(h, ACCEPTED_NS);

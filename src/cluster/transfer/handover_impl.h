@@ -13,6 +13,7 @@
 
 #define HANDOVER_MS INT64_C(1000000)
 #define HANDOVER_CALL_NS (5000 * HANDOVER_MS)
+#define HANDOVER_WHO_NS KAP_FRESH_NS      /* Tasks wait meanwhile. */
 #define HANDOVER_STATE_BYTES (256u << 20) /* of one task */
 #define HANDOVER_PIECE_BYTES (1u << 20)
 
@@ -99,8 +100,11 @@ struct presence {
 };
 
 /* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */
-bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n,
+bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n, int64_t timeout_ns,
                   struct presence *presences);
+bool handover_who_runs(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t timeout_ns,
+                       kap_uuid ret_member);
+
 /* Those that seek: handover_take.c. Their input is held back from handover_all_seekers() on; the array is the caller's. */
 void handover_seek(struct kap_handover *h);
 /* Who runs what? `donor` of each is set. True: all that may be alive have been heard, `nheard` of them. */

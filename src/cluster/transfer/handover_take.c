@@ -29,7 +29,7 @@ static void read_presences(const Kap__Rpc__PeerAnswer *answer, struct seeker *co
     }
 }
 
-bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n,
+bool handover_who(struct kap_handover *h, const char *member, struct seeker *const *tasks, size_t n, int64_t timeout_ns,
                   struct presence *presences)
 {
     for (size_t from = 0; from < n; from += ASKED_AT_A_TIME) {
@@ -50,7 +50,7 @@ bool handover_who(struct kap_handover *h, const char *member, struct seeker *con
         call.kind = KAP__RPC__PEER_CALL__KIND__WHO;
         call.n_tasks = some;
         call.tasks = refs;
-        if (kap_peers_call(h->opts.peers, member, &call, HANDOVER_CALL_NS, &answer, &err) != KAP_OK)
+        if (kap_peers_call(h->opts.peers, member, &call, timeout_ns, &answer, &err) != KAP_OK)
             return false;
         read_presences(answer, tasks + from, some, presences + from);
         kap__rpc__peer_answer__free_unpacked(answer, NULL);
@@ -300,7 +300,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
     for (size_t p = 0; p < npeers; p++) {
         if (!peers[p].lives)
             continue;
-        if (!peers[p].linked || !handover_who(h, peers[p].id, tasks, n, presences)) {
+        if (!peers[p].linked || !handover_who(h, peers[p].id, tasks, n, HANDOVER_WHO_NS, presences)) {
             all_heard = false;
             continue;
         }

@@ -44,10 +44,11 @@ struct place record_next(struct pace *own, int64_t time_ns)
     return (struct place){ time_ns, own->n };
 }
 
-/* The pace of a replica is not part of a task's state. */
+/* The pace of a replica is not part of a task's state. If several events of that time were accepted, this may be one of them. */
 void record_resume(const struct record *r, struct pace *own, const struct kap_delivery_event *ev)
 {
-    if (!own->n && r->known && ev->time_ns == r->newest.time_ns && ev->previous == r->level && ev->level != r->level)
+    if (!own->n && r->newest.n == 1 && ev->time_ns == r->newest.time_ns && ev->previous == r->level &&
+        ev->level != r->level)
         *own = (struct pace){ .time = (uint64_t)ev->time_ns, .n = r->newest.n };
 }
 

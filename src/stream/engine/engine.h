@@ -82,6 +82,7 @@ struct kap_task_options {
     bool snapshot_changed;   /* it is of an earlier form of the task: nodes that are still the same take their state */
     struct kap_held held;    /* what came before the start */
     int64_t replica_ns;      /* the snapshot is that of another member at this time of the cluster; 0: it is not */
+    bool is_behind;          /* it repeats what another member has done, whose alerts the topics have */
     int64_t filled_from_ns;  /* the state has points that were read from InfluxDB, from then on; 0: none */
     /* Called when the nodes are open, or could not be opened. It may change what is held; false: the task is not wanted any more.
      * NULL: it is. */
@@ -157,6 +158,7 @@ struct kap_write {
     size_t expected;          /* bytes of a body that is still being received; 0: not known */
     int64_t now_ns;           /* for lines without a time; 0: the clock's */
     bool is_own;              /* made by this server: no sign that data come */
+    bool is_looped;           /* then: by a task, so a task of another member may need it from the input log */
     bool remote_write;        /* the body is no line protocol, but one of Prometheus (base/data/remote_write.h) */
     bool packed;              /* the body is no line protocol, but points of another member (base/data/packed.h) */
     bool is_ordered;          /* for or from an entry of a cluster: see stream/engine/ordered.h */

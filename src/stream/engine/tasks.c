@@ -234,7 +234,7 @@ static enum kap_status open_shard(struct kap_engine *e, struct kap_task *t, cons
     t->shard->run = t->run;
     t->shard->filled_from_ns = opts->filled_from_ns;
     t->shard->has_replicas = kap_engine_is_ordered(e);
-    t->shard->continues_replica = opts->replica_ns != 0;
+    t->shard->continues_replica = opts->replica_ns || opts->is_behind;
     t->shard->budget_bytes = (int64_t)KAP_MIN(e->limits.task_bytes, (size_t)INT64_MAX);
     return KAP_OK;
 }

@@ -97,17 +97,33 @@ TEST(places_count_equal_times)
     assert_int_equal(record_next(&own, 6).n, 1);
 }
 
-TEST(a_repetition_waits_longer_than_news)
+TEST(an_event_waits_only_for_a_primary_that_runs)
 {
     struct record r = { 0 };
-    const struct report delivered = change(10, 3), news = change(12, 0);
-    struct report again = change(12, 3);
-    again.previous = 3;
-    assert_int_equal(record_wait_ns(&r, &delivered, true, 10 * KAP_S), 0);
+    const struct report delivered = change(10, 3);
+    assert_int_equal(record_wait_ns(&r, true, 10 * KAP_S), 0);
     record_accept(&r, &delivered, A, 1);
-    assert_true(record_wait_ns(&r, &news, true, 10 * KAP_S) <= KAP_S);
-    assert_int_equal(record_wait_ns(&r, &again, true, 10 * KAP_S), 10 * KAP_S);
-    assert_int_equal(record_wait_ns(&r, &again, false, 10 * KAP_S), 0); /* there is no primary */
+    assert_int_equal(record_wait_ns(&r, true, 10 * KAP_S), 300 * KAP_MS);
+    assert_int_equal(record_wait_ns(&r, true, 100 * KAP_MS), 100 * KAP_MS);
+    assert_int_equal(record_wait_ns(&r, false, 10 * KAP_S), 0);
+}
+
+/* The OK of a batch has the time at which the next batch begins. */
+TEST(a_new_replica_may_continue_at_the_same_data_time)
+{
+    struct record r = { 0 };
+    struct report ok = change(10, 0);
+    const struct kap_delivery_event same = { .time_ns = 10, .previous = 3 }, next = { .time_ns = 10, .level = 3 };
+    struct pace behind = { 0 }, ahead = { 0 }, unsure = { 0 };
+    record_accept(&r, &ok, A, 1);
+    record_resume(&r, &behind, &same);
+    assert_int_equal(record_next(&behind, 10).n, 1);
+    record_resume(&r, &ahead, &next);
+    assert_int_equal(record_next(&ahead, 10).n, 2);
+    ok.at.n = 2;
+    record_accept(&r, &ok, A, 2);
+    record_resume(&r, &unsure, &next);
+    assert_int_equal(record_next(&unsure, 10).n, 1);
 }
 
 /* Two replicas see an alert go on and off, each at data times of its own. They report their events at any speed.
