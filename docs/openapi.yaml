@@ -2976,6 +2976,7 @@ paths:
       operationId: setForwarding
       tags: [cluster]
       summary: Enable or disable write forwarding for a database.
+      description: With it, a member in a minority answers writes with 503, so that clients use another member.
       requestBody:
         required: true
         content:
@@ -3001,7 +3002,7 @@ paths:
       tags: [cluster]
       summary: Disable write forwarding for a database.
       responses:
-        '204': {description: From now on clients must write to all members.}
+        '204': {description: From now on a member in a minority accepts its writes.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '404': {$ref: '#/components/responses/NotFound'}
         '500': {$ref: '#/components/responses/Failed'}

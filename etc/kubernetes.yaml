@@ -10,7 +10,7 @@
 #       'kapacitor-ctl -url "http://admin:$(cat /run/secrets/kapacitor/admin-password)@localhost:9092" "$@"' sh "$@"; }
 #   ctl status
 #
-# Clients use http://kapacitor:9092, with a user. Each of their writes reaches one member, so enable write forwarding for
+# Clients use http://kapacitor:9092, with a user. So that a member that is cut off refuses their writes, run this for
 # their databases: ctl forwarding on DATABASE. See docs/concepts/cluster.md.
 #
 # To scale down, lower `replicas`, then remove each member that has left: ctl member list; ctl member remove ID.
