@@ -2,7 +2,7 @@
  * those of base/timeouts.h.
  *
  *  1. src/cluster/membership collects what gossip and the RPC connection show. kap_life_judge() makes a struct kap_member_life
- *     of it, which placement, write forwarding and alert delivery all receive.
+ *     of it, which placement and alert delivery both receive.
  *  2. Alert delivery exchanges heartbeats too. kap_liveness_of() combines their times with the first result, so a failure
  *     is known before gossip declares it, and a member that is heard again counts at once. */
 #ifndef KAP_BASE_LIVENESS_H

@@ -121,6 +121,7 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
 {
     const struct kap_order_options order = { .self = d->identity.server_id,
                                              .loop = d->loop,
+                                             .cluster = d->cluster,
                                              .peers = d->peers,
                                              .alerts = d->alerts,
                                              .engine = d->engine,

@@ -624,7 +624,7 @@ static void one_connection_loses(struct members *m)
 static const struct scenario scenarios[] = {
     { "calm", calm, 100 * KAP_MS },
     { "one member", calm, 20 * KAP_MS, .options = { .members = 1 } },
-    { "an alert at each point", calm, KAP_S, RULE(LEVEL), { .repeats = true, .phase_ns = 100 * KAP_MS } },
+    { "an alert at each point", calm, 100 * KAP_MS, .options = { .repeats = true } },
     { "rolling restarts", rolling_restarts, KAP_S, RULE(HAND_OVER) },
     { "all restarted within seconds", all_restarted, 8 * KAP_S },
     { "all restarted, the newest state last", newest_started_last, 8 * KAP_S },

@@ -1,4 +1,4 @@
-/* /cluster/databases: those whose writes are forwarded to every member that needs them. Ours: the reference has no
+/* /cluster/databases: those whose clients can use another member, so that a minority refuses their writes. Ours: the reference has no
  * clustering.
  *   GET    /cluster/databases         {"databases": [{"name": "telegraf", "forward": true}]}
  *   POST   /cluster/databases         {"name": "telegraf", "forward": true}: 204; false switches it off

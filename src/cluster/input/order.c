@@ -156,17 +156,35 @@ void kap_order_members(struct kap_order *o, const struct kap_member_life *member
             continue;
         struct kap_peer *p = &peers[npeers++];
         snprintf(p->id, sizeof p->id, "%.*s", KAP_STR_ARG(members[i].id));
-        const unsigned protocol = kap_peers_protocol(o->opts.peers, p->id);
-        has_older |= members[i].linked && protocol && protocol < KAP_RPC_PROTOCOL_ONE_LOG;
+        p->linked = members[i].linked;
     }
     set_members(o, peers, npeers, kap_engine_position(o->opts.engine) - ADDED_NS);
+    for (size_t i = 0; i < npeers; i++) {
+        const unsigned protocol = peers[i].linked ? kap_peers_protocol(o->opts.peers, peers[i].id) : 0;
+        kap_lock(&o->lock);
+        has_older |= o->members[i].is_older = protocol && protocol < KAP_RPC_PROTOCOL_ONE_LOG;
+        kap_unlock(&o->lock);
+    }
     await_older(o, has_older);
+}
+
+/* When the last one of them begins to stop, writes wait here, as InfluxDB does not repeat those of a subscription. */
+static bool older_take_writes(struct kap_order *o)
+{
+    const struct kap_placement staying = kap_cluster_placement(o->opts.cluster);
+    struct order_member m;
+    for (size_t i = 0; i < staying.n; i++) {
+        (void)order_find_member(o, kap_str(staying.members[i]), &m);
+        if (m.is_older)
+            return true;
+    }
+    return false;
 }
 
 /* Once it is ready, the others know it. So the next member that is restarted first hands it the states of the tasks. */
 bool kap_order_waits(struct kap_order *o, bool for_data, struct kap_buf *why)
 {
-    const char *reason = o->awaits_older
+    const char *reason = o->awaits_older && (!for_data || older_take_writes(o))
                              ? "this member waits until no member of an older release runs: upgrade the others"
                          : !for_data && o->has_members && o->merged == 0
                              ? "this member has just started, and looks for the others"

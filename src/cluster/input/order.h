@@ -15,6 +15,7 @@ struct kap_order;
 struct kap_order_options {
     const char *self; /* the member's ID */
     struct kap_loop *loop;
+    struct kap_cluster *cluster;
     struct kap_peers *peers;
     struct kap_alerts *alerts; /* has the replicated log */
     struct kap_engine *engine;

@@ -46,8 +46,8 @@ struct order_item { /* for the thread that reads the entries */
 
 struct order_member {
     kap_uuid id;
-    bool in_view;
-    int64_t apart_ns; /* up to this position it has certainly had the same input as this member */
+    bool in_view, is_older; /* older: it is connected, and runs an older release */
+    int64_t apart_ns;       /* up to this position it has certainly had the same input as this member */
 };
 
 enum { ORDER_MERGES = 4 };

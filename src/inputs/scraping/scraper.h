@@ -15,7 +15,7 @@ struct kap_scraper_options {
     void *ctx;
     const struct kap_config *(*config)(void *ctx); /* as it is now; stays valid until freed */
     struct kap_point_intake *intake;
-    /* If the points of a target are forwarded, one member scrapes it: is it this one? */
+    /* In a cluster one member scrapes each target: is it this one? */
     bool (*is_first)(void *ctx, struct kap_str url);
 };
 

@@ -384,6 +384,8 @@ struct proposals {
     uint64_t serial; /* of the latest offer */
     uint32_t pass;   /* through all of them */
     int64_t due_at;  /* of the next pass */
+    int64_t taken_at,
+        taken_since; /* when the log last got one from another replica, and since when that one had waited */
     struct kap_spares spares;
 };
 

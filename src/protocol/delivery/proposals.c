@@ -62,6 +62,9 @@ static bool is_due(const struct kap_delivery *d, const struct source *s, const s
     const int64_t wait_ns = has_rule(d, KAP_DELIVERY_WAIT_FOR_PRIMARY)
                                 ? record_wait_ns(&s->record, lives, d->config.delay_ns)
                                 : 0;
+    /* A primary that keeps raising earlier events is only behind. Offers would give its member even more work. */
+    if (d->now - d->proposals.taken_at < wait_ns && d->proposals.taken_since < p->since + wait_ns)
+        return false;
     return d->now - p->since >= KAP_MAX(wait_ns, d->view.role == LEADS ? 0 : OFFER_AFTER_NS);
 }
 
@@ -253,6 +256,10 @@ bool proposals_take(struct kap_delivery *d, struct source *s, const struct repor
     if (!p)
         return false;
     mark_earlier(s, p);
+    if (!p->serial) {
+        d->proposals.taken_at = d->now;
+        d->proposals.taken_since = p->since;
+    }
     *form = KAP_STEAL(p->ev.form);
     proposal_free(d, p);
     return true;

@@ -6,7 +6,7 @@ import type { Responses } from '../types'
 
 const EVERY = 4000
 
-/* A member offers and backtests only the data that it has received. Before the first task, write forwarding sends it none. */
+/* A member offers and backtests only the data that it has received.  One that was just added lacks earlier data. */
 export function NoData() {
   const other = useMembers(EVERY)?.find((m) => !m.asked && m.figures?.['last-point'] && m['api-address'])
   if (other)
