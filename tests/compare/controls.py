@@ -52,16 +52,6 @@ def ids_of_groups(case: Case) -> Case:
     return new
 
 
-def with_property(head: str, text: str) -> Control:
-    """Adds a property to the nodes that begin with `head`."""
-    def control(case: Case) -> Case:
-        new = copy.deepcopy(case)
-        for node in (n for s in new['statements'] for n in s['nodes'] if n[0][0].startswith(head)):
-            node.append([text])
-        return new
-    return control
-
-
 def combining_all(case: Case) -> Case:
     """The expressions of combine() are true for all points."""
     new = copy.deepcopy(case)

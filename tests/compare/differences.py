@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from controls import (COMBINES_ALL, INEXACT_CALL, Control, combining_all, exact_functions, first_points, ids_of_groups, in_time_order,
-                      with_later_points, with_property, without)
+                      with_later_points, without)
 from expressions import NOT_FINITE
 from scripts import Case
 
@@ -320,9 +320,6 @@ def seen_in_case(case: Case, script: str, d: Difference) -> Reason | None:
                       without('.noRecoveries('))
     if script.count('|combine(') > script.count(COMBINES_ALL):
         return Reason('combine: the reference misses a combination if an expression takes the only point of a later one', combining_all)
-    if re.search(r'(?s)[.]fill\(.*[|]combine\(', script) and '.streamName(' not in script:
-        return Reason('combine orders points by measurement and tags: the reference by their arrival',
-                      with_property('|join(', ".streamName('j')"))
     if '|alert(' in script and has_own_ids(script):
         return Reason('each event ID of a group has a state: the reference has one for the group, which begins with that of the ID',
                       ids_of_groups)

@@ -4,10 +4,13 @@
 usage: upgrade.py BUILD
 environment: OLD_BUILDS  a folder with builds of earlier versions, NAME/cmd/kapacitord; by default they are built in build/
 """
+import contextlib
+import http.client
 import os
 import pathlib
 import subprocess
 import sys
+import threading
 import time
 import unittest
 
@@ -16,8 +19,10 @@ sys.path.insert(0, str(ROOT / 'tests/e2e'))
 from cluster import Cluster, Failed, Sink, duplicates, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
-PROTOCOL_1, PROTOCOL_2 = 'a56c9abb', '4fb04b61'  # commits of Kapacitor 0.1.0
+PROTOCOL_1 = 'a56c9abb'  # a commit of Kapacitor 0.1.0
 RELEASE_2 = '1e1b6e5e'  # 0.2.0
+SUM = '''dbrp "d"."r"
+stream|from().measurement('m')|cumulativeSum('v')|httpOut('out')'''
 SCRIPT = '''dbrp "d"."r"
 stream
     |from()
@@ -117,36 +122,55 @@ class Upgrade(unittest.TestCase):
         self.assertEqual([[d.event['level'] for d in sink.all()] for sink in people.values()], [['CRITICAL', 'OK']] * 3)
 
     def replace_members(self):
-        for member in self.cluster.members:
-            self.send(30)
+        """Data flow all the time. An upgraded member waits for the others, and says so."""
+        members, done = self.cluster.members, threading.Event()
+        lines = []
+
+        def write(member):
+            """As an output of Telegraf: it keeps what the member has not accepted."""
+            accepted = 0
+            while not done.is_set() or accepted < len(lines):
+                batch = lines[accepted:]
+                with contextlib.suppress(OSError, http.client.HTTPException):
+                    if batch and member.request('POST', '/kapacitor/v1/write?db=d&rp=r&precision=s', '\n'.join(batch))[0] == 204:
+                        accepted += len(batch)
+                time.sleep(0.05)
+
+        def gather():
+            while not done.wait(0.02):
+                self.sent += 1
+                lines.append(f'm,id=e{self.sent:05} v=20 {self.sent}')
+        members[0].post('/tasks', {'id': 'sum', 'script': SUM, 'status': 'enabled'})
+        for member in members:
+            self.wait_defined(member, 'sum')
+        threads = [threading.Thread(target=gather, daemon=True), *(threading.Thread(target=write, args=(m,), daemon=True) for m in members)]
+        for thread in threads:
+            thread.start()
+        for member in members:
+            self.wait_for_data()
             self.assertEqual(member.stop(), 0)
-            self.send(30)
             member.build = BUILD
-            member.start()
-            self.send(30)
-            self.wait_defined(member)
-            self.wait_healthy(member)
+            member.start(wait=False)
+            if member is not members[-1]:
+                wait_for('it says why it waits', lambda m=member: 'until that one is upgraded' in self.status(m)[1], 30)
+                self.assertEqual(member.request('GET', '/ready')[0], 503)
+        self.wait_for_data()
+        done.set()
+        for thread in threads:
+            thread.join()
         self.wait_all()
+        for member in members:
+            self.wait_defined(member, 'sum')
+            self.wait_healthy(member)
+            self.assertEqual(member.get('/tasks/sum/out')['series'][0]['values'][0][1], 20 * self.sent, 'each point counts once')
+
+    def wait_for_data(self):
+        wanted = self.sent + 30
+        wait_for('alerts arrive', lambda: len(self.sink.all()) >= wanted, 60)
 
     def test_member_by_member(self):
-        self.begin(PROTOCOL_2)
-        members = self.cluster.members
-        for n, member in enumerate(members):
-            self.send(30)
-            self.assertEqual(member.stop(), 0)
-            self.send(30)
-            member.build = BUILD
-            member.start()
-            self.send(30)
-            self.wait_defined(member)
-            self.wait_healthy(member)
-            versions = {m['id']: m['version'] for m in member.get('/cluster/status')['members']}
-            self.assertEqual(sorted(versions.values()).count('0.1.0'), len(members) - n - 1, versions)
-            member.post('/tasks', {'id': f'new{n}', 'script': SCRIPT.replace("'m'", "'other'"), 'status': 'enabled'})
-            for other in members:
-                self.wait_defined(other, f'new{n}')
-        self.send(30)
-        self.wait_all()
+        self.begin(RELEASE_2)
+        self.replace_members()
 
     def test_protocol_1_is_stopped_as_a_whole(self):
         self.begin(PROTOCOL_1)

@@ -233,6 +233,7 @@ static void member_problems(struct look *l, const struct kap_member_info *m)
     const bool linked = kap_rpc_net_linked(c->rpc, kap_str(m->id));
     const bool lags = linked && kap_catalog_lags_for(c->catalog, kap_str(m->id)) > SETTLE_NS;
     const struct kap_cluster_link *link = kap_cluster_link_of(c, kap_str(m->id));
+    struct kap_rpc_version version;
     if (!linked && link && link->refusal[0])
         report(l, false, "there is no RPC connection to member %s (%.*s): %s", m->id, KAP_STR_ARG(m->rpc_address),
                link->refusal);
@@ -244,6 +245,11 @@ static void member_problems(struct look *l, const struct kap_member_info *m)
         report(l, kap_clock_mono(c->opts.clock) < kap_cluster_link_due(c, m->id),
                "member %s (%.*s) gossips, but there is no RPC connection to it: is port %.*s blocked (TCP)?", m->id,
                KAP_STR_ARG(m->rpc_address), KAP_STR_ARG(port_of(m->rpc_address)));
+    else if (kap_rpc_net_version(c->rpc, kap_str(m->id), &version) && version.protocol < KAP_RPC_PROTOCOL_ONE_LOG)
+        report(l, false,
+               "member %s (%.*s) runs Kapacitor %s: this member takes no input and sends no alerts until that one is "
+               "upgraded",
+               m->id, KAP_STR_ARG(m->rpc_address), version.program);
     else if (seen && seen->detours >= DETOURS)
         report(l, false,
                "member %s (%.*s) gets no gossip from this one directly, or does not answer it: is port %.*s blocked "

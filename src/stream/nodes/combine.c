@@ -208,25 +208,6 @@ static void evaluate(struct attempt *a)
     }
 }
 
-static int compare_tags(const struct kap_tags *a, const struct kap_tags *b)
-{
-    for (uint32_t i = 0; i < a->n && i < b->n; i++) {
-        const int key = kap_sym_cmp(a->v[i].key, b->v[i].key);
-        const int order = key ? key : kap_str_cmp(a->v[i].val, b->v[i].val);
-        if (order)
-            return order;
-    }
-    return a->n < b->n ? -1 : a->n > b->n;
-}
-
-/* By measurement and tags: the result does not depend on what arrived first. */
-static int by_series(const void *a, const void *b)
-{
-    const struct kap_point *x = *(const struct kap_point *const *)a, *y = *(const struct kap_point *const *)b;
-    const int by_name = kap_sym_cmp(x->name, y->name);
-    return by_name ? by_name : compare_tags(x->tags, y->tags);
-}
-
 static void combine(struct attempt *a)
 {
     const size_t k = a->s->cfg->nlambdas, n = a->npoints;
@@ -265,14 +246,13 @@ static void combine_points(void *ctx, const struct kap_message *v, size_t n, int
         v[i].point->time_ns = time_ns;
         a->points[i] = v[i].point;
     }
-    kap_sort_stable((void *)a->points, n, sizeof *a->points, by_series);
     combine(a);
     kap_free((void *)a->points);
 }
 
 static bool differ(void *ctx, const struct kap_point *a, const struct kap_point *b)
 {
-    return by_series(&a, &b) != 0;
+    return a->name != b->name || !kap_tags_eq(a->tags, b->tags);
 }
 
 static void add(struct kap_node *n, struct state *s, struct group *g, const struct kap_point *p)
@@ -462,7 +442,7 @@ const struct kap_node_type kap_node_combine = {
     .name = "combine",
     .kind = "combine",
     .doc = "Combines the points of one time and group with each other. Each expression must be true for one point of a "
-           "combination. Points are taken in the order of their measurements and tags, whichever arrives first.",
+           "combination. Points are taken in the order of their arrival.",
     .signature = "(expressions ...lambda)",
     .wants = KAP_EDGE_ANY,
     .provides = KAP_EDGE_STREAM,

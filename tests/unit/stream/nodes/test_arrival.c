@@ -16,8 +16,6 @@ static const char *const scripts[] = {
     "d|join(a).as('x', 'y').on('h')|log()",
     "d|join(a).as('x', 'y').on('h').fill(0.0)|log()",
     "all|flatten().on('h', 'i').tolerance(400u)|log()",
-    "all|combine(lambda: \"v\" > 2, lambda: TRUE).as('x', 'y')|log()",
-    "all|combine(lambda: TRUE, lambda: TRUE).as('x', 'y').tolerance(400u)|log()",
 };
 
 /* Each measurement has a point of each host at most times, d has two. They are of one time, or `apart`, on both sides of the
@@ -85,8 +83,7 @@ static char *run(const char *script, uint64_t order)
     size_t n;
     struct kap_rig *rig = script_rig(text);
     for (int id = 0; id < 20; id++)
-        for (const char *const *kind = (const char *const[]){ "union", "join", "flatten", "combine", NULL }; *kind;
-             kind++) {
+        for (const char *const *kind = (const char *const[]){ "union", "join", "flatten", NULL }; *kind; kind++) {
             snprintf(node, sizeof node, "%s%d", *kind, id);
             if (kap_rig_node(rig, node))
                 kap_rig_collect(rig, node, &out);
