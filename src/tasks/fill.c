@@ -175,6 +175,8 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
     int64_t reach_ns;
     if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->is_last)
         return false;
+    if (from->has_moved && kap_recovery_continues(from->held.recovery, kap_tasks_position(all->tasks, def)))
+        return false;
     const struct kap_task_filling *opt = &all->tasks->opt.fill;
     const bool reads_influxdb = kap_influxdb_check(opt->influxdb, KAP_STR(""), NULL) == KAP_OK;
     /* After a restart the checkpoint and the recovery have all points of the log. */

@@ -14,9 +14,12 @@ static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_recei
         r = kap_alert_receipt_add(o, theirs->handler, theirs->destination);
     const struct kap_alert_receipt ours = *r;
     const bool is_same = !is_new && ours.delivery == theirs->delivery && ours.level == theirs->level;
+    /* Each side has queued the same news by itself, such as the end of a silence, and ours has arrived. */
+    const bool is_told = both_changed && !is_new && ours.level == theirs->level && ours.confirmed == ours.level &&
+                         !kap_alert_receipt_is_pending(&ours) && kap_alert_receipt_is_pending(theirs);
     /* Of one notification, the result is kept, whichever side has it. */
     if (is_same ? kap_alert_receipt_is_pending(&ours) && !kap_alert_receipt_is_pending(theirs)
-                : is_new || take || (both_changed && theirs->queued_ns > ours.queued_ns))
+                : is_new || take || (both_changed && !is_told && theirs->queued_ns > ours.queued_ns))
         *r = *theirs;
     if (!r->destination.options) { /* the protocol sends such a handler the newest event again, if that is needed */
         r->is_behind |= r->level != o->level && (ours.is_behind || theirs->is_behind);

@@ -8,6 +8,7 @@
 #include "cluster/forwarding/once_results.h"
 
 #define LOOK_NS (250 * KAP_MS) /* the coordinator is asked again, in case the replica that does the work is gone */
+#define LEADER_NS (2 * KAP_S)  /* a leader that is out of reach may do the work in this time */
 enum { PIECE_BYTES = 1 << 20 };
 #define UNSHARED UINT64_MAX /* size of data that is too large to share */
 
@@ -23,6 +24,7 @@ struct work { /* under way */
     struct kap_once_service *s;
     const struct kap_once_work *w;
     uint64_t key;
+    int64_t began_ns;
 };
 
 static int64_t now(const struct kap_once_service *s)
@@ -87,12 +89,14 @@ static void read_result(const Kap__Rpc__Claim *c, struct kap_claim_result *ret)
         memcpy(ret->owner, c->owner.data, KAP_MIN(c->owner.len, (size_t)KAP_UUID_LEN));
 }
 
-static enum kap_claim ask_member(const struct work *w, const char *member, struct kap_claim_result *ret)
+static enum kap_claim ask_member(const struct work *w, const char *member, Kap__Rpc__Claim__What what,
+                                 struct kap_claim_result *ret)
 {
     Kap__Rpc__Claim claim = KAP__RPC__CLAIM__INIT;
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     Kap__Rpc__PeerAnswer *answer = NULL;
     struct kap_error err;
+    claim.what = what;
     claim.key = w->key;
     claim.most_ms = (uint64_t)(w->w->most_ns / KAP_MS);
     call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
@@ -116,14 +120,36 @@ static bool is_known(const struct work *w, struct kap_claim_result *ret)
     return known;
 }
 
+static enum kap_claim find_elsewhere(const struct work *w, struct kap_claim_result *ret)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(w->s->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (peers[i].lives && peers[i].linked &&
+            ask_member(w, peers[i].id, KAP__RPC__CLAIM__WHAT__FIND, ret) == KAP_CLAIM_DONE)
+            return KAP_CLAIM_DONE;
+    return KAP_CLAIM_TAKEN;
+}
+
+/* A leader that this member does not reach may still grant the work to another replica. Its result arrives at the members in
+ * between. */
+static bool awaits_leader(const struct work *w)
+{
+    const struct kap_placement p = kap_cluster_placement(w->s->opts.cluster);
+    return kap_placement_copies(&p) > 1 && now(w->s) - w->began_ns < LEADER_NS;
+}
+
 static enum kap_claim ask(const struct work *w, struct kap_claim_result *ret)
 {
     kap_uuid member;
+    bool leads;
     if (is_known(w, ret))
         return KAP_CLAIM_DONE;
-    if (!w->s->opts.coordinator(w->s->opts.ctx, member))
+    if (!w->s->opts.coordinator(w->s->opts.ctx, member, &leads))
         return KAP_CLAIM_TAKEN;
-    return is_self(w->s, member) ? ask_here(w, ret) : ask_member(w, member, ret);
+    if (!leads && awaits_leader(w))
+        return find_elsewhere(w, ret);
+    return is_self(w->s, member) ? ask_here(w, ret) : ask_member(w, member, KAP__RPC__CLAIM__WHAT__ASK, ret);
 }
 
 static void wait_for_results(const struct work *w)
@@ -138,46 +164,36 @@ static void wait_for_results(const struct work *w)
 
 /* --- the end of work that was done here --- */
 
-struct telling { /* on the loop */
+struct report { /* on the loop */
     struct kap_once_service *s;
     Kap__Rpc__Claim claim;
-    struct kap_placement placement;
-    char *task;
 };
 
+/* All members keep the result, since each may become the coordinator, or take over the task and repeat its last points. */
 static void report_members(void *arg)
 {
-    struct telling *t = arg;
-    struct kap_once_service *s = t->s;
-    uint32_t order[KAP_MEMBERS_MAX];
+    struct report *r = arg;
+    struct kap_peer peers[KAP_MEMBERS_MAX];
     Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
     call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
-    call.claim = &t->claim;
-    (void)kap_placement_rank(&t->placement, kap_str(t->task), order);
-    kap_uuid coordinator = "";
-    (void)s->opts.coordinator(s->opts.ctx, coordinator);
-    for (size_t i = 0; i < t->placement.n; i++) {
-        const char *member = t->placement.members[order[i]];
-        const bool needs_it = i < kap_placement_copies(&t->placement) || strcmp(member, coordinator) == 0;
-        if (needs_it && !is_self(s, member) && is_reached(s, member))
-            kap_peers_send(s->opts.peers, member, &call, KAP_ONCE_CALL_NS);
-    }
-    kap_free(t->task);
-    kap_free(t);
+    call.claim = &r->claim;
+    const size_t n = kap_peers_list(r->s->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (peers[i].lives && peers[i].linked)
+            kap_peers_send(r->s->opts.peers, peers[i].id, &call, KAP_ONCE_CALL_NS);
+    kap_free(r);
 }
 
 static void report(const struct work *w, Kap__Rpc__Claim__What what, const struct kap_claim_result *result)
 {
-    struct telling *t = KAP_NEW(struct telling);
-    t->s = w->s;
-    t->placement = kap_cluster_placement(w->s->opts.cluster);
-    t->task = kap_strndup(w->w->task.p, w->w->task.n);
-    kap__rpc__claim__init(&t->claim);
-    t->claim.what = what;
-    t->claim.key = w->key;
-    t->claim.code = result->code;
-    t->claim.size = result->size;
-    kap_loop_post(w->s->opts.loop, report_members, t);
+    struct report *r = KAP_NEW(struct report);
+    r->s = w->s;
+    kap__rpc__claim__init(&r->claim);
+    r->claim.what = what;
+    r->claim.key = w->key;
+    r->claim.code = result->code;
+    r->claim.size = result->size;
+    kap_loop_post(w->s->opts.loop, report_members, r);
 }
 
 static void keep_result(const struct work *w, struct kap_once_result *r, struct kap_claim_result *known)
@@ -274,7 +290,7 @@ static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, s
         (void)work->run(work->ctx, NULL);
         return KAP_ONCE_RAN;
     }
-    const struct work w = { s, work, next_key(s, work) };
+    const struct work w = { s, work, next_key(s, work), now(s) };
     while (!work->cancel || !atomic_load(work->cancel)) {
         const enum kap_claim claim = ask(&w, &known);
         if (claim == KAP_CLAIM_GRANTED || (claim == KAP_CLAIM_DONE && !take_result(&w, &known, ret)))
@@ -297,7 +313,10 @@ static void serve_ask(struct kap_once_service *s, const Kap__Rpc__Claim *c, cons
                       struct kap_claim_result *result)
 {
     const int64_t most_ns = (int64_t)KAP_MIN(c->most_ms, (uint64_t)(KAP_CLAIMS_NS / KAP_MS)) * KAP_MS;
-    ret->answer = kap_claims_ask(s->claims, c->key, from, most_ns, now(s), result);
+    if (c->what == KAP__RPC__CLAIM__WHAT__FIND)
+        ret->answer = kap_claims_find(s->claims, c->key, result) ? KAP_CLAIM_DONE : KAP_CLAIM_TAKEN;
+    else
+        ret->answer = kap_claims_ask(s->claims, c->key, from, most_ns, now(s), result);
     if (ret->answer != KAP_CLAIM_DONE)
         return;
     ret->code = result->code;
@@ -318,6 +337,7 @@ static void serve(struct kap_once_service *s, const Kap__Rpc__Claim *c, const ch
 {
     switch (c->what) {
     case KAP__RPC__CLAIM__WHAT__READ: serve_read(s, c, ret); return;
+    case KAP__RPC__CLAIM__WHAT__FIND:
     case KAP__RPC__CLAIM__WHAT__ASK: serve_ask(s, c, from, ret, result); return;
     case KAP__RPC__CLAIM__WHAT__DONE:
         *result = (struct kap_claim_result){ .code = c->code, .size = c->size };

@@ -15,7 +15,7 @@ struct kap_once_service_options {
     struct kap_cluster *cluster;
     struct kap_peers *peers;
     const struct kap_clock *clock;
-    bool (*coordinator)(void *ctx, kap_uuid ret); /* false: there is none at present */
+    bool (*coordinator)(void *ctx, kap_uuid ret, bool *ret_leads); /* false: there is none at present */
     void *ctx;
 };
 

@@ -59,7 +59,7 @@ bool order_is_in_step(const struct kap_order *o)
     return o->merged == o->epoch;
 }
 
-bool kap_order_coordinator(void *order, kap_uuid ret)
+bool kap_order_coordinator(void *order, kap_uuid ret, bool *ret_leads)
 {
     struct kap_order *o = order;
     kap_uuid view[KAP_MEMBERS_MAX];
@@ -69,6 +69,7 @@ bool kap_order_coordinator(void *order, kap_uuid ret)
         if (!is_self && !order_is_linked(o, view[i]))
             continue;
         memcpy(ret, view[i], sizeof(kap_uuid));
+        *ret_leads = i == 0;
         return !is_self || kap_clock_mono(o->opts.clock) < o->lease_ns;
     }
     return false;

@@ -2,7 +2,6 @@
 
 #include "base/activity.h"
 #include "base/log.h"
-#include "base/timeouts.h"
 #include "inputs/log/reader.h"
 
 #define MARGIN_NS (30 * KAP_S)     /* for writing the checkpoints of all tasks */
@@ -72,7 +71,7 @@ static struct kap_recovery *recover(struct kap_input_log *log, struct kap_engine
     kap_log_reader_points(reader, &q, take_points);
     kap_log_reader_close(reader);
     if (how.until_ns)
-        kap_recovery_set_unsent(r, KAP_MOVE_NS);
+        kap_recovery_set_moved(r, q.after_ns);
     const size_t points = kap_recovery_finish(r);
     if (points == 0) {
         kap_recovery_unref(r);

@@ -4,6 +4,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/timeouts.h"
 #include "stream/engine/core.h"
 #include "stream/runtime/point_set.h"
 
@@ -26,7 +27,8 @@ struct kap_recovery {
     struct record *v;           /* the oldest first */
     size_t n, cap, bytes;
     uint32_t last_series_id; /* the highest one */
-    int64_t unsent_ns;
+    bool has_moved;
+    int64_t after_ns; /* with has_moved: it has all points after this position */
     uint64_t *
         stepped_back; /* by series: the place of its last recent point that is dated before an earlier one; NULL: none is */
     bool is_missed;                  /* see kap_recovery_of_missed() */
@@ -38,7 +40,7 @@ struct kap_recovery {
 struct kap_recovery *kap_recovery_new(struct kap_engine *e)
 {
     struct kap_recovery *r = KAP_NEW(struct kap_recovery);
-    *r = (struct kap_recovery){ .engine = e, .refs = 1, .pin = kap_series_pin(e->cache), .unsent_ns = RECENT_NS };
+    *r = (struct kap_recovery){ .engine = e, .refs = 1, .pin = kap_series_pin(e->cache) };
     return r;
 }
 
@@ -77,7 +79,7 @@ void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_b
 
 static bool is_recent(const struct kap_recovery *r, size_t k)
 {
-    return r->v[r->n - 1].time_ns - r->v[k].time_ns < r->unsent_ns;
+    return r->v[r->n - 1].time_ns - r->v[k].time_ns < (r->has_moved ? KAP_MOVE_NS : RECENT_NS);
 }
 
 static uint64_t place_of(size_t record, size_t point)
@@ -108,7 +110,9 @@ static void find_steps_back(struct kap_recovery *r)
 static enum kap_recovery_phase phase_of(const struct kap_recovery *r, size_t k, size_t i)
 {
     const bool is_overtaken = r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id];
-    return is_recent(r, k) && !is_overtaken ? KAP_RECOVERY_RECENT : KAP_RECOVERY_OLD;
+    if (!is_recent(r, k) || is_overtaken)
+        return KAP_RECOVERY_OLD;
+    return r->has_moved ? KAP_RECOVERY_MOVED : KAP_RECOVERY_RECENT;
 }
 
 size_t kap_recovery_finish(struct kap_recovery *r)
@@ -126,9 +130,15 @@ size_t kap_recovery_finish(struct kap_recovery *r)
     return points;
 }
 
-void kap_recovery_set_unsent(struct kap_recovery *r, int64_t ns)
+void kap_recovery_set_moved(struct kap_recovery *r, int64_t after_ns)
 {
-    r->unsent_ns = ns;
+    r->has_moved = true;
+    r->after_ns = after_ns;
+}
+
+bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns)
+{
+    return r && r->has_moved && !r->ndropped && position_ns && position_ns >= r->after_ns;
 }
 
 int64_t kap_recovery_position(const struct kap_recovery *r)

@@ -31,8 +31,11 @@ const struct kap_source *kap_recovery_source(struct kap_recovery *r, struct kap_
 /* Takes points of one source, the oldest first, and leaves a zeroed batch. */
 void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_batch *points);
 size_t kap_recovery_finish(struct kap_recovery *r); /* after the last points; returns their number */
-/* Before kap_recovery_finish(): the alerts of its last `ns` may not have been sent; at first two seconds. */
-void kap_recovery_set_unsent(struct kap_recovery *r, int64_t ns);
+/* Before kap_recovery_finish(): it is for tasks whose member is gone, so the outputs of its last KAP_MOVE_NS may be lost, and not
+ * only those of two seconds. It has the points after the position `after_ns`. */
+void kap_recovery_set_moved(struct kap_recovery *r, int64_t after_ns);
+/* It is such a one, and has all points since a checkpoint with this position. NULL: false. */
+bool kap_recovery_continues(const struct kap_recovery *r, int64_t position_ns);
 /* Points that no task has had. Tasks process all of them as live ones. Copies them. */
 struct kap_recovery *kap_recovery_of_missed(struct kap_engine *e, struct kap_point *const *points, size_t n);
 /* Runs a task on opts->held.recovery alone, and appends its state. *ret_position_ns: of this state. */

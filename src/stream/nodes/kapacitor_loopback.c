@@ -104,6 +104,7 @@ static const struct kap_prop props[] = {
 
 static const struct kap_node_run run = {
     .on_past = KAP_PAST_PASSES,
+    .may_repeat = true,
     .state_size = sizeof(struct state),
     .open = open_loopback,
     .close = close_loopback,

@@ -107,6 +107,7 @@ enum kap_recovery_phase {
     KAP_RECOVERY_NONE,
     KAP_RECOVERY_OLD,    /* nodes do what enum kap_on_past says; those with `recovers` run without output */
     KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` make up for them */
+    KAP_RECOVERY_MOVED,  /* the same, after the task has moved here: nodes with `may_repeat` run too */
 };
 
 enum kap_wanted {
@@ -207,7 +208,8 @@ struct kap_node_run {
     void (*lost_past)(struct kap_node *n, void *state, const struct kap_lost_past *lost);
     bool moves_times; /* messages leave with other times than they had */
     enum kap_on_past on_past;
-    bool recovers; /* it runs while its task continues from its own checkpoint, and repeats no output there */
+    bool recovers;   /* it runs while its task continues from its own checkpoint, and repeats no output there */
+    bool may_repeat; /* an output that another member has made already counts once */
     /* True: the node reports the end of a group to its children, and keeps the group as long as data of it may
      * arrive. NULL: never. */
     bool (*ends_groups)(const struct kap_graph_node *node);
