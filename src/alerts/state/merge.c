@@ -25,7 +25,8 @@ static void merge_receipt(struct kap_occurrence *o, const struct kap_alert_recei
         r->is_behind |= r->level != o->level && (ours.is_behind || theirs->is_behind);
         return;
     }
-    r->is_unsure |= both_changed && !is_new && ours.is_open != theirs->is_open;
+    const bool both_notified = both_changed && !is_new && ours.queued_ns && theirs->queued_ns;
+    r->is_unsure |= both_notified && ours.is_open != theirs->is_open;
     r->is_unsure |= both_changed && ours.is_open && theirs->is_open && ours.level != theirs->level;
     r->is_behind |= r->level != o->level;
 }

@@ -233,6 +233,43 @@ WORLD_TEST(what_both_sides_have_sent_is_not_sent_again)
     world_free(other);
 }
 
+/* Both sides hold a problem back. The silence ends here, and the pager gets the problem. */
+static struct world *split_in_a_silence(struct world *w)
+{
+    static const char *const work = "{id: work, topic: t, duration: 1h, comment: work}";
+    add_handler(w, "pager", "");
+    silence(w, work);
+    raise_level(w, KAP_LEVEL_CRITICAL);
+    struct world *other = world_new(NULL);
+    add_handler(other, "pager", "");
+    silence(other, work);
+    raise_level(other, KAP_LEVEL_CRITICAL);
+    drop_silence(w, "work");
+    SENT(w, "pager:CRITICAL");
+    return other;
+}
+
+WORLD_TEST(the_end_of_a_silence_is_sent_once_if_the_other_side_has_not_seen_it)
+{
+    struct world *other = split_in_a_silence(w);
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    SENT(w, "");
+    world_free(other);
+}
+
+WORLD_TEST(the_end_of_a_silence_is_sent_once_if_the_other_side_could_not_send_it)
+{
+    struct world *other = split_in_a_silence(w);
+    other->is_stalled = true;
+    jump(other, KAP_S);
+    drop_silence(other, "work");
+    SENT(other, "pager:CRITICAL");
+    assert_true(merge_as(w, other, (struct kap_row_merge){ .both_changed = true }));
+    change_leader(w);
+    SENT(w, "");
+    world_free(other);
+}
+
 WORLD_TEST(a_destination_that_may_have_another_level_gets_the_present_one)
 {
     add_handler(w, "pager", "");
@@ -307,6 +344,8 @@ int main(void)
         IN_WORLD(a_pager_is_not_sent_the_state_again_if_the_other_side_has_sent_nothing),
         IN_WORLD(steps_that_a_side_could_not_send_wake_nobody_for_the_next_occurrence),
         IN_WORLD(what_both_sides_have_sent_is_not_sent_again),
+        IN_WORLD(the_end_of_a_silence_is_sent_once_if_the_other_side_has_not_seen_it),
+        IN_WORLD(the_end_of_a_silence_is_sent_once_if_the_other_side_could_not_send_it),
         IN_WORLD(a_destination_that_may_have_another_level_gets_the_present_one),
         IN_WORLD(people_whom_only_the_other_side_has_notified_get_the_end),
         IN_WORLD(the_further_step_counts_on_either_side),
