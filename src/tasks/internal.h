@@ -90,6 +90,7 @@ struct kap_tasks {
     struct kap_fills *fills;                /* NULL: tasks are not filled */
     struct kap_timer saver;
     int64_t save_at_ns; /* when the saver writes all checkpoints; monotonic */
+    _Atomic bool saves_again;
 };
 
 /* What a request asks for; strings are borrowed from `json`. */

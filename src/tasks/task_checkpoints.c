@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "tasks/checkpoint.h"
 
+#include <stdatomic.h>
+
 #define GATHER_NS (100 * KAP_MS) /* for other tasks that start */
 
 static bool keeps(const struct kap_tasks *t)
@@ -229,6 +231,12 @@ void kap_tasks_save_soon(struct kap_tasks *t)
     kap_timer_within(&t->saver, GATHER_NS);
 }
 
+void kap_tasks_save_again(struct kap_tasks *t)
+{
+    t->saves_again = true;
+    kap_tasks_save_soon(t);
+}
+
 /* `only_new`: tasks that were not saved since their start. */
 static void save_all(struct kap_tasks *t, bool only_new)
 {
@@ -246,7 +254,8 @@ static int64_t save_due(void *ctx)
 {
     struct kap_tasks *t = ctx;
     const bool is_early = kap_clock_mono(&kap_clock_system) < t->save_at_ns;
-    save_all(t, is_early);
+    const bool saves_again = atomic_exchange(&t->saves_again, false);
+    save_all(t, is_early && !saves_again);
     kap_tasks_expire_parked(t);
     if (!is_early)
         t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;

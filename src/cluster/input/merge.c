@@ -222,5 +222,5 @@ void order_end_merge(struct kap_order *o)
     kap_known_free(KAP_STEAL(o->merge.theirs));
     o->merge.is_due = false;
     o->merged = o->merge.epoch;
-    kap_handover_members_changed(o->handover);
+    kap_handover_caught_up(o->handover);
 }

@@ -415,6 +415,12 @@ void kap_handover_members_changed(struct kap_handover *h)
     kap_unlock(&h->lock);
 }
 
+void kap_handover_caught_up(struct kap_handover *h)
+{
+    kap_tasks_save_again(h->tasks);
+    kap_handover_members_changed(h);
+}
+
 void kap_handover_write_stats(struct kap_handover *h, struct kap_stat_writer *w)
 {
     kap_lock(&h->lock);

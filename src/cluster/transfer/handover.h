@@ -79,6 +79,8 @@ enum kap_status kap_handover_take_input(struct kap_handover *h, const char *memb
                                         int64_t apart_ns, struct kap_buf *ret, struct kap_error *err);
 /* Returns when the tasks that also run on a member that is in step have stopped, and seek. */
 void kap_handover_stop_replicas(struct kap_handover *h);
+/* This member has caught up with the input of its view. Any thread. */
+void kap_handover_caught_up(struct kap_handover *h);
 /* Members, or how they live, changed. Any thread. */
 void kap_handover_members_changed(struct kap_handover *h);
 /* This member takes no tasks any more; returns when others have what it runs, or out of time. Any thread but the loop's. */
