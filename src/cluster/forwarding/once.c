@@ -120,15 +120,15 @@ static bool is_known(const struct work *w, struct kap_claim_result *ret)
     return known;
 }
 
-static enum kap_claim find_elsewhere(const struct work *w, struct kap_claim_result *ret)
+static bool find_elsewhere(const struct work *w, struct kap_claim_result *ret)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t n = kap_peers_list(w->s->opts.peers, peers, KAP_COUNT(peers));
     for (size_t i = 0; i < n; i++)
         if (peers[i].lives && peers[i].linked &&
             ask_member(w, peers[i].id, KAP__RPC__CLAIM__WHAT__FIND, ret) == KAP_CLAIM_DONE)
-            return KAP_CLAIM_DONE;
-    return KAP_CLAIM_TAKEN;
+            return true;
+    return false;
 }
 
 /* A leader that this member does not reach may still grant the work to another replica. Its result arrives at the members in
@@ -147,8 +147,10 @@ static enum kap_claim ask(const struct work *w, struct kap_claim_result *ret)
         return KAP_CLAIM_DONE;
     if (!w->s->opts.coordinator(w->s->opts.ctx, member, &leads))
         return KAP_CLAIM_TAKEN;
+    if (!leads && find_elsewhere(w, ret))
+        return KAP_CLAIM_DONE;
     if (!leads && awaits_leader(w))
-        return find_elsewhere(w, ret);
+        return KAP_CLAIM_TAKEN;
     return is_self(w->s, member) ? ask_here(w, ret) : ask_member(w, member, KAP__RPC__CLAIM__WHAT__ASK, ret);
 }
 

@@ -186,7 +186,8 @@ int main(void)
         cmocka_unit_test(the_latest_place_does_not_go_back),
         cmocka_unit_test(a_time_ahead_of_the_clock_holds_nothing_back),
         cmocka_unit_test(places_count_equal_times),
-        cmocka_unit_test(a_repetition_waits_longer_than_news),
+        cmocka_unit_test(an_event_waits_only_for_a_primary_that_runs),
+        cmocka_unit_test(a_new_replica_may_continue_at_the_same_data_time),
         cmocka_unit_test(each_change_counts_once_in_order),
         cmocka_unit_test(each_repetition_counts_once_in_order),
     };
