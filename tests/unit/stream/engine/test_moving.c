@@ -145,8 +145,8 @@ TEST(test_a_task_goes_on_elsewhere)
     const uint32_t since = kap_hold_mark(hold);
     apply(from, 20, "rp", "cpu,host=a v=1,w=2i 2\ncpu,host=a v=1 3\n");
     apply(to, 20, "rp", "cpu,host=a v=1,w=2i 2\ncpu,host=a v=1 3\n");
-    FAILS(kap_engine_take(from, KAP_STR("u"), &state, &at, &err), &err, "task u is not executing");
-    OK(kap_engine_take(from, KAP_STR("t"), &state, &at, &err), &err);
+    FAILS(kap_engine_take(from, KAP_STR("u"), &state, &at, NULL, &err), &err, "task u is not executing");
+    OK(kap_engine_take(from, KAP_STR("t"), &state, &at, NULL, &err), &err);
     assert_int_equal(at.position_ns, 20);
     apply(to, 21, "rp", "cpu,host=a v=1,s=\"a b\\\"c\" 4\nmem v=1 5\nmem v=1 5\n");
     apply(to, 30, "other", "cpu,host=a v=1 6\n");
