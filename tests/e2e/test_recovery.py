@@ -17,14 +17,15 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wait_for  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
+RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
 COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
 ALERT = """stream|from().measurement('m').groupBy('host')
     |alert().id('{{ index .Tags "host" }}').crit(lambda: "v" > 0).stateChangesOnly().post('%s')"""
 
 
 class Recovery(unittest.TestCase):
-    def make(self, script, config='', names=('serverA', 'serverB')):
-        cluster = Cluster(BUILD, names, config)
+    def make(self, script, config='', names=('serverA', 'serverB'), build=BUILD):
+        cluster = Cluster(build, names, config)
         self.addCleanup(cluster.__exit__, None, None, None)
         self.members = cluster.start().join().members
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
@@ -255,7 +256,7 @@ class Recovery(unittest.TestCase):
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'OK'), ('a', 'CRITICAL')])
 
     def test_input_beyond_the_rate_limit_is_counted(self):
-        a, _ = self.make(COUNT)
+        a, _ = self.make(COUNT, build=RELEASE)  # with sanitizers a cluster is slower than the limit
         lines = 'other v=1\n' * 500000
         wait_for('points are left out', lambda: a.write(lines, 'unread', 'r') or a.stats('kapacitor_input_log')['points_left_out'], 60)
         self.assertGreater(a.stats('kapacitor_handover')['points_not_journaled'], 0)
