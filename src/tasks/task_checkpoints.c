@@ -193,10 +193,11 @@ void kap_tasks_rescue(struct kap_tasks *t, unsigned worker)
     for (size_t i = 0; i < n; i++) {
         KAP_AUTO_FREE char *temporary = NULL;
         struct kap_error err;
+        int64_t position_ns = 0;
         if (kap_engine_worker_of(t->opt.engine, ids[i]) != (int)worker)
             continue;
-        enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, &temporary, NULL,
-                                         &(int64_t){ 0 }, &err);
+        enum kap_status st = write_state(t, ids[i], kap_tasks_running(t, ids[i]).graph, &temporary, NULL, &position_ns,
+                                         &err);
         if (st == KAP_OK)
             st = kap_checkpoint_commit(t->opt.checkpoints, ids[i], temporary, &err);
         if (st == KAP_ENOTFOUND)

@@ -120,7 +120,7 @@ static void set_has_members(struct kap_order *o, bool has_members, int64_t posit
 /* `apart_ns`: of members that are new in the list. */
 static void set_members(struct kap_order *o, const struct kap_peer *peers, size_t n, int64_t apart_ns)
 {
-    struct order_member members[KAP_MEMBERS_MAX];
+    struct order_member members[KAP_MEMBERS_MAX] = { 0 };
     kap_lock(&o->lock);
     for (size_t i = 0; i < n; i++) {
         const struct order_member *known = member_named(o, kap_str(peers[i].id));
