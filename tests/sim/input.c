@@ -282,6 +282,21 @@ static void the_smaller_side(void **state)
     }
 }
 
+/* A follower that is cut off holds a write until more data arrive. Its only client sends none before it has a response. */
+static void a_held_write_does_not_block_its_client(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct members *m = cluster_of(seed, 2, MEMBERS_SUBSCRIPTION);
+        members_partition(m, 1);
+        members_feed(m, 1, 100 * KAP_MS, 150 * KAP_MS);
+        members_run(m, 3 * KAP_S);
+        assert_int_equal(members_judge_input(m).refused, 0);
+        members_run(m, 2 * KAP_S);
+        assert_true(members_judge_input(m).refused > 0);
+        members_free(m);
+    }
+}
+
 /* Two members do not reach each other, and all others reach both. */
 static void one_broken_connection(void **state)
 {
@@ -467,6 +482,7 @@ int main(int argc, char **argv)
         TEST(two_apart),
         TEST(one_of_two_is_cut_off),
         TEST(the_smaller_side),
+        TEST(a_held_write_does_not_block_its_client),
         TEST(one_broken_connection),
         TEST(far_apart),
         TEST(kept_and_sent_again),

@@ -348,6 +348,14 @@ static void answer(struct kap_delivery *d, struct kap_delivery_write *before, bo
     d->input.reader.answer(d->input.reader.ctx, w, is_committed);
 }
 
+/* A client that waits for its response sends no more data, and only these would end the wait. If this member has its network,
+ * the client gets the refusal and repeats the write. */
+static bool blocks_its_client(const struct kap_delivery *d, const struct kap_delivery_write *w)
+{
+    return d->view.role == LEADS && d->input.unsure_at && !d->input.data_at && !w->index &&
+           d->now - w->arrived_at >= KAP_TAKEOVER_NS - KAP_SILENCE_NS;
+}
+
 static void refuse_overdue(struct kap_delivery *d)
 {
     const bool is_cut_off = d->input.is_minority && d->input.unsure_at && d->now - d->input.unsure_at >= REFUSE_NS;
@@ -355,7 +363,8 @@ static void refuse_overdue(struct kap_delivery *d)
         return;
     d->input.looked_at = d->now;
     for (struct kap_delivery_write *before = NULL, *w; (w = before ? before->next : d->input.first);) {
-        if ((is_cut_off && w->is_balanced) || (w->patience_ns && d->now - w->arrived_at >= w->patience_ns))
+        const bool is_overdue = w->patience_ns && (d->now - w->arrived_at >= w->patience_ns || blocks_its_client(d, w));
+        if ((is_cut_off && w->is_balanced) || is_overdue)
             answer(d, before, false);
         else
             before = w;
