@@ -352,8 +352,7 @@ static void answer(struct kap_delivery *d, struct kap_delivery_write *before, bo
  * the client gets the refusal and repeats the write. */
 static bool blocks_its_client(const struct kap_delivery *d, const struct kap_delivery_write *w)
 {
-    return d->view.role == LEADS && d->input.unsure_at && !d->input.data_at && !w->index &&
-           d->now - w->arrived_at >= KAP_TAKEOVER_NS - KAP_SILENCE_NS;
+    return d->input.unsure_at && !d->input.data_at && !w->index && d->now - w->arrived_at >= KAP_TAKEOVER_NS;
 }
 
 static void refuse_overdue(struct kap_delivery *d)

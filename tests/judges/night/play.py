@@ -93,6 +93,9 @@ class Night:
         self.overrides: dict[str, str] = {}  # ID: person; the latest one last
         self.serial = iter(range(1, 1000))
         self.background = concurrent.futures.ThreadPoolExecutor(1)
+        self.writers = concurrent.futures.ThreadPoolExecutor(32)
+        self.alone: Member | None = None  # during a partition
+        self.held: list[concurrent.futures.Future[tuple[int, str]]] = []  # the writes to it
         self.restart, self.restarted = self.background.submit(lambda: None), 0.0
 
     def member(self) -> Member:
@@ -193,7 +196,9 @@ class Night:
             else:
                 self.record.note(alert.id, f'the point is dated {off:+.1f} s')
             lines += f'{alert.rule.name},host={alert.host} v={alert.level},n={len(self.record.points) - 1}i {time.time_ns() + int(off * 1e9)}\n'
-        running = [m for m in self.members if m.well]
+        running = [m for m in self.members if m.well and m is not self.alone]
+        if self.alone:  # It holds writes for some seconds. A host does not let its other outputs wait for that.
+            self.held.append(self.writers.submit(call, self.alone, 'POST', '/write?db=d&rp=autogen', lines))
         answers = [call(m, 'POST', '/write?db=d&rp=autogen', lines)[0] for m in running]
         for member, status in zip(running, answers):
             if status == NO_CONNECTION or (len(self.record.points) % 6 == 0 and call(member, 'GET', '/metrics')[0] != 200):
@@ -387,11 +392,15 @@ class Night:
             spans.append(span)
         self.record.note('', f'{alone.name} is cut off from the other members for {seconds:.1f} s')
         self.cluster.network.split([alone.name], [m.name for m in self.members if m is not alone])
+        self.alone = alone
         while self.record.now() < now + seconds:
             self.tick()
         self.cluster.network.heal()
         while self.is_parted():
             self.tick()
+        self.alone = None
+        if any(write.result()[0] == NO_CONNECTION for write in self.held):
+            raise Broken(f'{alone.name} has ended by itself')
 
     # ---- the night ----
 
