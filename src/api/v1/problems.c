@@ -160,8 +160,7 @@ static void report_stopped(struct look *l, const struct silence *s)
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     kap_duration_format_go(&time, s->ns / KAP_S * KAP_S);
     if (s->n)
-        report(l, false,
-               "data stopped coming here %s ago for %zu task%s (%s%s): is this member still sent what they read?",
+        report(l, false, "data stopped coming here %s ago for %zu task%s (%s%s): are their measurements still written?",
                time.p, s->n, s->n > 1 ? "s" : "", s->names.p, more(s));
 }
 

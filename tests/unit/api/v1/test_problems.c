@@ -101,7 +101,7 @@ TEST(a_measurement_that_is_not_written_any_more)
     feed((const char *const[]){ "cpu", "mem", NULL }, 1, 30);
     feed((const char *const[]){ "cpu", NULL }, 1, 8);
     write_point("cpu");
-    says("data stopped coming here 9s ago for 1 task (m): is this member still sent what they read?");
+    says("data stopped coming here 9s ago for 1 task (m): are their measurements still written?");
     write_point("mem");
     says("");
 }
@@ -111,7 +111,7 @@ TEST(a_writer_that_stopped)
     define("c", "stream|from().measurement('cpu')");
     feed((const char *const[]){ "cpu", NULL }, 1, 30);
     feed((const char *const[]){ NULL }, 1, 20);
-    says("data stopped coming here 21s ago for 1 task (c): is this member still sent what they read?");
+    says("data stopped coming here 21s ago for 1 task (c): are their measurements still written?");
 }
 
 TEST(the_rhythm_is_the_senders)
@@ -120,12 +120,12 @@ TEST(the_rhythm_is_the_senders)
     feed((const char *const[]){ "cpu", NULL }, 60, 1200);
     feed((const char *const[]){ NULL }, 1, 60);
     now_ns += 2 * KAP_S;
-    says("data stopped coming here 2m2s ago for 1 task (c): is this member still sent what they read?");
+    says("data stopped coming here 2m2s ago for 1 task (c): are their measurements still written?");
     /* an outage does not change the expected interval */
     now_ns += 3600 * KAP_S;
     feed((const char *const[]){ "cpu", NULL }, 60, 60);
     now_ns += 70 * KAP_S;
-    says("data stopped coming here 2m10s ago for 1 task (c): is this member still sent what they read?");
+    says("data stopped coming here 2m10s ago for 1 task (c): are their measurements still written?");
 }
 
 TEST(data_that_never_came)
