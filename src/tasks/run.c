@@ -183,10 +183,13 @@ void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, con
     kap_unlock(&t->change);
 }
 
-void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id)
+void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool is_standby)
 {
     kap_lock(&t->change);
-    if (kap_tasks_running(t, id).leaving)
+    const bool leaves = kap_tasks_running(t, id).leaving;
+    if (leaves && is_standby)
+        kap_tasks_pause(t, id);
+    else if (leaves)
         kap_tasks_halt(t, id, false);
     kap_unlock(&t->change);
 }

@@ -132,8 +132,8 @@ struct kap_task_begin {
 bool kap_tasks_fill(const struct kap_tasks *t);
 /* Starts a task that seeks, unless it has been stopped or started anew meanwhile. */
 void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, const struct kap_task_begin *from);
-/* Ends a task that leaves. */
-void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id);
+/* Ends a task that leaves. The standby keeps a checkpoint: it has refused the first copy from the new member. */
+void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool is_standby);
 /* Input was missed: a running task is stopped, its state kept, and starts again; see kap_tasks_options.seeks. */
 void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id);
 /* Tasks have got points with earlier positions than their checkpoints, which lack them. Any thread. */

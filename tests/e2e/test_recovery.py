@@ -255,6 +255,26 @@ class Recovery(unittest.TestCase):
         self.write(['m,host=a v=1 3', 'm,host=a v=1 4'], [other])
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'OK'), ('a', 'CRITICAL')])
 
+    def test_a_member_that_hands_a_task_back_can_continue_it(self):
+        cluster = Cluster(BUILD, ('serverA', 'serverB'), '[input]\nsize = "0"\n')  # so only a checkpoint has the points
+        self.addCleanup(cluster.__exit__, None, None, None)
+        self.members = cluster.members
+        for member in self.members:
+            member.set_task_redundancy(1)
+        cluster.start().join()
+        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': COUNT})
+        owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
+        other, = (m for m in self.members if m is not owner)
+        wait_for('it takes writes', lambda: other.write('m v=1 1\nm v=1 2', 'd', 'r', 's') is None)
+        self.expect_count(2, [owner])
+        owner.stop()
+        owner.start()
+        wait_for('the task is back', lambda: 't' in owner.running() and 't' not in other.running(), 30)
+        owner.kill()
+        self.await_task([other])
+        other.write('m v=1 3', 'd', 'r', 's')
+        self.expect_count(3, [other])
+
     def test_input_beyond_the_rate_limit_is_counted(self):
         a, _ = self.make(COUNT, build=RELEASE)  # with sanitizers a cluster is slower than the limit
         lines = 'other v=1\n' * 500000

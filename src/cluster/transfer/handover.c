@@ -58,6 +58,13 @@ static void ask_takers(struct kap_handover *h, struct leavers *l, bool any)
     }
 }
 
+static bool is_standby(const struct kap_handover *h, struct kap_str task)
+{
+    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    const char *standby = kap_placement_standby(&p, task);
+    return standby && kap_cluster_is_self(h->opts.cluster, kap_str(standby));
+}
+
 /* Returns how many have not been taken yet: by all that are to run them, or by `any` of them. */
 static size_t release(struct kap_handover *h, bool let_go, bool any)
 {
@@ -68,7 +75,7 @@ static size_t release(struct kap_handover *h, bool let_go, bool any)
     for (size_t i = 0; i < l.n; i++) {
         if (let_go && l.v[i].taken) {
             kap_log(KAP_LOG_INFO, "cluster", "task moved to other members", kap_kv_s("task", l.v[i].as_asked.id));
-            kap_tasks_let_go(h->tasks, kap_str(l.v[i].as_asked.id));
+            kap_tasks_let_go(h->tasks, kap_str(l.v[i].as_asked.id), is_standby(h, kap_str(l.v[i].as_asked.id)));
         }
         left += !l.v[i].taken;
         kap_free(l.v[i].as_asked.id);

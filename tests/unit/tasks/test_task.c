@@ -429,7 +429,7 @@ TEST(a_task_waits_for_its_state_and_stays_until_others_have_it)
     kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns, &empty);
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
     check_task(s, "a", "executing", "true");
-    kap_tasks_let_go(s->tasks, KAP_STR("a")); /* it does not leave */
+    kap_tasks_let_go(s->tasks, KAP_STR("a"), false); /* it does not leave */
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
 
     /* moved away, back, and away permanently */
@@ -443,7 +443,7 @@ TEST(a_task_waits_for_its_state_and_stays_until_others_have_it)
     s->placed = false;
     kap_tasks_replace(s->tasks);
     assert_true(wait_presence(s, KAP_TASK_LEAVING));
-    kap_tasks_let_go(s->tasks, KAP_STR("a"));
+    kap_tasks_let_go(s->tasks, KAP_STR("a"), false);
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_ABSENT);
 
     /* disabled while it waits */
