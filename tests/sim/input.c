@@ -203,6 +203,22 @@ static void a_partition_ends_while_one_starts(void **state)
     }
 }
 
+/* The first message that it hears is addressed to its former process, and so does not tell it that the sender leads. */
+static void a_restarted_member_joins_the_leader(void **state)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        struct members *m = balanced(seed, 2 + (int)(seed % 2));
+        const int member = members_leader(m);
+        members_sim(m)->link.delay_ns = 100 * KAP_MS;
+        away(m, KILL, member, 2 * KAP_S + (int64_t)seed * 90 * KAP_MS);
+        for (int i = 0; i < 300; i++) {
+            members_run(m, 10 * KAP_MS);
+            assert_false(members_stats(m, member).leads);
+        }
+        judge(m, "a restarted member joins the leader", 0);
+    }
+}
+
 /* Each write comes after a pause. The members that are left accept it at once. */
 static void rare_writes_while_one_is_down(void **state)
 {
@@ -476,6 +492,7 @@ int main(int argc, char **argv)
         TEST(one_after_the_other),
         TEST(one_returns_while_another_starts),
         TEST(a_partition_ends_while_one_starts),
+        TEST(a_restarted_member_joins_the_leader),
         TEST(rare_writes_while_one_is_down),
         TEST(one_is_slow),
         TEST(ten_minutes),

@@ -379,7 +379,7 @@ static bool may_wait_for(const struct kap_delivery *d, const struct peer *p)
         return false;
     if (liveness(d, p) == KAP_DOWN) /* it may have events to deliver that only it has, and may be starting as well */
         return d->log.incomplete && d->now - d->started_at < KAP_START_LEAD_NS;
-    if (!is_fresh(d, p))
+    if (!is_fresh(d, p) || !p->contact.status.replica) /* It states its role once it knows this process. */
         return d->now - d->view.changed_at < KAP_START_LEAD_NS;
     if (p->contact.status.role != OUTSIDE)
         return d->now - d->view.changed_at < 2 * KAP_START_LEAD_NS;
