@@ -5,6 +5,7 @@ usage: test_insight.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import json
 import pathlib
+import re
 import select
 import signal
 import subprocess
@@ -95,7 +96,9 @@ class Insight(unittest.TestCase):
             self.assertEqual(nodes['eval3']['errors'][0]['count'], nodes['eval3']['in'] - nodes['eval3']['out'])
             self.assertIn('invalid math operator', nodes['eval3']['errors'][0]['error'])
             self.assertEqual(nodes['from1']['edges'], [{'to': 'where2', 'processed': nodes['where2']['in']}])
-            _, text = m.client('kapacitor', 'explain', '-wait', '1s', 'busy')
+            # It shows the last point that has passed the node while it waited.
+            text = wait_for('a point passes where2', lambda m=m: re.search(
+                r'where2 after from1\n(    .*\n)*?    last: .*', m.client('kapacitor', 'explain', '-wait', '1s', 'busy')[1]))[0]
             self.assertRegex(text, r'where2 after from1\n    \d+ in, \d+ out, \d groups\n    \d+ dropped: the condition was false\n'
                                    r'    last: cpu,host=h\d v=\d')
 
