@@ -309,6 +309,9 @@ static void a_held_write_does_not_block_its_client(void **state)
         assert_int_equal(members_judge_input(m).refused, 0);
         members_run(m, 2 * KAP_S);
         assert_true(members_judge_input(m).refused > 0);
+        members_partition(m, 0);
+        members_run(m, 30 * KAP_S);
+        assert_true(members_are_united(m));
         members_free(m);
     }
 }
