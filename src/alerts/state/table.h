@@ -135,7 +135,7 @@ bool kap_topics_merge_row(struct kap_topics *ts, struct kap_row_name row, struct
                           struct kap_row_merge how);
 /* At the start: the event was stored, but not the row that it led to. */
 void kap_topics_load(struct kap_topics *ts, struct kap_str topic, struct kap_event *last);
-/* For what release 0.2.0 has stored beside its states, or sends as the leader. False: the row is not such a one. */
+/* For what release 0.2.0 has stored beside its states. False: the row is not such a one. */
 bool kap_topics_convert_contact(struct kap_topics *ts, struct kap_row_name row, struct kap_str contact,
                                 enum kap_level level, int64_t wall_ns);
 bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, int64_t ends_ns);

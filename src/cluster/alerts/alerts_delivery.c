@@ -144,7 +144,6 @@ static void announce(struct kap_alerts *a, const struct kap_event *ev, uint64_t 
     }
 }
 
-/* Also on a follower whose leader has release 0.2.0, which logs no decisions. */
 static void decide(struct kap_alerts *a, const struct kap_delivery_event *e, struct kap_event *ev,
                    struct kap_delivery_handlers *ret)
 {
@@ -191,10 +190,6 @@ static void accepted_again(void *ctx, const struct kap_delivery_event *e, const 
     struct kap_event *ev = decode(ctx, e);
     if (ev && e->note.n)
         kap_topics_follow(a->topics, ev, e->note, false, kap_clock_mono(a->opts.clock));
-    for (size_t i = 0; ev && e->note.n == 0 && i < n; i++)
-        if (kap_is_contact(kap_str(handlers[i])))
-            (void)kap_topics_convert_contact(a->topics, (struct kap_row_name){ e->topic, e->id }, kap_str(handlers[i]),
-                                             ev->level, kap_clock_wall(a->opts.clock));
     kap_event_unref(ev);
 }
 
