@@ -25,11 +25,11 @@ class Broken(Exception):
 
 
 def call(address: str, method: str, path: str, body: Any = None, port: int = 9092, timeout: float = 10,
-         read: bool = True) -> tuple[int, str]:
+         read: bool = True, headers: dict[str, str] | None = None) -> tuple[int, str]:
     """The status and body of a response. `read` is false for a response that is a stream."""
     connection = http.client.HTTPConnection(address, port, timeout=timeout)
     try:
-        connection.request(method, path, json.dumps(body) if isinstance(body, (dict, list)) else body)
+        connection.request(method, path, json.dumps(body) if isinstance(body, (dict, list)) else body, headers or {})
         response = connection.getresponse()
         if not read:
             time.sleep(0.2)

@@ -85,11 +85,16 @@ class Feed:
                 self.influxdb.write(b'\n'.join(line for _, line in points))
 
     def flow(self) -> None:
+        """The writers of a subscription pass each other. So a feed that is late does not catch up there: the points of an ID would
+        arrive in no order, also at a single server."""
+        given = [0.0] * self.ids
+        gap = self.ids / self.rate if self.kind == 'subscription' else 0
         for n in itertools.count():
-            time.sleep(max(0.0, self.began + n / self.rate - time.monotonic()))
+            time.sleep(max(0.0, max(self.began + n / self.rate, given[n % self.ids] + gap) - time.monotonic()))
             if not self.flowing:
                 return
             self.give([f'web{n % self.ids}'])
+            given[n % self.ids] = time.monotonic()
 
     def waiting(self) -> bool:
         """Whether a member that is well has still to get something."""

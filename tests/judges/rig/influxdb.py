@@ -39,7 +39,8 @@ class Subscription:
     def send(self, destination: str, batch: bytes) -> bool:
         url = urlsplit(destination)
         name, _, port = url.netloc.rpartition('@')[2].partition(':')
-        return call(self.addresses[name], 'POST', f'{url.path}/write?db=telegraf&rp=autogen', batch, int(port), TIMEOUT)[0] == 204
+        return call(self.addresses[name], 'POST', f'{url.path}/write?db=telegraf&rp=autogen', batch, int(port), TIMEOUT,
+                    headers={'User-Agent': 'InfluxDBClient'})[0] == 204
 
 
 class InfluxDB:
