@@ -275,6 +275,26 @@ class Recovery(unittest.TestCase):
         other.write('m v=1 3', 'd', 'r', 's')
         self.expect_count(3, [other])
 
+    @soak_only
+    def test_a_member_that_was_suspended_takes_its_task_back_with_the_state(self):
+        cluster = Cluster(BUILD, ('serverA', 'serverB', 'serverC'), '[input]\nsize = "0"\n')  # so only the state has the points
+        self.addCleanup(cluster.__exit__, None, None, None)
+        self.members = cluster.members
+        for member in self.members:
+            member.set_task_redundancy(1)
+        cluster.start().join()
+        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': COUNT})
+        owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
+        others = [m for m in self.members if m is not owner]
+        owner.kill(signal.SIGSTOP)
+        substitute, = wait_for('the task has moved', lambda: [m for m in others if 't' in m.running()], 30)
+        substitute.write('m v=1 1\nm v=1 2', 'd', 'r', 's')
+        self.expect_count(2, [substitute])
+        owner.kill(signal.SIGCONT)
+        wait_for('the task is back', lambda: 't' not in substitute.running() and 't' in owner.running(), 30)
+        substitute.write('m v=1 3', 'd', 'r', 's')
+        self.expect_count(3, [owner])
+
     def test_input_beyond_the_rate_limit_is_counted(self):
         a, _ = self.make(COUNT, build=RELEASE)  # with sanitizers a cluster is slower than the limit
         lines = 'other v=1\n' * 500000

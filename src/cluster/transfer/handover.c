@@ -40,20 +40,27 @@ static void note_leaver(void *ctx, const struct kap_task_input *in)
     l->v[l->n++] = (struct leaver){ .as_asked = { .id = kap_strndup(in->id.p, in->id.n), .run_ns = in->run_ns } };
 }
 
+/* A member that was away may still run the task with an old state, and may not know yet that it has left the view. */
+static bool has_taken(struct kap_handover *h, const char *member, struct seeker *task)
+{
+    struct presence presence;
+    return h->opts.feed.in_step(h->opts.feed.ctx, kap_str(member)) &&
+           handover_who(h, member, &task, 1, HANDOVER_CALL_NS, &presence) && presence.presence == KAP_TASK_PRESENT &&
+           presence.in_step;
+}
+
 /* Asks those who are to run the tasks; `any`: one of them is enough. */
 static void ask_takers(struct kap_handover *h, struct leavers *l, bool any)
 {
     const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
     const size_t copies = kap_placement_copies(&p);
-    struct presence presence;
     for (size_t i = 0; i < l->n; i++) {
         uint32_t order[KAP_MEMBERS_MAX];
         struct seeker *s = &l->v[i].as_asked;
         size_t have = 0;
         kap_placement_rank(&p, kap_str(s->id), order);
         for (size_t k = 0; k < copies; k++)
-            have += handover_who(h, p.members[order[k]], &s, 1, HANDOVER_CALL_NS, &presence) &&
-                    presence.presence == KAP_TASK_PRESENT;
+            have += has_taken(h, p.members[order[k]], s);
         l->v[i].taken = copies > 0 && have >= (any ? 1 : copies);
     }
 }
