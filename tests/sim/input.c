@@ -316,6 +316,23 @@ static void a_held_write_does_not_block_its_client(void **state)
     }
 }
 
+/* Data from before a suspension do not show that the member has its network now. The other one has had the backlog long ago. */
+static void a_suspended_member_holds_its_backlog(void **state)
+{
+    for (uint64_t seed = 1; seed <= 2; seed++) {
+        struct members *m = fed(seed, 2, MEMBERS_SUBSCRIPTION);
+        const int member = members_leader(m);
+        members_partition(m, 1U << member);
+        members_run(m, 2200 * KAP_MS);
+        const uint64_t accepted = members_stats(m, member).counted;
+        away(m, PAUSE, member, 20 * KAP_S);
+        members_run(m, KAP_S);
+        assert_int_equal(members_stats(m, member).counted, accepted);
+        members_partition(m, 0);
+        judge(m, "a suspended member holds its backlog", 0);
+    }
+}
+
 /* Two members do not reach each other, and all others reach both. */
 static void one_broken_connection(void **state)
 {
@@ -503,6 +520,7 @@ int main(int argc, char **argv)
         TEST(one_of_two_is_cut_off),
         TEST(the_smaller_side),
         TEST(a_held_write_does_not_block_its_client),
+        TEST(a_suspended_member_holds_its_backlog),
         TEST(one_broken_connection),
         TEST(far_apart),
         TEST(kept_and_sent_again),

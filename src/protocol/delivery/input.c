@@ -136,7 +136,8 @@ static void count_members(struct kap_delivery *d)
     if (d->input.unsure_at && !is_unsure && (!d->input.data_at || d->now - d->input.data_at < REACHED_NS))
         d->input.gathers_until = d->now + GATHER_NS;
     d->input.unsure_at = !is_unsure ? 0 : d->input.unsure_at ? d->input.unsure_at : d->now;
-    d->input.data_at = is_unsure ? d->input.data_at : 0;
+    if (!is_unsure || d->now - d->ticked_at > KAP_SILENCE_NS) /* After a suspension earlier data show nothing. */
+        d->input.data_at = 0;
     d->input.is_minority = missed > with_us;
 }
 
