@@ -105,6 +105,29 @@ class Failures(unittest.TestCase):
             self.assertLess(max(took), 1.5)
         self.assertEqual(duplicates(self.sink.all()), {})
 
+    @soak_only
+    def test_a_suspended_leader_does_not_repeat_the_end_of_a_silence(self):
+        """When it continues, it learns that the silence has ended before it learns that it was replaced."""
+        self.send()
+        self.wait_all()
+        leader = next(m for m in self.cluster.members if m.hostname == self.sink.all()[-1].member)
+        other = next(m for m in self.cluster.members if m is not leader)
+        leader.post('/alerts/silences', {'id': 'work', 'topic': 't', 'duration': '1h', 'comment': 'maintenance'})
+        other.write('m,id=held v=20 1', 'd', 'r', 's')
+        for member in self.cluster.members:
+            wait_for('the event is held', lambda m=member: m.stats('kapacitor_alerts')['silenced'] == 1)
+        joins = leader.log.read_text().count(FOLLOWS)
+        leader.kill(signal.SIGSTOP)
+        wait_for('it has failed', lambda: 'failed' in other.statuses().values(), 30)
+        other.request('DELETE', '/kapacitor/v1/alerts/silences/work')
+        wait_for('the held event', lambda: 'held' in self.ids(), 30)
+        leader.kill(signal.SIGCONT)
+        wait_for('it has joined', lambda: leader.log.read_text().count(FOLLOWS) > joins, 30)
+        wait_delivered(self.cluster.members)
+        other.write('m,id=held v=0 2', 'd', 'r', 's')
+        wait_for('the recovery', lambda: self.sink.all()[-1].event['level'] == 'OK', 30)
+        self.assertEqual([d.event['level'] for d in self.sink.all() if d.event['id'] == 'held'], ['CRITICAL', 'OK'])
+
     def unmatched(self, kills):
         """Duplicates that no kill explains: all deliveries of an event but the last must have been under way when their
         member was killed. What arrives from a dead member was on its way, however long a busy endpoint took to read it."""

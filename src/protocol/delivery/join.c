@@ -335,7 +335,10 @@ static void merge_event(struct kap_delivery *d, struct peer *from, struct reader
     if (r->bad || known)
         return;
     if (ev.again) {
-        chain_of(d, ev.topic, ev.id)->both_delivered |= !ev.is_owed;
+        struct chain *c = chain_of(d, ev.topic, ev.id);
+        /* Both sides have queued the same notification, such as the end of a silence, and it has arrived from this one. */
+        const bool has_arrived = c->delivered >= sync_apart_from(d, from->join.since) && ev.time_ns == c->time_ns;
+        c->both_delivered |= !ev.is_owed && !has_arrived;
         return;
     }
     struct source *s = source_of(d, ev.source);
