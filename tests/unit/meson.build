@@ -279,6 +279,7 @@ unit_tests = {
     'tasks/offline/replay': [
         'recording',
         'replay',
+        'zip',
     ],
     'tasks/offline/test': [
         'trial',

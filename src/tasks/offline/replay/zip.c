@@ -4,79 +4,41 @@
 #include "base/mem.h"
 
 #include <errno.h>
-#include <stdio.h>
+#include <fcntl.h>
+#include <unistd.h>
+#include <zip.h>
 #include <zlib.h>
 
-#define LOCAL_SIGNATURE 0x04034b50u
-#define DESCRIPTOR_SIGNATURE 0x08074b50u
-#define CENTRAL_SIGNATURE 0x02014b50u
-#define END_SIGNATURE 0x06054b50u
-#define LOCAL_BYTES 30
-#define CENTRAL_BYTES 46
-#define END_BYTES 22
-#define COMMENT_MAX 65535
+/* An archive within these limits needs no ZIP64, which release 0.2.0 cannot read. */
 #define MEMBERS_MAX 65535
-#define VERSION 20
-#define FLAG_DESCRIPTOR 8
-#define METHOD_STORED 0
-#define METHOD_DEFLATED 8
-#define PIECE_BYTES 65536
 #define SIZE_LIMIT UINT64_C(0xfffffffe)
-
-struct member {
-    char *name;
-    uint32_t crc, packed, size, offset;
-    uint16_t method;
-};
+#define HEADER_BYTES 128 /* of a member with its entry in the directory, at most, without the name that both have */
 
 static enum kap_status io_error(const char *what, const char *path, struct kap_error *err)
 {
     return kap_fail(err, KAP_EIO, "%s %s: %s", what, path, strerror(errno));
 }
 
-/* --- writing --- */
+/* --- writing ---
+ * libzip asks for the data of all members when an archive is closed, while a recording gets them over a long time.
+ * So they wait in the file, already deflated, and libzip copies them into the archive that takes its place. */
+
+struct member {
+    char *name;
+    FILE *from;
+    uint64_t at, left, size; /* `left`: deflated bytes that libzip has not read yet */
+    uint32_t crc;
+    zip_error_t error;
+};
 
 struct kap_zip_writer {
     FILE *f;
     char *path;
-    uint64_t at; /* bytes written */
+    uint64_t at, headers; /* bytes in the file, and those that the archive will add */
     struct member *members;
     size_t n, cap;
-    bool open;
     z_stream z;
-    uint64_t size, packed;
-    uint32_t crc;
-    unsigned char out[PIECE_BYTES];
 };
-
-static void put16(struct kap_buf *b, uint32_t v)
-{
-    const char bytes[2] = { (char)(v & 0xff), (char)(v >> 8 & 0xff) };
-    kap_buf_addn(b, bytes, 2);
-}
-
-static void put32(struct kap_buf *b, uint32_t v)
-{
-    put16(b, v & 0xffff);
-    put16(b, v >> 16);
-}
-
-static enum kap_status put(struct kap_zip_writer *z, const void *p, size_t n, struct kap_error *err)
-{
-    if (z->at + n > SIZE_LIMIT)
-        return kap_fail(err, KAP_ELIMIT, "%s would have more than 4 GiB", z->path);
-    if (n && fwrite(p, 1, n, z->f) != n)
-        return io_error("cannot write", z->path, err);
-    z->at += n;
-    return KAP_OK;
-}
-
-static enum kap_status put_buf(struct kap_zip_writer *z, struct kap_buf *b, struct kap_error *err)
-{
-    const enum kap_status st = put(z, b->p, b->n, err);
-    kap_buf_done(b);
-    return st;
-}
 
 enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, struct kap_error *err)
 {
@@ -84,145 +46,139 @@ enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, st
     if (!f)
         return io_error("cannot create", path, err);
     struct kap_zip_writer *z = KAP_NEW(struct kap_zip_writer);
-    z->f = f;
-    z->path = kap_strdup(path);
+    *z = (struct kap_zip_writer){ .f = f, .path = kap_strdup(path) };
+    if (deflateInit2(&z->z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, -MAX_WBITS, 8, Z_DEFAULT_STRATEGY) != Z_OK) {
+        (void)kap_zip_finish(z, NULL);
+        return kap_fail(err, KAP_EINTERNAL, "the compressor could not be set up");
+    }
     *ret = z;
     return KAP_OK;
 }
 
 static enum kap_status deflate_piece(struct kap_zip_writer *z, struct kap_str data, int flush, struct kap_error *err)
 {
+    unsigned char out[16384];
     z->z.next_in = (unsigned char *)(uintptr_t)data.p;
     z->z.avail_in = (uInt)data.n;
     do {
-        z->z.next_out = z->out;
-        z->z.avail_out = sizeof z->out;
+        z->z.next_out = out;
+        z->z.avail_out = sizeof out;
         (void)deflate(&z->z, flush);
-        const size_t n = sizeof z->out - z->z.avail_out;
-        KAP_TRY(put(z, z->out, n, err));
-        z->packed += n;
+        const size_t n = sizeof out - z->z.avail_out;
+        if (z->at + z->headers + n > SIZE_LIMIT)
+            return kap_fail(err, KAP_ELIMIT, "%s would have more than 4 GiB", z->path);
+        if (fwrite(out, 1, n, z->f) != n)
+            return io_error("cannot write", z->path, err);
+        z->at += n;
+        z->members[z->n - 1].left += n;
     } while (z->z.avail_out == 0);
     return KAP_OK;
 }
 
 static enum kap_status end_member(struct kap_zip_writer *z, struct kap_error *err)
 {
-    if (!z->open)
-        return KAP_OK;
-    z->open = false;
-    const enum kap_status st = deflate_piece(z, KAP_STR(""), Z_FINISH, err);
-    deflateEnd(&z->z);
-    KAP_TRY(st);
-    struct member *m = &z->members[z->n - 1];
-    m->crc = z->crc;
-    m->packed = (uint32_t)z->packed;
-    m->size = (uint32_t)z->size;
-    struct kap_buf b = { 0 };
-    put32(&b, DESCRIPTOR_SIGNATURE);
-    put32(&b, m->crc);
-    put32(&b, m->packed);
-    put32(&b, m->size);
-    return put_buf(z, &b, err);
+    return z->n ? deflate_piece(z, KAP_STR(""), Z_FINISH, err) : KAP_OK;
 }
 
 enum kap_status kap_zip_member(struct kap_zip_writer *z, const char *name, struct kap_error *err)
 {
-    KAP_TRY(end_member(z, err));
     if (z->n == MEMBERS_MAX)
         return kap_fail(err, KAP_ELIMIT, "%s would have more than %d members", z->path, MEMBERS_MAX);
+    KAP_TRY(end_member(z, err));
+    (void)deflateReset(&z->z);
     KAP_GROW(z->members, z->cap, z->n + 1);
-    z->members[z->n++] = (struct member){ .name = kap_strdup(name), .offset = (uint32_t)z->at };
-    struct kap_buf b = { 0 };
-    put32(&b, LOCAL_SIGNATURE);
-    put16(&b, VERSION);
-    put16(&b, FLAG_DESCRIPTOR);
-    put16(&b, METHOD_DEFLATED);
-    for (int i = 0; i < 4; i++)
-        put32(&b, 0); /* time and date; checksum and sizes follow the data */
-    put16(&b, (uint32_t)strlen(name));
-    put16(&b, 0);
-    kap_buf_adds(&b, name);
-    KAP_TRY(put_buf(z, &b, err));
-    z->z = (z_stream){ 0 };
-    if (deflateInit2(&z->z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, -MAX_WBITS, 8, Z_DEFAULT_STRATEGY) != Z_OK)
-        return kap_fail(err, KAP_EINTERNAL, "the compressor could not be set up");
-    z->open = true;
-    z->size = z->packed = 0;
-    z->crc = (uint32_t)crc32(0, NULL, 0);
+    z->members[z->n++] = (struct member){ .name = kap_strdup(name), .at = z->at };
+    z->headers += HEADER_BYTES + 2 * strlen(name);
     return KAP_OK;
 }
 
 enum kap_status kap_zip_write(struct kap_zip_writer *z, struct kap_str data, struct kap_error *err)
 {
-    if (z->size + data.n > SIZE_LIMIT)
+    struct member *m = &z->members[z->n - 1];
+    if (m->size + data.n > SIZE_LIMIT)
         return kap_fail(err, KAP_ELIMIT, "%s would have a member of more than 4 GiB", z->path);
-    z->size += data.n;
-    z->crc = (uint32_t)crc32_z(z->crc, (const unsigned char *)data.p, data.n);
+    m->size += data.n;
+    m->crc = (uint32_t)crc32_z(m->crc, (const unsigned char *)data.p, data.n);
     return deflate_piece(z, data, Z_NO_FLUSH, err);
 }
 
-static void put_central(struct kap_buf *b, const struct member *m)
+/* The source of a member, as zip_source_function(3) describes it. */
+static zip_int64_t give_member(void *ctx, void *data, zip_uint64_t n, zip_source_cmd_t command)
 {
-    put32(b, CENTRAL_SIGNATURE);
-    put16(b, VERSION);
-    put16(b, VERSION);
-    put16(b, FLAG_DESCRIPTOR);
-    put16(b, METHOD_DEFLATED);
-    put32(b, 0);
-    put32(b, m->crc);
-    put32(b, m->packed);
-    put32(b, m->size);
-    put16(b, (uint32_t)strlen(m->name));
-    for (int i = 0; i < 4; i++)
-        put16(b, 0); /* extra, comment, disk, internal attributes */
-    put32(b, 0);     /* external attributes */
-    put32(b, m->offset);
-    kap_buf_adds(b, m->name);
+    struct member *m = ctx;
+    zip_stat_t *st = data;
+    switch (command) {
+    case ZIP_SOURCE_SUPPORTS: return ZIP_SOURCE_SUPPORTS_READABLE;
+    case ZIP_SOURCE_ERROR: return zip_error_to_data(&m->error, data, n);
+    case ZIP_SOURCE_STAT:
+        st->valid |= ZIP_STAT_COMP_METHOD | ZIP_STAT_SIZE | ZIP_STAT_CRC;
+        st->comp_method = ZIP_CM_DEFLATE;
+        st->size = m->size;
+        st->crc = m->crc;
+        return sizeof *st;
+    case ZIP_SOURCE_READ:
+        n = KAP_MIN(n, m->left);
+        if (pread(fileno(m->from), data, n, (off_t)m->at) != (ssize_t)n) {
+            zip_error_set(&m->error, ZIP_ER_READ, EIO);
+            return -1;
+        }
+        m->at += n;
+        m->left -= n;
+        return (zip_int64_t)n;
+    default: return 0;
+    }
 }
 
-static enum kap_status put_directory(struct kap_zip_writer *z, struct kap_error *err)
+static bool add_members(struct kap_zip_writer *z, FILE *from, zip_t *archive)
 {
+    for (struct member *m = z->members; m < z->members + z->n; m++) {
+        m->from = from;
+        zip_source_t *source = zip_source_function(archive, give_member, m);
+        if (!source || zip_file_add(archive, m->name, source, 0) < 0) {
+            zip_source_free(source);
+            return false;
+        }
+    }
+    return true;
+}
+
+static enum kap_status write_archive(struct kap_zip_writer *z, struct kap_error *err)
+{
+    static const char empty[22] = "PK\5\6"; /* libzip deletes an archive without members */
+    if (z->n == 0)
+        return kap_file_replace(z->path, kap_strn(empty, sizeof empty), err);
     KAP_TRY(end_member(z, err));
-    struct kap_buf b = { 0 };
-    const uint64_t start = z->at;
-    for (size_t i = 0; i < z->n; i++)
-        put_central(&b, &z->members[i]);
-    const uint32_t bytes = (uint32_t)b.n;
-    put32(&b, END_SIGNATURE);
-    put32(&b, 0);
-    put16(&b, (uint32_t)z->n);
-    put16(&b, (uint32_t)z->n);
-    put32(&b, bytes);
-    put32(&b, (uint32_t)start);
-    put16(&b, 0);
-    return put_buf(z, &b, err);
-}
-
-void kap_zip_abandon(struct kap_zip_writer *z)
-{
-    if (!z)
-        return;
-    if (z->open)
-        deflateEnd(&z->z);
-    if (z->f)
-        fclose(z->f);
-    for (size_t i = 0; i < z->n; i++)
-        kap_free(z->members[i].name);
-    kap_free(z->members);
-    kap_free(z->path);
-    kap_free(z);
+    FILE *from = fflush(z->f) == 0 && !ferror(z->f) ? fopen(z->path, "rbe") : NULL;
+    if (!from)
+        return io_error("cannot write", z->path, err);
+    enum kap_status st = KAP_OK;
+    zip_t *archive = zip_open(z->path, ZIP_CREATE | ZIP_TRUNCATE, NULL);
+    if (!archive || !add_members(z, from, archive) || zip_close(archive) != 0) {
+        st = kap_fail(err, KAP_EIO, "cannot write %s: %s", z->path, archive ? zip_strerror(archive) : strerror(errno));
+        zip_discard(archive);
+    }
+    fclose(from);
+    const int fd = open(z->path,
+                        O_RDONLY | O_CLOEXEC); /* the new file has the mode of the old one, but not its owner */
+    if (fd >= 0) {
+        kap_give_to_folder(fd, z->path);
+        close(fd);
+    }
+    return st;
 }
 
 enum kap_status kap_zip_finish(struct kap_zip_writer *z, struct kap_error *err)
 {
     if (!z)
         return KAP_OK;
-    enum kap_status st = put_directory(z, err);
-    FILE *f = z->f;
-    z->f = NULL;
-    if (fclose(f) != 0 && st == KAP_OK)
-        st = io_error("cannot write", z->path, err);
-    kap_zip_abandon(z);
+    const enum kap_status st = write_archive(z, err);
+    (void)deflateEnd(&z->z);
+    fclose(z->f);
+    for (size_t i = 0; i < z->n; i++)
+        kap_free(z->members[i].name);
+    kap_free(z->members);
+    kap_free(z->path);
+    kap_free(z);
     return st;
 }
 
@@ -230,98 +186,18 @@ enum kap_status kap_zip_finish(struct kap_zip_writer *z, struct kap_error *err)
 
 struct kap_zip {
     char *path;
-    struct member *members;
-    size_t n;
+    zip_t *archive;
 };
 
 struct kap_zip_stream {
-    FILE *f;
     const char *path;
-    struct member m;
-    uint64_t left; /* packed bytes not read yet */
-    uint64_t size;
-    uint32_t crc;
-    bool inflating, ended;
-    z_stream z;
-    unsigned char in[PIECE_BYTES];
+    zip_file_t *file;
+    uint64_t left; /* bytes, according to the directory */
 };
-
-static uint32_t get16(const unsigned char *p)
-{
-    return (uint32_t)p[0] | (uint32_t)p[1] << 8;
-}
-
-static uint32_t get32(const unsigned char *p)
-{
-    return get16(p) | get16(p + 2) << 16;
-}
 
 static enum kap_status damaged(const char *path, const char *what, struct kap_error *err)
 {
     return kap_fail(err, KAP_EINVAL, "%s is no valid zip file: %s", path, what);
-}
-
-void kap_zip_close(struct kap_zip *z)
-{
-    if (!z)
-        return;
-    for (size_t i = 0; i < z->n; i++)
-        kap_free(z->members[i].name);
-    kap_free(z->members);
-    kap_free(z->path);
-    kap_free(z);
-}
-
-/* The end record is at the end, behind it at most a comment. */
-static enum kap_status find_directory(FILE *f, const char *path, uint32_t *ret_n, struct kap_buf *directory,
-                                      struct kap_error *err)
-{
-    if (fseeko(f, 0, SEEK_END) != 0)
-        return io_error("cannot read", path, err);
-    const off_t size = ftello(f);
-    const size_t n = (size_t)KAP_MIN(size, (off_t)(END_BYTES + COMMENT_MAX));
-    KAP_AUTO_FREE unsigned char *tail = kap_alloc(n + 1);
-    if (size < END_BYTES || fseeko(f, size - (off_t)n, SEEK_SET) != 0 || fread(tail, 1, n, f) != n)
-        return damaged(path, "it is too short", err);
-    size_t at = n - END_BYTES;
-    while (get32(tail + at) != END_SIGNATURE)
-        if (at-- == 0)
-            return damaged(path, "there is no directory", err);
-    const uint32_t bytes = get32(tail + at + 12), offset = get32(tail + at + 16);
-    *ret_n = get16(tail + at + 10);
-    if ((uint64_t)bytes + offset > (uint64_t)size)
-        return damaged(path, "the directory is outside of it", err);
-    char *p = kap_buf_reserve(directory, bytes);
-    if (!p || fseeko(f, (off_t)offset, SEEK_SET) != 0 || fread(p, 1, bytes, f) != bytes)
-        return damaged(path, "the directory cannot be read", err);
-    directory->n = bytes;
-    return KAP_OK;
-}
-
-static enum kap_status read_directory(struct kap_zip *z, FILE *f, struct kap_error *err)
-{
-    KAP_AUTO_BUF struct kap_buf directory = { 0 };
-    uint32_t n = 0;
-    KAP_TRY(find_directory(f, z->path, &n, &directory, err));
-    const unsigned char *p = (const unsigned char *)directory.p;
-    size_t left = directory.n;
-    z->members = KAP_ARRAY(struct member, n + 1);
-    while (z->n < n) {
-        if (left < CENTRAL_BYTES || get32(p) != CENTRAL_SIGNATURE)
-            return damaged(z->path, "the directory is damaged", err);
-        const size_t name = get16(p + 28), whole = CENTRAL_BYTES + name + get16(p + 30) + get16(p + 32);
-        if (whole > left)
-            return damaged(z->path, "the directory is damaged", err);
-        z->members[z->n++] = (struct member){ .name = kap_strndup((const char *)p + CENTRAL_BYTES, name),
-                                              .method = (uint16_t)get16(p + 10),
-                                              .crc = get32(p + 16),
-                                              .packed = get32(p + 20),
-                                              .size = get32(p + 24),
-                                              .offset = get32(p + 42) };
-        p += whole;
-        left -= whole;
-    }
-    return KAP_OK;
 }
 
 enum kap_status kap_zip_open(const char *path, struct kap_zip **ret, struct kap_error *err)
@@ -329,111 +205,73 @@ enum kap_status kap_zip_open(const char *path, struct kap_zip **ret, struct kap_
     FILE *f = fopen(path, "rbe");
     if (!f)
         return io_error("cannot open", path, err);
-    struct kap_zip *z = KAP_NEW(struct kap_zip);
-    z->path = kap_strdup(path);
-    const enum kap_status st = read_directory(z, f, err);
-    fclose(f);
-    if (st != KAP_OK) {
-        kap_zip_close(z);
+    zip_error_t why;
+    zip_error_init(&why);
+    zip_source_t *source = zip_source_filep_create(f, 0, -1, &why);
+    zip_t *archive = source ? zip_open_from_source(source, ZIP_RDONLY, &why) : NULL;
+    const enum kap_status st = archive ? KAP_OK : damaged(path, zip_error_strerror(&why), err);
+    zip_error_fini(&why);
+    if (!source)
+        fclose(f);
+    if (!archive) {
+        zip_source_free(source);
         return st;
     }
-    *ret = z;
+    if (zip_get_num_entries(archive, 0) > MEMBERS_MAX) {
+        zip_discard(archive);
+        return kap_fail(err, KAP_ELIMIT, "%s has more than %d members", path, MEMBERS_MAX);
+    }
+    *ret = KAP_NEW(struct kap_zip);
+    **ret = (struct kap_zip){ kap_strdup(path), archive };
     return KAP_OK;
+}
+
+void kap_zip_close(struct kap_zip *z)
+{
+    if (!z)
+        return;
+    zip_discard(z->archive);
+    kap_free(z->path);
+    kap_free(z);
 }
 
 size_t kap_zip_count(const struct kap_zip *z)
 {
-    return z->n;
-}
-
-/* Goes to the data behind the member's local header. */
-static enum kap_status find_data(struct kap_zip_stream *s, struct kap_error *err)
-{
-    unsigned char local[LOCAL_BYTES];
-    if (fseeko(s->f, (off_t)s->m.offset, SEEK_SET) != 0 || fread(local, 1, sizeof local, s->f) != sizeof local ||
-        get32(local) != LOCAL_SIGNATURE)
-        return damaged(s->path, "a member has no header", err);
-    if (fseeko(s->f, (off_t)get16(local + 26) + (off_t)get16(local + 28), SEEK_CUR) != 0)
-        return damaged(s->path, "a member has no data", err);
-    if (s->m.method != METHOD_STORED && s->m.method != METHOD_DEFLATED)
-        return kap_fail(err, KAP_EINVAL, "%s: a member is packed by the unknown method %u", s->path, s->m.method);
-    if (s->m.method == METHOD_DEFLATED) {
-        if (inflateInit2(&s->z, -MAX_WBITS) != Z_OK)
-            return kap_fail(err, KAP_EINTERNAL, "the unpacker could not be set up");
-        s->inflating = true;
-    }
-    return KAP_OK;
+    return (size_t)zip_get_num_entries(z->archive, 0);
 }
 
 enum kap_status kap_zip_stream_open(const struct kap_zip *z, size_t member, struct kap_zip_stream **ret,
                                     struct kap_error *err)
 {
-    FILE *f = fopen(z->path, "rbe");
-    if (!f)
-        return io_error("cannot open", z->path, err);
-    struct kap_zip_stream *s = KAP_NEW(struct kap_zip_stream);
-    s->f = f;
-    s->m = z->members[member];
-    s->path = kap_strdup(z->path);
-    s->m.name = NULL;
-    s->left = s->m.packed;
-    s->crc = (uint32_t)crc32(0, NULL, 0);
-    const enum kap_status st = find_data(s, err);
-    if (st != KAP_OK) {
-        kap_zip_stream_close(s);
-        return st;
-    }
-    *ret = s;
+    zip_stat_t st;
+    if (zip_stat_index(z->archive, member, 0, &st) != 0)
+        return damaged(z->path, zip_strerror(z->archive), err);
+    /* No recorder uses another method, and bzip2 would let a small file take much more time and memory. */
+    if (st.comp_method != ZIP_CM_STORE && st.comp_method != ZIP_CM_DEFLATE)
+        return kap_fail(err, KAP_EINVAL, "%s: a member is packed by the unknown method %u", z->path, st.comp_method);
+    zip_file_t *file = zip_fopen_index(z->archive, member, 0);
+    if (!file)
+        return damaged(z->path, zip_strerror(z->archive), err);
+    *ret = KAP_NEW(struct kap_zip_stream);
+    **ret = (struct kap_zip_stream){ z->path, file, st.size };
     return KAP_OK;
 }
 
 void kap_zip_stream_close(struct kap_zip_stream *s)
 {
-    if (!s)
-        return;
-    if (s->inflating)
-        inflateEnd(&s->z);
-    fclose(s->f);
-    kap_free((void *)(uintptr_t)s->path);
+    if (s)
+        (void)zip_fclose(s->file);
     kap_free(s);
-}
-
-static size_t more_input(struct kap_zip_stream *s, unsigned char *p, size_t n)
-{
-    const size_t got = fread(p, 1, (size_t)KAP_MIN(s->left, (uint64_t)n), s->f);
-    s->left -= got;
-    return got;
-}
-
-static enum kap_status inflate_some(struct kap_zip_stream *s, char *p, size_t n, size_t *got, struct kap_error *err)
-{
-    s->z.next_out = (unsigned char *)p;
-    s->z.avail_out = (uInt)n;
-    while (s->z.avail_out == n && !s->ended) {
-        if (s->z.avail_in == 0) {
-            s->z.next_in = s->in;
-            s->z.avail_in = (uInt)more_input(s, s->in, sizeof s->in);
-        }
-        const int code = inflate(&s->z, Z_NO_FLUSH);
-        if (code == Z_STREAM_END)
-            s->ended = true;
-        else if (code != Z_OK || (s->z.avail_in == 0 && s->left == 0 && s->z.avail_out == n))
-            return damaged(s->path, "a member is cut short or damaged", err);
-    }
-    *got = n - s->z.avail_out;
-    return KAP_OK;
 }
 
 enum kap_status kap_zip_read(struct kap_zip_stream *s, char *p, size_t n, size_t *got, struct kap_error *err)
 {
-    *got = 0;
-    if (s->inflating)
-        KAP_TRY(inflate_some(s, p, n, got, err));
-    else
-        *got = more_input(s, (unsigned char *)p, n);
-    s->crc = (uint32_t)crc32_z(s->crc, (const unsigned char *)p, *got);
-    s->size += *got;
-    if (*got == 0 && n && (s->crc != s->m.crc || s->size != s->m.size))
-        return damaged(s->path, "a checksum differs", err);
+    const zip_int64_t bytes = zip_fread(s->file, p, n);
+    *got = (size_t)KAP_MAX(bytes, 0);
+    if (bytes < 0)
+        return damaged(s->path, zip_file_strerror(s->file), err);
+    if (*got > s->left || (*got == 0 && n && s->left)) /* libzip 1.7 compares only the checksum */
+        return damaged(s->path, "the size of a member differs", err);
+    s->left -= *got;
     return KAP_OK;
 }
