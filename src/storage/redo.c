@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/data/binary.h"
 #include "storage/damage.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -39,14 +40,9 @@ static char *path_of(const char *path, int i)
     return kap_asprintf("%s%d", path, i);
 }
 
-static void put_u64(struct kap_buf *b, uint64_t u)
-{
-    kap_buf_addn(b, &u, sizeof u);
-}
-
 static void put_text(struct kap_buf *b, struct kap_str s)
 {
-    put_u64(b, s.n);
+    kap_add_le64(b, s.n);
     kap_buf_add(b, s);
 }
 
@@ -60,8 +56,8 @@ static void begin_block(struct kap_redo *r)
     kap_buf_addn(&r->out, &empty, sizeof empty);
     if (r->at > 0)
         return;
-    put_u64(&r->out, ENTRY_STATEMENTS);
-    put_u64(&r->out, r->nstatements);
+    kap_add_le64(&r->out, ENTRY_STATEMENTS);
+    kap_add_le64(&r->out, r->nstatements);
     for (size_t i = 0; i < r->nstatements; i++)
         put_text(&r->out, kap_str(r->statements[i]));
 }
@@ -103,8 +99,8 @@ void kap_redo_add(struct kap_redo *r, uint64_t number, const struct kap_db_step 
 void kap_redo_take_back(struct kap_redo *r, uint64_t number)
 {
     begin_block(r);
-    put_u64(&r->out, ENTRY_TAKEN_BACK);
-    put_u64(&r->out, number);
+    kap_add_le64(&r->out, ENTRY_TAKEN_BACK);
+    kap_add_le64(&r->out, number);
 }
 
 static uint64_t hash_of(uint64_t turn, const char *bytes, size_t n)
@@ -221,7 +217,7 @@ void kap_redo_close(struct kap_redo *r, bool is_done)
 
 struct file {
     char *bytes;
-    size_t n, at; /* the good blocks, without their heads */
+    size_t n; /* the good blocks, without their heads */
     uint64_t turn;
     bool is_empty, is_damaged;
 };
@@ -323,26 +319,6 @@ static int by_number(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static uint64_t get_u64(struct file *f)
-{
-    uint64_t u = 0;
-    if (f->n - f->at < sizeof u) {
-        f->at = f->n;
-        return 0;
-    }
-    memcpy(&u, f->bytes + f->at, sizeof u);
-    f->at += sizeof u;
-    return u;
-}
-
-static struct kap_str get_bytes(struct file *f, uint64_t n)
-{
-    const size_t most = KAP_MIN(n, f->n - f->at);
-    const struct kap_str s = kap_strn(f->bytes + f->at, most);
-    f->at += most;
-    return s;
-}
-
 struct reader {
     kap_redo_fn fn; /* NULL: looks for what was taken back */
     void *ctx;
@@ -351,37 +327,37 @@ struct reader {
     size_t nstatements;
 };
 
-static size_t get_count(struct file *f)
+static size_t get_count(struct kap_reader *in)
 {
-    const uint64_t n = get_u64(f);
-    return KAP_MIN(n, f->n - f->at); /* each takes a byte at least */
+    const uint64_t n = kap_get_le64(in, "count");
+    return KAP_MIN(n, in->in.n); /* each takes a byte at least */
 }
 
-static void read_statements(struct reader *r, struct file *f)
+static void read_statements(struct reader *r, struct kap_reader *in)
 {
     kap_free(r->statements);
-    r->nstatements = get_count(f);
+    r->nstatements = get_count(in);
     r->statements = KAP_ARRAY(struct kap_str, r->nstatements + 1);
     for (size_t i = 0; i < r->nstatements; i++)
-        r->statements[i] = get_bytes(f, get_u64(f));
+        r->statements[i] = kap_get_raw(in, kap_get_le64(in, "length"), "statement");
 }
 
-static enum kap_status read_operation(struct reader *r, struct file *f, struct kap_error *err)
+static enum kap_status read_operation(struct reader *r, struct kap_reader *in, struct kap_error *err)
 {
-    const uint64_t number = get_u64(f);
+    const uint64_t number = kap_get_le64(in, "number");
     const bool is_wanted = r->fn && !(r->gone.n && bsearch(&number, r->gone.v, r->gone.n, sizeof number, by_number));
     enum kap_status status = KAP_OK;
-    for (size_t steps = get_count(f); steps > 0 && status == KAP_OK; steps--) {
-        const uint64_t statement = get_u64(f);
-        const size_t n = get_count(f);
+    for (size_t steps = get_count(in); steps > 0 && status == KAP_OK; steps--) {
+        const uint64_t statement = kap_get_le64(in, "statement");
+        const size_t n = get_count(in);
         KAP_AUTO_FREE struct kap_db_value *values = KAP_ARRAY(struct kap_db_value, n + 1);
         for (size_t i = 0; i < n; i++) {
-            const uint64_t kind = get_u64(f), number_or_size = get_u64(f);
+            const uint64_t kind = kap_get_le64(in, "kind"), number_or_size = kap_get_le64(in, "value");
             values[i].kind = kind;
             if (kind == KAP_DB_INT)
                 values[i].i = (int64_t)number_or_size;
             else
-                values[i].s = get_bytes(f, number_or_size);
+                values[i].s = kap_get_raw(in, number_or_size, "value");
         }
         if (is_wanted && statement < r->nstatements)
             status = r->fn(r->ctx, r->statements[statement], values, n, err);
@@ -389,16 +365,16 @@ static enum kap_status read_operation(struct reader *r, struct file *f, struct k
     return status;
 }
 
-static enum kap_status read_entries(struct reader *r, struct file *f, struct kap_error *err)
+static enum kap_status read_entries(struct reader *r, const struct file *f, struct kap_error *err)
 {
-    for (f->at = 0; f->at < f->n;) {
-        const uint64_t kind = get_u64(f);
+    for (struct kap_reader in = { .in = kap_strn(f->bytes, f->n) }; in.in.n;) {
+        const uint64_t kind = kap_get_le64(&in, "kind");
         if (kind == ENTRY_STATEMENTS) {
-            read_statements(r, f);
+            read_statements(r, &in);
         } else if (kind == ENTRY_OPERATION) {
-            KAP_TRY(read_operation(r, f, err));
+            KAP_TRY(read_operation(r, &in, err));
         } else if (kind == ENTRY_TAKEN_BACK) {
-            const uint64_t number = get_u64(f);
+            const uint64_t number = kap_get_le64(&in, "number");
             if (r->fn)
                 continue;
             KAP_GROW(r->gone.v, r->gone.cap, r->gone.n + 1);

@@ -1,6 +1,7 @@
 /* Records of writes that wait on disk: whatever a disk gives back is read without harm, and what is read was written so. The
  * input is taken as it is, and as the content of a record whose sum is right. */
 #include "base/gzip.h"
+#include "base/data/binary.h"
 #include "net/influxdb/spool_record.h"
 
 #include <stdlib.h>
@@ -33,8 +34,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
     read_all(text);
     kap_buf_adds(&whole, "kqr1");
-    kap_put_u32(&whole, (uint32_t)size);
-    kap_put_u32(&whole, kap_spool_sum(text));
+    kap_add_le32(&whole, (uint32_t)size);
+    kap_add_le32(&whole, kap_spool_sum(text));
     kap_buf_add(&whole, text);
     read_all(kap_buf_str(&whole));
     return 0;

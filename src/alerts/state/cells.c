@@ -53,11 +53,11 @@ static void encode_receipt(const struct kap_alert_receipt *c, struct kap_buf *ou
     for (size_t i = 0; i < KAP_COUNT(flags); i++)
         add_bits(&b, flags[i], 1);
     add_sym(out, c->handler);
-    add_word(out, c->destination.address);
+    kap_add_le64(out, c->destination.address);
     add_sym(out, c->destination.options);
-    add_number(out, b.v);
+    kap_add_u64(out, b.v);
     add_time(out, c->queued_ns);
-    add_word(out, (uint64_t)c->delivery << 32 | c->version);
+    kap_add_le64(out, (uint64_t)c->delivery << 32 | c->version);
     if (c->shown)
         add_time(out, c->shown_ns);
 }
@@ -65,7 +65,7 @@ static void encode_receipt(const struct kap_alert_receipt *c, struct kap_buf *ou
 static void decode_receipt(struct kap_occurrence *o, struct kap_reader *r)
 {
     const struct kap_sym *handler = get_name(r);
-    const uint64_t address = get_word(r);
+    const uint64_t address = kap_get_le64(r, "number");
     struct kap_alert_receipt *c = kap_alert_receipt_add(o, handler, (struct kap_destination){ address, get_sym(r) });
     uint64_t v = kap_get_u64(r, "receipt");
     c->level = take_level(&v);
@@ -78,7 +78,7 @@ static void decode_receipt(struct kap_occurrence *o, struct kap_reader *r)
     c->is_late = take_bits(&v, 1);
     c->is_former = take_bits(&v, 1);
     c->queued_ns = get_wall_time(r);
-    v = get_word(r);
+    v = kap_get_le64(r, "number");
     c->delivery = (uint32_t)(v >> 32);
     c->version = (uint32_t)v;
     c->shown_ns = c->shown ? get_wall_time(r) : 0;
@@ -92,21 +92,21 @@ static void encode_escalation(const struct kap_escalation *e, struct kap_buf *ou
     add_bits(&b, e->is_paused, 1);
     add_bits(&b, e->reached_nobody, 1);
     add_sym(out, e->schedule);
-    add_number(out, b.v);
-    add_number(out, e->round);
+    kap_add_u64(out, b.v);
+    kap_add_u64(out, e->round);
     unsigned on_call = 0;
     for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++)
         on_call |= (e->people[i] != 0) << i;
-    add_number(out, e->shifted);
-    add_number(out, on_call);
+    kap_add_u64(out, e->shifted);
+    kap_add_u64(out, on_call);
     for (size_t i = 0; i < KAP_SCHEDULE_STEPS; i++)
         if (e->people[i])
-            add_number(out, e->people[i]);
+            kap_add_u64(out, e->people[i]);
     const int64_t times[] = { e->round_ns, e->shift_ns, e->acknowledged_ns, e->handed_ns, e->covered_ns };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         add_time(out, times[i]);
     for (size_t i = 1; i <= e->step; i++)
-        add_number(out, e->steps_ms[i]);
+        kap_add_u64(out, e->steps_ms[i]);
 }
 
 static void decode_escalation(struct kap_occurrence *o, struct kap_reader *r)
@@ -141,18 +141,18 @@ void kap_decisions_encode(const struct kap_occurrence *o, struct kap_buf *out)
     add_bits(&b, o->assumed, 2);
     add_bits(&b, o->acknowledged != NULL, 1);
     add_bits(&b, o->storm != 0, 1);
-    add_number(out, b.v);
+    kap_add_u64(out, b.v);
     if (o->acknowledged) {
-        add_text(out, o->acknowledged->by);
-        add_text(out, o->acknowledged->note);
+        kap_add_str(out, o->acknowledged->by);
+        kap_add_str(out, o->acknowledged->note);
         add_time(out, o->acknowledged->since_ns);
     }
     if (o->storm)
-        add_number(out, o->storm);
-    add_number(out, o->nreceipts);
+        kap_add_u64(out, o->storm);
+    kap_add_u64(out, o->nreceipts);
     for (size_t i = 0; i < o->nreceipts; i++)
         encode_receipt(&o->receipts[i], out);
-    add_number(out, o->nescalations);
+    kap_add_u64(out, o->nescalations);
     for (size_t i = 0; i < o->nescalations; i++)
         encode_escalation(&o->escalations[i], out);
 }
@@ -181,14 +181,14 @@ void kap_decisions_decode(struct kap_occurrence *o, struct kap_reader *r)
 static void encode_source(const struct kap_occurrence *o, const struct kap_source *s, struct kap_buf *out)
 {
     add_sym(out, s->rule == o->rule ? NULL : s->rule);
-    add_number(out, (unsigned)s->level | (unsigned)s->is_latest << 2);
-    add_word(out, s->key);
+    kap_add_u64(out, (unsigned)s->level | (unsigned)s->is_latest << 2);
+    kap_add_le64(out, s->key);
     add_time(out, s->time_ns);
-    add_number(out, (uint64_t)s->expires_ns);
-    add_text(out, kap_strn(s->event, s->nevent));
-    add_number(out, s->ninhibits);
+    kap_add_u64(out, (uint64_t)s->expires_ns);
+    kap_add_str(out, kap_strn(s->event, s->nevent));
+    kap_add_u64(out, s->ninhibits);
     for (size_t i = 0; i < s->ninhibits; i++)
-        add_word(out, s->inhibits[i]);
+        kap_add_le64(out, s->inhibits[i]);
 }
 
 static void decode_source(struct kap_occurrence *o, struct kap_reader *r)
@@ -199,8 +199,8 @@ static void decode_source(struct kap_occurrence *o, struct kap_reader *r)
     s->rule = rule ? rule : o->rule;
     s->level = take_level(&v);
     s->is_latest = take_bits(&v, 1);
-    s->key = get_word(r);
-    s->time_ns = (int64_t)get_word(r);
+    s->key = kap_get_le64(r, "number");
+    s->time_ns = (int64_t)kap_get_le64(r, "number");
     s->expires_ns = (int64_t)(kap_get_u64(r, "expiry") & INT64_MAX);
     const struct kap_str event = kap_get_bytes(r, "event");
     s->event = event.n ? memcpy(kap_alloc(event.n), event.p, event.n) : NULL;
@@ -208,7 +208,7 @@ static void decode_source(struct kap_occurrence *o, struct kap_reader *r)
     s->ninhibits = (uint32_t)kap_get_count(r, "inhibitors");
     s->inhibits = s->ninhibits ? KAP_ARRAY(uint64_t, s->ninhibits) : NULL;
     for (size_t i = 0; i < s->ninhibits; i++)
-        s->inhibits[i] = get_word(r);
+        s->inhibits[i] = kap_get_le64(r, "number");
 }
 
 void kap_occurrence_encode(const struct kap_occurrence *o, struct kap_buf *out)
@@ -219,15 +219,15 @@ void kap_occurrence_encode(const struct kap_occurrence *o, struct kap_buf *out)
     add_bits(&b, o->worst, 2);
     add_bits(&b, o->is_published, 1);
     add_bits(&b, o->has_category, 1);
-    add_number(out, b.v);
+    kap_add_u64(out, b.v);
     add_sym(out, o->rule);
     add_sym(out, o->former_topic);
     const int64_t times[] = { o->open_ns, o->level_ns, o->ended_ns, o->marks.began_ns };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         add_time(out, times[i]);
     for (size_t i = 0; i < KAP_COUNT(o->marks.reached_ns); i++)
-        add_number(out, (uint64_t)o->marks.reached_ns[i]);
-    add_number(out, o->nsources);
+        kap_add_u64(out, (uint64_t)o->marks.reached_ns[i]);
+    kap_add_u64(out, o->nsources);
     for (size_t i = 0; i < o->nsources; i++)
         encode_source(o, &o->sources[i], out);
     kap_decisions_encode(o, out);
@@ -255,7 +255,7 @@ struct kap_occurrence *kap_occurrence_decode(struct kap_str cells)
     o->former_topic = get_sym(&r);
     int64_t *const times[] = { &o->open_ns, &o->level_ns, &o->ended_ns };
     for (size_t i = 0; i < KAP_COUNT(times); i++)
-        *times[i] = (int64_t)get_word(&r);
+        *times[i] = (int64_t)kap_get_le64(&r, "number");
     o->marks.began_ns = get_wall_time(&r);
     for (size_t i = 0; i < KAP_COUNT(o->marks.reached_ns); i++)
         o->marks.reached_ns[i] = (int64_t)(kap_get_u64(&r, "time") & (UINT64_MAX >> 2));

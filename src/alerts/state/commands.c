@@ -13,10 +13,10 @@ enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED, ARRIVED_L
 static void add_group(enum command kind, const struct kap_alert_of *who, struct kap_buf *out)
 {
     const struct kap_str texts[] = { who->anonymous, who->named, who->group, who->id };
-    add_number(out, kind);
+    kap_add_u64(out, kind);
     add_sym(out, who->rule);
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
-        add_text(out, texts[i]);
+        kap_add_str(out, texts[i]);
 }
 
 static struct kap_alert_of get_group(struct kap_reader *r)
@@ -222,7 +222,8 @@ void kap_command_end_group(const struct kap_alert_of *who, int64_t last_ns, stru
 static void end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
     const struct kap_alert_of who = get_group(r);
-    struct ending e = { kap_source_key(who.task, who.group), NULL, (int64_t)get_word(r), "its group was deleted" };
+    struct ending e = { kap_source_key(who.task, who.group), NULL, (int64_t)kap_get_le64(r, "number"),
+                        "its group was deleted" };
     if (r->bad)
         return;
     const struct rows rows = rows_of(ts, e.key);
@@ -238,11 +239,11 @@ static void end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_ef
 
 void kap_command_end(struct kap_row_name row, int64_t seen_ns, struct kap_str by, struct kap_buf *out)
 {
-    add_number(out, END);
-    add_text(out, row.topic);
-    add_text(out, row.id);
+    kap_add_u64(out, END);
+    kap_add_str(out, row.topic);
+    kap_add_str(out, row.id);
     add_time(out, seen_ns);
-    add_text(out, by);
+    kap_add_str(out, by);
 }
 
 /* Topics that the alert is published to get the end by their publish handler. */
@@ -272,12 +273,12 @@ static void end_alert(struct kap_topics *ts, struct kap_reader *r, struct kap_ef
 
 void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation *from, struct kap_buf *out)
 {
-    add_number(out, ESCALATE);
+    kap_add_u64(out, ESCALATE);
     add_sym(out, from->topic);
-    add_text(out, id);
+    kap_add_str(out, id);
     add_sym(out, from->schedule);
-    add_number(out, from->round);
-    add_number(out, from->step);
+    kap_add_u64(out, from->round);
+    kap_add_u64(out, from->step);
 }
 
 static void escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
@@ -294,12 +295,12 @@ static void escalate(struct kap_topics *ts, struct kap_reader *r, struct kap_eff
 
 void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out)
 {
-    add_number(out, REPLAYED);
-    add_text(out, ev->topic);
-    add_text(out, ev->id);
-    add_text(out, handler);
-    add_number(out, kap_notification_tag(ev->time_ns, ev->level, ev->nth));
-    add_number(out, ev->level);
+    kap_add_u64(out, REPLAYED);
+    kap_add_str(out, ev->topic);
+    kap_add_str(out, ev->id);
+    kap_add_str(out, handler);
+    kap_add_u64(out, kap_notification_tag(ev->time_ns, ev->level, ev->nth));
+    kap_add_u64(out, ev->level);
 }
 
 /* The destination has the refused notification after all. It catches up with what has happened since. */
@@ -330,11 +331,11 @@ static void replayed(struct kap_topics *ts, struct kap_reader *r, struct kap_eff
 
 void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out)
 {
-    add_number(out, ARRIVED_LATE);
-    add_text(out, ev->topic);
-    add_text(out, ev->id);
-    add_text(out, handler);
-    add_number(out, ev->level);
+    kap_add_u64(out, ARRIVED_LATE);
+    kap_add_str(out, ev->topic);
+    kap_add_str(out, ev->id);
+    kap_add_str(out, handler);
+    kap_add_u64(out, ev->level);
 }
 
 /* It may have arrived after a notification with another level, so the destination catches up. One that is pending arrives later
@@ -361,7 +362,7 @@ static void arrived_late(struct kap_topics *ts, struct kap_reader *r, struct kap
 
 void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t ends_ns, struct kap_buf *out)
 {
-    add_number(out, POST);
+    kap_add_u64(out, POST);
     add_time(out, starts_ns);
     add_time(out, ends_ns);
     kap_event_encode(ev, out);
@@ -444,8 +445,8 @@ static bool is_behind(struct kap_topics *ts, const struct kap_occurrence *o, con
 
 static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
 {
-    struct post p = { .starts_ns = (int64_t)get_word(r) };
-    p.ends_ns = (int64_t)get_word(r);
+    struct post p = { .starts_ns = (int64_t)kap_get_le64(r, "number") };
+    p.ends_ns = (int64_t)kap_get_le64(r, "number");
     if (r->bad || kap_event_decode(r->in, &p.ev, NULL) != KAP_OK)
         return;
     struct kap_occurrence *o = kap_row_find(ts, p.ev->topic, p.ev->id);

@@ -20,7 +20,7 @@ static void pack(struct kap_topics *ts, const struct kap_topic *t, const struct 
         kap_occurrence_encode(st->occurrence, &ts->packed);
     kap_buf_addc(out, ROW_VERSION);
     kap_buf_addc(out, (char)st->sent);
-    add_text(out, kap_buf_str(&ts->packed));
+    kap_add_str(out, kap_buf_str(&ts->packed));
     kap_buf_add(out, kap_state_event(ts, t, st));
 }
 

@@ -68,9 +68,9 @@ void kap_rule_add_inhibit(struct kap_buf *inhibits, struct kap_str category, str
 {
     KAP_AUTO_BUF struct kap_buf keys = { 0 };
     for (size_t i = 0; i < tags.n; i++)
-        add_text(&keys, tags.v[i]);
-    add_text(inhibits, category);
-    add_text(inhibits, kap_buf_str(&keys));
+        kap_add_str(&keys, tags.v[i]);
+    kap_add_str(inhibits, category);
+    kap_add_str(inhibits, kap_buf_str(&keys));
 }
 
 bool kap_rule_next_inhibit(struct kap_str *inhibits, struct kap_inhibit *ret)
@@ -87,9 +87,9 @@ const struct kap_sym *kap_rule_intern(const struct kap_alert_rule *r)
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     const struct kap_str texts[] = { r->task, r->node, r->run, r->topic, r->inhibits };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
-        add_text(&b, texts[i]);
-    add_word(&b, r->hashes.naming);
-    add_word(&b, r->hashes.selection);
+        kap_add_str(&b, texts[i]);
+    kap_add_le64(&b, r->hashes.naming);
+    kap_add_le64(&b, r->hashes.selection);
     return kap_sym(kap_buf_str(&b));
 }
 
@@ -100,7 +100,7 @@ struct kap_alert_rule kap_rule_read(const struct kap_sym *rule)
     struct kap_str *const texts[] = { &r.task, &r.node, &r.run, &r.topic, &r.inhibits };
     for (size_t i = 0; i < KAP_COUNT(texts); i++)
         *texts[i] = kap_get_bytes(&in, "rule");
-    r.hashes.naming = get_word(&in);
-    r.hashes.selection = get_word(&in);
+    r.hashes.naming = kap_get_le64(&in, "number");
+    r.hashes.selection = kap_get_le64(&in, "number");
     return r;
 }

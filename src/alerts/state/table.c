@@ -154,7 +154,7 @@ static void add_head(struct kap_buf *out, unsigned flags, const struct kap_event
 
 static void add_decisions(struct kap_buf *out, const struct internals *in, const struct kap_state *st)
 {
-    add_number(out, in->n);
+    kap_add_u64(out, in->n);
     for (size_t i = 0; i < in->n; i++)
         add_sym(out, in->v[i]->name);
     if (st && st->occurrence)

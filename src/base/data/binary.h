@@ -1,13 +1,27 @@
-/* Building blocks of the binary forms of points, events and alerts: unsigned LEB128 numbers (zigzag if signed), length-prefixed
- * bytes, and values with their type. Writers reserve the space before they write. Readers check all input; after the
- * first error every read fails. */
+/* The reader and the writer of our binary formats: unsigned LEB128 numbers (zigzag if signed), little-endian numbers of a fixed
+ * size, length-prefixed bytes, and values with their type. kap_put_*() write into space that was reserved, and kap_add_*()
+ * append to a buffer. Readers check all input; after the first error every read fails. */
 #ifndef KAP_BASE_DATA_BINARY_H
 #define KAP_BASE_DATA_BINARY_H
 
 #include "base/arena.h"
+#include "base/buf.h"
 #include "base/data/value.h"
 
+#include <endian.h>
+
 enum { KAP_U64_BYTES = 10 }; /* of the longest number */
+
+/* Signed numbers near zero become small ones. Both work on the bits, so a difference may have overflowed. */
+static inline uint64_t kap_zigzag(uint64_t i)
+{
+    return i << 1 ^ -(i >> 63);
+}
+
+static inline uint64_t kap_unzigzag(uint64_t u)
+{
+    return u >> 1 ^ -(u & 1);
+}
 
 /* --- writing: returns the position after the written bytes --- */
 
@@ -21,7 +35,7 @@ static inline char *kap_put_u64(char *to, uint64_t u)
 
 static inline char *kap_put_i64(char *to, int64_t i)
 {
-    return kap_put_u64(to, ((uint64_t)i << 1) ^ (i < 0 ? UINT64_MAX : 0));
+    return kap_put_u64(to, kap_zigzag((uint64_t)i));
 }
 
 /* Most strings are so short that a call of memcpy() takes longer than the copy. They are copied as two words that may
@@ -74,7 +88,54 @@ static inline char *kap_put_value(char *to, const struct kap_value *v)
     return to;
 }
 
+/* --- appending to a buffer --- */
+
+static inline void kap_add_u64(struct kap_buf *b, uint64_t u)
+{
+    char bytes[KAP_U64_BYTES];
+    if (u < 0x80) /* the usual case, which needs no call of memcpy() */
+        kap_buf_addc(b, (char)u);
+    else
+        kap_buf_addn(b, bytes, (size_t)(kap_put_u64(bytes, u) - bytes));
+}
+
+static inline void kap_add_i64(struct kap_buf *b, int64_t i)
+{
+    kap_add_u64(b, kap_zigzag((uint64_t)i));
+}
+
+static inline void kap_add_str(struct kap_buf *b, struct kap_str s)
+{
+    kap_add_u64(b, s.n);
+    kap_buf_add(b, s);
+}
+
+static inline void kap_add_le32(struct kap_buf *b, uint32_t u)
+{
+    kap_buf_addn(b, &(uint32_t){ htole32(u) }, sizeof u);
+}
+
+static inline void kap_add_le64(struct kap_buf *b, uint64_t u)
+{
+    kap_buf_addn(b, &(uint64_t){ htole64(u) }, sizeof u);
+}
+
 /* --- reading --- */
+
+/* These two are for places whose bytes are known to exist. */
+static inline uint32_t kap_le32_at(const char *p)
+{
+    uint32_t u;
+    memcpy(&u, p, sizeof u);
+    return le32toh(u);
+}
+
+static inline uint64_t kap_le64_at(const char *p)
+{
+    uint64_t u;
+    memcpy(&u, p, sizeof u);
+    return le64toh(u);
+}
 
 struct kap_reader {
     struct kap_str in;
@@ -119,20 +180,36 @@ static inline uint64_t kap_get_u64(struct kap_reader *r, const char *what)
 
 static inline int64_t kap_get_i64(struct kap_reader *r, const char *what)
 {
-    const uint64_t u = kap_get_u64(r, what);
-    return (int64_t)(u >> 1) ^ -(int64_t)(u & 1);
+    return (int64_t)kap_unzigzag(kap_get_u64(r, what));
+}
+
+/* The next n bytes, borrowed from the input. */
+static inline struct kap_str kap_get_raw(struct kap_reader *r, uint64_t n, const char *what)
+{
+    if (n > r->in.n || r->bad) {
+        kap_reader_fail(r, what);
+        return KAP_STR("");
+    }
+    const struct kap_str s = kap_strn(r->in.p, (size_t)n);
+    r->in = kap_strn(s.p + s.n, r->in.n - s.n);
+    return s;
+}
+
+static inline uint32_t kap_get_le32(struct kap_reader *r, const char *what)
+{
+    const struct kap_str s = kap_get_raw(r, sizeof(uint32_t), what);
+    return s.n ? kap_le32_at(s.p) : 0;
+}
+
+static inline uint64_t kap_get_le64(struct kap_reader *r, const char *what)
+{
+    const struct kap_str s = kap_get_raw(r, sizeof(uint64_t), what);
+    return s.n ? kap_le64_at(s.p) : 0;
 }
 
 static inline double kap_get_f64(struct kap_reader *r, const char *what)
 {
-    double f = 0;
-    if (r->in.n < sizeof f) {
-        kap_reader_fail(r, what);
-        return f;
-    }
-    memcpy(&f, r->in.p, sizeof f);
-    r->in = kap_strn(r->in.p + sizeof f, r->in.n - sizeof f);
-    return f;
+    return (struct kap_value){ .i = (int64_t)kap_get_le64(r, what) }.f;
 }
 
 /* The number of items that follow, each of at least one byte. */
@@ -149,13 +226,7 @@ static inline size_t kap_get_count(struct kap_reader *r, const char *what)
 /* Borrowed from the input. */
 static inline struct kap_str kap_get_bytes(struct kap_reader *r, const char *what)
 {
-    const size_t n = kap_get_count(r, what);
-    if (r->bad)
-        return KAP_STR("");
-    const struct kap_str s = kap_strn(r->in.p, n);
-    r->in.p += n;
-    r->in.n -= n;
-    return s;
+    return kap_get_raw(r, kap_get_u64(r, what), what);
 }
 
 static inline struct kap_str kap_get_str(struct kap_reader *r, struct kap_arena *arena, const char *what)

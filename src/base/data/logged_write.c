@@ -85,18 +85,6 @@ static void numbers_done(struct numbers *t)
     kap_free(t->slots);
 }
 
-static void add_number(struct kap_buf *out, uint64_t u)
-{
-    char bytes[KAP_U64_BYTES];
-    kap_buf_addn(out, bytes, (size_t)(kap_put_u64(bytes, u) - bytes));
-}
-
-static void add_text(struct kap_buf *out, struct kap_str s)
-{
-    add_number(out, s.n);
-    kap_buf_add(out, s);
-}
-
 static void name_family(struct kap_logged_writer *w, const struct kap_family *f, struct run *run)
 {
     bool is_new;
@@ -107,9 +95,9 @@ static void name_family(struct kap_logged_writer *w, const struct kap_family *f,
     KAP_GROW(w->of_family, w->families_cap, w->families.n);
     w->of_family[run->family] = (struct family){ 0 };
     kap_buf_addc(&w->names, 'f');
-    add_text(&w->names, kap_sym_str(f->source->db));
-    add_text(&w->names, kap_sym_str(f->source->rp));
-    add_text(&w->names, kap_sym_str(f->name));
+    kap_add_str(&w->names, kap_sym_str(f->source->db));
+    kap_add_str(&w->names, kap_sym_str(f->source->rp));
+    kap_add_str(&w->names, kap_sym_str(f->name));
 }
 
 static void name_shape(struct kap_logged_writer *w, const struct kap_line_shape *shape, struct run *run)
@@ -128,10 +116,10 @@ static void name_shape(struct kap_logged_writer *w, const struct kap_line_shape 
     if (!is_new)
         return;
     kap_buf_addc(&w->names, 't');
-    add_number(&w->names, run->family);
-    add_number(&w->names, shape->n);
+    kap_add_u64(&w->names, run->family);
+    kap_add_u64(&w->names, shape->n);
     for (uint32_t k = 0; k < shape->n; k++) {
-        add_text(&w->names, kap_sym_str(shape->fields[k].key));
+        kap_add_str(&w->names, kap_sym_str(shape->fields[k].key));
         kap_buf_addc(&w->names, (char)shape->fields[k].v.type);
     }
 }
@@ -144,8 +132,8 @@ static __attribute__((noinline)) uint64_t name_series(struct kap_logged_writer *
     const size_t number = number_of(&w->series, hash, &is_new), next = w->next_series;
     if (is_new) {
         kap_buf_addc(&w->names, 's');
-        add_number(&w->names, family);
-        add_text(&w->names, kap_strn(s->key, s->nkey));
+        kap_add_u64(&w->names, family);
+        kap_add_str(&w->names, kap_strn(s->key, s->nkey));
     }
     w->next_series = number + 1;
     return (number >= next ? 2 * (number - next) : 2 * (next - number) - 1) << KAP_LOGGED_SERIES_SHIFT;
@@ -265,10 +253,10 @@ static size_t put_run(struct kap_logged_writer *w, const struct kap_line_batch *
 
 void kap_logged_put_span(struct kap_buf *out, const struct kap_logged_span *s)
 {
-    char bytes[4 * KAP_U64_BYTES];
-    const char *end = kap_put_u64(kap_put_i64(kap_put_u64(kap_put_u64(bytes, s->family), s->points), s->oldest_ns),
-                                  (uint64_t)s->newest_ns - (uint64_t)s->oldest_ns);
-    kap_buf_addn(out, bytes, (size_t)(end - bytes));
+    kap_add_u64(out, s->family);
+    kap_add_u64(out, s->points);
+    kap_add_i64(out, s->oldest_ns);
+    kap_add_u64(out, (uint64_t)s->newest_ns - (uint64_t)s->oldest_ns);
 }
 
 struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const struct kap_line_batch *b)
@@ -281,7 +269,7 @@ struct kap_logged_blocks kap_logged_write(struct kap_logged_writer *w, const str
     w->time_ns = 0;
     for (size_t i = 0; i < b->n;)
         i = put_run(w, b, i);
-    add_number(&w->span_bytes, w->nspans);
+    kap_add_u64(&w->span_bytes, w->nspans);
     for (size_t i = 0; i < w->nspans; i++)
         kap_logged_put_span(&w->span_bytes, &w->spans[i]);
     return (struct kap_logged_blocks){ kap_buf_str(&w->names), kap_buf_str(&w->span_bytes), kap_buf_str(&w->points) };

@@ -1,6 +1,7 @@
 /* Each text of a request stands once in a table, which labels point into. Written as a request of 1.0 it takes the same way as all
  * others, with texts that repeat as often as they are meant: hence the limit. */
 #include "base/mem.h"
+#include "base/data/binary.h"
 #include "base/data/protobuf.h"
 #include "base/data/remote_write.h"
 
@@ -23,18 +24,10 @@ struct translation {
     struct kap_remote_write_counts counts;
 };
 
-static void write_number(struct kap_buf *b, uint64_t n)
-{
-    for (; n > 127; n >>= 7)
-        kap_buf_addc(b, (char)(n | 128));
-    kap_buf_addc(b, (char)n);
-}
-
 static void write_bytes(struct kap_buf *b, unsigned field, struct kap_str s)
 {
-    write_number(b, KAP_PB_FIELD(field, KAP_PB_BYTES));
-    write_number(b, s.n);
-    kap_buf_add(b, s);
+    kap_add_u64(b, KAP_PB_FIELD(field, KAP_PB_BYTES));
+    kap_add_str(b, s);
 }
 
 /* False: the table has no such place. */
@@ -110,10 +103,10 @@ static bool write_sample(struct translation *t, struct kap_pb_message *sample)
         else if (f.key == SAMPLE_TIME)
             time_ms = f.number;
     kap_buf_reset(&t->part);
-    write_number(&t->part, SAMPLE_VALUE);
+    kap_add_u64(&t->part, SAMPLE_VALUE);
     kap_buf_addn(&t->part, &value, sizeof value); /* in the order in which it came */
-    write_number(&t->part, SAMPLE_TIME);
-    write_number(&t->part, time_ms);
+    kap_add_u64(&t->part, SAMPLE_TIME);
+    kap_add_u64(&t->part, time_ms);
     write_bytes(&t->series, 2, kap_buf_str(&t->part));
     t->counts.samples++;
     return !sample->broken;

@@ -156,8 +156,8 @@ void record_digest(const struct kap_record_set *s, struct record_range range, st
     if (d.n)
         qsort(d.v, d.n, sizeof *d.v, newest_first);
     for (size_t i = 0; digest && i < KAP_MIN(d.n, (size_t)BUCKETS_MAX); i++) {
-        char *to = kap_buf_reserve(digest, 2 * KAP_U64_BYTES);
-        digest->n = (size_t)(kap_put_u64(kap_put_i64(to, d.v[i].number), d.v[i].sum) - digest->p);
+        kap_add_i64(digest, d.v[i].number);
+        kap_add_u64(digest, d.v[i].sum);
     }
     kap_buf_done(&d.unused);
     kap_map_free(d.places);
@@ -198,8 +198,8 @@ size_t record_differences(struct kap_str ours, struct kap_str theirs, struct rec
 
 void record_page_add(struct kap_buf *page, int64_t time_ns, struct kap_str record)
 {
-    char *to = kap_buf_reserve(page, 2 * KAP_U64_BYTES + record.n);
-    page->n = (size_t)(kap_put_str(kap_put_i64(to, time_ns), record) - page->p);
+    kap_add_i64(page, time_ns);
+    kap_add_str(page, record);
 }
 
 static bool fill_page(void *ctx, int64_t time_ns, struct kap_str shared)

@@ -68,16 +68,10 @@ static int64_t now(const struct kap_records *r)
     return kap_clock_mono(r->opts.clock);
 }
 
-static void add_number(struct kap_buf *b, int64_t v)
-{
-    char *to = kap_buf_reserve(b, KAP_U64_BYTES);
-    b->n = (size_t)(kap_put_i64(to, v) - b->p);
-}
-
 static void add_position(struct kap_buf *b, struct kap_journal_position p)
 {
-    add_number(b, (int64_t)p.file);
-    add_number(b, (int64_t)p.offset);
+    kap_add_i64(b, (int64_t)p.file);
+    kap_add_i64(b, (int64_t)p.offset);
 }
 
 static struct kap_journal_position get_position(struct kap_reader *in)
@@ -191,9 +185,9 @@ static bool fetch(struct kap_records *r, struct member *m, enum kap_record_kind 
     for (bool is_last = false; !is_last;) {
         KAP_AUTO_BUF struct kap_buf message = { 0 }, answer = { 0 };
         begin_message(&message, FETCH, kind);
-        add_number(&message, range.from_ns);
-        add_number(&message, range.to_ns);
-        add_number(&message, own);
+        kap_add_i64(&message, range.from_ns);
+        kap_add_i64(&message, range.to_ns);
+        kap_add_i64(&message, own);
         add_position(&message, position);
         if (r->stop_ns || !call(r, m, &message, &answer))
             return false;
@@ -217,8 +211,8 @@ static bool compare(struct kap_records *r, struct member *m, enum kap_record_kin
     const int64_t from_ns = KAP_MAX(m->kinds[kind].compare_from_ns, kap_journal_horizon(set->copies));
     begin_message(&message, DIGEST, kind);
     kap_buf_addn(&message, r->opts.self, KAP_UUID_LEN);
-    add_number(&message, (int64_t)r->run);
-    add_number(&message, from_ns);
+    kap_add_i64(&message, (int64_t)r->run);
+    kap_add_i64(&message, from_ns);
     if (!call(r, m, &message, &answer))
         return false;
     struct kap_reader in = { .in = kap_buf_str(&answer) };
@@ -376,7 +370,7 @@ static int answer_digest(struct kap_records *r, const struct kap_record_set *set
     a->run = run;
     if (!arrive(r, a))
         return 503;
-    add_number(out, range.to_ns);
+    kap_add_i64(out, range.to_ns);
     if (set->own && set->settle)
         set->settle(set->ctx);
     if (set->own)
@@ -393,7 +387,7 @@ static int answer_fetch(const struct kap_record_set *set, struct kap_reader *in,
     struct kap_journal_position position = get_position(in);
     if (in->bad)
         return 400;
-    add_number(out, !set->own || record_page_read(set, own, range, &position, &page));
+    kap_add_i64(out, !set->own || record_page_read(set, own, range, &position, &page));
     add_position(out, position);
     kap_buf_add(out, kap_buf_str(&page));
     return 200;

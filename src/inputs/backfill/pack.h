@@ -14,7 +14,7 @@
 #ifndef KAP_INPUTS_BACKFILL_PACK_H
 #define KAP_INPUTS_BACKFILL_PACK_H
 
-#include "base/buf.h"
+#include "base/data/binary.h"
 #include "base/data/point.h"
 
 struct kap_pack_column {
@@ -22,7 +22,11 @@ struct kap_pack_column {
     enum kap_type type;
     uint8_t decimals;
     int64_t last; /* number, in decimals */
-    size_t text_at, text_n;
+    size_t text_n;
+    union {
+        size_t text_at;   /* of a writer, whose bytes move */
+        const char *text; /* of a reader */
+    };
 };
 
 struct kap_pack_state { /* the previous point, from which the next one is written as a difference */
@@ -42,12 +46,10 @@ void kap_pack_add(struct kap_pack *p, int64_t time_ns, const struct kap_field *f
 void kap_pack_done(struct kap_pack *p);
 
 struct kap_pack_reader {
-    struct kap_str bytes; /* borrowed */
-    size_t at;
+    struct kap_reader bytes; /* borrowed */
     struct kap_pack_state last;
     struct kap_field *fields; /* of the point that was read last */
     size_t cap;
-    bool damaged;
 };
 /* Sets time and fields of *ret; false: that was all, or the bytes are damaged. */
 bool kap_pack_next(struct kap_pack_reader *r, struct kap_point *ret);

@@ -114,7 +114,7 @@ void kap_past_points_add(struct kap_past_points *p, const struct kap_sym *db, co
 static void sort_pack(const struct kap_point *of, struct kap_pack *pack)
 {
     struct kap_block *b = kap_block_new(of->name, of->tags, false);
-    struct kap_pack_reader reader = { .bytes = kap_buf_str(&pack->bytes) };
+    struct kap_pack_reader reader = { .bytes.in = kap_buf_str(&pack->bytes) };
     for (struct kap_point p; kap_pack_next(&reader, &p);)
         kap_block_add(b, p.time_ns, NULL, p.fields, p.nfields);
     kap_pack_reader_done(&reader);
@@ -151,67 +151,38 @@ void kap_past_points_move(struct kap_past_points *p, struct kap_past_points *fro
 
 /* --- bytes: numbers of 8 bytes, texts with their length --- */
 
-static void put_u64(struct kap_buf *to, uint64_t u)
-{
-    kap_buf_addn(to, &u, sizeof u);
-}
-
 static void put_text(struct kap_buf *to, struct kap_str s)
 {
-    put_u64(to, s.n);
+    kap_add_le64(to, s.n);
     kap_buf_add(to, s);
 }
 
 void kap_past_points_write(const struct kap_past_points *p, struct kap_buf *to)
 {
-    put_u64(to, p->n);
+    kap_add_le64(to, p->n);
     for (size_t i = 0; i < p->n; i++) {
         const struct series *s = &p->v[i];
         put_text(to, kap_sym_str(s->name));
-        put_u64(to, s->tags->n);
+        kap_add_le64(to, s->tags->n);
         for (uint32_t k = 0; k < s->tags->n; k++) {
             put_text(to, kap_sym_str(s->tags->v[k].key));
             put_text(to, s->tags->v[k].val);
         }
-        put_u64(to, s->pack.points);
+        kap_add_le64(to, s->pack.points);
         put_text(to, kap_buf_str(&s->pack.bytes));
     }
 }
 
-struct input {
-    struct kap_str rest;
-    bool damaged;
-};
-
-static struct kap_str get_bytes(struct input *in, uint64_t n)
+static struct kap_str get_text(struct kap_reader *in)
 {
-    in->damaged |= n > in->rest.n;
-    if (in->damaged)
-        return KAP_STR("");
-    const struct kap_str s = kap_strn(in->rest.p, n);
-    in->rest = kap_strn(in->rest.p + n, in->rest.n - n);
-    return s;
+    return kap_get_raw(in, kap_get_le64(in, "length"), "text");
 }
 
-static uint64_t get_u64(struct input *in)
-{
-    uint64_t u = 0;
-    const struct kap_str s = get_bytes(in, sizeof u);
-    if (s.n)
-        memcpy(&u, s.p, sizeof u);
-    return u;
-}
-
-static struct kap_str get_text(struct input *in)
-{
-    return get_bytes(in, get_u64(in));
-}
-
-static const struct kap_tags *get_tags(struct input *in)
+static const struct kap_tags *get_tags(struct kap_reader *in)
 {
     struct kap_tag *v = NULL;
     size_t n = 0, cap = 0;
-    for (uint64_t left = get_u64(in); left > 0 && !in->damaged; left--) {
+    for (uint64_t left = kap_get_le64(in, "tags"); left > 0 && !in->bad; left--) {
         const struct kap_str key = get_text(in), value = get_text(in);
         KAP_GROW(v, cap, n + 1);
         v[n++] = (struct kap_tag){ kap_sym(key), value };
@@ -224,15 +195,15 @@ static const struct kap_tags *get_tags(struct input *in)
 enum kap_status kap_past_points_read(struct kap_past_points *p, struct kap_str bytes, const struct kap_sym *db,
                                      const struct kap_sym *rp, struct kap_error *err)
 {
-    struct input in = { .rest = bytes };
-    for (uint64_t left = get_u64(&in); left > 0 && !in.damaged; left--) {
+    struct kap_reader in = { .in = bytes };
+    for (uint64_t left = kap_get_le64(&in, "series"); left > 0 && !in.bad; left--) {
         struct series *s = add_series(p);
         *s = (struct series){ .db = db, .rp = rp, .name = kap_sym(get_text(&in)), .tags = get_tags(&in) };
-        s->pack.points = get_u64(&in);
+        s->pack.points = kap_get_le64(&in, "points");
         kap_buf_add(&s->pack.bytes, get_text(&in));
         finish(p, s);
     }
-    return in.damaged || in.rest.n ? kap_fail(err, KAP_EINVAL, "the file is damaged") : KAP_OK;
+    return in.bad || in.in.n ? kap_fail(err, KAP_EINVAL, "the file is damaged") : KAP_OK;
 }
 
 /* --- in the order of time --- */
@@ -257,7 +228,7 @@ static void begin(struct cursor *c, const struct series *s, size_t number)
 {
     c->number = number;
     c->given_ns = INT64_MIN;
-    c->reader.bytes = kap_buf_str(&s->pack.bytes);
+    c->reader.bytes.in = kap_buf_str(&s->pack.bytes);
     c->point = (struct kap_point){ .db = s->db, .rp = s->rp, .name = s->name, .tags = s->tags };
 }
 
@@ -287,7 +258,7 @@ enum kap_status kap_past_points_each(const struct kap_past_points *p, kap_past_f
         begin(&cursors[i], &p->v[i], i);
         if (kap_pack_next(&cursors[i].reader, &cursors[i].point))
             kap_heap_push(&heap, &cursors[i]);
-        damaged |= cursors[i].reader.damaged;
+        damaged |= cursors[i].reader.bytes.bad != NULL;
     }
     find_copies(p, cursors);
     while (st == KAP_OK && (c = kap_heap_pop(&heap))) {
@@ -296,7 +267,7 @@ enum kap_status kap_past_points_each(const struct kap_past_points *p, kap_past_f
         c->given_ns = c->point.time_ns;
         if (kap_pack_next(&c->reader, &c->point))
             kap_heap_push(&heap, c);
-        damaged |= c->reader.damaged;
+        damaged |= c->reader.bytes.bad != NULL;
     }
     for (size_t i = 0; i < p->n; i++)
         kap_pack_reader_done(&cursors[i].reader);

@@ -43,26 +43,20 @@ void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct ka
         add_spans(s, &(struct kap_reader){ .in = e->body }, at);
 }
 
-static void put_number(struct kap_buf *out, uint64_t u)
-{
-    char bytes[KAP_U64_BYTES];
-    kap_buf_addn(out, bytes, (size_t)(kap_put_u64(bytes, u) - bytes));
-}
-
 void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf body = { 0 };
-    put_number(&body, s->last_index);
-    put_number(&body, (uint64_t)s->first_ns);
-    put_number(&body, (uint64_t)s->last_ns);
-    put_number(&body, (uint64_t)s->stop_ns);
-    put_number(&body, (uint64_t)s->tick_ns);
-    put_number(&body, s->nspans);
+    kap_add_u64(&body, s->last_index);
+    kap_add_u64(&body, (uint64_t)s->first_ns);
+    kap_add_u64(&body, (uint64_t)s->last_ns);
+    kap_add_u64(&body, (uint64_t)s->stop_ns);
+    kap_add_u64(&body, (uint64_t)s->tick_ns);
+    kap_add_u64(&body, s->nspans);
     for (size_t i = 0; i < s->nspans; i++)
         kap_logged_put_span(&body, &s->spans[i]);
-    put_number(&body, s->nnames);
+    kap_add_u64(&body, s->nnames);
     for (size_t i = 0; i < s->nnames; i++)
-        put_number(&body, s->names[i] - (i ? s->names[i - 1] : 0));
+        kap_add_u64(&body, s->names[i] - (i ? s->names[i - 1] : 0));
     kap_segment_put_summary(out, kap_buf_str(&body));
 }
 

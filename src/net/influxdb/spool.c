@@ -2,6 +2,7 @@
 
 #include "base/files.h"
 #include "base/mem.h"
+#include "base/data/binary.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -91,17 +92,17 @@ static void write_head(const struct kap_spool *s, struct kap_buf *out)
 {
     KAP_AUTO_BUF struct kap_buf rest = { 0 };
     const struct segment none = { 0 }, *before = s->n ? &s->segments[s->n - 1] : &none;
-    kap_put_u64(&rest, before->number);
-    kap_put_u64(&rest, before->bytes);
-    kap_put_u64(&rest, (uint64_t)before->points);
-    kap_put_u64(&rest, (uint64_t)before->came_ns);
+    kap_add_le64(&rest, before->number);
+    kap_add_le64(&rest, before->bytes);
+    kap_add_le64(&rest, (uint64_t)before->points);
+    kap_add_le64(&rest, (uint64_t)before->came_ns);
     put_text(&rest, s->cluster);
     put_text(&rest, s->db);
     put_text(&rest, s->rp);
     kap_buf_adds(out, MAGIC);
-    kap_put_u32(out, VERSION);
-    kap_put_u32(out, (uint32_t)rest.n);
-    kap_put_u32(out, kap_spool_sum(kap_buf_str(&rest)));
+    kap_add_le32(out, VERSION);
+    kap_add_le32(out, (uint32_t)rest.n);
+    kap_add_le32(out, kap_spool_sum(kap_buf_str(&rest)));
     kap_buf_add(out, kap_buf_str(&rest));
 }
 
@@ -189,9 +190,9 @@ static size_t read_head(int fd, struct kap_buf *text)
 {
     if (!read_at(fd, 0, HEAD, text) || memcmp(text->p, MAGIC, 8) != 0)
         return 0;
-    const size_t rest = kap_get_u32(text->p + 12);
+    const size_t rest = kap_le32_at(text->p + 12);
     return rest >= SUMMARY + 6 && rest <= SUMMARY + 3 * (2 + UINT16_MAX) && read_at(fd, 0, HEAD + rest, text) &&
-                   kap_spool_sum(kap_strn(text->p + HEAD, rest)) == kap_get_u32(text->p + 16)
+                   kap_spool_sum(kap_strn(text->p + HEAD, rest)) == kap_le32_at(text->p + 16)
                ? HEAD + rest
                : 0;
 }
@@ -279,11 +280,11 @@ static void save_position(struct kap_spool *s)
         KAP_AUTO_FREE char *path = kap_asprintf("%s/position", s->dir);
         s->position = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     }
-    kap_put_u64(&b, ++s->turn);
-    kap_put_u64(&b, s->head.segment);
-    kap_put_u64(&b, s->head.offset);
-    kap_put_u64(&b, (uint64_t)s->head.points);
-    kap_put_u32(&b, kap_spool_sum(kap_buf_str(&b)));
+    kap_add_le64(&b, ++s->turn);
+    kap_add_le64(&b, s->head.segment);
+    kap_add_le64(&b, s->head.offset);
+    kap_add_le64(&b, (uint64_t)s->head.points);
+    kap_add_le32(&b, kap_spool_sum(kap_buf_str(&b)));
     if (s->position >= 0 && pwrite(s->position, b.p, b.n, (off_t)(s->turn % 2 * POSITION)) != (ssize_t)b.n)
         close_file(&s->position); /* points may be sent a second time */
 }
@@ -295,12 +296,12 @@ static void load_position(struct kap_spool *s)
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     for (int i = 0; fd >= 0 && i < 2; i++) {
         if (!read_at(fd, (uint64_t)i * POSITION, POSITION, &b) ||
-            kap_spool_sum(kap_strn(b.p, POSITION - 4)) != kap_get_u32(b.p + POSITION - 4) ||
-            kap_get_u64(b.p) <= s->turn)
+            kap_spool_sum(kap_strn(b.p, POSITION - 4)) != kap_le32_at(b.p + POSITION - 4) ||
+            kap_le64_at(b.p) <= s->turn)
             continue;
-        s->turn = kap_get_u64(b.p);
-        s->head = (struct kap_spool_place){ kap_get_u64(b.p + 8), kap_get_u64(b.p + 16),
-                                            (int64_t)kap_get_u64(b.p + 24) };
+        s->turn = kap_le64_at(b.p);
+        s->head = (struct kap_spool_place){ kap_le64_at(b.p + 8), kap_le64_at(b.p + 16),
+                                            (int64_t)kap_le64_at(b.p + 24) };
     }
     close_file(&fd);
 }
@@ -417,15 +418,15 @@ static void list_segments(struct kap_spool *s)
 static enum kap_status take_head(struct kap_spool *s, size_t i, struct kap_buf *text, struct kap_error *err)
 {
     const size_t bytes = open_segment(s, s->segments[i].number) ? read_head(s->in, text) : 0;
-    if (bytes == 0 && !(text->n >= HEAD && memcmp(text->p, MAGIC, 8) == 0 && kap_get_u32(text->p + 8) > VERSION))
+    if (bytes == 0 && !(text->n >= HEAD && memcmp(text->p, MAGIC, 8) == 0 && kap_le32_at(text->p + 8) > VERSION))
         return KAP_OK; /* damaged: its records may be good */
-    if (kap_get_u32(text->p + 8) > VERSION)
+    if (kap_le32_at(text->p + 8) > VERSION)
         return kap_fail(err, KAP_EINVAL, "%s is of a later version of Kapacitor, and is left alone", s->dir);
     const char *at = text->p + HEAD + SUMMARY, *end = text->p + bytes;
-    if (i && s->segments[i - 1].number == kap_get_u64(text->p + HEAD) &&
-        s->segments[i - 1].bytes == kap_get_u64(text->p + HEAD + 8)) {
-        s->segments[i - 1].points = (int64_t)kap_get_u64(text->p + HEAD + 16);
-        s->segments[i - 1].came_ns = (int64_t)kap_get_u64(text->p + HEAD + 24);
+    if (i && s->segments[i - 1].number == kap_le64_at(text->p + HEAD) &&
+        s->segments[i - 1].bytes == kap_le64_at(text->p + HEAD + 8)) {
+        s->segments[i - 1].points = (int64_t)kap_le64_at(text->p + HEAD + 16);
+        s->segments[i - 1].came_ns = (int64_t)kap_le64_at(text->p + HEAD + 24);
     }
     if (!s->cluster) {
         s->cluster = take_text(&at, end);

@@ -33,11 +33,6 @@ bool kap_spool_record_read(struct kap_str text, struct kap_spool_record *ret);
 /* Where the next one may begin, after the first byte; the end: nowhere. */
 size_t kap_spool_record_seek(struct kap_str text);
 
-/* For this format. */
-void kap_put_u32(struct kap_buf *b, uint32_t u);
-void kap_put_u64(struct kap_buf *b, uint64_t u);
-uint32_t kap_get_u32(const char *p);
-uint64_t kap_get_u64(const char *p);
-uint32_t kap_spool_sum(struct kap_str s);
+uint32_t kap_spool_sum(struct kap_str s); /* the checksum of this format */
 
 #endif

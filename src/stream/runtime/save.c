@@ -1,6 +1,7 @@
 #include "stream/runtime/lanes.h"
 
 #include "base/mem.h"
+#include "base/data/binary.h"
 #include "stream/runtime/kept_nodes.h"
 
 #include <time.h>
@@ -13,108 +14,56 @@
  * snapshot can be read by another process. The lineage identifies unchanged nodes in a changed graph. */
 enum { RECORD_NODE = 'N', RECORD_GROUP = 'G', NODES_MAX = 65536 };
 
-static void put_u32(struct kap_buf *b, uint32_t v)
-{
-    const unsigned char le[4] = { (unsigned char)v, (unsigned char)(v >> 8), (unsigned char)(v >> 16),
-                                  (unsigned char)(v >> 24) };
-    kap_buf_addn(b, le, sizeof le);
-}
-
-static void put_u64(struct kap_buf *b, uint64_t v)
-{
-    put_u32(b, (uint32_t)v);
-    put_u32(b, (uint32_t)(v >> 32));
-}
-
 static void put_str(struct kap_buf *b, struct kap_str s)
 {
-    put_u32(b, (uint32_t)s.n);
+    kap_add_le32(b, (uint32_t)s.n);
     kap_buf_add(b, s);
 }
 
-static bool get_u32(struct kap_str *d, uint32_t *ret)
+static struct kap_str get_str(struct kap_reader *d)
 {
-    if (d->n < 4)
-        return false;
-    const unsigned char *p = (const unsigned char *)d->p;
-    *ret = (uint32_t)p[0] | (uint32_t)p[1] << 8 | (uint32_t)p[2] << 16 | (uint32_t)p[3] << 24;
-    *d = kap_strn(d->p + 4, d->n - 4);
-    return true;
+    return kap_get_raw(d, kap_get_le32(d, "length"), "text");
 }
 
-static bool get_u64(struct kap_str *d, uint64_t *ret)
+/* The number of items that follow, each of at least four bytes. */
+static uint32_t get_count(struct kap_reader *d)
 {
-    uint32_t low, high;
-    if (!get_u32(d, &low) || !get_u32(d, &high))
-        return false;
-    *ret = (uint64_t)high << 32 | low;
-    return true;
-}
-
-static bool get_str(struct kap_str *d, struct kap_str *ret)
-{
-    uint32_t n;
-    if (!get_u32(d, &n) || n > d->n)
-        return false;
-    *ret = kap_strn(d->p, n);
-    *d = kap_strn(d->p + n, d->n - n);
-    return true;
+    const uint32_t n = kap_get_le32(d, "count");
+    if (n > d->in.n / 4)
+        kap_reader_fail(d, "count");
+    return d->bad ? 0 : n;
 }
 
 static void put_group(struct kap_buf *b, const struct kap_group *g)
 {
-    put_u32(b, g->dims->by_name);
+    kap_add_le32(b, g->dims->by_name);
     put_str(b, g->dims->name ? kap_sym_str(g->dims->name) : kap_strn("", 0));
-    put_u32(b, g->dims->n);
+    kap_add_le32(b, g->dims->n);
     for (uint32_t i = 0; i < g->dims->n; i++)
         put_str(b, kap_sym_str(g->dims->names[i]));
-    put_u32(b, g->tags->n);
+    kap_add_le32(b, g->tags->n);
     for (uint32_t i = 0; i < g->tags->n; i++) {
         put_str(b, kap_sym_str(g->tags->v[i].key));
         put_str(b, g->tags->v[i].val);
     }
 }
 
-static bool get_names(struct kap_str *d, struct kap_arena *a, uint32_t *n, const struct kap_sym ***ret)
+/* For bytes that skip_group() has accepted. */
+static struct kap_group *get_group(struct kap_shard *s, struct kap_reader *d)
 {
-    if (!get_u32(d, n) || *n > d->n / 4)
-        return false;
-    *ret = KAP_ARENA_ARRAY(a, const struct kap_sym *, *n);
-    for (uint32_t i = 0; i < *n; i++) {
-        struct kap_str s;
-        if (!get_str(d, &s))
-            return false;
-        (*ret)[i] = kap_sym(s);
-    }
-    return true;
-}
-
-static bool get_tags(struct kap_str *d, struct kap_arena *a, const struct kap_tags **ret)
-{
-    uint32_t n;
-    if (!get_u32(d, &n) || n > d->n / 8)
-        return false;
-    struct kap_tag *v = KAP_ARENA_ARRAY(a, struct kap_tag, n);
+    struct kap_dims dims = { .by_name = kap_get_le32(d, "flag") != 0 };
+    const struct kap_str name = get_str(d);
+    dims.n = get_count(d);
+    dims.names = KAP_ARENA_ARRAY(s->scratch, const struct kap_sym *, dims.n);
+    for (uint32_t i = 0; i < dims.n; i++)
+        dims.names[i] = kap_sym(get_str(d));
+    const uint32_t n = get_count(d);
+    struct kap_tag *v = KAP_ARENA_ARRAY(s->scratch, struct kap_tag, n);
     for (uint32_t i = 0; i < n; i++) {
-        struct kap_str key;
-        if (!get_str(d, &key) || !get_str(d, &v[i].val))
-            return false;
-        v[i].key = kap_sym(key);
+        v[i].key = kap_sym(get_str(d));
+        v[i].val = get_str(d);
     }
-    *ret = kap_tags_new(v, n);
-    return true;
-}
-
-static struct kap_group *get_group(struct kap_shard *s, struct kap_str *d)
-{
-    uint32_t by_name;
-    struct kap_str name;
-    struct kap_dims dims = { 0 };
-    const struct kap_tags *tags;
-    if (!get_u32(d, &by_name) || !get_str(d, &name) || !get_names(d, s->scratch, &dims.n, &dims.names) ||
-        !get_tags(d, s->scratch, &tags))
-        return NULL;
-    dims.by_name = by_name != 0;
+    const struct kap_tags *tags = kap_tags_new(v, n);
     struct kap_group *g = kap_groups_get(s->groups, &dims, kap_sym(name), tags);
     kap_tags_unref(tags);
     return g;
@@ -152,8 +101,8 @@ static void save_group(struct kap_saving *sv, struct kap_node *n, struct kap_gro
     if (sv->blob.n == 0)
         return;
     kap_buf_addc(&sv->out, RECORD_GROUP);
-    put_u32(&sv->out, (uint32_t)(n - n->shard->nodes));
-    put_u32(&sv->out, gs->order);
+    kap_add_le32(&sv->out, (uint32_t)(n - n->shard->nodes));
+    kap_add_le32(&sv->out, gs->order);
     put_group(&sv->out, gs->group);
     put_str(&sv->out, kap_buf_str(&sv->blob));
     if (sv->out.n < PIECE_BYTES)
@@ -182,9 +131,9 @@ static void save_nodes(struct kap_shard *s)
         n->run->save(n, n->state, NULL, NULL, &sv->blob);
         sv->nodes_keep = sv->nodes_keep || sv->blob.n;
         kap_buf_addc(&sv->nodes, RECORD_NODE);
-        put_u32(&sv->nodes, (uint32_t)i);
+        kap_add_le32(&sv->nodes, (uint32_t)i);
         put_str(&sv->nodes, kap_str(n->gn->name));
-        put_u64(&sv->nodes, n->gn->lineage);
+        kap_add_le64(&sv->nodes, n->gn->lineage);
         put_str(&sv->nodes, kap_buf_str(&sv->blob));
     }
 }
@@ -321,18 +270,11 @@ static enum kap_status cut_short(struct kap_error *err)
     return kap_fail(err, KAP_EINVAL, "the snapshot is cut short");
 }
 
-static enum kap_status load_group(struct kap_shard *s, struct kap_node *n, struct kap_str *d, struct kap_error *err)
+static enum kap_status load_group(struct kap_shard *s, struct kap_node *n, struct kap_reader *d, struct kap_error *err)
 {
-    struct kap_str blob;
     struct kap_group *g = get_group(s, d);
-    if (!g)
-        return cut_short(err);
     n = kap_lane_node(kap_lane_of(s, g), n->gn->index);
-    enum kap_status st = KAP_OK;
-    if (get_str(d, &blob))
-        st = n->run->load(n, n->state, kap_node_group_state(n, g), g, blob, err);
-    else
-        st = cut_short(err);
+    const enum kap_status st = n->run->load(n, n->state, kap_node_group_state(n, g), g, get_str(d), err);
     kap_group_unref(s->groups, g);
     return st;
 }
@@ -369,12 +311,13 @@ static struct kap_node *node_of(struct kap_shard *s, const struct loading *l, st
     return found;
 }
 
-static enum kap_status read_node(struct kap_shard *s, struct loading *l, struct kap_str *d, struct kap_error *err)
+static enum kap_status read_node(struct kap_shard *s, struct loading *l, struct kap_reader *d, struct kap_error *err)
 {
-    uint32_t number;
-    uint64_t lineage;
-    struct kap_str name, blob;
-    if (!get_u32(d, &number) || !get_str(d, &name) || !get_u64(d, &lineage) || !get_str(d, &blob))
+    const uint32_t number = kap_get_le32(d, "node");
+    const struct kap_str name = get_str(d);
+    const uint64_t lineage = kap_get_le64(d, "lineage");
+    const struct kap_str blob = get_str(d);
+    if (d->bad)
         return cut_short(err);
     if (number >= NODES_MAX || (number < l->numbers && l->by_number[number]))
         return kap_fail(err, KAP_EINVAL, "the snapshot is damaged");
@@ -390,30 +333,26 @@ static enum kap_status read_node(struct kap_shard *s, struct loading *l, struct 
     return blob.n ? n->run->load(n, n->state, NULL, NULL, blob, err) : KAP_OK;
 }
 
-static bool skip_strs(struct kap_str *d, uint64_t n)
+/* Passes a group and its state. */
+static void skip_group(struct kap_reader *d)
 {
-    struct kap_str s;
-    while (n && get_str(d, &s))
-        n--;
-    return n == 0;
+    (void)kap_get_le32(d, "flag");
+    (void)get_str(d);
+    for (uint64_t names = get_count(d); names > 0; names--)
+        (void)get_str(d);
+    for (uint64_t texts = (uint64_t)get_count(d) * 2; texts > 0; texts--)
+        (void)get_str(d);
+    (void)get_str(d);
 }
 
-static bool skip_group(struct kap_str *d)
+static enum kap_status read_group(struct loading *l, struct kap_reader *d, struct kap_error *err)
 {
-    uint32_t by_name, n;
-    return get_u32(d, &by_name) && skip_strs(d, 1) && get_u32(d, &n) && skip_strs(d, n) && get_u32(d, &n) &&
-           skip_strs(d, (uint64_t)n * 2);
-}
-
-static enum kap_status read_group(struct loading *l, struct kap_str *d, struct kap_error *err)
-{
-    uint32_t number;
-    struct group_record r;
-    if (!get_u32(d, &number) || !get_u32(d, &r.order))
-        return cut_short(err);
+    const uint32_t number = kap_get_le32(d, "node");
+    struct group_record r = { .order = kap_get_le32(d, "order") };
     r.node = number < l->numbers ? l->by_number[number] : NULL;
-    r.rest = *d;
-    if (number >= l->numbers || !skip_group(d) || !skip_strs(d, 1))
+    r.rest = d->in;
+    skip_group(d);
+    if (number >= l->numbers || d->bad)
         return cut_short(err);
     if (!r.node)
         return KAP_OK;
@@ -437,13 +376,12 @@ void kap_shard_lose_past(struct kap_shard *s, const struct kap_lost_past *lost)
             s->nodes[i].run->lost_past(&s->nodes[i], s->nodes[i].state, lost);
 }
 
-static enum kap_status load_records(struct kap_shard *s, struct kap_str d, bool changed, struct kap_error *err)
+static enum kap_status load_records(struct kap_shard *s, struct kap_str records, bool changed, struct kap_error *err)
 {
     struct loading l = { .changed = changed, .taken = KAP_ARRAY(bool, s->n + 1) };
     enum kap_status st = KAP_OK;
-    while (d.n && st == KAP_OK) {
-        const char record = d.p[0];
-        d = kap_strn(d.p + 1, d.n - 1);
+    for (struct kap_reader d = { .in = records }; d.in.n && st == KAP_OK;) {
+        const uint8_t record = kap_get_byte(&d, "record");
         if (record == RECORD_NODE)
             st = read_node(s, &l, &d, err);
         else if (record == RECORD_GROUP)
@@ -454,7 +392,7 @@ static enum kap_status load_records(struct kap_shard *s, struct kap_str d, bool 
     if (l.n)
         qsort(l.v, l.n, sizeof *l.v, in_order);
     for (size_t i = 0; i < l.n && st == KAP_OK; i++)
-        st = load_group(s, l.v[i].node, &l.v[i].rest, err);
+        st = load_group(s, l.v[i].node, &(struct kap_reader){ .in = l.v[i].rest }, err);
     if (changed)
         kap_shard_lose_past(s, &(struct kap_lost_past){ l.taken, INT64_MAX, INT64_MIN });
     kap_free((void *)l.by_number);
@@ -477,7 +415,8 @@ enum kap_status kap_shard_load(struct kap_shard *s, struct kap_str data, bool ch
 struct record {
     struct kap_str bytes;
     uint32_t number;
-    uint64_t lineage; /* of RECORD_NODE */
+    struct kap_str name; /* this and the lineage are those of a RECORD_NODE */
+    uint64_t lineage;
 };
 
 static struct kap_str records_of(struct kap_str snapshot)
@@ -486,29 +425,29 @@ static struct kap_str records_of(struct kap_str snapshot)
 }
 
 /* False: there are no more, or the rest is damaged, which loading reports. */
-static bool next_record(struct kap_str *d, struct record *ret)
+static bool next_record(struct kap_reader *d, struct record *ret)
 {
-    const char *begin = d->p;
-    uint32_t order;
-    if (d->n == 0)
-        return false;
-    *d = kap_strn(d->p + 1, d->n - 1);
-    const bool is_whole = get_u32(d, &ret->number) &&
-                          (*begin == RECORD_NODE ? skip_strs(d, 1) && get_u64(d, &ret->lineage)
-                                                 : get_u32(d, &order) && skip_group(d)) &&
-                          skip_strs(d, 1);
-    ret->bytes = kap_strn(begin, (size_t)(d->p - begin));
-    return is_whole;
+    const char *begin = d->in.p;
+    const bool is_node = kap_get_byte(d, "record") == RECORD_NODE;
+    ret->number = kap_get_le32(d, "node");
+    if (is_node) {
+        ret->name = get_str(d);
+        ret->lineage = kap_get_le64(d, "lineage");
+        (void)get_str(d);
+    } else {
+        (void)kap_get_le32(d, "order");
+        skip_group(d);
+    }
+    ret->bytes = kap_strn(begin, (size_t)(d->in.p - begin));
+    return !d->bad;
 }
 
 /* As in node_of(), a state goes to one node, and by preference to the one that has its name. */
 static void mark_kept(const struct kap_graph *g, const struct record *r, bool *kept)
 {
-    struct kap_str rest = kap_strn(r->bytes.p + 5, r->bytes.n - 5), name = KAP_STR("");
     const struct kap_graph_node *found = NULL;
-    (void)get_str(&rest, &name);
     for (size_t i = 0; i < g->n; i++)
-        if (!kept[i] && g->nodes[i]->lineage == r->lineage && (!found || kap_str_is(name, g->nodes[i]->name)))
+        if (!kept[i] && g->nodes[i]->lineage == r->lineage && (!found || kap_str_is(r->name, g->nodes[i]->name)))
             found = g->nodes[i];
     if (found)
         kept[found->index] = true;
@@ -519,7 +458,7 @@ bool *kap_snapshot_kept_nodes(struct kap_graph *g, struct kap_str snapshot)
     bool *kept = KAP_ARRAY(bool, g->n + 1);
     struct record r = { 0 };
     kap_graph_settle(g);
-    for (struct kap_str d = records_of(snapshot); next_record(&d, &r);)
+    for (struct kap_reader d = { .in = records_of(snapshot) }; next_record(&d, &r);)
         if (r.bytes.p[0] == RECORD_NODE)
             mark_kept(g, &r, kept);
     return kept;
@@ -532,7 +471,7 @@ void kap_snapshot_merge(const struct kap_graph *g, const bool *kept, struct kap_
     struct record r = { 0 };
     kap_buf_adds(out, "KS3");
     for (size_t i = 0; i < KAP_COUNT(both); i++)
-        for (struct kap_str d = records_of(both[i]); next_record(&d, &r);)
+        for (struct kap_reader d = { .in = records_of(both[i]) }; next_record(&d, &r);)
             if (r.number < g->n && kept[r.number] == (i == 0))
                 kap_buf_add(out, r.bytes);
 }

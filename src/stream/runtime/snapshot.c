@@ -1,7 +1,6 @@
 #include "stream/runtime/snapshot.h"
 #include "base/mem.h"
-
-#include <endian.h>
+#include "base/data/binary.h"
 
 struct kap_snap kap_snap_writer(struct kap_buf *out, uint8_t version)
 {
@@ -40,8 +39,7 @@ void kap_snap_byte(struct kap_snap *w, uint8_t b)
 
 void kap_snap_u64(struct kap_snap *w, uint64_t u)
 {
-    const uint64_t little = htole64(u);
-    kap_buf_addn(w->out, &little, sizeof little);
+    kap_add_le64(w->out, u);
 }
 
 void kap_snap_words(struct kap_snap *w, const void *words, size_t n)
@@ -164,10 +162,7 @@ static const char *take(struct kap_snap *r, size_t n)
 uint64_t kap_snap_get_u64(struct kap_snap *r)
 {
     const char *p = take(r, 8);
-    uint64_t u = 0;
-    for (int i = 0; p && i < 8; i++)
-        u |= (uint64_t)(uint8_t)p[i] << (8 * i);
-    return u;
+    return p ? kap_le64_at(p) : 0;
 }
 
 int64_t kap_snap_get_i64(struct kap_snap *r)

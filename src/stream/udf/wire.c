@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/pb.h"
+#include "base/data/binary.h"
 #include "stream/udf/udf.pb-c.h"
 
 /* What reading a frame may take: entries of a few bytes become structs of many. */
@@ -27,17 +28,10 @@ const char *kap_udf_kind_name(enum kap_udf_kind kind)
 
 /* ---- writing ---- */
 
-static void add_varint(struct kap_buf *out, uint64_t v)
-{
-    for (; v >= 0x80; v >>= 7)
-        kap_buf_addc(out, (char)(v | 0x80));
-    kap_buf_addc(out, (char)v);
-}
-
 static void write_frame(struct kap_buf *out, const Kap__Udf__Request *m)
 {
     const size_t n = kap__udf__request__get_packed_size(m);
-    add_varint(out, n);
+    kap_add_u64(out, n);
     char *p = kap_buf_reserve(out, n);
     if (!p)
         return;

@@ -101,7 +101,7 @@ TEST(what_was_packed_comes_back_bit_by_bit)
         }
         kap_pack_add(&p, times[i], all[i], COLUMNS);
     }
-    struct kap_pack_reader reader = { .bytes = kap_buf_str(&p.bytes) };
+    struct kap_pack_reader reader = { .bytes.in = kap_buf_str(&p.bytes) };
     for (size_t i = 0; i < POINTS; i++) {
         struct kap_point point;
         size_t n = 0;
@@ -119,7 +119,7 @@ TEST(what_was_packed_comes_back_bit_by_bit)
             }
     }
     struct kap_point none;
-    assert_true(!kap_pack_next(&reader, &none) && !reader.damaged);
+    assert_true(!kap_pack_next(&reader, &none) && !reader.bytes.bad);
     kap_pack_reader_done(&reader);
     kap_pack_done(&p);
 }
@@ -148,7 +148,7 @@ TEST(damage_ends_the_reading)
         const char before = p.bytes.p[i / 256];
         struct kap_point point;
         p.bytes.p[i / 256] = (char)(i % 256);
-        struct kap_pack_reader reader = { .bytes = kap_buf_str(&p.bytes) };
+        struct kap_pack_reader reader = { .bytes.in = kap_buf_str(&p.bytes) };
         size_t n = 0;
         while (kap_pack_next(&reader, &point))
             n++;
