@@ -117,6 +117,36 @@ enum kap_status kap_folder_sync(const char *folder, struct kap_error *err)
     return st;
 }
 
+bool kap_write_at(int fd, uint64_t at, struct kap_str bytes)
+{
+    for (size_t done = 0; done < bytes.n;) {
+        const ssize_t n = pwrite(fd, bytes.p + done, bytes.n - done, (off_t)(at + done));
+        if (n == 0)
+            errno = ENOSPC;
+        if (n <= 0 && errno != EINTR)
+            return false;
+        done += (size_t)KAP_MAX(n, 0);
+    }
+    return true;
+}
+
+bool kap_read_at(int fd, uint64_t at, size_t n, struct kap_buf *to)
+{
+    kap_buf_reset(to);
+    char *p = kap_buf_reserve(to, n);
+    for (ssize_t got = 1; p && got != 0 && to->n < n; to->n += (size_t)KAP_MAX(got, 0))
+        if ((got = pread(fd, p + to->n, n - to->n, (off_t)(at + to->n))) < 0 && errno != EINTR)
+            return false;
+    return p != NULL;
+}
+
+void kap_close(int *fd)
+{
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
+
 char *kap_place_of(const char *path)
 {
     struct stat st;

@@ -3,8 +3,7 @@
 #ifndef KAP_BASE_FILES_H
 #define KAP_BASE_FILES_H
 
-#include "base/error.h"
-#include "base/str.h"
+#include "base/buf.h"
 
 #include <stdio.h>
 
@@ -28,5 +27,10 @@ enum kap_status kap_file_replace(const char *path, struct kap_str bytes, struct 
 enum kap_status kap_file_copy(const char *from, const char *to, struct kap_error *err);
 /* Makes the names in a folder durable, as is needed after a file was created or renamed. */
 enum kap_status kap_folder_sync(const char *folder, struct kap_error *err);
+
+bool kap_write_at(int fd, uint64_t at, struct kap_str bytes); /* false: see errno; a part may be written */
+/* Replaces the contents of `to` by n bytes, or by as many as the file has. False: a read has failed. */
+bool kap_read_at(int fd, uint64_t at, size_t n, struct kap_buf *to);
+void kap_close(int *fd); /* unless it is -1, which it is afterwards */
 
 #endif

@@ -29,6 +29,7 @@ sources += files(
     'mem.c',
     'names.c',
     'number.c',
+    'numbered_files.c',
     'pool.c',
     'power.c',
     'quarantine.c',

@@ -4,9 +4,9 @@
 #include "base/files.h"
 #include "base/lock.h"
 #include "base/mem.h"
+#include "base/numbered_files.h"
 #include "storage/journal_file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -17,9 +17,10 @@ enum {
     FILES = 16, /* that share the limits of size and age */
     LEAST_FILE = 64 << 10,
     WAITING_MAX = 8 << 20, /* bytes that are not written yet */
-    NUMBER_DIGITS = 8,
-    MARKS = 32, /* of a file */
+    MARKS = 32,            /* of a file */
 };
+
+static const struct kap_numbering names = { ".journal" };
 
 struct mark { /* a border between two records, so that a reader can begin or pause there */
     uint64_t offset;
@@ -52,11 +53,6 @@ struct kap_journal {
     int64_t latest_ns;
 };
 
-static char *path_of(const struct kap_journal *j, unsigned number)
-{
-    return kap_asprintf("%s/%08u.journal", j->folder, number);
-}
-
 static bool is_empty(const struct file *f)
 {
     return f->bytes <= JOURNAL_FORM_BYTES;
@@ -79,20 +75,11 @@ static int64_t age_limit(const struct kap_journal *j)
 
 /* --- opening files --- */
 
-static int by_number(const void *a, const void *b)
+static void add_file(struct kap_journal *j, unsigned number)
 {
-    const unsigned x = ((const struct file *)a)->number, y = ((const struct file *)b)->number;
-    return (x > y) - (x < y);
-}
-
-static void add_file(struct kap_journal *j, const char *name)
-{
-    char *end;
-    struct file f = { .number = (unsigned)strtoul(name, &end, 10), .bytes = JOURNAL_FORM_BYTES };
-    if (end != name + NUMBER_DIGITS || strcmp(end, ".journal") != 0)
-        return;
-    j->last_number = KAP_MAX(j->last_number, f.number);
-    KAP_AUTO_FREE char *path = path_of(j, f.number);
+    struct file f = { .number = number, .bytes = JOURNAL_FORM_BYTES };
+    j->last_number = number;
+    KAP_AUTO_FREE char *path = kap_numbered_path(j->folder, names, number);
     KAP_AUTO_BUF struct kap_buf bytes = { 0 };
     struct journal_record r;
     if (!journal_file_load(path, j->clock != NULL, &bytes))
@@ -110,25 +97,11 @@ static void add_file(struct kap_journal *j, const char *name)
 
 static enum kap_status begin_file(struct kap_journal *j, struct kap_error *err)
 {
-    const unsigned number = j->last_number + 1;
-    KAP_AUTO_FREE char *path = path_of(j, number);
-    if (j->fd >= 0)
-        close(j->fd);
-    j->fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (j->fd < 0)
-        return kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
-    const ssize_t written = write(j->fd, JOURNAL_FORM, JOURNAL_FORM_BYTES);
-    if (written != JOURNAL_FORM_BYTES) {
-        (void)kap_fail(err, KAP_EIO, "%s: %s", path, strerror(written < 0 ? errno : ENOSPC));
-        close(j->fd);
-        j->fd = -1;
-        (void)unlink(path);
-        return KAP_EIO;
-    }
-    j->last_number = number;
+    kap_close(&j->fd);
+    KAP_TRY(kap_numbered_create(j->folder, names, j->last_number + 1, KAP_STR(JOURNAL_FORM), &j->fd, err));
     j->is_torn = false;
     KAP_GROW(j->files, j->cap, j->n + 1);
-    j->files[j->n++] = (struct file){ .number = number, .bytes = JOURNAL_FORM_BYTES };
+    j->files[j->n++] = (struct file){ .number = ++j->last_number, .bytes = JOURNAL_FORM_BYTES };
     return KAP_OK;
 }
 
@@ -148,8 +121,8 @@ static enum kap_status open_file(struct kap_journal *j, int64_t time_ns, struct 
         return begin_file(j, err);
     if (j->fd >= 0)
         return KAP_OK;
-    KAP_AUTO_FREE char *path = path_of(j, j->files[j->n - 1].number);
-    j->fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
+    KAP_AUTO_FREE char *path = kap_numbered_path(j->folder, names, j->files[j->n - 1].number);
+    j->fd = open(path, O_WRONLY | O_CLOEXEC);
     return j->fd >= 0 ? KAP_OK : begin_file(j, err);
 }
 
@@ -163,16 +136,13 @@ static uint64_t total_bytes(const struct kap_journal *j)
 
 static void drop_file(struct kap_journal *j, size_t i)
 {
-    KAP_AUTO_FREE char *path = path_of(j, j->files[i].number);
-    (void)unlink(path);
+    (void)kap_numbered_remove(j->folder, names, j->files[i].number);
     memmove(j->files + i, j->files + i + 1, (--j->n - i) * sizeof *j->files);
     if (i < j->n)
         return;
     /* Readers may have a position behind the file that is the last one now, so it is not continued. */
     j->is_torn = true;
-    if (j->fd >= 0)
-        close(j->fd);
-    j->fd = -1;
+    kap_close(&j->fd);
 }
 
 /* The file that is written to stays. */
@@ -233,7 +203,7 @@ static enum kap_status write_some(struct kap_journal *j, struct kap_str *records
 {
     KAP_TRY(open_file(j, journal_file_first(*records).time_ns, err));
     struct file *f = &j->files[j->n - 1], after = *f;
-    size_t size = 0, done = 0;
+    size_t size = 0;
     while (size < records->n) {
         const struct journal_record r = journal_file_first(kap_strn(records->p + size, records->n - size));
         if (size && !has_room(j, &after, r.time_ns))
@@ -241,17 +211,9 @@ static enum kap_status write_some(struct kap_journal *j, struct kap_str *records
         count_record(j, &after, &r);
         size += JOURNAL_HEAD_BYTES + r.bytes.n;
     }
-    while (done < size) {
-        const ssize_t n = write(j->fd, records->p + done, size - done);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0) {
-            const int why = n < 0 ? errno : ENOSPC;
-            j->is_torn = ftruncate(j->fd, (off_t)f->bytes) != 0;
-            return kap_fail(err, KAP_EIO, "%s: %s", j->folder, strerror(why));
-        }
-        done += (size_t)n;
-    }
+    const enum kap_status st = kap_numbered_append(j->folder, &j->fd, f->bytes, kap_strn(records->p, size), err);
+    j->is_torn = j->fd < 0;
+    KAP_TRY(st);
     *f = after;
     *records = kap_strn(records->p + size, records->n - size);
     drop_surplus(j);
@@ -326,7 +288,7 @@ static void list_files(struct kap_journal *j, int64_t from_ns, struct listing *l
 /* A file that is gone since it was listed is empty. */
 static struct kap_str read_listed(struct listed *f, uint64_t offset, uint64_t end)
 {
-    KAP_AUTO_FREE char *path = path_of(f->journal, f->file.number);
+    KAP_AUTO_FREE char *path = kap_numbered_path(f->journal->folder, names, f->file.number);
     kap_buf_reset(&f->bytes);
     if (offset >= end || !journal_file_read(path, offset, end - offset, &f->bytes))
         return KAP_STR("");
@@ -383,6 +345,11 @@ void kap_journal_read(struct kap_journal *j, int64_t from_ns, kap_journal_fn fn,
     }
     kap_free(records.v);
     listing_done(&files);
+}
+
+static int by_number(const struct file *a, const struct file *b)
+{
+    return (a->number > b->number) - (a->number < b->number);
 }
 
 static int by_newest(const void *a, const void *b)
@@ -513,8 +480,9 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
 {
     KAP_TRY(kap_make_folder(opts->folder, 0700, err));
     kap_make_private(opts->folder);
-    DIR *dir = opendir(opts->folder);
-    if (!dir)
+    size_t n;
+    KAP_AUTO_FREE uint64_t *numbers = kap_numbered_list(opts->folder, &names, 1, &n);
+    if (!numbers)
         return kap_fail(err, KAP_EIO, "%s: %s", opts->folder, strerror(errno));
     struct kap_journal *j = KAP_NEW(struct kap_journal);
     j->folder = kap_strdup(opts->folder);
@@ -529,11 +497,8 @@ enum kap_status kap_journal_open(const struct kap_journal_options *opts, struct 
     j->fd = -1;
     kap_mutex_init(&j->files_lock, "storage/journal:files");
     kap_mutex_init(&j->lock, "storage/journal");
-    for (const struct dirent *e; (e = readdir(dir));)
-        add_file(j, e->d_name);
-    closedir(dir);
-    if (j->n)
-        qsort(j->files, j->n, sizeof *j->files, by_number);
+    for (size_t i = 0; i < n; i++)
+        add_file(j, (unsigned)numbers[i]);
     for (size_t i = 0; i < j->n; i++) /* the last file may be empty */
         j->latest_ns = KAP_MAX(j->latest_ns, j->files[i].newest_ns);
     *ret = j;
@@ -545,8 +510,7 @@ void kap_journal_close(struct kap_journal *j)
     if (!j)
         return;
     (void)kap_journal_flush(j, NULL);
-    if (j->fd >= 0)
-        close(j->fd);
+    kap_close(&j->fd);
     kap_mutex_destroy(&j->lock);
     kap_mutex_destroy(&j->files_lock);
     kap_buf_done(&j->waiting);

@@ -53,14 +53,10 @@ bool journal_file_next(struct kap_str bytes, size_t *at, struct journal_record *
 
 bool journal_file_read(const char *path, uint64_t offset, uint64_t most, struct kap_buf *ret)
 {
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    char *to = fd < 0 ? NULL : kap_buf_reserve(ret, (size_t)most);
-    ssize_t n = 0;
-    while (to && ret->n < most && (n = pread(fd, to + ret->n, (size_t)most - ret->n, (off_t)(offset + ret->n))) > 0)
-        ret->n += (size_t)n;
-    if (fd >= 0)
-        close(fd);
-    return to && n >= 0;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const bool is_read = fd >= 0 && kap_read_at(fd, offset, (size_t)most, ret);
+    kap_close(&fd);
+    return is_read;
 }
 
 /* --- repair --- */

@@ -3,12 +3,11 @@
 #include "base/mem.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <isa-l/crc.h>
 #include <limits.h>
 #include <sys/stat.h>
 
-enum { NUMBER_DIGITS = 8 };
+const struct kap_numbering kap_segment_names[2] = { { ".open" }, { ".log" } };
 
 struct __attribute__((packed)) head {
     uint32_t checksum, n;
@@ -65,42 +64,6 @@ void kap_segment_put_summary(struct kap_buf *out, struct kap_str summary)
     (void)kap_entry_finish(out->p + at);
 }
 
-/* --- the folder --- */
-
-static int ascending(const void *a, const void *b)
-{
-    const unsigned x = *(const unsigned *)a, y = *(const unsigned *)b;
-    return (x > y) - (x < y);
-}
-
-unsigned *kap_segment_list(const char *folder, size_t *ret_n)
-{
-    size_t n = 0, cap = 1;
-    unsigned *v = KAP_ARRAY(unsigned, cap);
-    DIR *dir = opendir(folder);
-    for (const struct dirent *e; dir && (e = readdir(dir));) {
-        char *end;
-        const unsigned number = (unsigned)strtoul(e->d_name, &end, 10);
-        if (end != e->d_name + NUMBER_DIGITS || (strcmp(end, ".log") != 0 && strcmp(end, ".open") != 0))
-            continue;
-        KAP_GROW(v, cap, n + 1);
-        v[n++] = number;
-    }
-    if (dir)
-        closedir(dir);
-    qsort(v, n, sizeof *v, ascending);
-    *ret_n = 0;
-    for (size_t i = 0; i < n; i++) /* a segment that is being sealed may be listed under both names */
-        if (i == 0 || v[i] != v[i - 1])
-            v[(*ret_n)++] = v[i];
-    return v;
-}
-
-char *kap_segment_path(const char *folder, unsigned number, bool is_sealed)
-{
-    return kap_asprintf("%s/%08u.%s", folder, number, is_sealed ? "log" : "open");
-}
-
 /* --- reading --- */
 
 static enum kap_segment_end read_form(struct kap_segment *s)
@@ -120,7 +83,7 @@ bool kap_segment_open(const char *folder, unsigned number, struct kap_segment *r
     struct stat st;
     *ret = (struct kap_segment){ 0 };
     for (int is_sealed = 0; is_sealed < 2 && !ret->file; is_sealed++) {
-        KAP_AUTO_FREE char *path = kap_segment_path(folder, number, is_sealed);
+        KAP_AUTO_FREE char *path = kap_numbered_path(folder, kap_segment_names[is_sealed], number);
         ret->file = fopen(path, "rbe");
         ret->is_sealed = is_sealed;
     }

@@ -14,11 +14,14 @@
 #define KAP_STORAGE_SEGMENT_H
 
 #include "base/buf.h"
+#include "base/numbered_files.h"
 
 #include <stdio.h>
 
 #define KAP_SEGMENT_FORM "kapacitor log 1\n"
 enum { KAP_SEGMENT_FORM_BYTES = sizeof KAP_SEGMENT_FORM - 1, KAP_ENTRY_HEAD_BYTES = 33, KAP_ENTRY_SUMMARY = 0 };
+
+extern const struct kap_numbering kap_segment_names[2]; /* of an open segment, and of a sealed one */
 
 struct kap_entry {
     uint64_t index, term;
@@ -34,12 +37,6 @@ void kap_entry_put_head(struct kap_buf *out, const struct kap_entry *e);
 size_t kap_entry_finish(char *at);             /* sets the checksum of the entry there; returns its bytes */
 struct kap_entry kap_entry_at(const char *at); /* without any check */
 void kap_segment_put_summary(struct kap_buf *out, struct kap_str summary);
-
-/* --- the folder --- */
-
-/* The numbers of its segments, ascending; owned. */
-unsigned *kap_segment_list(const char *folder, size_t *ret_n);
-char *kap_segment_path(const char *folder, unsigned number, bool is_sealed); /* owned */
 
 /* --- reading --- */
 

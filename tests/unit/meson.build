@@ -78,6 +78,7 @@ unit_tests = {
         'log',
         'loop',
         'number',
+        'numbered_files',
         'size',
         'steady',
         'text',

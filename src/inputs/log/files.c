@@ -15,25 +15,10 @@
 #define RESERVE_BYTES (256u << 20)
 enum { RESERVE_SHARE = 20, LOOK_BYTES = 256 << 10 };
 
-static bool write_at(int fd, struct kap_str bytes, uint64_t at)
-{
-    for (size_t done = 0; done < bytes.n;) {
-        const ssize_t n = pwrite(fd, bytes.p + done, bytes.n - done, (off_t)(at + done));
-        if (n == 0)
-            errno = ENOSPC;
-        if (n <= 0 && errno != EINTR)
-            return false;
-        done += (size_t)KAP_MAX(n, 0);
-    }
-    return true;
-}
-
 static void remove_segment(const struct kap_log_files *f, unsigned number)
 {
-    for (int is_sealed = 0; is_sealed < 2; is_sealed++) {
-        KAP_AUTO_FREE char *path = kap_segment_path(f->folder, number, is_sealed);
-        (void)unlink(path);
-    }
+    for (size_t i = 0; i < KAP_COUNT(kap_segment_names); i++)
+        (void)kap_numbered_remove(f->folder, kap_segment_names[i], number);
 }
 
 /* Ends the file behind its entries with the summary, and closes it. On a full disk it keeps the name of an open one, and the
@@ -42,10 +27,11 @@ static void seal(const struct kap_log_files *f, int fd, struct kap_log_file *fil
                  const struct kap_log_summary *summary)
 {
     KAP_AUTO_BUF struct kap_buf end = { 0 };
-    KAP_AUTO_FREE char *open = kap_segment_path(f->folder, file->number, false);
-    KAP_AUTO_FREE char *sealed = kap_segment_path(f->folder, file->number, true);
+    KAP_AUTO_FREE char *open = kap_numbered_path(f->folder, kap_segment_names[false], file->number);
+    KAP_AUTO_FREE char *sealed = kap_numbered_path(f->folder, kap_segment_names[true], file->number);
     kap_log_summary_put(summary, &end);
-    if (ftruncate(fd, (off_t)file->bytes) == 0 && write_at(fd, kap_buf_str(&end), file->bytes) && fdatasync(fd) == 0) {
+    if (ftruncate(fd, (off_t)file->bytes) == 0 && kap_write_at(fd, file->bytes, kap_buf_str(&end)) &&
+        fdatasync(fd) == 0) {
         file->bytes += end.n;
         (void)rename(open, sealed);
     }
@@ -58,7 +44,7 @@ static void seal(const struct kap_log_files *f, int fd, struct kap_log_file *fil
 static bool repair(const struct kap_log_files *f, const struct kap_segment *s, struct kap_log_file *file,
                    const struct kap_log_summary *summary)
 {
-    KAP_AUTO_FREE char *path = kap_segment_path(f->folder, file->number, s->is_sealed);
+    KAP_AUTO_FREE char *path = kap_numbered_path(f->folder, kap_segment_names[s->is_sealed], file->number);
     if (s->is_sealed || s->end == KAP_SEGMENT_IS_DAMAGED)
         kap_damage_copy(path, "the points after byte %llu of its %llu are lost", (unsigned long long)file->bytes,
                         (unsigned long long)s->bytes);
@@ -108,7 +94,7 @@ enum kap_status kap_log_files_open(const char *folder, uint64_t most_bytes, stru
     *ret = (struct kap_log_files){ .folder = kap_strdup(folder), .most_bytes = most_bytes, .fd = -1 };
     KAP_TRY(kap_make_folder(folder, 0700, err));
     kap_make_private(folder);
-    KAP_AUTO_FREE unsigned *numbers = kap_segment_list(folder, &n);
+    KAP_AUTO_FREE uint64_t *numbers = kap_numbered_list(folder, kap_segment_names, KAP_COUNT(kap_segment_names), &n);
     ret->last_number = n ? numbers[n - 1] : 0;
     while (n-- > 0)
         load(ret, numbers[n], kap_log_files_bytes(ret) < CHECKED_BYTES);
@@ -190,17 +176,14 @@ void kap_log_files_seal(struct kap_log_files *f)
 static enum kap_status begin_segment(struct kap_log_files *f, struct kap_error *err)
 {
     kap_log_files_seal(f);
-    KAP_AUTO_FREE char *path = kap_segment_path(f->folder, f->last_number + 1, false);
     KAP_TRY(kap_make_folder(f->folder, 0700, err));
     KAP_TRY(make_room(f, err));
-    f->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (f->fd < 0)
-        return kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
+    KAP_TRY(kap_numbered_create(f->folder, kap_segment_names[false], f->last_number + 1, KAP_STR(KAP_SEGMENT_FORM),
+                                &f->fd, err));
     KAP_GROW(f->v, f->cap, f->n + 1);
     f->v[f->n++] = (struct kap_log_file){ .number = ++f->last_number, .bytes = KAP_SEGMENT_FORM_BYTES };
     f->looked_at_bytes = 0;
-    return write_at(f->fd, KAP_STR(KAP_SEGMENT_FORM), 0) ? KAP_OK
-                                                         : kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
+    return KAP_OK;
 }
 
 static enum kap_status write_entries(struct kap_log_files *f, struct kap_str entries, struct kap_error *err)
@@ -210,7 +193,7 @@ static enum kap_status write_entries(struct kap_log_files *f, struct kap_str ent
         KAP_TRY(make_room(f, err));
     }
     struct kap_log_file *file = &f->v[f->n - 1];
-    if (!write_at(f->fd, entries, file->bytes))
+    if (!kap_write_at(f->fd, file->bytes, entries))
         return kap_fail(err, KAP_EIO, "%s: %s", f->folder, strerror(errno));
     for (size_t at = 0; at < entries.n;) {
         const struct kap_entry e = kap_entry_at(entries.p + at);

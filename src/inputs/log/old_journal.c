@@ -1,13 +1,11 @@
 #include "inputs/log/old_journal.h"
 
 #include "base/mem.h"
+#include "base/numbered_files.h"
 #include "base/data/binary.h"
 #include "base/data/packed.h"
 #include "inputs/log/own_series.h"
 #include "storage/journal.h"
-
-#include <dirent.h>
-#include <unistd.h>
 
 struct reading {
     struct kap_own_series series;
@@ -17,20 +15,14 @@ struct reading {
     void *ctx;
 };
 
+static const struct kap_numbering names = { ".journal" };
+
 static size_t count_files(const char *folder, bool removes)
 {
-    size_t n = 0;
-    DIR *dir = opendir(folder);
-    if (!dir)
-        return 0;
-    for (const struct dirent *e; (e = readdir(dir));) {
-        if (!kap_str_has_suffix(kap_str(e->d_name), KAP_STR(".journal")))
-            continue;
-        n++;
-        if (removes)
-            (void)unlinkat(dirfd(dir), e->d_name, 0);
-    }
-    closedir(dir);
+    size_t n;
+    KAP_AUTO_FREE uint64_t *numbers = kap_numbered_list(folder, &names, 1, &n);
+    for (size_t i = 0; removes && i < n; i++)
+        (void)kap_numbered_remove(folder, names, numbers[i]);
     return n;
 }
 

@@ -22,7 +22,7 @@ struct kap_log_reader {
 struct kap_log_reader *kap_log_reader_open(const char *folder)
 {
     size_t n;
-    KAP_AUTO_FREE unsigned *numbers = kap_segment_list(folder, &n);
+    KAP_AUTO_FREE uint64_t *numbers = kap_numbered_list(folder, kap_segment_names, KAP_COUNT(kap_segment_names), &n);
     struct kap_log_reader *r = KAP_NEW(struct kap_log_reader);
     *r = (struct kap_log_reader){ .folder = kap_strdup(folder), .v = KAP_ARRAY(struct segment, n + 1) };
     for (size_t i = 0; i < n; i++) {

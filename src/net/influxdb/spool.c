@@ -2,9 +2,9 @@
 
 #include "base/files.h"
 #include "base/mem.h"
+#include "base/numbered_files.h"
 #include "base/data/binary.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -13,6 +13,8 @@
 
 #define MAGIC "kapqueue"
 enum { VERSION = 1, HEAD = 20, SUMMARY = 32, POSITION = 36, SEEK_BYTES = 1 << 16, KEEP_BYTES = 1 << 20 };
+
+static const struct kap_numbering files = { ".seg", .is_hex = true };
 
 struct segment {
     uint64_t number, bytes;
@@ -39,46 +41,12 @@ int kap_spool_place_cmp(struct kap_spool_place a, struct kap_spool_place b)
     return a.offset < b.offset ? -1 : a.offset > b.offset;
 }
 
-/* --- files --- */
-
-static char *path_of(const struct kap_spool *s, uint64_t number)
-{
-    return kap_asprintf("%s/%016llx.seg", s->dir, (unsigned long long)number);
-}
-
-static void close_file(int *fd)
-{
-    if (*fd >= 0)
-        close(*fd);
-    *fd = -1;
-}
-
-static bool write_all(int fd, struct kap_str s)
-{
-    while (s.n) {
-        const ssize_t n = write(fd, s.p, s.n);
-        if (n < 0 && errno != EINTR)
-            return false;
-        if (n > 0)
-            s = kap_strn(s.p + n, s.n - (size_t)n);
-    }
-    return true;
-}
+/* --- segments --- */
 
 static bool read_at(int fd, uint64_t offset, size_t n, struct kap_buf *to)
 {
-    kap_buf_reset(to);
-    char *p = kap_buf_reserve(to, n);
-    while (to->n < n) {
-        const ssize_t got = pread(fd, p + to->n, n - to->n, (off_t)(offset + to->n));
-        if (got <= 0 && !(got < 0 && errno == EINTR))
-            break;
-        to->n += got > 0 ? (size_t)got : 0;
-    }
-    return to->n == n;
+    return kap_read_at(fd, offset, n, to) && to->n == n;
 }
-
-/* --- segments --- */
 
 static void put_text(struct kap_buf *b, const char *text)
 {
@@ -109,21 +77,12 @@ static void write_head(const struct kap_spool *s, struct kap_buf *out)
 static enum kap_status begin_segment(struct kap_spool *s, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf head = { 0 };
-    KAP_AUTO_FREE char *path = path_of(s, s->next_number);
-    close_file(&s->out);
+    kap_close(&s->out);
     if (mkdir(s->dir, 0700) != 0 && errno != EEXIST)
         return kap_fail(err, KAP_EIO, "%s: %s", s->dir, strerror(errno));
     kap_make_private(s->dir);
-    s->out = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
-    if (s->out < 0)
-        return kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
     write_head(s, &head);
-    if (!write_all(s->out, kap_buf_str(&head))) {
-        (void)kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
-        close_file(&s->out);
-        unlink(path);
-        return KAP_EIO;
-    }
+    KAP_TRY(kap_numbered_create(s->dir, files, s->next_number, kap_buf_str(&head), &s->out, err));
     s->is_new = true;
     KAP_GROW(s->segments, s->cap, s->n + 1);
     s->segments[s->n++] = (struct segment){ .number = s->next_number++, .bytes = head.n };
@@ -138,12 +97,7 @@ enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_rec
     struct segment *to = &s->segments[s->n - 1];
     kap_buf_reset(&s->text);
     kap_spool_record_write(&s->text, r);
-    if (!write_all(s->out, kap_buf_str(&s->text))) {
-        const int why = errno;
-        if (ftruncate(s->out, (off_t)to->bytes) != 0)
-            close_file(&s->out); /* the next record is written to another file; this one is skipped */
-        return kap_fail(err, KAP_EIO, "%s: %s", s->dir, strerror(why));
-    }
+    KAP_TRY(kap_numbered_append(s->dir, &s->out, to->bytes, kap_buf_str(&s->text), err));
     *ret_at = (struct kap_spool_place){ to->number, to->bytes, to->points };
     if (to->points == 0)
         to->came_ns = r->came_ns;
@@ -157,10 +111,8 @@ void kap_spool_sync(struct kap_spool *s)
     if (s->out < 0)
         return;
     (void)fdatasync(s->out);
-    int dir = s->is_new ? open(s->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    if (dir >= 0)
-        (void)fsync(dir);
-    close_file(&dir);
+    if (s->is_new)
+        (void)kap_folder_sync(s->dir, NULL);
     s->is_new = false;
 }
 
@@ -176,10 +128,10 @@ static const struct segment *find(const struct kap_spool *s, uint64_t number)
 
 static bool open_segment(struct kap_spool *s, uint64_t number)
 {
-    KAP_AUTO_FREE char *path = path_of(s, number);
+    KAP_AUTO_FREE char *path = kap_numbered_path(s->dir, files, number);
     if (s->in >= 0 && s->in_number == number)
         return true;
-    close_file(&s->in);
+    kap_close(&s->in);
     s->in = open(path, O_RDONLY | O_CLOEXEC);
     s->in_number = number;
     return s->in >= 0;
@@ -286,7 +238,7 @@ static void save_position(struct kap_spool *s)
     kap_add_le64(&b, (uint64_t)s->head.points);
     kap_add_le32(&b, kap_spool_sum(kap_buf_str(&b)));
     if (s->position >= 0 && pwrite(s->position, b.p, b.n, (off_t)(s->turn % 2 * POSITION)) != (ssize_t)b.n)
-        close_file(&s->position); /* points may be sent a second time */
+        kap_close(&s->position); /* points may be sent a second time */
 }
 
 static void load_position(struct kap_spool *s)
@@ -303,17 +255,16 @@ static void load_position(struct kap_spool *s)
         s->head = (struct kap_spool_place){ kap_le64_at(b.p + 8), kap_le64_at(b.p + 16),
                                             (int64_t)kap_le64_at(b.p + 24) };
     }
-    close_file(&fd);
+    kap_close(&fd);
 }
 
 static void delete_first(struct kap_spool *s)
 {
-    KAP_AUTO_FREE char *path = path_of(s, s->segments[0].number);
-    unlink(path);
+    (void)kap_numbered_remove(s->dir, files, s->segments[0].number);
     if (s->in >= 0 && s->in_number == s->segments[0].number)
-        close_file(&s->in);
+        kap_close(&s->in);
     if (--s->n == 0)
-        close_file(&s->out);
+        kap_close(&s->out);
     memmove(s->segments, s->segments + 1, s->n * sizeof *s->segments);
 }
 
@@ -365,9 +316,9 @@ void kap_spool_close(struct kap_spool *s)
 {
     if (!s)
         return;
-    close_file(&s->out);
-    close_file(&s->in);
-    close_file(&s->position);
+    kap_close(&s->out);
+    kap_close(&s->in);
+    kap_close(&s->position);
     kap_buf_done(&s->text);
     kap_free(s->segments);
     kap_free(s->dir);
@@ -388,30 +339,19 @@ static char *take_text(const char **at, const char *end)
     return text;
 }
 
-static int by_number(const void *a, const void *b)
-{
-    const struct segment *x = a, *y = b;
-    return x->number < y->number ? -1 : x->number > y->number;
-}
-
 static void list_segments(struct kap_spool *s)
 {
-    DIR *d = opendir(s->dir);
-    for (const struct dirent *e; d && (e = readdir(d));) {
-        char *end;
+    size_t n;
+    KAP_AUTO_FREE uint64_t *numbers = kap_numbered_list(s->dir, &files, 1, &n);
+    KAP_GROW(s->segments, s->cap, n);
+    for (size_t i = 0; i < n; i++) {
         struct stat st;
-        const uint64_t number = strtoull(e->d_name, &end, 16);
-        KAP_AUTO_FREE char *path = path_of(s, number);
-        if (end != e->d_name + 16 || strcmp(end, ".seg") != 0 || stat(path, &st) != 0)
+        KAP_AUTO_FREE char *path = kap_numbered_path(s->dir, files, numbers[i]);
+        if (stat(path, &st) != 0)
             continue;
-        KAP_GROW(s->segments, s->cap, s->n + 1);
-        s->segments[s->n++] = (struct segment){ .number = number, .bytes = (uint64_t)st.st_size, .points = -1 };
-        s->next_number = KAP_MAX(s->next_number, number + 1);
+        s->segments[s->n++] = (struct segment){ .number = numbers[i], .bytes = (uint64_t)st.st_size, .points = -1 };
+        s->next_number = numbers[i] + 1;
     }
-    if (d)
-        closedir(d);
-    if (s->n)
-        qsort(s->segments, s->n, sizeof *s->segments, by_number);
 }
 
 /* What the head of segment i says of the queue, and of the segment before. */
@@ -453,7 +393,7 @@ static void count_points(struct kap_spool *s, struct segment *g, struct kap_buf 
     }
     s->damaged = damaged; /* is counted when it is read */
     if (whole && whole < g->bytes) {
-        KAP_AUTO_FREE char *path = path_of(s, g->number);
+        KAP_AUTO_FREE char *path = kap_numbered_path(s->dir, files, g->number);
         if (truncate(path, (off_t)whole) == 0)
             g->bytes = whole;
     }
@@ -465,13 +405,12 @@ static void drop_empty(struct kap_spool *s, struct kap_buf *text)
     size_t n = 0;
     for (size_t i = 0; i < s->n; i++) {
         const struct segment g = s->segments[i];
-        KAP_AUTO_FREE char *path = path_of(s, g.number);
         const bool is_cut = g.bytes < HEAD + SUMMARY + 6 && open_segment(s, g.number) && read_head(s->in, text) == 0;
-        if (!is_cut || unlink(path) != 0)
+        if (!is_cut || !kap_numbered_remove(s->dir, files, g.number))
             s->segments[n++] = g;
     }
     s->n = n;
-    close_file(&s->in);
+    kap_close(&s->in);
 }
 
 static enum kap_status open_dir(const char *dir, size_t segment_bytes, const struct kap_spool_names *names, bool looks,

@@ -254,8 +254,8 @@ TEST(is_read_by_measurement_and_time)
 static char *two_writes(bool is_sealed, off_t *ret_first, off_t *ret_second)
 {
     struct writer w;
-    KAP_AUTO_FREE char *sealed = kap_segment_path(test_dir, 1, true);
-    char *path = kap_segment_path(test_dir, 1, is_sealed);
+    KAP_AUTO_FREE char *sealed = kap_numbered_path(test_dir, kap_segment_names[true], 1);
+    char *path = kap_numbered_path(test_dir, kap_segment_names[is_sealed], 1);
     assert_int_equal(remove_tree(test_dir), 0);
     open_log(&w, 1 << 30, 0);
     add(&w, "m v=1 1");
