@@ -100,7 +100,7 @@ static void put_float(struct kap_buf *b, struct kap_pack_column *c, double f)
 
 static void put_text(struct kap_buf *b, struct kap_pack_column *c, struct kap_str s)
 {
-    if (c->text_at && kap_str_eq(s, kap_strn(b->p + c->text_at, c->text_n))) {
+    if (c->text_at && kap_str_eq(s, kap_strn(kap_buf_str(b).p + c->text_at, c->text_n))) {
         kap_add_u64(b, CODE_MORE);
         return;
     }

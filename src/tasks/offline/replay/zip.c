@@ -38,6 +38,7 @@ struct kap_zip_writer {
     struct member *members;
     size_t n, cap;
     z_stream z;
+    unsigned char out[16384];
 };
 
 enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, struct kap_error *err)
@@ -46,7 +47,8 @@ enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, st
     if (!f)
         return io_error("cannot create", path, err);
     struct kap_zip_writer *z = KAP_NEW(struct kap_zip_writer);
-    *z = (struct kap_zip_writer){ .f = f, .path = kap_strdup(path) };
+    z->f = f;
+    z->path = kap_strdup(path);
     if (deflateInit2(&z->z, Z_DEFAULT_COMPRESSION, Z_DEFLATED, -MAX_WBITS, 8, Z_DEFAULT_STRATEGY) != Z_OK) {
         (void)kap_zip_finish(z, NULL);
         return kap_fail(err, KAP_EINTERNAL, "the compressor could not be set up");
@@ -57,17 +59,16 @@ enum kap_status kap_zip_create(const char *path, struct kap_zip_writer **ret, st
 
 static enum kap_status deflate_piece(struct kap_zip_writer *z, struct kap_str data, int flush, struct kap_error *err)
 {
-    unsigned char out[16384];
     z->z.next_in = (unsigned char *)(uintptr_t)data.p;
     z->z.avail_in = (uInt)data.n;
     do {
-        z->z.next_out = out;
-        z->z.avail_out = sizeof out;
+        z->z.next_out = z->out;
+        z->z.avail_out = sizeof z->out;
         (void)deflate(&z->z, flush);
-        const size_t n = sizeof out - z->z.avail_out;
+        const size_t n = sizeof z->out - z->z.avail_out;
         if (z->at + z->headers + n > SIZE_LIMIT)
             return kap_fail(err, KAP_ELIMIT, "%s would have more than 4 GiB", z->path);
-        if (fwrite(out, 1, n, z->f) != n)
+        if (fwrite(z->out, 1, n, z->f) != n)
             return io_error("cannot write", z->path, err);
         z->at += n;
         z->members[z->n - 1].left += n;
