@@ -37,7 +37,7 @@ static int64_t run(void *ctx)
     const struct kap_load_options options = {
         .tasks = d->tasks,
         .handlers = d->handlers,
-        .others = { d->oncall, kap_oncall_load, kap_oncall_unload },
+        .oncall = d->oncall,
         .dir = load->dir.p,
         .memory = memory,
         /* Members restart and are replaced as a matter of course, which must not undo what an operator has done. */

@@ -1,6 +1,7 @@
 #include "tasks/load.h"
 
 #include "alerts/notify/spec.h"
+#include "alerts/oncall/read.h"
 #include "base/files.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -25,13 +26,21 @@ struct load {
 };
 
 struct file {
-    const char *path, *kind; /* kind: "tasks" */
-    struct kap_str id;       /* the name without its extension */
+    const char *path;
+    const struct kind *kind;
+    struct kap_str id; /* the name without its extension */
     struct kap_str text;
 };
 
 enum kept { CHANGED, UNCHANGED };
 typedef enum kap_status (*take_fn)(struct load *l, const struct file *f, enum kept *ret, struct kap_error *err);
+
+struct kind {
+    const char *folder;
+    enum kap_definition_kind stored_as;
+    take_fn take_script, take_tree; /* NULL: the folder has no such files */
+    enum kap_oncall_kind on_call;
+};
 
 static void remember(struct load *l, const char *kind, struct kap_str id)
 {
@@ -82,10 +91,10 @@ static bool is_defined(const struct load *l, enum kap_definition_kind kind, cons
     return def->enabled ? failed == NULL : l->opt->keeps_disabled;
 }
 
-static enum kap_status define(struct load *l, enum kap_definition_kind kind, const struct file *f, json_t *tree,
-                              enum kept *ret, struct kap_error *err)
+static enum kap_status define(struct load *l, const struct file *f, json_t *tree, enum kept *ret, struct kap_error *err)
 {
     struct kap_tasks *t = l->opt->tasks;
+    const enum kap_definition_kind kind = f->kind->stored_as;
     const struct kap_str id = f->id;
     KAP_AUTO_FREE char *program = kap_asprintf("file %s", f->path);
     const struct kap_task_author author = { .host_right = KAP_HOST_EXEC, .program = kap_str(program) };
@@ -121,27 +130,16 @@ static enum kap_status define(struct load *l, enum kap_definition_kind kind, con
     return st;
 }
 
-static enum kap_status take_script(struct load *l, const struct file *f, enum kap_definition_kind kind, enum kept *ret,
-                                   struct kap_error *err)
+static enum kap_status take_script(struct load *l, const struct file *f, enum kept *ret, struct kap_error *err)
 {
     json_t *script = json_stringn(f->text.p, f->text.n);
     if (script == NULL)
         return kap_fail(err, KAP_EINVAL, "is not valid UTF-8");
     json_t *tree = json_object();
     json_object_set_new(tree, "script", script);
-    const enum kap_status st = define(l, kind, f, tree, ret, err);
+    const enum kap_status st = define(l, f, tree, ret, err);
     json_decref(tree);
     return st;
-}
-
-static enum kap_status take_template(struct load *l, const struct file *f, enum kept *ret, struct kap_error *err)
-{
-    return take_script(l, f, KAP_DEFINITION_TEMPLATE, ret, err);
-}
-
-static enum kap_status take_task(struct load *l, const struct file *f, enum kept *ret, struct kap_error *err)
-{
-    return take_script(l, f, KAP_DEFINITION_TASK, ret, err);
 }
 
 static enum kap_status take_task_file(struct load *l, const struct file *f, enum kept *ret, struct kap_error *err)
@@ -149,19 +147,25 @@ static enum kap_status take_task_file(struct load *l, const struct file *f, enum
     json_t *tree = NULL;
     KAP_TRY(kap_task_file_read(f->text, &tree, err));
     json_object_del(tree, "id"); /* the file's name is */
-    const enum kap_status st = define(l, KAP_DEFINITION_TASK, f, tree, ret, err);
+    const enum kap_status st = define(l, f, tree, ret, err);
     json_decref(tree);
     return st;
 }
 
 /* --- people and schedules --- */
 
-static enum kap_status take_other(struct load *l, const struct file *f, enum kept *ret, struct kap_error *err)
+static enum kap_status take_on_call(struct load *l, const struct file *f, enum kept *ret, struct kap_error *err)
 {
-    bool same = false;
-    KAP_TRY(l->opt->others.put(l->opt->others.ctx, f->kind, f->id, f->text, &same, err));
-    *ret = same ? UNCHANGED : CHANGED;
-    return KAP_OK;
+    json_t *tree;
+    KAP_TRY(kap_on_call_read_file(f->text, f->id, &tree, err));
+    json_t *had = kap_oncall_get(l->opt->oncall, f->kind->on_call, f->id);
+    *ret = json_equal(had, tree) ? UNCHANGED : CHANGED;
+    const enum kap_status st = *ret == CHANGED
+                                   ? kap_oncall_put(l->opt->oncall, f->kind->on_call, tree, KAP_HOST_EXEC, NULL, err)
+                                   : KAP_OK;
+    json_decref(had);
+    json_decref(tree);
+    return st;
 }
 
 /* --- handlers --- */
@@ -238,6 +242,12 @@ static enum kap_status take_handler(struct load *l, const struct file *f, enum k
 
 /* --- files --- */
 
+static const struct kind templates = { "templates", KAP_DEFINITION_TEMPLATE, take_script };
+static const struct kind tasks = { "tasks", KAP_DEFINITION_TASK, take_script, take_task_file };
+static const struct kind people = { "people", KAP_DEFINITION_ON_CALL, NULL, take_on_call, KAP_ONCALL_PERSON };
+static const struct kind schedules = { "schedules", KAP_DEFINITION_ON_CALL, NULL, take_on_call, KAP_ONCALL_SCHEDULE };
+static const struct kind handlers = { "handlers", KAP_DEFINITION_HANDLER, NULL, take_handler };
+
 static enum kap_status read_file(const char *path, struct kap_buf *out, struct kap_error *err)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -272,17 +282,12 @@ static bool has_extension(const char *name, const char *const *extensions)
 
 static const char *const scripts[] = { ".tick", NULL }, *const trees[] = { ".json", ".yaml", ".yml", NULL };
 
-static int is_wanted(const struct dirent *d)
-{
-    return has_extension(d->d_name, scripts) || has_extension(d->d_name, trees);
-}
-
 static int by_name(const struct dirent **a, const struct dirent **b)
 {
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-static void load_file(struct load *l, const char *dir, const char *kind, const char *name, take_fn take)
+static void load_file(struct load *l, const char *dir, const struct kind *kind, const char *name, take_fn take)
 {
     KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
@@ -294,8 +299,8 @@ static void load_file(struct load *l, const char *dir, const char *kind, const c
     f.text = kap_buf_str(&text);
     if (st == KAP_OK)
         st = take(l, &f, &kept, &err);
-    if (strcmp(kind, "handlers") != 0)
-        remember(l, kind, f.id); /* also when it failed: a mistake in a file deletes nothing */
+    if (kind != &handlers)
+        remember(l, kind->folder, f.id); /* also when it failed: a mistake in a file deletes nothing */
     if (st != KAP_OK) {
         l->counts.failed++;
         kap_log(KAP_LOG_ERROR, "load", "cannot load file", kap_kv_s("file", path), kap_kv_s("err", err.msg));
@@ -303,22 +308,25 @@ static void load_file(struct load *l, const char *dir, const char *kind, const c
         l->counts.unchanged++;
     } else {
         l->counts.loaded++;
-        kap_log(KAP_LOG_INFO, "load", "loaded", kap_kv_s("kind", kind), kap_kv_s("file", path));
+        kap_log(KAP_LOG_INFO, "load", "loaded", kap_kv_s("kind", kind->folder), kap_kv_s("file", path));
     }
 }
 
-/* All files of a folder with one of the extensions. */
-static enum kap_status load_folder(struct load *l, const char *kind, const char *const *extensions, take_fn take,
-                                   struct kap_error *err)
+/* Loads the scripts of a folder, and then its other files. */
+static enum kap_status load_folder(struct load *l, const struct kind *kind, struct kap_error *err)
 {
-    KAP_AUTO_FREE char *dir = kap_asprintf("%s/%s", l->opt->dir, kind);
+    KAP_AUTO_FREE char *dir = kap_asprintf("%s/%s", l->opt->dir, kind->folder);
     struct dirent **entries = NULL;
-    const int n = scandir(dir, &entries, is_wanted, by_name);
+    json_object_set_new(l->seen, kind->folder, json_object());
+    const int n = scandir(dir, &entries, NULL, by_name);
     if (n < 0)
         return errno == ENOENT ? KAP_OK : kap_fail(err, KAP_EIO, "cannot read %s: %s", dir, strerror(errno));
+    for (int i = 0; i < n && kind->take_script; i++)
+        if (has_extension(entries[i]->d_name, scripts))
+            load_file(l, dir, kind, entries[i]->d_name, kind->take_script);
     for (int i = 0; i < n; i++) {
-        if (has_extension(entries[i]->d_name, extensions))
-            load_file(l, dir, kind, entries[i]->d_name, take);
+        if (kind->take_tree && has_extension(entries[i]->d_name, trees))
+            load_file(l, dir, kind, entries[i]->d_name, kind->take_tree);
         kap_free(entries[i]);
     }
     kap_free(entries);
@@ -352,31 +360,31 @@ static enum kap_status write_memory(const struct load *l, struct kap_error *err)
     return kap_file_replace(l->opt->memory, kap_str(text), err);
 }
 
-static enum kap_status delete_one(const struct load *l, const char *kind, const char *id, struct kap_error *err)
+static enum kap_status delete_one(const struct load *l, const struct kind *kind, const char *id, struct kap_error *err)
 {
-    if (strcmp(kind, "tasks") == 0)
+    if (kind == &tasks)
         return kap_task_delete(l->opt->tasks, kap_str(id), err);
-    if (strcmp(kind, "templates") == 0)
+    if (kind == &templates)
         return kap_template_delete(l->opt->tasks, kap_str(id), err);
+    if (kind != &handlers)
+        return kap_oncall_drop(l->opt->oncall, kind->on_call, kap_str(id), err);
     const char *slash = strchr(id, '/');
-    if (strcmp(kind, "handlers") != 0)
-        return l->opt->others.drop(l->opt->others.ctx, kind, kap_str(id), err);
     if (slash == NULL)
         return KAP_OK;
     return kap_topic_handlers_drop(l->opt->handlers, kap_strn(id, (size_t)(slash - id)), kap_str(slash + 1), err);
 }
 
 /* Deletes definitions whose file was removed. Those that cannot be deleted are tried again the next time. */
-static void remove_missing(struct load *l, const char *kind)
+static void remove_missing(struct load *l, const struct kind *k)
 {
-    const char *id;
+    const char *id, *kind = k->folder;
     json_t *value;
     struct kap_error err;
     json_object_foreach(json_object_get(l->known, kind), id, value)
     {
         if (json_object_get(json_object_get(l->seen, kind), id))
             continue;
-        if (delete_one(l, kind, id, &err) == KAP_OK) {
+        if (delete_one(l, k, id, &err) == KAP_OK) {
             l->counts.removed++;
             kap_log(KAP_LOG_INFO, "load", "deleted a definition whose file was removed", kap_kv_s("kind", kind),
                     kap_kv_s("id", id));
@@ -388,32 +396,24 @@ static void remove_missing(struct load *l, const char *kind)
     }
 }
 
-/* A file that cannot be read does not show which handler it defines: then all handlers stay. */
-static void keep_known(struct load *l, const char *kind)
-{
-    json_object_update_missing(json_object_get(l->seen, kind), json_object_get(l->known, kind));
-}
-
 static enum kap_status load_all(struct load *l, struct kap_error *err)
 {
     KAP_TRY(read_memory(l, err));
-    l->seen = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}}", "tasks", "templates", "handlers", "people", "schedules");
-    KAP_TRY(load_folder(l, "templates", scripts, take_template, err));
-    KAP_TRY(load_folder(l, "tasks", scripts, take_task, err));
-    KAP_TRY(load_folder(l, "tasks", trees, take_task_file, err));
-    if (l->opt->others.put) {
-        KAP_TRY(load_folder(l, "people", trees, take_other, err));
-        KAP_TRY(load_folder(l, "schedules", trees, take_other, err));
-        remove_missing(l, "schedules");
-        remove_missing(l, "people");
-    }
+    l->seen = json_object();
+    KAP_TRY(load_folder(l, &templates, err));
+    KAP_TRY(load_folder(l, &tasks, err));
+    KAP_TRY(load_folder(l, &people, err));
+    KAP_TRY(load_folder(l, &schedules, err));
+    remove_missing(l, &schedules);
+    remove_missing(l, &people);
     const size_t failed = l->counts.failed;
-    KAP_TRY(load_folder(l, "handlers", trees, take_handler, err));
+    KAP_TRY(load_folder(l, &handlers, err));
+    /* A file that cannot be read does not show which handler it defines, so all handlers stay. */
     if (l->counts.failed > failed)
-        keep_known(l, "handlers");
-    remove_missing(l, "tasks");
-    remove_missing(l, "templates");
-    remove_missing(l, "handlers");
+        json_object_update_missing(json_object_get(l->seen, "handlers"), json_object_get(l->known, "handlers"));
+    remove_missing(l, &tasks);
+    remove_missing(l, &templates);
+    remove_missing(l, &handlers);
     return write_memory(l, err);
 }
 

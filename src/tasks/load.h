@@ -17,6 +17,7 @@
 #ifndef KAP_TASKS_LOAD_H
 #define KAP_TASKS_LOAD_H
 
+#include "alerts/oncall/oncall.h"
 #include "config/definitions/handlers.h"
 #include "tasks/task.h"
 
@@ -25,14 +26,8 @@
 struct kap_load_options {
     struct kap_tasks *tasks;
     struct kap_topic_handlers *handlers;
+    struct kap_oncall *oncall;
     const char *dir;
-    /* People and schedules, by the folder's name; NULL: these folders are not read. */
-    struct kap_load_others {
-        void *ctx;
-        enum kap_status (*put)(void *ctx, const char *folder, struct kap_str name, struct kap_str text, bool *ret_same,
-                               struct kap_error *err);
-        enum kap_status (*drop)(void *ctx, const char *folder, struct kap_str id, struct kap_error *err);
-    } others;
     const char *memory;  /* file that holds what was loaded, for deletions; written anew each time */
     bool keeps_disabled; /* a disabled task that equals its file is not enabled */
 };

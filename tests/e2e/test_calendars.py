@@ -7,6 +7,7 @@ import concurrent.futures
 import datetime
 import http.server
 import pathlib
+import signal
 import sys
 import threading
 import unittest
@@ -135,6 +136,23 @@ class Calendars(unittest.TestCase):
         self.assertIn('- person ben', self.a.client('kapacitor', 'apply', '-prune', str(folder))[1])
         left = self.a.get('/oncall')
         self.assertEqual([x['id'] for x in left['people'] + left['schedules']], ['ann', 'eva', '007'])
+
+    def test_people_and_schedules_follow_the_load_directory(self):
+        folder = self.cluster.folder / 'load'
+        files = {folder / 'people/gil.yaml': 'contacts: [{kind: log, options: {path: /dev/null}}]\n',
+                 folder / 'schedules/web.yml': 'rotations: [{people: gil}]\n'}
+        for path, text in files.items():
+            path.parent.mkdir(parents=True)
+            path.write_text(text)
+        self.assertEqual(self.a.stop(), 0)
+        self.a.config.write_text(self.a.config.read_text().replace('[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{folder}"'))
+        self.a.start()
+        wait_for('they are loaded', lambda: [s['on-call'] for s in self.a.get('/oncall')['schedules']] == [['gil']])
+        for path in files:
+            path.unlink()
+        self.a.process.send_signal(signal.SIGHUP)
+        wait_for('only the loaded person is deleted', lambda: [p['id'] for p in self.a.get('/oncall')['people']] == ['ann', 'ben', 'eva'])
+        self.assertEqual(self.a.get('/oncall')['schedules'], [])
 
     def test_the_later_override_counts_after_a_restart(self):
         for i in range(8):

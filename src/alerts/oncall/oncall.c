@@ -472,37 +472,6 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
     return kap_definitions_drop(o->opts.definitions, KAP_DEFINITION_ON_CALL, kap_buf_str(&key), err);
 }
 
-/* --- files --- */
-
-static bool kind_of_folder(const char *folder, enum kap_oncall_kind *ret)
-{
-    *ret = strcmp(folder, "people") == 0 ? KAP_ONCALL_PERSON : KAP_ONCALL_SCHEDULE;
-    return *ret == KAP_ONCALL_PERSON || strcmp(folder, "schedules") == 0;
-}
-
-enum kap_status kap_oncall_load(void *ctx, const char *folder, struct kap_str name, struct kap_str text, bool *ret_same,
-                                struct kap_error *err)
-{
-    struct kap_oncall *o = ctx;
-    enum kap_oncall_kind kind;
-    json_t *json;
-    if (!kind_of_folder(folder, &kind))
-        return kap_fail(err, KAP_EINVAL, "there is no folder \"%s\"", folder);
-    KAP_TRY(kap_on_call_read_file(text, name, &json, err));
-    json_t *had = kap_oncall_get(o, kind, name);
-    *ret_same = had && json_equal(had, json);
-    const enum kap_status st = *ret_same ? KAP_OK : kap_oncall_put(o, kind, json, KAP_HOST_EXEC, NULL, err);
-    json_decref(had);
-    json_decref(json);
-    return st;
-}
-
-enum kap_status kap_oncall_unload(void *ctx, const char *folder, struct kap_str id, struct kap_error *err)
-{
-    enum kap_oncall_kind kind;
-    return kind_of_folder(folder, &kind) ? kap_oncall_drop(ctx, kind, id, err) : KAP_OK;
-}
-
 /* --- life --- */
 
 enum kap_status kap_oncall_new(const struct kap_oncall_options *opts, struct kap_oncall **ret, struct kap_error *err)

@@ -33,10 +33,6 @@ enum kap_status kap_oncall_drop(struct kap_oncall *o, enum kap_oncall_kind kind,
                                 struct kap_error *err);
 /* The definition; NULL: there is none. The caller's. */
 json_t *kap_oncall_get(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id);
-/* Files of the load directory, in the folders people and schedules. The name is the ID. *ret_same: it was defined so. */
-enum kap_status kap_oncall_load(void *oncall, const char *folder, struct kap_str name, struct kap_str text,
-                                bool *ret_same, struct kap_error *err);
-enum kap_status kap_oncall_unload(void *oncall, const char *folder, struct kap_str id, struct kap_error *err);
 
 /* show.c: {"people": [..], "schedules": [..]}, with who is on call now and next, and what is wrong. */
 void kap_oncall_json(struct kap_oncall *o, struct kap_json *j);
