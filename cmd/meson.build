@@ -5,7 +5,6 @@ programs = {
         'alerts.c', 'open_alerts.c',
         'apply.c',
         'apply_access.c',
-        'apply_oncall.c',
         'audit.c',
         'backtest.c',
         'change.c',

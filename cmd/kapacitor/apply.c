@@ -42,12 +42,12 @@ void apply_failed(struct apply_run *r, const char *kind, const char *id, const c
 
 static void report(struct apply_run *r, enum apply_change change, const struct definition *d, const char *difference)
 {
-    apply_report(r, change, definition_kind_name(d->kind), d->id, difference);
+    apply_report(r, change, definition_names[d->kind].one, d->id, difference);
 }
 
 static void report_failure(struct apply_run *r, const struct definition *d, const char *message)
 {
-    apply_failed(r, definition_kind_name(d->kind), d->id, d->path, message);
+    apply_failed(r, definition_names[d->kind].one, d->id, d->path, message);
 }
 
 /* A broken script is shown where it is broken. */
@@ -66,15 +66,14 @@ static void report_broken(struct apply_run *r, const struct definition *d, const
 static void paths(const struct definition *d, struct kap_buf *one, struct kap_buf *all)
 {
     const char *id = d->id;
+    kap_buf_adds(all, definition_names[d->kind].list);
     if (d->kind == DEFINITION_HANDLER) {
         const char *slash = strrchr(d->id, '/');
         KAP_AUTO_FREE char *topic = kap_strndup(d->id, (size_t)(slash - d->id));
-        kap_buf_adds(all, "/alerts/topics/");
+        kap_buf_addc(all, '/');
         kap_client_escape(all, topic);
         kap_buf_adds(all, "/handlers");
         id = slash + 1;
-    } else {
-        kap_buf_addf(all, "/%ss", definition_kind_name(d->kind));
     }
     kap_buf_addf(one, "%s/", all->p);
     kap_client_escape(one, id);
@@ -138,22 +137,32 @@ static void apply_one(struct kap_client *c, const struct definition *d, const st
         report(r, had ? APPLY_CHANGED : APPLY_ADDED, d, why.n ? why.p : "");
 }
 
-/* What the server has and the directory has not. Handlers go before the tasks, tasks before their templates. */
-static void apply_missing(struct kap_client *c, const struct definitions *wanted, const struct definitions *had,
+/* Reports or removes a definition of the server, if the directory lacks it. */
+static void apply_missing(struct kap_client *c, const struct definitions *wanted, const struct definition *d,
                           bool prune, struct apply_run *r)
 {
     struct kap_error err;
-    for (size_t i = had->n; i-- > 0;) {
-        const struct definition *d = &had->v[i];
-        if (definitions_find(wanted, d->kind, d->id))
-            continue;
-        if (!prune)
-            report(r, APPLY_LEFT, d, "");
-        else if (!given.plan && drop(c, d, &err) != KAP_OK)
-            report_failure(r, d, err.msg);
-        else
-            report(r, APPLY_REMOVED, d, "");
-    }
+    if (definitions_find(wanted, d->kind, d->id))
+        return;
+    if (!prune)
+        report(r, APPLY_LEFT, d, "");
+    else if (!given.plan && drop(c, d, &err) != KAP_OK)
+        report_failure(r, d, err.msg);
+    else
+        report(r, APPLY_REMOVED, d, "");
+}
+
+/* A directory without the folder says nothing about the kind, because many teams keep only their tasks in files. */
+static void apply_missing_on_call(struct kap_client *c, const struct definitions *wanted, enum definition_kind kind,
+                                  bool prune, struct apply_run *r)
+{
+    struct definitions had = { 0 };
+    struct kap_error err;
+    if (wanted->has_folder[kind] && definitions_add_on_call(c, kind, false, &had, &err) != KAP_OK)
+        apply_failed(r, definition_names[kind].one, "*", NULL, err.msg);
+    for (size_t i = 0; i < had.n; i++)
+        apply_missing(c, wanted, &had.v[i], prune, r);
+    definitions_done(&had);
 }
 
 /* May a broken file be the definition that would be deleted as missing? For handlers this cannot be determined. */
@@ -227,15 +236,18 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
         .plan = given.plan, .secrets = given.secrets, .changes = json_array(), .errors = json_array()
     };
     apply_access(c, dir, &r); /* tasks may need the configuration */
-    for (size_t i = 0; i < wanted.n; i++) {
+    for (size_t i = 0; i < wanted.n && wanted.v[i].kind <= DEFINITION_HANDLER; i++) {
         const struct definition *d = &wanted.v[i];
         apply_one(c, d, definitions_find(&had, d->kind, d->id), &r);
     }
     const bool safe = prune_is_safe(&wanted);
     if (given.prune && !safe)
         fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
-    apply_missing(c, &wanted, &had, given.prune && safe, &r);
-    apply_missing_on_call(c, dir, given.prune && safe, &r);
+    /* Tasks are removed before their templates, and schedules before the people that they name. */
+    for (size_t i = had.n; i-- > 0;)
+        apply_missing(c, &wanted, &had.v[i], given.prune && safe, &r);
+    apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, given.prune && safe, &r);
+    apply_missing_on_call(c, &wanted, DEFINITION_PERSON, given.prune && safe, &r);
     definitions_done(&wanted);
     definitions_done(&had);
     return finish(&r);
@@ -273,17 +285,14 @@ static enum kap_status must_be_empty(const char *path, struct kap_error *err)
 }
 
 /* The folders of people and schedules are made only if there are any. */
-static enum kap_status make_folders(const char *dir, const json_t *files, struct kap_error *err)
+static enum kap_status make_folders(const char *dir, const struct definitions *all, struct kap_error *err)
 {
-    static const char *const folders[] = { "templates/", "tasks/", "handlers/", "people/", "schedules/" };
     KAP_TRY(make_dir(dir, err));
-    for (size_t i = 0; i < KAP_COUNT(folders); i++) {
-        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%.*s", dir, (int)strlen(folders[i]) - 1, folders[i]);
-        bool is_needed = i <= DEFINITION_HANDLER;
-        const char *name;
-        const json_t *text;
-        json_object_foreach((json_t *)(uintptr_t)files, name, text)
-            is_needed |= kap_str_has_prefix(kap_str(name), kap_str(folders[i]));
+    for (enum definition_kind kind = 0; kind < DEFINITION_KINDS; kind++) {
+        KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, definition_names[kind].folder);
+        bool is_needed = kind <= DEFINITION_HANDLER;
+        for (size_t i = 0; i < all->n; i++)
+            is_needed |= all->v[i].kind == kind;
         if (is_needed)
             KAP_TRY(make_dir(folder, err));
         KAP_TRY(must_be_empty(folder, err));
@@ -306,27 +315,27 @@ static enum kap_status must_be_complete(struct kap_client *c, struct kap_error *
 }
 
 /* `files` gets the text of each file under its path within the directory. */
-static enum kap_status collect_files(struct kap_client *c, const struct definitions *all, json_t *files,
+static enum kap_status collect_files(struct kap_client *c, struct definitions *all, json_t *files,
                                      struct kap_error *err)
 {
-    bool has_handlers = false;
+    bool has_secrets = false;
+    KAP_TRY(definitions_add_on_call(c, DEFINITION_SCHEDULE, true, all, err));
+    KAP_TRY(definitions_add_on_call(c, DEFINITION_PERSON, true, all, err));
     for (size_t i = 0; i < all->n; i++) {
         KAP_AUTO_BUF struct kap_buf name = { 0 };
         KAP_AUTO_BUF struct kap_buf text = { 0 };
         if (definition_file(&all->v[i], &name, &text, err) != KAP_OK)
-            return kap_wrap(err, "%s %s", definition_kind_name(all->v[i].kind), all->v[i].id);
+            return kap_wrap(err, "%s %s", definition_names[all->v[i].kind].one, all->v[i].id);
         json_object_set_new_nocheck(files, name.p, json_stringn_nocheck(kap_buf_str(&text).p, text.n));
-        has_handlers |= all->v[i].kind == DEFINITION_HANDLER;
+        has_secrets |= all->v[i].kind >= DEFINITION_HANDLER;
     }
-    KAP_TRY(export_on_call(c, files, err));
-    return has_handlers || json_object_size(files) > all->n ? must_be_complete(c, err) : KAP_OK;
+    return has_secrets ? must_be_complete(c, err) : KAP_OK;
 }
 
 static enum kap_status write_files(const char *dir, json_t *files, struct kap_error *err)
 {
     const char *name;
     const json_t *text;
-    KAP_TRY(make_folders(dir, files, err));
     json_object_foreach(files, name, text)
     {
         KAP_AUTO_FREE char *path = kap_asprintf("%s/%s", dir, name);
@@ -347,6 +356,8 @@ static int export_definitions(struct kap_client *c, const struct kap_command *se
         return kap_program_failed(&err);
     json_t *files = json_object();
     enum kap_status st = collect_files(c, &all, files, &err);
+    if (st == KAP_OK)
+        st = make_folders(dir, &all, &err);
     if (st == KAP_OK)
         st = write_files(dir, files, &err);
     KAP_AUTO_BUF struct kap_buf out = { 0 };

@@ -26,12 +26,5 @@ void apply_failed(struct apply_run *r, const char *kind, const char *id, const c
  *     DIR/people/NAME.yaml, DIR/schedules/NAME.yaml    who may be on call, and who is
  */
 void apply_access(struct kap_client *c, const char *dir, struct apply_run *r);
-bool apply_is_definition(const char *file_name); /* by its extension */
-
-/* Reports or removes the people and schedules that the directory lacks. A directory without the folder `people` or
- * `schedules` says nothing about that kind, because many teams keep only their tasks in files. */
-void apply_missing_on_call(struct kap_client *c, const char *dir, bool prune, struct apply_run *r);
-/* Adds the text of each person's and schedule's file to `files`, under its path within the directory. */
-enum kap_status export_on_call(struct kap_client *c, json_t *files, struct kap_error *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* The part of `apply` for users and the configuration. */
+/* The part of `apply` that adds and changes configuration, users, people and schedules. */
 #include "apply.h"
 #include "base/mem.h"
 #include "base/yaml.h"
@@ -283,7 +283,7 @@ static void apply_file(struct kap_client *c, const struct kind *k, const char *f
     kap_free(f.id);
 }
 
-bool apply_is_definition(const char *file_name)
+static bool is_definition(const char *file_name)
 {
     const struct kap_str name = kap_str(file_name);
     return kap_str_has_extension(name, ".yaml") || kap_str_has_extension(name, ".yml") ||
@@ -301,7 +301,7 @@ void apply_access(struct kap_client *c, const char *dir, struct apply_run *r)
         struct dirent **entries = NULL;
         const int n = scandir(folder, &entries, NULL, alphasort); /* below 0: there is none */
         for (int k = 0; k < n; k++) {
-            if (apply_is_definition(entries[k]->d_name))
+            if (is_definition(entries[k]->d_name))
                 apply_file(c, &kinds[i], folder, entries[k]->d_name, r);
             free(entries[k]);
         }

@@ -18,11 +18,13 @@
 #include <dirent.h>
 #include <errno.h>
 
-const char *definition_kind_name(enum definition_kind kind)
-{
-    static const char *const names[] = { "template", "task", "handler" };
-    return names[kind];
-}
+const struct definition_names definition_names[DEFINITION_KINDS] = {
+    [DEFINITION_TEMPLATE] = { "template", "templates", "/templates" },
+    [DEFINITION_TASK] = { "task", "tasks", "/tasks" },
+    [DEFINITION_HANDLER] = { "handler", "handlers", "/alerts/topics" },
+    [DEFINITION_PERSON] = { "person", "people", "/oncall/people" },
+    [DEFINITION_SCHEDULE] = { "schedule", "schedules", "/oncall/schedules" },
+};
 
 void definitions_done(struct definitions *d)
 {
@@ -231,7 +233,7 @@ static void take_file(struct definitions *all, enum definition_kind kind, const 
 {
     struct kap_error err;
     struct definition d = definition_of(kind, folder, name);
-    if (read_one(&d, &err) != KAP_OK)
+    if (kind <= DEFINITION_TASK && read_one(&d, &err) != KAP_OK)
         is_broken(&d, err.msg);
     add(all, d);
 }
@@ -264,7 +266,7 @@ static void take_handlers(struct definitions *all, const char *folder, const cha
 static void refuse_doubles(struct definitions *d)
 {
     for (size_t i = 1; i < d->n; i++) {
-        KAP_AUTO_FREE char *why = kap_asprintf("another file defines the same %s", definition_kind_name(d->v[i].kind));
+        KAP_AUTO_FREE char *why = kap_asprintf("another file defines the same %s", definition_names[d->v[i].kind].one);
         if (!d->v[i].error && compare(&d->v[i - 1], d->v[i].kind, d->v[i].id) == 0)
             is_broken(&d->v[i], why);
     }
@@ -276,17 +278,18 @@ static bool wanted_here(enum definition_kind kind, const char *name)
     const bool script = kap_str_has_extension(s, ".tick");
     const bool tree = kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") ||
                       kap_str_has_extension(s, ".json");
-    return (script && kind != DEFINITION_HANDLER) || (tree && kind != DEFINITION_TEMPLATE);
+    return (script && kind <= DEFINITION_TASK) || (tree && kind != DEFINITION_TEMPLATE);
 }
 
 static enum kap_status read_folder(const char *dir, enum definition_kind kind, struct definitions *all,
                                    struct kap_error *err)
 {
-    KAP_AUTO_FREE char *folder = kap_asprintf("%s/%ss", dir, definition_kind_name(kind));
+    KAP_AUTO_FREE char *folder = kap_asprintf("%s/%s", dir, definition_names[kind].folder);
     struct dirent **entries = NULL;
     const int n = scandir(folder, &entries, NULL, alphasort);
-    if (n < 0)
-        return errno == ENOENT ? KAP_OK : kap_fail(err, KAP_EIO, "cannot read %s: %s", folder, strerror(errno));
+    if (n < 0 && errno != ENOENT && kind <= DEFINITION_HANDLER)
+        return kap_fail(err, KAP_EIO, "cannot read %s: %s", folder, strerror(errno));
+    all->has_folder[kind] = n >= 0;
     for (int i = 0; i < n; i++) {
         if (wanted_here(kind, entries[i]->d_name)) {
             if (kind == DEFINITION_HANDLER)
@@ -308,7 +311,7 @@ enum kap_status definitions_read(const char *dir, struct definitions *ret, struc
         return kap_fail(err, KAP_EIO, "cannot read %s: %s", dir, strerror(errno));
     closedir(there);
     enum kap_status st = KAP_OK;
-    for (int kind = DEFINITION_TEMPLATE; kind <= DEFINITION_HANDLER && st == KAP_OK; kind++)
+    for (int kind = 0; kind < DEFINITION_KINDS && st == KAP_OK; kind++)
         st = read_folder(dir, (enum definition_kind)kind, &all, err);
     if (st != KAP_OK) {
         definitions_done(&all);
@@ -443,13 +446,42 @@ enum kap_status definitions_fetch_tasks(struct kap_client *c, struct definitions
     return fetch_sorted(c, false, ret, err);
 }
 
+static enum kap_status fetch_body(struct kap_client *c, struct definition *d, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf path = { 0 };
+    kap_buf_addf(&path, "%s/", definition_names[d->kind].list);
+    kap_client_escape(&path, d->id);
+    if (kap_client_json(c, "GET", path.p, NULL, &d->body, err) != KAP_OK)
+        return kap_wrap(err, "%s %s", definition_names[d->kind].one, d->id);
+    json_object_del(d->body, "id"); /* The name of the file is the ID. */
+    json_object_del(d->body, definition_names[d->kind].one);
+    return KAP_OK;
+}
+
+enum kap_status definitions_add_on_call(struct kap_client *c, enum definition_kind kind, bool with_bodies,
+                                        struct definitions *all, struct kap_error *err)
+{
+    json_t *answer = NULL;
+    enum kap_status st = kap_client_json(c, "GET", "/oncall", NULL, &answer, err);
+    if (st == KAP_ENOTFOUND)
+        return KAP_OK;
+    const json_t *list = json_object_get(answer, definition_names[kind].folder);
+    for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++) {
+        struct definition d = { kind, kap_strdup(kap_json_get_cstr(json_array_get(list, i), "id")) };
+        st = with_bodies ? fetch_body(c, &d, err) : KAP_OK;
+        add(all, d);
+    }
+    json_decref(answer);
+    return st;
+}
+
 /* ---- JSON: {"tasks": {ID: body}, "templates": {ID: body}} ---- */
 
 json_t *definitions_to_json(const struct definitions *d)
 {
     json_t *all = json_object();
     for (size_t i = 0; i < d->n; i++) {
-        KAP_AUTO_FREE char *key = kap_asprintf("%ss", definition_kind_name(d->v[i].kind));
+        const char *key = definition_names[d->v[i].kind].folder;
         json_t *list = json_object_get(all, key);
         if (!list)
             json_object_set_new(all, key, list = json_object());
@@ -464,8 +496,7 @@ void definitions_from_json(const json_t *json, struct definitions *ret)
     json_t *body;
     *ret = (struct definitions){ 0 };
     for (int kind = DEFINITION_TEMPLATE; kind <= DEFINITION_HANDLER; kind++) {
-        KAP_AUTO_FREE char *key = kap_asprintf("%ss", definition_kind_name((enum definition_kind)kind));
-        json_object_foreach(json_object_get(json, key), id, body)
+        json_object_foreach(json_object_get(json, definition_names[kind].folder), id, body)
             add(ret, (struct definition){ (enum definition_kind)kind, kap_strdup(id), .body = json_incref(body) });
     }
     sort(ret);
@@ -756,9 +787,13 @@ enum kap_status definition_file(const struct definition *d, struct kap_buf *name
         kap_buf_adds(name, ".yaml");
         return handler_file(d, text, err);
     }
-    kap_buf_addf(name, "%ss/%s", definition_kind_name(d->kind), d->id);
+    kap_buf_addf(name, "%s/%s", definition_names[d->kind].folder, d->id);
     if (d->kind == DEFINITION_TASK)
         return task_file(d, name, text, err);
+    if (d->kind != DEFINITION_TEMPLATE) {
+        kap_buf_adds(name, ".yaml");
+        return kap_yaml_write(d->body, text, err);
+    }
     kap_buf_adds(name, ".tick");
     kap_buf_add(text, kap_json_get_str(d->body, "script"));
     return KAP_OK;

@@ -1,9 +1,11 @@
-/* Tasks, templates and topic handlers as a directory holds them and as a server has them, to be compared.
+/* Definitions as a directory holds them and as a server has them, to be compared.
  *
  *     DIR/templates/NAME.tick                  the template NAME
  *     DIR/tasks/NAME.tick                      the task NAME; the script names its databases
  *     DIR/tasks/NAME.json|.yaml|.yml           the task NAME: template-id or script, dbrps, vars, status
  *     DIR/handlers/ANY.json|.yaml|.yml         a topic handler with its topic and ID
+ *     DIR/people/NAME.json|.yaml|.yml          a person who may be on call
+ *     DIR/schedules/NAME.json|.yaml|.yml       a schedule of people who are on call
  *
  * which is the layout of the [load] directory. A task without a status is enabled. */
 #ifndef KAP_CMD_KAPACITOR_DEFINITIONS_H
@@ -11,7 +13,19 @@
 
 #include "client/http.h"
 
-enum definition_kind { DEFINITION_TEMPLATE, DEFINITION_TASK, DEFINITION_HANDLER };
+enum definition_kind {
+    DEFINITION_TEMPLATE,
+    DEFINITION_TASK,
+    DEFINITION_HANDLER,
+    DEFINITION_PERSON,
+    DEFINITION_SCHEDULE,
+    DEFINITION_KINDS
+};
+
+/* The names of a kind: "task", its folder "tasks", and the path of its list in the API. */
+extern const struct definition_names {
+    const char *one, *folder, *list;
+} definition_names[DEFINITION_KINDS];
 
 struct definition {
     enum definition_kind kind;
@@ -24,17 +38,21 @@ struct definition {
 struct definitions { /* by kind, then ID */
     struct definition *v;
     size_t n, cap;
+    bool has_folder[DEFINITION_KINDS];
 };
 
 /* What is wrong with a file of handlers, or with a task file, whose script is not looked at. */
 enum kap_status definition_check(struct kap_str text, struct kap_error *err);
-/* What a kind is called: "task". */
-const char *definition_kind_name(enum definition_kind kind);
-/* Broken files are entries with an error. KAP_EIO: there is no such directory. */
+/* Broken files are entries with an error. People and schedules get no body, because apply_access() reads their files.
+ * KAP_EIO: there is no such directory. */
 enum kap_status definitions_read(const char *dir, struct definitions *ret, struct kap_error *err);
+/* Templates, tasks and handlers. */
 enum kap_status definitions_fetch(struct kap_client *c, struct definitions *ret, struct kap_error *err);
 /* Only tasks and templates. */
 enum kap_status definitions_fetch_tasks(struct kap_client *c, struct definitions *ret, struct kap_error *err);
+/* Appends the people or the schedules. A server without on-call, such as Kapacitor 1.x, has none. */
+enum kap_status definitions_add_on_call(struct kap_client *c, enum definition_kind kind, bool with_bodies,
+                                        struct definitions *all, struct kap_error *err);
 json_t *definitions_to_json(const struct definitions *d); /* the caller's */
 void definitions_from_json(const json_t *json, struct definitions *ret);
 void definitions_done(struct definitions *d);
