@@ -11,10 +11,10 @@
 #include <strings.h>
 
 #define DAY_NS (24 * KAP_HOUR)
-#define NEW_NS (2 * KAP_MINUTE)              /* a task that has just started may wait for its first point */
-#define QUIET_NS (5 * KAP_MINUTE)            /* data may stay away that long */
-#define NEVER_NS (7 * DAY_NS)                /* a rule that has not alerted for so long may be wrong */
-enum { USUAL = 100, MOST = 1000, FEW = 10 }; /* rows; so many alerts a week are not noise */
+#define NEW_NS (2 * KAP_MINUTE)   /* a task that has just started may wait for its first point */
+#define QUIET_NS (5 * KAP_MINUTE) /* data may stay away that long */
+#define NEVER_NS (7 * DAY_NS)     /* a rule that has not alerted for so long may be wrong */
+enum { USUAL = 100, FEW = 10 };   /* rows; so many alerts a week are not noise */
 
 enum trouble { NONE, STOPPED, FAILING, NO_DATA, NOISY, NEVER };
 
@@ -269,28 +269,18 @@ static void write_page(struct kap_json *j, const struct listing *l, struct kap_s
     number(j, "total", (int64_t)found);
 }
 
-static bool read_count(struct kap_request *rq, const char *name, int64_t most, int64_t *ret)
-{
-    if (!kap_query_int(rq, name, ret))
-        return false;
-    if (*ret >= 0 && *ret <= most)
-        return true;
-    kap_reply_error(rq, 400, "%s must be from 0 to %lld", name, (long long)most);
-    return false;
-}
-
 static void list(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
-    int64_t offset = 0, limit = USUAL, look = FEW;
+    size_t offset = 0, limit = USUAL, look = FEW;
     struct kap_json j;
     if (kap_request_is_inner(rq)) {
         activity_known_write(api, kap_request_out(rq));
         kap_reply_body(rq, 200, NULL);
         return;
     }
-    if (!read_count(rq, "offset", INT32_MAX, &offset) || !read_count(rq, "limit", MOST, &limit) ||
-        !read_count(rq, "look", MOST, &look))
+    if (!kap_query_page(rq, INT32_MAX, KAP_PAGE_ROWS, &offset, &limit) ||
+        !kap_query_count(rq, "look", KAP_PAGE_ROWS, &look))
         return;
     struct activity_known *known = activity_known_new(api, false);
     struct listing l = { .known = known,
@@ -305,8 +295,8 @@ static void list(void *ctx, struct kap_request *rq)
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
     number(&j, "all", (int64_t)l.n);
-    write_look(&j, &l, (size_t)look);
-    write_page(&j, &l, kap_arena_str(l.arena, kap_request_query(rq, "filter")), (size_t)offset, (size_t)limit);
+    write_look(&j, &l, look);
+    write_page(&j, &l, kap_arena_str(l.arena, kap_request_query(rq, "filter")), offset, limit);
     kap_json_object_end(&j);
     kap_free(l.v);
     kap_map_free(l.by_id);

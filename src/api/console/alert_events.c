@@ -7,19 +7,6 @@
 #include "base/mem.h"
 #include "api/console/routes.h"
 
-/* A number from 0 on; false: answered. */
-static bool read_number(struct kap_request *rq, const char *name, size_t most, size_t *ret)
-{
-    int64_t n = 0;
-    if (!kap_query_int(rq, name, &n))
-        return false;
-    *ret = (size_t)n;
-    if (n >= 0 && (uint64_t)n <= most)
-        return true;
-    kap_reply_error(rq, 400, "%s must be a number from 0 to %zu", name, most);
-    return false;
-}
-
 static void list_events(void *ctx, struct kap_request *rq)
 {
     struct kap_alert_query q = { .filter = kap_request_query(rq, "filter"),
@@ -30,7 +17,7 @@ static void list_events(void *ctx, struct kap_request *rq)
                                  .fold = kap_request_query(rq, "fold") };
     struct kap_alert_list list;
     struct kap_error err;
-    if (!read_number(rq, "offset", INT32_MAX, &q.offset) || !read_number(rq, "limit", KAP_ALERT_ROWS, &q.limit))
+    if (!kap_query_page(rq, INT32_MAX, KAP_PAGE_ROWS, &q.offset, &q.limit))
         return;
     if (kap_alert_list(ctx, &q, kap_request_arena(rq), &list, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);

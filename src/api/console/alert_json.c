@@ -1,6 +1,5 @@
 /* Rows of alerts as JSON. */
 #include "api/console/alert_select.h"
-#include "api/console/history.h"
 
 #include "alerts/state/topics.h"
 #include "base/mem.h"

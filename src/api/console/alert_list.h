@@ -7,8 +7,6 @@
 #include "alerts/state/event.h"
 #include "api/v1/api.h"
 
-enum { KAP_ALERT_ROWS = 1000 }; /* in one answer */
-
 struct kap_alert_query {         /* all zero: what is free and taken, all levels, the first 50 rows, not folded */
     struct kap_str filter;       /* alerts/state/filter.h */
     struct kap_str state, level; /* lists with commas */

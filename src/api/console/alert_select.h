@@ -41,5 +41,7 @@ struct kap_event alert_as_event(const struct kap_listed_alert *a, const struct k
 /* Rows as JSON objects; `details`: those of one alert, or NULL. */
 void alert_row_json(const struct alert_selection *s, const struct alert_row *row, const struct kap_str *details,
                     struct kap_json *j);
+/* Tags and fields, as members of the object that is open. */
+void kap_alert_data_json(const struct kap_listed_alert *a, struct kap_json *j);
 
 #endif

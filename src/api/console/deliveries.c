@@ -2,7 +2,6 @@
  * own, and any of them answers for all. */
 #include "api/v1/ask.h"
 #include "api/v1/gather.h"
-#include "api/console/history.h"
 #include "api/v1/proxy.h"
 #include "api/v1/resource.h"
 #include "api/console/sent_texts.h"
@@ -188,7 +187,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     struct listing l = { .result = kap_request_query(rq, "result") };
     kap_uuid cluster;
     bool done, body;
-    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_query_page(rq, &g.offset, &g.limit) ||
+    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_gather_page(rq, KAP_HISTORY_PAGE, &g) ||
         !kap_query_word(rq, "done", "false", "true", &done) || !kap_query_word(rq, "body", "false", "true", &body))
         return;
     if (api->cluster)

@@ -2,7 +2,6 @@
 #include "api/v1/ask.h"
 #include "api/console/alert_select.h"
 #include "api/v1/gather.h"
-#include "api/console/history.h"
 #include "api/v1/problems.h"
 #include "api/v1/process.h"
 #include "api/v1/resource.h"
@@ -385,7 +384,7 @@ static void show_log(void *ctx, struct kap_request *rq)
     struct kap_gather g = { .list = "entries", .time = "time" };
     struct kap_json_tree tree;
     kap_uuid cluster;
-    if (!kap_query_page(rq, &g.offset, &g.limit))
+    if (!kap_gather_page(rq, KAP_HISTORY_PAGE, &g))
         return;
     struct notes l = { .name = api->hostname, .most = g.offset + g.limit };
     api->cluster->ids(api->cluster->ctx, cluster, l.self);

@@ -1,41 +1,12 @@
 /* /alerts/history: changes of alerts, looking back. */
 #include "api/v1/gather.h"
-#include "api/console/history.h"
+#include "api/console/alert_select.h"
 #include "api/v1/resource.h"
 
 #include "alerts/state/filter.h"
 #include "base/duration.h"
-#include "base/gotime.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
-
-enum { USUAL_ROWS = 50, MOST_ROWS = 1000, MOST_BACK = 100000 };
-
-/* --- parameters --- */
-
-static bool read_time(struct kap_request *rq, const char *name, int64_t *ret)
-{
-    const struct kap_str v = kap_request_query(rq, name);
-    struct kap_error err;
-    if (v.n == 0 || kap_time_parse_rfc3339(v, ret, &err) == KAP_OK)
-        return true;
-    kap_reply_error(rq, 400, "%s: %s", name, err.msg);
-    return false;
-}
-
-bool kap_query_page(struct kap_request *rq, size_t *offset, size_t *limit)
-{
-    return kap_query_page_within(rq, (struct kap_page_limits){ USUAL_ROWS, MOST_ROWS, MOST_BACK }, offset, limit);
-}
-
-bool kap_query_range(const struct kap_api *api, struct kap_request *rq, int64_t *from_ns, int64_t *to_ns)
-{
-    *from_ns = kap_clock_wall(api->clock) - 24 * KAP_HOUR;
-    *to_ns = INT64_MAX;
-    return read_time(rq, "from", from_ns) && read_time(rq, "to", to_ns);
-}
-
-/* --- the list --- */
 
 struct listing {
     struct kap_json j;
@@ -103,7 +74,7 @@ static void list_changes(void *ctx, struct kap_request *rq)
     struct kap_gather g = { .list = "changes", .time = "time", .same = same };
     struct kap_alert_filter *filter;
     struct kap_error err;
-    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_query_page(rq, &g.offset, &g.limit))
+    if (!kap_query_range(api, rq, &q.from_ns, &q.to_ns) || !kap_gather_page(rq, KAP_HISTORY_PAGE, &g))
         return;
     if (kap_alert_filter_new(kap_request_query(rq, "filter"), &filter, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);

@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 
-enum { USUAL = 100, MOST = 1000, SENT_MAX = 100000 };
+enum { USUAL = 100, SENT_MAX = 100000 };
 #define USUAL_LAST_NS (12 * KAP_HOUR)
 #define LAST_MAX_NS (7 * 24 * KAP_HOUR)
 
@@ -45,14 +45,10 @@ static void list(void *ctx, struct kap_request *rq)
     const struct kap_api *api = ctx;
     struct incident_view v;
     struct kap_json j;
-    int64_t last_ns, limit = USUAL, offset = 0;
-    size_t total = 0;
-    if (!read_last(rq, 0, &last_ns) || !kap_query_int(rq, "limit", &limit) || !kap_query_int(rq, "offset", &offset))
+    int64_t last_ns;
+    size_t offset = 0, limit = USUAL, total = 0;
+    if (!read_last(rq, 0, &last_ns) || !kap_query_page(rq, INT64_MAX, KAP_PAGE_ROWS, &offset, &limit))
         return;
-    if (limit < 0 || limit > MOST || offset < 0) {
-        kap_reply_error(rq, 400, "offset must not be negative, limit must be from 0 to %d", MOST);
-        return;
-    }
     incident_view(api, kap_request_arena(rq), &v);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
@@ -63,7 +59,7 @@ static void list(void *ctx, struct kap_request *rq)
         const struct kap_incident *in = v.all[i];
         const bool is_wanted = incident_is_open(&v, in) || (last_ns && in->ended_ns >= v.alerts.now_ns - last_ns);
         total += is_wanted;
-        if (!is_wanted || total <= (size_t)offset || total > (size_t)(offset + limit))
+        if (!is_wanted || total <= offset || total - offset > limit)
             continue;
         incident_json(&v, in, &j);
         kap_json_object_end(&j);

@@ -8,7 +8,6 @@
 #include "base/duration.h"
 #include "base/mem.h"
 #include "api/console/handler_test.h"
-#include "api/console/history.h"
 #include "api/console/routes.h"
 
 static const char *const folders[KAP_ONCALL_KINDS] = { "people", "schedules", "overrides" };

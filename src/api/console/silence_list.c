@@ -9,8 +9,6 @@
 
 #include <strings.h>
 
-enum { MOST = 1000 };
-
 struct entry {
     struct kap_str id;
     int64_t end_ns;
@@ -87,13 +85,9 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     struct kap_silences *all = kap_stored_silences_registry(api->silences);
     struct kap_error err;
     struct kap_json j;
-    int64_t offset = 0, limit = 0;
-    if (!kap_query_int(rq, "offset", &offset) || !kap_query_int(rq, "limit", &limit))
+    size_t offset = 0, limit = 0;
+    if (!kap_query_page(rq, INT64_MAX, KAP_PAGE_ROWS, &offset, &limit))
         return;
-    if (offset < 0 || limit < 0 || limit > MOST) {
-        kap_reply_error(rq, 400, "offset must be from 0, limit from 0 to %d", MOST);
-        return;
-    }
     struct alert_selection open;
     if (alert_select(api, &silence_all_open, kap_request_arena(rq), &open, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
@@ -104,7 +98,7 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     kap_silences_each(all, consider, &p);
     if (p.n)
         qsort(p.v, p.n, sizeof *p.v, first_to_end);
-    const size_t from = KAP_MIN((size_t)offset, p.n), to = KAP_MIN(p.n, from + (size_t)limit);
+    const size_t from = KAP_MIN(offset, p.n), to = KAP_MIN(p.n, from + limit);
     p.shown = kap_map_new();
     for (size_t i = from; i < to; i++)
         (void)kap_map_put(p.shown, p.v[i].id, &p.v[i]);

@@ -12,7 +12,7 @@
 
 #include <jansson.h>
 
-enum { USUAL = 50, MOST = 1000 };
+enum { USUAL = 50 };
 
 struct row {
     struct kap_str id;
@@ -77,7 +77,7 @@ static void ask_others(struct watching *w, struct kap_request *rq)
     if (!peers || kap_request_is_inner(rq) || peers->elsewhere(peers->ctx, w->arena, &elsewhere) == 0)
         return;
     KAP_AUTO_BUF struct kap_buf target = { 0 };
-    kap_buf_addf(&target, KAP_HTTP_BASE "/watching?limit=%d", MOST);
+    kap_buf_addf(&target, KAP_HTTP_BASE "/watching?limit=%d", KAP_PAGE_ROWS);
     add_parameter(&target, "filter", kap_request_query(rq, "filter"));
     add_parameter(&target, "task", w->task);
     add_parameter(&target, "node", w->node);
@@ -146,13 +146,9 @@ static void list(void *ctx, struct kap_request *rq)
                           .node = kap_request_query(rq, "node") };
     struct kap_json j;
     struct kap_error err;
-    int64_t limit = USUAL;
-    if (!kap_query_int(rq, "limit", &limit))
+    size_t limit = USUAL;
+    if (!kap_query_count(rq, "limit", KAP_PAGE_ROWS, &limit))
         return;
-    if (limit < 0 || limit > MOST) {
-        kap_reply_error(rq, 400, "limit must be from 0 to %d", MOST);
-        return;
-    }
     if (kap_alert_filter_new(kap_request_query(rq, "filter"), &w.filter, &err) != KAP_OK) {
         kap_reply_failure(rq, err.status, &err);
         return;
@@ -169,7 +165,7 @@ static void list(void *ctx, struct kap_request *rq)
     kap_json_u64(&j, w.n);
     kap_json_key(&j, "tasks");
     kap_json_array(&j);
-    for (size_t i = 0; i < KAP_MIN(w.n, (size_t)limit); i++)
+    for (size_t i = 0; i < KAP_MIN(w.n, limit); i++)
         write_row(&j, w.v[i]);
     kap_json_array_end(&j);
     kap_json_object_end(&j);

@@ -7,18 +7,11 @@
 #include "base/mem.h"
 
 /* Another member asks for the first offset + limit entries. */
-bool kap_query_page_within(struct kap_request *rq, struct kap_page_limits limits, size_t *ret_offset, size_t *ret_limit)
+bool kap_gather_page(struct kap_request *rq, struct kap_page_limits limits, struct kap_gather *g)
 {
-    int64_t offset = 0, limit = limits.usual_limit;
-    if (!kap_query_int(rq, "offset", &offset) || !kap_query_int(rq, "limit", &limit))
-        return false;
-    *ret_offset = (size_t)offset;
-    *ret_limit = (size_t)limit;
-    if (offset >= 0 && offset <= limits.most_offset && limit >= 0 &&
-        limit <= limits.most_limit + (kap_request_is_inner(rq) ? limits.most_offset : 0))
-        return true;
-    kap_reply_error(rq, 400, "offset must be from 0 to %d, limit from 0 to %d", limits.most_offset, limits.most_limit);
-    return false;
+    const size_t most = limits.most_limit + (kap_request_is_inner(rq) ? limits.most_offset : 0);
+    g->limit = limits.usual_limit;
+    return kap_query_page(rq, limits.most_offset, most, &g->offset, &g->limit);
 }
 
 void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_history_query *q)

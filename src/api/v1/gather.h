@@ -4,7 +4,7 @@
 #ifndef KAP_API_V1_GATHER_H
 #define KAP_API_V1_GATHER_H
 
-#include "api/v1/api.h"
+#include "api/v1/resource.h"
 
 #include <jansson.h>
 
@@ -18,12 +18,13 @@ struct kap_gather {
     bool may_be_unknown; /* the request is about one object: a member that answers 404 has no entries for it */
 };
 
-/* Reads the parameters offset and limit. False: answered. */
 struct kap_page_limits {
-    int usual_limit, most_limit, most_offset;
+    size_t usual_limit, most_limit, most_offset;
 };
-bool kap_query_page_within(struct kap_request *rq, struct kap_page_limits limits, size_t *ret_offset,
-                           size_t *ret_limit);
+#define KAP_HISTORY_PAGE ((struct kap_page_limits){ 50, KAP_PAGE_ROWS, 100000 })
+
+/* Reads the parameters offset and limit. False: answered. */
+bool kap_gather_page(struct kap_request *rq, struct kap_page_limits limits, struct kap_gather *g);
 
 /* The member that a client asks also answers for the members that cannot be asked, from its copies of their deliveries. */
 void kap_gather_absent(const struct kap_api *api, struct kap_request *rq, struct kap_history_query *q);

@@ -1,6 +1,8 @@
 #include "api/v1/resource.h"
 
+#include "base/duration.h"
 #include "base/escape.h"
+#include "base/gotime.h"
 #include "base/json_member.h"
 #include "base/mem.h"
 
@@ -133,6 +135,41 @@ bool kap_query_int(struct kap_request *rq, const char *name, int64_t *ret)
     kap_reply_error(rq, 400, "invalid %s parameter %s must be an integer: strconv.ParseInt: parsing %s: invalid syntax",
                     name, quoted.p, quoted.p);
     return false;
+}
+
+bool kap_query_count(struct kap_request *rq, const char *name, size_t most, size_t *ret)
+{
+    int64_t n = (int64_t)*ret;
+    if (!kap_query_int(rq, name, &n))
+        return false;
+    if (n < 0 || (uint64_t)n > most) {
+        kap_reply_error(rq, 400, "%s must be from 0 to %zu", name, most);
+        return false;
+    }
+    *ret = (size_t)n;
+    return true;
+}
+
+bool kap_query_time(struct kap_request *rq, const char *name, int64_t *ret_ns)
+{
+    const struct kap_str v = kap_request_query(rq, name);
+    struct kap_error err;
+    if (v.n == 0 || kap_time_parse_rfc3339(v, ret_ns, &err) == KAP_OK)
+        return true;
+    kap_reply_error(rq, 400, "%s: %s", name, err.msg);
+    return false;
+}
+
+bool kap_query_page(struct kap_request *rq, size_t most_offset, size_t most_limit, size_t *offset, size_t *limit)
+{
+    return kap_query_count(rq, "offset", most_offset, offset) && kap_query_count(rq, "limit", most_limit, limit);
+}
+
+bool kap_query_range(const struct kap_api *api, struct kap_request *rq, int64_t *from_ns, int64_t *to_ns)
+{
+    *from_ns = kap_clock_wall(api->clock) - 24 * KAP_HOUR;
+    *to_ns = INT64_MAX;
+    return kap_query_time(rq, "from", from_ns) && kap_query_time(rq, "to", to_ns);
 }
 
 bool kap_query_word(struct kap_request *rq, const char *name, const char *usual, const char *other, bool *ret_other)

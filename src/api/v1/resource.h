@@ -13,6 +13,8 @@ extern const struct kap_route kap_routes_basic[], kap_routes_write[], kap_routes
     kap_routes_users[], kap_routes_metrics[], kap_routes_pprof[], kap_routes_backtests[], kap_routes_scripts[],
     kap_routes_data[];
 
+enum { KAP_PAGE_ROWS = 1000 }; /* Most lists have at most so many rows in one answer. */
+
 size_t kap_api_subscription_count(const struct kap_api *api);
 /* 400, 404, 409 or 500. */
 int kap_api_http_status(enum kap_status st);
@@ -30,6 +32,12 @@ void kap_json_link_to(struct kap_json *j, const char *key, const char *list, str
 struct kap_str kap_request_form(struct kap_request *rq, const char *name);
 /* An integer parameter; answers 400 and returns false when it is none. */
 bool kap_query_int(struct kap_request *rq, const char *name, int64_t *ret);
+/* The next three also answer 400 and return false for a bad value. A parameter that is missing leaves its output as it is. */
+bool kap_query_count(struct kap_request *rq, const char *name, size_t most, size_t *ret);
+bool kap_query_time(struct kap_request *rq, const char *name, int64_t *ret_ns);
+bool kap_query_page(struct kap_request *rq, size_t most_offset, size_t most_limit, size_t *offset, size_t *limit);
+/* The parameters from and to. Without them the range is open, and begins 24 hours ago. */
+bool kap_query_range(const struct kap_api *api, struct kap_request *rq, int64_t *from_ns, int64_t *to_ns);
 /* A parameter that must be empty or one of two words; answers 400 and returns false when it is another. */
 bool kap_query_word(struct kap_request *rq, const char *name, const char *usual, const char *other, bool *ret_other);
 

@@ -37,16 +37,11 @@ static void list_records(void *ctx, struct kap_request *rq)
 {
     static const char *const same[] = { "host", "kind", "id", "change", NULL };
     const struct kap_api *api = ctx;
-    const struct kap_str from = kap_request_query(rq, "from");
     int64_t from_ns = kap_clock_wall(api->clock) - USUAL_NS;
     struct kap_gather g = { .list = "changes", .time = "time", .same = same };
-    struct kap_error err;
-    if (!kap_query_page_within(rq, (struct kap_page_limits){ USUAL_ROWS, MOST_ROWS, MOST_ROWS }, &g.offset, &g.limit))
+    if (!kap_gather_page(rq, (struct kap_page_limits){ USUAL_ROWS, MOST_ROWS, MOST_ROWS }, &g) ||
+        !kap_query_time(rq, "from", &from_ns))
         return;
-    if (from.n && kap_time_parse_rfc3339(from, &from_ns, &err) != KAP_OK) {
-        kap_reply_error(rq, 400, "from: %s", err.msg);
-        return;
-    }
     struct listing l = { .user = kap_request_query(rq, "user"),
                          .kind = kap_request_query(rq, "kind"),
                          .id = kap_request_query(rq, "id"),
