@@ -22,3 +22,4 @@ sources += files(
 subdir('audit')
 subdir('crash')
 subdir('import')
+subdir('monitor')

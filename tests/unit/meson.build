@@ -98,9 +98,6 @@ unit_tests = {
         'format',
         'http',
     ],
-    'cluster/alerts': [
-        'heartbeat_data',
-    ],
     'cluster/history': [
         'history',
         'past',
@@ -213,6 +210,9 @@ unit_tests = {
     ],
     'server/import': [
         'bolt',
+    ],
+    'server/monitor': [
+        'heartbeat_data',
     ],
     'storage': [
         'alert_db',

@@ -10,7 +10,4 @@ sources += files(
     'alerts_table.c',
     'alerts_upgrade.c',
     'dead_letters.c',
-    'heartbeat.c',
-    'heartbeat_data.c',
-    'task_alerts.c',
 )

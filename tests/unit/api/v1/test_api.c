@@ -3,7 +3,7 @@
 
 #include "alerts/state/topics.h"
 #include "api/v1/api.h"
-#include "cluster/alerts/task_alerts.h"
+#include "server/monitor/task_alerts.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "stream/engine/engine.h"

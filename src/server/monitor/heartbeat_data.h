@@ -1,8 +1,8 @@
 /* Whether the tasks of this member process data, for the heartbeat. Data are points of inputs and rows of queries, not what
  * timers emit. They count if they have a way through their task on which no node fails at all that it gets.
  * Ownership: `api` is borrowed. Threads: one at a time, not the loop's. */
-#ifndef KAP_CLUSTER_ALERTS_HEARTBEAT_DATA_H
-#define KAP_CLUSTER_ALERTS_HEARTBEAT_DATA_H
+#ifndef KAP_SERVER_MONITOR_HEARTBEAT_DATA_H
+#define KAP_SERVER_MONITOR_HEARTBEAT_DATA_H
 
 #include "api/v1/api.h"
 

@@ -1,7 +1,7 @@
 /* What the heartbeat takes for data that are processed, on a clock that the test moves. */
 #include "test.h"
 
-#include "cluster/alerts/heartbeat_data.h"
+#include "server/monitor/heartbeat_data.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/mem.h"

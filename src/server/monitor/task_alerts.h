@@ -5,8 +5,8 @@
  * Each member checks its own tasks. Its results are distributed like posted alerts of Alertmanager, so members with the
  * same result raise one alert.
  * Ownership: `api` is borrowed. Threads: a timer checks every ten seconds. */
-#ifndef KAP_CLUSTER_ALERTS_TASK_ALERTS_H
-#define KAP_CLUSTER_ALERTS_TASK_ALERTS_H
+#ifndef KAP_SERVER_MONITOR_TASK_ALERTS_H
+#define KAP_SERVER_MONITOR_TASK_ALERTS_H
 
 #include "api/v1/api.h"
 

@@ -1,4 +1,4 @@
-#include "cluster/alerts/heartbeat_data.h"
+#include "server/monitor/heartbeat_data.h"
 
 #include "base/map.h"
 #include "base/mem.h"

@@ -1,4 +1,4 @@
-#include "cluster/alerts/task_alerts.h"
+#include "server/monitor/task_alerts.h"
 
 #include "alerts/state/table.h"
 #include "api/compat/alertmanager.h"

@@ -1,4 +1,4 @@
-#include "cluster/alerts/heartbeat.h"
+#include "server/monitor/heartbeat.h"
 
 #include "alerts/state/table.h"
 #include "api/v1/ask.h"
@@ -10,7 +10,7 @@
 #include "base/shadow.h"
 #include "base/json.h"
 #include "base/timer.h"
-#include "cluster/alerts/heartbeat_data.h"
+#include "server/monitor/heartbeat_data.h"
 #include "cluster/membership/http_client.h"
 
 #include <jansson.h>

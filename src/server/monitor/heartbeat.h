@@ -4,8 +4,8 @@
  * A member takes part while its tasks process data. One of these members makes the call (base/once.h), and if it fails,
  * another one. There is no call while a handler of any member does not accept its alerts.
  * Ownership: `api` and `config` are borrowed. Threads: one of its own. */
-#ifndef KAP_CLUSTER_ALERTS_HEARTBEAT_H
-#define KAP_CLUSTER_ALERTS_HEARTBEAT_H
+#ifndef KAP_SERVER_MONITOR_HEARTBEAT_H
+#define KAP_SERVER_MONITOR_HEARTBEAT_H
 
 #include "api/v1/api.h"
 #include "base/once.h"
