@@ -86,7 +86,8 @@ static enum kap_status open_cluster(struct kap_daemon *d, struct kap_error *err)
                                                 .data_dir = d->data_dir,
                                                 .hostname = d->root->hostname };
     kap_daemon_begin(d, KAP_PART_ALERTS);
-    KAP_TRY(kap_alerts_new(&options, &d->alerts, err));
+    d->alerts = kap_alerts_new(&options);
+    KAP_TRY(kap_alerts_open(d->alerts, err));
     const struct kap_cluster_options cluster = cluster_options(d);
     const struct kap_cluster_io io = kap_daemon_cluster_io(d);
     kap_daemon_begin(d, KAP_PART_CLUSTER);

@@ -301,10 +301,9 @@ struct kap_str kap_alerts_console_url(const struct kap_alerts *a)
     return a->console_url;
 }
 
-enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap_alerts **ret, struct kap_error *err)
+struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts)
 {
     struct kap_alerts *a = KAP_NEW(struct kap_alerts);
-    *ret = a; /* the caller closes it even if this function fails */
     a->opts = *opts;
     a->failing = kap_failing_new();
     a->is_woken = true;
@@ -316,9 +315,13 @@ enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap
     a->timer.data = a->drain_timer.data = a;
     alerts_links_new(a);
     add_api_url(a);
-    KAP_TRY(kap_alert_db_open(opts->data_dir, &a->db, err));
+    return a;
+}
 
-    const struct kap_config_alert *alert = kap_config_section(opts->config, "alert");
+enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err)
+{
+    KAP_TRY(kap_alert_db_open(a->opts.data_dir, &a->db, err));
+    const struct kap_config_alert *alert = kap_config_section(a->opts.config, "alert");
     a->silences = kap_silences_new();
     alerts_changes_new(a);
     make_topics(a, alert->persist_topics);

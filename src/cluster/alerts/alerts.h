@@ -28,8 +28,9 @@ struct kap_alerts_options {
     struct kap_console *console; /* receives all changes */
 };
 
+struct kap_alerts *kap_alerts_new(const struct kap_alerts_options *opts);
 /* Opens the outbox and loads its events. Nothing is delivered before kap_alerts_start(). */
-enum kap_status kap_alerts_new(const struct kap_alerts_options *opts, struct kap_alerts **ret, struct kap_error *err);
+enum kap_status kap_alerts_open(struct kap_alerts *a, struct kap_error *err);
 /* The state after an event, in the format of the store. */
 void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret);
 void kap_alerts_start(struct kap_alerts *a, struct kap_cluster *cluster);
