@@ -1,5 +1,6 @@
 #include "base/cron.h"
 
+#include "base/duration.h"
 #include "base/gotime.h"
 #include "base/mem.h"
 
@@ -7,7 +8,6 @@
 #include <strings.h>
 #include <time.h>
 
-#define SECOND_NS INT64_C(1000000000)
 #define YEAR_MIN 1970
 #define YEAR_MAX 2099
 #define FIELDS 7
@@ -369,15 +369,15 @@ static bool next_local(const struct kap_cron *c, struct kap_civil *t)
 static int64_t to_utc(const struct kap_civil *t, const struct kap_zone *zone)
 {
     const int64_t local_ns = kap_civil_ns(t);
-    const int64_t first_ns = local_ns - zone->offset_s(zone->ctx, local_ns) * SECOND_NS;
-    return local_ns - zone->offset_s(zone->ctx, first_ns) * SECOND_NS;
+    const int64_t first_ns = local_ns - zone->offset_s(zone->ctx, local_ns) * KAP_S;
+    return local_ns - zone->offset_s(zone->ctx, first_ns) * KAP_S;
 }
 
 static bool next_by_local_time(const struct kap_cron *c, const struct kap_zone *zone, int64_t after_ns, int64_t *ret_ns)
 {
-    int64_t from_ns = floor_div(after_ns, SECOND_NS) * SECOND_NS + SECOND_NS;
+    int64_t from_ns = floor_div(after_ns, KAP_S) * KAP_S + KAP_S;
     for (int i = 0; i < 2; i++) { /* where clocks are set back, a local time may lie before `after` */
-        struct kap_civil t = kap_civil(from_ns + zone->offset_s(zone->ctx, from_ns) * SECOND_NS);
+        struct kap_civil t = kap_civil(from_ns + zone->offset_s(zone->ctx, from_ns) * KAP_S);
         t.nsec = 0;
         if (!next_local(c, &t))
             return false;
@@ -386,7 +386,7 @@ static bool next_by_local_time(const struct kap_cron *c, const struct kap_zone *
             *ret_ns = found_ns;
             return true;
         }
-        from_ns += 3600 * SECOND_NS;
+        from_ns += 3600 * KAP_S;
     }
     return false;
 }
@@ -401,8 +401,8 @@ static bool is_hourly(const struct kap_cron *c, int hour)
 static int64_t find_change(const struct kap_zone *zone, int64_t from_ns, int64_t to_ns)
 {
     const int64_t offset_s = zone->offset_s(zone->ctx, to_ns);
-    while (to_ns - from_ns > SECOND_NS) {
-        const int64_t middle_ns = from_ns + (to_ns - from_ns) / SECOND_NS / 2 * SECOND_NS;
+    while (to_ns - from_ns > KAP_S) {
+        const int64_t middle_ns = from_ns + (to_ns - from_ns) / KAP_S / 2 * KAP_S;
         if (zone->offset_s(zone->ctx, middle_ns) == offset_s)
             to_ns = middle_ns;
         else
@@ -414,10 +414,10 @@ static int64_t find_change(const struct kap_zone *zone, int64_t from_ns, int64_t
 /* The next time from `from_ns` on while clocks are `offset_s` ahead of UTC, if it is one of several hours in a row. */
 static bool next_hourly(const struct kap_cron *c, int64_t from_ns, int64_t offset_s, int64_t *ret_ns)
 {
-    struct kap_civil t = kap_civil(from_ns + offset_s * SECOND_NS);
+    struct kap_civil t = kap_civil(from_ns + offset_s * KAP_S);
     if (!next_local(c, &t) || !is_hourly(c, t.hour))
         return false;
-    *ret_ns = kap_civil_ns(&t) - offset_s * SECOND_NS;
+    *ret_ns = kap_civil_ns(&t) - offset_s * KAP_S;
     return true;
 }
 
@@ -427,9 +427,9 @@ bool kap_cron_next(const struct kap_cron *c, const struct kap_zone *zone, int64_
     int64_t next_ns;
     if (!next_by_local_time(c, zone, after_ns, ret_ns))
         return false;
-    const int64_t from_ns = floor_div(after_ns, SECOND_NS) * SECOND_NS + SECOND_NS;
+    const int64_t from_ns = floor_div(after_ns, KAP_S) * KAP_S + KAP_S;
     const int64_t before_s = zone->offset_s(zone->ctx, from_ns), later_s = zone->offset_s(zone->ctx, *ret_ns);
-    if (later_s >= before_s || *ret_ns - from_ns > 24 * 3600 * SECOND_NS)
+    if (later_s >= before_s || *ret_ns - from_ns > 24 * 3600 * KAP_S)
         return true;
     const int64_t change_ns = find_change(zone, from_ns, *ret_ns);
     if (next_hourly(c, from_ns, before_s, &next_ns) && next_ns < change_ns)

@@ -4,8 +4,6 @@
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/util.h"
 
-#define TEMPLATE_FILE_BYTES (1024 * 1024)
-
 struct options {
     struct kap_str url, endpoint;
     struct kap_pairs headers;
@@ -76,7 +74,7 @@ static enum kap_status read_file(struct kap_str path, struct kap_arena *arena, s
                                  struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    KAP_TRY(kap_text_read_file(kap_cstr(arena, path), TEMPLATE_FILE_BYTES, &text, err));
+    KAP_TRY(kap_text_read_file(kap_cstr(arena, path), KAP_HTTPPOST_TEMPLATE_BYTES, &text, err));
     *ret = kap_arena_str(arena, kap_buf_str(&text));
     return KAP_OK;
 }

@@ -6,6 +6,8 @@
 #include "alerts/notify/handler.h"
 #include "base/names.h"
 
+#define KAP_HTTPPOST_TEMPLATE_BYTES (1024 * 1024) /* of a file with a template */
+
 struct kap_httppost_header {
     struct kap_str name, value;
 };

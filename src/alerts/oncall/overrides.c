@@ -125,7 +125,7 @@ static void set_time(json_t *json, const char *key, int64_t time_ns)
 
 static void set_id(json_t *json, int64_t made_ms)
 {
-    char random[KAP_UUID_LEN + 1];
+    kap_uuid random;
     kap_uuid_new(random);
     json_object_set_new(
         json, "id",

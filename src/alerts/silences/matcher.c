@@ -4,8 +4,6 @@
 #include "base/data/tags.h"
 #include "lang/lambda/regex.h"
 
-#include <ctype.h>
-
 /* --- labels --- */
 
 static const char *const severities[] = { "ok", "info", "warning", "critical" };
@@ -110,15 +108,6 @@ enum kap_status kap_matcher_read(const json_t *json, struct kap_arena *arena, st
                             !json_is_false(equal), arena, ret, err);
 }
 
-static struct kap_str trim(struct kap_str s)
-{
-    while (s.n && isspace((unsigned char)s.p[0]))
-        s = kap_strn(s.p + 1, s.n - 1);
-    while (s.n && isspace((unsigned char)s.p[s.n - 1]))
-        s.n--;
-    return s;
-}
-
 /* Removes the quotes and resolves \", \\ and \n. */
 static struct kap_str unquote(struct kap_str s, struct kap_arena *arena)
 {
@@ -138,7 +127,7 @@ enum kap_status kap_matcher_parse(struct kap_str text, struct kap_arena *arena, 
                                   struct kap_error *err)
 {
     size_t at = 0;
-    text = trim(text);
+    text = kap_str_trim(text);
     while (at < text.n && text.p[at] != '=' && text.p[at] != '!')
         at++;
     if (at == text.n || at == 0)
@@ -148,9 +137,9 @@ enum kap_status kap_matcher_parse(struct kap_str text, struct kap_arena *arena, 
     if (!is_equal && second != '=' && second != '~')
         return kap_fail(err, KAP_EINVAL, "bad matcher format: %.*s", KAP_STR_ARG(text));
     const size_t past = at + 1 + (second == '~' || !is_equal);
-    return kap_matcher_make(unquote(trim(kap_strn(text.p, at)), arena),
-                            unquote(trim(kap_strn(text.p + past, text.n - past)), arena), second == '~', is_equal,
-                            arena, ret, err);
+    return kap_matcher_make(unquote(kap_str_trim(kap_strn(text.p, at)), arena),
+                            unquote(kap_str_trim(kap_strn(text.p + past, text.n - past)), arena), second == '~',
+                            is_equal, arena, ret, err);
 }
 
 void kap_matcher_done(struct kap_matcher *m)

@@ -1,5 +1,6 @@
 #include "inputs/backfill/fill.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 #include "inputs/backfill/logged.h"
 #include "inputs/backfill/sources.h"
@@ -11,13 +12,12 @@
 
 #include <stdatomic.h>
 
-#define MINUTE_NS (60 * INT64_C(1000000000))
-#define LATE_NS (15 * MINUTE_NS)     /* points that arrive now may be so old */
-#define AHEAD_NS KAP_AHEAD_NS        /* clocks of hosts may differ by so much */
-#define MISSED_NS MINUTE_NS          /* see kap_past_task.is_restart */
-#define MISSED_POINTS 250000         /* of all tasks; if there are more, none is left to a live task */
-#define INTERVAL_NS (60 * MINUTE_NS) /* longer ones are not looked for */
-#define LAG_NS (1440 * MINUTE_NS)    /* older data have ended */
+#define LATE_NS (15 * KAP_MINUTE)     /* points that arrive now may be so old */
+#define AHEAD_NS KAP_AHEAD_NS         /* clocks of hosts may differ by so much */
+#define MISSED_NS KAP_MINUTE          /* see kap_past_task.is_restart */
+#define MISSED_POINTS 250000          /* of all tasks; if there are more, none is left to a live task */
+#define INTERVAL_NS (60 * KAP_MINUTE) /* longer ones are not looked for */
+#define LAG_NS (1440 * KAP_MINUTE)    /* older data have ended */
 
 struct task { /* that is being filled */
     struct kap_past_task *asked;
@@ -108,7 +108,7 @@ static bool reads(const struct kap_graph *g, const struct kap_point *p)
 /* The reader has all points of an hour before it hands out the first, so the hold is looked at once for each hour. */
 static bool is_held(struct task *t, const struct kap_point *p)
 {
-    const int64_t hour = p->time_ns / (60 * MINUTE_NS);
+    const int64_t hour = p->time_ns / (60 * KAP_MINUTE);
     if (hour != t->held_hour)
         kap_hold_keys(t->asked->hold, t->held);
     t->held_hour = hour;

@@ -1,5 +1,6 @@
 #include "inputs/backfill/kept.h"
 
+#include "base/duration.h"
 #include "base/files.h"
 #include "base/gzip.h"
 #include "base/mem.h"
@@ -12,7 +13,6 @@
 #define FORM "kapacitor past 2\n"
 #define FILE_BYTES ((size_t)1 << 30) /* unpacked */
 #define BLOCK_BYTES 4096
-#define HOUR_NS (3600 * INT64_C(1000000000))
 
 /* The key stands in the file, too. */
 static void write_key(struct kap_str key, struct kap_buf *b)
@@ -24,7 +24,7 @@ static void write_key(struct kap_str key, struct kap_buf *b)
 static char *path_of(const char *folder, const struct kap_buf *key, int64_t hour_ns)
 {
     return kap_asprintf("%s/%016llx/%lld", folder, (unsigned long long)kap_str_hash(kap_buf_str(key)),
-                        (long long)(hour_ns / HOUR_NS));
+                        (long long)(hour_ns / KAP_HOUR));
 }
 
 static bool read_all(const char *path, struct kap_buf *to)

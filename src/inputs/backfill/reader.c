@@ -1,17 +1,16 @@
 #include "inputs/backfill/reader.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 #include "inputs/backfill/kept.h"
 #include "inputs/backfill/logged.h"
 #include "inputs/backfill/select.h"
 
-#define MINUTE_NS (60 * INT64_C(1000000000))
-#define HOUR_NS (60 * MINUTE_NS)
 #define HOURS_MAX 24 /* asked for at a time */
-#define DAY_NS (HOURS_MAX * HOUR_NS)
+#define DAY_NS (HOURS_MAX * KAP_HOUR)
 #define EDGE_NS (INT64_MAX - 2 * DAY_NS) /* up to there, hours are computed without overflow */
 #define POINTS_MANY 500000               /* of one query: the next one asks for less */
-#define SETTLED_NS (2 * HOUR_NS)         /* after its end an hour hardly changes */
+#define SETTLED_NS (2 * KAP_HOUR)        /* after its end an hour hardly changes */
 
 struct reading {
     struct kap_past_query q;
@@ -38,8 +37,8 @@ static uint64_t span(int64_t from_ns, int64_t to_ns)
 
 static int64_t hour_of(int64_t ns)
 {
-    const int64_t rest = ns % HOUR_NS;
-    return ns - rest - (rest < 0 ? HOUR_NS : 0);
+    const int64_t rest = ns % KAP_HOUR;
+    return ns - rest - (rest < 0 ? KAP_HOUR : 0);
 }
 
 /* "Query would scan 500 Parquet files, exceeding the file limit", "max-select-point limit exceeded", .. */
@@ -53,7 +52,7 @@ static bool is_too_much(const struct kap_error *err)
 
 static enum kap_status open_reading(const struct kap_past_query *q, struct reading *r, struct kap_error *err)
 {
-    *r = (struct reading){ .q = *q, .width_ns = HOUR_NS };
+    *r = (struct reading){ .q = *q, .width_ns = KAP_HOUR };
     r->q.from_ns = KAP_MAX(q->from_ns, -EDGE_NS);
     r->q.to_ns = KAP_MIN(q->to_ns, EDGE_NS);
     r->selects = KAP_ARRAY(struct kap_past_select, q->nsources + 1);
@@ -87,8 +86,8 @@ static enum kap_status take_series(void *ctx, struct kap_block *b, struct kap_er
     const struct kap_sym *db = kap_sym(s->db), *rp = kap_sym(s->rp);
     kap_past_points_sort(b);
     for (size_t i = 0, n; i < b->n; i += n) {
-        const uint64_t hour = span(r->first_ns, b->points[i].time_ns) / HOUR_NS;
-        for (n = 1; i + n < b->n && span(r->first_ns, b->points[i + n].time_ns) / HOUR_NS == hour; n++)
+        const uint64_t hour = span(r->first_ns, b->points[i].time_ns) / KAP_HOUR;
+        for (n = 1; i + n < b->n && span(r->first_ns, b->points[i + n].time_ns) / KAP_HOUR == hour; n++)
             continue;
         if (hour < HOURS_MAX)
             kap_past_points_add_some(r->parts[hour], db, rp, b, i, n);
@@ -118,11 +117,11 @@ static enum kap_status ask_in_parts(struct reading *r, int64_t from_ns, int64_t 
             at_ns = end_ns;
             continue;
         }
-        if (st != KAP_OK && (!is_too_much(err) || step_ns <= MINUTE_NS))
+        if (st != KAP_OK && (!is_too_much(err) || step_ns <= KAP_MINUTE))
             return kap_past_select_blame(r->select, at_ns, end_ns, st, err);
         if (st != KAP_OK) {
             step_ns /= 2;
-            r->width_ns = KAP_MAX(r->width_ns / 2, HOUR_NS);
+            r->width_ns = KAP_MAX(r->width_ns / 2, KAP_HOUR);
         }
         at_ns = from_ns; /* series of the part that failed are there already */
         drop_parts(r);
@@ -134,7 +133,7 @@ static enum kap_status ask_in_parts(struct reading *r, int64_t from_ns, int64_t 
 
 static bool is_settled(const struct kap_past_query *q, int64_t hour_ns)
 {
-    return q->folder && hour_ns + HOUR_NS + SETTLED_NS <= q->now_ns;
+    return q->folder && hour_ns + KAP_HOUR + SETTLED_NS <= q->now_ns;
 }
 
 /* The limit is applied on the way, as a backtest may be stopped at any moment. */
@@ -149,11 +148,11 @@ static void keep(struct reading *r, int64_t hour_ns, const struct kap_past_point
 
 static enum kap_status fetch_hours(struct reading *r, size_t first, size_t end, struct kap_error *err)
 {
-    KAP_TRY(ask_in_parts(r, KAP_MAX(r->first_ns + (int64_t)first * HOUR_NS, r->begin_ns),
-                         KAP_MIN(r->first_ns + (int64_t)end * HOUR_NS, r->end_ns), err));
+    KAP_TRY(ask_in_parts(r, KAP_MAX(r->first_ns + (int64_t)first * KAP_HOUR, r->begin_ns),
+                         KAP_MIN(r->first_ns + (int64_t)end * KAP_HOUR, r->end_ns), err));
     for (size_t i = first; i < end; i++) {
-        if (is_settled(&r->q, r->first_ns + (int64_t)i * HOUR_NS))
-            keep(r, r->first_ns + (int64_t)i * HOUR_NS, r->parts[i]);
+        if (is_settled(&r->q, r->first_ns + (int64_t)i * KAP_HOUR))
+            keep(r, r->first_ns + (int64_t)i * KAP_HOUR, r->parts[i]);
         kap_past_points_move(r->hours[i], r->parts[i]);
     }
     return KAP_OK;
@@ -162,7 +161,7 @@ static enum kap_status fetch_hours(struct reading *r, size_t first, size_t end, 
 static bool load_cached(struct reading *r, size_t i)
 {
     const struct kap_past_source *s = r->select->source;
-    const int64_t hour_ns = r->first_ns + (int64_t)i * HOUR_NS;
+    const int64_t hour_ns = r->first_ns + (int64_t)i * KAP_HOUR;
     return !r->q.refresh && is_settled(&r->q, hour_ns) &&
            kap_kept_load(r->q.folder, kap_buf_str(&r->select->key), hour_ns, kap_sym(s->db), kap_sym(s->rp),
                          r->hours[i]);
@@ -198,7 +197,7 @@ static enum kap_status load_hours(struct reading *r, size_t n, uint64_t *ret_poi
     for (size_t i = 0; i < n; i++) /* where both have points, they are mostly the same */
         *ret_points += KAP_MAX(logged[i], kap_past_points_count(r->hours[i]) - logged[i]);
     if (*ret_points > POINTS_MANY)
-        r->width_ns = KAP_MAX(r->width_ns / 2, HOUR_NS);
+        r->width_ns = KAP_MAX(r->width_ns / 2, KAP_HOUR);
     else if (*ret_points > 0 && *ret_points < POINTS_MANY / 2)
         r->width_ns = KAP_MIN(r->width_ns * 2, DAY_NS);
     return KAP_OK;
@@ -325,11 +324,11 @@ static enum kap_status read_window(struct reading *r, size_t n, uint64_t *ret_po
 {
     KAP_TRY(load_hours(r, n, ret_points, err));
     if (*ret_points)
-        KAP_TRY(check_amount(r, r->first_ns + (int64_t)n * HOUR_NS, *ret_points, err));
+        KAP_TRY(check_amount(r, r->first_ns + (int64_t)n * KAP_HOUR, *ret_points, err));
     for (size_t i = 0; i < n; i++) {
         KAP_TRY(kap_past_points_each(r->hours[i], hand_out, r, err));
         if (r->q.progress)
-            r->q.progress(r->q.ctx, KAP_MIN(r->first_ns + (int64_t)(i + 1) * HOUR_NS, r->q.to_ns), r->points);
+            r->q.progress(r->q.ctx, KAP_MIN(r->first_ns + (int64_t)(i + 1) * KAP_HOUR, r->q.to_ns), r->points);
         if (r->q.cancel && atomic_load(r->q.cancel))
             return kap_fail(err, KAP_ESTATE, "stopped");
     }
@@ -342,15 +341,15 @@ static enum kap_status read_range(struct reading *r, struct kap_error *err)
     const int64_t last_ns = hour_of(q->to_ns - 1);
     r->first_ns = hour_of(q->from_ns);
     r->begin_ns = is_settled(q, r->first_ns) ? r->first_ns : q->from_ns;
-    r->end_ns = is_settled(q, last_ns) ? last_ns + HOUR_NS : q->to_ns;
+    r->end_ns = is_settled(q, last_ns) ? last_ns + KAP_HOUR : q->to_ns;
     while (r->first_ns < q->to_ns) {
-        const size_t n = (size_t)KAP_MIN((span(r->first_ns, q->to_ns) - 1) / HOUR_NS + 1,
-                                         (uint64_t)(r->width_ns / HOUR_NS));
+        const size_t n = (size_t)KAP_MIN((span(r->first_ns, q->to_ns) - 1) / KAP_HOUR + 1,
+                                         (uint64_t)(r->width_ns / KAP_HOUR));
         uint64_t loaded;
         const enum kap_status st = read_window(r, n, &loaded, err);
         drop_hours(r);
         KAP_TRY(st);
-        r->first_ns += (int64_t)n * HOUR_NS;
+        r->first_ns += (int64_t)n * KAP_HOUR;
         if (loaded || r->first_ns >= q->to_ns || span(r->first_ns, q->to_ns) <= (uint64_t)r->width_ns)
             continue;
         int64_t next_ns;

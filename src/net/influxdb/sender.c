@@ -12,11 +12,10 @@
 
 #include <time.h>
 
-#define SECOND_NS INT64_C(1000000000)
-#define STOP_NS (2 * SECOND_NS)   /* for what waits, when the server ends */
-#define GONE_NS (30 * SECOND_NS)  /* the same, when the cluster was taken out of the configuration */
-#define TAKING_NS (3 * SECOND_NS) /* an InfluxDB that has taken a write since then works */
-#define TICK_NS (SECOND_NS / 5)   /* while something waits in memory */
+#define STOP_NS (2 * KAP_S)   /* for what waits, when the server ends */
+#define GONE_NS (30 * KAP_S)  /* the same, when the cluster was taken out of the configuration */
+#define TAKING_NS (3 * KAP_S) /* an InfluxDB that has taken a write since then works */
+#define TICK_NS (KAP_S / 5)   /* while something waits in memory */
 #define IDLE_MS 60000
 #define BRAKE_BYTES (KAP_INFLUXDB_QUEUE_BYTES / 2)
 

@@ -1,5 +1,6 @@
 #include "net/influxdb/write_queue_impl.h"
 
+#include "base/duration.h"
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -7,11 +8,10 @@
 #include "base/gzip.h"
 #include "net/influxdb/influxdb.h"
 
-#define MS INT64_C(1000000)
-#define BACKOFF_MIN_NS (250 * MS)
-#define BACKOFF_MAX_NS (15000 * MS)
-#define REPORT_AGAIN_NS (600000 * MS) /* that a queue is behind */
-enum { DOUBTS = 5 };                  /* failures of the server at one request until that is taken for the cause */
+#define BACKOFF_MIN_NS (250 * KAP_MS)
+#define BACKOFF_MAX_NS (15000 * KAP_MS)
+#define REPORT_AGAIN_NS (600000 * KAP_MS) /* that a queue is behind */
+enum { DOUBTS = 5 };                      /* failures of the server at one request until that is taken for the cause */
 
 /* --- life --- */
 

@@ -17,8 +17,6 @@ struct config {
     bool capture_response;
 };
 
-#define TEMPLATE_FILE_BYTES (1024 * 1024)
-
 struct state {
     const struct config *cfg;
     struct kap_template *url, *row; /* row NULL: the body is JSON */
@@ -69,7 +67,7 @@ static enum kap_status open_row(struct state *s, const struct kap_httppost_endpo
         return KAP_OK;
     KAP_AUTO_FREE char *path = kap_strndup(e->row_template_file.p, e->row_template_file.n);
     KAP_AUTO_BUF struct kap_buf text = { 0 };
-    if (kap_text_read_file(path, TEMPLATE_FILE_BYTES, &text, err) != KAP_OK)
+    if (kap_text_read_file(path, KAP_HTTPPOST_TEMPLATE_BYTES, &text, err) != KAP_OK)
         return kap_wrap(err, "failed to read row template file");
     return kap_template_new("row", kap_buf_str(&text), KAP_TEMPLATE_JSON, &s->row, err);
 }
