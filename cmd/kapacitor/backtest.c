@@ -2,7 +2,7 @@
 #include "tasks/offline/backtest/backtest.h"
 #include "base/clock.h"
 #include "base/duration.h"
-#include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/format_backtest.h"
 #include "commands.h"
@@ -98,12 +98,6 @@ static enum kap_status read_script(struct rules *r, size_t i, const char *path, 
     return KAP_OK;
 }
 
-static struct kap_str member(const json_t *object, const char *key)
-{
-    const json_t *v = json_object_get(object, key);
-    return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
-}
-
 static enum kap_status fetch_task(struct kap_client *c, struct rules *r, size_t i, const char *id,
                                   struct kap_error *err)
 {
@@ -113,8 +107,8 @@ static enum kap_status fetch_task(struct kap_client *c, struct rules *r, size_t 
     kap_buf_adds(&path, "?script-format=raw&dot-view=labels");
     if (kap_client_json(c, "GET", path.p, NULL, &r->tasks[i], err) != KAP_OK)
         return kap_wrap(err, "task %s", id);
-    r->v[i] = (struct kap_backtest_script){ .name = member(r->tasks[i], "id"),
-                                            .text = member(r->tasks[i], "script"),
+    r->v[i] = (struct kap_backtest_script){ .name = kap_json_get_str(r->tasks[i], "id"),
+                                            .text = kap_json_get_str(r->tasks[i], "script"),
                                             .vars = json_object_get(r->tasks[i], "vars") };
     return KAP_OK;
 }
@@ -153,7 +147,7 @@ static enum kap_status find_dbrps(struct rules *r, struct kap_error *err)
         KAP_TRY(read_dbrp(opt.dbrps.v[i], &r->dbrps[i], err));
     for (size_t i = 0; opt.dbrps.n == 0 && i < r->ndbrps; i++) {
         const json_t *one = json_array_get(of_task, i);
-        r->dbrps[i] = (struct kap_dbrp){ member(one, "db"), member(one, "rp") };
+        r->dbrps[i] = (struct kap_dbrp){ kap_json_get_str(one, "db"), kap_json_get_str(one, "rp") };
     }
     return KAP_OK;
 }
@@ -195,7 +189,7 @@ static enum kap_status read_rules(struct kap_client *c, const char *first, struc
     KAP_TRY(is_task(first) ? fetch_task(c, r, 0, first, err) : read_script(r, 0, first, err));
     KAP_TRY(read_other(c, first, r, err));
     for (size_t i = 0; i < KAP_COUNT(b->tasks); i++)
-        b->tasks[i] = member(r->tasks[i], "id");
+        b->tasks[i] = kap_json_get_str(r->tasks[i], "id");
     if (r->tasks[0] && opt.vars)
         r->v[0].name = kap_str(opt.vars);
     if (opt.compare && kap_str_eq(r->v[0].name, r->v[1].name)) { /* of two folders */
@@ -227,7 +221,7 @@ static void take_line(struct answer *a, json_t *line)
     const char *error = json_string_value(json_object_get(line, "error"));
     if (progress && a->shows)
         fprintf(stderr, "\r%3.0f %%, %" PRId64 " points", 100 * json_real_value(json_object_get(progress, "done")),
-                (int64_t)json_integer_value(json_object_get(progress, "points")));
+                (int64_t)kap_json_get_int(progress, "points"));
     if (result)
         a->result = json_incref(result);
     if (error && !a->error)
@@ -248,13 +242,6 @@ static bool take_piece(void *ctx, struct kap_str piece)
     }
     kap_buf_add(&a->line, piece);
     return true;
-}
-
-static void put_time(json_t *to, const char *key, int64_t time_ns)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_time_rfc3339nano(&text, time_ns);
-    json_object_set_new(to, key, json_string(text.p));
 }
 
 static json_t *script_json(const struct kap_backtest_script *s)
@@ -290,8 +277,8 @@ static json_t *request_json(const struct kap_backtest *b, const struct rules *r)
     json_object_set_new(body, "influxdb", json_string(opt.influxdb ? opt.influxdb : ""));
     if (opt.longer)
         json_object_set_new(body, "long", json_string(opt.longer));
-    put_time(body, "from", b->from_ns);
-    put_time(body, "to", b->to_ns);
+    kap_json_set_time(body, "from", b->from_ns);
+    kap_json_set_time(body, "to", b->to_ns);
     return body;
 }
 

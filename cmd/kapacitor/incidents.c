@@ -7,11 +7,6 @@
 #include "base/mem.h"
 #include "client/table.h"
 
-static json_int_t number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static int64_t time_of(const json_t *object, const char *key)
 {
     int64_t ns;
@@ -44,8 +39,8 @@ static void add_span(struct kap_buf *out, int64_t ns)
 static void add_name(struct kap_buf *out, const json_t *incident)
 {
     kap_buf_adds(out, kap_json_get_cstr(incident, "name"));
-    if (number(incident, "times") > 1)
-        kap_buf_addf(out, " (%lld times)", (long long)number(incident, "times"));
+    if (kap_json_get_int(incident, "times") > 1)
+        kap_buf_addf(out, " (%lld times)", (long long)kap_json_get_int(incident, "times"));
 }
 
 /* "ann: new disk is on its way", "ben after 2 min", "nobody" */
@@ -68,12 +63,12 @@ static void add_people(struct kap_buf *out, const json_t *incident)
 static void add_messages(struct kap_buf *out, const json_t *incident)
 {
     KAP_AUTO_BUF struct kap_buf sent = { 0 };
-    if (number(incident, "pages"))
-        add_count(&sent, number(incident, "pages"), "page");
-    if (number(incident, "messages"))
-        add_count(&sent, number(incident, "messages"), "message");
-    if (number(incident, "failed"))
-        kap_buf_addf(&sent, "%s%lld failed", sent.n ? ", " : "", (long long)number(incident, "failed"));
+    if (kap_json_get_int(incident, "pages"))
+        add_count(&sent, kap_json_get_int(incident, "pages"), "page");
+    if (kap_json_get_int(incident, "messages"))
+        add_count(&sent, kap_json_get_int(incident, "messages"), "message");
+    if (kap_json_get_int(incident, "failed"))
+        kap_buf_addf(&sent, "%s%lld failed", sent.n ? ", " : "", (long long)kap_json_get_int(incident, "failed"));
     if (sent.n)
         kap_buf_addf(out, "; %s", sent.p);
 }
@@ -145,7 +140,8 @@ int kap_alerts_report(struct kap_client *c, const char *last)
     if (json_array_size(open) + json_array_size(ended) == 0)
         kap_buf_addf(&out, "No alerts in the last %s.\n", last);
     kap_buf_addf(&out, "Failed notifications: %lld.  Silences that end in the next %s: %lld.\n",
-                 (long long)number(answer, "failed"), last, (long long)number(answer, "silences-ending"));
+                 (long long)kap_json_get_int(answer, "failed"), last,
+                 (long long)kap_json_get_int(answer, "silences-ending"));
     const json_t *missing;
     size_t i;
     json_array_foreach(json_object_get(answer, "missing"), i, missing) kap_buf_addf(
@@ -174,8 +170,8 @@ int kap_alerts_incidents(struct kap_client *c, const char *last)
     struct kap_table *t = kap_table_new(columns, KAP_COUNT(columns));
     json_array_foreach(json_object_get(answer, "incidents"), i, incident)
     {
-        KAP_AUTO_FREE char *open = kap_asprintf("%lld of %lld", (long long)number(incident, "open"),
-                                                (long long)number(incident, "alerts"));
+        KAP_AUTO_FREE char *open = kap_asprintf("%lld of %lld", (long long)kap_json_get_int(incident, "open"),
+                                                (long long)kap_json_get_int(incident, "alerts"));
         const char *const cells[] = { kap_json_get_cstr(incident, "id"),
                                       kap_json_get_cstr(incident, "level"),
                                       kap_json_get_cstr(incident, "begun"),
@@ -186,7 +182,7 @@ int kap_alerts_incidents(struct kap_client *c, const char *last)
     }
     kap_table_print(t, &out);
     kap_table_free(t);
-    const json_int_t total = number(answer, "total");
+    const json_int_t total = kap_json_get_int(answer, "total");
     if (total > (json_int_t)i)
         kap_buf_addf(&out, "and %lld more\n", (long long)(total - (json_int_t)i));
     json_decref(answer);

@@ -28,6 +28,12 @@ static inline void kap_json_member_u64(struct kap_json *j, const char *key, uint
     kap_json_u64(j, value);
 }
 
+static inline void kap_json_member_f64(struct kap_json *j, const char *key, double value)
+{
+    kap_json_key(j, key);
+    kap_json_f64(j, value);
+}
+
 static inline void kap_json_member_bool(struct kap_json *j, const char *key, bool value)
 {
     kap_json_key(j, key);
@@ -55,5 +61,14 @@ static inline const char *kap_json_get_cstr(const json_t *object, const char *ke
 {
     return kap_json_get_str(object, key).p;
 }
+
+/* It is 0 if the value is missing or no integer. */
+static inline json_int_t kap_json_get_int(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+/* Sets the member to the text that kap_json_time() writes. */
+void kap_json_set_time(json_t *object, const char *key, int64_t time_ns);
 
 #endif

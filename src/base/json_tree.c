@@ -1,4 +1,5 @@
-#include "base/json.h"
+#include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <math.h>
@@ -87,4 +88,11 @@ json_t *kap_json_tree_done(struct kap_json *j)
     kap_buf_done(&t->key);
     kap_buf_done(&t->text);
     return t->root;
+}
+
+void kap_json_set_time(json_t *object, const char *key, int64_t time_ns)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    kap_time_rfc3339nano(&text, time_ns);
+    json_object_set_new(object, key, json_stringn(text.p, text.n));
 }

@@ -8,11 +8,6 @@
 
 #include <time.h>
 
-static int64_t number(const json_t *v, const char *key)
-{
-    return json_integer_value(json_object_get(v, key));
-}
-
 /* --- sorting --- */
 
 static const char *sort_key; /* qsort has no context; the clients have one thread */
@@ -228,7 +223,7 @@ void kap_format_recordings(const json_t *recordings, struct kap_buf *out)
         const json_t *v = json_array_get(recordings, i);
         KAP_AUTO_BUF struct kap_buf bytes = { 0 };
         KAP_AUTO_BUF struct kap_buf when = { 0 };
-        size(number(v, "size"), &bytes);
+        size(kap_json_get_int(v, "size"), &bytes);
         date(kap_json_get_cstr(v, "date"), true, &when);
         kap_table_row(t, (const char *[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "type"),
                                            kap_json_get_cstr(v, "status"), bytes.p, when.p });
@@ -272,7 +267,7 @@ void kap_format_topics(const json_t *topics, struct kap_buf *out)
     json_array_foreach((json_t *)(uintptr_t)topics, i, v)
     {
         KAP_AUTO_BUF struct kap_buf collected = { 0 };
-        kap_buf_addf(&collected, "%lld", (long long)number(v, "collected"));
+        kap_buf_addf(&collected, "%lld", (long long)kap_json_get_int(v, "collected"));
         kap_table_row(t,
                       (const char *const[]){ kap_json_get_cstr(v, "id"), kap_json_get_cstr(v, "level"), collected.p });
     }
@@ -329,8 +324,8 @@ static void cost_table(const json_t *cost, struct kap_buf *out)
             const json_t *v = all ? cost : node;
             KAP_AUTO_BUF struct kap_buf bytes = { 0 };
             KAP_AUTO_BUF struct kap_buf cpu = { 0 };
-            size(number(v, "bytes"), &bytes);
-            seconds_text((double)number(v, "cpu_ns"), &cpu);
+            size(kap_json_get_int(v, "bytes"), &bytes);
+            seconds_text((double)kap_json_get_int(v, "cpu_ns"), &cpu);
             kap_table_row(t, (const char *[]){ all ? "(all)" : name, bytes.p, cpu.p });
             if (all)
                 break;
@@ -366,13 +361,13 @@ static const json_t *cost_of(const json_t *tasks, const char *id)
 /* A task that was started anew meanwhile counts from there. */
 static int64_t spent(const json_t *before, const json_t *now)
 {
-    const int64_t then_ns = number(before, "cpu_ns"), now_ns = number(now, "cpu_ns");
+    const int64_t then_ns = kap_json_get_int(before, "cpu_ns"), now_ns = kap_json_get_int(now, "cpu_ns");
     return now_ns >= then_ns ? now_ns - then_ns : now_ns;
 }
 
 static struct spender spender_of(const char *id, const json_t *before, const json_t *now)
 {
-    struct spender s = { .id = id, .node = "", .bytes = number(now, "bytes"), .cpu_ns = spent(before, now) };
+    struct spender s = { .id = id, .node = "", .bytes = kap_json_get_int(now, "bytes"), .cpu_ns = spent(before, now) };
     const char *name;
     json_t *node;
     json_object_foreach(json_object_get(now, "nodes"), name, node)
@@ -490,7 +485,7 @@ void kap_format_topic(const json_t *topic, const json_t *events, const json_t *h
     json_t *v;
     line(out, "ID", kap_json_get_cstr(topic, "id"));
     line(out, "Level", kap_json_get_cstr(topic, "level"));
-    kap_buf_addf(out, "Collected: %lld\nHandlers: [", (long long)number(topic, "collected"));
+    kap_buf_addf(out, "Collected: %lld\nHandlers: [", (long long)kap_json_get_int(topic, "collected"));
     json_array_foreach((json_t *)(uintptr_t)handlers, i, v)
         kap_buf_addf(out, "%s%s", i ? ", " : "", kap_json_get_cstr(v, "id"));
     kap_buf_adds(out, "]\nEvents:\n");
@@ -515,9 +510,9 @@ void kap_format_general_stats(const json_t *vars, struct kap_buf *out)
     kap_buf_addf(out, "%-30s%-30s\n", "ClusterID:", kap_json_get_cstr(vars, "cluster_id"));
     kap_buf_addf(out, "%-30s%-30s\n", "ServerID:", kap_json_get_cstr(vars, "server_id"));
     kap_buf_addf(out, "%-30s%-30s\n", "Host:", kap_json_get_cstr(vars, "host"));
-    kap_buf_addf(out, "%-30s%-30lld\n", "Tasks:", (long long)number(vars, "num_tasks"));
-    kap_buf_addf(out, "%-30s%-30lld\n", "Enabled Tasks:", (long long)number(vars, "num_enabled_tasks"));
-    kap_buf_addf(out, "%-30s%-30lld\n", "Subscriptions:", (long long)number(vars, "num_subscriptions"));
+    kap_buf_addf(out, "%-30s%-30lld\n", "Tasks:", (long long)kap_json_get_int(vars, "num_tasks"));
+    kap_buf_addf(out, "%-30s%-30lld\n", "Enabled Tasks:", (long long)kap_json_get_int(vars, "num_enabled_tasks"));
+    kap_buf_addf(out, "%-30s%-30lld\n", "Subscriptions:", (long long)kap_json_get_int(vars, "num_subscriptions"));
     kap_buf_addf(out, "%-30s%-30s\n", "Platform:", kap_json_get_cstr(vars, "platform"));
     kap_buf_addf(out, "%-30s%-30s\n", "Version:", kap_json_get_cstr(vars, "version"));
 }
@@ -556,7 +551,7 @@ void kap_format_ingress_stats(const json_t *vars, struct kap_buf *out)
     for (size_t i = 0; i < n; i++) {
         const json_t *tags = json_object_get(v[i], "tags");
         KAP_AUTO_BUF struct kap_buf points = { 0 };
-        kap_buf_addf(&points, "%lld", (long long)number(json_object_get(v[i], "values"), "points_received"));
+        kap_buf_addf(&points, "%lld", (long long)kap_json_get_int(json_object_get(v[i], "values"), "points_received"));
         kap_table_row(t, (const char *const[]){ kap_json_get_cstr(tags, "database"),
                                                 kap_json_get_cstr(tags, "retention_policy"),
                                                 kap_json_get_cstr(tags, "measurement"), points.p });

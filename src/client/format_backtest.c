@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "client/table.h"
 
@@ -9,17 +10,6 @@
 
 #define KAP_DAY (24 * KAP_HOUR)
 #define RULES 2 /* at most: the rule, and the one that it is compared with */
-
-static int64_t number(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
-static const char *text(const json_t *object, const char *key)
-{
-    const char *s = json_string_value(json_object_get(object, key));
-    return s ? s : "";
-}
 
 /* 6,048,000 */
 static void add_large(struct kap_buf *b, int64_t n)
@@ -53,14 +43,14 @@ static void add_range(struct kap_buf *b, int64_t from_ns, int64_t to_ns)
 static void add_head(struct kap_buf *out, const json_t *r)
 {
     int64_t from_ns = 0, to_ns = 0;
-    (void)kap_time_parse_rfc3339(kap_str(text(r, "from")), &from_ns, NULL);
-    (void)kap_time_parse_rfc3339(kap_str(text(r, "to")), &to_ns, NULL);
+    (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(r, "from")), &from_ns, NULL);
+    (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(r, "to")), &to_ns, NULL);
     add_range(out, from_ns, to_ns);
     kap_buf_adds(out, ", ");
-    add_large(out, number(r, "points"));
-    kap_buf_addf(out, " points of %s\n", text(r, "source"));
-    if (number(r, "bad-lines"))
-        kap_buf_addf(out, "%" PRId64 " lines could not be read\n", number(r, "bad-lines"));
+    add_large(out, kap_json_get_int(r, "points"));
+    kap_buf_addf(out, " points of %s\n", kap_json_get_cstr(r, "source"));
+    if (kap_json_get_int(r, "bad-lines"))
+        kap_buf_addf(out, "%lld lines could not be read\n", kap_json_get_int(r, "bad-lines"));
 }
 
 /* --- the rules side by side --- */
@@ -87,7 +77,7 @@ static void add_count(const struct beside *s, const char *name, const char *key,
 {
     int64_t values[RULES] = { 0 };
     for (size_t i = 0; i < s->n; i++)
-        values[i] = number(s->rules[i], key);
+        values[i] = kap_json_get_int(s->rules[i], key);
     add_row(s, name, values, remark);
 }
 
@@ -103,7 +93,7 @@ static void add_handlers(const struct beside *s)
                 continue;
             int64_t values[RULES];
             for (size_t k = 0; k < s->n; k++)
-                values[k] = number(json_object_get(s->rules[k], "handlers"), key);
+                values[k] = kap_json_get_int(json_object_get(s->rules[k], "handlers"), key);
             KAP_AUTO_FREE char *name = kap_asprintf("  %s", key);
             add_row(s, name, values, "");
         }
@@ -112,7 +102,9 @@ static void add_handlers(const struct beside *s)
 
 static char *difference(const struct beside *s)
 {
-    const int64_t more = s->n < 2 ? 0 : number(s->rules[0], "notifications") - number(s->rules[1], "notifications");
+    const int64_t more = s->n < 2 ? 0
+                                  : kap_json_get_int(s->rules[0], "notifications") -
+                                        kap_json_get_int(s->rules[1], "notifications");
     return more ? kap_asprintf("  %" PRId64 " %s", more < 0 ? -more : more, more < 0 ? "fewer" : "more")
                 : kap_strdup("");
 }
@@ -124,7 +116,7 @@ static void add_rules(struct kap_buf *out, const json_t *r)
     s.n = KAP_MIN(s.n, (size_t)RULES);
     for (size_t i = 0; i < s.n; i++) {
         s.rules[i] = json_array_get(json_object_get(r, "rules"), i);
-        const char *name = text(s.rules[i], "name");
+        const char *name = kap_json_get_cstr(s.rules[i], "name");
         columns[i + 1] = (struct kap_column){ .title = name, .width = KAP_MAX((int)strlen(name), 8), .right = true };
     }
     columns[s.n + 1] = (struct kap_column){ .title = "" };
@@ -135,9 +127,9 @@ static void add_rules(struct kap_buf *out, const json_t *r)
     if (json_object_size(json_object_get(s.rules[0], "handlers")) == 0)
         add_count(&s, "events", "events", "");
     add_count(&s, "alerts", "alerts", "");
-    KAP_AUTO_FREE char *name = kap_asprintf("  %s or longer", text(r, "long"));
-    KAP_AUTO_FREE char *lost = kap_asprintf("  %" PRId64 " lost", number(r, "long-lost"));
-    add_count(&s, name, "long", s.n < 2 ? "" : number(r, "long-lost") ? lost : "  none is lost");
+    KAP_AUTO_FREE char *name = kap_asprintf("  %s or longer", kap_json_get_cstr(r, "long"));
+    KAP_AUTO_FREE char *lost = kap_asprintf("  %lld lost", kap_json_get_int(r, "long-lost"));
+    add_count(&s, name, "long", s.n < 2 ? "" : kap_json_get_int(r, "long-lost") ? lost : "  none is lost");
     kap_table_print(s.t, out);
     kap_table_free(s.t);
 }
@@ -148,15 +140,15 @@ static void add_errors(struct kap_buf *out, const json_t *r)
     json_t *rule, *left;
     json_array_foreach(json_object_get(r, "rules"), i, rule)
     {
-        if (number(rule, "errors") || *text(rule, "error"))
-            kap_buf_addf(out, "%s has %" PRId64 " errors, the first one: %s\n", text(rule, "name"),
-                         number(rule, "errors"), text(rule, "error"));
+        if (kap_json_get_int(rule, "errors") || *kap_json_get_cstr(rule, "error"))
+            kap_buf_addf(out, "%s has %lld errors, the first one: %s\n", kap_json_get_cstr(rule, "name"),
+                         kap_json_get_int(rule, "errors"), kap_json_get_cstr(rule, "error"));
     }
     json_array_foreach(json_object_get(r, "left-out"), i, left)
     {
-        if (number(left, "line"))
-            kap_buf_addf(out, "line %" PRId64 ", ", number(left, "line"));
-        kap_buf_addf(out, "%s: %s\n", text(left, "node"), text(left, "why"));
+        if (kap_json_get_int(left, "line"))
+            kap_buf_addf(out, "line %lld, ", kap_json_get_int(left, "line"));
+        kap_buf_addf(out, "%s: %s\n", kap_json_get_cstr(left, "node"), kap_json_get_cstr(left, "why"));
     }
 }
 
@@ -173,10 +165,10 @@ static void add_found(struct kap_buf *out, const json_t *r)
 static void add_change(struct kap_buf *out, const json_t *r, const char *key, const char *verb)
 {
     KAP_AUTO_FREE char *longest = kap_asprintf("longest-%s", key);
-    const int64_t n = number(r, key);
+    const int64_t n = kap_json_get_int(r, key);
     if (n)
         kap_buf_addf(out, "%" PRId64 " alert%s would %s, none longer than %s (-show %s)\n", n, n == 1 ? "" : "s", verb,
-                     text(r, longest), key);
+                     kap_json_get_cstr(r, longest), key);
 }
 
 /* --- other values --- */
@@ -184,7 +176,7 @@ static void add_change(struct kap_buf *out, const json_t *r, const char *key, co
 static void add_values(struct kap_buf *out, const json_t *r)
 {
     const struct kap_column columns[] = {
-        { .title = text(r, "var"), .width = 8 },
+        { .title = kap_json_get_cstr(r, "var"), .width = 8 },
         { .title = "notifications", .width = 13, .right = true },
         { .title = "alerts", .width = 9, .right = true },
         { .title = "lost", .width = 9, .right = true },
@@ -204,7 +196,7 @@ static void add_values(struct kap_buf *out, const json_t *r)
                                                           : kap_asprintf("%.12g", json_number_value(value));
         char cells[KAP_COUNT(keys)][32];
         for (size_t k = 0; k < KAP_COUNT(keys); k++)
-            (void)snprintf(cells[k], sizeof cells[k], "%" PRId64, number(v, keys[k]));
+            (void)snprintf(cells[k], sizeof cells[k], "%lld", kap_json_get_int(v, keys[k]));
         const char *row[] = { shown,    cells[0], cells[1],
                               cells[2], cells[3], json_is_true(json_object_get(v, "present")) ? "  the script's" : "" };
         kap_table_row(t, row);
@@ -228,12 +220,16 @@ static void add_alerts(struct kap_buf *out, const json_t *r, const char *show)
     {
         KAP_AUTO_BUF struct kap_buf begin = { 0 };
         int64_t ns = 0;
-        if (strcmp(show, "all") != 0 && strcmp(show, text(a, "change")) != 0)
+        if (strcmp(show, "all") != 0 && strcmp(show, kap_json_get_cstr(a, "change")) != 0)
             continue;
-        (void)kap_time_parse_rfc3339(kap_str(text(a, "begin")), &ns, NULL);
+        (void)kap_time_parse_rfc3339(kap_str(kap_json_get_cstr(a, "begin")), &ns, NULL);
         kap_time_format(&begin, ns, KAP_STR("2006-01-02 15:04:05"));
-        const char *row[] = { begin.p,           text(a, "duration"), text(a, "level"),
-                              text(a, "change"), text(a, "id"),       text(a, "message") };
+        const char *row[] = { begin.p,
+                              kap_json_get_cstr(a, "duration"),
+                              kap_json_get_cstr(a, "level"),
+                              kap_json_get_cstr(a, "change"),
+                              kap_json_get_cstr(a, "id"),
+                              kap_json_get_cstr(a, "message") };
         kap_table_row(t, row);
     }
     kap_buf_addc(out, '\n');

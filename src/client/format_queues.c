@@ -7,11 +7,6 @@
 #include "base/mem.h"
 #include "client/table.h"
 
-static long long number(const json_t *v, const char *key)
-{
-    return json_integer_value(json_object_get(v, key));
-}
-
 static void add_bytes(struct kap_buf *out, double bytes)
 {
     static const char *const units[] = { "B", "kB", "MB", "GB", "TB" };
@@ -48,8 +43,8 @@ void kap_format_queues(const json_t *answer, struct kap_buf *out)
         KAP_AUTO_BUF struct kap_buf points = { 0 };
         KAP_AUTO_BUF struct kap_buf disk = { 0 };
         KAP_AUTO_BUF struct kap_buf age = { 0 };
-        kap_buf_addf(&points, "%lld", number(q, "points"));
-        add_bytes(&disk, (double)number(q, "disk-bytes"));
+        kap_buf_addf(&points, "%lld", kap_json_get_int(q, "points"));
+        add_bytes(&disk, (double)kap_json_get_int(q, "disk-bytes"));
         add_age(&age, kap_json_get_cstr(q, "oldest"));
         kap_table_row(t, (const char *const[]){ kap_json_get_cstr(q, "cluster"), kap_json_get_cstr(q, "database"),
                                                 kap_json_get_cstr(q, "retention-policy"),
@@ -78,13 +73,14 @@ void kap_format_queue_details(const json_t *answer, struct kap_buf *out)
                      kap_json_get_cstr(q, "member"));
         kap_buf_addf(out, "  State: %s\n", kap_json_get_cstr(q, "state"));
         if (*kap_json_get_cstr(q, "error"))
-            kap_buf_addf(out, "  Last response: %lld %s\n", number(q, "status"), kap_json_get_cstr(q, "error"));
+            kap_buf_addf(out, "  Last response: %lld %s\n", kap_json_get_int(q, "status"),
+                         kap_json_get_cstr(q, "error"));
         for (size_t k = 0; k < KAP_COUNT(counts); k++)
-            kap_buf_addf(out, "  %s: %lld\n", counts[k].title, number(q, counts[k].key));
+            kap_buf_addf(out, "  %s: %lld\n", counts[k].title, kap_json_get_int(q, counts[k].key));
         kap_buf_adds(out, "  Oldest came: ");
         add_age(out, kap_json_get_cstr(q, "oldest"));
         kap_buf_adds(out, *kap_json_get_cstr(q, "oldest") ? " ago\n  On disk: " : "\n  On disk: ");
-        add_bytes(out, (double)number(q, "disk-bytes"));
+        add_bytes(out, (double)kap_json_get_int(q, "disk-bytes"));
         kap_buf_addc(out, '\n');
     }
 }

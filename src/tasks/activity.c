@@ -1,5 +1,6 @@
 #include "tasks/activity.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "tasks/internal.h"
 
@@ -28,33 +29,22 @@ void kap_task_activity_of(const struct kap_task_stats *st, struct kap_task_activ
     *ret = a;
 }
 
-static void number(struct kap_json *j, const char *name, int64_t value)
-{
-    kap_json_key(j, name);
-    kap_json_i64(j, value);
-}
-
 void kap_task_activity_json(const struct kap_task_activity *a, const struct kap_task_known *known, struct kap_json *j)
 {
     kap_json_object(j);
-    number(j, "points", a->points);
-    kap_json_key(j, "points-per-second");
-    kap_json_f64(j, a->points_a_second);
-    number(j, "series", a->series);
-    number(j, "errors", a->errors);
-    number(j, "bytes", a->bytes);
-    number(j, "cpu-ns", a->cpu_ns);
-    number(j, "alert-nodes", (int64_t)a->alert_nodes);
+    kap_json_member_i64(j, "points", a->points);
+    kap_json_member_f64(j, "points-per-second", a->points_a_second);
+    kap_json_member_i64(j, "series", a->series);
+    kap_json_member_i64(j, "errors", a->errors);
+    kap_json_member_i64(j, "bytes", a->bytes);
+    kap_json_member_i64(j, "cpu-ns", a->cpu_ns);
+    kap_json_member_i64(j, "alert-nodes", (int64_t)a->alert_nodes);
     if (known)
-        number(j, "alerts", (int64_t)known->alerts);
-    if (known && known->last_ns) {
-        kap_json_key(j, "last-alert");
-        kap_json_time(j, known->last_ns);
-    }
-    if (a->failing) {
-        kap_json_key(j, "failing");
-        kap_json_cstr(j, a->failing);
-    }
+        kap_json_member_i64(j, "alerts", (int64_t)known->alerts);
+    if (known && known->last_ns)
+        kap_json_member_time(j, "last-alert", known->last_ns);
+    if (a->failing)
+        kap_json_member_cstr(j, "failing", a->failing);
     kap_json_object_end(j);
 }
 

@@ -1,6 +1,7 @@
 /* Definitions as they are stored, and requests as they come. */
 #include "tasks/internal.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 
 static struct kap_definition *new_definition(struct kap_arena *arena)
@@ -84,23 +85,18 @@ static const char *type_name(enum kap_task_type type)
 
 void kap_definition_write_rule(const struct kap_definition *d, struct kap_json *j)
 {
-    kap_json_key(j, "template-id");
-    kap_json_str(j, d->template_id);
-    kap_json_key(j, "type");
-    kap_json_cstr(j, type_name(d->type));
+    kap_json_member_str(j, "template-id", d->template_id);
+    kap_json_member_cstr(j, "type", type_name(d->type));
     kap_json_key(j, "dbrps");
     kap_json_array(j);
     for (size_t i = 0; i < d->ndbrps; i++) {
         kap_json_object(j);
-        kap_json_key(j, "db");
-        kap_json_str(j, d->dbrps[i].db);
-        kap_json_key(j, "rp");
-        kap_json_str(j, d->dbrps[i].rp);
+        kap_json_member_str(j, "db", d->dbrps[i].db);
+        kap_json_member_str(j, "rp", d->dbrps[i].rp);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
-    kap_json_key(j, "script");
-    kap_json_str(j, d->script);
+    kap_json_member_str(j, "script", d->script);
     kap_json_key(j, "vars");
     kap_tick_vars_json(j, &d->vars, false);
 }
@@ -110,11 +106,9 @@ void kap_definition_encode(const struct kap_definition *d, struct kap_buf *out)
     struct kap_json j;
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_key(&j, "id");
-    kap_json_str(&j, d->id);
+    kap_json_member_str(&j, "id", d->id);
     kap_definition_write_rule(d, &j);
-    kap_json_key(&j, "status");
-    kap_json_cstr(&j, d->enabled ? "enabled" : "disabled");
+    kap_json_member_cstr(&j, "status", d->enabled ? "enabled" : "disabled");
     const struct {
         const char *name;
         int64_t ns;
@@ -124,31 +118,13 @@ void kap_definition_encode(const struct kap_definition *d, struct kap_buf *out)
         { "last-enabled", d->last_enabled_ns },
         { "run", d->run_ns },
     };
-    for (size_t i = 0; i < KAP_COUNT(times); i++) {
-        kap_json_key(&j, times[i].name);
-        kap_json_i64(&j, times[i].ns);
-    }
-    if (d->reloading) {
-        kap_json_key(&j, "reloading");
-        kap_json_bool(&j, true);
-    }
-    if (d->versions.n) {
-        kap_json_key(&j, "versions");
-        kap_json_str(&j, d->versions);
-    }
+    for (size_t i = 0; i < KAP_COUNT(times); i++)
+        kap_json_member_i64(&j, times[i].name, times[i].ns);
+    if (d->reloading)
+        kap_json_member_bool(&j, "reloading", true);
+    if (d->versions.n)
+        kap_json_member_str(&j, "versions", d->versions);
     kap_json_object_end(&j);
-}
-
-static struct kap_str member_str(const json_t *json, const char *name)
-{
-    const json_t *v = json_object_get(json, name);
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
-
-static int64_t member_int(const json_t *json, const char *name)
-{
-    const json_t *v = json_object_get(json, name);
-    return json_is_integer(v) ? json_integer_value(v) : 0;
 }
 
 static void decode_dbrps(struct kap_definition *d, const json_t *list)
@@ -157,7 +133,7 @@ static void decode_dbrps(struct kap_definition *d, const json_t *list)
     struct kap_dbrp *v = KAP_ARRAY(struct kap_dbrp, n + 1);
     for (size_t i = 0; i < n; i++) {
         const json_t *item = json_array_get(list, i);
-        v[i] = (struct kap_dbrp){ member_str(item, "db"), member_str(item, "rp") };
+        v[i] = (struct kap_dbrp){ kap_json_get_str(item, "db"), kap_json_get_str(item, "rp") };
     }
     kap_definition_set_dbrps(d, v, n);
     kap_free(v);
@@ -173,19 +149,19 @@ enum kap_status kap_definition_decode(struct kap_str id, struct kap_str text, st
     }
     struct kap_definition *d = kap_definition_new();
     d->id = kap_arena_str(d->arena, id);
-    d->template_id = kap_arena_str(d->arena, member_str(json, "template-id"));
-    d->script = kap_arena_str(d->arena, member_str(json, "script"));
-    d->versions = kap_arena_str(d->arena, member_str(json, "versions"));
-    const struct kap_str type = member_str(json, "type");
+    d->template_id = kap_arena_str(d->arena, kap_json_get_str(json, "template-id"));
+    d->script = kap_arena_str(d->arena, kap_json_get_str(json, "script"));
+    d->versions = kap_arena_str(d->arena, kap_json_get_str(json, "versions"));
+    const struct kap_str type = kap_json_get_str(json, "type");
     d->type = kap_str_is(type, "batch")    ? KAP_TASK_BATCH
               : kap_str_is(type, "stream") ? KAP_TASK_STREAM
                                            : KAP_TASK_INVALID;
     decode_dbrps(d, json_object_get(json, "dbrps"));
-    d->enabled = kap_str_is(member_str(json, "status"), "enabled");
-    d->created_ns = member_int(json, "created");
-    d->modified_ns = member_int(json, "modified");
-    d->last_enabled_ns = member_int(json, "last-enabled");
-    d->run_ns = member_int(json, "run");
+    d->enabled = kap_str_is(kap_json_get_str(json, "status"), "enabled");
+    d->created_ns = kap_json_get_int(json, "created");
+    d->modified_ns = kap_json_get_int(json, "modified");
+    d->last_enabled_ns = kap_json_get_int(json, "last-enabled");
+    d->run_ns = kap_json_get_int(json, "run");
     d->reloading = json_is_true(json_object_get(json, "reloading"));
     const enum kap_status st = kap_tick_vars_from_json(json_object_get(json, "vars"), &d->vars, err);
     json_decref(json);
@@ -203,7 +179,7 @@ enum kap_status kap_definition_decode(struct kap_str id, struct kap_str text, st
 static bool take_str(const json_t *json, const char *name, struct kap_str *ret)
 {
     const json_t *v = json_object_get(json, name);
-    *ret = member_str(json, name);
+    *ret = kap_json_get_str(json, name);
     return v == NULL || json_is_null(v) || json_is_string(v);
 }
 
@@ -211,7 +187,7 @@ static bool take_str(const json_t *json, const char *name, struct kap_str *ret)
 static bool take_number(const json_t *json, const char *name, int64_t *ret)
 {
     const json_t *v = json_object_get(json, name);
-    *ret = member_int(json, name);
+    *ret = kap_json_get_int(json, name);
     return v == NULL || json_is_null(v) || *ret > 0;
 }
 

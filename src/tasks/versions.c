@@ -9,6 +9,7 @@
 
 #include "base/escape.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 
@@ -95,11 +96,6 @@ static json_t *rule_of(const struct kap_definition *def)
     return kap_json_tree_done(&j);
 }
 
-static int64_t member(const json_t *version, const char *name)
-{
-    return json_integer_value(json_object_get(version, name));
-}
-
 static json_t *latest(const json_t *versions)
 {
     const size_t n = json_array_size(versions);
@@ -123,8 +119,8 @@ static bool add(json_t *versions, const struct kap_definition *def, int64_t time
         return false;
     }
     json_t *version = json_object();
-    json_object_set_new(version, "version", json_integer(member(last, "version") + 1));
-    json_object_set_new(version, "time", json_integer(KAP_MAX(time_ns, member(last, "time") + 1)));
+    json_object_set_new(version, "version", json_integer(kap_json_get_int(last, "version") + 1));
+    json_object_set_new(version, "time", json_integer(KAP_MAX(time_ns, kap_json_get_int(last, "time") + 1)));
     if (rq) {
         set_text(version, "user", rq->user.n ? rq->user : rq->by, NAME_BYTES);
         set_text(version, "program", rq->program, NAME_BYTES);
@@ -165,7 +161,7 @@ static bool contains(const json_t *versions, const json_t *version)
 {
     for (size_t i = 0; i < json_array_size(versions); i++) {
         const json_t *v = json_array_get(versions, i);
-        if (member(v, "time") == member(version, "time") &&
+        if (kap_json_get_int(v, "time") == kap_json_get_int(version, "time") &&
             json_equal(json_object_get(v, "rule"), json_object_get(version, "rule")))
             return true;
     }
@@ -176,7 +172,7 @@ static bool contains(const json_t *versions, const json_t *version)
 static void insert(json_t *versions, json_t *version)
 {
     size_t at = json_array_size(versions) - 1;
-    while (at > 0 && member(json_array_get(versions, at - 1), "time") > member(version, "time"))
+    while (at > 0 && kap_json_get_int(json_array_get(versions, at - 1), "time") > kap_json_get_int(version, "time"))
         at--;
     json_array_insert_new(versions, at, json_deep_copy(version));
 }
@@ -186,7 +182,7 @@ static void number(json_t *versions)
     int64_t last = 0;
     for (size_t i = 0; i < json_array_size(versions); i++) {
         json_t *v = json_array_get(versions, i);
-        last = KAP_MAX(member(v, "version"), last + 1);
+        last = KAP_MAX(kap_json_get_int(v, "version"), last + 1);
         json_object_set_new(v, "version", json_integer(last));
     }
 }
@@ -204,10 +200,10 @@ bool kap_versions_merge(struct kap_definition *def, const struct kap_definition 
         add(theirs, def, def->modified_ns, NULL);
     } else {
         const json_t *first = json_array_get(theirs, 0);
-        const int64_t dropped_ns = member(first, "version") > 1 ? member(first, "time") : INT64_MIN;
+        const int64_t dropped_ns = kap_json_get_int(first, "version") > 1 ? kap_json_get_int(first, "time") : INT64_MIN;
         for (size_t i = 0; i < json_array_size(ours); i++) {
             json_t *version = json_array_get(ours, i);
-            if (member(version, "time") <= dropped_ns || contains(theirs, version))
+            if (kap_json_get_int(version, "time") <= dropped_ns || contains(theirs, version))
                 continue;
             insert(theirs, version);
             merged = true;
@@ -231,7 +227,7 @@ static json_t *shown(const json_t *version, bool whole)
     json_t *to = json_object();
     const json_t *rule = json_object_get(version, "rule");
     KAP_AUTO_BUF struct kap_buf time = { 0 };
-    kap_time_rfc3339nano(&time, member(version, "time"));
+    kap_time_rfc3339nano(&time, kap_json_get_int(version, "time"));
     json_object_set(to, "version", json_object_get(version, "version"));
     json_object_set_new(to, "time", json_string(time.p));
     for (size_t i = 0; i < KAP_COUNT(texts); i++) {
@@ -252,7 +248,7 @@ static void put_json(const json_t *answer, struct kap_buf *out)
 static json_t *find(const json_t *versions, int64_t number)
 {
     for (size_t i = json_array_size(versions); i-- > 0;)
-        if (member(json_array_get(versions, i), "version") == number)
+        if (kap_json_get_int(json_array_get(versions, i), "version") == number)
             return json_array_get(versions, i);
     return NULL;
 }
@@ -264,7 +260,7 @@ enum kap_status kap_versions_check(const struct kap_definition *old, const struc
         return KAP_OK;
     json_t *versions = versions_of(old);
     const json_t *last = latest(versions);
-    const int64_t number = member(last, "version");
+    const int64_t number = kap_json_get_int(last, "version");
     enum kap_status st = KAP_OK;
     if (number != rq->if_version) {
         st = kap_fail(err, KAP_ESTATE, "the task was changed meanwhile: it has version %lld, not %lld",

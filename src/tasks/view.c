@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include "lang/pipeline/dot.h"
@@ -128,10 +129,8 @@ static void write_link(struct kap_json *j, const struct viewed *v)
     kap_buf_addf(&href, "/kapacitor/v1/%s/", v->kind == KAP_DEFINITION_TASK ? "tasks" : "templates");
     kap_link_escape(&href, v->def->id);
     kap_json_object(j);
-    kap_json_key(j, "rel");
-    kap_json_cstr(j, "self");
-    kap_json_key(j, "href");
-    kap_json_str(j, kap_buf_str(&href));
+    kap_json_member_cstr(j, "rel", "self");
+    kap_json_member_str(j, "href", kap_buf_str(&href));
     kap_json_object_end(j);
 }
 
@@ -140,10 +139,8 @@ static void write_dbrps(struct kap_json *j, const struct viewed *v)
     kap_json_array(j);
     for (size_t i = 0; i < v->def->ndbrps; i++) {
         kap_json_object(j);
-        kap_json_key(j, "db");
-        kap_json_str(j, v->def->dbrps[i].db);
-        kap_json_key(j, "rp");
-        kap_json_str(j, v->def->dbrps[i].rp);
+        kap_json_member_str(j, "db", v->def->dbrps[i].db);
+        kap_json_member_str(j, "rp", v->def->dbrps[i].rp);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);

@@ -99,7 +99,7 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
         kap_json_object(r->j);
         KAP_TRY(kap_render_pairs(r, &o->attributes));
         if (links.n)
-            kap_json_text(r->j, "kapacitorAlert", links.page);
+            kap_json_member_str(r->j, "kapacitorAlert", links.page);
         kap_json_object_end(r->j);
     }
     if (o->correlated.n)
@@ -107,16 +107,15 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     KAP_TRY(kap_render_member(r, "environment", kap_or(o->environment, c->environment), SIZE_MAX));
     KAP_TRY(kap_render_member(r, "event", kap_or(o->event, KAP_STR("{{ .ID }}")), SIZE_MAX));
     KAP_TRY(kap_render_member(r, "group", kap_or(o->group, KAP_STR("{{ .Group }}")), SIZE_MAX));
-    kap_json_text(r->j, "origin", kap_or(o->origin, c->origin));
+    kap_json_member_str(r->j, "origin", kap_or(o->origin, c->origin));
     kap_json_key(r->j, "rawData");
     kap_json_raw(r->j, kap_event_data_text(r->ev, r->arena));
     KAP_TRY(kap_render_member(r, "resource", kap_or(o->resource, KAP_STR("{{ .Name }}")), SIZE_MAX));
     KAP_TRY(write_list(r, "service", o->services.n ? o->services : by_name));
-    kap_json_text(r->j, "severity", kap_str(severities[r->ev->level]));
+    kap_json_member_str(r->j, "severity", kap_str(severities[r->ev->level]));
     write_tags(r);
-    kap_json_text(r->j, "text", r->ev->message);
-    kap_json_key(r->j, "timeout");
-    kap_json_i64(r->j, timeout_ns / KAP_S);
+    kap_json_member_str(r->j, "text", r->ev->message);
+    kap_json_member_i64(r->j, "timeout", timeout_ns / KAP_S);
     return kap_render_member(r, "value", o->value, SIZE_MAX);
 }
 

@@ -96,7 +96,7 @@ static void write_texts(struct kap_json *j, const char *key, const struct kap_pa
     kap_json_key(j, key);
     kap_json_object(j);
     for (size_t i = 0; i < p->n; i++)
-        kap_json_text(j, p->v[i].key.p, p->v[i].value.s);
+        kap_json_member_str(j, p->v[i].key.p, p->v[i].value.s);
     kap_json_object_end(j);
 }
 
@@ -124,13 +124,11 @@ static enum kap_status write_alert(const struct kap_rendering *r, const struct o
     kap_json_object(r->j);
     write_texts(r->j, "labels", &labels);
     write_texts(r->j, "annotations", &annotations);
-    kap_json_key(r->j, "startsAt");
-    kap_json_time(r->j, s.from_ns);
-    kap_json_key(r->j, "endsAt");
-    kap_json_time(r->j, s.to_ns);
+    kap_json_member_time(r->j, "startsAt", s.from_ns);
+    kap_json_member_time(r->j, "endsAt", s.to_ns);
     const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
     if (links.n)
-        kap_json_text(r->j, "generatorURL", links.page);
+        kap_json_member_str(r->j, "generatorURL", links.page);
     kap_json_object_end(r->j);
     return KAP_OK;
 }

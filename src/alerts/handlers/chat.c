@@ -1,6 +1,7 @@
 #include "alerts/handlers/chat.h"
 #include "alerts/notify/from_data.h"
 #include "alerts/handlers/links.h"
+#include "base/json_member.h"
 
 #define OPTION(k, member, tick, opt, text) KAP_PROP_AT(k, struct kap_chat_options, member, tick, opt, text)
 #define CONFIG(k, member, opt, text) KAP_PROP_AT(k, struct kap_chat_config, member, NULL, opt, text)
@@ -53,7 +54,7 @@ static const struct kap_mark marks[] = { { "@all", "@\xe2\x80\x8b" },
 static void add(struct kap_json *j, const char *key, struct kap_str value)
 {
     if (value.n)
-        kap_json_text(j, key, value);
+        kap_json_member_str(j, key, value);
 }
 
 enum kap_status kap_chat_build(const struct kap_chat *chat, const void *options, const struct kap_handler_env *env,
@@ -71,7 +72,7 @@ enum kap_status kap_chat_build(const struct kap_chat *chat, const void *options,
     add(j, chat->username, kap_or(o->username, c->username));
     add(j, icon.n && icon.p[0] == ':' ? chat->emoji : chat->picture, icon);
     const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
-    kap_json_text(j, "text", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, chat->text_chars, arena));
+    kap_json_member_str(j, "text", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, chat->text_chars, arena));
     KAP_TRY(kap_body_post(&body, arena, url, ret));
     ret->skip_verify = c->insecure_skip_verify;
     return KAP_OK;

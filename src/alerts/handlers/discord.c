@@ -64,7 +64,7 @@ static int64_t color_of(enum kap_level l)
 static void write_member(struct kap_json *j, const char *key, struct kap_str value, bool all)
 {
     if (all || value.n)
-        kap_json_text(j, key, value);
+        kap_json_member_str(j, key, value);
 }
 
 static const struct kap_mark marks[] = { KAP_MARKDOWN_MARKS, { 0 } };
@@ -75,10 +75,9 @@ static void write_embed(struct kap_json *j, const struct kap_handler_env *env, s
     const struct config *c = env->config;
     const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
     kap_json_object(j);
-    kap_json_key(j, "color");
-    kap_json_i64(j, color_of(ev->level));
+    kap_json_member_i64(j, "color", color_of(ev->level));
     write_member(j, "title", kap_cut(kap_event_text(ev, title, marks, arena), TITLE_CHARS, arena), all);
-    kap_json_text(j, "description", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, TEXT_CHARS, arena));
+    kap_json_member_str(j, "description", kap_with_links(env, ev, message, KAP_LINKS_MARKDOWN, TEXT_CHARS, arena));
     KAP_AUTO_BUF struct kap_buf time = { 0 };
     if (c->timestamp)
         kap_time_format(&time, ev->time_ns, KAP_STR("2006-01-02T15:04:05Z07:00"));

@@ -52,10 +52,10 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
-    kap_json_text(j, "text", kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
+    kap_json_member_str(j, "text", kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
     kap_json_key(j, "thread");
     kap_json_object(j);
-    kap_json_text(j, "threadKey", kap_cut_key(kap_or(o->thread, ev->id), THREAD_CHARS, arena));
+    kap_json_member_str(j, "threadKey", kap_cut_key(kap_or(o->thread, ev->id), THREAD_CHARS, arena));
     kap_json_object_end(j);
     const char *whole = kap_arena_printf(arena, "%.*s%cmessageReplyOption=REPLY_MESSAGE_FALLBACK_TO_NEW_THREAD",
                                          KAP_STR_ARG(url), memchr(url.p, '?', url.n) ? '&' : '?');

@@ -56,12 +56,11 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     kap_url_escape(&url, kap_or(o->token, c->token));
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    kap_json_text(j, "color", kap_str(colors[ev->level]));
-    kap_json_text(j, "from", KAP_STR("kapacitor"));
+    kap_json_member_str(j, "color", kap_str(colors[ev->level]));
+    kap_json_member_str(j, "from", KAP_STR("kapacitor"));
     const struct kap_str message = kap_event_text(ev, ev->message, marks, arena);
-    kap_json_text(j, "message", kap_with_links(env, ev, message, KAP_LINKS_HTML, SIZE_MAX, arena));
-    kap_json_key(j, "notify");
-    kap_json_bool(j, true);
+    kap_json_member_str(j, "message", kap_with_links(env, ev, message, KAP_LINKS_HTML, SIZE_MAX, arena));
+    kap_json_member_bool(j, "notify", true);
     return kap_body_post(&body, arena, kap_arena_str(arena, kap_buf_str(&url)), ret);
 }
 

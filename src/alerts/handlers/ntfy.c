@@ -86,13 +86,12 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
     for (size_t i = 1; i < KAP_MIN(links->n, (size_t)BUTTONS + 1); i++) {
         const bool answers = i <= links->nanswers;
         kap_json_object(j);
-        kap_json_text(j, "action", answers ? KAP_STR("http") : KAP_STR("view"));
-        kap_json_text(j, "label", links->all[i].text);
-        kap_json_text(j, "url", links->all[i].url);
+        kap_json_member_str(j, "action", answers ? KAP_STR("http") : KAP_STR("view"));
+        kap_json_member_str(j, "label", links->all[i].text);
+        kap_json_member_str(j, "url", links->all[i].url);
         if (answers)
-            kap_json_text(j, "method", KAP_STR("POST"));
-        kap_json_key(j, "clear");
-        kap_json_bool(j, answers);
+            kap_json_member_str(j, "method", KAP_STR("POST"));
+        kap_json_member_bool(j, "clear", answers);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -107,14 +106,13 @@ struct notification {
 
 static void write_members(struct kap_json *j, const struct notification *n)
 {
-    kap_json_text(j, "topic", n->topic);
-    kap_json_text(j, "title", n->title);
-    kap_json_text(j, "message", n->message);
-    kap_json_key(j, "priority");
-    kap_json_i64(j, n->priority);
+    kap_json_member_str(j, "topic", n->topic);
+    kap_json_member_str(j, "title", n->title);
+    kap_json_member_str(j, "message", n->message);
+    kap_json_member_i64(j, "priority", n->priority);
     kap_json_texts(j, "tags", n->tags);
     if (n->click.n)
-        kap_json_text(j, "click", n->click);
+        kap_json_member_str(j, "click", n->click);
     write_buttons(j, &n->links);
 }
 

@@ -1,6 +1,7 @@
 #include "alerts/handlers/handlers.h"
 #include "alerts/handlers/links.h"
 #include "alerts/handlers/opsgenie2.h"
+#include "base/json_member.h"
 
 #include <openssl/evp.h>
 
@@ -76,7 +77,7 @@ static enum kap_status build_recovery(const struct kap_opsgenie_options *o, cons
         action = KAP_STR("notes");
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    kap_json_text(j, "note", kap_cut(ev->message, NOTE_CHARS, arena));
+    kap_json_member_str(j, "note", kap_cut(ev->message, NOTE_CHARS, arena));
     const struct kap_str url = kap_url_join(arena, c->url, alias);
     const char *full = kap_arena_printf(arena, "%s/%s?identifierType=alias", url.p, action.p);
     return kap_body_post(&body, arena, kap_str(full), ret);
@@ -87,17 +88,17 @@ static void write_details(struct kap_json *j, const struct kap_event *ev, struct
     kap_json_key(j, "details");
     kap_json_object(j);
     if (ev->nrows)
-        kap_json_text(j, "Kapacitor Task Name", kap_sym_str(ev->rows[0]->name));
-    kap_json_text(j, "Level", kap_str(kap_level_name(ev->level)));
-    kap_json_text(j, "Monitoring Tool", KAP_STR("Kapacitor"));
+        kap_json_member_str(j, "Kapacitor Task Name", kap_sym_str(ev->rows[0]->name));
+    kap_json_member_str(j, "Level", kap_str(kap_level_name(ev->level)));
+    kap_json_member_str(j, "Monitoring Tool", KAP_STR("Kapacitor"));
     if (link.n)
-        kap_json_text(j, "Kapacitor Alert", link);
+        kap_json_member_str(j, "Kapacitor Alert", link);
     size_t used = 0;
     for (uint32_t i = 0; ev->nrows && i < ev->rows[0]->tags->n; i++) {
         const struct kap_tag *t = &ev->rows[0]->tags->v[i];
         used += t->key->n + t->val.n;
         if (used + link.n <= DETAILS_CHARS - 200) /* what is said before takes some, too */
-            kap_json_text(j, t->key->s, t->val);
+            kap_json_member_str(j, t->key->s, t->val);
     }
     kap_json_object_end(j);
 }
@@ -116,8 +117,8 @@ static bool is_uuid(struct kap_str s)
 static void write_responder(struct kap_json *j, struct kap_str who, const char *type, const char *named)
 {
     kap_json_object(j);
-    kap_json_text(j, "type", kap_str(type));
-    kap_json_text(j, is_uuid(who) ? "id" : named, who);
+    kap_json_member_str(j, "type", kap_str(type));
+    kap_json_member_str(j, is_uuid(who) ? "id" : named, who);
     kap_json_object_end(j);
 }
 
@@ -144,13 +145,14 @@ static enum kap_status build_alert(const struct kap_opsgenie_options *o, const s
     const struct kap_str details = o->details || c->details ? kap_event_details(ev, arena) : KAP_STR("");
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    kap_json_text(j, "alias", alias);
-    kap_json_text(j, "description", kap_cut(details.n ? details : kap_event_data_text(ev, arena), TEXT_CHARS, arena));
+    kap_json_member_str(j, "alias", alias);
+    kap_json_member_str(j, "description",
+                        kap_cut(details.n ? details : kap_event_data_text(ev, arena), TEXT_CHARS, arena));
     write_details(j, ev, links.page);
-    kap_json_text(j, "entity", kap_cut(ev->id, KEY_CHARS, arena));
-    kap_json_text(j, "message", kap_cut(ev->message, MESSAGE_CHARS, arena));
-    kap_json_text(j, "note", KAP_STR(""));
-    kap_json_text(j, "priority", kap_str(priorities[ev->level]));
+    kap_json_member_str(j, "entity", kap_cut(ev->id, KEY_CHARS, arena));
+    kap_json_member_str(j, "message", kap_cut(ev->message, MESSAGE_CHARS, arena));
+    kap_json_member_str(j, "note", KAP_STR(""));
+    kap_json_member_str(j, "priority", kap_str(priorities[ev->level]));
     write_responders(j, o->teams.n ? o->teams : c->teams, o->recipients.n ? o->recipients : c->recipients);
     return kap_body_post(&body, arena, c->url, ret);
 }

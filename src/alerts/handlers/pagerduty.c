@@ -49,13 +49,13 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const struct kap_links links = kap_alert_links(env, ev, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    kap_json_text(j, "client", KAP_STR("kapacitor"));
-    kap_json_text(j, "client_url", kap_or(links.page, env->api_url));
-    kap_json_text(j, "description", kap_cut(ev->message, TEXT_CHARS, arena));
-    kap_json_text(j, "details", kap_event_details(ev, arena));
-    kap_json_text(j, "event_type", ev->level == KAP_LEVEL_OK ? KAP_STR("resolve") : KAP_STR("trigger"));
-    kap_json_text(j, "incident_key", kap_cut_key(ev->id, 255, arena));
-    kap_json_text(j, "service_key", kap_or(o->service_key, c->service_key));
+    kap_json_member_str(j, "client", KAP_STR("kapacitor"));
+    kap_json_member_str(j, "client_url", kap_or(links.page, env->api_url));
+    kap_json_member_str(j, "description", kap_cut(ev->message, TEXT_CHARS, arena));
+    kap_json_member_str(j, "details", kap_event_details(ev, arena));
+    kap_json_member_str(j, "event_type", ev->level == KAP_LEVEL_OK ? KAP_STR("resolve") : KAP_STR("trigger"));
+    kap_json_member_str(j, "incident_key", kap_cut_key(ev->id, 255, arena));
+    kap_json_member_str(j, "service_key", kap_or(o->service_key, c->service_key));
     return kap_body_post(&body, arena, c->url, ret);
 }
 

@@ -100,8 +100,8 @@ static enum kap_status check(const void *options, const struct kap_handler_env *
 static void write_link(struct kap_json *j, struct kap_str href, struct kap_str text)
 {
     kap_json_object(j);
-    kap_json_text(j, "href", href);
-    kap_json_text(j, "text", text);
+    kap_json_member_str(j, "href", href);
+    kap_json_member_str(j, "text", text);
     kap_json_object_end(j);
 }
 
@@ -137,13 +137,13 @@ static void write_payload(struct kap_json *j, const struct kap_event *ev, struct
     kap_time_format(&time, ev->time_ns, KAP_STR("2006-01-02T15:04:05.000000000Z07:00"));
     kap_json_key(j, "payload");
     kap_json_object(j);
-    kap_json_text(j, "summary", kap_cut(ev->message, SUMMARY_CHARS, arena));
-    kap_json_text(j, "source", host ? *host : KAP_STR("unknown"));
-    kap_json_text(j, "severity", kap_str(severities[ev->level]));
-    kap_json_text(j, "timestamp", kap_buf_str(&time));
-    kap_json_text(j, "class", ev->task);
-    kap_json_text(j, "component", KAP_STR(""));
-    kap_json_text(j, "group", KAP_STR(""));
+    kap_json_member_str(j, "summary", kap_cut(ev->message, SUMMARY_CHARS, arena));
+    kap_json_member_str(j, "source", host ? *host : KAP_STR("unknown"));
+    kap_json_member_str(j, "severity", kap_str(severities[ev->level]));
+    kap_json_member_str(j, "timestamp", kap_buf_str(&time));
+    kap_json_member_str(j, "class", ev->task);
+    kap_json_member_str(j, "component", KAP_STR(""));
+    kap_json_member_str(j, "group", KAP_STR(""));
     kap_json_key(j, "custom_details");
     kap_json_object(j);
     kap_json_key(j, "result");
@@ -163,19 +163,19 @@ static enum kap_status build_with(const void *options, const struct kap_handler_
     const struct kap_links links = kap_alert_links(env, ev, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    kap_json_text(j, "routing_key", kap_or(o->routing_key, c->routing_key));
+    kap_json_member_str(j, "routing_key", kap_or(o->routing_key, c->routing_key));
     if (resolve) {
-        kap_json_text(j, "dedup_key", key);
-        kap_json_text(j, "event_action", KAP_STR("resolve"));
+        kap_json_member_str(j, "dedup_key", key);
+        kap_json_member_str(j, "event_action", KAP_STR("resolve"));
     } else {
-        kap_json_text(j, "event_action", KAP_STR("trigger"));
-        kap_json_text(j, "dedup_key", key);
+        kap_json_member_str(j, "event_action", KAP_STR("trigger"));
+        kap_json_member_str(j, "dedup_key", key);
         write_payload(j, ev, data, arena);
         kap_json_key(j, "images");
         kap_json_null(j);
         KAP_TRY(write_links(j, o, &links, ev, env, arena, err));
-        kap_json_text(j, "client", KAP_STR("kapacitor"));
-        kap_json_text(j, "client_url", kap_or(links.page, env->api_url));
+        kap_json_member_str(j, "client", KAP_STR("kapacitor"));
+        kap_json_member_str(j, "client_url", kap_or(links.page, env->api_url));
     }
     KAP_TRY(kap_body_post(&body, arena, c->url, ret));
     ret->headers = kap_json_headers(arena, "Accept: application/vnd.pagerduty+json;version=2");

@@ -96,12 +96,11 @@ static enum kap_status write_result(const struct kap_rendering *r, const struct 
     KAP_TRY(kap_render_pairs(r, &metadata));
     const struct kap_links links = kap_alert_links(r->env, r->ev, r->arena);
     if (links.n)
-        kap_json_text(j, "kapacitor_alert", links.page);
-    kap_json_text(j, "name", name_of(r->ev->id, r->arena));
-    kap_json_text(j, "output", r->ev->message);
-    kap_json_text(j, "source", name_of(kap_or(source, c->source), r->arena));
-    kap_json_key(j, "status");
-    kap_json_i64(j, statuses[r->ev->level]);
+        kap_json_member_str(j, "kapacitor_alert", links.page);
+    kap_json_member_str(j, "name", name_of(r->ev->id, r->arena));
+    kap_json_member_str(j, "output", r->ev->message);
+    kap_json_member_str(j, "source", name_of(kap_or(source, c->source), r->arena));
+    kap_json_member_i64(j, "status", statuses[r->ev->level]);
     kap_json_object_end(j);
     return KAP_OK;
 }

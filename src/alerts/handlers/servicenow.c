@@ -71,12 +71,12 @@ static enum kap_status write_info(const struct kap_rendering *r, const struct ka
         struct kap_str s = kap_buf_str(&value);
         if (info->v[i].value.type == KAP_STRING)
             KAP_TRY(kap_event_render("additional_info", info->v[i].value.s, r->ev, r->env, r->arena, &s, r->err));
-        kap_json_text(&j, info->v[i].key.p, s);
+        kap_json_member_str(&j, info->v[i].key.p, s);
     }
     if (links.n)
-        kap_json_text(&j, "kapacitor_alert", links.page);
+        kap_json_member_str(&j, "kapacitor_alert", links.page);
     kap_json_object_end(&j);
-    kap_json_text(r->j, "additional_info", kap_buf_str(&text));
+    kap_json_member_str(r->j, "additional_info", kap_buf_str(&text));
     return KAP_OK;
 }
 
@@ -100,14 +100,14 @@ static enum kap_status write_event(const struct kap_rendering *r, const struct o
     struct kap_str key;
     KAP_TRY(kap_event_render("message_key", kap_or(o->message_key, KAP_STR("{{ .ID }}")), r->ev, r->env, r->arena, &key,
                              r->err));
-    kap_json_text(r->j, "source", kap_cut(kap_or(o->source, c->source), 100, r->arena));
+    kap_json_member_str(r->j, "source", kap_cut(kap_or(o->source, c->source), 100, r->arena));
     KAP_TRY(kap_render_member(r, "node", o->node, 100));
     KAP_TRY(kap_render_member(r, "type", o->type, 100));
     KAP_TRY(kap_render_member(r, "resource", o->resource, 100));
     KAP_TRY(kap_render_member(r, "metric_name", o->metric_name, 100));
-    kap_json_text(r->j, "message_key", kap_cut_key(key, 1024, r->arena));
-    kap_json_text(r->j, "severity", kap_str(severities[r->ev->level]));
-    kap_json_text(r->j, "description", kap_cut(r->ev->message, 4000, r->arena));
+    kap_json_member_str(r->j, "message_key", kap_cut_key(key, 1024, r->arena));
+    kap_json_member_str(r->j, "severity", kap_str(severities[r->ev->level]));
+    kap_json_member_str(r->j, "description", kap_cut(r->ev->message, 4000, r->arena));
     return write_info(r, &o->additional_info);
 }
 

@@ -63,9 +63,9 @@ static void write_attachment(struct kap_json *j, const struct kap_event *ev, str
                              struct kap_str text)
 {
     kap_json_object(j);
-    kap_json_text(j, "fallback", fallback);
-    kap_json_text(j, "color", kap_str(color_of(ev->level)));
-    kap_json_text(j, "text", text);
+    kap_json_member_str(j, "fallback", fallback);
+    kap_json_member_str(j, "color", kap_str(color_of(ev->level)));
+    kap_json_member_str(j, "text", text);
     kap_json_key(j, "mrkdwn_in");
     kap_json_array(j);
     kap_json_cstr(j, "text");
@@ -81,8 +81,7 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     if (!c->token.n) { /* the API refuses a bot that names it, whatever it says */
-        kap_json_key(j, "as_user");
-        kap_json_bool(j, false);
+        kap_json_member_bool(j, "as_user", false);
     }
     kap_json_key(j, "attachments");
     kap_json_array(j);
@@ -90,13 +89,13 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     write_attachment(j, ev, kap_cut_markup(message, TEXT_CHARS, KAP_MARKDOWN, arena),
                      kap_with_links(env, ev, message, KAP_LINKS_ANGLES, TEXT_CHARS, arena));
     kap_json_array_end(j);
-    kap_json_text(j, "channel", kap_or(o->channel, c->channel));
+    kap_json_member_str(j, "channel", kap_or(o->channel, c->channel));
     const struct kap_str icon = kap_or(o->icon_emoji, c->icon_emoji), username = kap_or(o->username, c->username);
     if (!c->token.n || icon.n) /* a bot may lack the right to name them */
-        kap_json_text(j, "icon_emoji", icon);
-    kap_json_text(j, "text", KAP_STR(""));
+        kap_json_member_str(j, "icon_emoji", icon);
+    kap_json_member_str(j, "text", KAP_STR(""));
     if (!c->token.n || username.n)
-        kap_json_text(j, "username", username);
+        kap_json_member_str(j, "username", username);
     KAP_TRY(kap_body_post(&body, arena, c->url, ret));
     if (c->token.n)
         ret->headers = kap_json_headers(arena, kap_arena_printf(arena, "Authorization: Bearer %s", c->token.p));

@@ -33,9 +33,9 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const struct config *c = env->config;
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    kap_json_text(j, "authorName", c->author_name);
-    kap_json_text(j, "text", kap_with_plain_link(env, ev, ev->message, SIZE_MAX, arena));
-    kap_json_text(j, "title", ev->id);
+    kap_json_member_str(j, "authorName", c->author_name);
+    kap_json_member_str(j, "text", kap_with_plain_link(env, ev, ev->message, SIZE_MAX, arena));
+    kap_json_member_str(j, "title", ev->id);
     return kap_body_post(&body, arena, c->url, ret);
 }
 

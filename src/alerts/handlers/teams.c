@@ -66,11 +66,10 @@ static const char *foresee(const void *options, const void *config)
 static void write_block(struct kap_json *j, struct kap_str text, const char *weight)
 {
     kap_json_object(j);
-    kap_json_text(j, "type", KAP_STR("TextBlock"));
-    kap_json_text(j, "text", text);
-    kap_json_text(j, "weight", kap_str(weight));
-    kap_json_key(j, "wrap");
-    kap_json_bool(j, true);
+    kap_json_member_str(j, "type", KAP_STR("TextBlock"));
+    kap_json_member_str(j, "text", text);
+    kap_json_member_str(j, "weight", kap_str(weight));
+    kap_json_member_bool(j, "wrap", true);
     kap_json_object_end(j);
 }
 
@@ -82,9 +81,9 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
     kap_json_array(j);
     for (size_t i = 0; i < KAP_MIN(links->n, (size_t)BUTTONS); i++) {
         kap_json_object(j);
-        kap_json_text(j, "type", KAP_STR("Action.OpenUrl"));
-        kap_json_text(j, "title", links->all[i].text);
-        kap_json_text(j, "url", links->all[i].url);
+        kap_json_member_str(j, "type", KAP_STR("Action.OpenUrl"));
+        kap_json_member_str(j, "title", links->all[i].text);
+        kap_json_member_str(j, "url", links->all[i].url);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -94,16 +93,16 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
 static void write_adaptive_card(struct kap_json *j, struct kap_str title, struct kap_str text,
                                 const struct kap_links *links)
 {
-    kap_json_text(j, "type", KAP_STR("message"));
+    kap_json_member_str(j, "type", KAP_STR("message"));
     kap_json_key(j, "attachments");
     kap_json_array(j);
     kap_json_object(j);
-    kap_json_text(j, "contentType", KAP_STR("application/vnd.microsoft.card.adaptive"));
+    kap_json_member_str(j, "contentType", KAP_STR("application/vnd.microsoft.card.adaptive"));
     kap_json_key(j, "content");
     kap_json_object(j);
-    kap_json_text(j, "$schema", KAP_STR("http://adaptivecards.io/schemas/adaptive-card.json"));
-    kap_json_text(j, "type", KAP_STR("AdaptiveCard"));
-    kap_json_text(j, "version", KAP_STR("1.2"));
+    kap_json_member_str(j, "$schema", KAP_STR("http://adaptivecards.io/schemas/adaptive-card.json"));
+    kap_json_member_str(j, "type", KAP_STR("AdaptiveCard"));
+    kap_json_member_str(j, "version", KAP_STR("1.2"));
     kap_json_key(j, "body");
     kap_json_array(j);
     write_block(j, title, "Bolder");
@@ -123,13 +122,13 @@ static void write_old_buttons(struct kap_json *j, const struct kap_links *links)
     kap_json_array(j);
     for (size_t i = 0; i < KAP_MIN(links->n, (size_t)BUTTONS); i++) {
         kap_json_object(j);
-        kap_json_text(j, "@type", KAP_STR("OpenUri"));
-        kap_json_text(j, "name", links->all[i].text);
+        kap_json_member_str(j, "@type", KAP_STR("OpenUri"));
+        kap_json_member_str(j, "name", links->all[i].text);
         kap_json_key(j, "targets");
         kap_json_array(j);
         kap_json_object(j);
-        kap_json_text(j, "os", KAP_STR("default"));
-        kap_json_text(j, "uri", links->all[i].url);
+        kap_json_member_str(j, "os", KAP_STR("default"));
+        kap_json_member_str(j, "uri", links->all[i].url);
         kap_json_object_end(j);
         kap_json_array_end(j);
         kap_json_object_end(j);
@@ -142,11 +141,11 @@ static void write_message_card(struct kap_json *j, struct kap_str title, struct 
 {
     struct kap_str summary = kap_str(kap_arena_printf(arena, "%.*s - %.*s", KAP_STR_ARG(title), KAP_STR_ARG(text)));
     summary = kap_utf8_cut(summary, SUMMARY_BYTES);
-    kap_json_text(j, "@type", KAP_STR("MessageCard"));
-    kap_json_text(j, "@context", KAP_STR("http://schema.org/extensions"));
-    kap_json_text(j, "title", title);
-    kap_json_text(j, "text", text);
-    kap_json_text(j, "summary", kap_str(kap_arena_printf(arena, "%.*s...", KAP_STR_ARG(summary))));
+    kap_json_member_str(j, "@type", KAP_STR("MessageCard"));
+    kap_json_member_str(j, "@context", KAP_STR("http://schema.org/extensions"));
+    kap_json_member_str(j, "title", title);
+    kap_json_member_str(j, "text", text);
+    kap_json_member_str(j, "summary", kap_str(kap_arena_printf(arena, "%.*s...", KAP_STR_ARG(summary))));
     write_old_buttons(j, links);
 }
 

@@ -95,8 +95,8 @@ static void write_buttons(struct kap_json *j, const struct kap_links *links)
             kap_json_array(j);
         }
         kap_json_object(j);
-        kap_json_text(j, "text", links->all[i].text);
-        kap_json_text(j, "url", links->all[i].url);
+        kap_json_member_str(j, "text", links->all[i].text);
+        kap_json_member_str(j, "url", links->all[i].url);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -118,21 +118,17 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     const struct kap_links links = kap_alert_links(env, ev, arena);
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
-    kap_json_text(j, "chat_id", kap_or(o->chat_id, c->chat_id));
-    if (o->disable_notification || c->disable_notification) {
-        kap_json_key(j, "disable_notification");
-        kap_json_bool(j, true);
-    }
-    if (o->disable_preview || c->disable_preview) {
-        kap_json_key(j, "disable_web_page_preview");
-        kap_json_bool(j, true);
-    }
+    kap_json_member_str(j, "chat_id", kap_or(o->chat_id, c->chat_id));
+    if (o->disable_notification || c->disable_notification)
+        kap_json_member_bool(j, "disable_notification", true);
+    if (o->disable_preview || c->disable_preview)
+        kap_json_member_bool(j, "disable_web_page_preview", true);
     if (thread.n)
-        kap_json_text(j, "message_thread_id", thread);
+        kap_json_member_str(j, "message_thread_id", thread);
     if (mode.n)
-        kap_json_text(j, "parse_mode", mode);
+        kap_json_member_str(j, "parse_mode", mode);
     write_buttons(j, &links);
-    kap_json_text(j, "text", kap_cut_markup(text_of(ev, mode, markup, arena), TEXT_CHARS, markup, arena));
+    kap_json_member_str(j, "text", kap_cut_markup(text_of(ev, mode, markup, arena), TEXT_CHARS, markup, arena));
     const char *url = kap_arena_printf(arena, "%.*s%.*s", KAP_STR_ARG(c->url), KAP_STR_ARG(c->token));
     return kap_body_post(&body, arena, kap_url_join(arena, kap_str(url), KAP_STR("sendMessage")), ret);
 }

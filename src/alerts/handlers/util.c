@@ -9,7 +9,7 @@ enum kap_status kap_render_member(const struct kap_rendering *r, const char *key
 {
     struct kap_str s;
     KAP_TRY(kap_event_render(key, text, r->ev, r->env, r->arena, &s, r->err));
-    kap_json_text(r->j, key, kap_cut(s, max, r->arena));
+    kap_json_member_str(r->j, key, kap_cut(s, max, r->arena));
     return KAP_OK;
 }
 
@@ -71,12 +71,6 @@ void kap_props_empty(void *object, const struct kap_prop *props)
     for (; props->kind != KAP_PROP_END; props++)
         if (props->kind == KAP_PROP_STRING)
             *(struct kap_str *)((char *)object + props->offset) = KAP_STR("");
-}
-
-void kap_json_text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
 }
 
 void kap_json_texts(struct kap_json *j, const char *key, struct kap_strings s)

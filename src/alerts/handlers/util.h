@@ -5,7 +5,7 @@
 
 #include "alerts/notify/event_template.h"
 #include "alerts/notify/handler.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "alerts/handlers/limits.h"
 #include "base/mem.h"
 #include "base/names.h"
@@ -43,7 +43,6 @@ enum kap_status kap_render_member(const struct kap_rendering *r, const char *key
 
 /* Makes every string of an object that its table names "" (never NULL). */
 void kap_props_empty(void *object, const struct kap_prop *props);
-void kap_json_text(struct kap_json *j, const char *key, struct kap_str s); /* "key":"s" */
 void kap_json_texts(struct kap_json *j, const char *key, struct kap_strings s);
 /* The event's data as a JSON text. */
 struct kap_str kap_event_data_text(const struct kap_event *ev, struct kap_arena *arena);

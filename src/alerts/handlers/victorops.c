@@ -52,15 +52,14 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
         kap_json_raw(j, data);
     else
         kap_json_str(j, data);
-    kap_json_text(j, "entity_id", ev->id);
-    kap_json_text(j, "message_type",
-                  ev->level == KAP_LEVEL_OK ? KAP_STR("RECOVERY") : kap_str(kap_level_name(ev->level)));
-    kap_json_text(j, "monitoring_tool", KAP_STR("kapacitor"));
-    kap_json_text(j, "state_message", ev->message);
-    kap_json_key(j, "timestamp");
-    kap_json_i64(j, second);
+    kap_json_member_str(j, "entity_id", ev->id);
+    kap_json_member_str(j, "message_type",
+                        ev->level == KAP_LEVEL_OK ? KAP_STR("RECOVERY") : kap_str(kap_level_name(ev->level)));
+    kap_json_member_str(j, "monitoring_tool", KAP_STR("kapacitor"));
+    kap_json_member_str(j, "state_message", ev->message);
+    kap_json_member_i64(j, "timestamp", second);
     if (links.n) /* an annotation of the incident */
-        kap_json_text(j, "vo_annotate.u.Kapacitor", links.page);
+        kap_json_member_str(j, "vo_annotate.u.Kapacitor", links.page);
     const struct kap_str url = kap_url_join(arena, c->url, c->api_key);
     return kap_body_post(&body, arena, kap_url_join(arena, url, kap_or(o->routing_key, c->routing_key)), ret);
 }

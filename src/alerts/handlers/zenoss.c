@@ -108,7 +108,7 @@ static enum kap_status write_event(const struct kap_rendering *r, const struct o
     if (o->summary.n)
         KAP_TRY(kap_render_member(r, "summary", o->summary, 256));
     else
-        kap_json_text(r->j, "summary", kap_cut(r->ev->message, 256, r->arena));
+        kap_json_member_str(r->j, "summary", kap_cut(r->ev->message, 256, r->arena));
     KAP_TRY(kap_render_member(r, "device", o->device, SIZE_MAX));
     KAP_TRY(kap_render_member(r, "component", o->component, SIZE_MAX));
     kap_json_key(r->j, "severity");
@@ -119,7 +119,7 @@ static enum kap_status write_event(const struct kap_rendering *r, const struct o
     if (o->message.n)
         KAP_TRY(kap_render_member(r, "message", o->message, 4096));
     else if (links.n)
-        kap_json_text(r->j, "message", kap_with_plain_link(r->env, r->ev, r->ev->message, 4096, r->arena));
+        kap_json_member_str(r->j, "message", kap_with_plain_link(r->env, r->ev, r->ev->message, 4096, r->arena));
     KAP_TRY(kap_render_member(r, "collector", kap_or(o->collector, c->collector), SIZE_MAX));
     KAP_TRY(kap_render_pairs(r, &o->custom_fields));
     kap_json_object_end(r->j);
@@ -134,15 +134,14 @@ static enum kap_status build(const void *options, const struct kap_handler_env *
     KAP_AUTO_BODY struct kap_body body;
     struct kap_json *j = kap_body_begin(&body);
     const struct kap_rendering r = { j, ev, env, arena, err };
-    kap_json_text(j, "action", kap_or(o->action, c->action));
-    kap_json_text(j, "method", kap_or(o->method, c->method));
+    kap_json_member_str(j, "action", kap_or(o->action, c->action));
+    kap_json_member_str(j, "method", kap_or(o->method, c->method));
     kap_json_key(j, "data");
     kap_json_array(j);
     KAP_TRY(write_event(&r, o, c));
     kap_json_array_end(j);
-    kap_json_text(j, "type", kap_or(o->type, c->type));
-    kap_json_key(j, "tid");
-    kap_json_i64(j, o->tid ? o->tid : c->tid);
+    kap_json_member_str(j, "type", kap_or(o->type, c->type));
+    kap_json_member_i64(j, "tid", o->tid ? o->tid : c->tid);
     KAP_TRY(kap_body_post(&body, arena, kap_or(o->url, c->url), ret));
     const struct kap_str username = kap_or(o->username, c->username), password = kap_or(o->password, c->password);
     if (username.n && password.n) {

@@ -1,6 +1,7 @@
 #include "alerts/notify/handler_rules.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <strings.h>
@@ -104,26 +105,16 @@ static void hours_json(const struct kap_handler_rules *r, struct kap_json *j)
 
 void kap_handler_rules_json(const struct kap_handler_rules *r, struct kap_json *j)
 {
-    if (r->deliver != KAP_DELIVER_BY_KIND) {
-        kap_json_key(j, "deliver");
-        kap_json_cstr(j, deliver_names[r->deliver]);
-    }
+    if (r->deliver != KAP_DELIVER_BY_KIND)
+        kap_json_member_cstr(j, "deliver", deliver_names[r->deliver]);
     if (r->nhours)
         hours_json(r, j);
-    if (r->zone[0]) {
-        kap_json_key(j, "zone");
-        kap_json_cstr(j, r->zone);
-    }
-    if (r->repeat_ns) {
-        kap_json_key(j, "repeat");
-        kap_json_i64(j, r->repeat_ns);
-    }
-    if (r->ignores_silences) {
-        kap_json_key(j, "ignore-silences");
-        kap_json_bool(j, true);
-    }
-    if (r->end != KAP_END_UNSET) {
-        kap_json_key(j, "always-end");
-        kap_json_bool(j, r->end == KAP_END_ALWAYS);
-    }
+    if (r->zone[0])
+        kap_json_member_cstr(j, "zone", r->zone);
+    if (r->repeat_ns)
+        kap_json_member_i64(j, "repeat", r->repeat_ns);
+    if (r->ignores_silences)
+        kap_json_member_bool(j, "ignore-silences", true);
+    if (r->end != KAP_END_UNSET)
+        kap_json_member_bool(j, "always-end", r->end == KAP_END_ALWAYS);
 }

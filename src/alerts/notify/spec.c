@@ -1,6 +1,7 @@
 #include "alerts/notify/spec.h"
 
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "lang/pipeline/bind.h"
 
@@ -188,27 +189,18 @@ void kap_handler_spec_json(const struct kap_handler_spec *s, struct kap_json *j)
     kap_json_object(j);
     kap_json_key(j, "link");
     kap_json_object(j);
-    kap_json_key(j, "rel");
-    kap_json_cstr(j, "self");
-    kap_json_key(j, "href");
-    kap_json_cstr(j, href.p);
+    kap_json_member_cstr(j, "rel", "self");
+    kap_json_member_cstr(j, "href", href.p);
     kap_json_object_end(j);
-    kap_json_key(j, "id");
-    kap_json_cstr(j, s->id);
-    kap_json_key(j, "kind");
-    kap_json_cstr(j, s->kind);
+    kap_json_member_cstr(j, "id", s->id);
+    kap_json_member_cstr(j, "kind", s->kind);
     kap_json_key(j, "options");
     write_tree(s->options, j);
-    kap_json_key(j, "match");
-    kap_json_cstr(j, s->match);
-    if (s->concurrency) {
-        kap_json_key(j, "concurrency");
-        kap_json_i64(j, s->concurrency);
-    }
-    if (s->rate_limit > 0) {
-        kap_json_key(j, "rate-limit");
-        kap_json_f64(j, s->rate_limit);
-    }
+    kap_json_member_cstr(j, "match", s->match);
+    if (s->concurrency)
+        kap_json_member_i64(j, "concurrency", s->concurrency);
+    if (s->rate_limit > 0)
+        kap_json_member_f64(j, "rate-limit", s->rate_limit);
     kap_handler_rules_json(&s->rules, j);
     kap_json_object_end(j);
 }

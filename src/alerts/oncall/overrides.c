@@ -7,6 +7,7 @@
 #include "alerts/oncall/read.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/uuid.h"
 
@@ -116,13 +117,6 @@ struct kap_duties oncall_overrides_of(const struct kap_oncall *o, struct kap_str
 
 /* --- new ones --- */
 
-static void set_time(json_t *json, const char *key, int64_t time_ns)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_time_rfc3339nano(&text, time_ns);
-    json_object_set_new(json, key, json_stringn(text.p, text.n));
-}
-
 static void set_id(json_t *json, int64_t made_ms)
 {
     kap_uuid random;
@@ -143,7 +137,7 @@ static void complete_time(const struct kap_tz *tz, json_t *json, const char *key
         return;
     snprintf(whole, sizeof whole, "%s%s:00Z", text.p, text.n == DAY ? "T00:00" : "");
     if (strlen(text.p) == text.n && kap_time_parse_rfc3339(kap_str(whole), &local_ns, NULL) == KAP_OK)
-        set_time(json, key, kap_local_instant(tz, local_ns / KAP_S));
+        kap_json_set_time(json, key, kap_local_instant(tz, local_ns / KAP_S));
 }
 
 /* The new one is later than all that it overlaps, also if the clock of another member is ahead. */
@@ -163,7 +157,7 @@ static void add_age(const struct kap_oncall *o, const struct override *v, bool h
     if (!has_own_id)
         set_id(json, made_ms);
     else if (overlaps)
-        set_time(json, "made", made_ms * KAP_MS);
+        kap_json_set_time(json, "made", made_ms * KAP_MS);
 }
 
 static enum kap_status complete(const struct kap_oncall *o, json_t *json, int64_t now_ns, struct kap_error *err)
@@ -173,7 +167,7 @@ static enum kap_status complete(const struct kap_oncall *o, json_t *json, int64_
     const bool has_own_id = json_object_get(json, "id");
     struct override *v;
     if (!from || json_is_null(from) || (json_is_string(from) && json_string_length(from) == 0))
-        set_time(json, "from", now_ns);
+        kap_json_set_time(json, "from", now_ns);
     complete_time(p ? p->schedule->tz : NULL, json, "from");
     complete_time(p ? p->schedule->tz : NULL, json, "to");
     json_object_del(json, "made");

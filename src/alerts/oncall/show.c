@@ -20,12 +20,6 @@ static void people_json(struct kap_json *j, const char *key, const struct kap_st
     kap_json_array_end(j);
 }
 
-static void time_json(struct kap_json *j, const char *key, int64_t time_ns)
-{
-    kap_json_key(j, key);
-    kap_json_time(j, time_ns);
-}
-
 /* ---- what is wrong ---- */
 
 struct problems {
@@ -143,14 +137,11 @@ static void overrides_json(const struct kap_oncall *o, struct kap_str schedule, 
         if (!kap_str_eq(v->schedule, schedule) || v->duty.to_ns <= now_ns)
             continue;
         kap_json_object(j);
-        kap_json_key(j, "id");
-        kap_json_str(j, v->id);
-        kap_json_key(j, "person");
-        kap_json_str(j, v->duty.person);
-        time_json(j, "from", v->duty.from_ns);
-        time_json(j, "to", v->duty.to_ns);
-        kap_json_key(j, "by");
-        kap_json_str(j, v->by);
+        kap_json_member_str(j, "id", v->id);
+        kap_json_member_str(j, "person", v->duty.person);
+        kap_json_member_time(j, "from", v->duty.from_ns);
+        kap_json_member_time(j, "to", v->duty.to_ns);
+        kap_json_member_str(j, "by", v->by);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -173,8 +164,7 @@ static void steps_json(const struct kap_schedule *s, struct kap_json *j)
             people_json(j, "names", &step->schedule, 1);
         else
             people_json(j, "names", step->people.v, step->people.n);
-        kap_json_key(j, "after-seconds");
-        kap_json_f64(j, (double)step->after_ns / KAP_S);
+        kap_json_member_f64(j, "after-seconds", (double)step->after_ns / KAP_S);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -187,16 +177,14 @@ static void schedule_json(const struct kap_oncall *o, const struct plan *p, int6
     struct kap_str people[KAP_ON_CALL_PEOPLE];
     int64_t from_ns = 0;
     kap_json_object(j);
-    kap_json_key(j, "id");
-    kap_json_str(j, p->schedule->id);
-    kap_json_key(j, "zone");
-    kap_json_str(j, p->schedule->zone.n ? p->schedule->zone : KAP_STR("UTC"));
+    kap_json_member_str(j, "id", p->schedule->id);
+    kap_json_member_str(j, "zone", p->schedule->zone.n ? p->schedule->zone : KAP_STR("UTC"));
     size_t n = kap_schedule_at(p->schedule, oncall_calendar_of(p), overrides, now_ns, people);
     people_json(j, "on-call", people, n);
     n = oncall_next(p, overrides, now_ns, &from_ns, people);
     people_json(j, "next", people, n);
     if (n)
-        time_json(j, "until", from_ns);
+        kap_json_member_time(j, "until", from_ns);
     steps_json(p->schedule, j);
     overrides_json(o, p->schedule->id, now_ns, j);
     problems_json(o, p, overrides, now_ns, j);
@@ -206,8 +194,7 @@ static void schedule_json(const struct kap_oncall *o, const struct plan *p, int6
 static void person_json(const struct person *p, struct kap_json *j)
 {
     kap_json_object(j);
-    kap_json_key(j, "id");
-    kap_json_str(j, p->id);
+    kap_json_member_str(j, "id", p->id);
     kap_json_key(j, "contacts");
     kap_json_array(j);
     for (size_t i = 0; i < p->n; i++)
@@ -286,8 +273,8 @@ static void shift_json(void *ctx, const struct kap_shift *s)
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
-    time_json(j, "from", s->from_ns);
-    time_json(j, "to", s->to_ns);
+    kap_json_member_time(j, "from", s->from_ns);
+    kap_json_member_time(j, "to", s->to_ns);
     people_json(j, "people", s->people, s->n);
     kap_json_object_end(j);
 }

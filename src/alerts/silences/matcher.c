@@ -1,5 +1,6 @@
 #include "alerts/silences/matcher.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/data/tags.h"
 #include "lang/lambda/regex.h"
@@ -151,14 +152,10 @@ void kap_matcher_done(struct kap_matcher *m)
 void kap_matcher_json(const struct kap_matcher *m, struct kap_json *j)
 {
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, m->name);
-    kap_json_key(j, "value");
-    kap_json_str(j, m->value);
-    kap_json_key(j, "isRegex");
-    kap_json_bool(j, m->regex != NULL);
-    kap_json_key(j, "isEqual");
-    kap_json_bool(j, m->is_equal);
+    kap_json_member_str(j, "name", m->name);
+    kap_json_member_str(j, "value", m->value);
+    kap_json_member_bool(j, "isRegex", m->regex != NULL);
+    kap_json_member_bool(j, "isEqual", m->is_equal);
     kap_json_object_end(j);
 }
 

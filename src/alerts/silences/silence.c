@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/uuid.h"
 #include "base/data/tags.h"
@@ -301,16 +302,14 @@ static void text_member(struct kap_json *j, const char *key, struct kap_str text
 {
     if (text.n == 0)
         return;
-    kap_json_key(j, key);
-    kap_json_str(j, text);
+    kap_json_member_str(j, key, text);
 }
 
 static void flag_member(struct kap_json *j, const char *key, bool is_set)
 {
     if (!is_set)
         return;
-    kap_json_key(j, key);
-    kap_json_bool(j, true);
+    kap_json_member_bool(j, key, true);
 }
 
 void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *j)
@@ -320,10 +319,8 @@ void kap_silence_alert_json(const struct kap_silence_alert *a, struct kap_json *
     kap_json_key(j, "event"); /* which may be empty */
     kap_json_str(j, a->event);
     text_member(j, "level", kap_str(kap_level_name(a->level)));
-    if (a->seen_ns) {
-        kap_json_key(j, "seen");
-        kap_json_time(j, a->seen_ns);
-    }
+    if (a->seen_ns)
+        kap_json_member_time(j, "seen", a->seen_ns);
     flag_member(j, "incident", a->covers_incident);
     flag_member(j, "notify", a->notifies);
     kap_json_object_end(j);
@@ -387,16 +384,11 @@ void kap_silence_members_json(const struct kap_silence *s, struct kap_json *j)
     }
     text_member(j, "author", s->author);
     text_member(j, "comment", s->comment);
-    kap_json_key(j, "created");
-    kap_json_time(j, s->created_ns);
-    if (s->starts_ns) {
-        kap_json_key(j, "starts");
-        kap_json_time(j, s->starts_ns);
-    }
-    if (s->expires_ns != INT64_MAX) {
-        kap_json_key(j, "expires");
-        kap_json_time(j, s->expires_ns);
-    }
+    kap_json_member_time(j, "created", s->created_ns);
+    if (s->starts_ns)
+        kap_json_member_time(j, "starts", s->starts_ns);
+    if (s->expires_ns != INT64_MAX)
+        kap_json_member_time(j, "expires", s->expires_ns);
     text_member(j, "until", s->until_ok ? KAP_STR("ok") : KAP_STR(""));
     text_member(j, "kind", s->is_on_it ? KAP_STR("on-it") : KAP_STR(""));
     write_lists(s, j);

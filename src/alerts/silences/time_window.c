@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <strings.h>
@@ -268,8 +269,7 @@ static void write_minute(struct kap_json *j, const char *key, int minute)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     add_minute(minute, &b);
-    kap_json_key(j, key);
-    kap_json_str(j, kap_buf_str(&b));
+    kap_json_member_str(j, key, kap_buf_str(&b));
 }
 
 void kap_window_json(const struct kap_window *w, struct kap_json *j)
@@ -278,8 +278,7 @@ void kap_window_json(const struct kap_window *w, struct kap_json *j)
     if (w->days != ALL_DAYS) {
         KAP_AUTO_BUF struct kap_buf b = { 0 };
         add_days(w, &b);
-        kap_json_key(j, "days");
-        kap_json_str(j, kap_buf_str(&b));
+        kap_json_member_str(j, "days", kap_buf_str(&b));
     }
     write_minute(j, "from", w->from_minute);
     write_minute(j, "to", w->to_minute);

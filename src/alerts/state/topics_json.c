@@ -2,6 +2,7 @@
 #include "alerts/state/topics_internal.h"
 #include "base/duration.h"
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <ctype.h>
@@ -34,10 +35,8 @@ static void link_json(struct kap_json *j, const char *key, const char *rel, cons
 {
     kap_json_key(j, key);
     kap_json_object(j);
-    kap_json_key(j, "rel");
-    kap_json_cstr(j, rel);
-    kap_json_key(j, "href");
-    kap_json_cstr(j, href);
+    kap_json_member_cstr(j, "rel", rel);
+    kap_json_member_cstr(j, "href", href);
     kap_json_object_end(j);
 }
 
@@ -88,12 +87,9 @@ static void topic_json(const struct kap_topic *t, struct kap_json *j)
     const struct kap_str name = kap_sym_str(t->name), none = KAP_STR("");
     kap_json_object(j);
     topic_link(j, "link", "self", name, "", none);
-    kap_json_key(j, "id");
-    kap_json_str(j, name);
-    kap_json_key(j, "level");
-    kap_json_cstr(j, kap_level_name(kap_topic_level(t)));
-    kap_json_key(j, "collected");
-    kap_json_u64(j, t->collected);
+    kap_json_member_str(j, "id", name);
+    kap_json_member_cstr(j, "level", kap_level_name(kap_topic_level(t)));
+    kap_json_member_u64(j, "collected", t->collected);
     topic_link(j, "events-link", "events", name, "/events", none);
     topic_link(j, "handlers-link", "handlers", name, "/handlers", none);
     kap_json_object_end(j);
@@ -158,22 +154,15 @@ static void event_json(struct kap_str topic, struct kap_str id, const struct kap
     kap_duration_format_go(&duration, texts.duration_ns);
     kap_json_object(j);
     topic_link(j, "link", "self", topic, "/events", id);
-    kap_json_key(j, "id");
-    kap_json_str(j, id);
+    kap_json_member_str(j, "id", id);
     kap_json_key(j, "state");
     kap_json_object(j);
-    kap_json_key(j, "message");
-    kap_json_str(j, texts.message);
-    if (with_details) {
-        kap_json_key(j, "details");
-        kap_json_str(j, texts.details);
-    }
-    kap_json_key(j, "time");
-    kap_json_time(j, st->time_ns);
-    kap_json_key(j, "duration");
-    kap_json_str(j, kap_buf_str(&duration));
-    kap_json_key(j, "level");
-    kap_json_cstr(j, kap_level_name(st->level));
+    kap_json_member_str(j, "message", texts.message);
+    if (with_details)
+        kap_json_member_str(j, "details", texts.details);
+    kap_json_member_time(j, "time", st->time_ns);
+    kap_json_member_str(j, "duration", kap_buf_str(&duration));
+    kap_json_member_cstr(j, "level", kap_level_name(st->level));
     kap_json_object_end(j);
     kap_json_object_end(j);
 }
@@ -246,8 +235,7 @@ enum kap_status kap_topics_events_json(struct kap_topics *ts, struct kap_str top
     }
     kap_json_object(j);
     topic_link(j, "link", "self", topic, "/events", KAP_STR(""));
-    kap_json_key(j, "topic");
-    kap_json_str(j, topic);
+    kap_json_member_str(j, "topic", topic);
     kap_json_key(j, "events");
     kap_json_array(j);
     write_events(ts, topic, &ids, with_details, j);
@@ -313,8 +301,7 @@ enum kap_status kap_topics_handlers_json(struct kap_topics *ts, const char *self
     KAP_TRY(check_pattern(pattern, err));
     kap_json_object(j);
     link_json(j, "link", "self", self);
-    kap_json_key(j, "topic");
-    kap_json_str(j, topic);
+    kap_json_member_str(j, "topic", topic);
     kap_json_key(j, "handlers");
     kap_json_array(j);
     kap_lock(&ts->lock);

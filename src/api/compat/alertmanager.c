@@ -27,16 +27,11 @@ void kap_alertmanager_refuse_form(struct kap_request *rq, int status, int code, 
     kap_reply_body(rq, status, NULL);
 }
 
-void kap_alertmanager_text(struct kap_json *j, const char *key, struct kap_str text)
-{
-    kap_json_member_str(j, key, text);
-}
-
 void kap_alertmanager_time(struct kap_json *j, const char *key, int64_t time_ns)
 {
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     kap_time_format(&text, time_ns, KAP_STR("2006-01-02T15:04:05.000Z07:00"));
-    kap_alertmanager_text(j, key, kap_buf_str(&text));
+    kap_json_member_str(j, key, kap_buf_str(&text));
 }
 
 /* --- which alerts --- */
@@ -168,11 +163,11 @@ static void write_own(const struct query *q, const struct kap_event *ev, struct 
     kap_event_key(&same, key);
     kap_json_key(j, "annotations");
     kap_json_object(j);
-    kap_alertmanager_text(j, "summary", ev->message); /* what amtool and Grafana show in their lists */
+    kap_json_member_str(j, "summary", ev->message); /* what amtool and Grafana show in their lists */
     kap_json_object_end(j);
     kap_alertmanager_time(j, "endsAt", q->now_ns + ALERT_ENDS_NS);
-    kap_alertmanager_text(j, "fingerprint", kap_strn(key, 16));
-    kap_alertmanager_text(j, "generatorURL", KAP_STR(""));
+    kap_json_member_str(j, "fingerprint", kap_strn(key, 16));
+    kap_json_member_str(j, "generatorURL", KAP_STR(""));
     kap_json_key(j, "labels");
     kap_json_object(j);
     kap_event_labels(ev, write_label, j);
@@ -193,7 +188,7 @@ static void write_status(const struct query *q, const struct kap_event *ev, stru
     kap_json_array(j);
     const size_t silenced = silencers(q, ev, j);
     kap_json_array_end(j);
-    kap_alertmanager_text(j, "state", silenced ? KAP_STR("suppressed") : KAP_STR("active"));
+    kap_json_member_str(j, "state", silenced ? KAP_STR("suppressed") : KAP_STR("active"));
     kap_json_object_end(j);
 }
 

@@ -14,7 +14,6 @@ void kap_alertmanager_refuse(struct kap_request *rq, int status, const char *why
  * A text that cannot be parsed is status and code 400; a missing member 422 and 602. */
 void kap_alertmanager_refuse_form(struct kap_request *rq, int status, int code, const char *why);
 
-void kap_alertmanager_text(struct kap_json *j, const char *key, struct kap_str text);
 void kap_alertmanager_time(struct kap_json *j, const char *key, int64_t time_ns); /* in milliseconds */
 
 /* Alerts have no end time before they end; until then it is always this far ahead. */

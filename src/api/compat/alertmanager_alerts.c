@@ -131,13 +131,6 @@ static enum kap_status read_time(const json_t *alert, const char *key, int64_t *
     return kap_time_parse_rfc3339(text, ret_ns, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
 }
 
-static void put_time(json_t *alert, const char *key, int64_t time_ns)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_time_rfc3339nano(&text, time_ns);
-    json_object_set_new(alert, key, json_stringn(text.p, text.n));
-}
-
 /* Fills in missing times. */
 static enum kap_status read_times(json_t *alert, int64_t now_ns, struct posted *ret, struct kap_error *err)
 {
@@ -152,7 +145,7 @@ static enum kap_status read_times(json_t *alert, int64_t now_ns, struct posted *
         starts_ns = ret->ends_ns ? KAP_MIN(ret->ends_ns, now_ns) : now_ns;
     if (ret->ends_ns == 0)
         ret->ends_ns = now_ns + ALERT_ENDS_NS;
-    put_time(alert, "endsAt", ret->ends_ns);
+    kap_json_set_time(alert, "endsAt", ret->ends_ns);
     ret->event->time_ns = now_ns;
     ret->event->duration_ns = KAP_MAX(now_ns - starts_ns, 0);
     return KAP_OK;

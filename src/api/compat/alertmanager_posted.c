@@ -66,10 +66,10 @@ static void write_labels(json_t *labels, struct kap_json *j)
     kap_json_key(j, "labels");
     kap_json_object(j);
     for (size_t i = 0; i < n; i++)
-        kap_alertmanager_text(j, names[i], kap_json_get_str(labels, names[i]));
+        kap_json_member_str(j, names[i], kap_json_get_str(labels, names[i]));
     kap_json_object_end(j);
     snprintf(hash, sizeof hash, "%016llx", (unsigned long long)fingerprint(names, n, labels));
-    kap_alertmanager_text(j, "fingerprint", kap_str(hash));
+    kap_json_member_str(j, "fingerprint", kap_str(hash));
 }
 
 static void write_time(const json_t *alert, const char *key, int64_t otherwise_ns, struct kap_json *j)
@@ -88,12 +88,12 @@ void kap_posted_alert_json(const struct kap_event *ev, struct kap_json *j)
     kap_json_object(j);
     json_object_foreach(json_object_get(alert, "annotations"), name, v)
     {
-        kap_alertmanager_text(j, name, kap_json_text(v));
+        kap_json_member_str(j, name, kap_json_text(v));
     }
     kap_json_object_end(j);
     write_time(alert, "endsAt", ev->time_ns + ALERT_ENDS_NS, j);
     write_time(alert, "updatedAt", ev->time_ns, j);
-    kap_alertmanager_text(j, "generatorURL", kap_json_get_str(alert, "generatorURL"));
+    kap_json_member_str(j, "generatorURL", kap_json_get_str(alert, "generatorURL"));
     write_labels(json_object_get(alert, "labels"), j);
     json_decref(alert);
 }

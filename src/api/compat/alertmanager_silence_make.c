@@ -3,7 +3,7 @@
 #include "api/compat/alertmanager_silences.h"
 
 #include "base/duration.h"
-#include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 #include "api/compat/routes.h"
@@ -59,22 +59,15 @@ static void known_done(struct known *k)
     kap_buf_done(&k->matchers);
 }
 
-static void set_time(json_t *silence, const char *key, int64_t time_ns)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_time_rfc3339nano(&text, time_ns);
-    json_object_set_new(silence, key, json_stringn(text.p, text.n));
-}
-
 /* A silence of single alerts, which a user has taken, is deleted: its end shows who had taken them. */
 static enum kap_status expire(const struct kap_api *api, struct known *k, struct kap_error *err)
 {
     struct kap_silence s;
     if (k->is_of_alerts)
         return kap_stored_silences_drop(api->silences, k->id, err);
-    set_time(k->json, "expires", k->now_ns);
+    kap_json_set_time(k->json, "expires", k->now_ns);
     if (k->starts_ns > k->now_ns)
-        set_time(k->json, "starts", k->now_ns);
+        kap_json_set_time(k->json, "starts", k->now_ns);
     KAP_TRY(kap_silence_read(k->json, k->now_ns, &s, err));
     return kap_stored_silences_put(api->silences, &s, k->now_ns, err);
 }
@@ -171,10 +164,10 @@ static void change(struct known *k, const json_t *given)
     static const char *const changes[] = { "comment", "author", "expires" };
     for (size_t i = 0; i < KAP_COUNT(changes); i++)
         json_object_set(k->json, changes[i], json_object_get(given, changes[i]));
-    set_time(k->json, "starts", k->starts_ns);
+    kap_json_set_time(k->json, "starts", k->starts_ns);
     if (k->state == KAP_SILENCE_PENDING)
         json_object_set(k->json, "starts", json_object_get(given, "starts"));
-    set_time(k->json, "created", k->now_ns); /* which is shown as the latest change */
+    kap_json_set_time(k->json, "created", k->now_ns); /* which is shown as the latest change */
 }
 
 /* Of `given`, in our form, and the one that it changes. */
@@ -192,7 +185,7 @@ static enum kap_status make(const struct kap_api *api, struct known *k, json_t *
     else if (k->json && k->state != KAP_SILENCE_EXPIRED)
         KAP_TRY(expire(api, k, err));
     if (!changes && begins_now)
-        set_time(given, "starts", k->now_ns);
+        kap_json_set_time(given, "starts", k->now_ns);
     KAP_TRY(kap_silence_make(changes ? k->json : given, k->now_ns, &s, err));
     *id = kap_arena_str(arena, s.id);
     return kap_stored_silences_put(api->silences, &s, k->now_ns, err);
@@ -217,7 +210,7 @@ static void create_silence(void *ctx, struct kap_request *rq)
     } else {
         kap_reply_json(rq, &j);
         kap_json_object(&j);
-        kap_alertmanager_text(&j, "silenceID", id);
+        kap_json_member_str(&j, "silenceID", id);
         kap_json_object_end(&j);
         kap_reply_body(rq, 200, NULL);
     }

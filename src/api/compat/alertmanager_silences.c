@@ -13,8 +13,8 @@
 static void write_matcher(struct kap_json *j, struct kap_str name, struct kap_str value, bool is_regex)
 {
     kap_json_object(j);
-    kap_alertmanager_text(j, "name", name);
-    kap_alertmanager_text(j, "value", value);
+    kap_json_member_str(j, "name", name);
+    kap_json_member_str(j, "value", value);
     kap_json_member_bool(j, "isRegex", is_regex);
     kap_json_member_bool(j, "isEqual", true);
     kap_json_object_end(j);
@@ -117,14 +117,14 @@ static void write_silence(struct kap_json *j, const struct kap_silence *s, int64
 {
     static const char *const states[] = { "active", "pending", "expired" };
     kap_json_object(j);
-    kap_alertmanager_text(j, "id", s->id);
+    kap_json_member_str(j, "id", s->id);
     kap_json_key(j, "status");
     kap_json_object(j);
-    kap_alertmanager_text(j, "state", kap_str(states[kap_silence_state(s, now_ns)]));
+    kap_json_member_str(j, "state", kap_str(states[kap_silence_state(s, now_ns)]));
     kap_json_object_end(j);
     kap_alertmanager_time(j, "updatedAt", s->created_ns);
-    kap_alertmanager_text(j, "comment", s->comment);
-    kap_alertmanager_text(j, "createdBy", s->author);
+    kap_json_member_str(j, "comment", s->comment);
+    kap_json_member_str(j, "createdBy", s->author);
     kap_alertmanager_time(j, "startsAt", kap_silence_start(s));
     kap_alertmanager_time(j, "endsAt", s->expires_ns);
     kap_json_key(j, "matchers");

@@ -1,6 +1,7 @@
 /* /api/v2/status and /api/v2/receivers. Topics are receivers, and the configuration that is shown sends each alert to its topic. */
 #include "api/compat/alertmanager.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "api/compat/routes.h"
@@ -8,7 +9,7 @@
 static void write_receiver(void *ctx, const struct kap_topic_stats *s)
 {
     kap_json_object(ctx);
-    kap_alertmanager_text(ctx, "name", s->topic);
+    kap_json_member_str(ctx, "name", s->topic);
     kap_json_object_end(ctx);
 }
 
@@ -58,7 +59,7 @@ static void write_config(const struct kap_api *api, struct kap_json *j)
                  KAP_STR_ARG(kap_buf_str(&c.receivers)));
     kap_json_key(j, "config");
     kap_json_object(j);
-    kap_alertmanager_text(j, "original", kap_buf_str(&text));
+    kap_json_member_str(j, "original", kap_buf_str(&text));
     kap_json_object_end(j);
     kap_buf_done(&c.routes);
     kap_buf_done(&c.receivers);
@@ -69,8 +70,8 @@ static void write_config(const struct kap_api *api, struct kap_json *j)
 static void write_peer(void *ctx, const struct kap_listed_member *m)
 {
     kap_json_object(ctx);
-    kap_alertmanager_text(ctx, "name", m->id);
-    kap_alertmanager_text(ctx, "address", m->gossip_address);
+    kap_json_member_str(ctx, "name", m->id);
+    kap_json_member_str(ctx, "address", m->gossip_address);
     kap_json_object_end(ctx);
 }
 
@@ -78,8 +79,8 @@ static void write_cluster(const struct kap_api *api, struct kap_json *j)
 {
     kap_json_key(j, "cluster");
     kap_json_object(j);
-    kap_alertmanager_text(j, "name", api->hostname);
-    kap_alertmanager_text(j, "status", KAP_STR("ready"));
+    kap_json_member_str(j, "name", api->hostname);
+    kap_json_member_str(j, "status", KAP_STR("ready"));
     kap_json_key(j, "peers");
     kap_json_array(j);
     if (api->cluster)
@@ -101,8 +102,8 @@ static void show_status(void *ctx, struct kap_request *rq)
     kap_json_key(&j, "versionInfo");
     kap_json_object(&j);
     for (size_t i = 0; i < KAP_COUNT(unknown); i++)
-        kap_alertmanager_text(&j, unknown[i], KAP_STR(""));
-    kap_alertmanager_text(&j, "version", KAP_STR(KAP_VERSION));
+        kap_json_member_str(&j, unknown[i], KAP_STR(""));
+    kap_json_member_str(&j, "version", KAP_STR(KAP_VERSION));
     kap_json_object_end(&j);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);

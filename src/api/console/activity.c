@@ -4,6 +4,7 @@
 #include "api/v1/resource.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
@@ -135,18 +136,6 @@ static int noisiest_first(const void *x, const void *y)
 
 /* --- as JSON --- */
 
-static void text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
-}
-
-static void number(struct kap_json *j, const char *key, int64_t v)
-{
-    kap_json_key(j, key);
-    kap_json_i64(j, v);
-}
-
 /* "3 d", "5 h", "12 min" */
 static const char *span(int64_t ns, struct kap_arena *arena)
 {
@@ -179,40 +168,35 @@ static void write_trouble(struct kap_json *j, const struct row *r, const struct 
     static const char *const names[] = { "", "does-not-run", "all-fail", "no-data", "noisy", "never-alerted" };
     kap_json_key(j, "trouble");
     kap_json_object(j);
-    text(j, "kind", kap_str(names[r->trouble]));
-    text(j, "text", kap_str(say(r, l)));
-    kap_json_key(j, "cannot-alert");
-    kap_json_bool(j, r->trouble <= NO_DATA);
+    kap_json_member_str(j, "kind", kap_str(names[r->trouble]));
+    kap_json_member_str(j, "text", kap_str(say(r, l)));
+    kap_json_member_bool(j, "cannot-alert", r->trouble <= NO_DATA);
     kap_json_object_end(j);
 }
 
 static void write_row(struct kap_json *j, const struct row *r, const struct listing *l)
 {
     kap_json_object(j);
-    text(j, "id", r->id);
-    text(j, "type", kap_str(r->type == KAP_TASK_BATCH ? "batch" : "stream"));
-    text(j, "status", kap_str(r->enabled ? "enabled" : "disabled"));
-    kap_json_key(j, "executing");
-    kap_json_bool(j, r->runs);
+    kap_json_member_str(j, "id", r->id);
+    kap_json_member_str(j, "type", kap_str(r->type == KAP_TASK_BATCH ? "batch" : "stream"));
+    kap_json_member_str(j, "status", kap_str(r->enabled ? "enabled" : "disabled"));
+    kap_json_member_bool(j, "executing", r->runs);
     if (r->error.n)
-        text(j, "error", r->error);
-    kap_json_key(j, "modified");
-    kap_json_time(j, r->modified_ns);
-    if (r->last_enabled_ns) {
-        kap_json_key(j, "last-enabled");
-        kap_json_time(j, r->last_enabled_ns);
-    }
+        kap_json_member_str(j, "error", r->error);
+    kap_json_member_time(j, "modified", r->modified_ns);
+    if (r->last_enabled_ns)
+        kap_json_member_time(j, "last-enabled", r->last_enabled_ns);
     kap_json_key(j, "open");
     kap_json_object(j);
     for (int level = KAP_LEVEL_CRITICAL; level > KAP_LEVEL_OK; level--)
-        number(j, kap_level_name((enum kap_level)level), (int64_t)r->open[level]);
+        kap_json_member_i64(j, kap_level_name((enum kap_level)level), (int64_t)r->open[level]);
     kap_json_object_end(j);
     kap_json_key(j, "week");
     kap_json_object(j);
-    number(j, "alerts", r->alerts);
-    number(j, "ended", r->ended);
-    number(j, "brief", r->brief);
-    number(j, "messages", r->messages);
+    kap_json_member_i64(j, "alerts", r->alerts);
+    kap_json_member_i64(j, "ended", r->ended);
+    kap_json_member_i64(j, "brief", r->brief);
+    kap_json_member_i64(j, "messages", r->messages);
     kap_json_key(j, "days");
     kap_json_array(j);
     for (size_t i = 0; i < KAP_HISTORY_DAYS; i++)
@@ -237,10 +221,10 @@ static void write_look(struct kap_json *j, const struct listing *l, size_t look)
         n += l->v[i]->trouble != NONE;
         blind += l->v[i]->trouble && l->v[i]->trouble <= NO_DATA;
     }
-    number(j, "cannot-alert", (int64_t)blind);
+    kap_json_member_i64(j, "cannot-alert", (int64_t)blind);
     kap_json_key(j, "look-at");
     kap_json_object(j);
-    number(j, "total", (int64_t)n);
+    kap_json_member_i64(j, "total", (int64_t)n);
     kap_json_key(j, "tasks");
     kap_json_array(j);
     for (int kind = STOPPED; kind <= NEVER; kind++)
@@ -266,7 +250,7 @@ static void write_page(struct kap_json *j, const struct listing *l, struct kap_s
         found++;
     }
     kap_json_array_end(j);
-    number(j, "total", (int64_t)found);
+    kap_json_member_i64(j, "total", (int64_t)found);
 }
 
 static void list(void *ctx, struct kap_request *rq)
@@ -294,7 +278,7 @@ static void list(void *ctx, struct kap_request *rq)
         qsort(l.v, l.n, sizeof *l.v, noisiest_first);
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
-    number(&j, "all", (int64_t)l.n);
+    kap_json_member_i64(&j, "all", (int64_t)l.n);
     write_look(&j, &l, look);
     write_page(&j, &l, kap_arena_str(l.arena, kap_request_query(rq, "filter")), offset, limit);
     kap_json_object_end(&j);

@@ -2,6 +2,7 @@
 
 #include "api/v1/resource.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 /* Before this the board does not know all. */
@@ -69,8 +70,7 @@ void alert_curve_write(struct alert_curve *c, const struct kap_api *api, struct 
         api->history.read(api->history.ctx, &q, c, add_past, NULL);
     kap_json_key(j, "open");
     kap_json_object(j);
-    kap_json_key(j, "from");
-    kap_json_time(j, c->from_ns);
+    kap_json_member_time(j, "from", c->from_ns);
     kap_json_key(j, "counts");
     kap_json_array(j);
     for (size_t i = 0; i < ALERT_CURVE_POINTS; i++)

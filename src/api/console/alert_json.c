@@ -2,28 +2,16 @@
 #include "api/console/alert_select.h"
 
 #include "alerts/state/topics.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 #include "alerts/incidents/incidents.h"
-
-static void text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
-}
 
 static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
 {
     if (time_ns == 0)
         return;
-    kap_json_key(j, key);
-    kap_json_time(j, time_ns);
-}
-
-static void number(struct kap_json *j, const char *key, size_t n)
-{
-    kap_json_key(j, key);
-    kap_json_u64(j, n);
+    kap_json_member_time(j, key, time_ns);
 }
 
 static void value(struct kap_json *j, const struct kap_value *v)
@@ -56,7 +44,7 @@ static void tags(struct kap_json *j, const struct kap_tags *t)
     kap_json_key(j, "tags");
     kap_json_object(j);
     for (uint32_t i = 0; i < t->n; i++)
-        text(j, kap_sym_str(t->v[i].key).p, t->v[i].val);
+        kap_json_member_str(j, kap_sym_str(t->v[i].key).p, t->v[i].val);
     kap_json_object_end(j);
 }
 
@@ -79,11 +67,11 @@ static void told(const struct alert_selection *s, const struct kap_listed_alert 
         const struct kap_listed_result *t = &a->results[i];
         struct kap_handler *h = kap_topics_handler(s->api->topics, kap_sym_str(t->topic), kap_sym_str(t->handler));
         kap_json_object(j);
-        text(j, "handler", kap_sym_str(t->handler));
+        kap_json_member_str(j, "handler", kap_sym_str(t->handler));
         if (h)
-            text(j, "kind", kap_str(h->type->kind));
-        text(j, "topic", kap_sym_str(t->topic));
-        text(j, "result", kap_str(results[t->result]));
+            kap_json_member_str(j, "kind", kap_str(h->type->kind));
+        kap_json_member_str(j, "topic", kap_sym_str(t->topic));
+        kap_json_member_str(j, "result", kap_str(results[t->result]));
         time_member(j, "time", t->time_ns);
         kap_json_object_end(j);
         kap_handler_unref(h);
@@ -96,13 +84,13 @@ static void write_taken(void *ctx, const struct kap_silence *silence, const stru
     struct kap_json *j = ctx;
     kap_json_key(j, "by");
     kap_json_object(j);
-    text(j, "name", silence->author);
+    kap_json_member_str(j, "name", silence->author);
     time_member(j, "since", silence->created_ns);
     if (silence->comment.n)
-        text(j, "note", silence->comment);
-    text(j, "silence", silence->id);
+        kap_json_member_str(j, "note", silence->comment);
+    kap_json_member_str(j, "silence", silence->id);
     time_member(j, "until", silence->expires_ns == INT64_MAX ? 0 : silence->expires_ns);
-    text(j, "up-to", kap_str(kap_level_name(a->level)));
+    kap_json_member_str(j, "up-to", kap_str(kap_level_name(a->level)));
     kap_json_object_end(j);
 }
 
@@ -118,10 +106,10 @@ static void by(const struct alert_selection *s, const struct alert_item *it, str
     } else if (it->state == KAP_ALERT_ENDED && a->by_ns) {
         kap_json_key(j, "by");
         kap_json_object(j);
-        text(j, "name", a->by);
+        kap_json_member_str(j, "name", a->by);
         time_member(j, "since", a->by_ns);
         if (a->note.n)
-            text(j, "note", a->note);
+            kap_json_member_str(j, "note", a->note);
         kap_json_object_end(j);
     }
 }
@@ -161,7 +149,7 @@ static void next_step(void *ctx, const struct kap_next_step *s)
 {
     struct kap_json *j = ctx;
     kap_json_object(j);
-    number(j, "step", s->step + 1);
+    kap_json_member_u64(j, "step", s->step + 1);
     kap_json_key(j, "people");
     kap_json_array(j);
     for (size_t i = 0; i < s->people->n; i++)
@@ -179,11 +167,10 @@ static void escalations(const struct alert_selection *s, const struct kap_listed
     kap_json_array(j);
     for (const struct kap_listed_escalation *e = a->escalations; e < a->escalations + a->nescalations; e++) {
         kap_json_object(j);
-        text(j, "schedule", kap_sym_str(e->schedule));
-        number(j, "round", e->round);
-        number(j, "step", e->step + 1);
-        kap_json_key(j, "paused");
-        kap_json_bool(j, e->is_paused);
+        kap_json_member_str(j, "schedule", kap_sym_str(e->schedule));
+        kap_json_member_u64(j, "round", e->round);
+        kap_json_member_u64(j, "step", e->step + 1);
+        kap_json_member_bool(j, "paused", e->is_paused);
         kap_json_key(j, "next");
         kap_json_array(j);
         kap_topics_each_next_step(s->api->topics, e, next_step, j);
@@ -201,9 +188,9 @@ static void shared(struct kap_json *j, const struct alert_fold_facts *f)
     kap_json_array(j);
     for (size_t i = 0; i < f->nsome; i++) {
         kap_json_object(j);
-        text(j, "tag", kap_sym_str(f->some[i].tag));
-        text(j, "value", f->some[i].value);
-        number(j, "count", f->some[i].count);
+        kap_json_member_str(j, "tag", kap_sym_str(f->some[i].tag));
+        kap_json_member_str(j, "value", f->some[i].value);
+        kap_json_member_u64(j, "count", f->some[i].count);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -216,16 +203,16 @@ static void fold(const struct alert_selection *s, const struct alert_row *row, s
     kap_json_key(j, "tags");
     kap_json_object(j);
     for (size_t i = 0; i < f.nall; i++)
-        text(j, kap_sym_str(f.all[i].tag).p, f.all[i].value);
+        kap_json_member_str(j, kap_sym_str(f.all[i].tag).p, f.all[i].value);
     kap_json_object_end(j);
     kap_json_key(j, "fold");
     kap_json_object(j);
-    text(j, "key", alert_fold_key(row, s->arena));
-    text(j, "tag", kap_sym_str(f.tag));
-    text(j, "value", f.value);
+    kap_json_member_str(j, "key", alert_fold_key(row, s->arena));
+    kap_json_member_str(j, "tag", kap_sym_str(f.tag));
+    kap_json_member_str(j, "value", f.value);
     if (f.of) {
-        text(j, "of", kap_sym_str(f.of));
-        number(j, "values", f.values);
+        kap_json_member_str(j, "of", kap_sym_str(f.of));
+        kap_json_member_u64(j, "values", f.values);
     }
     time_member(j, "last", f.last_ns);
     shared(j, &f);
@@ -245,7 +232,7 @@ static void common_tags(const struct alert_row *row, struct kap_json *j)
             all = value && kap_str_eq(*value, first->v[t].val);
         }
         if (all)
-            text(j, kap_sym_str(first->v[t].key).p, first->v[t].val);
+            kap_json_member_str(j, kap_sym_str(first->v[t].key).p, first->v[t].val);
     }
     kap_json_object_end(j);
 }
@@ -258,11 +245,11 @@ static void incident(const struct alert_selection *s, const struct alert_row *ro
     common_tags(row, j);
     kap_json_key(j, "incident");
     kap_json_object(j);
-    text(j, "id", kap_str(in->id));
-    text(j, "name", kap_buf_str(&name));
+    kap_json_member_str(j, "id", kap_str(in->id));
+    kap_json_member_str(j, "name", kap_buf_str(&name));
     time_member(j, "begun", in->begun_ns);
-    number(j, "alerts", in->nalerts);
-    number(j, "times", in->times);
+    kap_json_member_u64(j, "alerts", in->nalerts);
+    kap_json_member_u64(j, "times", in->times);
     kap_json_object_end(j);
 }
 
@@ -273,24 +260,24 @@ void alert_row_json(const struct alert_selection *s, const struct alert_row *row
     const struct alert_item *it = &row->items[0];
     const struct kap_listed_alert *a = it->a;
     kap_json_object(j);
-    text(j, "topic", kap_sym_str(a->topics[0]));
+    kap_json_member_str(j, "topic", kap_sym_str(a->topics[0]));
     kap_json_key(j, "topics");
     kap_json_array(j);
     for (size_t i = 0; i < a->ntopics; i++)
         kap_json_str(j, kap_sym_str(a->topics[i]));
     kap_json_array_end(j);
-    text(j, "id", a->id);
-    text(j, "task", a->task);
-    text(j, "node", a->node);
-    text(j, "state", kap_str(states[it->state]));
-    text(j, "level", kap_str(kap_level_name(a->level)));
-    text(j, "previous", kap_str(kap_level_name(a->previous)));
+    kap_json_member_str(j, "id", a->id);
+    kap_json_member_str(j, "task", a->task);
+    kap_json_member_str(j, "node", a->node);
+    kap_json_member_str(j, "state", kap_str(states[it->state]));
+    kap_json_member_str(j, "level", kap_str(kap_level_name(a->level)));
+    kap_json_member_str(j, "previous", kap_str(kap_level_name(a->previous)));
     if (a->ended_ns)
-        text(j, "was", kap_str(kap_level_name(a->worst)));
-    text(j, "name", a->name);
-    text(j, "message", a->message);
+        kap_json_member_str(j, "was", kap_str(kap_level_name(a->worst)));
+    kap_json_member_str(j, "name", a->name);
+    kap_json_member_str(j, "message", a->message);
     if (details)
-        text(j, "details", *details);
+        kap_json_member_str(j, "details", *details);
     fields(j, a);
     time_member(j, "open-since", a->open_ns);
     time_member(j, "level-since", a->level_ns);
@@ -299,12 +286,10 @@ void alert_row_json(const struct alert_selection *s, const struct alert_row *row
     told(s, a, j);
     by(s, it, j);
     silenced_by(s, a, j);
-    if (a->is_inhibited) {
-        kap_json_key(j, "inhibited");
-        kap_json_bool(j, true);
-    }
+    if (a->is_inhibited)
+        kap_json_member_bool(j, "inhibited", true);
     escalations(s, a, j);
-    number(j, "count", row->n);
+    kap_json_member_u64(j, "count", row->n);
     if (row->incident)
         incident(s, row, j);
     else if (row->n > 1)

@@ -4,6 +4,7 @@
 #include "api/console/alert_incident.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 enum { USUAL_ROWS = 50 };
@@ -107,10 +108,8 @@ static void write_counts(const struct alert_selection *s, struct kap_json *j)
     for (size_t i = 0; i < KAP_COUNT(states); i++) {
         kap_json_key(j, states[i]);
         kap_json_object(j);
-        for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--) {
-            kap_json_key(j, kap_level_name((enum kap_level)l));
-            kap_json_u64(j, s->counts[i][l]);
-        }
+        for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
+            kap_json_member_u64(j, kap_level_name((enum kap_level)l), s->counts[i][l]);
         kap_json_object_end(j);
     }
     kap_json_object_end(j);
@@ -124,11 +123,9 @@ static void write_answer(const struct alert_selection *s, const struct alert_row
 {
     kap_json_object(j);
     kap_json_link(j, "link", "self", KAP_HTTP_BASE "/alerts/events");
-    kap_json_key(j, "time");
-    kap_json_time(j, s->now_ns);
+    kap_json_member_time(j, "time", s->now_ns);
     write_counts(s, j);
-    kap_json_key(j, "total");
-    kap_json_u64(j, total);
+    kap_json_member_u64(j, "total", total);
     kap_json_key(j, "events");
     kap_json_array(j);
     for (size_t i = 0; i < n; i++)

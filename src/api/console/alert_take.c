@@ -8,6 +8,7 @@
 #include "alerts/oncall/oncall.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -58,12 +59,6 @@ static void add_target(struct targets *t, const struct kap_listed_alert *a)
     t->open_ns = KAP_MAX(t->open_ns, a->open_ns);
 }
 
-static struct kap_str member(const json_t *object, const char *key)
-{
-    const json_t *v = json_object_get(object, key);
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
-
 /* What is given, by topic and ID. False: answered. */
 static bool add_named(struct targets *t, struct kap_listing *listing, const json_t *list, bool must_be_open)
 {
@@ -81,7 +76,7 @@ static bool add_named(struct targets *t, struct kap_listing *listing, const json
     size_t n = 0;
     json_array_foreach(list, i, v)
     {
-        const struct kap_str topic = member(v, "topic"), id = member(v, "id");
+        const struct kap_str topic = kap_json_get_str(v, "topic"), id = kap_json_get_str(v, "id");
         const struct kap_listed_alert *a = kap_listing_find(listing, topic, id);
         if (a && !a->ended_ns) {
             open[n++] = a;
@@ -100,13 +95,13 @@ static bool add_named(struct targets *t, struct kap_listing *listing, const json
 static enum kap_status add_row(struct targets *t, struct alert_selection *s, const json_t *body, struct kap_str fold,
                                struct kap_error *err)
 {
-    const struct kap_str taken_by = member(body, "taken-by");
+    const struct kap_str taken_by = kap_json_get_str(body, "taken-by");
     size_t n = 0;
     for (size_t i = 0; i < s->n; i++)
         if (taken_by.n == 0 || kap_str_eq(s->items[i].by, taken_by))
             s->items[n++] = s->items[i];
     s->n = n;
-    t->like.covers_incident = alert_is_incident(fold) || member(body, "incident").n;
+    t->like.covers_incident = alert_is_incident(fold) || kap_json_get_str(body, "incident").n;
     if (t->like.covers_incident)
         KAP_TRY(alert_incident_only(s, fold, err));
     else
@@ -149,11 +144,12 @@ static bool escalate(const struct targets *t, const struct kap_listed_alert *a)
 /* False: answered. */
 static bool find_targets(struct targets *t, const json_t *body, bool must_be_open)
 {
-    const struct kap_str incident = member(body, "incident"), fold = incident.n ? incident : member(body, "fold"),
-                         state = member(body, "state");
-    const struct kap_alert_query q = { .filter = member(body, "filter"),
+    const struct kap_str incident = kap_json_get_str(body, "incident"),
+                         fold = incident.n ? incident : kap_json_get_str(body, "fold"),
+                         state = kap_json_get_str(body, "state");
+    const struct kap_alert_query q = { .filter = kap_json_get_str(body, "filter"),
                                        .state = state.n ? state : KAP_STR("free,taken,silenced"),
-                                       .level = member(body, "level"),
+                                       .level = kap_json_get_str(body, "level"),
                                        .fold = fold };
     struct alert_selection s;
     struct kap_error err;
@@ -182,7 +178,7 @@ static void find_acknowledgement(const struct targets *t, const json_t *entry,
                                  void (*fn)(void *ctx, const struct kap_silence *s, const struct kap_silence_alert *a),
                                  void *ctx)
 {
-    const struct kap_row_name row = { member(entry, "topic"), member(entry, "event") };
+    const struct kap_row_name row = { kap_json_get_str(entry, "topic"), kap_json_get_str(entry, "event") };
     struct kap_alert_marks marks;
     (void)kap_topics_marks(t->api->topics, row, &marks);
     (void)kap_silences_taken(kap_stored_silences_registry(t->api->silences), row.topic, row.id, &marks,
@@ -274,7 +270,7 @@ static enum kap_status release(const struct targets *t, struct kap_error *err)
     size_t i;
     json_array_foreach(t->alerts, i, v)
     {
-        (void)kap_map_put(r.alerts, key_of(&key, member(v, "topic"), member(v, "event")), v);
+        (void)kap_map_put(r.alerts, key_of(&key, kap_json_get_str(v, "topic"), kap_json_get_str(v, "event")), v);
     }
     kap_silences_each(kap_stored_silences_registry(t->api->silences), take_out, &r);
     json_array_foreach(r.changed, i, v)
@@ -283,7 +279,7 @@ static enum kap_status release(const struct targets *t, struct kap_error *err)
             break;
         st = json_array_size(json_object_get(v, "alerts"))
                  ? put(t->api, v, NULL, err)
-                 : kap_stored_silences_drop(t->api->silences, member(v, "id"), err);
+                 : kap_stored_silences_drop(t->api->silences, kap_json_get_str(v, "id"), err);
         if (st == KAP_ENOTFOUND) /* another request was faster */
             st = KAP_OK;
     }
@@ -314,7 +310,7 @@ static json_t *read_body(struct kap_request *rq)
 /* The user who is logged in, else the name in the request. False: answered. */
 static bool read_name(struct kap_request *rq, const json_t *body, struct kap_str *ret)
 {
-    const struct kap_str user = kap_request_user(rq), by = kap_str_trim(member(body, "by"));
+    const struct kap_str user = kap_request_user(rq), by = kap_str_trim(kap_json_get_str(body, "by"));
     *ret = by.n ? by : user;
     if (ret->n && (user.n == 0 || kap_request_is_admin(rq) || kap_str_eq(by.n ? by : user, user)))
         return true;
@@ -338,7 +334,7 @@ static void name_it(const struct targets *t, struct kap_str by, const json_t *al
     kap_buf_add(&text, by);
     json_array_foreach(alerts, i, v)
     {
-        const struct kap_str topic = member(v, "topic"), event = member(v, "event");
+        const struct kap_str topic = kap_json_get_str(v, "topic"), event = kap_json_get_str(v, "event");
         kap_buf_addf(&text, "%zu %zu:", topic.n, event.n);
         kap_buf_add(&text, topic);
         kap_buf_add(&text, event);
@@ -420,7 +416,7 @@ static void skip_contact(void *ctx, struct kap_str contact)
 /* The person to whom the alerts are handed over, else the user who takes them. False: answered. */
 static bool read_taker(struct targets *t, const json_t *body, struct kap_str *ret)
 {
-    *ret = kap_str_trim(member(body, "to"));
+    *ret = kap_str_trim(kap_json_get_str(body, "to"));
     t->like.notifies = ret->n > 0;
     if (ret->n == 0)
         return read_name(t->rq, body, ret);
@@ -436,7 +432,7 @@ static bool read_expiry(struct targets *t, const json_t *body)
     int64_t for_ns;
     if (!json_object_get(body, "for"))
         return true;
-    if (kap_duration_parse_influx(member(body, "for"), &for_ns, NULL) == KAP_OK && for_ns > 0 &&
+    if (kap_duration_parse_influx(kap_json_get_str(body, "for"), &for_ns, NULL) == KAP_OK && for_ns > 0 &&
         !__builtin_add_overflow(kap_clock_wall(t->api->clock), for_ns, &t->expires_ns))
         return true;
     kap_reply_error(t->rq, 400, "\"for\" must be a duration like \"2h\"");
@@ -452,7 +448,7 @@ static void take(void *ctx, struct kap_request *rq)
     kap_lock(&taking);
     if (body && read_taker(&t, body, &by) && read_expiry(&t, body) && find_targets(&t, body, true) &&
         (!json_is_true(json_object_get(body, "if-free")) || are_free(&t, by))) {
-        note = member(body, "note");
+        note = kap_json_get_str(body, "note");
         KAP_AUTO_BUF struct kap_buf shown = { 0 };
         struct kap_json j;
         kap_json_init(&j, &shown, true);
@@ -465,8 +461,7 @@ static void take(void *ctx, struct kap_request *rq)
             kap_reply_failure(rq, err.status, &err);
         } else {
             kap_json_array_end(&j);
-            kap_json_key(&j, "alerts");
-            kap_json_u64(&j, t.n);
+            kap_json_member_u64(&j, "alerts", t.n);
             kap_json_object_end(&j);
             kap_buf_add(kap_request_out(rq), kap_buf_str(&shown));
             kap_reply_body(rq, 200, NULL);
@@ -496,14 +491,13 @@ static void command(struct targets t)
 {
     json_t *body = read_body(t.rq);
     t.alerts = json_array();
-    t.by = kap_request_user(t.rq).n ? kap_request_user(t.rq) : kap_str_trim(member(body, "by"));
+    t.by = kap_request_user(t.rq).n ? kap_request_user(t.rq) : kap_str_trim(kap_json_get_str(body, "by"));
     if (body && find_targets(&t, body, true)) {
         const bool is_done = t.api->commands.await(t.api->commands.ctx);
         struct kap_json j;
         kap_reply_json(t.rq, &j);
         kap_json_object(&j);
-        kap_json_key(&j, "alerts");
-        kap_json_u64(&j, t.n);
+        kap_json_member_u64(&j, "alerts", t.n);
         kap_json_object_end(&j);
         kap_reply_body(t.rq, is_done ? 200 : 202, NULL);
     }

@@ -4,6 +4,7 @@
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/alert_select.h"
 #include "api/console/routes.h"
@@ -65,26 +66,20 @@ static void add_reason(const struct kap_topic_receiver *r, struct kap_str silenc
         kap_buf_adds(ret, reasons[r->reason]);
 }
 
-static void text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
-}
-
 void kap_alert_why_receiver(struct kap_json *j, struct kap_str topic, const struct kap_topic_receiver *r,
                             const struct kap_alert_notified *notified, struct kap_str silences)
 {
     KAP_AUTO_BUF struct kap_buf reason = { 0 };
     kap_json_object(j);
-    text(j, "topic", topic);
-    text(j, "handler", r->id);
-    text(j, "kind", kap_str(r->kind));
-    text(j, "result", notified ? notified->result : KAP_STR("not sent"));
+    kap_json_member_str(j, "topic", topic);
+    kap_json_member_str(j, "handler", r->id);
+    kap_json_member_str(j, "kind", kap_str(r->kind));
+    kap_json_member_str(j, "result", notified ? notified->result : KAP_STR("not sent"));
     if (notified) {
-        text(j, "time", notified->time);
+        kap_json_member_str(j, "time", notified->time);
     } else {
         add_reason(r, silences, &reason);
-        text(j, "reason", kap_buf_str(&reason));
+        kap_json_member_str(j, "reason", kap_buf_str(&reason));
     }
     kap_json_object_end(j);
 }
@@ -111,12 +106,9 @@ static void show(struct kap_request *rq, const struct kap_api *api, const struct
     kap_alert_why_silences(api, alert, now_ns, &silences);
     kap_reply_json(rq, &a.j);
     kap_json_object(&a.j);
-    kap_json_key(&a.j, "id");
-    kap_json_str(&a.j, alert->id);
-    kap_json_key(&a.j, "level");
-    kap_json_cstr(&a.j, kap_level_name(alert->level));
-    kap_json_key(&a.j, "level-since");
-    kap_json_time(&a.j, alert->level_ns);
+    kap_json_member_str(&a.j, "id", alert->id);
+    kap_json_member_cstr(&a.j, "level", kap_level_name(alert->level));
+    kap_json_member_time(&a.j, "level-since", alert->level_ns);
     kap_json_key(&a.j, "receivers");
     kap_json_array(&a.j);
     for (size_t i = 0; i < alert->ntopics; i++) {

@@ -4,6 +4,7 @@
 #include "api/v1/resource.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/alert_select.h"
 
@@ -52,12 +53,6 @@ static bool find_state(void *ctx, const struct kap_recorded_change *c)
 
 /* --- what was sent --- */
 
-static void text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
-}
-
 static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
 {
     struct past *p = ctx;
@@ -66,12 +61,11 @@ static bool add_notification(void *ctx, const struct kap_recorded_delivery *d)
         return true;
     struct kap_json *j = &p->notifications;
     kap_json_object(j);
-    text(j, "topic", d->topic);
-    text(j, "handler", d->handler);
-    text(j, "kind", d->kind);
-    text(j, "result", d->sent ? KAP_STR("sent") : KAP_STR("refused"));
-    kap_json_key(j, "time");
-    kap_json_time(j, d->last.at_ns);
+    kap_json_member_str(j, "topic", d->topic);
+    kap_json_member_str(j, "handler", d->handler);
+    kap_json_member_str(j, "kind", d->kind);
+    kap_json_member_str(j, "result", d->sent ? KAP_STR("sent") : KAP_STR("refused"));
+    kap_json_member_time(j, "time", d->last.at_ns);
     kap_json_object_end(j);
     p->n++;
     return true;
@@ -88,8 +82,7 @@ static json_t *notifications_of(const struct kap_api *api, struct kap_request *r
     kap_gather_absent(api, rq, &q);
     api->history.read(api->history.ctx, &q, p, NULL, add_notification);
     kap_json_array_end(&p->notifications);
-    kap_json_key(&p->notifications, "total");
-    kap_json_u64(&p->notifications, p->n);
+    kap_json_member_u64(&p->notifications, "total", p->n);
     kap_json_object_end(&p->notifications);
     return kap_json_tree_done(&p->notifications);
 }
@@ -102,12 +95,6 @@ struct answer {
     json_t *notifications; /* the newest first; without those that are in the answer */
 };
 
-static struct kap_str member(const json_t *object, const char *key)
-{
-    const json_t *v = json_object_get(object, key);
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
-
 /* Takes what was sent to a handler out of the list. Returns the first notification that was accepted, else the last
  * one. Owned; NULL: there is none. */
 static json_t *take_notification(json_t *list, struct kap_str topic, struct kap_str handler)
@@ -115,9 +102,9 @@ static json_t *take_notification(json_t *list, struct kap_str topic, struct kap_
     json_t *ret = NULL;
     for (size_t i = json_array_size(list); i-- > 0;) {
         json_t *v = json_array_get(list, i);
-        if (!kap_str_eq(member(v, "topic"), topic) || !kap_str_eq(member(v, "handler"), handler))
+        if (!kap_str_eq(kap_json_get_str(v, "topic"), topic) || !kap_str_eq(kap_json_get_str(v, "handler"), handler))
             continue;
-        if (!ret || !kap_str_is(member(ret, "result"), "sent")) {
+        if (!ret || !kap_str_is(kap_json_get_str(ret, "result"), "sent")) {
             json_decref(ret);
             ret = json_incref(v);
         }
@@ -130,7 +117,7 @@ static void show_receiver(void *ctx, const struct kap_topic_receiver *r)
 {
     struct answer *a = ctx;
     json_t *v = take_notification(a->notifications, a->topic, r->id);
-    const struct kap_alert_notified notified = { member(v, "result"), member(v, "time") };
+    const struct kap_alert_notified notified = { kap_json_get_str(v, "result"), kap_json_get_str(v, "time") };
     kap_alert_why_receiver(&a->j, a->topic, r, v ? &notified : NULL, a->silences);
     json_decref(v);
 }
@@ -140,10 +127,12 @@ static void show_others(struct answer *a)
 {
     while (json_array_size(a->notifications) > 0) {
         json_t *first = json_incref(json_array_get(a->notifications, 0));
-        json_t *v = take_notification(a->notifications, member(first, "topic"), member(first, "handler"));
-        const struct kap_topic_receiver r = { .id = member(v, "handler"), .kind = member(v, "kind").p };
-        const struct kap_alert_notified notified = { member(v, "result"), member(v, "time") };
-        kap_alert_why_receiver(&a->j, member(v, "topic"), &r, &notified, KAP_STR(""));
+        json_t *v = take_notification(a->notifications, kap_json_get_str(first, "topic"),
+                                      kap_json_get_str(first, "handler"));
+        const struct kap_topic_receiver r = { .id = kap_json_get_str(v, "handler"),
+                                              .kind = kap_json_get_str(v, "kind").p };
+        const struct kap_alert_notified notified = { kap_json_get_str(v, "result"), kap_json_get_str(v, "time") };
+        kap_alert_why_receiver(&a->j, kap_json_get_str(v, "topic"), &r, &notified, KAP_STR(""));
         json_decref(v);
         json_decref(first);
     }
@@ -166,10 +155,9 @@ static void show(const struct kap_api *api, struct kap_request *rq, const struct
     struct answer a = { .topic = ev.topic, .silences = kap_buf_str(&silences), .notifications = notifications };
     kap_reply_json(rq, &a.j);
     kap_json_object(&a.j);
-    text(&a.j, "id", alert->id);
-    text(&a.j, "level", kap_str(kap_level_name(alert->level)));
-    kap_json_key(&a.j, "level-since");
-    kap_json_time(&a.j, alert->time_ns);
+    kap_json_member_str(&a.j, "id", alert->id);
+    kap_json_member_str(&a.j, "level", kap_str(kap_level_name(alert->level)));
+    kap_json_member_time(&a.j, "level-since", alert->time_ns);
     kap_json_key(&a.j, "receivers");
     kap_json_array(&a.j);
     kap_topics_each_past_receiver(api->topics, &ev, p->at_ns, show_receiver, &a);

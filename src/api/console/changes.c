@@ -2,6 +2,7 @@
 
 #include "api/v1/resource.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/lock.h"
 #include "base/mem.h"
 #include "base/timer.h"
@@ -162,12 +163,9 @@ static void write_hello(const struct kap_api *api, struct kap_buf *out)
     kap_buf_adds(out, "retry: 2000\nevent: hello\ndata: ");
     kap_json_init(&j, out, false);
     kap_json_object(&j);
-    kap_json_key(&j, "member");
-    kap_json_cstr(&j, server);
-    kap_json_key(&j, "name");
-    kap_json_str(&j, api->hostname);
-    kap_json_key(&j, "time");
-    kap_json_time(&j, kap_clock_wall(api->clock));
+    kap_json_member_cstr(&j, "member", server);
+    kap_json_member_str(&j, "name", api->hostname);
+    kap_json_member_time(&j, "time", kap_clock_wall(api->clock));
     kap_json_object_end(&j);
     kap_buf_adds(out, "\n\n");
 }

@@ -9,6 +9,7 @@
 #include "alerts/state/topics.h"
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
 
@@ -16,32 +17,18 @@
 
 enum { SLOW_S = 5, SHOWN_MAX = 10000 };
 
-static void text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
-}
-
-static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
-{
-    kap_json_key(j, key);
-    kap_json_time(j, time_ns);
-}
-
 /* The end of an attempt: duration, status, answer, error. */
 static void write_last(struct kap_json *j, const struct kap_attempt_result *l)
 {
     KAP_AUTO_BUF struct kap_buf took = { 0 };
     kap_duration_format_go(&took, l->took_ns / KAP_MS * KAP_MS);
-    text(j, "duration", kap_buf_str(&took));
-    if (l->status) {
-        kap_json_key(j, "status");
-        kap_json_i64(j, l->status);
-    }
+    kap_json_member_str(j, "duration", kap_buf_str(&took));
+    if (l->status)
+        kap_json_member_i64(j, "status", l->status);
     if (l->answer.n)
-        text(j, "answer", l->answer);
+        kap_json_member_str(j, "answer", l->answer);
     if (l->error.n)
-        text(j, "error", l->error);
+        kap_json_member_str(j, "error", l->error);
 }
 
 /* --- deliveries under way: as stock clients know them --- */
@@ -70,23 +57,19 @@ struct listing {
     json_t *letters;
 };
 
-static struct kap_str member(const json_t *object, const char *key)
-{
-    const json_t *v = json_object_get(object, key);
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
-
 static int64_t time_of(const json_t *letter, const char *key)
 {
     int64_t ns = 0;
-    return kap_time_parse_rfc3339(member(letter, key), &ns, NULL) == KAP_OK ? ns : 0;
+    return kap_time_parse_rfc3339(kap_json_get_str(letter, key), &ns, NULL) == KAP_OK ? ns : 0;
 }
 
 static bool is_letter_of(const json_t *letter, const struct kap_recorded_delivery *d)
 {
-    return kap_str_eq(member(letter, "topic"), d->topic) && kap_str_eq(member(letter, "event"), d->event) &&
-           kap_str_eq(member(letter, "handler"), d->handler) &&
-           kap_str_is(member(letter, "level"), kap_level_name(d->level)) && time_of(letter, "event-time") == d->time_ns;
+    return kap_str_eq(kap_json_get_str(letter, "topic"), d->topic) &&
+           kap_str_eq(kap_json_get_str(letter, "event"), d->event) &&
+           kap_str_eq(kap_json_get_str(letter, "handler"), d->handler) &&
+           kap_str_is(kap_json_get_str(letter, "level"), kap_level_name(d->level)) &&
+           time_of(letter, "event-time") == d->time_ns;
 }
 
 /* Takes the dead letter that a delivery became out of the list. 0: it was replayed or deleted since, or belongs to a newer delivery of the same
@@ -99,7 +82,7 @@ static json_int_t take_letter(const struct listing *l, const struct kap_recorded
     {
         if (!is_letter_of(v, d))
             continue;
-        const json_int_t id = json_integer_value(json_object_get(v, "id"));
+        const json_int_t id = kap_json_get_int(v, "id");
         (void)json_array_remove(l->letters, i);
         return id;
     }
@@ -115,24 +98,21 @@ static bool take(void *ctx, const struct kap_recorded_delivery *d)
         return true;
     const json_int_t letter = d->sent || d->member.n ? 0 : take_letter(l, d);
     kap_json_object(j);
-    text(j, "topic", d->topic);
-    text(j, "handler", d->handler);
-    text(j, "kind", d->kind);
-    text(j, "event", d->event);
-    text(j, "level", kap_str(kap_level_name(d->level)));
-    text(j, "message", d->message);
-    time_member(j, "time", d->time_ns);
-    time_member(j, "since", d->since_ns);
-    text(j, "state", state);
-    kap_json_key(j, "attempts");
-    kap_json_u64(j, d->attempts);
-    time_member(j, "ended", d->last.at_ns);
+    kap_json_member_str(j, "topic", d->topic);
+    kap_json_member_str(j, "handler", d->handler);
+    kap_json_member_str(j, "kind", d->kind);
+    kap_json_member_str(j, "event", d->event);
+    kap_json_member_str(j, "level", kap_str(kap_level_name(d->level)));
+    kap_json_member_str(j, "message", d->message);
+    kap_json_member_time(j, "time", d->time_ns);
+    kap_json_member_time(j, "since", d->since_ns);
+    kap_json_member_str(j, "state", state);
+    kap_json_member_u64(j, "attempts", d->attempts);
+    kap_json_member_time(j, "ended", d->last.at_ns);
     write_last(j, &d->last);
-    text(j, "member", d->member.n ? d->member : kap_str(l->self));
-    if (letter) {
-        kap_json_key(j, "dead-letter");
-        kap_json_i64(j, letter);
-    }
+    kap_json_member_str(j, "member", d->member.n ? d->member : kap_str(l->self));
+    if (letter)
+        kap_json_member_i64(j, "dead-letter", letter);
     kap_json_object_end(j);
     return true;
 }
@@ -204,8 +184,7 @@ static void list_deliveries(void *ctx, struct kap_request *rq)
     if (api->history.read)
         api->history.read(api->history.ctx, &q, &l, NULL, take);
     kap_json_array_end(&l.j);
-    kap_json_key(&l.j, "total");
-    kap_json_u64(&l.j, l.n);
+    kap_json_member_u64(&l.j, "total", l.n);
     kap_json_object_end(&l.j);
     json_t *answer = kap_json_tree_done(&l.j);
     if (l.result.n == 0)
@@ -270,12 +249,11 @@ static void add_fare(void *ctx, const struct kap_handler_health *f)
     struct kap_json j;
     kap_json_tree_init(&j, &last);
     kap_json_object(&j);
-    time_member(&j, "time", f->last.at_ns);
-    kap_json_key(&j, "took-ms");
-    kap_json_i64(&j, f->last.took_ns / KAP_MS);
+    kap_json_member_time(&j, "time", f->last.at_ns);
+    kap_json_member_i64(&j, "took-ms", f->last.took_ns / KAP_MS);
     write_last(&j, &f->last);
     if (f->failing_ns)
-        time_member(&j, "failing-since", f->failing_ns);
+        kap_json_member_time(&j, "failing-since", f->failing_ns);
     kap_json_object_end(&j);
     json_object_set_new(e, "last", kap_json_tree_done(&j));
     for (size_t i = 0; i < KAP_HISTORY_HOURS; i++)
@@ -293,14 +271,14 @@ static void add_others(struct handlers *h, const json_t *answer)
 {
     const json_t *v;
     size_t i;
-    h->dead_letters += json_integer_value(json_object_get(answer, "dead-letters"));
+    h->dead_letters += kap_json_get_int(answer, "dead-letters");
     json_array_foreach(json_object_get(answer, "handlers"), i, v)
     {
-        json_t *e = entry_of(h, member(v, "topic"), member(v, "handler")), *last = json_object_get(v, "last");
+        json_t *e = entry_of(h, kap_json_get_str(v, "topic"), kap_json_get_str(v, "handler")),
+               *last = json_object_get(v, "last");
         const json_t *hours = json_object_get(json_object_get(v, "day"), "hours"), *hour;
         size_t k;
-        const json_int_t ours = json_integer_value(json_object_get(e, "waiting")),
-                         theirs = json_integer_value(json_object_get(v, "waiting"));
+        const json_int_t ours = kap_json_get_int(e, "waiting"), theirs = kap_json_get_int(v, "waiting");
         json_object_set_new(e, "waiting", json_integer(KAP_MAX(ours, theirs)));
         json_array_foreach(hours, k, hour)
             add_hour(json_object_get(e, "day"), k, (uint64_t)json_integer_value(json_array_get(hour, 0)),
@@ -321,7 +299,7 @@ static size_t state_of(const json_t *e)
         return 3;
     if (json_object_get(last, "failing-since"))
         return 0;
-    return json_integer_value(json_object_get(last, "took-ms")) > SLOW_S * 1000 ? 1 : 2;
+    return kap_json_get_int(last, "took-ms") > SLOW_S * 1000 ? 1 : 2;
 }
 
 static int worst_first(const void *x, const void *y)
@@ -330,8 +308,8 @@ static int worst_first(const void *x, const void *y)
     const size_t s = state_of(a), t = state_of(b);
     if (s != t)
         return s < t ? -1 : 1;
-    const int c = kap_str_cmp(member(a, "handler"), member(b, "handler"));
-    return c ? c : kap_str_cmp(member(a, "topic"), member(b, "topic"));
+    const int c = kap_str_cmp(kap_json_get_str(a, "handler"), kap_json_get_str(b, "handler"));
+    return c ? c : kap_str_cmp(kap_json_get_str(a, "topic"), kap_json_get_str(b, "topic"));
 }
 
 static json_t *sorted(const struct handlers *h, bool is_inner)
@@ -343,7 +321,7 @@ static json_t *sorted(const struct handlers *h, bool is_inner)
     json_object_foreach(h->all, key, e)
     {
         /* It is not defined any more, and has nothing left to send. */
-        const bool is_gone = !json_object_get(e, "kind") && !json_integer_value(json_object_get(e, "waiting"));
+        const bool is_gone = !json_object_get(e, "kind") && !kap_json_get_int(e, "waiting");
         if (is_inner || !is_gone)
             v[i++] = e;
     }

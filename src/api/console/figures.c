@@ -9,6 +9,7 @@
 
 #include "alerts/state/topics.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/lock.h"
 #include "base/mem.h"
 #include "base/version.h"
@@ -47,18 +48,6 @@ static struct rates rates_now(const struct kap_api *api, int64_t points, double 
     return ret;
 }
 
-static void integer(struct kap_json *j, const char *key, int64_t v)
-{
-    kap_json_key(j, key);
-    kap_json_i64(j, v);
-}
-
-static void real(struct kap_json *j, const char *key, double v)
-{
-    kap_json_key(j, key);
-    kap_json_f64(j, v);
-}
-
 struct counting {
     const struct kap_api *api;
     const char *self;
@@ -94,7 +83,7 @@ static void write_points(const struct kap_api *api, double a_second, struct kap_
 {
     double v[KAP_CURVE_POINTS];
     const size_t n = api->curve ? api->curve(api->curve_ctx, v) : 0;
-    real(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : a_second);
+    kap_json_member_f64(j, "points-per-second", n > 2 ? (v[n - 2] + v[n - 3]) / 2 : a_second);
     kap_json_key(j, "points-per-second-hour");
     kap_json_array(j);
     for (size_t i = 0; i < n; i++)
@@ -120,28 +109,25 @@ static void write_figures(const struct kap_api *api, const char *self, struct ka
     kap_json_key(j, "figures");
     kap_json_object(j);
     write_points(api, rates.points_a_second, j);
-    integer(j, "points", engine.points);
-    integer(j, "series", (int64_t)engine.series);
-    integer(j, "tasks", (int64_t)tasks.enabled);
-    integer(j, "stream-tasks", (int64_t)tasks.streams);
-    integer(j, "tasks-executing", (int64_t)tasks.executing);
-    integer(j, "topics", c.topics);
-    integer(j, "topics-delivering", c.delivering);
-    integer(j, "deliveries-waiting", c.waiting);
+    kap_json_member_i64(j, "points", engine.points);
+    kap_json_member_i64(j, "series", (int64_t)engine.series);
+    kap_json_member_i64(j, "tasks", (int64_t)tasks.enabled);
+    kap_json_member_i64(j, "stream-tasks", (int64_t)tasks.streams);
+    kap_json_member_i64(j, "tasks-executing", (int64_t)tasks.executing);
+    kap_json_member_i64(j, "topics", c.topics);
+    kap_json_member_i64(j, "topics-delivering", c.delivering);
+    kap_json_member_i64(j, "deliveries-waiting", c.waiting);
     kap_json_key(j, "waiting-for");
     kap_json_array(j);
     for (size_t i = 0; i < json_array_size(c.handlers); i++)
         kap_json_cstr(j, json_string_value(json_array_get(c.handlers, i)));
     kap_json_array_end(j);
     json_decref(c.handlers);
-    real(j, "cpu", rates.cpu);
-    integer(j, "memory-bytes", process.memory_bytes);
-    kap_json_key(j, "uptime");
-    kap_json_str(j, kap_buf_str(&uptime));
-    if (engine.came_ns) {
-        kap_json_key(j, "last-point");
-        kap_json_time(j, engine.came_ns);
-    }
+    kap_json_member_f64(j, "cpu", rates.cpu);
+    kap_json_member_i64(j, "memory-bytes", process.memory_bytes);
+    kap_json_member_str(j, "uptime", kap_buf_str(&uptime));
+    if (engine.came_ns)
+        kap_json_member_time(j, "last-point", engine.came_ns);
     kap_json_object_end(j);
 }
 
@@ -191,12 +177,9 @@ static json_t *own_figures(const struct kap_api *api, const char *self)
     struct kap_json j;
     kap_json_tree_init(&j, &tree);
     kap_json_object(&j);
-    kap_json_key(&j, "name");
-    kap_json_str(&j, api->hostname);
-    kap_json_key(&j, "version");
-    kap_json_cstr(&j, KAP_VERSION);
-    kap_json_key(&j, "answers");
-    kap_json_bool(&j, true);
+    kap_json_member_str(&j, "name", api->hostname);
+    kap_json_member_cstr(&j, "version", KAP_VERSION);
+    kap_json_member_bool(&j, "answers", true);
     write_figures(api, self, &j);
     kap_json_object_end(&j);
     json_t *own = kap_json_tree_done(&j);
@@ -362,16 +345,11 @@ static bool add_note(void *ctx, const struct kap_history_note *n)
     if (l->n++ >= l->most)
         return false;
     kap_json_object(&l->j);
-    kap_json_key(&l->j, "time");
-    kap_json_time(&l->j, n->at_ns);
-    kap_json_key(&l->j, "member");
-    kap_json_cstr(&l->j, l->self);
-    kap_json_key(&l->j, "name");
-    kap_json_str(&l->j, l->name);
-    kap_json_key(&l->j, "level");
-    kap_json_str(&l->j, n->level);
-    kap_json_key(&l->j, "text");
-    kap_json_str(&l->j, n->text);
+    kap_json_member_time(&l->j, "time", n->at_ns);
+    kap_json_member_cstr(&l->j, "member", l->self);
+    kap_json_member_str(&l->j, "name", l->name);
+    kap_json_member_str(&l->j, "level", n->level);
+    kap_json_member_str(&l->j, "text", n->text);
     kap_json_key(&l->j, "fields");
     kap_json_raw(&l->j, n->fields);
     kap_json_object_end(&l->j);

@@ -6,6 +6,7 @@
 #include "alerts/state/topics.h"
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
 
@@ -29,10 +30,8 @@ static void reply_result(struct kap_request *rq, enum kap_verdict verdict, const
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "success");
-    kap_json_bool(&j, verdict == KAP_SENT);
-    kap_json_key(&j, "message");
-    kap_json_cstr(&j, verdict == KAP_SENT ? "" : err->msg);
+    kap_json_member_bool(&j, "success", verdict == KAP_SENT);
+    kap_json_member_cstr(&j, "message", verdict == KAP_SENT ? "" : err->msg);
     kap_json_object_end(&j);
     kap_reply_body(rq, 200, NULL);
 }

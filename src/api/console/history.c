@@ -5,6 +5,7 @@
 
 #include "alerts/state/filter.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/routes.h"
 
@@ -14,25 +15,19 @@ struct listing {
     size_t n, most;
 };
 
-static void text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
-}
-
 static void write_end(struct kap_json *j, const struct kap_listed_alert *a)
 {
     KAP_AUTO_BUF struct kap_buf open_for = { 0 };
     kap_duration_format_go(&open_for, KAP_MAX(a->time_ns - a->open_ns, 0));
-    text(j, "open-for", kap_buf_str(&open_for));
-    text(j, "was", kap_str(kap_level_name(a->worst)));
+    kap_json_member_str(j, "open-for", kap_buf_str(&open_for));
+    kap_json_member_str(j, "was", kap_str(kap_level_name(a->worst)));
     if (a->by_ns == 0)
         return;
     kap_json_key(j, "by");
     kap_json_object(j);
-    text(j, "name", a->by);
+    kap_json_member_str(j, "name", a->by);
     if (a->note.n)
-        text(j, "note", a->note);
+        kap_json_member_str(j, "note", a->note);
     kap_json_object_end(j);
 }
 
@@ -40,17 +35,15 @@ static void write_change(struct kap_json *j, const struct kap_recorded_change *c
 {
     const struct kap_listed_alert *a = &c->alert;
     kap_json_object(j);
-    kap_json_key(j, "time");
-    kap_json_time(j, a->time_ns);
-    text(j, "topic", kap_sym_str(a->topics[0]));
-    text(j, "id", a->id);
-    text(j, "task", a->task);
-    text(j, "level", kap_str(kap_level_name(a->level)));
-    text(j, "previous", kap_str(kap_level_name(a->previous)));
-    text(j, "message", a->message);
+    kap_json_member_time(j, "time", a->time_ns);
+    kap_json_member_str(j, "topic", kap_sym_str(a->topics[0]));
+    kap_json_member_str(j, "id", a->id);
+    kap_json_member_str(j, "task", a->task);
+    kap_json_member_str(j, "level", kap_str(kap_level_name(a->level)));
+    kap_json_member_str(j, "previous", kap_str(kap_level_name(a->previous)));
+    kap_json_member_str(j, "message", a->message);
     kap_alert_data_json(a, j);
-    kap_json_key(j, "silenced");
-    kap_json_bool(j, c->silenced);
+    kap_json_member_bool(j, "silenced", c->silenced);
     if (a->level == KAP_LEVEL_OK)
         write_end(j, a);
     kap_json_object_end(j);
@@ -84,24 +77,18 @@ static void list_changes(void *ctx, struct kap_request *rq)
     struct listing l = { .filter = filter, .most = g.offset + g.limit };
     kap_json_tree_init(&l.j, &tree);
     kap_json_object(&l.j);
-    kap_json_key(&l.j, "from");
-    kap_json_time(&l.j, q.from_ns);
-    if (q.to_ns != INT64_MAX) {
-        kap_json_key(&l.j, "to");
-        kap_json_time(&l.j, q.to_ns);
-    }
+    kap_json_member_time(&l.j, "from", q.from_ns);
+    if (q.to_ns != INT64_MAX)
+        kap_json_member_time(&l.j, "to", q.to_ns);
     const int64_t since_ns = api->history.read ? api->history.known_since(api->history.ctx) : 0;
-    if (since_ns) {
-        kap_json_key(&l.j, "known-since");
-        kap_json_time(&l.j, since_ns);
-    }
+    if (since_ns)
+        kap_json_member_time(&l.j, "known-since", since_ns);
     kap_json_key(&l.j, "changes");
     kap_json_array(&l.j);
     if (api->history.read)
         api->history.read(api->history.ctx, &q, &l, take, NULL);
     kap_json_array_end(&l.j);
-    kap_json_key(&l.j, "total");
-    kap_json_u64(&l.j, l.n);
+    kap_json_member_u64(&l.j, "total", l.n);
     kap_json_object_end(&l.j);
     kap_alert_filter_free(filter);
     json_t *answer = kap_json_tree_done(&l.j);

@@ -1,29 +1,17 @@
 #include "api/console/incident_json.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 enum { PEOPLE = 16, NAMED = 3, POINTS = 61, LINES = 200 }; /* LINES: the latest ones of a timeline */
 #define TOGETHER_NS KAP_MINUTE                             /* what happens in this time is one line of the timeline */
 
-static void text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
-}
-
 static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
 {
     if (time_ns == 0)
         return;
-    kap_json_key(j, key);
-    kap_json_time(j, time_ns);
-}
-
-static void number(struct kap_json *j, const char *key, size_t n)
-{
-    kap_json_key(j, key);
-    kap_json_u64(j, n);
+    kap_json_member_time(j, key, time_ns);
 }
 
 /* --- the listed alerts --- */
@@ -122,24 +110,24 @@ void incident_json(const struct incident_view *v, const struct kap_incident *in,
         open += row->items[i].state != KAP_ALERT_ENDED;
     kap_incident_name(v->alerts.api->incidents, in, &name);
     kap_json_object(j);
-    text(j, "id", kap_str(in->id));
-    text(j, "name", kap_buf_str(&name));
-    text(j, "level", kap_str(kap_level_name(in->level)));
-    text(j, "state", kap_str(states[is_open ? row->items[0].state : KAP_ALERT_ENDED]));
+    kap_json_member_str(j, "id", kap_str(in->id));
+    kap_json_member_str(j, "name", kap_buf_str(&name));
+    kap_json_member_str(j, "level", kap_str(kap_level_name(in->level)));
+    kap_json_member_str(j, "state", kap_str(states[is_open ? row->items[0].state : KAP_ALERT_ENDED]));
     time_member(j, "begun", in->begun_ns);
     time_member(j, "ended", is_open ? 0 : in->ended_ns);
-    number(j, "alerts", in->nalerts);
-    number(j, "open", open);
-    number(j, "times", in->times);
+    kap_json_member_u64(j, "alerts", in->nalerts);
+    kap_json_member_u64(j, "open", open);
+    kap_json_member_u64(j, "times", in->times);
     find_people(v, in, &people);
     kap_json_key(j, "by");
     kap_json_array(j);
     for (size_t i = 0; i < people.n; i++) {
         kap_json_object(j);
-        text(j, "name", people.v[i].name);
+        kap_json_member_str(j, "name", people.v[i].name);
         time_member(j, "since", people.v[i].since_ns);
         if (people.v[i].note.n)
-            text(j, "note", people.v[i].note);
+            kap_json_member_str(j, "note", people.v[i].note);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -169,9 +157,9 @@ static void write_moments(const struct moment *v, size_t n, struct kap_json *j)
         level = KAP_MAX(level, v[i].level);
     kap_json_object(j);
     time_member(j, "time", v[0].time_ns);
-    text(j, "what", kap_str(level == KAP_LEVEL_OK ? "ended" : "began"));
-    text(j, "level", kap_str(kap_level_name(level)));
-    number(j, "count", n);
+    kap_json_member_str(j, "what", kap_str(level == KAP_LEVEL_OK ? "ended" : "began"));
+    kap_json_member_str(j, "level", kap_str(kap_level_name(level)));
+    kap_json_member_u64(j, "count", n);
     kap_json_key(j, "alerts");
     kap_json_array(j);
     for (size_t i = 0; i < KAP_MIN(n, (size_t)NAMED); i++)
@@ -195,10 +183,10 @@ static void write_people(const struct people *people, struct kap_json *j)
     for (size_t i = 0; i < people->n; i++) {
         kap_json_object(j);
         time_member(j, "time", people->v[i].since_ns);
-        text(j, "what", KAP_STR("taken"));
-        text(j, "by", people->v[i].name);
+        kap_json_member_str(j, "what", KAP_STR("taken"));
+        kap_json_member_str(j, "by", people->v[i].name);
         if (people->v[i].note.n)
-            text(j, "note", people->v[i].note);
+            kap_json_member_str(j, "note", people->v[i].note);
         kap_json_object_end(j);
     }
 }

@@ -2,7 +2,7 @@
 
 #include "api/v1/gather.h"
 #include "alerts/state/topics.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "alerts/incidents/incidents.h"
@@ -96,18 +96,12 @@ static void write_entry(struct kap_json *j, const struct kap_api *api, const str
         size_t n;
     } numbers[] = { { "messages", e->messages }, { "alerts", e->alerts }, { "failed", e->failed } };
     kap_json_object(j);
-    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
-        kap_json_key(j, texts[i].key);
-        kap_json_cstr(j, texts[i].text);
-    }
-    kap_json_key(j, "first");
-    kap_json_time(j, e->messages ? e->first_ns : e->any->at_ns);
-    kap_json_key(j, "last");
-    kap_json_time(j, e->messages ? e->last_ns : e->any->at_ns);
-    for (size_t i = 0; i < KAP_COUNT(numbers); i++) {
-        kap_json_key(j, numbers[i].key);
-        kap_json_u64(j, numbers[i].n);
-    }
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
+        kap_json_member_cstr(j, texts[i].key, texts[i].text);
+    kap_json_member_time(j, "first", e->messages ? e->first_ns : e->any->at_ns);
+    kap_json_member_time(j, "last", e->messages ? e->last_ns : e->any->at_ns);
+    for (size_t i = 0; i < KAP_COUNT(numbers); i++)
+        kap_json_member_u64(j, numbers[i].key, numbers[i].n);
     kap_json_object_end(j);
 }
 

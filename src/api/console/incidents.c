@@ -7,6 +7,7 @@
 #include "api/console/routes.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 
@@ -32,12 +33,6 @@ static bool read_last(struct kap_request *rq, int64_t usual_ns, int64_t *ret)
     return false;
 }
 
-static void time_member(struct kap_json *j, const char *key, int64_t time_ns)
-{
-    kap_json_key(j, key);
-    kap_json_time(j, time_ns);
-}
-
 /* --- the list --- */
 
 static void list(void *ctx, struct kap_request *rq)
@@ -52,7 +47,7 @@ static void list(void *ctx, struct kap_request *rq)
     incident_view(api, kap_request_arena(rq), &v);
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    time_member(&j, "time", v.alerts.now_ns);
+    kap_json_member_time(&j, "time", v.alerts.now_ns);
     kap_json_key(&j, "incidents");
     kap_json_array(&j);
     for (size_t i = v.n; i-- > 0;) {
@@ -65,8 +60,7 @@ static void list(void *ctx, struct kap_request *rq)
         kap_json_object_end(&j);
     }
     kap_json_array_end(&j);
-    kap_json_key(&j, "total");
-    kap_json_u64(&j, total);
+    kap_json_member_u64(&j, "total", total);
     kap_json_object_end(&j);
     incident_view_done(&v);
     kap_reply_body(rq, 200, NULL);
@@ -74,14 +68,9 @@ static void list(void *ctx, struct kap_request *rq)
 
 /* --- notifications, of which each member knows its own --- */
 
-static json_int_t number_in(const json_t *object, const char *key)
-{
-    return json_integer_value(json_object_get(object, key));
-}
-
 static void add_number(json_t *object, const char *key, json_int_t n)
 {
-    json_object_set_new(object, key, json_integer(number_in(object, key) + n));
+    json_object_set_new(object, key, json_integer(kap_json_get_int(object, key) + n));
 }
 
 /* A request of another member is answered with the notifications of this one alone. */
@@ -110,10 +99,10 @@ static void count_sent(json_t *to, const json_t *entry)
 {
     const char *receiver = json_string_value(json_object_get(entry, "to"));
     if (receiver && strcmp(receiver, "people") == 0)
-        add_number(to, "messages", number_in(entry, "messages"));
+        add_number(to, "messages", kap_json_get_int(entry, "messages"));
     if (receiver && strcmp(receiver, "on-call") == 0)
-        add_number(to, "pages", number_in(entry, "messages"));
-    add_number(to, "failed", number_in(entry, "failed"));
+        add_number(to, "pages", kap_json_get_int(entry, "messages"));
+    add_number(to, "failed", kap_json_get_int(entry, "failed"));
 }
 
 /* --- one --- */
@@ -132,10 +121,8 @@ static bool answer_one(const struct kap_api *api, struct kap_request *rq, struct
         kap_json_tree_init(&j, &tree);
         incident_json(&v, in, &j);
         kap_incident_reason(api->incidents, in, &reason);
-        if (reason.n) {
-            kap_json_key(&j, "reason");
-            kap_json_str(&j, kap_buf_str(&reason));
-        }
+        if (reason.n)
+            kap_json_member_str(&j, "reason", kap_buf_str(&reason));
         incident_timeline(&v, in, &j);
         incident_curve(&v, in, &j);
         kap_json_object_end(&j);
@@ -238,8 +225,8 @@ static void report(void *ctx, struct kap_request *rq)
     size_t i;
     kap_json_tree_init(&j, &tree);
     kap_json_object(&j);
-    time_member(&j, "from", from_ns);
-    time_member(&j, "to", ending.now_ns);
+    kap_json_member_time(&j, "from", from_ns);
+    kap_json_member_time(&j, "to", ending.now_ns);
     kap_json_object_end(&j);
     json_t *answer = kap_json_tree_done(&j), *entry;
     json_t *by_id = write_incidents(api, rq, from_ns, answer);

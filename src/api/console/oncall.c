@@ -6,6 +6,7 @@
 #include "api/v1/resource.h"
 #include "api/v1/segments.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "api/console/handler_test.h"
 #include "api/console/routes.h"
@@ -142,8 +143,7 @@ static void put(const struct kap_api *api, struct kap_request *rq, enum kap_onca
     }
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "id");
-    kap_json_str(&j, kap_buf_str(&id));
+    kap_json_member_str(&j, "id", kap_buf_str(&id));
     if (kind == KAP_ONCALL_SCHEDULE)
         kap_oncall_problems_json(api->oncall, kap_buf_str(&id), &j);
     kap_json_object_end(&j);
@@ -216,12 +216,9 @@ static void test(void *ctx, struct kap_request *rq)
         const bool sent = h && kap_handler_send_test(api, h, &err) == KAP_SENT;
         kap_handler_unref(h);
         kap_json_object(&j);
-        kap_json_key(&j, "contact");
-        kap_json_str(&j, t.ids[i]);
-        kap_json_key(&j, "success");
-        kap_json_bool(&j, sent);
-        kap_json_key(&j, "message");
-        kap_json_cstr(&j, sent ? "" : err.msg);
+        kap_json_member_str(&j, "contact", t.ids[i]);
+        kap_json_member_bool(&j, "success", sent);
+        kap_json_member_cstr(&j, "message", sent ? "" : err.msg);
         kap_json_object_end(&j);
     }
     kap_json_array_end(&j);

@@ -2,6 +2,7 @@
 
 #include "alerts/notify/sent.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -23,12 +24,6 @@ static struct kap_str key_of(struct rows *r, struct kap_str topic, struct kap_st
     }
     kap_buf_addf(&r->key, "%d%lld", ended, (long long)time_ns);
     return kap_buf_str(&r->key);
-}
-
-static struct kap_str member(const json_t *row, const char *key)
-{
-    const json_t *v = json_object_get(row, key);
-    return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
 }
 
 static void set_text(json_t *row, const char *key, struct kap_str s)
@@ -65,10 +60,12 @@ void kap_sent_texts_add(const struct kap_api *api, const struct kap_history_quer
     {
         int64_t time_ns = 0;
         const bool ended = json_object_get(row, "ended") != NULL;
-        if (kap_time_parse_rfc3339(member(row, ended ? "ended" : "time"), &time_ns, NULL) != KAP_OK)
+        if (kap_time_parse_rfc3339(kap_json_get_str(row, ended ? "ended" : "time"), &time_ns, NULL) != KAP_OK)
             continue;
-        (void)kap_map_put(
-            r.all, key_of(&r, member(row, "topic"), member(row, "event"), member(row, "handler"), ended, time_ns), row);
+        (void)kap_map_put(r.all,
+                          key_of(&r, kap_json_get_str(row, "topic"), kap_json_get_str(row, "event"),
+                                 kap_json_get_str(row, "handler"), ended, time_ns),
+                          row);
         if (!ended)
             wanted.from_ns = 0; /* it may have been tried for days */
     }

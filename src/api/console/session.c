@@ -1,6 +1,7 @@
 /* Signing in with a cookie, for pages: POST /login, POST /logout, GET /me. */
 #include "api/v1/resource.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "base/version.h"
 #include "config/config.h"
@@ -30,18 +31,6 @@ static void write_rights(struct kap_json *j, const struct kap_user *u)
     kap_json_array_end(j);
 }
 
-static void member(struct kap_json *j, const char *key, struct kap_str value)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, value);
-}
-
-static void flag(struct kap_json *j, const char *key, bool value)
-{
-    kap_json_key(j, key);
-    kap_json_bool(j, value);
-}
-
 static void write_server(const struct kap_api *api, struct kap_json *j)
 {
     kap_uuid cluster = "", server = "";
@@ -49,10 +38,10 @@ static void write_server(const struct kap_api *api, struct kap_json *j)
         api->cluster->ids(api->cluster->ctx, cluster, server);
     kap_json_key(j, "server");
     kap_json_object(j);
-    member(j, "id", kap_str(server));
-    member(j, "cluster", kap_str(cluster));
-    member(j, "name", api->hostname);
-    member(j, "version", KAP_STR(KAP_VERSION));
+    kap_json_member_str(j, "id", kap_str(server));
+    kap_json_member_str(j, "cluster", kap_str(cluster));
+    kap_json_member_str(j, "name", api->hostname);
+    kap_json_member_str(j, "version", KAP_STR(KAP_VERSION));
     kap_json_object_end(j);
 }
 
@@ -67,12 +56,12 @@ static void answer_me(const struct kap_api *api, struct kap_request *rq, struct 
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    flag(&j, "authentication", asks);
-    flag(&j, "signed-in", known);
-    member(&j, "name", known ? u.name : KAP_STR(""));
-    flag(&j, "admin", u.admin);
-    flag(&j, "may-change", may_change);
-    flag(&j, "may-read", may_read);
+    kap_json_member_bool(&j, "authentication", asks);
+    kap_json_member_bool(&j, "signed-in", known);
+    kap_json_member_str(&j, "name", known ? u.name : KAP_STR(""));
+    kap_json_member_bool(&j, "admin", u.admin);
+    kap_json_member_bool(&j, "may-change", may_change);
+    kap_json_member_bool(&j, "may-read", may_read);
     write_rights(&j, &u);
     if (may_read)
         write_server(api, &j);
@@ -132,9 +121,7 @@ static bool check_password(struct kap_request *rq)
 /* "": it has none that is a text. */
 static struct kap_str text_of(const json_t *json, const char *key, struct kap_arena *arena)
 {
-    const json_t *v = json_object_get(json, key);
-    return json_is_string(v) ? kap_arena_str(arena, kap_strn(json_string_value(v), json_string_length(v)))
-                             : KAP_STR("");
+    return kap_arena_str(arena, kap_json_get_str(json, key));
 }
 
 static void login(void *ctx, struct kap_request *rq)

@@ -3,6 +3,7 @@
 
 #include "alerts/silences/silences.h"
 #include "api/v1/resource.h"
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
@@ -67,10 +68,8 @@ static void write(void *ctx, const struct kap_silence *s)
     kap_json_init(&j, &e->json, false);
     kap_json_object(&j);
     kap_silence_members_json(s, &j);
-    kap_json_key(&j, "state");
-    kap_json_cstr(&j, kap_silence_holds_at(s, p->now_ns) ? "holds" : "pending");
-    kap_json_key(&j, "hits");
-    kap_json_u64(&j, silence_hits(s, p->open));
+    kap_json_member_cstr(&j, "state", kap_silence_holds_at(s, p->now_ns) ? "holds" : "pending");
+    kap_json_member_u64(&j, "hits", silence_hits(s, p->open));
     kap_json_object_end(&j);
 }
 
@@ -106,8 +105,7 @@ void silence_list_page(const struct kap_api *api, struct kap_request *rq)
     alert_select_done(&open);
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
-    kap_json_key(&j, "total");
-    kap_json_u64(&j, p.n);
+    kap_json_member_u64(&j, "total", p.n);
     kap_json_key(&j, "silences");
     kap_json_array(&j);
     for (size_t i = from; i < to; i++) {

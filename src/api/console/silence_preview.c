@@ -4,6 +4,7 @@
 #include "api/v1/gather.h"
 #include "api/v1/resource.h"
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 enum { SHOWN = 200 };
@@ -95,8 +96,7 @@ static void write_rows(const struct kap_silence *s, struct alert_selection *open
             alert_row_json(open, &(struct alert_row){ .items = &open->items[i], .n = 1 }, NULL, j);
     }
     kap_json_array_end(j);
-    kap_json_key(j, number);
-    kap_json_u64(j, n);
+    kap_json_member_u64(j, number, n);
 }
 
 static size_t count_fits(const struct kap_silence *s, const struct alert_selection *open, enum fit fit)
@@ -130,7 +130,7 @@ static bool add_kept(void *ctx, const struct kap_recorded_delivery *d)
     k->count++;
     k->levels[d->level]++;
     k->half_hours[at]++;
-    json_object_set_new(known, "count", json_integer(json_integer_value(json_object_get(known, "count")) + 1));
+    json_object_set_new(known, "count", json_integer(kap_json_get_int(known, "count") + 1));
     return true;
 }
 
@@ -155,7 +155,7 @@ static void add_theirs(struct kept_back *k, const json_t *theirs)
 {
     const json_t *levels = json_object_get(theirs, "levels"), *halves = json_object_get(theirs, "half-hours"), *v;
     size_t i;
-    k->count += (size_t)json_integer_value(json_object_get(theirs, "count"));
+    k->count += (size_t)kap_json_get_int(theirs, "count");
     for (int l = KAP_LEVEL_OK; l <= KAP_LEVEL_CRITICAL; l++)
         k->levels[l] += (size_t)json_integer_value(json_object_get(levels, kap_level_name((enum kap_level)l)));
     for (i = 0; i < HALF_HOURS; i++)
@@ -167,11 +167,11 @@ static void add_theirs(struct kept_back *k, const json_t *theirs)
         const char *id = json_string_value(json_object_get(v, "id"));
         kap_buf_addf(&key, "%s\n%s", topic ? topic : "", id ? id : "");
         json_t *known = json_object_get(k->alerts, key.p);
-        const json_int_t n = json_integer_value(json_object_get(known, "count"));
+        const json_int_t n = kap_json_get_int(known, "count");
         if (!known)
             json_object_set_new(k->alerts, key.p, json_deep_copy(v));
         else
-            json_object_set_new(known, "count", json_integer(n + json_integer_value(json_object_get(v, "count"))));
+            json_object_set_new(known, "count", json_integer(n + kap_json_get_int(v, "count")));
     }
 }
 
@@ -198,7 +198,7 @@ static void write_most(const struct kept_back *k, struct kap_json *j)
     json_t *one;
     json_object_foreach(k->alerts, key, one)
     {
-        if (json_integer_value(json_object_get(one, "count")))
+        if (kap_json_get_int(one, "count"))
             v[n++] = one;
     }
     qsort(v, n, sizeof *v, most_first);
@@ -224,16 +224,12 @@ static void write_kept_back(const struct kap_api *api, struct kap_request *rq, c
     ask_others(api, rq, &k);
     kap_json_key(j, "kept-back");
     kap_json_object(j);
-    kap_json_key(j, "from");
-    kap_json_time(j, k.from_ns);
-    kap_json_key(j, "count");
-    kap_json_u64(j, k.count);
+    kap_json_member_time(j, "from", k.from_ns);
+    kap_json_member_u64(j, "count", k.count);
     kap_json_key(j, "levels");
     kap_json_object(j);
-    for (int l = KAP_LEVEL_CRITICAL; l >= KAP_LEVEL_OK; l--) {
-        kap_json_key(j, kap_level_name((enum kap_level)l));
-        kap_json_u64(j, k.levels[l]);
-    }
+    for (int l = KAP_LEVEL_CRITICAL; l >= KAP_LEVEL_OK; l--)
+        kap_json_member_u64(j, kap_level_name((enum kap_level)l), k.levels[l]);
     kap_json_object_end(j);
     kap_json_key(j, "half-hours");
     kap_json_array(j);
@@ -270,8 +266,7 @@ void silence_preview(const struct kap_api *api, struct kap_request *rq, json_t *
         kap_json_object(&j);
         write_rows(&s, &open, YES, "hits", "events", &j);
         write_rows(&s, &open, ANY_LEVEL, "loud", "loud-events", &j);
-        kap_json_key(&j, "others");
-        kap_json_u64(&j, count_fits(&s, &open, NO));
+        kap_json_member_u64(&j, "others", count_fits(&s, &open, NO));
         alert_select_done(&open);
         if (api->history.read)
             write_kept_back(api, rq, &s, &j);

@@ -4,6 +4,7 @@
 #include "alerts/silences/silences.h"
 #include "api/console/alert_select.h"
 #include "api/v1/resource.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
 #include "api/console/routes.h"
@@ -23,10 +24,8 @@ static void list_silence(void *ctx, const struct kap_silence *s)
     kap_silence_members_json(s, l->j);
     if (l->open) {
         const bool over = s->expires_ns <= l->now_ns;
-        kap_json_key(l->j, "state");
-        kap_json_cstr(l->j, over ? "ended" : kap_silence_holds_at(s, l->now_ns) ? "holds" : "pending");
-        kap_json_key(l->j, "hits");
-        kap_json_u64(l->j, over ? 0 : silence_hits(s, l->open));
+        kap_json_member_cstr(l->j, "state", over ? "ended" : kap_silence_holds_at(s, l->now_ns) ? "holds" : "pending");
+        kap_json_member_u64(l->j, "hits", over ? 0 : silence_hits(s, l->open));
     }
     kap_json_object_end(l->j);
 }

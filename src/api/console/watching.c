@@ -4,6 +4,7 @@
 #include "api/v1/resource.h"
 
 #include "base/escape.h"
+#include "base/json_member.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "stream/engine/watched.h"
@@ -88,8 +89,7 @@ static void ask_others(struct watching *w, struct kap_request *rq)
         json_array_foreach(json_object_get(all.v[i].json, "tasks"), k, t)
         {
             const json_t *id = json_object_get(t, "id");
-            add(w, kap_strn(json_string_value(id), json_string_length(id)),
-                (size_t)json_integer_value(json_object_get(t, "series")));
+            add(w, kap_strn(json_string_value(id), json_string_length(id)), (size_t)kap_json_get_int(t, "series"));
         }
     }
 }
@@ -123,16 +123,12 @@ static int row_cmp(const void *x, const void *y)
 static void write_row(struct kap_json *j, const struct row *r)
 {
     kap_json_object(j);
-    kap_json_key(j, "id");
-    kap_json_str(j, r->id);
-    kap_json_key(j, "series");
-    kap_json_u64(j, r->series);
+    kap_json_member_str(j, "id", r->id);
+    kap_json_member_u64(j, "series", r->series);
     kap_json_key(j, "open");
     kap_json_object(j);
-    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--) {
-        kap_json_key(j, kap_level_name((enum kap_level)l));
-        kap_json_u64(j, r->open[l]);
-    }
+    for (int l = KAP_LEVEL_CRITICAL; l > KAP_LEVEL_OK; l--)
+        kap_json_member_u64(j, kap_level_name((enum kap_level)l), r->open[l]);
     kap_json_object_end(j);
     kap_json_object_end(j);
 }
@@ -161,8 +157,7 @@ static void list(void *ctx, struct kap_request *rq)
         qsort(w.v, w.n, sizeof *w.v, row_cmp);
     kap_json_init(&j, kap_request_out(rq), false);
     kap_json_object(&j);
-    kap_json_key(&j, "total");
-    kap_json_u64(&j, w.n);
+    kap_json_member_u64(&j, "total", w.n);
     kap_json_key(&j, "tasks");
     kap_json_array(&j);
     for (size_t i = 0; i < KAP_MIN(w.n, limit); i++)

@@ -4,7 +4,7 @@
 #include "api/http/origin.h"
 #include "base/clock.h"
 #include "base/gzip.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <arpa/inet.h>
@@ -378,8 +378,7 @@ void kap_reply_error(struct kap_request *rq, int status, const char *fmt, ...)
     kap_buf_reset(&rq->out);
     kap_json_init(&j, &rq->out, true);
     kap_json_object(&j);
-    kap_json_key(&j, "error");
-    kap_json_str(&j, kap_buf_str(&text));
+    kap_json_member_str(&j, "error", kap_buf_str(&text));
     kap_json_object_end(&j);
     kap_reply_body(rq, status, NULL);
 }

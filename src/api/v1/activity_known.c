@@ -3,6 +3,7 @@
 #include "api/v1/ask.h"
 #include "base/duration.h"
 #include "base/json.h"
+#include "base/json_member.h"
 #include "base/lock.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -103,8 +104,7 @@ void activity_known_write(const struct kap_api *api, struct kap_buf *out)
 
 static struct kap_str text_at(const json_t *list, size_t i)
 {
-    const json_t *v = json_array_get(list, i);
-    return kap_strn(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
+    return kap_json_text(json_array_get(list, i));
 }
 
 static int64_t number_at(const json_t *list, size_t i)

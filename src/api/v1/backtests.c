@@ -3,7 +3,7 @@
 #include "api/v1/recording.h"
 
 #include "base/duration.h"
-#include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/config.h"
 #include "config/definitions/handlers.h"
@@ -23,13 +23,6 @@ struct making { /* of the request for the process */
     json_t *to;
     int64_t from_ns, to_ns;
 };
-
-static void put_time(json_t *to, const char *key, int64_t time_ns)
-{
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
-    kap_time_rfc3339nano(&text, time_ns);
-    json_object_set_new(to, key, json_string(text.p));
-}
 
 /* --- scripts --- */
 
@@ -164,8 +157,8 @@ static bool add_range(struct making *m)
         kap_reply_error(m->rq, 400, "the range ends before it begins");
         return false;
     }
-    put_time(m->to, "from", m->from_ns);
-    put_time(m->to, "to", m->to_ns);
+    kap_json_set_time(m->to, "from", m->from_ns);
+    kap_json_set_time(m->to, "to", m->to_ns);
     return true;
 }
 
@@ -224,7 +217,7 @@ static bool note_raised(void *ctx, const struct kap_recorded_change *c)
         return true;
     json_t *one = json_object();
     json_object_set_new(one, "id", json_stringn(c->alert.id.p, c->alert.id.n));
-    put_time(one, "time", c->alert.time_ns);
+    kap_json_set_time(one, "time", c->alert.time_ns);
     json_array_append_new(list, one);
     return json_array_size(list) < RAISED_MAX;
 }

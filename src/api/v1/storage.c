@@ -1,6 +1,7 @@
 /* /storage: the stores by the names of the stock server, and a copy of the definitions. */
 #include "api/v1/resource.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <jansson.h>
@@ -21,8 +22,7 @@ static void list(void *ctx, struct kap_request *rq)
         KAP_AUTO_FREE char *href = kap_asprintf(KAP_HTTP_BASE "/storage/stores/%s", stores[i]);
         kap_json_object(&j);
         kap_json_link(&j, "link", "self", href);
-        kap_json_key(&j, "name");
-        kap_json_cstr(&j, stores[i]);
+        kap_json_member_cstr(&j, "name", stores[i]);
         kap_json_object_end(&j);
     }
     kap_json_array_end(&j);

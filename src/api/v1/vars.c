@@ -23,9 +23,8 @@ static void put_begin(void *ctx, const char *name, const char *const *tags)
     kap_json_member_cstr(v->j, "name", name);
     kap_json_key(v->j, "tags");
     kap_json_object(v->j);
-    for (; *tags; tags += 2) {
+    for (; *tags; tags += 2)
         kap_json_member_cstr(v->j, tags[0], tags[1]);
-    }
     kap_json_object_end(v->j);
     kap_json_key(v->j, "values");
     kap_json_object(v->j);
@@ -40,8 +39,7 @@ static void put_value(void *ctx, const char *name, int64_t value)
 static void put_real(void *ctx, const char *name, double value)
 {
     const struct vars *v = ctx;
-    kap_json_key(v->j, name);
-    kap_json_f64(v->j, value);
+    kap_json_member_f64(v->j, name, value);
 }
 
 /* "28.5µs": Telegraf's input ends the whole agent when it finds anything but such a text. */
@@ -88,9 +86,8 @@ static void write_texts(const struct kap_api *api, struct kap_json *j)
         { "cluster_id", cluster_id },    { "server_id", server_id }, { "product", "kapacitor" },
         { "version", KAP_HTTP_VERSION }, { "platform", "OSS" },
     };
-    for (size_t i = 0; i < KAP_COUNT(texts); i++) {
+    for (size_t i = 0; i < KAP_COUNT(texts); i++)
         kap_json_member_cstr(j, texts[i].key, texts[i].v);
-    }
     kap_json_member_str(j, "host", api->hostname);
     kap_json_key(j, "cmdline");
     kap_json_array(j);

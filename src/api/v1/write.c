@@ -4,6 +4,7 @@
 #include "api/v1/write.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config.h"
@@ -309,8 +310,7 @@ static void answer_partly(struct kap_request *rq, void *ctx, const char *why)
     struct kap_json j;
     kap_reply_json(rq, &j);
     kap_json_object(&j);
-    kap_json_key(&j, "error");
-    kap_json_cstr(&j, kap_arena_printf(kap_request_arena(rq), "partial write: %s dropped=0", why));
+    kap_json_member_cstr(&j, "error", kap_arena_printf(kap_request_arena(rq), "partial write: %s dropped=0", why));
     kap_json_object_end(&j);
     kap_reply_body(rq, 400, NULL);
 }

@@ -1,6 +1,7 @@
 /* The API of alerts: pending deliveries, dead letters, stuck handlers and statistics. */
 #include "cluster/alerts/alerts_impl.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 
 /* --- pending deliveries, for the API --- */
@@ -18,12 +19,6 @@ static bool fits(struct kap_str wanted, struct kap_str text)
     return wanted.n == 0 || kap_str_eq(wanted, text);
 }
 
-static void write_text(struct kap_json *j, const char *key, struct kap_str text)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, text);
-}
-
 static void write_delivery(void *ctx, const struct kap_delivery_info *i)
 {
     static const char *const states[] = {
@@ -35,18 +30,15 @@ static void write_delivery(void *ctx, const struct kap_delivery_info *i)
         w->n++ >= w->most)
         return;
     kap_json_object(j);
-    write_text(j, "topic", i->topic);
-    write_text(j, "handler", i->handler);
-    write_text(j, "event", i->event);
-    write_text(j, "level", kap_str(kap_level_name(i->level)));
-    kap_json_key(j, "time");
-    kap_json_time(j, i->time_ns);
-    write_text(j, "state", kap_str(states[i->state]));
-    kap_json_key(j, "since");
-    kap_json_time(j, i->since_ns);
-    kap_json_key(j, "attempts");
-    kap_json_i64(j, i->failed);
-    write_text(j, "error", kap_str(i->error));
+    kap_json_member_str(j, "topic", i->topic);
+    kap_json_member_str(j, "handler", i->handler);
+    kap_json_member_str(j, "event", i->event);
+    kap_json_member_str(j, "level", kap_str(kap_level_name(i->level)));
+    kap_json_member_time(j, "time", i->time_ns);
+    kap_json_member_str(j, "state", kap_str(states[i->state]));
+    kap_json_member_time(j, "since", i->since_ns);
+    kap_json_member_i64(j, "attempts", i->failed);
+    kap_json_member_str(j, "error", kap_str(i->error));
     kap_json_object_end(j);
 }
 

@@ -1,6 +1,7 @@
 #include "cluster/alerts/dead_letters.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/quarantine.h"
@@ -222,31 +223,21 @@ bool kap_dead_letters_outcome(struct kap_dead_letters *d, const struct kap_event
     return true;
 }
 
-static void text_member(struct kap_json *j, const char *key, const char *text)
-{
-    kap_json_key(j, key);
-    kap_json_cstr(j, text);
-}
-
 void kap_dead_letters_json(const struct kap_dead_letters *d, struct kap_json *j)
 {
     kap_json_array(j);
     for (size_t i = 0; i < d->n; i++) {
         const struct letter *l = &d->v[i];
         kap_json_object(j);
-        kap_json_key(j, "id");
-        kap_json_u64(j, l->id);
-        kap_json_key(j, "time");
-        kap_json_time(j, l->time_ns);
-        kap_json_key(j, "event-time");
-        kap_json_time(j, l->event_ns);
-        text_member(j, "topic", l->topic);
-        text_member(j, "event", l->event);
-        text_member(j, "level", kap_level_name(l->level));
-        text_member(j, "handler", l->handler);
-        text_member(j, "error", l->error);
-        kap_json_key(j, "replaying");
-        kap_json_bool(j, l->replaying != NULL);
+        kap_json_member_u64(j, "id", l->id);
+        kap_json_member_time(j, "time", l->time_ns);
+        kap_json_member_time(j, "event-time", l->event_ns);
+        kap_json_member_cstr(j, "topic", l->topic);
+        kap_json_member_cstr(j, "event", l->event);
+        kap_json_member_cstr(j, "level", kap_level_name(l->level));
+        kap_json_member_cstr(j, "handler", l->handler);
+        kap_json_member_cstr(j, "error", l->error);
+        kap_json_member_bool(j, "replaying", l->replaying != NULL);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);

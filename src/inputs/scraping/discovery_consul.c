@@ -2,6 +2,7 @@
 #include "inputs/scraping/discovery.h"
 
 #include "base/duration.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "config/http_client.h"
 
@@ -28,20 +29,13 @@ static enum kap_status ask(const struct discovery *d, const char *path, const _A
     return kap_input_request_json(&r, 10 * KAP_S, cancel, ret, err);
 }
 
-static struct kap_str text_at(const json_t *object, const char *key)
-{
-    const json_t *v = json_object_get(object, key);
-    return kap_strn(json_string_value(v), json_string_length(v));
-}
-
 /* A service may have an address of its own, else it is at that of its node. */
 static void add_instances(const json_t *instances, struct kap_found *ret)
 {
     for (size_t i = 0; i < json_array_size(instances); i++) {
         const json_t *v = json_array_get(instances, i);
-        const struct kap_str own = text_at(v, "ServiceAddress");
-        kap_found_add_port(ret, own.n ? own : text_at(v, "Address"),
-                           json_integer_value(json_object_get(v, "ServicePort")));
+        const struct kap_str own = kap_json_get_str(v, "ServiceAddress");
+        kap_found_add_port(ret, own.n ? own : kap_json_get_str(v, "Address"), kap_json_get_int(v, "ServicePort"));
     }
 }
 

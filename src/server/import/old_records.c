@@ -2,6 +2,7 @@
 
 #include "alerts/notify/spec.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "server/import/gob.h"
 #include "config/definitions/users.h"
@@ -28,16 +29,9 @@ static json_t *moment(const json_t *from, const char *name)
     return member(from, name, json_integer(0));
 }
 
-static int64_t number(const json_t *from, const char *name)
-{
-    return json_integer_value(json_object_get(from, name));
-}
-
 static struct kap_str str_of(const json_t *from, const char *name, struct kap_arena *arena)
 {
-    const json_t *v = json_object_get(from, name);
-    return json_is_string(v) ? kap_arena_str(arena, kap_strn(json_string_value(v), json_string_length(v)))
-                             : KAP_STR("");
+    return kap_arena_str(arena, kap_json_get_str(from, name));
 }
 
 /* Takes the tree. Readers of the text need UTF-8 without NUL. */
@@ -92,7 +86,7 @@ static json_t *var(const json_t *from, int depth)
 {
     static const char *const types[] = { "unknown", "bool",     "int",    "float", "string",
                                          "regex",   "duration", "lambda", "list",  "star" };
-    const int64_t type = number(from, "Type");
+    const int64_t type = kap_json_get_int(from, "Type");
     json_t *to = json_object();
     json_object_set_new(to, "type", json_string(type > 0 && type <= VAR_STAR ? types[type] : types[0]));
     json_object_set_new(to, "value", var_value(from, type, depth));
@@ -124,11 +118,11 @@ static enum kap_status definition(struct kap_str record, bool is_task, struct ka
 {
     json_t *from;
     KAP_TRY(read_gob(record, &from, err));
-    const bool enabled = is_task && number(from, "Status") == 1;
+    const bool enabled = is_task && kap_json_get_int(from, "Status") == 1;
     json_t *last = moment(from, "LastEnabled"), *to = json_object();
     json_object_set_new(to, "id", text(from, "ID"));
     json_object_set_new(to, "template-id", text(from, "TemplateID"));
-    json_object_set_new(to, "type", json_string(number(from, "Type") == 1 ? "batch" : "stream"));
+    json_object_set_new(to, "type", json_string(kap_json_get_int(from, "Type") == 1 ? "batch" : "stream"));
     json_object_set_new(to, "dbrps", dbrps(from));
     json_object_set_new(to, "script", text(from, "TICKscript"));
     json_object_set_new(to, "vars", vars(from));
@@ -192,7 +186,7 @@ enum kap_status kap_old_user(struct kap_str record, struct kap_buf *out, struct 
 
 static enum kap_run_status run_status(const json_t *from)
 {
-    const int64_t status = number(from, "Status"); /* failed, running, finished */
+    const int64_t status = kap_json_get_int(from, "Status"); /* failed, running, finished */
     return status == 2 ? KAP_RUN_FINISHED : KAP_RUN_FAILED;
 }
 
@@ -203,9 +197,9 @@ enum kap_status kap_old_recording(struct kap_str record, struct kap_arena *arena
     KAP_TRY(read_gob(record, &from, err));
     *ret = (struct kap_recording){ .id = str_of(from, "ID", arena),
                                    .error = str_of(from, "Error", arena),
-                                   .type = number(from, "Type") == 1 ? KAP_TASK_BATCH : KAP_TASK_STREAM,
-                                   .size_bytes = number(from, "Size"),
-                                   .date_ns = number(from, "Date"),
+                                   .type = kap_json_get_int(from, "Type") == 1 ? KAP_TASK_BATCH : KAP_TASK_STREAM,
+                                   .size_bytes = kap_json_get_int(from, "Size"),
+                                   .date_ns = kap_json_get_int(from, "Date"),
                                    .status = run_status(from) };
     json_decref(from);
     return KAP_OK;
@@ -223,8 +217,8 @@ enum kap_status kap_old_replay(struct kap_str record, struct kap_arena *arena, s
                                 .error = str_of(from, "Error", arena),
                                 .stats = KAP_STR(""),
                                 .recording_time = json_is_true(json_object_get(from, "RecordingTime")),
-                                .real_clock = number(from, "Clock") == 1,
-                                .date_ns = number(from, "Date"),
+                                .real_clock = kap_json_get_int(from, "Clock") == 1,
+                                .date_ns = kap_json_get_int(from, "Date"),
                                 .status = run_status(from) };
     KAP_AUTO_BUF struct kap_buf json = { 0 };
     if (json_object_size(stats) > 0 &&
@@ -315,7 +309,7 @@ enum kap_status kap_old_state(struct kap_str topic, struct kap_str id, const jso
     set_origin(ev);
     ev->time_ns = time_ns;
     ev->level = ev->previous = level;
-    ev->duration_ns = number(state, "duration");
+    ev->duration_ns = kap_json_get_int(state, "duration");
     ev->message = str_of(state, "message", ev->arena);
     ev->details = str_of(state, "details", ev->arena);
     *ret = ev;

@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/shadow.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/timer.h"
 #include "server/monitor/heartbeat_data.h"
 #include "cluster/membership/http_client.h"
@@ -64,11 +64,6 @@ static void note_own(void *ctx, const struct kap_stuck_handler *s)
     note(ctx, s->topic, s->handler, s->for_ns);
 }
 
-static struct kap_str member(const json_t *object, const char *key)
-{
-    return kap_str(json_string_value(json_object_get(object, key)));
-}
-
 /* {"handlers": [{"topic", "handler", "since"}]}: api/v1/problems.h */
 static void note_theirs(void *ctx, const json_t *answer)
 {
@@ -78,8 +73,9 @@ static void note_theirs(void *ctx, const json_t *answer)
     int64_t since_ns;
     json_array_foreach(json_object_get(answer, "handlers"), i, one)
     {
-        if (kap_time_parse_rfc3339(member(one, "since"), &since_ns, NULL) == KAP_OK)
-            note(all, member(one, "topic"), member(one, "handler"), kap_clock_wall(all->h->api->clock) - since_ns);
+        if (kap_time_parse_rfc3339(kap_json_get_str(one, "since"), &since_ns, NULL) == KAP_OK)
+            note(all, kap_json_get_str(one, "topic"), kap_json_get_str(one, "handler"),
+                 kap_clock_wall(all->h->api->clock) - since_ns);
     }
 }
 
@@ -122,9 +118,10 @@ static void note_their_attempts(void *ctx, const json_t *answer)
     json_array_foreach(json_object_get(answer, "handlers"), i, one)
     {
         const json_t *last = json_object_get(one, "last");
-        struct kap_handler_health f = { .topic = member(one, "topic"), .handler = member(one, "handler") };
-        (void)kap_time_parse_rfc3339(member(last, "time"), &f.last.at_ns, NULL);
-        (void)kap_time_parse_rfc3339(member(last, "failing-since"), &f.failing_ns, NULL);
+        struct kap_handler_health f = { .topic = kap_json_get_str(one, "topic"),
+                                        .handler = kap_json_get_str(one, "handler") };
+        (void)kap_time_parse_rfc3339(kap_json_get_str(last, "time"), &f.last.at_ns, NULL);
+        (void)kap_time_parse_rfc3339(kap_json_get_str(last, "failing-since"), &f.failing_ns, NULL);
         note_attempt(ctx, &f);
     }
 }
@@ -136,10 +133,10 @@ static void note_letters(void *ctx, const json_t *answer)
     json_t *one;
     json_array_foreach(json_object_get(answer, "dead-letters"), i, one)
     {
-        KAP_AUTO_FREE char *key = key_of(member(one, "topic"), member(one, "handler"));
+        KAP_AUTO_FREE char *key = key_of(kap_json_get_str(one, "topic"), kap_json_get_str(one, "handler"));
         const int64_t since_ns = json_integer_value(json_array_get(json_object_get(r->latest, key), 1));
         if (since_ns)
-            note(r->all, member(one, "topic"), member(one, "handler"),
+            note(r->all, kap_json_get_str(one, "topic"), kap_json_get_str(one, "handler"),
                  kap_clock_wall(r->all->h->api->clock) - since_ns);
     }
 }

@@ -3,7 +3,7 @@
 #include "stream/nodes/judged_impl.h"
 
 #include "base/duration.h"
-#include "base/json.h"
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <math.h>
@@ -129,29 +129,16 @@ static struct nearest find_nearest(const struct moment *m, const struct kap_expr
 
 /* --- writing --- */
 
-static void text(struct kap_json *j, const char *key, struct kap_str s)
-{
-    kap_json_key(j, key);
-    kap_json_str(j, s);
-}
-
 static void expression(struct kap_json *j, const char *key, const struct kap_expr *e)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     kap_expr_format(&b, e);
-    text(j, key, kap_buf_str(&b));
-}
-
-static void real(struct kap_json *j, const char *key, double v)
-{
-    kap_json_key(j, key);
-    kap_json_f64(j, v);
+    kap_json_member_str(j, key, kap_buf_str(&b));
 }
 
 static void write_op(struct kap_json *j, enum kap_op op)
 {
-    kap_json_key(j, "op");
-    kap_json_cstr(j, op == KAP_OP_LT ? "<" : op == KAP_OP_LE ? "<=" : op == KAP_OP_GT ? ">" : ">=");
+    kap_json_member_cstr(j, "op", op == KAP_OP_LT ? "<" : op == KAP_OP_LE ? "<=" : op == KAP_OP_GT ? ">" : ">=");
 }
 
 static void write_fields(const struct moment *m, struct kap_json *j)
@@ -169,7 +156,7 @@ static void write_fields(const struct moment *m, struct kap_json *j)
     kap_json_key(j, "tags");
     kap_json_object(j);
     for (uint32_t i = 0; i < m->s->tags->n; i++)
-        text(j, kap_sym_str(m->s->tags->v[i].key).p, m->s->tags->v[i].val);
+        kap_json_member_str(j, kap_sym_str(m->s->tags->v[i].key).p, m->s->tags->v[i].val);
     kap_json_object_end(j);
 }
 
@@ -185,8 +172,9 @@ static void write_operands(const struct moment *m, const struct kap_lambda *l, s
                 continue;
             KAP_AUTO_FREE char *name = kap_asprintf("\"%s\"", refs[i]->s);
             kap_json_object(j);
-            text(j, "text", kap_str(name));
-            real(j, "value", m->fields[k].v.type == KAP_INT ? (double)m->fields[k].v.i : m->fields[k].v.f);
+            kap_json_member_str(j, "text", kap_str(name));
+            kap_json_member_f64(j, "value",
+                                m->fields[k].v.type == KAP_INT ? (double)m->fields[k].v.i : m->fields[k].v.f);
             kap_json_object_end(j);
         }
     kap_json_array_end(j);
@@ -197,21 +185,19 @@ static void write_condition(const struct moment *m, enum kap_level level, const 
     const struct kap_lambda *l = m->r->levels[level];
     struct kap_value v;
     kap_json_object(j);
-    text(j, "level", kap_str(kap_level_name(level)));
+    kap_json_member_str(j, "level", kap_str(kap_level_name(level)));
     expression(j, "text", kap_lambda_expr(l));
-    if (evaluate(m, kap_lambda_expr(l), &v) && v.type == KAP_BOOL) {
-        kap_json_key(j, "holds");
-        kap_json_bool(j, v.b);
-    }
+    if (evaluate(m, kap_lambda_expr(l), &v) && v.type == KAP_BOOL)
+        kap_json_member_bool(j, "holds", v.b);
     write_operands(m, l, j);
     if (n->e) {
         kap_json_key(j, "nearest");
         kap_json_object(j);
         expression(j, "text", n->e);
-        real(j, "value", n->value);
+        kap_json_member_f64(j, "value", n->value);
         write_op(j, n->op);
-        real(j, "limit", n->limit);
-        real(j, "short", n->missing);
+        kap_json_member_f64(j, "limit", n->limit);
+        kap_json_member_f64(j, "short", n->missing);
         kap_json_object_end(j);
     }
     kap_json_object_end(j);
@@ -235,7 +221,7 @@ static void write_sentence(const struct moment *m, const struct nearest *near, s
     const struct kap_str name = near[l].left->kind == KAP_EXPR_REFERENCE ? near[l].left->name : kap_buf_str(&what);
     kap_buf_addf(&b, "%.*s was %.6g: %s needs %s %.6g", KAP_STR_ARG(name), near[l].value,
                  kap_level_name((enum kap_level)l), needs[near[l].op], near[l].limit);
-    text(j, "sentence", kap_buf_str(&b));
+    kap_json_member_str(j, "sentence", kap_buf_str(&b));
 }
 
 /* Writes the values of a column for each sample, and the latest one. Column 0 is the field that the condition reads. */
@@ -278,8 +264,8 @@ static void write_input(const struct moment *m, struct kap_json *j)
     const size_t i = (size_t)(c - m->r->columns);
     kap_json_key(j, "came");
     kap_json_object(j);
-    text(j, "node", kap_str(c->node->name));
-    text(j, "field", kap_sym_str(c->field));
+    kap_json_member_str(j, "node", kap_str(c->node->name));
+    kap_json_member_str(j, "field", kap_sym_str(c->field));
     if (c->kind == KAP_WHY_LOWEST) {
         write_column(m->s, i, "lowest", j);
         write_column(m->s, i + 1, "highest", j); /* the two columns are adjacent */
@@ -295,9 +281,8 @@ static void write_series(const struct moment *m, struct kap_json *j)
     const bool more = s->n == 0 || kap_judged_sample(s, s->n - 1)->time_ns != s->last_ns;
     kap_json_key(j, "series");
     kap_json_object(j);
-    text(j, "field", kap_sym_str(m->r->columns[0].field));
-    kap_json_key(j, "from");
-    kap_json_time(j, s->n ? kap_judged_sample(s, 0)->time_ns : s->last_ns);
+    kap_json_member_str(j, "field", kap_sym_str(m->r->columns[0].field));
+    kap_json_member_time(j, "from", s->n ? kap_judged_sample(s, 0)->time_ns : s->last_ns);
     kap_json_key(j, "times");
     kap_json_array(j);
     for (size_t i = 0; i < s->n + more; i++)
@@ -321,9 +306,9 @@ static void write_limits(const struct nearest *near, struct kap_json *j)
         if (!near[l].e)
             continue;
         kap_json_object(j);
-        text(j, "level", kap_str(kap_level_name((enum kap_level)l)));
+        kap_json_member_str(j, "level", kap_str(kap_level_name((enum kap_level)l)));
         write_op(j, near[l].op);
-        real(j, "value", near[l].limit);
+        kap_json_member_f64(j, "value", near[l].limit);
         kap_json_object_end(j);
     }
     kap_json_array_end(j);
@@ -405,14 +390,13 @@ bool kap_judged_why(const struct kap_judged *j, const struct kap_why *q, struct 
     struct moment m = { .r = r, .arena = arena, .s = r ? choose(r, q->event, arena) : NULL };
     if (!m.s)
         return false;
-    text(out, "event", kap_str(m.s->id));
+    kap_json_member_str(out, "event", kap_str(m.s->id));
     write_events(r, out);
     write_series(&m, out);
     if (!find_moment(&m, q->at_ns))
         return true; /* there were no samples at that time */
-    kap_json_key(out, "at");
-    kap_json_time(out, m.time_ns);
-    text(out, "level", kap_str(kap_level_name(m.level)));
+    kap_json_member_time(out, "at", m.time_ns);
+    kap_json_member_str(out, "level", kap_str(kap_level_name(m.level)));
     write_fields(&m, out);
     add_values(&m, values);
     kap_json_key(out, "conditions");

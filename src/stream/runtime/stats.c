@@ -1,5 +1,6 @@
 #include "stream/runtime/stats.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
@@ -33,10 +34,8 @@ static void node_json(const struct kap_node_stats *n, struct kap_json *j)
         v[nv++] = (struct shown){ n->counter_names[i], n->counters[i] };
     qsort(v, nv, sizeof *v, shown_cmp);
     kap_json_object(j);
-    for (size_t i = 0; i < nv; i++) {
-        kap_json_key(j, v[i].name);
-        kap_json_i64(j, v[i].value);
-    }
+    for (size_t i = 0; i < nv; i++)
+        kap_json_member_i64(j, v[i].name, v[i].value);
     kap_json_object_end(j);
     kap_free(v);
 }
@@ -59,10 +58,8 @@ static const struct kap_node_stats **in_order_of_names(const struct kap_task_sta
 
 static void cost_json(int64_t bytes, int64_t cpu_ns, struct kap_json *j)
 {
-    kap_json_key(j, "bytes");
-    kap_json_i64(j, bytes);
-    kap_json_key(j, "cpu_ns");
-    kap_json_i64(j, cpu_ns);
+    kap_json_member_i64(j, "bytes", bytes);
+    kap_json_member_i64(j, "cpu_ns", cpu_ns);
 }
 
 void kap_task_cost_json(const struct kap_task_stats *st, struct kap_json *j)
@@ -89,8 +86,7 @@ void kap_task_stats_json(const struct kap_task_stats *st, struct kap_json *j)
     kap_json_object(j);
     kap_json_key(j, "task-stats");
     kap_json_object(j);
-    kap_json_key(j, "throughput");
-    kap_json_f64(j, st->throughput);
+    kap_json_member_f64(j, "throughput", st->throughput);
     kap_json_object_end(j);
     kap_json_key(j, "node-stats");
     kap_json_object(j);

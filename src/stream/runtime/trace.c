@@ -1,5 +1,6 @@
 #include "stream/runtime/trace.h"
 
+#include "base/json_member.h"
 #include "base/mem.h"
 #include "stream/runtime/lanes.h"
 #include "base/lock.h"
@@ -72,8 +73,7 @@ static void point_json(struct kap_json *j, const struct kap_point *p)
 {
     kap_json_key(j, "point");
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, kap_sym_str(p->name));
+    kap_json_member_str(j, "name", kap_sym_str(p->name));
     tags_json(j, p->tags);
     kap_json_key(j, "fields");
     kap_json_object(j);
@@ -82,8 +82,7 @@ static void point_json(struct kap_json *j, const struct kap_point *p)
         value_json(j, &p->fields[i].v);
     }
     kap_json_object_end(j);
-    kap_json_key(j, "time");
-    kap_json_time(j, p->time_ns);
+    kap_json_member_time(j, "time", p->time_ns);
     kap_json_object_end(j);
 }
 
@@ -91,11 +90,9 @@ static void batch_json(struct kap_json *j, const struct kap_batch_begin *b)
 {
     kap_json_key(j, "batch");
     kap_json_object(j);
-    kap_json_key(j, "name");
-    kap_json_str(j, kap_sym_str(b->name));
+    kap_json_member_str(j, "name", kap_sym_str(b->name));
     tags_json(j, b->group ? b->group->tags : NULL);
-    kap_json_key(j, "time");
-    kap_json_time(j, b->time_ns);
+    kap_json_member_time(j, "time", b->time_ns);
     kap_json_object_end(j);
 }
 
@@ -112,8 +109,7 @@ static void note(struct traced_node *tn, const struct kap_point *p, const struct
         return;
     }
     kap_json_object(&t->j);
-    kap_json_key(&t->j, "node");
-    kap_json_cstr(&t->j, tn->node->gn->name);
+    kap_json_member_cstr(&t->j, "node", tn->node->gn->name);
     if (p)
         point_json(&t->j, p);
     else if (b)
@@ -168,8 +164,7 @@ void kap_trace_enter(struct kap_trace *t, const struct kap_node *at, const struc
     kap_json_init(&t->j, &t->line, false);
     kap_json_init(&t->je, &t->errors, false);
     kap_json_object(&t->j);
-    kap_json_key(&t->j, "at");
-    kap_json_cstr(&t->j, at->gn->name);
+    kap_json_member_cstr(&t->j, "at", at->gn->name);
     if (p)
         point_json(&t->j, p);
     else if (b)
@@ -192,10 +187,8 @@ void kap_trace_error(struct kap_trace *t, const struct kap_node *n, const char *
     if (!t->on || t->errors.n > 4096)
         return;
     kap_json_object(&t->je);
-    kap_json_key(&t->je, "node");
-    kap_json_cstr(&t->je, n->gn->name);
-    kap_json_key(&t->je, "error");
-    kap_json_cstr(&t->je, text);
+    kap_json_member_cstr(&t->je, "node", n->gn->name);
+    kap_json_member_cstr(&t->je, "error", text);
     kap_json_object_end(&t->je);
 }
 
@@ -209,10 +202,11 @@ static void ends_json(struct kap_trace *t)
         if (!tn->given || tn->emitted || tn->node->nout == 0)
             continue;
         kap_json_object(&t->j);
-        kap_json_key(&t->j, "node");
-        kap_json_cstr(&t->j, tn->node->gn->name);
-        kap_json_key(&t->j, "why");
-        kap_json_cstr(&t->j, run->drops ? run->drops : run->holds ? run->holds : "nothing came out of it");
+        kap_json_member_cstr(&t->j, "node", tn->node->gn->name);
+        kap_json_member_cstr(&t->j, "why",
+                             run->drops   ? run->drops
+                             : run->holds ? run->holds
+                                          : "nothing came out of it");
         kap_json_object_end(&t->j);
     }
     kap_json_array_end(&t->j);
@@ -230,8 +224,7 @@ void kap_trace_leave(struct kap_trace *t)
     kap_json_array_end(&t->je);
     kap_json_key(&t->j, "errors");
     kap_json_raw(&t->j, kap_buf_str(&t->errors));
-    kap_json_key(&t->j, "more");
-    kap_json_u64(&t->j, t->more);
+    kap_json_member_u64(&t->j, "more", t->more);
     kap_json_object_end(&t->j);
     kap_buf_addc(&t->line, '\n');
     kap_lock(&t->lock);

@@ -2,17 +2,12 @@
 
 #include "base/duration.h"
 #include "base/gotime.h"
+#include "base/json_member.h"
 #include "base/mem.h"
-
-static struct kap_str text(const json_t *object, const char *key)
-{
-    const json_t *v = json_object_get(object, key);
-    return json_is_string(v) ? kap_strn(json_string_value(v), json_string_length(v)) : KAP_STR("");
-}
 
 static enum kap_status read_time(const json_t *tree, const char *key, int64_t *ret, struct kap_error *err)
 {
-    return kap_time_parse_rfc3339(text(tree, key), ret, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
+    return kap_time_parse_rfc3339(kap_json_get_str(tree, key), ret, err) == KAP_OK ? KAP_OK : kap_wrap(err, "%s", key);
 }
 
 static enum kap_status read_scripts(const json_t *list, struct kap_backtest_request *own, struct kap_backtest *ret,
@@ -23,9 +18,9 @@ static enum kap_status read_scripts(const json_t *list, struct kap_backtest_requ
         return kap_fail(err, KAP_EINVAL, "there must be one script or two");
     for (size_t i = 0; i < ret->nscripts; i++) {
         const json_t *s = json_array_get(list, i);
-        own->scripts[i] = (struct kap_backtest_script){ text(s, "name"), text(s, "script"),
+        own->scripts[i] = (struct kap_backtest_script){ kap_json_get_str(s, "name"), kap_json_get_str(s, "script"),
                                                         json_object_get(s, "vars") };
-        ret->tasks[i] = text(s, "task");
+        ret->tasks[i] = kap_json_get_str(s, "task");
     }
     ret->scripts = own->scripts;
     return KAP_OK;
@@ -36,7 +31,8 @@ static void read_dbrps(const json_t *list, struct kap_backtest_request *own, str
     ret->ndbrps = json_array_size(list);
     own->dbrps = KAP_ARRAY(struct kap_dbrp, ret->ndbrps + 1);
     for (size_t i = 0; i < ret->ndbrps; i++)
-        own->dbrps[i] = (struct kap_dbrp){ text(json_array_get(list, i), "db"), text(json_array_get(list, i), "rp") };
+        own->dbrps[i] = (struct kap_dbrp){ kap_json_get_str(json_array_get(list, i), "db"),
+                                           kap_json_get_str(json_array_get(list, i), "rp") };
     ret->dbrps = own->dbrps;
 }
 
@@ -45,12 +41,12 @@ static enum kap_status read_raised(const json_t *raised, struct kap_backtest_req
 {
     const json_t *list = json_object_get(raised, "alerts");
     ret->nraised = json_array_size(list);
-    ret->raised_by = (size_t)json_integer_value(json_object_get(raised, "script"));
+    ret->raised_by = (size_t)kap_json_get_int(raised, "script");
     own->raised = KAP_ARRAY(struct kap_backtest_raised, ret->nraised + 1);
     if (ret->nraised && ret->raised_by >= ret->nscripts)
         return kap_fail(err, KAP_EINVAL, "raised: there is no such script");
     for (size_t i = 0; i < ret->nraised; i++) {
-        own->raised[i].id = text(json_array_get(list, i), "id");
+        own->raised[i].id = kap_json_get_str(json_array_get(list, i), "id");
         KAP_TRY(read_time(json_array_get(list, i), "time", &own->raised[i].time_ns, err));
     }
     ret->raised = own->raised;
@@ -65,13 +61,13 @@ enum kap_status kap_backtest_read(const json_t *tree, struct kap_backtest_reques
     read_dbrps(json_object_get(tree, "dbrps"), own, ret);
     KAP_TRY(read_time(tree, "from", &ret->from_ns, err));
     KAP_TRY(read_time(tree, "to", &ret->to_ns, err));
-    KAP_TRY(kap_duration_parse_influx(text(tree, "long"), &ret->long_ns, err));
+    KAP_TRY(kap_duration_parse_influx(kap_json_get_str(tree, "long"), &ret->long_ns, err));
     KAP_TRY(read_raised(json_object_get(tree, "raised"), own, ret, err));
-    ret->cluster = text(tree, "influxdb");
-    ret->values = text(tree, "values");
+    ret->cluster = kap_json_get_str(tree, "influxdb");
+    ret->values = kap_json_get_str(tree, "values");
     const json_t *curve = json_object_get(tree, "curve");
     ret->curve = json_is_true(curve) || json_is_string(curve);
-    ret->curve_group = json_is_string(curve) ? text(tree, "curve") : (struct kap_str){ 0 };
+    ret->curve_group = json_is_string(curve) ? kap_json_get_str(tree, "curve") : (struct kap_str){ 0 };
     ret->refresh = json_is_true(json_object_get(tree, "refresh"));
     ret->lists = json_is_true(json_object_get(tree, "list"));
     ret->has_silences = json_is_true(json_object_get(tree, "silences"));
