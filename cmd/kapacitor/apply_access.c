@@ -285,7 +285,7 @@ static void apply_file(struct kap_client *c, const struct kind *k, const char *f
 
 static bool is_definition(const char *file_name)
 {
-    const struct kap_str name = kap_str(file_name);
+    const struct kap_str name = kap_strn(file_name, strlen(file_name));
     return kap_str_has_extension(name, ".yaml") || kap_str_has_extension(name, ".yml") ||
            kap_str_has_extension(name, ".json");
 }

@@ -274,7 +274,7 @@ static void refuse_doubles(struct definitions *d)
 
 static bool wanted_here(enum definition_kind kind, const char *name)
 {
-    const struct kap_str s = kap_str(name);
+    const struct kap_str s = kap_strn(name, strlen(name));
     const bool script = kap_str_has_extension(s, ".tick");
     const bool tree = kap_str_has_extension(s, ".yaml") || kap_str_has_extension(s, ".yml") ||
                       kap_str_has_extension(s, ".json");

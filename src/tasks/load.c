@@ -275,7 +275,7 @@ static enum kap_status read_file(const char *path, struct kap_buf *out, struct k
 
 static bool has_extension(const char *name, const char *const *extensions)
 {
-    while (*extensions && !kap_str_has_extension(kap_str(name), *extensions))
+    while (*extensions && !kap_str_has_extension(kap_strn(name, strlen(name)), *extensions))
         extensions++;
     return *extensions != NULL;
 }
