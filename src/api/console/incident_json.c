@@ -102,7 +102,7 @@ void incident_json(const struct incident_view *v, const struct kap_incident *in,
 {
     static const char *const states[] = { "free", "taken", "ended", "silenced" };
     const struct alert_row *row = incident_row(v, in);
-    const bool is_open = incident_is_open(v, in);
+    const bool is_open = row && incident_is_open(v, in);
     KAP_AUTO_BUF struct kap_buf name = { 0 };
     struct people people;
     size_t open = 0;
