@@ -1,5 +1,5 @@
 subdir('alerts')
-subdir('forwarding')
+subdir('once')
 subdir('history')
 subdir('input')
 subdir('membership')

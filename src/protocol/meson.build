@@ -1,4 +1,4 @@
 subdir('catalog')
 subdir('delivery')
-subdir('forwarding')
+subdir('claims')
 subdir('members')

@@ -61,7 +61,9 @@ static enum kap_status open_stores(struct kap_daemon *d, struct kap_error *err)
     kap_daemon_begin(d, KAP_PART_TAKEOVER);
     KAP_TRY(kap_takeover_run(d->config, &d->identity, d->data_dir, &d->takeover, err));
     kap_daemon_begin(d, KAP_PART_CONSOLE);
-    d->console = kap_console_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id);
+    d->changes = kap_changes_new();
+    const struct kap_console_listener listener = kap_daemon_console_listener(d);
+    d->console = kap_console_new(d->config, &kap_clock_system, d->data_dir, d->identity.server_id, &listener);
     kap_daemon_begin(d, KAP_PART_CATALOG);
     d->catalog = kap_catalog_definitions_new(d->loop);
     d->definitions = kap_catalog_definitions_registry(d->catalog);
@@ -329,7 +331,8 @@ static struct kap_records *open_records(struct kap_daemon *d)
     struct kap_records_options options = { d->identity.server_id, &kap_clock_system, &d->api_peers };
     struct kap_journal *audit = kap_audit_journal(d->audit);
     options.sets[KAP_RECORDS_AUDIT] = (struct kap_record_set){ .own = audit, .copies = audit };
-    return kap_console_open_records(d->console, options);
+    kap_console_record_sets(d->console, options.sets);
+    return kap_records_new(&options);
 }
 
 static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
@@ -386,7 +389,7 @@ static enum kap_status open_http(struct kap_daemon *d, struct kap_error *err)
         .handlers = d->handlers,
         .silences = d->silences,
         .oncall = d->oncall,
-        .changes = kap_console_changes(d->console),
+        .changes = d->changes,
         .history = kap_console_history(d->console),
         .incidents = kap_console_incidents(d->console),
         .curve = kap_curve_read,

@@ -9,7 +9,9 @@
 #include "inputs/batch/batch.h"
 #include "cluster/alerts/alerts.h"
 #include "cluster/membership/cluster.h"
+#include "api/console/changes.h"
 #include "cluster/history/console.h"
+#include "server/history/records.h"
 #include "cluster/history/curve.h"
 #include "server/crash/crashes.h"
 #include "server/crash/watchdog.h"
@@ -23,10 +25,10 @@
 #include "server/inputs.h"
 #include "base/timer.h"
 #include "cluster/membership/peers.h"
-#include "cluster/forwarding/proxy.h"
+#include "server/proxy.h"
 #include "server/services.h"
-#include "cluster/forwarding/once.h"
-#include "cluster/forwarding/standby.h"
+#include "cluster/once/once.h"
+#include "cluster/once/standby.h"
 #include "server/stats.h"
 #include "server/monitor/heartbeat.h"
 #include "server/monitor/task_alerts.h"
@@ -115,6 +117,7 @@ struct kap_daemon {
     struct kap_crashes *crashes;
     struct kap_takeover *takeover;
     struct kap_console *console;
+    struct kap_changes *changes;
     struct kap_curve *curve;
     struct kap_alerts *alerts;
     struct kap_disk *disk;
@@ -182,6 +185,7 @@ void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
 /* For kap_overrides_options.changed and kap_api.more_stats. */
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
 /* For kap_crashes_connect(). */
+struct kap_console_listener kap_daemon_console_listener(struct kap_daemon *d);
 void kap_daemon_quarantine_changed(void *ctx);
 void kap_daemon_stats(void *ctx, struct kap_stat_writer *w);
 /* daemon_setup.c; the last two are for kap_cluster_io.began_work and kap_api.waits. */

@@ -1,6 +1,5 @@
 /* Connections between the parts of the daemon. */
 #include "server/daemon_impl.h"
-#include "api/console/changes.h"
 #include "base/pool.h"
 #include "base/thread.h"
 #include <semaphore.h>
@@ -42,7 +41,28 @@ static void members_changed(void *ctx, const struct kap_member_life *members, si
     kap_standby_service_members_changed(d->services.standby);
     kap_proxy_members_changed(d->proxy);
     kap_records_wake(d->records);
-    kap_changes_add(kap_console_changes(d->console), KAP_CHANGE_MEMBERS, KAP_STR(""));
+    kap_changes_add(d->changes, KAP_CHANGE_MEMBERS, KAP_STR(""));
+}
+
+static bool is_watched(void *ctx)
+{
+    return kap_changes_wanted(((const struct kap_daemon *)ctx)->changes);
+}
+
+static void show_change(void *ctx, enum kap_change what, struct kap_str entry)
+{
+    kap_changes_add(((struct kap_daemon *)ctx)->changes, what, entry);
+}
+
+/* The locator runs only while the records are open. */
+static void send_records(void *ctx)
+{
+    kap_records_wake(((struct kap_daemon *)ctx)->records);
+}
+
+struct kap_console_listener kap_daemon_console_listener(struct kap_daemon *d)
+{
+    return (struct kap_console_listener){ d, is_watched, show_change, send_records };
 }
 
 void kap_daemon_quarantine_changed(void *ctx)

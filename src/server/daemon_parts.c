@@ -121,7 +121,10 @@ static void free_part(struct kap_daemon *d, enum kap_part part)
     case KAP_PART_OUTPUTS: kap_outputs_free(d->outputs); break;
     case KAP_PART_AUDIT: kap_audit_free(d->audit); break;
     case KAP_PART_CATALOG: kap_catalog_definitions_free(d->catalog); break;
-    case KAP_PART_CONSOLE: kap_console_free(d->console); break;
+    case KAP_PART_CONSOLE:
+        kap_console_free(d->console);
+        kap_changes_free(d->changes);
+        break;
     case KAP_PART_TAKEOVER: kap_takeover_free(d->takeover); break;
     case KAP_PART_CRASHES: kap_crashes_free(d->crashes); break;
     case KAP_PART_TRIMMER: kap_trimmer_free(d->trimmer); break;

@@ -11,7 +11,7 @@
 #include "inputs/listeners/tcp.h"
 #include "config/definitions/overrides.h"
 #include "config/definitions/users.h"
-#include "cluster/forwarding/once.h"
+#include "cluster/once/once.h"
 
 enum { DATAGRAMS = 1000 }; /* of Graphite and collectd that may wait */
 

@@ -13,6 +13,7 @@ sources += files(
     'input_log.c',
     'inputs.c',
     'notify.c',
+    'proxy.c',
     'registry.c',
     'routes.c',
     'services.c',
@@ -21,5 +22,6 @@ sources += files(
 )
 subdir('audit')
 subdir('crash')
+subdir('history')
 subdir('import')
 subdir('monitor')

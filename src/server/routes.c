@@ -5,7 +5,7 @@
 #include "server/crash/crashes.h"
 #include "server/input_log.h"
 #include "base/mem.h"
-#include "cluster/history/routes.h"
+#include "server/history/routes.h"
 #include "api/compat/routes.h"
 #include "api/console/routes.h"
 

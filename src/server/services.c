@@ -1,7 +1,7 @@
 #include "server/services.h"
 
 #include "cluster/membership/http_client.h"
-#include "cluster/forwarding/standby.h"
+#include "cluster/once/standby.h"
 #include "alerts/notify/httppost.h"
 #include "base/activity.h"
 #include "base/data/line.h"

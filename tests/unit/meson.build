@@ -191,7 +191,7 @@ unit_tests = {
         'record',
         'wire',
     ],
-    'protocol/forwarding': [
+    'protocol/claims': [
         'claims',
     ],
     'protocol/members': [

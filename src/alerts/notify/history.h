@@ -6,6 +6,15 @@
 #include "alerts/state/list.h"
 #include "base/uuid.h"
 
+/* What open web pages are informed of. */
+enum kap_change {
+    KAP_CHANGE_ALERTS,
+    KAP_CHANGE_DELIVERIES,
+    KAP_CHANGE_SILENCES,
+    KAP_CHANGE_HANDLERS,
+    KAP_CHANGE_MEMBERS
+};
+
 /* A change of an alert's level, as it was then; its texts are borrowed for the call. */
 struct kap_recorded_change {
     struct kap_listed_alert alert;

@@ -4,17 +4,10 @@
 #ifndef KAP_API_CONSOLE_CHANGES_H
 #define KAP_API_CONSOLE_CHANGES_H
 
+#include "alerts/notify/history.h"
 #include "base/json.h"
 
 struct kap_changes;
-
-enum kap_change {
-    KAP_CHANGE_ALERTS,
-    KAP_CHANGE_DELIVERIES,
-    KAP_CHANGE_SILENCES,
-    KAP_CHANGE_HANDLERS,
-    KAP_CHANGE_MEMBERS
-};
 
 struct kap_changes *kap_changes_new(void);
 void kap_changes_free(struct kap_changes *c); /* NULL is fine; after the server has stopped */

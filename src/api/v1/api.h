@@ -28,7 +28,7 @@ struct kap_influxdb;        /* net/influxdb/influxdb.h */
 struct kap_topic_handlers;  /* config/definitions/handlers.h */
 struct kap_users;           /* config/definitions/users.h */
 struct kap_audit;           /* server/audit/audit.h */
-struct kap_records;         /* cluster/history/records.h */
+struct kap_records;         /* server/history/records.h */
 struct kap_stored_silences; /* config/definitions/silences.h */
 
 /* A certificate that this server uses. Borrowed for the call. */

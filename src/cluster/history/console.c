@@ -5,7 +5,6 @@
 #include "cluster/history/history.h"
 #include "cluster/history/locator.h"
 
-#include "api/console/changes.h"
 #include "base/activity.h"
 #include "base/duration.h"
 #include "base/lock.h"
@@ -48,11 +47,10 @@ struct kap_console {
     struct kap_history *history;   /* in the journal; NULL: no history */
     struct kap_console_sent *sent; /* NULL: texts are not stored */
     struct kap_console_past *past;
-    struct kap_changes *changes;
+    struct kap_console_listener listener;
     struct kap_incidents *incidents;
     kap_mutex locator_lock;
     struct kap_locator *locator; /* NULL: the places of alerts are not looked for */
-    _Atomic(struct kap_records *) records;
     struct notes notes;
     kap_mutex lock; /* for the scratch buffer and the handlers */
     struct kap_buf scratch;
@@ -208,7 +206,7 @@ static void keep_place(void *ctx, struct kap_str packed)
     kap_buf_add(&record, packed);
     if (c->journal)
         kap_journal_add(c->journal, kap_clock_wall(c->clock), kap_buf_str(&record));
-    kap_records_wake(atomic_load(&c->records)); /* the leader names the place in its message after a second */
+    c->listener.located(c->listener.ctx); /* the leader names the place in its message after a second */
 }
 
 void kap_console_locate(struct kap_console *c, struct kap_engine *engine)
@@ -334,25 +332,25 @@ static void report_change(struct kap_console *c, const struct kap_listed_alert *
     text(&j, "previous", kap_str(kap_level_name(a->previous)));
     text(&j, "message", a->message);
     kap_json_object_end(&j);
-    kap_changes_add(c->changes, KAP_CHANGE_ALERTS, kap_buf_str(&entry));
+    c->listener.changed(c->listener.ctx, KAP_CHANGE_ALERTS, kap_buf_str(&entry));
 }
 
 void kap_console_defined(struct kap_console *c, bool is_silence, bool is_handler, struct kap_str id)
 {
-    if ((!is_silence && !is_handler) || !kap_changes_wanted(c->changes))
+    if ((!is_silence && !is_handler) || !kap_console_is_watched(c))
         return;
     KAP_AUTO_BUF struct kap_buf entry = { 0 };
     struct kap_json j;
     kap_json_init(&j, &entry, false);
     kap_json_str(&j, id);
-    kap_changes_add(c->changes, is_silence ? KAP_CHANGE_SILENCES : KAP_CHANGE_HANDLERS, kap_buf_str(&entry));
+    c->listener.changed(c->listener.ctx, is_silence ? KAP_CHANGE_SILENCES : KAP_CHANGE_HANDLERS, kap_buf_str(&entry));
 }
 
 /* --- changes of alerts --- */
 
 void kap_console_changed(struct kap_console *c, const struct kap_listed_alert *a, bool silenced, bool stored)
 {
-    if (a->ntopics && kap_changes_wanted(c->changes))
+    if (a->ntopics && kap_console_is_watched(c))
         report_change(c, a);
     note_problem(c, a);
     if (stored)
@@ -370,7 +368,7 @@ void kap_console_changed(struct kap_console *c, const struct kap_listed_alert *a
 
 bool kap_console_is_watched(struct kap_console *c)
 {
-    return kap_changes_wanted(c->changes);
+    return c->listener.is_watched(c->listener.ctx);
 }
 
 void kap_console_notified(struct kap_console *c, struct kap_str id, const struct kap_listed_result *t)
@@ -387,7 +385,7 @@ void kap_console_notified(struct kap_console *c, struct kap_str id, const struct
     text(&j, "handler", kap_sym_str(t->handler));
     text(&j, "result", kap_str(results[t->result]));
     kap_json_object_end(&j);
-    kap_changes_add(c->changes, KAP_CHANGE_DELIVERIES, kap_buf_str(&entry));
+    c->listener.changed(c->listener.ctx, KAP_CHANGE_DELIVERIES, kap_buf_str(&entry));
 }
 
 int64_t kap_console_settled(struct kap_console *c)
@@ -597,14 +595,14 @@ static struct kap_journal *open_journal(const struct kap_console *c, const struc
 }
 
 struct kap_console *kap_console_new(const struct kap_config *config, const struct kap_clock *clock,
-                                    const char *data_dir, const char *self)
+                                    const char *data_dir, const char *self, const struct kap_console_listener *listener)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("history") });
     const struct kap_config_alert *alert = kap_config_section(config, "alert");
     struct kap_console *c = KAP_NEW(struct kap_console);
     c->clock = clock;
     c->handlers = kap_map_new();
-    c->changes = kap_changes_new();
+    c->listener = *listener;
     kap_mutex_init(&c->lock, "history/console");
     c->journal = open_journal(c, alert, data_dir, "history", 1);
     if (c->journal) {
@@ -648,7 +646,6 @@ void kap_console_free(struct kap_console *c)
         stats_free(value);
     }
     kap_map_free(c->handlers);
-    kap_changes_free(c->changes);
     kap_incidents_free(c->incidents);
     kap_mutex_destroy(&c->locator_lock);
     kap_journal_close(c->journal);
@@ -661,7 +658,7 @@ void kap_console_free(struct kap_console *c)
     kap_free(c);
 }
 
-static void add_record_sets(struct kap_console *c, struct kap_record_set sets[KAP_RECORD_KINDS])
+void kap_console_record_sets(struct kap_console *c, struct kap_record_set sets[KAP_RECORD_KINDS])
 {
     if (!c->history)
         return;
@@ -675,19 +672,6 @@ static void add_record_sets(struct kap_console *c, struct kap_record_set sets[KA
     sets[KAP_RECORDS_DELIVERIES] = kap_history_deliveries(c->history);
     if (c->texts && c->copied_texts)
         sets[KAP_RECORDS_TEXTS] = (struct kap_record_set){ .own = c->texts, .copies = c->copied_texts };
-}
-
-struct kap_records *kap_console_open_records(struct kap_console *c, struct kap_records_options options)
-{
-    add_record_sets(c, options.sets);
-    struct kap_records *records = kap_records_new(&options);
-    atomic_store(&c->records, records);
-    return records;
-}
-
-struct kap_changes *kap_console_changes(struct kap_console *c)
-{
-    return c->changes;
 }
 
 static void read_sent(void *ctx, const struct kap_history_query *q,

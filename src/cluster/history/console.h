@@ -7,16 +7,24 @@
 #include "alerts/state/list.h"
 #include "alerts/notify/dispatch.h"
 #include "alerts/notify/history.h"
-#include "cluster/history/records.h"
+#include "cluster/history/record_pages.h"
 #include "config/config.h"
 
 struct kap_console;
 struct kap_engine;    /* stream/engine/engine.h */
 struct kap_incidents; /* alerts/incidents/incidents.h */
 
+struct kap_console_listener {
+    void *ctx;
+    bool (*is_watched)(void *ctx);                                          /* see kap_console_is_watched() */
+    void (*changed)(void *ctx, enum kap_change what, struct kap_str entry); /* `entry`: one line of JSON */
+    void (*located)(void *ctx); /* The place of an alert was recorded, and the other members need it at once. */
+};
+
 /* If the history cannot be opened, this is logged, and there is no history. `self`: the server's ID. */
 struct kap_console *kap_console_new(const struct kap_config *config, const struct kap_clock *clock,
-                                    const char *data_dir, const char *self);
+                                    const char *data_dir, const char *self,
+                                    const struct kap_console_listener *listener);
 void kap_console_free(struct kap_console *c); /* NULL is fine */
 
 /* For the changes of alerts/state/changes.h, in their order. */
@@ -37,11 +45,9 @@ void kap_console_defined(struct kap_console *c, bool is_silence, bool is_handler
 void kap_console_locate(struct kap_console *c, struct kap_engine *engine);
 struct kap_incidents *kap_console_incidents(struct kap_console *c);
 
-/* kap_records_new() with the kinds of records that the history has added. The caller frees the result after it has
- * stopped looking for places. */
-struct kap_records *kap_console_open_records(struct kap_console *c, struct kap_records_options options);
+/* Sets the kinds of records that the history has. */
+void kap_console_record_sets(struct kap_console *c, struct kap_record_set sets[KAP_RECORD_KINDS]);
 
-struct kap_changes *kap_console_changes(struct kap_console *c);
 struct kap_history_service kap_console_history(struct kap_console *c);
 
 #endif

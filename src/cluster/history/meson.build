@@ -7,5 +7,4 @@ sources += files(
     'history_single.c',
     'locator.c',
     'record_pages.c',
-    'records.c',
 )

@@ -7,6 +7,16 @@
 
 #include "storage/journal.h"
 
+/* The numbers are part of the messages. */
+enum kap_record_kind {
+    KAP_RECORDS_AUDIT,
+    KAP_RECORDS_DELIVERIES,
+    KAP_RECORDS_TEXTS,
+    KAP_RECORDS_CHANGES,
+    KAP_RECORDS_PLACES,
+    KAP_RECORD_KINDS
+};
+
 typedef bool (*kap_record_key_fn)(void *ctx, uint64_t key);
 
 struct kap_record_set {

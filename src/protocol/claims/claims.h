@@ -5,8 +5,8 @@
  *
  * The key of a claim is a hash of the work. Claims are kept for at least KAP_CLAIMS_NS, unless there are more than
  * 2 * KAP_CLAIMS_MAX of them. Threads: one at a time. */
-#ifndef KAP_PROTOCOL_FORWARDING_CLAIMS_H
-#define KAP_PROTOCOL_FORWARDING_CLAIMS_H
+#ifndef KAP_PROTOCOL_CLAIMS_CLAIMS_H
+#define KAP_PROTOCOL_CLAIMS_CLAIMS_H
 
 #include "base/str.h"
 #include "base/uuid.h"

@@ -1,6 +1,5 @@
 sources += files(
     'once.c',
     'once_results.c',
-    'proxy.c',
     'standby.c',
 )

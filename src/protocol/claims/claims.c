@@ -1,4 +1,4 @@
-#include "protocol/forwarding/claims.h"
+#include "protocol/claims/claims.h"
 
 #include "base/mem.h"
 

@@ -1,4 +1,4 @@
-#include "cluster/forwarding/standby.h"
+#include "cluster/once/standby.h"
 
 #include "base/mem.h"
 #include "base/thread.h"
@@ -117,7 +117,7 @@ struct kap_standby_service *kap_standby_service_new(const struct kap_standby_ser
 {
     struct kap_standby_service *s = KAP_NEW(struct kap_standby_service);
     s->opts = *opts;
-    kap_mutex_init(&s->lock, "forwarding/standby");
+    kap_mutex_init(&s->lock, "once/standby");
     pthread_cond_init(&s->news, NULL);
     s->held = kap_standby_new(&(struct kap_standby_options){ .write = write_now, .ctx = s, .max_bytes = HELD_BYTES });
     kap_influxdb_on_end(opts->influxdb, on_end, s);

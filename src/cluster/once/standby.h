@@ -1,8 +1,8 @@
 /* All replicas of a task produce the same points for InfluxDB, and each is to be written once. The first member
  * that runs the task writes them and reports them to the others, which hold theirs until then (net/influxdb/standby.h).
  * Ownership: owned by the daemon; all options are borrowed. Threads: as said. */
-#ifndef KAP_CLUSTER_FORWARDING_STANDBY_H
-#define KAP_CLUSTER_FORWARDING_STANDBY_H
+#ifndef KAP_CLUSTER_ONCE_STANDBY_H
+#define KAP_CLUSTER_ONCE_STANDBY_H
 
 #include "cluster/membership/peers.h"
 #include "net/influxdb/influxdb.h"

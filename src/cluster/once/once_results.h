@@ -1,7 +1,7 @@
 /* Data that this member keeps for a short time, for other replicas to read: results of work that was done once.
  * Ownership: what is put is taken. Threads: one at a time. */
-#ifndef KAP_CLUSTER_FORWARDING_ONCE_RESULTS_H
-#define KAP_CLUSTER_FORWARDING_ONCE_RESULTS_H
+#ifndef KAP_CLUSTER_ONCE_ONCE_RESULTS_H
+#define KAP_CLUSTER_ONCE_ONCE_RESULTS_H
 
 #include "base/buf.h"
 

@@ -1,7 +1,7 @@
 /* Requests of clients that another member answers: carried over RPC, with their answers and endless answers in pieces.
  * Threads: as said. Ownership: owned by the daemon. Limits: streams that are given or followed at a time. */
-#ifndef KAP_CLUSTER_FORWARDING_PROXY_H
-#define KAP_CLUSTER_FORWARDING_PROXY_H
+#ifndef KAP_SERVER_PROXY_H
+#define KAP_SERVER_PROXY_H
 
 #include "api/v1/api.h"
 #include "cluster/transfer/handover.h"

@@ -4,11 +4,11 @@
  *     DIGEST    the sender, the number of its run, the beginning of a range  ->  the end of the range, a digest
  *     FETCH     a range, which journal, a position                           ->  whether it is the last page, a position, a page
  */
-#include "cluster/history/records.h"
+#include "server/history/records.h"
 
 #include "api/v1/api.h"
 #include "base/data/binary.h"
-#include "cluster/history/routes.h"
+#include "server/history/routes.h"
 #include "base/duration.h"
 #include "base/lock.h"
 #include "base/log.h"

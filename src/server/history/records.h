@@ -4,23 +4,13 @@
  * member appears, starts or leaves, the others compare digests with it or with each other, and fetch what they lack. So a
  * record lasts as long as one member has it. Writing a record to the member's own disk never waits for this.
  * Ownership: the options are borrowed. Threads: all functions from any; one of its own makes the calls and stores copies. */
-#ifndef KAP_CLUSTER_HISTORY_RECORDS_H
-#define KAP_CLUSTER_HISTORY_RECORDS_H
+#ifndef KAP_SERVER_HISTORY_RECORDS_H
+#define KAP_SERVER_HISTORY_RECORDS_H
 
 #include "base/clock.h"
 #include "cluster/history/record_pages.h"
 
 struct kap_api_peers; /* api/v1/api.h */
-
-/* The numbers are part of the messages. */
-enum kap_record_kind {
-    KAP_RECORDS_AUDIT,
-    KAP_RECORDS_DELIVERIES,
-    KAP_RECORDS_TEXTS,
-    KAP_RECORDS_CHANGES,
-    KAP_RECORDS_PLACES,
-    KAP_RECORD_KINDS
-};
 
 struct kap_records_options {
     const char *self; /* the server's ID */

@@ -1,6 +1,6 @@
 /* The route by which members exchange their records: see records.h. */
-#ifndef KAP_CLUSTER_HISTORY_ROUTES_H
-#define KAP_CLUSTER_HISTORY_ROUTES_H
+#ifndef KAP_SERVER_HISTORY_ROUTES_H
+#define KAP_SERVER_HISTORY_ROUTES_H
 
 #include "api/http/httpd.h"
 

@@ -1,11 +1,11 @@
-#include "cluster/forwarding/once.h"
+#include "cluster/once/once.h"
 
 #include "base/duration.h"
 #include "base/mem.h"
 #include "base/timeouts.h"
 #include "base/thread.h"
-#include "protocol/forwarding/claims.h"
-#include "cluster/forwarding/once_results.h"
+#include "protocol/claims/claims.h"
+#include "cluster/once/once_results.h"
 
 #define LOOK_NS (250 * KAP_MS) /* the coordinator is asked again, in case the replica that does the work is gone */
 #define LEADER_NS (2 * KAP_S)  /* a leader that is out of reach may do the work in this time */
@@ -377,7 +377,7 @@ struct kap_once_service *kap_once_service_new(const struct kap_once_service_opti
     s->opts = *opts;
     s->claims = kap_claims_new(&(struct kap_claims_options){ lives, s });
     s->results = kap_once_results_new();
-    kap_mutex_init(&s->lock, "forwarding/once");
+    kap_mutex_init(&s->lock, "once/once");
     pthread_cond_init(&s->news, NULL);
     kap_peers_serve_on_loop(opts->peers, KAP__RPC__PEER_CALL__KIND__CLAIM, on_claim, s);
     return s;

@@ -1,4 +1,4 @@
-#include "cluster/forwarding/once_results.h"
+#include "cluster/once/once_results.h"
 
 #include "base/mem.h"
 

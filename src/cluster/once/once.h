@@ -1,8 +1,8 @@
 /* The replicas of a task do some work once for all of them: requests of httpPost nodes, queries of batch tasks. Which
- * replica does it: protocol/forwarding/claims.h. The coordinator is the leader of the view.
+ * replica does it: protocol/claims/claims.h. The coordinator is the leader of the view.
  * Ownership: owned by the daemon; all options are borrowed. */
-#ifndef KAP_CLUSTER_FORWARDING_ONCE_H
-#define KAP_CLUSTER_FORWARDING_ONCE_H
+#ifndef KAP_CLUSTER_ONCE_ONCE_H
+#define KAP_CLUSTER_ONCE_ONCE_H
 
 #include "base/once.h"
 #include "cluster/membership/peers.h"

@@ -1,4 +1,4 @@
-#include "cluster/forwarding/proxy.h"
+#include "server/proxy.h"
 
 #include "api/v1/ask.h"
 #include "api/v1/peer_call.h"
@@ -379,7 +379,7 @@ struct kap_proxy *kap_proxy_new(struct kap_peers *peers, struct kap_handover *ha
     struct kap_proxy *p = KAP_NEW(struct kap_proxy);
     p->peers = peers;
     p->handover = handover;
-    kap_mutex_init(&p->lock, "forwarding/proxy");
+    kap_mutex_init(&p->lock, "server/proxy");
     pthread_cond_init(&p->fewer, NULL);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP, on_http, p);
     kap_peers_serve(peers, KAP__RPC__PEER_CALL__KIND__HTTP_PIECE, on_piece, p);
