@@ -5,6 +5,8 @@
 #include "base/data/tags.h"
 #include "lang/lambda/regex.h"
 
+#include <ctype.h>
+
 /* --- labels --- */
 
 static const char *const severities[] = { "ok", "info", "warning", "critical" };
@@ -76,6 +78,16 @@ void kap_event_labels(const struct kap_event *ev, void (*fn)(void *ctx, struct k
 
 /* --- reading --- */
 
+enum kap_status kap_matcher_compile(struct kap_matcher *m, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf whole = { 0 };
+    struct kap_regex *regex;
+    kap_buf_addf(&whole, "%s^(?:%.*s)$", m->is_loose ? "(?i)" : "", KAP_STR_ARG(m->value));
+    KAP_TRY(kap_regex_new(kap_buf_str(&whole), &regex, err));
+    m->regex = regex;
+    return KAP_OK;
+}
+
 enum kap_status kap_matcher_make(struct kap_str name, struct kap_str value, bool is_regex, bool is_equal,
                                  struct kap_arena *arena, struct kap_matcher *ret, struct kap_error *err)
 {
@@ -84,14 +96,7 @@ enum kap_status kap_matcher_make(struct kap_str name, struct kap_str value, bool
                                  .is_equal = is_equal };
     if (name.n == 0)
         return kap_fail(err, KAP_EINVAL, "a matcher requires the name of a label");
-    if (!is_regex)
-        return KAP_OK;
-    KAP_AUTO_BUF struct kap_buf whole = { 0 };
-    struct kap_regex *regex;
-    kap_buf_addf(&whole, "^(?:%.*s)$", KAP_STR_ARG(value));
-    KAP_TRY(kap_regex_new(kap_buf_str(&whole), &regex, err));
-    ret->regex = regex;
-    return KAP_OK;
+    return is_regex ? kap_matcher_compile(ret, err) : KAP_OK;
 }
 
 enum kap_status kap_matcher_read(const json_t *json, struct kap_arena *arena, struct kap_matcher *ret,
@@ -124,23 +129,34 @@ static struct kap_str unquote(struct kap_str s, struct kap_arena *arena)
     return kap_strn(text, n);
 }
 
+bool kap_matcher_split(struct kap_str text, size_t end, struct kap_matcher *ret, bool *ret_is_regex)
+{
+    size_t at = 0;
+    end = KAP_MIN(end, text.n);
+    while (at < end && text.p[at] != '=' && text.p[at] != '!')
+        at++;
+    if (at == 0 || at == end)
+        return false;
+    const bool is_equal = text.p[at] == '=';
+    const char second = at + 1 < end ? text.p[at + 1] : 0;
+    if (!is_equal && second != '=' && second != '~')
+        return false;
+    const size_t past = at + 1 + (second == '~' || !is_equal);
+    *ret = (struct kap_matcher){ kap_strn(text.p, at), kap_strn(text.p + past, text.n - past), is_equal };
+    *ret_is_regex = second == '~';
+    return true;
+}
+
 enum kap_status kap_matcher_parse(struct kap_str text, struct kap_arena *arena, struct kap_matcher *ret,
                                   struct kap_error *err)
 {
-    size_t at = 0;
+    struct kap_matcher m;
+    bool is_regex;
     text = kap_str_trim(text);
-    while (at < text.n && text.p[at] != '=' && text.p[at] != '!')
-        at++;
-    if (at == text.n || at == 0)
+    if (!kap_matcher_split(text, text.n, &m, &is_regex))
         return kap_fail(err, KAP_EINVAL, "bad matcher format: %.*s", KAP_STR_ARG(text));
-    const bool is_equal = text.p[at] == '=';
-    const char second = at + 1 < text.n ? text.p[at + 1] : 0;
-    if (!is_equal && second != '=' && second != '~')
-        return kap_fail(err, KAP_EINVAL, "bad matcher format: %.*s", KAP_STR_ARG(text));
-    const size_t past = at + 1 + (second == '~' || !is_equal);
-    return kap_matcher_make(unquote(kap_str_trim(kap_strn(text.p, at)), arena),
-                            unquote(kap_str_trim(kap_strn(text.p + past, text.n - past)), arena), second == '~',
-                            is_equal, arena, ret, err);
+    return kap_matcher_make(unquote(kap_str_trim(m.name), arena), unquote(kap_str_trim(m.value), arena), is_regex,
+                            m.is_equal, arena, ret, err);
 }
 
 void kap_matcher_done(struct kap_matcher *m)
@@ -161,9 +177,31 @@ void kap_matcher_json(const struct kap_matcher *m, struct kap_json *j)
 
 /* --- matching --- */
 
+bool kap_text_fits(struct kap_str p, struct kap_str s)
+{
+    size_t pi = 0, si = 0, star = SIZE_MAX, mark = 0;
+    while (si < s.n) {
+        if (pi < p.n && p.p[pi] == '*') {
+            star = ++pi;
+            mark = si;
+        } else if (pi < p.n && (p.p[pi] == '?' || tolower((unsigned char)p.p[pi]) == tolower((unsigned char)s.p[si]))) {
+            pi++;
+            si++;
+        } else if (star != SIZE_MAX) {
+            pi = star;
+            si = ++mark;
+        } else {
+            return false;
+        }
+    }
+    while (pi < p.n && p.p[pi] == '*')
+        pi++;
+    return pi == p.n;
+}
+
 bool kap_matcher_fits(const struct kap_matcher *m, struct kap_str value)
 {
-    bool fits = kap_str_eq(value, m->value);
+    bool fits = !m->regex && (m->is_loose ? kap_text_fits(m->value, value) : kap_str_eq(value, m->value));
     if (m->regex && kap_regex_match(m->regex, value, &fits, NULL) != KAP_OK)
         return false;
     return fits == m->is_equal;

@@ -16,6 +16,7 @@ struct kap_regex;
 struct kap_matcher {
     struct kap_str name, value;
     bool is_equal;                 /* false: != or !~ */
+    bool is_loose;                 /* as in filters: case is ignored, and a text may have '*' and '?' */
     const struct kap_regex *regex; /* must match the whole value; NULL: the value is compared as text */
 };
 
@@ -29,10 +30,18 @@ enum kap_status kap_matcher_read(const json_t *json, struct kap_arena *arena, st
 /* host="web1", host!=web1, host=~"web.*", host!~"web.*". */
 enum kap_status kap_matcher_parse(struct kap_str text, struct kap_arena *arena, struct kap_matcher *ret,
                                   struct kap_error *err);
+/* Splits a text at its first operator, which must end before `end`. *ret borrows both parts, and needs kap_matcher_compile()
+ * if *ret_is_regex. False: there is no operator, or no name before it. */
+bool kap_matcher_split(struct kap_str text, size_t end, struct kap_matcher *ret, bool *ret_is_regex);
+enum kap_status kap_matcher_compile(struct kap_matcher *m,
+                                    struct kap_error *err); /* its value is a regular expression */
 void kap_matcher_done(struct kap_matcher *m);
 void kap_matcher_json(const struct kap_matcher *m, struct kap_json *j);
 bool kap_matcher_fits(const struct kap_matcher *m, struct kap_str value); /* `value`: of its label; "" if missing */
 bool kap_matcher_holds(const struct kap_matcher *m, const struct kap_event *ev);
+
+/* '*' matches any text, '?' any byte, and other characters themselves. Case is ignored. */
+bool kap_text_fits(struct kap_str pattern, struct kap_str text);
 
 /* The label of a tag: "host", or "tag.topic" if a label above has that name. Borrowed, or in the arena. */
 struct kap_str kap_tag_label(struct kap_str tag, struct kap_arena *arena);

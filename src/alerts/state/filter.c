@@ -1,8 +1,8 @@
 #include "alerts/state/filter.h"
 
+#include "alerts/silences/matcher.h"
 #include "base/arena.h"
 #include "base/mem.h"
-#include "lang/lambda/regex.h"
 
 #include <ctype.h>
 
@@ -11,9 +11,7 @@ enum subject { ANY, TASK, TOPIC, LEVEL, EVENT, TAG };
 struct term {
     enum subject subject;
     const struct kap_sym *tag;
-    struct kap_str pattern;
-    const struct kap_regex *regex; /* must match the whole value; NULL: `pattern` is used */
-    bool is_equal;
+    struct kap_matcher matcher; /* ANY: only its value is used */
 };
 
 struct kap_alert_filter {
@@ -27,28 +25,6 @@ struct kap_alert_filter {
 static char lower(char c)
 {
     return (char)tolower((unsigned char)c);
-}
-
-bool kap_text_fits(struct kap_str p, struct kap_str s)
-{
-    size_t pi = 0, si = 0, star = SIZE_MAX, mark = 0;
-    while (si < s.n) {
-        if (pi < p.n && p.p[pi] == '*') {
-            star = ++pi;
-            mark = si;
-        } else if (pi < p.n && (p.p[pi] == '?' || lower(p.p[pi]) == lower(s.p[si]))) {
-            pi++;
-            si++;
-        } else if (star != SIZE_MAX) {
-            pi = star;
-            si = ++mark;
-        } else {
-            return false;
-        }
-    }
-    while (pi < p.n && p.p[pi] == '*')
-        pi++;
-    return pi == p.n;
 }
 
 /* `what` is in lower case. */
@@ -100,40 +76,27 @@ static enum subject subject_of(struct kap_str key)
     return TAG;
 }
 
-static enum kap_status read_regex(struct term *w, struct kap_str value, struct kap_error *err)
-{
-    KAP_AUTO_BUF struct kap_buf whole = { 0 };
-    struct kap_regex *regex;
-    kap_buf_addf(&whole, "(?i)^(?:%.*s)$", KAP_STR_ARG(value));
-    if (kap_regex_new(kap_buf_str(&whole), &regex, err) != KAP_OK)
-        return kap_wrap(err, "filter: \"%.*s\"", KAP_STR_ARG(value));
-    w->regex = regex;
-    return KAP_OK;
-}
-
 /* tag=a, tag!=a, tag=~a, tag!~a; with quotes before the operator it is a text to search for. */
 static enum kap_status read_term(struct term *w, struct kap_str text, size_t quoted_at, struct kap_error *err)
 {
-    size_t at = 0;
-    while (at < text.n && text.p[at] != '=' && text.p[at] != '!')
-        at++;
-    const char second = at + 1 < text.n && at + 1 < quoted_at ? text.p[at + 1] : 0;
-    const bool negated = at < text.n && text.p[at] == '!';
-    if (at == 0 || at == text.n || at >= quoted_at || (negated && second != '=' && second != '~')) {
+    bool is_regex;
+    if (!kap_matcher_split(text, quoted_at, &w->matcher, &is_regex)) {
         char *small = (char *)(uintptr_t)text.p; /* the term's own copy */
         for (size_t i = 0; i < text.n; i++)
             small[i] = lower(small[i]);
-        *w = (struct term){ .subject = ANY, .pattern = text, .is_equal = true };
+        *w = (struct term){ .subject = ANY, .matcher.value = text };
         return KAP_OK;
     }
-    const size_t past = at + 1 + (negated || second == '~');
-    const struct kap_str key = kap_strn(text.p, at), value = kap_strn(text.p + past, text.n - past);
-    *w = (struct term){ .subject = subject_of(key), .pattern = value, .is_equal = !negated };
+    const struct kap_str key = w->matcher.name;
+    w->matcher.is_loose = true;
+    w->subject = subject_of(key);
     if (w->subject == TAG)
         w->tag = kap_sym_find(key); /* NULL: no such tag exists */
     if (w->subject == TAG && !w->tag && key.n > 4 && memcmp(key.p, "tag.", 4) == 0)
         w->tag = kap_sym_find(kap_strn(key.p + 4, key.n - 4));
-    return second == '~' ? read_regex(w, value, err) : KAP_OK;
+    if (is_regex && kap_matcher_compile(&w->matcher, err) != KAP_OK)
+        return kap_wrap(err, "filter: \"%.*s\"", KAP_STR_ARG(w->matcher.value));
+    return KAP_OK;
 }
 
 enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filter **ret, struct kap_error *err)
@@ -161,54 +124,51 @@ void kap_alert_filter_free(struct kap_alert_filter *f)
     if (!f)
         return;
     for (size_t i = 0; i < f->n; i++)
-        kap_regex_unref(f->terms[i].regex);
+        kap_matcher_done(&f->terms[i].matcher);
     kap_arena_free(f->arena);
     kap_free(f);
 }
 
 /* --- matching --- */
 
-static bool value_fits(const struct term *w, struct kap_str value)
+static bool is_anywhere(struct kap_str text, const struct kap_listed_alert *a)
 {
-    bool fits = false;
-    if (!w->regex)
-        return kap_text_fits(w->pattern, value);
-    return kap_regex_match(w->regex, value, &fits, NULL) == KAP_OK && fits;
-}
-
-static bool is_anywhere(const struct term *w, const struct kap_listed_alert *a)
-{
-    if (contains(a->id, w->pattern) || contains(a->message, w->pattern) || contains(a->task, w->pattern))
+    if (contains(a->id, text) || contains(a->message, text) || contains(a->task, text))
         return true;
     for (uint32_t i = 0; i < a->tags->n; i++)
-        if (contains(a->tags->v[i].val, w->pattern))
+        if (contains(a->tags->v[i].val, text))
             return true;
     return false;
 }
 
+/* One of the topics must be equal, or all must differ. */
+static bool topics_fit(const struct kap_matcher *m, const struct kap_listed_alert *a)
+{
+    for (size_t i = 0; i < a->ntopics; i++)
+        if (kap_matcher_fits(m, kap_sym_str(a->topics[i])) == m->is_equal)
+            return m->is_equal;
+    return !m->is_equal;
+}
+
 static bool holds(const struct term *w, const struct kap_listed_alert *a)
 {
-    const struct kap_str *tag;
+    const struct kap_matcher *m = &w->matcher;
     switch (w->subject) {
-    case ANY: return is_anywhere(w, a);
-    case TASK: return value_fits(w, a->task);
-    case EVENT: return value_fits(w, a->id);
-    case LEVEL: return value_fits(w, kap_str(kap_level_name(a->ended_ns ? a->worst : a->level)));
-    case TOPIC:
-        for (size_t i = 0; i < a->ntopics; i++)
-            if (value_fits(w, kap_sym_str(a->topics[i])))
-                return true;
-        return false;
+    case ANY: return is_anywhere(m->value, a);
+    case TASK: return kap_matcher_fits(m, a->task);
+    case EVENT: return kap_matcher_fits(m, a->id);
+    case LEVEL: return kap_matcher_fits(m, kap_str(kap_level_name(a->ended_ns ? a->worst : a->level)));
+    case TOPIC: return topics_fit(m, a);
     case TAG: break;
     }
-    tag = w->tag ? kap_tags_get(a->tags, w->tag) : NULL;
-    return value_fits(w, tag ? *tag : KAP_STR(""));
+    const struct kap_str *tag = w->tag ? kap_tags_get(a->tags, w->tag) : NULL;
+    return kap_matcher_fits(m, tag ? *tag : KAP_STR(""));
 }
 
 bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_listed_alert *a)
 {
     for (size_t i = 0; i < f->n; i++)
-        if (holds(&f->terms[i], a) != f->terms[i].is_equal)
+        if (!holds(&f->terms[i], a))
             return false;
     return true;
 }

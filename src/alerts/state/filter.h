@@ -18,7 +18,4 @@ enum kap_status kap_alert_filter_new(struct kap_str text, struct kap_alert_filte
 void kap_alert_filter_free(struct kap_alert_filter *f); /* NULL is fine */
 bool kap_alert_filter_fits(const struct kap_alert_filter *f, const struct kap_listed_alert *a);
 
-/* '*' matches any text, '?' any byte, and other characters themselves. Case is ignored. */
-bool kap_text_fits(struct kap_str pattern, struct kap_str text);
-
 #endif

@@ -1,5 +1,6 @@
 #include "api/console/alert_select.h"
 
+#include "alerts/silences/matcher.h"
 #include "alerts/state/topics.h"
 #include "base/mem.h"
 #include "config/definitions/silences.h"
