@@ -31,11 +31,6 @@ void *kap_realloc(void *p, size_t size)
     return must(realloc(p, size ? size : 1), size);
 }
 
-void *kap_try_alloc(size_t size)
-{
-    return malloc(size ? size : 1);
-}
-
 char *kap_strdup(const char *s)
 {
     return kap_strndup(s, strlen(s));

@@ -1,8 +1,8 @@
 /* Memory: allocation with one policy.
  *
  * kap_alloc and friends never return NULL: requests of bounded size that fail end the process with a clear
- * message (what is durable survives; the supervisor restarts us). What outsiders can make large goes through
- * kap_try_alloc, which returns NULL, or through a limit that is an error (KAP_ELIMIT).
+ * message (what is durable survives; the supervisor restarts us). What outsiders can make large has a limit,
+ * which is an error (KAP_ELIMIT).
  * Ownership words used in all headers: owned (caller frees), borrowed (valid until a named moment),
  * taken (callee frees, even on failure), shared (reference counted). */
 #ifndef KAP_BASE_MEM_H
@@ -14,7 +14,6 @@
 void *kap_alloc(size_t size) __attribute__((malloc, returns_nonnull, alloc_size(1))); /* not zeroed */
 void *kap_calloc(size_t n, size_t size) __attribute__((malloc, returns_nonnull, alloc_size(1, 2)));
 void *kap_realloc(void *p, size_t size) __attribute__((returns_nonnull, alloc_size(2)));
-void *kap_try_alloc(size_t size) __attribute__((malloc, alloc_size(1))); /* may be NULL */
 char *kap_strdup(const char *s) __attribute__((malloc, returns_nonnull));
 char *kap_strndup(const char *s, size_t n) __attribute__((malloc, returns_nonnull));
 char *kap_asprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2), malloc, returns_nonnull));

@@ -1,5 +1,6 @@
 #include "base/data/remote_write.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/number.h"
 #include "base/data/line_private.h"
@@ -7,8 +8,6 @@
 
 #include <endian.h>
 #include <math.h>
-
-#define MS_NS INT64_C(1000000)
 
 /* --- prompb/remote.proto and types.proto of Prometheus --- */
 
@@ -208,8 +207,8 @@ static void take_series(struct kap_line_parser *lp, struct kap_pb_message *serie
     }
     while (s && next_sample(series, &value, time)) {
         if (time->ms > -USUAL_MS && time->ms < USUAL_MS) {
-            time_ns = time->ms * MS_NS;
-        } else if (kap_line_time(time->ms, MS_NS, &time_ns, &why) != KAP_OK) {
+            time_ns = time->ms * KAP_MS;
+        } else if (kap_line_time(time->ms, KAP_MS, &time_ns, &why) != KAP_OK) {
             kap_line_failed(lp, kap_strn(s->key, s->nkey), &why);
             continue;
         }

@@ -189,7 +189,7 @@ static void finish_drain(struct kap_alerts *a)
 
 static void set_owners(struct kap_alerts *a)
 {
-    struct kap_str ids[KAP_DELIVERY_MEMBERS];
+    struct kap_str ids[KAP_MEMBERS_MAX];
     const uint64_t views = kap_delivery_stats(a->delivery).views; /* their numbers may be equal */
     if (views == a->shown_views)
         return;
@@ -200,7 +200,7 @@ static void set_owners(struct kap_alerts *a)
 /* The last member that stops publishes what `aggregate` handlers have collected. Until then the other members do. */
 static void finish_topics(struct kap_alerts *a)
 {
-    struct kap_str ids[KAP_DELIVERY_MEMBERS];
+    struct kap_str ids[KAP_MEMBERS_MAX];
     if (!a->drained || a->finished || !kap_delivery_stats(a->delivery).leads ||
         kap_delivery_view(a->delivery, ids, KAP_COUNT(ids)) > 1)
         return;

@@ -1,13 +1,13 @@
 #include "cluster/once/standby.h"
 
+#include "base/duration.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "net/influxdb/standby.h"
 
-#define MS INT64_C(1000000)
-#define MARGIN_NS (5000 * MS) /* for the other member's request, and its report */
-#define REPORT_NS (200 * MS)
-#define CALL_NS (1000 * MS)
+#define MARGIN_NS (5000 * KAP_MS) /* for the other member's request, and its report */
+#define REPORT_NS (200 * KAP_MS)
+#define CALL_NS (1000 * KAP_MS)
 enum { HELD_BYTES = 64 << 20, REPORTED_BYTES = 512 << 10, LATE_MS = 600000 }; /* TOLD_BYTES: in one message */
 
 struct kap_standby_service {
@@ -59,7 +59,7 @@ static void report(const struct kap_standby_service *s, struct kap_str hashes, i
     for (size_t at = 0; at < hashes.n; at += REPORTED_BYTES) {
         Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
         call.kind = KAP__RPC__PEER_CALL__KIND__WRITTEN;
-        call.late_ms = (uint64_t)(late_ns / MS);
+        call.late_ms = (uint64_t)(late_ns / KAP_MS);
         call.hashes.data = (uint8_t *)(uintptr_t)hashes.p + at;
         call.hashes.len = KAP_MIN(hashes.n - at, (size_t)REPORTED_BYTES);
         for (size_t i = 0; i < n; i++) {
@@ -77,7 +77,7 @@ static enum kap_status on_written(void *ctx, struct kap_str from, const Kap__Rpc
 {
     struct kap_standby_service *s = ctx;
     kap_standby_written(s->held, kap_strn((const char *)call->hashes.data, call->hashes.len),
-                        (int64_t)KAP_MIN(call->late_ms, (uint64_t)LATE_MS) * MS, kap_clock_mono(s->opts.clock));
+                        (int64_t)KAP_MIN(call->late_ms, (uint64_t)LATE_MS) * KAP_MS, kap_clock_mono(s->opts.clock));
     return KAP_OK;
 }
 

@@ -6,9 +6,9 @@
 #include "base/thread.h"
 #include "net/rpc/wire.h"
 
-#define ROUND_NS (250 * HANDOVER_MS)
-#define LAG_NS (1000 * HANDOVER_MS) /* by which members of a view differ in the entries that they have passed on */
-#define LEAVE_AGAIN_NS (30000 * HANDOVER_MS) /* a member whose removal failed takes tasks again */
+#define ROUND_NS (250 * KAP_MS)
+#define LAG_NS (1 * KAP_S)          /* by which members of a view differ in the entries that they have passed on */
+#define LEAVE_AGAIN_NS (30 * KAP_S) /* a member whose removal failed takes tasks again */
 
 /* --- tasks that leave --- */
 
@@ -119,7 +119,7 @@ static void report_leaving(struct kap_handover *h, bool leaves)
         Kap__Rpc__PeerAnswer *answer;
         struct kap_error err;
         if (peers[i].lives && peers[i].linked &&
-            kap_peers_call(h->opts.peers, peers[i].id, &call, 1000 * HANDOVER_MS, &answer, &err) == KAP_OK)
+            kap_peers_call(h->opts.peers, peers[i].id, &call, 1 * KAP_S, &answer, &err) == KAP_OK)
             kap__rpc__peer_answer__free_unpacked(answer, NULL);
     }
 }
@@ -162,7 +162,7 @@ void kap_handover_leave(struct kap_handover *h, int64_t timeout_ns)
         kap_tasks_each_enabled(h->tasks, count_placed_elsewhere, &pending);
         if (pending.n == 0 && release(h, false, true) == 0)
             return;
-        if (!handover_pass(h, 50 * HANDOVER_MS))
+        if (!handover_pass(h, 50 * KAP_MS))
             return;
     }
 }
@@ -219,7 +219,7 @@ static enum kap_status hand_over_all(void *ctx, struct kap_str from, const Kap__
                                      struct kap_arena *arena, Kap__Rpc__PeerAnswer *answer, struct kap_error *err)
 {
     struct kap_handover *h = ctx;
-    kap_handover_leave(h, 8000 * HANDOVER_MS);
+    kap_handover_leave(h, 8 * KAP_S);
     if (h->tasks)
         (void)release(h, true, true); /* what ran on here would raise its alerts once more, alone */
     kap_handover_was_removed(h);
@@ -239,14 +239,14 @@ void kap_handover_ask_to_leave(struct kap_handover *h, struct kap_str member)
     for (size_t i = 0; i < n; i++) {
         if (!kap_str_is(member, peers[i].id) || !peers[i].lives || !peers[i].linked)
             continue;
-        if (kap_peers_call(h->opts.peers, peers[i].id, &call, 20000 * HANDOVER_MS, &answer, &err) == KAP_OK)
+        if (kap_peers_call(h->opts.peers, peers[i].id, &call, 20 * KAP_S, &answer, &err) == KAP_OK)
             kap__rpc__peer_answer__free_unpacked(answer, NULL);
         else
             kap_log(KAP_LOG_WARN, "cluster", "a member is removed without handing its tasks over",
                     kap_kv_n("member", member), kap_kv_s("err", err.msg));
     }
     if (kap_cluster_is_self(h->opts.cluster, member)) {
-        kap_handover_leave(h, 8000 * HANDOVER_MS);
+        kap_handover_leave(h, 8 * KAP_S);
         kap_handover_was_removed(h);
     }
 }
@@ -339,7 +339,7 @@ bool handover_await_position(struct kap_handover *h, int64_t position_ns)
 {
     const int64_t until_ns = handover_now(h) + LAG_NS;
     while (h->opts.feed.position(h->opts.feed.ctx) < position_ns)
-        if (handover_now(h) > until_ns || !handover_pass(h, HANDOVER_MS))
+        if (handover_now(h) > until_ns || !handover_pass(h, KAP_MS))
             return false;
     return true;
 }

@@ -3,11 +3,10 @@
  * is not ready then changes later, and alerts of the points in between can be sent twice. */
 #include "cluster/transfer/handover_impl.h"
 
-#define ENDS_NS (1000 * HANDOVER_MS)  /* for other members to get ready, and for a replica to stop */
-#define ANSWER_NS (400 * HANDOVER_MS) /* A member that is not reached must not keep this one from its entry. */
-#define ENTRY_NS (2000 * HANDOVER_MS) /* for the entry */
-#define ACCEPTED_NS \
-    (150 * HANDOVER_MS) /* for the last events of the others to be offered to the leader, and accepted */
+#define ENDS_NS (1 * KAP_S)        /* for other members to get ready, and for a replica to stop */
+#define ANSWER_NS (400 * KAP_MS)   /* A member that is not reached must not keep this one from its entry. */
+#define ENTRY_NS (2 * KAP_S)       /* for the entry */
+#define ACCEPTED_NS (150 * KAP_MS) /* for the last events of the others to be offered to the leader, and accepted */
 
 bool kap_handover_is_in_step(struct kap_handover *h)
 {
@@ -43,7 +42,7 @@ void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int6
         return;
     set_change(h, next_run_ns);
     while (handover_who_runs(h, task, run_ns, ANSWER_NS, member) && handover_now(h) < until_ns)
-        if (await_entry(h, 10 * HANDOVER_MS))
+        if (await_entry(h, 10 * KAP_MS))
             return;
     h->opts.feed.propose_change(h->opts.feed.ctx, next_run_ns);
     (void)await_entry(h, ENTRY_NS);
@@ -74,7 +73,7 @@ bool kap_handover_await_end(struct kap_handover *h, struct kap_str task, int64_t
     if (!handover_somebody_stays(h))
         return false;
     while (handover_who_runs(h, task, run_ns, ANSWER_NS, member) && handover_now(h) < until_ns &&
-           handover_pass(h, 10 * HANDOVER_MS))
+           handover_pass(h, 10 * KAP_MS))
         continue;
     (void)handover_pass(h, ACCEPTED_NS);
     return true;

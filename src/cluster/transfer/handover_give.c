@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "net/rpc/wire.h"
 
-#define KEEP_TRANSFER_NS (30000 * HANDOVER_MS)
+#define KEEP_TRANSFER_NS (30 * KAP_S)
 enum { TRANSFERS_MAX = 64, READ_KEYS_MAX = 1 << 17 };
 
 void handover_transfer_free(struct transfer *t)

@@ -11,8 +11,7 @@
 #include "base/lock.h"
 #include <stdatomic.h>
 
-#define HANDOVER_MS INT64_C(1000000)
-#define HANDOVER_CALL_NS (5000 * HANDOVER_MS)
+#define HANDOVER_CALL_NS (5 * KAP_S)
 #define HANDOVER_WHO_NS KAP_FRESH_NS      /* Tasks wait meanwhile. */
 #define HANDOVER_STATE_BYTES (256u << 20) /* of one task */
 #define HANDOVER_PIECE_BYTES (1u << 20)

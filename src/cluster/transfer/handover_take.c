@@ -7,12 +7,12 @@
 #include "net/rpc/wire.h"
 #include "stream/runtime/point_set.h"
 
-#define NEWER_NS (100 * HANDOVER_MS)    /* states that were saved at the same time are as good */
-#define FILLED_NS (35000 * HANDOVER_MS) /* for a member that reads a task's past */
-#define KNOWN_NS (500 * HANDOVER_MS)    /* after which it is known who does */
-#define BEGINS_NS (2000 * HANDOVER_MS)  /* in which a task that no longer waits begins to run */
-#define TAKING_NS (1000 * HANDOVER_MS)  /* then the members are asked again */
-#define NEW_RUN_NS (2000 * HANDOVER_MS) /* a task that was enabled so shortly before has run nowhere */
+#define NEWER_NS (100 * KAP_MS) /* states that were saved at the same time are as good */
+#define FILLED_NS (35 * KAP_S)  /* for a member that reads a task's past */
+#define KNOWN_NS (500 * KAP_MS) /* after which it is known who does */
+#define BEGINS_NS (2 * KAP_S)   /* in which a task that no longer waits begins to run */
+#define TAKING_NS (1 * KAP_S)   /* then the members are asked again */
+#define NEW_RUN_NS (2 * KAP_S)  /* a task that was enabled so shortly before has run nowhere */
 
 enum { ASKED_AT_A_TIME = 512 };
 

@@ -228,7 +228,7 @@ static struct peer *list_peer(struct kap_delivery *d, struct kap_str id)
 void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *members, size_t n)
 {
     delivery_enter(d);
-    bool still[KAP_DELIVERY_MEMBERS] = { false };
+    bool still[KAP_MEMBERS_MAX] = { false };
     bool is_defined = true;
     d->nlisted = 0;
     for (size_t i = 0; i < n; i++) {

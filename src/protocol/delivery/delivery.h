@@ -16,6 +16,7 @@
 #ifndef KAP_PROTOCOL_DELIVERY_DELIVERY_H
 #define KAP_PROTOCOL_DELIVERY_DELIVERY_H
 
+#include "base/members.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/error.h"
@@ -23,7 +24,7 @@
 
 struct kap_delivery;
 
-enum { KAP_DELIVERY_MEMBERS = 128, KAP_DELIVERY_ID = 64 /* bytes of a member's ID, with its terminating zero */ };
+enum { KAP_DELIVERY_ID = 64 /* bytes of a member's ID, with its terminating zero */ };
 
 struct kap_delivery_key {
     uint64_t hi, lo;

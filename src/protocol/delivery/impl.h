@@ -302,7 +302,7 @@ struct dropped_topic {
 
 struct view {
     enum role role;
-    struct view_member members[KAP_DELIVERY_MEMBERS];
+    struct view_member members[KAP_MEMBERS_MAX];
     size_t n;
     uint64_t number, leader; /* outside: the number of the latest view */
     uint64_t leads_from;     /* the view with which this member began to lead */
@@ -438,7 +438,7 @@ struct kap_delivery {
     int64_t now, ticked_at, started_at;
     bool defined; /* the definitions of handlers are known */
     bool unseen;  /* there were inputs since the last tick */
-    struct peer peers[KAP_DELIVERY_MEMBERS];
+    struct peer peers[KAP_MEMBERS_MAX];
     size_t npeers, nlisted;
     struct kap_map *handlers, *routes;
     const char *latest_handler; /* the latest one that was looked up: the next one is often the same */

@@ -459,7 +459,7 @@ static void welcome(struct kap_delivery *d, struct peer *to, struct reader *r)
 
 void join_admit(struct kap_delivery *d, struct peer *to)
 {
-    struct view_member members[KAP_DELIVERY_MEMBERS];
+    struct view_member members[KAP_MEMBERS_MAX];
     size_t n = 0;
     for (size_t i = 0; i < d->view.n; i++)
         if (strcmp(d->view.members[i].id, to->id) != 0)

@@ -297,7 +297,7 @@ static void take_delivered(struct kap_delivery *d, struct reader *r, uint64_t in
 
 static void take_view(struct kap_delivery *d, struct reader *r, uint64_t index)
 {
-    struct view_member members[KAP_DELIVERY_MEMBERS] = { 0 };
+    struct view_member members[KAP_MEMBERS_MAX] = { 0 };
     const uint64_t number = get_number(r), n = get_number(r);
     if (n > KAP_COUNT(members))
         r->bad = true;

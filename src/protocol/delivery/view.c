@@ -90,7 +90,7 @@ void view_set(struct kap_delivery *d, uint64_t number, const struct view_member 
 void view_append(struct kap_delivery *d, const struct view_member *members, size_t n)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    struct view_member copy[KAP_DELIVERY_MEMBERS];
+    struct view_member copy[KAP_MEMBERS_MAX];
     memcpy(copy, members, n * sizeof *members);
     put_number(&b, d->view.number + 1);
     put_number(&b, n);
@@ -168,7 +168,7 @@ static size_t without_gone(const struct kap_delivery *d, struct view_member *ret
 
 static void leave_out(struct kap_delivery *d)
 {
-    struct view_member members[KAP_DELIVERY_MEMBERS];
+    struct view_member members[KAP_MEMBERS_MAX];
     const size_t n = without_gone(d, members);
     if (n < d->view.n)
         view_append(d, members, n);
@@ -228,7 +228,7 @@ static void ask_for_tails(struct kap_delivery *d)
 
 static void claim(struct kap_delivery *d)
 {
-    struct view_member members[KAP_DELIVERY_MEMBERS];
+    struct view_member members[KAP_MEMBERS_MAX];
     size_t n = without_gone(d, members);
     uint64_t number = d->view.number;
     for (size_t i = 0; i < d->npeers; i++)
@@ -298,7 +298,7 @@ void view_on_tail(struct kap_delivery *d, struct peer *from, struct reader *r)
 
 static void lead_when_answered(struct kap_delivery *d)
 {
-    struct view_member members[KAP_DELIVERY_MEMBERS];
+    struct view_member members[KAP_MEMBERS_MAX];
     const size_t n = without_gone(d, members);
     ask_for_tails(d);
     for (size_t i = 0; i < n; i++) {

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #define LINGER_S 10
-#define SECOND_NS INT64_C(1000000000)
 
 /* --- life --- */
 
@@ -348,7 +347,7 @@ static int64_t date_of(const struct kap_meta *m)
 static int latest_first(const void *a, const void *b)
 {
     const struct kap_meta *x = *(struct kap_meta *const *)a, *y = *(struct kap_meta *const *)b;
-    const int64_t tx = date_of(x) / SECOND_NS, ty = date_of(y) / SECOND_NS;
+    const int64_t tx = date_of(x) / KAP_S, ty = date_of(y) / KAP_S;
     if (tx != ty)
         return tx > ty ? -1 : 1;
     return kap_str_cmp(kap_meta_id(y), kap_meta_id(x));
