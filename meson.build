@@ -16,6 +16,11 @@ if cc.get_id() == 'clang'
     add_project_arguments('-idirafter', run_command('gcc', '-print-file-name=include', check: true).stdout().strip(), language: 'c')
 endif
 
+# Files and lines are enough for the reports of sanitizers. Tracking variables for a debugger takes a quarter of the compiler's time.
+if get_option('b_sanitize') != 'none' and not get_option('variables')
+    add_project_arguments('-g1', language: 'c')
+endif
+
 # A build with sanitizers links about 250 test programs.
 if get_option('b_sanitize') != 'none' and cc.has_link_argument('-fuse-ld=mold')
     add_project_link_arguments('-fuse-ld=mold', language: ['c', 'cpp'])

@@ -291,7 +291,8 @@ mosquitto = dependency('libmosquitto', required: get_option('mqtt')) # subscribe
 foreach folder, names : unit_tests
     foreach name : names
         program = executable('_'.join(['test', folder.split('/')[-1], name]), folder / 'test_' + name + '.c',
-                             include_directories: include_directories('.'), dependencies: [kap, cmocka, mosquitto])
+                             include_directories: include_directories('.'), dependencies: [kap, cmocka, mosquitto],
+                             override_options: ['optimization=0']) # optimising a test takes longer than running it
         test(folder / 'test_' + name, program, suite: 'unit', timeout: 120, workdir: meson.project_source_root(),
              env: ['ASAN_OPTIONS=detect_leaks=1:abort_on_error=1', 'UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1'])
     endforeach
