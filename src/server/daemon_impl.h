@@ -184,8 +184,8 @@ void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options
 void kap_daemon_task_links(struct kap_daemon *d, struct kap_tasks_options *ret);
 /* For kap_overrides_options.changed and kap_api.more_stats. */
 void kap_daemon_config_changed(void *ctx, const struct kap_config *config);
-/* For kap_crashes_connect(). */
 struct kap_console_listener kap_daemon_console_listener(struct kap_daemon *d);
+/* For kap_crashes_connect(). */
 void kap_daemon_quarantine_changed(void *ctx);
 void kap_daemon_stats(void *ctx, struct kap_stat_writer *w);
 /* daemon_setup.c; the last two are for kap_cluster_io.began_work and kap_api.waits. */
