@@ -27,7 +27,8 @@ enum { KAP_IP_BYTES = 46 }; /* an IP address as text, and its end */
  *   2  Kapacitor 0.1.0
  *   3  the first builds of Kapacitor 0.2.0
  *   4  Kapacitor 0.2.0: forwarded writes are packed (base/data/packed.h)
- *   5  the input is part of the delivery log. With older members only definitions and requests are exchanged */
+ *   5  Kapacitor 0.3.0: the input is part of the delivery log. With older members only definitions and requests
+ *      are exchanged */
 enum { KAP_RPC_PROTOCOL_MIN = 2, KAP_RPC_PROTOCOL_ONE_LOG = 5, KAP_RPC_PROTOCOL_MAX = 5 };
 /* The format of frames. */
 enum { KAP_RPC_VERSION = 1, KAP_RPC_HEADER_BYTES = 16, KAP_RPC_FRAME_BYTES = 32 << 20 };
