@@ -184,7 +184,7 @@ paths:
             schema: {type: string}
       responses:
         '204': {description: All points were accepted.}
-        '400': {description: The request is invalid; no point was accepted.}
+        '400': {description: 'The request is invalid, or some of its points are. The valid points were accepted.'}
         '413': {$ref: '#/components/responses/WriteTooLarge'}
         '500': {$ref: '#/components/responses/WriteFailed'}
         '503': {$ref: '#/components/responses/WriteLater'}
@@ -230,7 +230,7 @@ paths:
             schema: {type: string}
       responses:
         '204': {description: All points were accepted.}
-        '400': {description: The request is invalid; no point was accepted.}
+        '400': {description: 'The request is invalid, or some of its points are. The valid points were accepted.'}
         '413': {$ref: '#/components/responses/WriteTooLarge'}
         '415': {description: The format of the message is not supported.}
         '500': {$ref: '#/components/responses/WriteFailed'}

@@ -1,6 +1,7 @@
 /* Shadow mode (kapacitord -shadow): the server processes the same data as a production server beside it, and changes
- * nothing outside itself. The few places where something leaves the process ask here: notifications (alert/dispatch_run),
- * what nodes do outside (runtime/quiet), queries and queues of InfluxDB (influxdb/), subscriptions (inputs/subscriptions).
+ * nothing outside itself. The few places where something leaves the process ask here: notifications
+ * (alerts/notify/dispatch_run), what nodes do outside (stream/runtime/shadow_services), queries and queues of InfluxDB
+ * (net/influxdb), subscriptions (inputs/listeners/subscriptions).
  * Threads: set once, before there are others; then all. */
 #ifndef KAP_BASE_SHADOW_H
 #define KAP_BASE_SHADOW_H
