@@ -367,6 +367,15 @@ static void far_apart(void **state)
 
 /* ---- each member is sent all ---- */
 
+/* The log has the write already when it reaches most members, and no other write follows soon. */
+static void each_member_answers_at_once(void **state)
+{
+    struct members *m = cluster_of(1, 3, MEMBERS_SUBSCRIPTION);
+    members_feed(m, 1, 700 * KAP_MS, KAP_HOUR);
+    members_run(m, 30 * KAP_S);
+    assert_in_range(judge(m, "each member answers at once", 0).slowest_ns, 1, 50 * KAP_MS);
+}
+
 static void kept_and_sent_again(void **state)
 {
     static const int64_t away_ns[] = { 300 * KAP_MS, 3 * KAP_S, 13 * KAP_S, 45 * KAP_S };
@@ -523,6 +532,7 @@ int main(int argc, char **argv)
         TEST(a_suspended_member_holds_its_backlog),
         TEST(one_broken_connection),
         TEST(far_apart),
+        TEST(each_member_answers_at_once),
         TEST(kept_and_sent_again),
         TEST(subscribed),
         TEST(clocks_differ),

@@ -108,6 +108,7 @@ struct members_input_verdict {
     size_t queued;      /* the most entries that waited for a slow reader */
     int refused;        /* writes that a running member did not commit */
     int waited;         /* points that were committed after more than half a second */
+    int64_t slowest_ns; /* from sending a write to its answer */
     int64_t longest_ns; /* from making a point to the answer that it is committed */
 };
 struct members_input_verdict members_judge_input(struct members *m);

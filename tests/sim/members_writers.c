@@ -101,6 +101,7 @@ void writers_answer(struct request *r, bool is_committed)
     struct writer *w = r->writer;
     if (r->to->dark || (w && w->request != r))
         return;
+    m->seen.slowest_ns = KAP_MAX(m->seen.slowest_ns, m->sim->now_ns - r->sent_at);
     for (size_t i = 0; i < r->n && is_committed; i++) {
         struct point *p = &m->points[r->points[i]];
         if (p->is_committed)

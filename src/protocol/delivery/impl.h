@@ -366,6 +366,7 @@ struct input {
     uint64_t committed;            /* the log entry up to which writes are answered */
     struct kap_map *newer, *older; /* digests of the latest entries */
     int64_t aged_at, looked_at;
+    bool has_news;                 /* a message may let a write be appended or answered, so a tick is due */
     int64_t position_ns, clock_ns; /* of the latest entry */
     int64_t ahead_ns, slewed_at;   /* see struct kap_delivery_entry */
     uint64_t fed;                  /* seconds in which the log got data */

@@ -217,7 +217,6 @@ void input_on_write(struct kap_delivery *d, struct peer *from, struct reader *r)
     from->input.last = w;
     if (is_data)
         note_data(d);
-    delivery_input(d);
 }
 
 /* The number stands still while two views compare their strength. */
@@ -386,6 +385,8 @@ void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w)
     count_members(d);
     if (counts_as_data(d, w))
         note_data(d);
+    if (view_leader(d)) /* A write that the log has already is not sent, but needs to hear of its commit. */
+        link_greet(view_leader(d));
 }
 
 void kap_delivery_refuse_writes(struct kap_delivery *d)
@@ -402,14 +403,23 @@ static void answer_committed(struct kap_delivery *d)
 
 /* ---- messages and views ---- */
 
+static bool is_commit_awaited(const struct kap_delivery *d)
+{
+    bool is_awaited = d->input.first != NULL;
+    for (size_t i = 0; i < d->npeers && d->view.role == LEADS; i++)
+        is_awaited |= d->peers[i].contact.status.awaits;
+    return is_awaited;
+}
+
 void input_note_status(struct kap_delivery *d, struct peer *p, uint64_t committed)
 {
     const struct status *s = &p->contact.status;
     p->input.full_at = !s->is_full ? 0 : p->input.full_at ? p->input.full_at : d->now;
     if (p == view_leader(d) && s->role == LEADS && s->number == d->view.number)
         d->input.committed = KAP_MAX(d->input.committed, KAP_MIN(committed, d->log.last));
-    if (d->input.first || p->input.first || s->awaits)
-        delivery_input(d);
+    if (d->view.role == LEADS && s->awaits && s->leader == d->process && committed < d->input.committed)
+        link_greet(p);
+    d->input.has_news |= p->input.first || is_commit_awaited(d);
 }
 
 void input_step(struct kap_delivery *d, enum kap_delivery_step step)
@@ -443,6 +453,7 @@ void input_admit(struct kap_delivery *d, int64_t position_ns)
 void input_tick(struct kap_delivery *d)
 {
     struct peer *leader = view_leader(d);
+    d->input.has_news = false;
     count_members(d);
     refuse_overdue(d);
     if (d->now - d->input.aged_at >= 2 * REMEMBERED_NS)
@@ -461,6 +472,8 @@ void input_tick(struct kap_delivery *d)
 
 int64_t input_deadline(const struct kap_delivery *d)
 {
+    if (d->input.has_news)
+        return d->now;
     const int64_t at = d->input.first ? d->ticked_at + LOOK_NS : INT64_MAX;
     return d->input.gathers_until > d->ticked_at ? KAP_MIN(at, d->input.gathers_until) : at;
 }
