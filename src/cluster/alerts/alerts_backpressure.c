@@ -13,7 +13,7 @@ enum {
     AT_RISK_MAX = 256,
     /* Events that wait for the log of a cluster, or for their delivery. A longer backlog leaves the processor's caches
      * and is stored by every member, which triples the cost of an event. An endpoint may be down, so tasks can still
-     * raise this many events in each period. */
+     * raise up to this many events in each period. */
     BACKLOG_MAX = 1024,
 };
 
@@ -37,18 +37,29 @@ static void check_outbox(struct kap_alerts *a)
                       : "tasks continue: alert events can be stored again");
 }
 
+/* The events that tasks may raise in the next period. If many have left the backlog in the last one, processors limit the rate and
+ * not an endpoint. Tasks then raise fewer than are delivered, or the backlog and its cost would remain. */
+static uint64_t allowance(const struct backpressure *b, const struct kap_delivery_stats *stats)
+{
+    const uint64_t had = b->backlog + (stats->submitted - b->submitted);
+    const uint64_t ended = had > stats->backlog ? had - stats->backlog : 0;
+    return BACKLOG_MAX - KAP_MIN(ended, (uint64_t)BACKLOG_MAX * 3 / 4);
+}
+
 int64_t alerts_limit_tasks(struct kap_alerts *a, int64_t now_ns)
 {
     struct backpressure *b = &a->backpressure;
     const struct kap_delivery_stats stats = kap_delivery_stats(a->delivery);
     if (now_ns >= b->period_ends_ns) {
         b->period_ends_ns = now_ns + PERIOD_NS;
+        b->allowed = allowance(b, &stats);
         b->submitted = stats.submitted;
+        b->backlog = stats.backlog;
     }
     check_outbox(a);
     b->is_at_risk = exceeds(b->is_at_risk, stats.at_risk, AT_RISK_MAX);
     b->has_backlog = exceeds(b->has_backlog, stats.backlog, BACKLOG_MAX);
-    const bool waits_for_period = b->has_backlog && stats.submitted - b->submitted >= BACKLOG_MAX;
+    const bool waits_for_period = b->has_backlog && stats.submitted - b->submitted >= b->allowed;
     const bool blocks = !a->drained && !kap_stop_is_overdue() &&
                         (b->outbox_is_full || b->is_at_risk || waits_for_period);
     if (blocks != a->blocks_tasks) {

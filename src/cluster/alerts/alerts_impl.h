@@ -103,6 +103,8 @@ struct kap_alerts {
         bool outbox_is_full, is_at_risk, has_backlog;
         int64_t period_ends_ns;
         uint64_t submitted; /* events until the period began */
+        uint64_t allowed;   /* events in this period */
+        size_t backlog;     /* at its beginning */
     } backpressure;
 };
 
