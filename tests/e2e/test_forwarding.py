@@ -91,6 +91,22 @@ class Forwarding(unittest.TestCase):
     def stat(self, member, name):
         return member.stats('kapacitor_forwarding')[name]
 
+    @soak_only
+    def test_a_subscription_does_not_wait_for_other_members(self):
+        """A member that misses the other one holds a write for 3 s."""
+        a, b = self.make(names=('serverA', 'serverB'))
+        self.define('sum', COUNT, 2)
+        b.kill(signal.SIGSTOP)
+        self.addCleanup(b.kill, signal.SIGCONT)
+        wait_for('it misses the other one', lambda: a.statuses() != dict.fromkeys(a.statuses(), 'alive'))
+        applied = self.stat(a, 'received')
+        self.assertEqual(a.request('POST', '/write?db=d&rp=r&precision=s', 'm v=1 1', {'User-Agent': 'InfluxDBClient'})[0], 204)
+        self.assertEqual(self.stat(a, 'received'), applied)
+        b.kill(signal.SIGCONT)
+        wait_for('it takes writes', lambda: a.write('m v=1 2', 'd', 'r', 's') is None, 30)
+        for member in (a, b):
+            wait_for('it has the point', lambda m=member: self.sum_at(m) == 1, 30)
+
     def test_a_write_to_any_member_reaches_all_once(self):
         a, b, c = self.make()
         self.define('sum', COUNT, 3)

@@ -13,6 +13,7 @@
 enum {
     ENTRY_BYTES = 8 << 20,  /* a larger entry would delay the alerts behind it */
     POINT_BYTES = 24 << 20, /* what a message between members can hold, and room for its head */
+    EARLY_BYTES = 8 << 20,  /* of all writes without an answer; then subscriptions wait for their commit too */
     LINES_BYTES = 64 << 20, /* of all writes without an answer; then lines are not taken */
 };
 
@@ -190,6 +191,20 @@ static void send_points(struct kap_order *o, const struct kap_line_batch *b, con
     }
 }
 
+static void ignore_answer(void *ctx, enum kap_status status, const char *why)
+{
+}
+
+/* InfluxDB repeats no write of a subscription, so it has no use for the commit. While it waited, its writes would pile up, and
+ * its writers would then send them in no order. */
+static bool is_answered_early(struct kap_order *o, const struct kap_line_batch *b)
+{
+    kap_lock(&o->lock);
+    const bool is_early = !o->is_ended && o->write_bytes + kap_line_batch_used(b) < EARLY_BYTES;
+    kap_unlock(&o->lock);
+    return is_early;
+}
+
 void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx)
 {
     struct kap_order *o = order;
@@ -199,10 +214,14 @@ void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwa
     const struct kap_delivery_write how = { .is_data = true,
                                             .is_balanced = is_balanced,
                                             .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
-    if (is_balanced && o->refuses)
+    if (is_balanced && o->refuses) {
         done(done_ctx, KAP_ESTATE, REMOVED);
-    else
+    } else if (must_be_taken && is_answered_early(o, b)) {
+        send_points(o, b, &how, ignore_answer, NULL);
+        done(done_ctx, KAP_OK, "");
+    } else {
         send_points(o, b, &how, done, done_ctx);
+    }
     kap_input_free(in);
 }
 
