@@ -333,6 +333,28 @@ static void a_suspended_member_holds_its_backlog(void **state)
     }
 }
 
+/* A member that starts finds the one that was cut off first. Their view is larger, but lacks the input of that time. */
+static void the_side_with_the_data_continues(void **state)
+{
+    for (int dark = 0; dark < 3; dark++) {
+        struct members *m = fed(1, 3, MEMBERS_SUBSCRIPTION);
+        const int survivor = (dark + 1) % 3, restarted = (dark + 2) % 3;
+        members_run(m, 3 * KAP_S);
+        members_cut(m, dark, true);
+        members_run(m, 20 * KAP_S);
+        members_kill(m, restarted);
+        members_run(m, 2 * KAP_S);
+        members_partition(m, 1U << survivor);
+        members_cut(m, dark, false);
+        members_start(m, restarted);
+        members_run(m, 2 * KAP_S);
+        members_partition(m, 0);
+        members_run(m, 5 * KAP_S);
+        assert_int_equal(members_leader(m), survivor);
+        judge_as(m, "the side with the data continues", 0, false); /* The other side gets old writes in no order. */
+    }
+}
+
 /* Two members do not reach each other, and all others reach both. */
 static void one_broken_connection(void **state)
 {
@@ -530,6 +552,7 @@ int main(int argc, char **argv)
         TEST(the_smaller_side),
         TEST(a_held_write_does_not_block_its_client),
         TEST(a_suspended_member_holds_its_backlog),
+        TEST(the_side_with_the_data_continues),
         TEST(one_broken_connection),
         TEST(far_apart),
         TEST(each_member_answers_at_once),

@@ -11,6 +11,7 @@
 #define ANSWER_NS (3 * KAP_S)      /* without an answer another leader is asked */
 #define GREETING_NS (800 * KAP_MS) /* in which members that were just added are heard */
 #define OTHERS_NS (200 * KAP_MS)   /* for the larger part of a cluster: the others are probably down */
+enum { FED_SECONDS = 10 };         /* more than two sides with data can differ by after a takeover */
 
 bool view_has(const struct kap_delivery *d, uint64_t process)
 {
@@ -331,7 +332,8 @@ size_t view_size(const struct kap_delivery *d)
     return n;
 }
 
-/* of a view: a complete one is stronger than an incomplete one, then a larger one than a smaller one, then one that has had data for longer */
+/* A complete view is stronger than an incomplete one, then a larger one than a smaller one, then one that has had data for
+ * longer. But size does not make up for many seconds of data, as the tasks of the stronger view continue. */
 struct strength {
     bool incomplete;
     uint64_t size, fed, number, leader;
@@ -341,7 +343,7 @@ static bool is_stronger(struct strength a, struct strength b)
 {
     if (a.incomplete != b.incomplete)
         return b.incomplete;
-    if (a.size != b.size)
+    if (a.size != b.size && a.fed < b.fed + FED_SECONDS && b.fed < a.fed + FED_SECONDS)
         return a.size > b.size;
     if (a.fed != b.fed)
         return a.fed > b.fed;
