@@ -439,7 +439,7 @@ static void load_init(void *config)
 }
 static const struct kap_prop load_props[] = {
     KEY(BOOL, struct kap_config_load, enabled, "enabled",
-        "Read tasks, templates and topic handlers from the directory at the start and at SIGHUP."),
+        "Read the definitions in the directory at the start and at SIGHUP."),
     KEY(STRING, struct kap_config_load, dir, "dir", "The directory, as an absolute path."),
     END,
 };
