@@ -156,6 +156,7 @@ class Recovery(unittest.TestCase):
         for member in self.members:
             file, = (member.folder / 'data/input').iterdir()
             file.write_bytes(file.read_bytes()[:-9])
+            (member.folder / 'data/checkpoints/t.checkpoint').unlink(missing_ok=True)  # The first one may have all points.
         self.start_all()
         self.points(21, 21)
         self.expect_count(11)
