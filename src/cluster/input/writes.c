@@ -157,8 +157,9 @@ static struct order_write *take_points(struct kap_line_batch *rest, size_t *poin
     return w;
 }
 
-static void send_points(struct kap_order *o, const struct kap_line_batch *b, const struct kap_delivery_write *how,
-                        kap_forwarded_fn done, void *ctx)
+/* After a failure `done` is not called. */
+static enum kap_status queue_points(struct kap_order *o, const struct kap_line_batch *b, const struct kap_delivery_write *how,
+                        kap_forwarded_fn done, void *ctx, struct kap_error *err)
 {
     struct order_client *c = KAP_NEW(struct order_client);
     struct order_write *first = NULL, **end = &first;
@@ -183,12 +184,11 @@ static void send_points(struct kap_order *o, const struct kap_line_batch *b, con
             add_write(o, first);
     }
     kap_unlock(&o->lock);
-    if (is_refused) {
-        kap_free(c);
-        done(ctx, is_too_large ? KAP_ELIMIT : KAP_ESTATE,
-             is_too_large ? "in a cluster a point may have 24 MiB at most"
-                          : "this member is stopping: try another one");
-    }
+    if (!is_refused)
+        return KAP_OK;
+    kap_free(c);
+    return is_too_large ? kap_fail(err, KAP_ELIMIT, "in a cluster a point may have 24 MiB at most")
+                        : kap_fail(err, KAP_ESTATE, "this member is stopping: try another one");
 }
 
 static void ignore_answer(void *ctx, enum kap_status status, const char *why)
@@ -200,7 +200,7 @@ static void ignore_answer(void *ctx, enum kap_status status, const char *why)
 static bool is_answered_early(struct kap_order *o, const struct kap_line_batch *b)
 {
     kap_lock(&o->lock);
-    const bool is_early = !o->is_ended && o->write_bytes + kap_line_batch_used(b) < EARLY_BYTES;
+    const bool is_early = o->write_bytes + kap_line_batch_used(b) < EARLY_BYTES;
     kap_unlock(&o->lock);
     return is_early;
 }
@@ -214,20 +214,21 @@ void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwa
     const struct kap_delivery_write how = { .is_data = true,
                                             .is_balanced = is_balanced,
                                             .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
-    if (is_balanced && o->refuses) {
-        done(done_ctx, KAP_ESTATE, REMOVED);
-    } else if (must_be_taken && is_answered_early(o, b)) {
-        send_points(o, b, &how, ignore_answer, NULL);
-        done(done_ctx, KAP_OK, "");
-    } else {
-        send_points(o, b, &how, done, done_ctx);
-    }
+    const bool is_early = must_be_taken && is_answered_early(o, b);
+    struct kap_error err;
+    const enum kap_status status = is_balanced && o->refuses ? kap_fail(&err, KAP_ESTATE, REMOVED)
+                                   : queue_points(o, b, &how, is_early ? ignore_answer : done, done_ctx, &err);
+    if (status != KAP_OK || is_early)
+        done(done_ctx, status, status == KAP_OK ? "" : err.msg);
     kap_input_free(in);
 }
 
 void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done)
 {
-    send_points(o, b, &(struct kap_delivery_write){ 0 }, done, o);
+    struct kap_error err;
+    const enum kap_status status = queue_points(o, b, &(struct kap_delivery_write){ 0 }, done, o, &err);
+    if (status != KAP_OK)
+        done(o, status, err.msg);
 }
 
 /* ---- lines ---- */
