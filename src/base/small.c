@@ -15,6 +15,8 @@
 #define REGION_BYTES (STEP_BYTES << 31) /* of addresses, which cost nothing; what is more comes from malloc */
 #define SUPPLY_BYTES ((size_t)1 << 20)  /* made usable at a time */
 enum { KINDS = LARGEST / STEP_BYTES };
+/* Empty pages that keep their memory. To return a page and to touch it again costs as much as a thousand allocations. */
+enum { KEPT_MAX = 64 };
 
 struct spot { /* a free one */
     struct spot *next;
@@ -39,6 +41,8 @@ static kap_mutex supply_lock = KAP_MUTEX("base/small:supply");
 static size_t usable, handed_out; /* bytes of the region */
 static struct page **spare;       /* pages that hold nothing */
 static size_t nspare, cap_spare;
+static struct page *kept[KEPT_MAX];
+static size_t nkept;
 static _Atomic size_t pages;
 
 /* With a sanitizer things come from malloc, behind a head: so it notices use after the end, and who frees them otherwise. */
@@ -70,7 +74,9 @@ static struct page *new_page(size_t size)
 {
     struct page *p = NULL;
     kap_lock(&supply_lock);
-    if (nspare > 0) {
+    if (nkept > 0) {
+        p = kept[--nkept];
+    } else if (nspare > 0) {
         p = spare[--nspare];
     } else if (region) {
         if (handed_out == usable && usable + SUPPLY_BYTES < REGION_BYTES &&
@@ -89,14 +95,37 @@ static struct page *new_page(size_t size)
     return p;
 }
 
-static void give_page(struct page *p)
+static void release_page(struct page *p)
 {
     madvise(p, PAGE_BYTES, MADV_DONTNEED);
-    pages--;
     kap_lock(&supply_lock);
     KAP_GROW(spare, cap_spare, nspare + 1);
     spare[nspare++] = p;
     kap_unlock(&supply_lock);
+}
+
+static void give_page(struct page *p)
+{
+    pages--;
+    kap_lock(&supply_lock);
+    const bool is_kept = nkept < KEPT_MAX;
+    if (is_kept)
+        kept[nkept++] = p;
+    kap_unlock(&supply_lock);
+    if (!is_kept)
+        release_page(p);
+}
+
+void kap_small_trim(void)
+{
+    struct page *all[KEPT_MAX];
+    kap_lock(&supply_lock);
+    const size_t n = nkept;
+    memcpy((void *)all, (const void *)kept, sizeof all);
+    nkept = 0;
+    kap_unlock(&supply_lock);
+    for (size_t i = 0; i < n; i++)
+        release_page(all[i]);
 }
 
 static void link_page(struct kind *k, struct page *p)

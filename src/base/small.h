@@ -15,6 +15,7 @@ void kap_small_free(void *p); /* of these two only; NULL is fine */
 /* The same without the detour of builds with a sanitizer, which detects use after free. For tests. */
 void *kap_small_take(size_t size) __attribute__((returns_nonnull));
 void kap_small_give(void *p);
+void kap_small_trim(void);    /* returns the memory of all empty pages */
 size_t kap_small_bytes(void); /* in pages that hold something */
 
 /* Memory of these functions has a number below 2^31, which needs half the space of its address. 0: it came from

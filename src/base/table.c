@@ -1,11 +1,13 @@
 #include "base/table.h"
 
+#include "base/expect.h"
 #include "base/mem.h"
 #include "base/small.h"
 
 enum {
     FEWEST = 8,
-    KEPT = 1024 /* places that an empty table keeps, at most */
+    KEPT = 4096,       /* places that an empty table keeps, at most */
+    ROOMY_MAX = 16384, /* things of a table that may get more room than it needs */
 };
 #define REMOVED UINT32_MAX           /* stands where a thing was, so that those behind it are found */
 #define IS_OTHER (UINT32_C(1) << 31) /* the rest is a place in `others` */
@@ -68,11 +70,17 @@ static void insert(struct kap_table *t, struct kap_table_place added)
     t->used++;
 }
 
-/* Without what was removed; three fifths are taken then. */
-static void rebuild(struct kap_table *t)
+/* Things come and go in it. What they leave behind lengthens each search, until the table is rebuilt. */
+static bool has_turnover(const struct kap_table *t)
+{
+    return t->n <= ROOMY_MAX && t->used - t->n > t->n / 4;
+}
+
+/* Without what was removed. Three fifths are taken then, or a quarter if it is to be roomy. */
+static void rebuild(struct kap_table *t, bool is_roomy)
 {
     const struct kap_table old = *t;
-    t->nplaces = KAP_MAX(t->n + t->n / 3 * 2 + 2, (uint32_t)FEWEST);
+    t->nplaces = KAP_MAX(is_roomy ? 4 * t->n : t->n + t->n / 3 * 2 + 2, (uint32_t)FEWEST);
     t->places = KAP_ARRAY(struct kap_table_place, t->nplaces);
     t->used = 0;
     t->rebuilt++;
@@ -85,7 +93,7 @@ static void rebuild(struct kap_table *t)
 void kap_table_fit(struct kap_table *t)
 {
     if (t->nplaces > FEWEST && t->n < t->nplaces / 4)
-        rebuild(t);
+        rebuild(t, false);
     if (t->n == 0) {
         kap_free((void *)KAP_STEAL(t->others));
         t->nothers = t->others_cap = t->free_other = 0;
@@ -94,22 +102,32 @@ void kap_table_fit(struct kap_table *t)
 
 void kap_table_add(struct kap_table *t, uint64_t hash, void *thing)
 {
-    if (8 * ((uint64_t)t->used + 1) > 7 * (uint64_t)t->nplaces)
-        rebuild(t);
+    const bool is_roomy = has_turnover(t);
+    if (8 * ((uint64_t)t->used + 1) > (is_roomy ? 4 : 7) * (uint64_t)t->nplaces)
+        rebuild(t, is_roomy);
     insert(t, (struct kap_table_place){ (uint32_t)hash, number_of(t, thing) });
     t->n++;
 }
 
 void *kap_table_match(const struct kap_table *t, uint64_t hash, size_t *at)
 {
-    while (*at < t->nplaces) {
-        const struct kap_table_place *p = &t->places[place_of(t, hash, (*at)++)];
-        if (!p->thing)
-            return NULL;
-        if (p->hash == (uint32_t)hash && p->thing != REMOVED)
-            return thing_of(t, p->thing);
+    const size_t n = t->nplaces;
+    for (size_t step = *at, place = place_of(t, hash, step); step++ < n; place = place + 1 < n ? place + 1 : 0) {
+        const struct kap_table_place p = t->places[place];
+        if (!p.thing)
+            break;
+        if (p.hash == (uint32_t)hash && p.thing != REMOVED) {
+            *at = step;
+            return thing_of(t, p.thing);
+        }
     }
     return NULL;
+}
+
+void kap_table_expect(const struct kap_table *t, uint64_t hash)
+{
+    if (t->places)
+        kap_expect(&t->places[place_of(t, hash, 0)]);
 }
 
 /* NULL: it is not there. */

@@ -30,6 +30,7 @@ void kap_table_done(struct kap_table *t);
 void kap_table_add(struct kap_table *t, uint64_t hash, void *thing);
 /* The next thing with that hash, or with one that is alike; *at is 0 at first. NULL: there is none. */
 void *kap_table_match(const struct kap_table *t, uint64_t hash, size_t *at);
+void kap_table_expect(const struct kap_table *t, uint64_t hash); /* prefetches where that hash is looked for */
 void kap_table_replace(struct kap_table *t, uint64_t hash, const void *thing, void *by); /* thing is there */
 void kap_table_remove(struct kap_table *t, uint64_t hash, const void *thing); /* nothing if it is not there */
 /* Iterate: size_t i = 0; while ((x = kap_table_next(t, &i))) ...; removing is allowed, adding is not. */

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "base/small.h"
 
+#include <stdlib.h>
+
 /* LOOK_BACK: problems of one alert that are searched. */
 enum { ENDED_MAX = 20000, LOOK_BACK = 1000, VERSION = 1, LEVEL_MASK = 3, IS_PLACED = 1 << 2, IS_ACKNOWLEDGED = 1 << 3 };
 
@@ -14,13 +16,14 @@ static bool is_before(const struct problem *a, const struct problem *b)
     return a->shown.begun_ns != b->shown.begun_ns ? a->shown.begun_ns < b->shown.begun_ns : a->number < b->number;
 }
 
-/* The number of problems that are before it. Most are among the latest ones, so the search starts at the end. */
+/* The number of sorted problems that are before it. Most are among the latest ones, so the search starts at the end. */
 static size_t order_of(const struct kap_incidents *x, const struct problem *p)
 {
-    size_t high = x->n, back = 1;
-    for (; back <= x->n && !is_before(x->v[x->n - back], p); back *= 8)
-        high = x->n - back;
-    size_t low = back <= x->n ? x->n - back + 1 : 0;
+    const size_t n = x->sorted;
+    size_t high = n, back = 1;
+    for (; back <= n && !is_before(x->v[n - back], p); back *= 8)
+        high = n - back;
+    size_t low = back <= n ? n - back + 1 : 0;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
         if (is_before(x->v[middle], p))
@@ -29,6 +32,45 @@ static size_t order_of(const struct kap_incidents *x, const struct problem *p)
             high = middle;
     }
     return low;
+}
+
+struct newcomer { /* has the key of its problem, so that sorting does not wait for memory */
+    int64_t begun_ns;
+    uint64_t number;
+    struct problem *p;
+};
+
+static int by_beginning(const void *a, const void *b)
+{
+    const struct newcomer *x = a, *y = b;
+    if (x->begun_ns != y->begun_ns)
+        return x->begun_ns < y->begun_ns ? -1 : 1;
+    return (x->number > y->number) - (x->number < y->number);
+}
+
+/* New problems are sorted in when the order is needed. In a storm that is once for thousands of them. */
+static void sort(struct kap_incidents *x)
+{
+    size_t left = x->n - x->sorted, from = x->sorted;
+    if (left == 0)
+        return;
+    KAP_AUTO_FREE struct newcomer *all = KAP_ARRAY(struct newcomer, left);
+    for (size_t i = 0; i < left; i++)
+        all[i] = (struct newcomer){ x->v[from + i]->shown.begun_ns, x->v[from + i]->number, x->v[from + i] };
+    qsort(all, left, sizeof *all, by_beginning);
+    while (left > 0) {
+        const struct newcomer *last = &all[left - 1];
+        const struct problem *p = from ? x->v[from - 1] : NULL;
+        if (p && by_beginning(&(struct newcomer){ p->shown.begun_ns, p->number }, last) >= 0) {
+            from--;
+            x->v[from + left] = x->v[from];
+        } else {
+            left--;
+            x->v[from + left] = last->p;
+        }
+    }
+    x->sorted = x->n;
+    x->grouped = KAP_MIN(x->grouped, from);
 }
 
 static void group_again(struct kap_incidents *x, const struct problem *p)
@@ -113,6 +155,7 @@ static void make_room(struct kap_incidents *x)
     if (x->nended <= ENDED_MAX)
         return;
     incidents_forget_from(x, 0);
+    sort(x);
     x->grouped = 0;
     x->is_counted = false;
     for (; i < x->n && x->nended > ENDED_MAX - ENDED_MAX / 8; i++) {
@@ -126,7 +169,7 @@ static void make_room(struct kap_incidents *x)
         x->nended--;
     }
     memmove(&x->v[kept], &x->v[i], (x->n - i) * sizeof *x->v);
-    x->n -= i - kept;
+    x->sorted = x->n -= i - kept;
 }
 
 /* --- adding --- */
@@ -187,13 +230,9 @@ static struct problem *add(struct kap_incidents *x, const struct alert *a, int64
         before->later = p;
         end(x, before, begun_ns, true);
     }
-    const size_t order = order_of(x, p);
     KAP_GROW(x->v, x->cap, x->n + 1);
-    memmove(&x->v[order + 1], &x->v[order], (x->n - order) * sizeof *x->v);
-    x->v[order] = p;
-    x->n++;
+    x->v[x->n++] = p;
     x->nunplaced++;
-    x->grouped = KAP_MIN(x->grouped, order);
     return p;
 }
 
@@ -478,6 +517,7 @@ static void index_by_id(struct kap_incidents *x)
 void kap_incidents_lock(struct kap_incidents *x)
 {
     kap_lock(&x->lock);
+    sort(x);
     incidents_group(x);
     if (x->is_counted)
         return;

@@ -60,8 +60,8 @@ struct incident {
 
 struct kap_incidents {
     kap_mutex lock;
-    struct problem **v; /* in the order in which they began */
-    size_t n, cap, nended, nunplaced;
+    struct problem **v; /* the first `sorted` are in the order in which they began */
+    size_t n, sorted, cap, nended, nunplaced;
     struct kap_table alerts; /* the latest problem of each alert */
     struct kap_table by_id;  /* the same by event ID, which many tasks may share; valid while is_counted */
     struct kap_table traits;

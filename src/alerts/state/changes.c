@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "base/expect.h"
 #include "base/lock.h"
 #include "base/mem.h"
 #include "base/thread.h"
@@ -10,6 +11,7 @@
 
 #define GATHER_NS (50 * KAP_MS) /* the pause of the thread after its work, so that it reports many changes at a time */
 enum {
+    LINE_BYTES = 64,
     GATHERED = 512, /* with so many changes the pause ends */
     KEPT = 2048,    /* the largest array that is reused */
     /* Each change holds an event. So many are reported by the thread that adds them, unless that one reads the store. */
@@ -71,6 +73,8 @@ void kap_alert_changes_add(struct kap_alert_changes *q, const struct kap_alert_c
     KAP_GROW(q->inbox.v, q->inbox.cap, q->inbox.n + 1);
     q->inbox.v[q->inbox.n++] = *c;
     const size_t n = q->inbox.n;
+    for (size_t at = 0; n < q->inbox.cap && at < sizeof *c; at += LINE_BYTES) /* The thread has read it last. */
+        kap_expect_change((const char *)&q->inbox.v[n] + at);
     if (!atomic_exchange(&q->is_woken, true) || n == GATHERED)
         pthread_cond_signal(&q->some);
     kap_unlock(&q->lock);

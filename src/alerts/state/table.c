@@ -6,6 +6,7 @@
 
 #include "alerts/notify/destination.h"
 #include "alerts/state/encoding.h"
+#include "base/expect.h"
 #include "base/mem.h"
 
 enum note { IS_HELD = 1, HAS_CELLS = 2, IS_OUTDATED = 4, IS_ENDED_BY_TABLE = 8 };
@@ -61,6 +62,25 @@ const struct kap_sym *kap_table_rule_of(const struct kap_topic *t, const struct 
     return kap_rule_intern(&rule);
 }
 
+/* The cells of a row are several pieces of memory, which a storm has pushed out of the processor's caches. Fetched together they
+ * cost one wait. */
+static struct kap_state *find_to_change(const struct kap_topic *t, struct kap_str id)
+{
+    enum { LINE_BYTES = 64 };
+    struct kap_state *st = kap_state_find(t, id);
+    const struct kap_occurrence *o = st ? st->occurrence : NULL;
+    if (!o)
+        return st;
+    for (size_t at = 0; at < sizeof *o; at += LINE_BYTES)
+        kap_expect((const char *)o + at);
+    kap_expect(&o->is_pinned);
+    kap_expect(o->receipts);
+    kap_expect(o->sources);
+    kap_expect(o->next_ended);
+    kap_expect(o->prev_ended);
+    return st;
+}
+
 /* --- what all members do with a new event --- */
 
 struct applied {
@@ -78,8 +98,10 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
     if (!old && ev->quiet)
         a.sent = ev->previous;
     t->collected += !ev->quiet;
-    if (o)
+    if (o) {
+        kap_table_expect(&ts->table.by_alert, o->alert);
         kap_sources_prepare(ts, o, ev);
+    }
     a.state = kap_state_replace(ts, t, old, ev, a.sent, now_ns);
     if (!o && ev->level == KAP_LEVEL_OK)
         return a;
@@ -211,7 +233,7 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
     struct kap_new_event e = { .topic = topic_with_handlers(ts, ev),
                                .ev = ev,
                                .wall_ns = kap_clock_wall(ts->opts.clock) };
-    struct kap_state *old = kap_state_find(e.topic, ev->id);
+    struct kap_state *old = find_to_change(e.topic, ev->id);
     in.n = ret->n = ret->nin_order = 0;
     ret->is_held = false;
     if (is_outdated(ts, e.topic, old, ev)) {
@@ -292,7 +314,7 @@ void kap_topics_follow(struct kap_topics *ts, struct kap_event *ev, struct kap_s
     in.n = 0;
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_for_event(ts, ev->topic);
-    struct applied a = { .state = kap_state_find(t, ev->id) };
+    struct applied a = { .state = find_to_change(t, ev->id) };
     t->collected += flags & IS_OUTDATED && !ev->quiet;
     if (r.bad || flags & IS_OUTDATED || (!is_new && !a.state)) {
         kap_unlock(&ts->lock);
@@ -386,7 +408,7 @@ bool kap_topics_result(struct kap_topics *ts, const struct kap_notification_resu
 {
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_find(ts, n->row.topic);
-    const struct kap_state *st = t ? kap_state_find(t, n->row.id) : NULL;
+    const struct kap_state *st = t ? find_to_change(t, n->row.id) : NULL;
     struct kap_occurrence *o = st ? st->occurrence : NULL;
     struct kap_alert_receipt *r = o ? receipt_with(o, n) : NULL;
     const bool is_shown = r && show_result(o, r, n);

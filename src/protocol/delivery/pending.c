@@ -189,10 +189,16 @@ void pending_drop(struct kap_delivery *d, struct pending *e)
     pending_free(d, e);
 }
 
+/* The leader has the same states, and stores them sooner. */
+static int64_t save_every_ns(const struct kap_delivery *d)
+{
+    return d->view.role == FOLLOWS ? STORE_SHARED_AFTER_NS : SAVE_EVERY_NS;
+}
+
 static void schedule_save(struct kap_delivery *d)
 {
     if (d->pending.save_at == INT64_MAX && d->config.persist_states)
-        d->pending.save_at = d->now + SAVE_EVERY_NS;
+        d->pending.save_at = d->now + save_every_ns(d);
 }
 
 void pending_delivered(struct kap_delivery *d, struct pending *e, const char *handler, uint64_t index,
@@ -371,7 +377,7 @@ static void store_states(struct kap_delivery *d)
         d->pending.dirty_cap = 0;
     }
     store_position(d);
-    d->pending.save_at = left ? d->now + SAVE_EVERY_NS : INT64_MAX;
+    d->pending.save_at = left ? d->now + save_every_ns(d) : INT64_MAX;
 }
 
 void store_through(struct kap_delivery *d, const struct pending *e)

@@ -30,6 +30,7 @@ enum message { PAGE = 1, DIGEST, FETCH };
 
 struct exchange {                     /* of one kind with one member */
     struct kap_journal_position sent; /* it has the own records before this */
+    bool is_served;                   /* it was sent pages in this round, together with an earlier member */
     int64_t compare_from_ns;          /* the records from this time on are to be compared; NOTHING: none */
     int64_t compare_at_ns;            /* monotonic */
 };
@@ -159,19 +160,32 @@ static bool call(struct kap_records *r, struct member *m, const struct kap_buf *
     return false;
 }
 
-/* True: more records wait. */
+static bool takes_page(const struct kap_records *r, const struct member *m, enum kap_record_kind kind,
+                       struct kap_journal_position from)
+{
+    const struct kap_journal_position sent = m->kinds[kind].sent;
+    return m->is_there && now(r) >= m->retry_ns && sent.file == from.file && sent.offset == from.offset;
+}
+
+/* Members usually lack the same records. So a page is read once, and goes to all that have come as far as this one. True: more
+ * records wait. */
 static bool send_new(struct kap_records *r, struct member *m, enum kap_record_kind kind)
 {
     for (int i = 0; i < PAGES_A_ROUND && now(r) >= m->retry_ns; i++) {
-        KAP_AUTO_BUF struct kap_buf message = { 0 }, answer = { 0 };
-        struct kap_journal_position position = m->kinds[kind].sent;
+        KAP_AUTO_BUF struct kap_buf message = { 0 };
+        const struct kap_journal_position from = m->kinds[kind].sent;
+        struct kap_journal_position to = from;
         begin_message(&message, PAGE, kind);
         const size_t head = message.n;
-        const bool is_last = record_page_read(&r->opts.sets[kind], true, (struct record_range){ 0, INT64_MAX },
-                                              &position, &message);
-        if (message.n > head && !call(r, m, &message, &answer))
-            return false;
-        m->kinds[kind].sent = position;
+        const bool is_last = record_page_read(&r->opts.sets[kind], true, (struct record_range){ 0, INT64_MAX }, &to,
+                                              &message);
+        for (struct member *other = m; other < r->members + r->n; other++) {
+            KAP_AUTO_BUF struct kap_buf answer = { 0 };
+            if (!takes_page(r, other, kind, from) || (message.n > head && !call(r, other, &message, &answer)))
+                continue;
+            other->kinds[kind].sent = to;
+            other->kinds[kind].is_served = true;
+        }
         if (is_last)
             return false;
     }
@@ -269,9 +283,13 @@ static void expire(const struct kap_records *r)
 static bool send_to_all(struct kap_records *r)
 {
     bool more = false;
-    for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++)
-        for (size_t i = 0; r->opts.sets[kind].own && !r->opts.sets[kind].recorded_by_all && i < r->n; i++)
-            more |= r->members[i].is_there && send_new(r, &r->members[i], kind);
+    for (enum kap_record_kind kind = 0; kind < KAP_RECORD_KINDS; kind++) {
+        for (size_t i = 0; r->opts.sets[kind].own && !r->opts.sets[kind].recorded_by_all && i < r->n; i++) {
+            struct member *m = &r->members[i];
+            more |= m->is_there && !m->kinds[kind].is_served && send_new(r, m, kind);
+            m->kinds[kind].is_served = false;
+        }
+    }
     return more;
 }
 

@@ -3,6 +3,7 @@
 #include "alerts/state/event.h"
 #include "base/duration.h"
 #include "base/mem.h"
+#include "base/small.h"
 #include "base/timer.h"
 
 #include <malloc.h>
@@ -46,6 +47,7 @@ static bool was_calm(struct kap_trimmer *t)
 static void trim(struct kap_trimmer *t, size_t worth)
 {
     kap_events_trim();
+    kap_small_trim();
     const size_t free_bytes = mallinfo2().fordblks;
     t->left = KAP_MIN(t->left, free_bytes);
     if (free_bytes - t->left < worth)
