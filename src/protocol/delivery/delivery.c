@@ -158,7 +158,8 @@ void kap_delivery_state_changed(struct kap_delivery *d, struct kap_str topic, st
 /* A leader that hands over leaves the states to its successor. */
 bool kap_delivery_decides(const struct kap_delivery *d)
 {
-    return d->view.role == LEADS && !(d->view.leaving && d->view.n > 1) && !join_is_receiving(d);
+    return d->view.role == LEADS && !(d->view.leaving && d->view.n > 1) && !join_is_receiving(d) &&
+           !view_awaits_rival(d);
 }
 
 bool kap_delivery_has_pending(const struct kap_delivery *d, struct kap_str topic, struct kap_str id)

@@ -241,7 +241,8 @@ uint64_t kap_delivery_command(struct kap_delivery *d, struct kap_str command);
 bool kap_delivery_next_command(struct kap_delivery *d, struct kap_str *ret);
 void kap_delivery_command_done(struct kap_delivery *d);
 
-/* Whether this member leads, and has no incomplete changes of a joining member. Only then may its driver act on states. */
+/* Whether this member leads, has no incomplete changes of a joining member, and is not about to merge with another view. Only
+ * then may its driver act on states. */
 bool kap_delivery_decides(const struct kap_delivery *d);
 bool kap_delivery_is_read(const struct kap_delivery *d); /* other members read the log */
 bool kap_delivery_has_pending(const struct kap_delivery *d, struct kap_str topic, struct kap_str id);

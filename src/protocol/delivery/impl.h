@@ -561,6 +561,7 @@ int64_t view_trusts_until(const struct kap_delivery *d, const struct peer *p);
 bool view_misses(const struct kap_delivery *d, const struct peer *p);
 bool view_is_cut_off(const struct kap_delivery *d); /* most others are missed: this member may be cut off */
 void view_look_for_rivals(struct kap_delivery *d);
+bool view_awaits_rival(const struct kap_delivery *d); /* another view is heard, and one of both will end in a moment */
 /* this member leaves, and the others know what it knows, or its view does */
 bool view_may_go(const struct kap_delivery *d);
 /* How long an event waits before its delivery starts, in case a member of another view delivers it. INT64_MAX: such

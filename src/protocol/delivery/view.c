@@ -461,11 +461,16 @@ static bool expects_some(const struct kap_delivery *d)
     return found;
 }
 
+bool view_awaits_rival(const struct kap_delivery *d)
+{
+    return d->view.rival_at && d->now - d->view.rival_at < RIVAL_NS;
+}
+
 int64_t view_wait_ns(const struct kap_delivery *d)
 {
     if (!has_rule(d, KAP_DELIVERY_WAIT_FOR_OTHERS))
         return 0;
-    if ((d->view.rival_at && d->now - d->view.rival_at < RIVAL_NS) || expects_some(d))
+    if (view_awaits_rival(d) || expects_some(d))
         return INT64_MAX;
     return misses_some(d) && !view_is_cut_off(d) ? OTHERS_NS : 0;
 }
