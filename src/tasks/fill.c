@@ -210,7 +210,7 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
 
 void kap_fill_recovered(struct kap_fill *f, int64_t position_ns)
 {
-    f->from.held.recovery = NULL;
+    f->past.recovered = KAP_STEAL(f->from.held.recovery); /* `from` keeps it until its release */
     f->recovered_ns = position_ns;
 }
 

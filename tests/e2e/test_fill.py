@@ -129,6 +129,37 @@ def counted(t):
     print('ok: a restart neither loses a point nor counts one twice', flush=True)
 
 
+def delayed(t):
+    """No node of this task knows the time of its last point, and the data are older than their arrival."""
+    now = int(time.time())
+    define(t.member, 'delayed', "stream|from().measurement('delayed')|eval(lambda: count(), lambda: sigma(\"v\")).as('n', 'z').keep('n')"
+           "|httpOut('out')")
+    lines = [f'delayed v={k} {now - 40 + k}' for k in range(11)]
+    wait_filled(t.member, 'delayed')
+    fed = time.time_ns()
+    t.feed(lines[:5])
+    wait_checkpoint(t.member, 'delayed', fed)
+    t.member.kill()
+    t.feed(lines[5:10], member=False)
+    t.start()
+    t.feed(lines[10:])
+    wait_for('11 points after a crash', lambda: output(t.member, 'delayed') == {'': 11}, 5)
+    print('ok: points that are dated before a crash and arrived after it are read', flush=True)
+
+
+def unflushed(t):
+    """The server is killed before influxDBOut has handed its point to the queue."""
+    define(t.member, 'unflushed', "stream|from().measurement('unflushed')|influxDBOut().database('flushed').create().flushInterval(1s)")
+    wait_filled(t.member, 'unflushed')
+    t.member.write('unflushed v=7', 'd')
+    t.member.get('/input/schema?db=d')  # waits for the log
+    t.member.kill()
+    (t.folder / 'data/checkpoints/unflushed.checkpoint').unlink(missing_ok=True)
+    t.start()
+    wait_for('the point is written', lambda: t.influx.query('SHOW SERIES', 'flushed'), 10)
+    print('ok: influxDBOut writes the points of the last moment before a crash', flush=True)
+
+
 def subscribed(t):
     """Points arrive by subscription, all the time, while the task is enabled again and again."""
     t.influx.query(f"CREATE SUBSCRIPTION kap ON d.autogen DESTINATIONS ALL 'http://127.0.0.1:{t.member.http}'")
@@ -478,7 +509,8 @@ def main():
         unavailable = Unavailable(folder)
         member.start()
         t = Test(influx, member)
-        for part in counted, subscribed, hourly, meanwhile, closed, learnt, releases, changed, partly, not_filled, replicas, one_reader:
+        for part in (counted, delayed, unflushed, subscribed, hourly, meanwhile, closed, learnt, releases, changed, partly, not_filled,
+                     replicas, one_reader):
             part(t)
         unavailable.check()
     except Failed as failure:

@@ -19,6 +19,7 @@ from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wai
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
 COUNT = "stream|from().measurement('m')|window().periodCount(100000).everyCount(1)|count('v')|httpOut('out')"
+NO_LOG = '[input]\nsize = "0"\n'
 ALERT = """stream|from().measurement('m').groupBy('host')
     |alert().id('{{ index .Tags "host" }}').crit(lambda: "v" > 0).stateChangesOnly().post('%s')"""
 
@@ -31,6 +32,18 @@ class Recovery(unittest.TestCase):
         self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
         self.await_task()
         return self.members
+
+    def make_with_one_replica(self, script, config='', names=('serverA', 'serverB')):
+        """Returns the member that runs the task, and then the others."""
+        cluster = Cluster(BUILD, names, config)
+        self.addCleanup(cluster.__exit__, None, None, None)
+        self.members = cluster.members
+        for member in self.members:
+            member.set_task_redundancy(1)
+        cluster.start().join()
+        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
+        owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
+        return owner, *(m for m in self.members if m is not owner)
 
     def sink(self):
         sink = Sink()
@@ -237,16 +250,9 @@ class Recovery(unittest.TestCase):
         self.assertEqual(self.levels(sink, 4), [('a', 'CRITICAL'), ('a', 'OK')] * 2)
 
     def test_the_next_member_continues_a_task_with_its_own_log(self):
-        cluster = Cluster(BUILD, ('serverA', 'serverB'))
-        self.addCleanup(cluster.__exit__, None, None, None)
-        self.members, sink = cluster.members, self.sink()
-        for member in self.members:
-            member.set_task_redundancy(1)
-        cluster.start().join()
+        sink = self.sink()
         script = ALERT.replace('|alert()', "|stateCount(lambda: TRUE).as('n')|alert()").replace('"v" > 0', '"n" %% 2 == 0') % sink.url
-        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': script})
-        owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
-        other, = (m for m in self.members if m is not owner)
+        owner, other = self.make_with_one_replica(script)
         for member in self.members:
             wait_for('it takes writes', lambda m=member: m.write('first v=1', 'd', 'r') is None)
         self.write(['m,host=a v=1 1', 'm,host=a v=1 2'])
@@ -257,15 +263,7 @@ class Recovery(unittest.TestCase):
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'OK'), ('a', 'CRITICAL')])
 
     def test_a_member_that_hands_a_task_back_can_continue_it(self):
-        cluster = Cluster(BUILD, ('serverA', 'serverB'), '[input]\nsize = "0"\n')  # so only a checkpoint has the points
-        self.addCleanup(cluster.__exit__, None, None, None)
-        self.members = cluster.members
-        for member in self.members:
-            member.set_task_redundancy(1)
-        cluster.start().join()
-        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': COUNT})
-        owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
-        other, = (m for m in self.members if m is not owner)
+        owner, other = self.make_with_one_replica(COUNT, NO_LOG)  # so only a checkpoint has the points
         wait_for('it takes writes', lambda: other.write('m v=1 1\nm v=1 2', 'd', 'r', 's') is None)
         self.expect_count(2, [owner])
         owner.stop()
@@ -278,15 +276,7 @@ class Recovery(unittest.TestCase):
 
     @soak_only
     def test_a_member_that_was_suspended_takes_its_task_back_with_the_state(self):
-        cluster = Cluster(BUILD, ('serverA', 'serverB', 'serverC'), '[input]\nsize = "0"\n')  # so only the state has the points
-        self.addCleanup(cluster.__exit__, None, None, None)
-        self.members = cluster.members
-        for member in self.members:
-            member.set_task_redundancy(1)
-        cluster.start().join()
-        self.members[0].post('/tasks', {'id': 't', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script': COUNT})
-        owner, = wait_for('the task runs', lambda: [m for m in self.members if 't' in m.running()], 30)
-        others = [m for m in self.members if m is not owner]
+        owner, *others = self.make_with_one_replica(COUNT, NO_LOG, ('serverA', 'serverB', 'serverC'))  # so only the state has the points
         owner.kill(signal.SIGSTOP)
         substitute, = wait_for('the task has moved', lambda: [m for m in others if 't' in m.running()], 30)
         substitute.write('m v=1 1\nm v=1 2', 'd', 'r', 's')

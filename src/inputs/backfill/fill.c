@@ -5,6 +5,7 @@
 #include "inputs/backfill/logged.h"
 #include "inputs/backfill/sources.h"
 #include "stream/engine/held_input.h"
+#include "stream/engine/recovery.h"
 #include "stream/runtime/filling.h"
 #include "stream/runtime/kept_nodes.h"
 #include "stream/runtime/reach.h"
@@ -27,6 +28,7 @@ struct task { /* that is being filled */
     struct kap_point_set *read;
     struct kap_point_set *held; /* what its hold had when the present hour was read; NULL: it has no hold */
     int64_t held_hour;
+    struct kap_recovered_series *series; /* of asked->recovered, or NULL; it may belong to the task before this one */
 };
 
 struct filling {
@@ -164,18 +166,30 @@ static enum kap_status take_point(void *ctx, const struct kap_point *p, struct k
 
 /* --- the whole --- */
 
+/* Tasks that start together have the same recovery. */
+static struct kap_recovered_series *series_for(const struct filling *f, const struct kap_past_task *asked,
+                                               const struct task *t)
+{
+    if (t > f->tasks && t[-1].asked->recovered == asked->recovered)
+        return t[-1].series;
+    return asked->recovered ? kap_recovered_series_new(asked->recovered) : NULL;
+}
+
 static enum kap_status begin_task(const struct filling *f, struct kap_past_task *asked, struct task *ret)
 {
+    struct kap_recovered_series *series = series_for(f, asked, ret);
     struct kap_filling_options options = { .task = asked->id,
                                            .graph = asked->graph,
                                            .services = f->f->services,
                                            .state = asked->state,
                                            .state_changed = asked->state_changed,
                                            .state_ns = asked->state_ns,
+                                           .latest_had = series ? kap_recovered_series_latest : NULL,
+                                           .latest_ctx = series,
                                            .budget_bytes = f->f->budget_bytes,
                                            .from_ns = asked->from_ns };
     kap_batch_clear(NULL, &asked->missed);
-    *ret = (struct task){ .asked = asked, .held_hour = INT64_MIN };
+    *ret = (struct task){ .asked = asked, .held_hour = INT64_MIN, .series = series };
     ret->read = asked->hold ? kap_point_set_new() : kap_point_set_ref(f->read);
     ret->held = asked->hold ? kap_point_set_new() : NULL;
     KAP_TRY(kap_filling_new(&options, &ret->filling, &asked->err));
@@ -230,6 +244,8 @@ enum kap_status kap_past_fill(const struct kap_past_fill *f, struct kap_past_tas
         kap_filling_free(v[i].anew);
         kap_point_set_unref(v[i].read);
         kap_point_set_unref(v[i].held);
+        if (i + 1 == n || v[i + 1].series != v[i].series)
+            kap_recovered_series_free(v[i].series);
     }
     kap_point_set_unref(all.read);
     return st;

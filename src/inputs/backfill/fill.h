@@ -9,15 +9,17 @@
 #include "stream/runtime/point_set.h"
 
 struct kap_hold;     /* stream/engine/held_input.h */
+struct kap_recovery; /* stream/engine/recovery.h */
 struct kap_services; /* stream/runtime/services.h */
 
 struct kap_past_task {
     struct kap_str id;
-    struct kap_graph *graph; /* its databases are those that the task reads */
-    struct kap_str state;    /* a checkpoint to begin with; "": none */
-    bool state_changed;      /* of an earlier form of the task */
-    int64_t state_ns;        /* when it was saved */
-    int64_t from_ns;         /* points from then on are needed; later: from when on they were read */
+    struct kap_graph *graph;              /* its databases are those that the task reads */
+    struct kap_str state;                 /* a checkpoint to begin with; "": none */
+    bool state_changed;                   /* of an earlier form of the task */
+    int64_t state_ns;                     /* when it was saved */
+    const struct kap_recovery *recovered; /* the points of the input log that it has; NULL: not known */
+    int64_t from_ns;                      /* points from then on are needed; later: from when on they were read */
     /* After a change of the script: the nodes that have kept their state (stream/runtime/kept_nodes.h), and from when on the
      * others need points. NULL: they need none. */
     const bool *kept;

@@ -3,6 +3,7 @@
 #include "base/activity.h"
 #include "base/duration.h"
 #include "base/log.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "base/timeouts.h"
 #include "stream/engine/core.h"
@@ -186,6 +187,66 @@ void kap_recovery_unref(struct kap_recovery *r)
     kap_free(r->stepped_back);
     kap_free(r->v);
     kap_free(r);
+}
+
+/* ---- the latest points ---- */
+
+struct kap_recovered_series {
+    struct kap_map *by_key; /* pointers into the next one */
+    int64_t *latest_ns;     /* by the ID of the series */
+};
+
+static struct kap_str series_key(const struct kap_point *p, uint64_t *room)
+{
+    struct kap_point timeless = *p;
+    timeless.time_ns = 0;
+    *room = kap_point_key(&timeless);
+    return kap_strn((const char *)room, sizeof *room);
+}
+
+static void list_series(struct kap_recovered_series *s, const struct record *record, size_t i)
+{
+    struct kap_line_room room;
+    struct kap_point p;
+    uint64_t key;
+    int64_t *latest_ns = &s->latest_ns[record->batch.points[i].series_id];
+    kap_line_batch_point(&record->batch, i, &room, &p);
+    *latest_ns = p.time_ns;
+    (void)kap_map_put(s->by_key, series_key(&p, &key), latest_ns);
+}
+
+struct kap_recovered_series *kap_recovered_series_new(const struct kap_recovery *r)
+{
+    const size_t nseries = (size_t)r->last_series_id + 1;
+    KAP_AUTO_FREE bool *is_listed = KAP_ARRAY(bool, nseries);
+    struct kap_recovered_series *s = KAP_NEW(struct kap_recovered_series);
+    *s = (struct kap_recovered_series){ kap_map_new(), KAP_ARRAY(int64_t, nseries) };
+    for (size_t k = 0; k < r->n; k++) {
+        for (size_t i = 0; i < r->v[k].batch.n; i++) {
+            const struct kap_line_point *p = &r->v[k].batch.points[i];
+            if (!is_listed[p->series_id])
+                list_series(s, &r->v[k], i);
+            is_listed[p->series_id] = true;
+            s->latest_ns[p->series_id] = KAP_MAX(s->latest_ns[p->series_id], p->time_ns);
+        }
+    }
+    return s;
+}
+
+int64_t kap_recovered_series_latest(void *series, const struct kap_point *p)
+{
+    uint64_t key;
+    const int64_t *latest_ns = kap_map_get(((const struct kap_recovered_series *)series)->by_key, series_key(p, &key));
+    return latest_ns ? *latest_ns : INT64_MIN;
+}
+
+void kap_recovered_series_free(struct kap_recovered_series *s)
+{
+    if (!s)
+        return;
+    kap_map_free(s->by_key);
+    kap_free(s->latest_ns);
+    kap_free(s);
 }
 
 /* ---- feeding a task ---- */

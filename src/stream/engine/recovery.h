@@ -3,7 +3,7 @@
  * The engine passes each new point to the log, in the order in which the workers get them. An entry of the log has a time,
  * which increases with each write. The state of a task contains the entries up to such a time: its *position*. A task
  * that starts again from its checkpoint gets the points after that position.
- * These points change the states of nodes. Only alert nodes have output for them: see enum kap_recovery_phase.
+ * These points change the states of nodes. Only some nodes have output for them: see enum kap_recovery_phase.
  *
  * Ownership: a recovery is counted, and is released before its engine. Threads: any except workers; it is filled by
  * one thread. Limits: a recovery keeps the newest points that fit into 128 MiB. */
@@ -43,5 +43,10 @@ enum kap_status kap_engine_recover(struct kap_engine *e, const struct kap_task_o
                                    int64_t *ret_position_ns, struct kap_error *err);
 struct kap_recovery *kap_recovery_ref(struct kap_recovery *r); /* NULL is fine */
 void kap_recovery_unref(struct kap_recovery *r);               /* NULL is fine */
+
+/* The time of the latest point of each series in a recovery. */
+struct kap_recovered_series *kap_recovered_series_new(const struct kap_recovery *r);
+int64_t kap_recovered_series_latest(void *series, const struct kap_point *p); /* INT64_MIN: it has no such series */
+void kap_recovered_series_free(struct kap_recovered_series *s);               /* NULL is fine */
 
 #endif

@@ -334,6 +334,7 @@ static const struct kap_prop props[] = {
 static const struct kap_node_run run = {
     .on_past = KAP_PAST_PASSES,
     .may_repeat = true,
+    .is_idempotent = true, /* InfluxDB stores a repeated point once. */
     .state_size = sizeof(struct state),
     .open = open_out,
     .close = close_out,

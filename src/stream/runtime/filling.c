@@ -38,6 +38,8 @@ struct kap_filling {
     struct kap_lost_past lost; /* if it has begun without a checkpoint */
     /* Of the checkpoint; without one nothing of it is used. */
     int64_t state_ns;
+    int64_t (*latest_had)(void *ctx, const struct kap_point *p);
+    void *latest_ctx;
     bool has_state;
     int64_t newest_ns;                     /* point that it has */
     struct kap_map *groups, *series;       /* struct latest: by struct group_key, and by the hashes of the series */
@@ -275,7 +277,8 @@ static int64_t latest_from(struct kap_filling *f, ptrdiff_t source, const struct
     return latest_ns;
 }
 
-/* The time of the latest point of the series that the checkpoint has. Where no node knows one it is that of the checkpoint. */
+/* The time of the latest point of the series that the checkpoint has. If neither a node nor the input log knows it, it is the time of
+ * the checkpoint. That is a guess, as data arrive late and clocks differ. */
 static int64_t latest_of(struct kap_filling *f, const struct kap_point *p)
 {
     struct kap_shard *s = kap_rig_shard(f->rig);
@@ -289,6 +292,8 @@ static int64_t latest_of(struct kap_filling *f, const struct kap_point *p)
         if (!wanted.name || wanted.name == p->name)
             latest_ns = KAP_MAX(latest_ns, latest_from(f, (ptrdiff_t)i, p));
     }
+    if (latest_ns == INT64_MIN && f->latest_had)
+        latest_ns = f->latest_had(f->latest_ctx, p);
     return latest_ns == INT64_MIN ? f->state_ns : latest_ns;
 }
 
@@ -325,6 +330,8 @@ enum kap_status kap_filling_new(const struct kap_filling_options *o, struct kap_
     f->services = o->services ? *o->services : kap_services_none;
     f->has_state = o->state.n > 0;
     f->state_ns = o->state_ns;
+    f->latest_had = o->latest_had;
+    f->latest_ctx = o->latest_ctx;
     f->newest_ns = INT64_MIN;
     f->lost = (struct kap_lost_past){ o->kept, INT64_MAX, INT64_MIN };
     f->groups = kap_map_new();

@@ -20,8 +20,11 @@ struct kap_filling_options {
     bool state_changed;                  /* it is of an earlier form of the task */
     const bool *kept;                    /* without a checkpoint: see struct kap_lost_past */
     int64_t state_ns;                    /* when it was saved */
-    int64_t budget_bytes;                /* that the state may take; 0: any */
-    int64_t from_ns;                     /* of the first points */
+    /* The time of the latest point of a series that went into the checkpoint; INT64_MIN: not known. May be NULL. */
+    int64_t (*latest_had)(void *ctx, const struct kap_point *p);
+    void *latest_ctx;
+    int64_t budget_bytes; /* that the state may take; 0: any */
+    int64_t from_ns;      /* of the first points */
 };
 
 /* KAP_EINVAL: the checkpoint cannot be used. */

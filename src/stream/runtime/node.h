@@ -105,9 +105,9 @@ enum kap_on_past {
 /* After a restart a task processes points again that its checkpoint lacks: see stream/engine/recovery.h. */
 enum kap_recovery_phase {
     KAP_RECOVERY_NONE,
-    KAP_RECOVERY_OLD,    /* nodes do what enum kap_on_past says; those with `recovers` run without output */
-    KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` make up for them */
-    KAP_RECOVERY_MOVED,  /* the same, after the task has moved here: nodes with `may_repeat` run too */
+    KAP_RECOVERY_OLD, /* nodes do what enum kap_on_past says; those with `recovers` run without output */
+    KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` or `is_idempotent` make up for them */
+    KAP_RECOVERY_MOVED, /* the same, after the task has moved here: nodes with `may_repeat` run too */
 };
 
 enum kap_wanted {
@@ -208,8 +208,9 @@ struct kap_node_run {
     void (*lost_past)(struct kap_node *n, void *state, const struct kap_lost_past *lost);
     bool moves_times; /* messages leave with other times than they had */
     enum kap_on_past on_past;
-    bool recovers;   /* it runs while its task continues from its own checkpoint, and repeats no output there */
-    bool may_repeat; /* an output that another member has made already counts once */
+    bool recovers;      /* it runs while its task continues from its own checkpoint, and repeats no output there */
+    bool may_repeat;    /* an output that another member has made already counts once */
+    bool is_idempotent; /* so does one that this server has made before a crash */
     /* True: the node reports the end of a group to its children, and keeps the group as long as data of it may
      * arrive. NULL: never. */
     bool (*ends_groups)(const struct kap_graph_node *node);
