@@ -1046,8 +1046,9 @@ static void earlier_failures(void **state)
      *  - A member is cut off while it joins, and continues alone.
      *  - A member that was asked to deliver leaves the view and returns.
      *  - The answers to two requests to join arrive at once.
-     *  - The new leader lacks events that a joining member knows, so its number of events is too low. */
-    static const uint64_t stalled[] = { 109, 114, 211, 346, 1278, 21690 };
+     *  - The new leader lacks events that a joining member knows, so its number of events is too low.
+     *  - A new write of a joining member is ready before the points that it brings along. */
+    static const uint64_t stalled[] = { 109, 114, 211, 346, 1278, 21690, 26134416 };
     for (size_t i = 0; i < KAP_COUNT(stalled); i++)
         assert_true(run_stalled(stalled[i], false));
     /* A member that was cut off leads, and has an event of its own that is later than those of a joining member. */

@@ -287,6 +287,7 @@ static void propose(struct node *n, struct request *r, const int *points, size_t
     w->w = (struct kap_delivery_write){ .bytes = bytes,
                                         .digest = kap_str_hash(bytes),
                                         .is_data = r,
+                                        .is_brought = !r,
                                         .is_balanced = r && n->m->options.feed == MEMBERS_BALANCER,
                                         .patience_ns = r ? PATIENCE_NS : 0 };
     w->request = r;
@@ -366,6 +367,8 @@ static bool begin_merge(struct node *n, int64_t first_ns)
     if (!merge->has_theirs) {
         sim_trace(n->m->sim, "member %d continues without a merge", n->number);
         merge->is_abandoned = run->epoch != merge->epoch;
+        if (!run->is_stopped)
+            kap_delivery_brought_all(n->core);
         end_merge(n);
     }
     return true;
@@ -391,6 +394,8 @@ static void continue_merge(struct node *n)
             merge->unanswered++;
             propose(n, NULL, &l->point, 1);
         }
+        if (!run->is_stopped)
+            kap_delivery_brought_all(n->core);
     }
     if (merge->has_former && !merge->has_theirs && merge->unanswered == 0)
         end_merge(n);

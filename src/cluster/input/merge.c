@@ -5,6 +5,7 @@
  *  3. Its other tasks get the points that they have missed. It still leaves out the points that it knows itself.
  *  4. From the position of that member's known points on it uses these, as all members of the view do.
  *  5. It proposes the points of its own input log that are not among them. Its own tasks do not get those again.
+ *     Its newer writes have waited for that, if it was cut off.
  *  6. When they are committed, it is in step. */
 #include "cluster/input/order_impl.h"
 
@@ -159,6 +160,7 @@ void order_begin_merge(struct kap_order *o, const struct kap_entry_time *first)
     m->theirs = is_answered ? kap_known_read(kap_get_bytes(&in, "points")) : NULL;
     if (!m->theirs) {
         o->gaps++;
+        order_sent_all_again(o);
         m->is_abandoned = o->epoch != m->epoch;
         if (!m->is_abandoned)
             kap_log(KAP_LOG_WARN, "cluster", "tasks may have missed points: no other member has all of them");
@@ -202,6 +204,7 @@ static void use_theirs(struct kap_order *o)
     o->known = KAP_STEAL(m->theirs);
     kap_unlock(&o->known_lock);
     read_log(o, KAP_MAX(m->apart_ns, kap_known_since(o->known)), INT64_MAX, propose_unknown, o);
+    order_sent_all_again(o);
 }
 
 void order_continue_merge(struct kap_order *o)

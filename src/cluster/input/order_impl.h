@@ -121,6 +121,7 @@ bool order_read_write(struct kap_str bytes, struct kap_write *ret);
 void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx);
 enum kap_status order_send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err);
 void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done); /* with `o` as ctx */
+void order_sent_all_again(struct kap_order *o); /* newer writes may follow */
 void order_tick(void *order);
 void order_propose_change(void *order, int64_t run_ns);
 int64_t order_read_change(struct kap_str bytes);                                  /* 0: it is another entry */

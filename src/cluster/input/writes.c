@@ -158,8 +158,9 @@ static struct order_write *take_points(struct kap_line_batch *rest, size_t *poin
 }
 
 /* After a failure `done` is not called. */
-static enum kap_status queue_points(struct kap_order *o, const struct kap_line_batch *b, const struct kap_delivery_write *how,
-                        kap_forwarded_fn done, void *ctx, struct kap_error *err)
+static enum kap_status queue_points(struct kap_order *o, const struct kap_line_batch *b,
+                                    const struct kap_delivery_write *how, kap_forwarded_fn done, void *ctx,
+                                    struct kap_error *err)
 {
     struct order_client *c = KAP_NEW(struct order_client);
     struct order_write *first = NULL, **end = &first;
@@ -216,8 +217,9 @@ void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwa
                                             .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
     const bool is_early = must_be_taken && is_answered_early(o, b);
     struct kap_error err;
-    const enum kap_status status = is_balanced && o->refuses ? kap_fail(&err, KAP_ESTATE, REMOVED)
-                                   : queue_points(o, b, &how, is_early ? ignore_answer : done, done_ctx, &err);
+    const enum kap_status status = is_balanced && o->refuses
+                                       ? kap_fail(&err, KAP_ESTATE, REMOVED)
+                                       : queue_points(o, b, &how, is_early ? ignore_answer : done, done_ctx, &err);
     if (status != KAP_OK || is_early)
         done(done_ctx, status, status == KAP_OK ? "" : err.msg);
     kap_input_free(in);
@@ -226,9 +228,25 @@ void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwa
 void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done)
 {
     struct kap_error err;
-    const enum kap_status status = queue_points(o, b, &(struct kap_delivery_write){ 0 }, done, o, &err);
+    const enum kap_status status = queue_points(o, b, &(struct kap_delivery_write){ .is_brought = true }, done, o,
+                                                &err);
     if (status != KAP_OK)
         done(o, status, err.msg);
+}
+
+static void release_writes(void *order)
+{
+    struct kap_order *o = order;
+    if (o->is_closed)
+        return;
+    order_propose_all(o);
+    kap_delivery_brought_all(o->delivery);
+    kap_alerts_touch(o->opts.alerts);
+}
+
+void order_sent_all_again(struct kap_order *o)
+{
+    kap_loop_post(o->opts.loop, release_writes, o);
 }
 
 /* ---- lines ---- */

@@ -3,6 +3,7 @@
 #define REACHED_NS (3 * KAP_S)     /* after data arrive again, the other members are heard within this time */
 #define GATHER_NS (100 * KAP_MS)   /* in which the members send a leader the writes that they have kept */
 #define REFUSE_NS (600 * KAP_MS)   /* after a member has found itself in a minority */
+#define BRING_NS (2 * KAP_S)       /* see kap_delivery_brought_all() */
 #define LOOK_NS (50 * KAP_MS)      /* between two looks at writes that wait */
 #define REMEMBERED_NS (20 * KAP_S) /* a digest is known for at least this long.. */
 #define CLOCK_JUMPS_NS KAP_MINUTE  /* a smaller difference between the cluster's clock and the leader's is slewed */
@@ -63,6 +64,7 @@ static void read_entry(struct kap_delivery *d, uint64_t digest, struct kap_str b
     if (d->view.role == OUTSIDE || !d->input.reader.entry)
         return;
     remember(d, digest);
+    d->input.was_apart |= d->input.unsure_at && bytes.n;
     d->input.reader.entry(d->input.reader.ctx, &e);
 }
 
@@ -341,6 +343,8 @@ static void answer(struct kap_delivery *d, struct kap_delivery_write *before, bo
     *(before ? &before->next : &d->input.first) = w->next;
     if (d->input.last == w)
         d->input.last = before;
+    if (d->input.last_brought == w)
+        d->input.last_brought = NULL;
     if (d->input.unlogged == w)
         d->input.unlogged = w->next;
     if (d->input.unsent == w)
@@ -370,18 +374,50 @@ static void refuse_overdue(struct kap_delivery *d)
     }
 }
 
-void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w)
+static void add_last(struct kap_delivery *d, struct kap_delivery_write *w)
 {
-    delivery_input(d);
     w->next = NULL;
-    w->arrived_at = d->now;
-    w->index = 0;
     *(d->input.last ? &d->input.last->next : &d->input.first) = w;
     d->input.last = w;
     if (!d->input.unlogged)
         d->input.unlogged = w;
     if (!d->input.unsent)
         d->input.unsent = w;
+}
+
+/* It goes behind those that were brought before, and in front of the others that the log lacks. None of them was sent. */
+static void add_brought(struct kap_delivery *d, struct kap_delivery_write *w)
+{
+    struct kap_delivery_write *before = KAP_STEAL(d->input.last_brought), **at = &d->input.first;
+    if (before && !before->index)
+        at = &before->next;
+    else
+        while (*at != d->input.unlogged)
+            at = &(*at)->next;
+    w->next = *at;
+    *at = d->input.last_brought = w;
+    if (!w->next)
+        d->input.last = w;
+    if (d->input.unlogged == w->next)
+        d->input.unlogged = d->input.unsent = w;
+}
+
+void kap_delivery_brought_all(struct kap_delivery *d)
+{
+    delivery_input(d);
+    d->input.holds_until = 0;
+    d->input.last_brought = NULL;
+}
+
+void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w)
+{
+    delivery_input(d);
+    w->arrived_at = d->now;
+    w->index = 0;
+    if (w->is_brought && d->now < d->input.holds_until)
+        add_brought(d, w);
+    else
+        add_last(d, w);
     count_members(d);
     if (counts_as_data(d, w))
         note_data(d);
@@ -431,6 +467,9 @@ void input_step(struct kap_delivery *d, enum kap_delivery_step step)
         d->input.committed = 0;
         forget_digests(d);
     }
+    d->input.holds_until = step == KAP_DELIVERY_JOINED && d->input.was_apart ? d->now + BRING_NS : 0;
+    d->input.was_apart &= step != KAP_DELIVERY_JOINED;
+    d->input.last_brought = NULL;
     if (d->input.reader.step)
         d->input.reader.step(d->input.reader.ctx, step);
 }
@@ -459,7 +498,7 @@ void input_tick(struct kap_delivery *d)
     if (d->now - d->input.aged_at >= 2 * REMEMBERED_NS)
         forget_digests(d);
     note_logged(d);
-    if (leader)
+    if (leader && d->now >= d->input.holds_until)
         send_writes(d, leader);
     if (d->view.role == LEADS) {
         append_all(d);

@@ -13,6 +13,7 @@ struct kap_delivery_write { /* belongs to the driver, which keeps it until it is
     uint64_t digest;  /* equal for equal bytes: the log has such writes once, if they arrive at about the same time */
     bool is_data;     /* it has come from outside, which shows that this member has a network */
     bool is_balanced; /* its client can use another member, so a minority refuses it */
+    bool is_brought;  /* its points are from the former view of this member: see kap_delivery_brought_all() */
     int64_t patience_ns; /* it is refused if it is not committed in this time; 0: never */
 
     struct kap_delivery_write *next; /* This and the rest belong to the protocol. */
@@ -50,6 +51,9 @@ void kap_delivery_had_input(struct kap_delivery *d, int64_t position_ns, bool ru
 int64_t kap_delivery_position(const struct kap_delivery *d);
 
 void kap_delivery_propose(struct kap_delivery *d, struct kap_delivery_write *w);
+/* A member that has had input apart from the view that it joins proposes those points again. Its other writes are newer, and wait
+ * until this call, 2 s at most. */
+void kap_delivery_brought_all(struct kap_delivery *d);
 void kap_delivery_refuse_writes(struct kap_delivery *d); /* all that wait for their answer */
 /* The reader has too many entries waiting. The leader then adds none, unless only this member is stuck. */
 void kap_delivery_set_full(struct kap_delivery *d, bool is_full);
