@@ -282,8 +282,9 @@ bool alert_start(struct kap_node *n, const struct state *s, struct group *of, co
     g->seen_ns = known.time_ns;
     add_level(s, g, known.level);
     triggered(s, g, known.time_ns);
-    if (known.duration_ns > 0 && known.time_ns > INT64_MIN + known.duration_ns)
-        g->first_ns = known.time_ns - known.duration_ns; /* The alert goes on, and so does its duration. */
+    /* The alert goes on, and so does its duration. If that is 0, it has ended and begun again since the snapshot. */
+    if (known.duration_ns >= 0 && known.time_ns > INT64_MIN + known.duration_ns)
+        g->first_ns = known.time_ns - known.duration_ns;
     g->is_inherited = true;
     of->event_level = known.level & 3U;
     alert_forget_if_over(n, s, of);

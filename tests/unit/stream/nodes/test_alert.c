@@ -525,6 +525,28 @@ static void restored_state(void **state)
     world_close(&w);
 }
 
+/* The alert has ended and begun again after the snapshot, and the topic has only its first event. */
+static void duration_after_an_old_snapshot(void **state)
+{
+    static const char script[] = "stream|from()|alert().id('x').crit(lambda: \"v\" > 2.0).topic('t')";
+    KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
+    struct kap_error err;
+    struct world w;
+    world_open(&w);
+    struct kap_rig *rig = task(&w, script);
+    feed(rig, "m", 1, "3");
+    kap_shard_save(kap_rig_shard(rig), &snapshot);
+    feed(rig, "m", 2, "1 3");
+    expect(&w, "CRITICAL OK 1 0\nOK CRITICAL 2 1\nCRITICAL OK 3 0\n");
+    kap_rig_free(rig);
+    rig = task(&w, script);
+    assert_int_equal(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
+    feed(rig, "m", 4, "3");
+    expect(&w, "CRITICAL CRITICAL 4 1\n");
+    kap_rig_free(rig);
+    world_close(&w);
+}
+
 /* The events of a task that raises an alert with 1, then begins again without state and gets `values`. */
 static void after_lost_state(const char *nodes, const char *values, const char *events)
 {
@@ -878,6 +900,7 @@ int main(void)
         cmocka_unit_test(output_data),
         cmocka_unit_test(inhibition),
         cmocka_unit_test(restored_state),
+        cmocka_unit_test(duration_after_an_old_snapshot),
         cmocka_unit_test(no_recovery_before_it_is_known),
         cmocka_unit_test(a_changed_window_changes_no_level_until_it_is_full),
         cmocka_unit_test(a_changed_count_changes_no_level_until_the_window_is_full),
