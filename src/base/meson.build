@@ -29,7 +29,6 @@ sources += files(
     'mem.c',
     'names.c',
     'number.c',
-    'numbered_files.c',
     'pool.c',
     'power.c',
     'quarantine.c',

@@ -1,9 +1,7 @@
-/* A journal: records in the files of a folder, within limits of size and age; the file with the oldest records is deleted
- * first. A failure of the machine loses about the latest second: the data are a history, which the server does not need to
- * continue.
- *
- * A file begins with a line that names the format. A record has its length, a hash of its bytes, its time and the
- * bytes. Ownership: the caller's. Threads: all; readers do not delay writers. */
+/* A journal: a segmented log (storage/seglog.h) of records with times, within limits of size and age; the file with the
+ * oldest records is deleted first. A failure of the machine loses about the latest second: the data are a history, which
+ * the server does not need to continue. storage/journal_file.h has the format.
+ * Ownership: the caller's. Threads: all; readers do not delay writers. */
 #ifndef KAP_STORAGE_JOURNAL_H
 #define KAP_STORAGE_JOURNAL_H
 
@@ -55,9 +53,8 @@ struct kap_journal_position kap_journal_end(struct kap_journal *j);
 bool kap_journal_read_after(struct kap_journal *j, struct kap_journal_position *position, int64_t from_ns,
                             int64_t to_ns, kap_journal_fn fn, void *ctx);
 
-int64_t
-kap_journal_oldest(struct kap_journal *j); /* from when on it has records that are not too old; 0: it has none */
-int64_t kap_journal_latest(struct kap_journal *j); /* the time of the newest record */
+/* From when on it has records that are not too old; 0: it has none. */
+int64_t kap_journal_oldest(struct kap_journal *j);
 /* A record before this time is not worth adding: it is too old, or the journal is full of newer ones. */
 int64_t kap_journal_horizon(struct kap_journal *j);
 

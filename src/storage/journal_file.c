@@ -4,11 +4,6 @@
 #include "base/mem.h"
 #include "storage/damage.h"
 
-#include <ctype.h>
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 struct head {
     uint32_t n, hash;
     int64_t time_ns;
@@ -27,116 +22,89 @@ void journal_file_add(struct kap_buf *out, int64_t time_ns, struct kap_str bytes
     kap_buf_add(out, bytes);
 }
 
-struct journal_record journal_file_first(struct kap_str records)
+static struct kap_segment_record describe(const char *head)
 {
     struct head h;
-    memcpy(&h, records.p, sizeof h);
-    return (struct journal_record){ h.time_ns, kap_strn(records.p + sizeof h, h.n) };
+    memcpy(&h, head, sizeof h);
+    return (struct kap_segment_record){ { head, sizeof h + h.n }, h.time_ns, 1, h.n > JOURNAL_RECORD_MAX };
 }
 
-/* The length of a damaged record means nothing, so the search continues at each following byte. */
-bool journal_file_next(struct kap_str bytes, size_t *at, struct journal_record *ret)
+static bool is_intact(struct kap_str record)
 {
-    for (size_t i = *at; i + JOURNAL_HEAD_BYTES <= bytes.n; i++) {
-        struct head h;
-        memcpy(&h, bytes.p + i, sizeof h);
-        const size_t begin = i + sizeof h;
-        if (h.n > JOURNAL_RECORD_MAX || h.n > bytes.n - begin ||
-            h.hash != hash_of(h.time_ns, kap_strn(bytes.p + begin, h.n)))
-            continue;
-        *ret = (struct journal_record){ h.time_ns, kap_strn(bytes.p + begin, h.n) };
-        *at = begin + h.n;
-        return true;
-    }
-    return false;
+    struct head h;
+    memcpy(&h, record.p, sizeof h);
+    return h.hash == hash_of(h.time_ns, kap_strn(record.p + sizeof h, record.n - sizeof h));
 }
 
-bool journal_file_read(const char *path, uint64_t offset, uint64_t most, struct kap_buf *ret)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const bool is_read = fd >= 0 && kap_read_at(fd, offset, (size_t)most, ret);
-    kap_close(&fd);
-    return is_read;
-}
+const struct kap_segment_format kap_journal_format = {
+    .suffix = ".journal",
+    .first_line = "kapacitor journal 1\n",
+    .record_head_bytes = JOURNAL_HEAD_BYTES,
+    .describe = describe,
+    .is_intact = is_intact,
+};
 
 /* --- repair --- */
 
-/* The first line has another number. */
-static bool is_other_format(struct kap_str bytes)
-{
-    const size_t first = JOURNAL_FORM_BYTES - 2;
-    size_t end = first;
-    while (end < bytes.n && isdigit((unsigned char)bytes.p[end]))
-        end++;
-    return end > first && end < bytes.n && bytes.p[end] == '\n' && memcmp(bytes.p, JOURNAL_FORM, first) == 0 &&
-           memcmp(bytes.p, JOURNAL_FORM, JOURNAL_FORM_BYTES) != 0;
-}
-
-static bool is_incomplete_record(struct kap_str rest)
-{
-    return rest.n < JOURNAL_HEAD_BYTES || (journal_file_first(rest).bytes.n <= JOURNAL_RECORD_MAX &&
-                                           journal_file_first(rest).bytes.n > rest.n - JOURNAL_HEAD_BYTES);
-}
-
-struct findings {
-    size_t records, bytes; /* intact ones; with the first line */
-    size_t end;            /* of the last intact record */
-    bool has_form;
-};
-
-static struct findings examine(struct kap_str bytes)
-{
-    struct journal_record r;
-    struct findings f = { .has_form = kap_str_has_prefix(bytes, KAP_STR(JOURNAL_FORM)) };
-    f.bytes = f.end = f.has_form ? JOURNAL_FORM_BYTES : 0;
-    while (journal_file_next(bytes, &f.end, &r)) {
-        f.records++;
-        f.bytes += JOURNAL_HEAD_BYTES + r.bytes.n;
-    }
-    return f;
-}
-
-/* Replaces the file, and then `bytes`, by its intact records. */
-static void rewrite(const char *path, struct kap_buf *bytes)
+/* Replaces the file by its intact records. */
+static bool rewrite(const struct kap_seglog *log, struct kap_segment *s, const char *path, struct kap_segment_reader *r)
 {
     KAP_AUTO_BUF struct kap_buf intact = { 0 };
-    struct journal_record r;
-    kap_buf_adds(&intact, JOURNAL_FORM);
-    for (size_t at = 0; journal_file_next(kap_buf_str(bytes), &at, &r);)
-        journal_file_add(&intact, r.time_ns, r.bytes);
-    if (kap_file_replace(path, kap_buf_str(&intact), NULL) != KAP_OK)
-        return;
-    kap_buf_reset(bytes);
-    kap_buf_add(bytes, kap_buf_str(&intact));
+    if (!kap_seglog_read(log, s, 0, r))
+        return false;
+    kap_buf_adds(&intact, kap_journal_format.first_line);
+    for (struct kap_segment_record record; kap_segment_next(r, &record);)
+        kap_buf_add(&intact, record.bytes);
+    if (r->has_failed || kap_file_replace(path, kap_buf_str(&intact), NULL) != KAP_OK)
+        return false;
+    s->bytes = intact.n;
+    s->nmarks = 0;
+    if (kap_seglog_read(log, s, 0, r))
+        kap_seglog_scan(log, s, r);
+    return true;
 }
 
-bool journal_file_load(const char *path, bool reports_end, struct kap_buf *ret)
+enum finding { IS_WHOLE, STAYS_DAMAGED, HAS_NO_RECORDS, IS_NOT_OURS };
+
+static enum finding load(const struct kap_seglog *log, struct kap_segment *s, bool reports_end,
+                         struct kap_segment_reader *r)
 {
-    struct stat st;
-    if (stat(path, &st) != 0 || !journal_file_read(path, 0, (uint64_t)st.st_size, ret))
-        return false;
+    KAP_AUTO_FREE char *path = kap_segment_path(&kap_journal_format, log->folder, s->number, false);
     kap_make_private(path);
-    const struct kap_str bytes = kap_buf_str(ret);
-    if (is_other_format(bytes))
-        return false;
-    const struct findings f = examine(bytes);
-    if (f.has_form && f.bytes == bytes.n)
-        return true;
-    const bool only_incomplete = f.has_form ? f.bytes == f.end &&
-                                                  is_incomplete_record(kap_strn(bytes.p + f.end, bytes.n - f.end))
-                                            : kap_str_has_prefix(KAP_STR(JOURNAL_FORM), bytes);
-    if (only_incomplete && reports_end)
-        kap_damage_copy(path, "it ends early: %zu records were kept, later ones are lost", f.records);
-    else if (!only_incomplete)
-        kap_damage_copy(path, "the records in %zu of its %zu bytes are lost, %zu records were kept", bytes.n - f.bytes,
-                        bytes.n, f.records);
-    if (f.records == 0) {
-        (void)unlink(path);
-        return false;
+    if (!kap_seglog_read(log, s, 0, r))
+        return IS_NOT_OURS;
+    const bool begins_well = r->has_first_line || r->end == KAP_SEGMENT_IS_TORN;
+    kap_seglog_scan(log, s, r);
+    if (r->has_failed || r->end == KAP_SEGMENT_IS_FOREIGN)
+        return IS_NOT_OURS;
+    const bool is_whole_so_far = begins_well && r->skipped == 0;
+    if (is_whole_so_far && r->end == KAP_SEGMENT_ENDS)
+        return IS_WHOLE;
+    if (!is_whole_so_far || r->end != KAP_SEGMENT_IS_TORN)
+        kap_damage_copy(path, "the records in %zu of its %zu bytes are lost, %zu records were kept",
+                        (size_t)(r->skipped + s->bytes - r->at), (size_t)s->bytes, (size_t)s->items);
+    else if (reports_end)
+        kap_damage_copy(path, "it ends early: %zu records were kept, later ones are lost", (size_t)s->items);
+    if (s->items == 0)
+        return HAS_NO_RECORDS;
+    return (is_whole_so_far && kap_seglog_cut(log, s, r->at)) || rewrite(log, s, path, r) ? IS_WHOLE : STAYS_DAMAGED;
+}
+
+void journal_files_load(struct kap_seglog *log, bool reports_end)
+{
+    struct kap_segment_reader r = { 0 };
+    bool are_whole = true;
+    for (size_t i = 0; i < log->n;) {
+        const enum finding found = load(log, &log->v[i], reports_end, &r);
+        are_whole = are_whole && found != STAYS_DAMAGED;
+        if (found == HAS_NO_RECORDS)
+            kap_seglog_drop(log, i);
+        else if (found == IS_NOT_OURS)
+            kap_seglog_forget(log, i);
+        else
+            i++;
     }
-    if (f.has_form && f.bytes == f.end && truncate(path, (off_t)f.end) == 0)
-        ret->n = f.end;
-    else
-        rewrite(path, ret);
-    return true;
+    kap_segment_close(&r);
+    if (are_whole)
+        kap_seglog_continue(log);
 }

@@ -12,6 +12,7 @@ sources += files(
     'redo.c',
     'restore.c',
     'salvage.c',
+    'seglog.c',
     'segment.c',
     'write_behind.c',
 )

@@ -1,153 +1,168 @@
 #include "storage/segment.h"
 
+#include "base/files.h"
 #include "base/mem.h"
 
 #include <ctype.h>
-#include <isa-l/crc.h>
-#include <limits.h>
+#include <dirent.h>
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
-const struct kap_numbering kap_segment_names[2] = { { ".open" }, { ".log" } };
+enum { AHEAD_BYTES = 8 << 10 }; /* that are read behind those that are needed */
 
-struct __attribute__((packed)) head {
-    uint32_t checksum, n;
-    uint64_t index, term;
-    int64_t time_ns;
-    uint8_t kind;
-};
-_Static_assert(sizeof(struct head) == KAP_ENTRY_HEAD_BYTES && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
-               "it is written as it stands in memory");
+/* --- names --- */
 
-static uint32_t checksum_of(const struct head *h, const char *body)
+char *kap_segment_path(const struct kap_segment_format *f, const char *folder, uint64_t number, bool is_sealed)
 {
-    const unsigned of_head = crc32_iscsi((unsigned char *)(uintptr_t)h + sizeof h->checksum,
-                                         sizeof *h - sizeof h->checksum, UINT32_MAX);
-    return ~crc32_iscsi((unsigned char *)(uintptr_t)body, (int)h->n, of_head);
+    return kap_asprintf(f->is_hex ? "%s/%016llx%s" : "%s/%08llu%s", folder, (unsigned long long)number,
+                        is_sealed ? f->sealed_suffix : f->suffix);
 }
 
-static struct kap_entry entry_of(const struct head *h, const char *body)
+static int ascending(const void *a, const void *b)
 {
-    return (struct kap_entry){ h->index, h->term, h->time_ns, h->kind, kap_strn(body, h->n) };
+    const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
 }
 
-/* --- writing --- */
-
-void kap_entry_put_head(struct kap_buf *out, const struct kap_entry *e)
+uint64_t *kap_segment_list(const struct kap_segment_format *f, const char *folder, size_t *ret_n)
 {
-    const struct head h = { 0, (uint32_t)e->body.n, e->index, e->term, e->time_ns, e->kind };
-    kap_buf_addn(out, &h, sizeof h);
+    size_t found = 0, cap = 1;
+    *ret_n = 0;
+    DIR *dir = opendir(folder);
+    if (!dir)
+        return NULL;
+    uint64_t *v = KAP_ARRAY(uint64_t, cap);
+    for (const struct dirent *e; (e = readdir(dir));) {
+        char *end;
+        KAP_GROW(v, cap, found + 1);
+        v[found] = strtoull(e->d_name, &end, f->is_hex ? 16 : 10);
+        found += end == e->d_name + (f->is_hex ? 16 : 8) &&
+                 (strcmp(end, f->suffix) == 0 || (f->sealed_suffix && strcmp(end, f->sealed_suffix) == 0));
+    }
+    closedir(dir);
+    qsort(v, found, sizeof *v, ascending);
+    for (size_t i = 0; i < found; i++) /* a file that is being renamed may be listed under both names */
+        if (i == 0 || v[i] != v[i - 1])
+            v[(*ret_n)++] = v[i];
+    return v;
 }
 
-size_t kap_entry_finish(char *at)
+void kap_segment_remove(const struct kap_segment_format *f, const char *folder, uint64_t number)
 {
-    struct head h;
-    memcpy(&h, at, sizeof h);
-    h.checksum = checksum_of(&h, at + sizeof h);
-    memcpy(at, &h, sizeof h);
-    return sizeof h + h.n;
+    for (int is_sealed = 0; is_sealed < (f->sealed_suffix ? 2 : 1); is_sealed++) {
+        KAP_AUTO_FREE char *path = kap_segment_path(f, folder, number, is_sealed);
+        (void)unlink(path);
+    }
 }
 
-struct kap_entry kap_entry_at(const char *at)
+/* The names are tried in the order in which a segment has them. */
+int kap_segment_open_file(const struct kap_segment_format *f, const char *folder, uint64_t number, int flags,
+                          bool *ret_is_sealed)
 {
-    struct head h;
-    memcpy(&h, at, sizeof h);
-    return entry_of(&h, at + sizeof h);
-}
-
-void kap_segment_put_summary(struct kap_buf *out, struct kap_str summary)
-{
-    const size_t at = out->n;
-    const uint32_t n = (uint32_t)(summary.n + sizeof n);
-    kap_entry_put_head(out, &(struct kap_entry){ .kind = KAP_ENTRY_SUMMARY, .body.n = n });
-    kap_buf_add(out, summary);
-    kap_buf_addn(out, &n, sizeof n);
-    (void)kap_entry_finish(out->p + at);
+    int fd = -1;
+    for (int is_sealed = 0; fd < 0 && is_sealed < (f->sealed_suffix ? 2 : 1); is_sealed++) {
+        KAP_AUTO_FREE char *path = kap_segment_path(f, folder, number, is_sealed);
+        fd = open(path, flags | O_CLOEXEC);
+        *ret_is_sealed = is_sealed;
+    }
+    return fd;
 }
 
 /* --- reading --- */
 
-static enum kap_segment_end read_form(struct kap_segment *s)
+struct kap_str kap_segment_bytes(struct kap_segment_reader *r, uint64_t at, size_t n)
 {
-    char line[KAP_SEGMENT_FORM_BYTES];
-    const size_t version = sizeof line - 2, n = fread(line, 1, (size_t)KAP_MIN(s->bytes, sizeof line), s->file);
-    if (memcmp(line, KAP_SEGMENT_FORM, n) == 0)
-        return n == sizeof line ? KAP_SEGMENT_GOES_ON : KAP_SEGMENT_IS_TORN;
-    const bool has_number = n > version && memcmp(line, KAP_SEGMENT_FORM, version) == 0 &&
-                            isdigit((unsigned char)line[version]);
-    return has_number && line[version] != KAP_SEGMENT_FORM[version] ? KAP_SEGMENT_IS_FOREIGN : KAP_SEGMENT_IS_DAMAGED;
+    if (at < r->bytes && (at < r->window_at || KAP_MIN(at + n, r->bytes) > r->window_at + r->window.n)) {
+        const size_t wanted = (size_t)KAP_MIN((uint64_t)n + AHEAD_BYTES, r->bytes - at);
+        r->has_failed |= !kap_read_at(r->fd, at, wanted, &r->window);
+        r->window_at = at;
+        if (r->window.n < wanted)
+            r->bytes = at + r->window.n;
+    }
+    if (at >= r->bytes)
+        return KAP_STR("");
+    return kap_strn(kap_buf_str(&r->window).p + (at - r->window_at), (size_t)KAP_MIN((uint64_t)n, r->bytes - at));
 }
 
-/* The names are tried in the order in which a segment has them. */
-bool kap_segment_open(const char *folder, unsigned number, struct kap_segment *ret)
+static enum kap_segment_end check_first_line(struct kap_str line, struct kap_str found)
 {
+    if (kap_str_has_prefix(found, line))
+        return KAP_SEGMENT_GOES_ON;
+    if (kap_str_has_prefix(line, found))
+        return KAP_SEGMENT_IS_TORN;
+    const size_t version = line.n - 2;
+    size_t end = version;
+    while (end < found.n && isdigit((unsigned char)found.p[end]))
+        end++;
+    const bool has_version = end > version && end < found.n && found.p[end] == '\n';
+    return has_version && memcmp(found.p, line.p, version) == 0 ? KAP_SEGMENT_IS_FOREIGN : KAP_SEGMENT_IS_DAMAGED;
+}
+
+bool kap_segment_open(const struct kap_segment_format *f, const char *folder, uint64_t number,
+                      struct kap_segment_reader *ret)
+{
+    const struct kap_str line = kap_str(f->first_line);
     struct stat st;
-    *ret = (struct kap_segment){ 0 };
-    for (int is_sealed = 0; is_sealed < 2 && !ret->file; is_sealed++) {
-        KAP_AUTO_FREE char *path = kap_numbered_path(folder, kap_segment_names[is_sealed], number);
-        ret->file = fopen(path, "rbe");
-        ret->is_sealed = is_sealed;
-    }
-    if (!ret->file)
+    *ret = (struct kap_segment_reader){ .number = number };
+    ret->fd = kap_segment_open_file(f, folder, number, O_RDONLY, &ret->is_sealed);
+    if (ret->fd < 0)
         return false;
-    ret->bytes = fstat(fileno(ret->file), &st) == 0 ? (uint64_t)st.st_size : 0;
-    ret->end = read_form(ret);
-    ret->at = ret->end == KAP_SEGMENT_GOES_ON ? KAP_SEGMENT_FORM_BYTES : 0;
+    ret->format = f;
+    ret->bytes = fstat(ret->fd, &st) == 0 ? (uint64_t)st.st_size : 0;
+    ret->end = check_first_line(line, kap_segment_bytes(ret, 0, 2 * line.n));
+    ret->has_first_line = ret->end == KAP_SEGMENT_GOES_ON;
+    ret->at = f->head_bytes ? f->head_bytes(ret) : ret->has_first_line ? line.n : 0;
+    if (ret->end == KAP_SEGMENT_IS_DAMAGED && !f->is_ordered)
+        ret->end = KAP_SEGMENT_GOES_ON;
     return true;
 }
 
-void kap_segment_close(struct kap_segment *s)
+void kap_segment_close(struct kap_segment_reader *r)
 {
-    if (s->file)
-        (void)fclose(KAP_STEAL(s->file));
-    kap_buf_done(&s->body);
+    if (r->format)
+        close(r->fd);
+    r->format = NULL;
+    kap_buf_done(&r->window);
 }
 
-void kap_segment_seek(struct kap_segment *s, uint64_t at)
+void kap_segment_seek(struct kap_segment_reader *r, uint64_t at)
 {
-    if (s->at == 0) /* the first line is not ours */
+    if (r->format->is_ordered && !r->has_first_line)
         return;
-    const bool exists = at >= KAP_SEGMENT_FORM_BYTES && at <= s->bytes && fseeko(s->file, (off_t)at, SEEK_SET) == 0;
-    s->end = exists ? KAP_SEGMENT_GOES_ON : KAP_SEGMENT_IS_DAMAGED;
-    s->at = exists ? at : s->at;
+    const bool exists = at <= r->bytes && (!r->has_first_line || at >= strlen(r->format->first_line));
+    r->end = exists ? KAP_SEGMENT_GOES_ON : KAP_SEGMENT_IS_DAMAGED;
+    r->at = exists ? at : r->at;
 }
 
-static enum kap_segment_end read_entry(struct kap_segment *s, struct kap_entry *ret)
+static enum kap_segment_end read_record(struct kap_segment_reader *r, uint64_t at, struct kap_segment_record *ret)
 {
-    struct head h;
-    const uint64_t left = s->bytes - s->at;
-    if (left == 0)
-        return KAP_SEGMENT_ENDS;
-    if (left < sizeof h || fread(&h, sizeof h, 1, s->file) != 1 || h.n > left - sizeof h || h.n > INT_MAX)
-        return KAP_SEGMENT_IS_TORN;
-    kap_buf_reset(&s->body);
-    char *body = kap_buf_reserve(&s->body, h.n);
-    if (fread(body, 1, h.n, s->file) != h.n || checksum_of(&h, body) != h.checksum)
+    const struct kap_str head = kap_segment_bytes(r, at, r->format->record_head_bytes);
+    if (head.n < r->format->record_head_bytes)
+        return head.n ? KAP_SEGMENT_IS_TORN : KAP_SEGMENT_ENDS;
+    *ret = r->format->describe(head.p);
+    const size_t n = ret->bytes.n;
+    if (ret->is_garbage)
         return KAP_SEGMENT_IS_DAMAGED;
-    s->at += sizeof h + h.n;
-    *ret = entry_of(&h, body);
-    return KAP_SEGMENT_GOES_ON;
+    if (n > r->bytes - at)
+        return KAP_SEGMENT_IS_TORN;
+    ret->bytes = kap_segment_bytes(r, at, n);
+    return ret->bytes.n == n && r->format->is_intact(ret->bytes) ? KAP_SEGMENT_GOES_ON : KAP_SEGMENT_IS_DAMAGED;
 }
 
-bool kap_segment_next(struct kap_segment *s, struct kap_entry *ret)
+bool kap_segment_next(struct kap_segment_reader *r, struct kap_segment_record *ret)
 {
-    if (s->end == KAP_SEGMENT_GOES_ON)
-        s->end = read_entry(s, ret);
-    return s->end == KAP_SEGMENT_GOES_ON;
-}
-
-bool kap_segment_summary(struct kap_segment *s, struct kap_str *ret)
-{
-    struct kap_entry e = { 0 };
-    uint32_t n = 0;
-    if (s->at == 0)
+    if (r->end != KAP_SEGMENT_GOES_ON)
         return false;
-    bool has = fseeko(s->file, (off_t)(s->bytes - sizeof n), SEEK_SET) == 0 && fread(&n, sizeof n, 1, s->file) == 1 &&
-               n >= sizeof n;
-    if (has)
-        kap_segment_seek(s, s->bytes - n - KAP_ENTRY_HEAD_BYTES);
-    has = has && kap_segment_next(s, &e) && e.kind == KAP_ENTRY_SUMMARY && e.body.n == n;
-    if (has)
-        *ret = kap_strn(e.body.p, n - sizeof n);
-    kap_segment_seek(s, KAP_SEGMENT_FORM_BYTES);
-    return has;
+    uint64_t at = r->at;
+    r->end = read_record(r, at, ret);
+    /* The length of a damaged record means nothing, so the search continues at each following byte. */
+    while (r->end != KAP_SEGMENT_GOES_ON && !r->format->is_ordered && ++at < r->bytes)
+        if (read_record(r, at, ret) == KAP_SEGMENT_GOES_ON)
+            r->end = KAP_SEGMENT_GOES_ON;
+    if (r->end != KAP_SEGMENT_GOES_ON)
+        return false;
+    r->skipped += at - r->at;
+    r->at = at + ret->bytes.n;
+    return true;
 }

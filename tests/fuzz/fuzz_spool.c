@@ -12,7 +12,7 @@ static void read_all(struct kap_str text)
 {
     while (text.n) {
         struct kap_spool_record r;
-        size_t used = kap_spool_record_seek(text);
+        size_t used = 1;
         if (kap_spool_record_read(text, &r)) {
             KAP_AUTO_BUF struct kap_buf again = { 0 };
             KAP_AUTO_BUF struct kap_buf lines = { 0 };

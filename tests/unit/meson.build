@@ -78,7 +78,6 @@ unit_tests = {
         'log',
         'loop',
         'number',
-        'numbered_files',
         'size',
         'steady',
         'text',
@@ -223,6 +222,7 @@ unit_tests = {
         'db_repair',
         'identity',
         'journal',
+        'seglog',
         'write_behind',
     ],
     'stream/engine': [

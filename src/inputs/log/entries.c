@@ -3,6 +3,80 @@
 #include "base/mem.h"
 #include "base/data/binary.h"
 
+#include <isa-l/crc.h>
+#include <limits.h>
+
+/* --- entries --- */
+
+struct __attribute__((packed)) head {
+    uint32_t checksum, n;
+    uint64_t index, term;
+    int64_t time_ns;
+    uint8_t kind;
+};
+_Static_assert(sizeof(struct head) == KAP_ENTRY_HEAD_BYTES && __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
+               "it is written as it stands in memory");
+
+static uint32_t checksum_of(struct kap_str entry)
+{
+    const size_t own = sizeof(uint32_t);
+    return ~crc32_iscsi((unsigned char *)(uintptr_t)entry.p + own, (int)(entry.n - own), UINT32_MAX);
+}
+
+static struct kap_segment_record describe(const char *head)
+{
+    struct head h;
+    memcpy(&h, head, sizeof h);
+    return (struct kap_segment_record){ { head, sizeof h + h.n }, h.time_ns, .begins = h.kind == KAP_ENTRY_BEGIN };
+}
+
+static bool is_intact(struct kap_str entry)
+{
+    return entry.n <= INT_MAX && kap_le32_at(entry.p) == checksum_of(entry);
+}
+
+const struct kap_segment_format kap_log_format = {
+    .suffix = ".open",
+    .sealed_suffix = ".log",
+    .first_line = KAP_SEGMENT_FORM,
+    .is_ordered = true,
+    .record_head_bytes = KAP_ENTRY_HEAD_BYTES,
+    .describe = describe,
+    .is_intact = is_intact,
+};
+
+void kap_entry_put_head(struct kap_buf *out, const struct kap_entry *e)
+{
+    const struct head h = { 0, (uint32_t)e->body.n, e->index, e->term, e->time_ns, e->kind };
+    kap_buf_addn(out, &h, sizeof h);
+}
+
+size_t kap_entry_finish(char *at)
+{
+    const struct kap_str entry = describe(at).bytes;
+    const uint32_t checksum = checksum_of(entry);
+    memcpy(at, &checksum, sizeof checksum);
+    return entry.n;
+}
+
+struct kap_entry kap_entry_at(const char *at)
+{
+    struct head h;
+    memcpy(&h, at, sizeof h);
+    return (struct kap_entry){ h.index, h.term, h.time_ns, h.kind, kap_strn(at + sizeof h, h.n) };
+}
+
+bool kap_entry_next(struct kap_segment_reader *from, struct kap_entry *ret)
+{
+    struct kap_segment_record r;
+    if (!kap_segment_next(from, &r))
+        return false;
+    *ret = kap_entry_at(r.bytes.p);
+    return true;
+}
+
+/* --- summaries --- */
+
 /* Each family was named in some bytes of its segment, so `most` bounds their numbers. */
 static void add_spans(struct kap_log_summary *s, struct kap_reader *in, uint64_t most)
 {
@@ -57,14 +131,33 @@ void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out)
     kap_add_u64(&body, s->nnames);
     for (size_t i = 0; i < s->nnames; i++)
         kap_add_u64(&body, s->names[i] - (i ? s->names[i - 1] : 0));
-    kap_segment_put_summary(out, kap_buf_str(&body));
+    kap_add_le32(&body, (uint32_t)(body.n + sizeof(uint32_t)));
+    const size_t at = out->n;
+    kap_entry_put_head(out, &(struct kap_entry){ .kind = KAP_ENTRY_SUMMARY, .body.n = body.n });
+    kap_buf_add(out, kap_buf_str(&body));
+    (void)kap_entry_finish(out->p + at);
 }
 
-bool kap_log_summary_read(struct kap_segment *from, struct kap_log_summary *ret)
+static bool find_summary(struct kap_segment_reader *from, struct kap_str *ret)
+{
+    struct kap_entry e;
+    const struct kap_str size = kap_segment_bytes(from, from->bytes - sizeof(uint32_t), sizeof(uint32_t));
+    if (size.n < sizeof(uint32_t))
+        return false;
+    const uint32_t n = kap_le32_at(size.p);
+    kap_segment_seek(from, from->bytes - n - KAP_ENTRY_HEAD_BYTES);
+    const bool has = n >= size.n && kap_entry_next(from, &e) && e.kind == KAP_ENTRY_SUMMARY && e.body.n == n;
+    if (has)
+        *ret = kap_strn(e.body.p, n - size.n);
+    kap_segment_seek(from, KAP_SEGMENT_FORM_BYTES);
+    return has;
+}
+
+bool kap_log_summary_read(struct kap_segment_reader *from, struct kap_log_summary *ret)
 {
     struct kap_reader in = { 0 };
     uint64_t at = 0;
-    if (!kap_segment_summary(from, &in.in))
+    if (!find_summary(from, &in.in))
         return false;
     ret->last_index = kap_get_u64(&in, "index");
     ret->first_ns = (int64_t)kap_get_u64(&in, "time");
@@ -79,11 +172,11 @@ bool kap_log_summary_read(struct kap_segment *from, struct kap_log_summary *ret)
     return !in.bad;
 }
 
-uint64_t kap_log_summary_scan(struct kap_segment *from, struct kap_log_summary *ret)
+uint64_t kap_log_summary_scan(struct kap_segment_reader *from, struct kap_log_summary *ret)
 {
     struct kap_entry e;
     uint64_t at = from->at;
-    for (; kap_segment_next(from, &e) && e.kind != KAP_ENTRY_SUMMARY; at = from->at)
+    for (; kap_entry_next(from, &e) && e.kind != KAP_ENTRY_SUMMARY; at = from->at)
         kap_log_summary_add(ret, at, &e);
     return at;
 }

@@ -1,4 +1,14 @@
-/* The entries of the input log, and the summary of a segment (storage/segment.h). Internal to src/inputs/log.
+/* The format of the input log's segments (storage/segment.h). Internal to src/inputs/log.
+ *
+ *     FOLDER/NUMBER.open   is being written, or was when the process ended
+ *     FOLDER/NUMBER.log    is sealed
+ *
+ *     file    "kapacitor log 1\n" entry... [summary]
+ *     entry   CRC-32C of all that follows (4 bytes), size of the body (4), index (8), term (8), time (8), kind (1), body
+ *
+ * Numbers are little-endian. The index of an entry is that of the previous one + 1, and the term names the leader that
+ * made it. The summary is an entry of kind 0 and index 0 that is not part of the log. Its body ends with its own size (4 bytes),
+ * so it is found from the end of the file.
  *
  * The dictionary of names begins anew with each segment. An entry marks that, so a copy of the entries has all that is
  * needed to write the same segments. */
@@ -7,6 +17,11 @@
 
 #include "base/data/logged.h"
 #include "storage/segment.h"
+
+#define KAP_SEGMENT_FORM "kapacitor log 1\n"
+enum { KAP_SEGMENT_FORM_BYTES = sizeof KAP_SEGMENT_FORM - 1, KAP_ENTRY_HEAD_BYTES = 33, KAP_ENTRY_SUMMARY = 0 };
+
+extern const struct kap_segment_format kap_log_format;
 
 enum kap_log_kind {                       /* Stored numbers. Readers skip kinds that they do not know. */
                     KAP_ENTRY_BEGIN = 1,  /* the first one of a segment; no body */
@@ -17,6 +32,19 @@ enum kap_log_kind {                       /* Stored numbers. Readers skip kinds 
                     KAP_ENTRY_TICK =
                         6, /* batch tasks have made their queries up to a time: a signed number of base/data/binary.h */
 };
+
+struct kap_entry {
+    uint64_t index, term;
+    int64_t time_ns;
+    uint8_t kind;
+    struct kap_str body;
+};
+
+/* Appends the head of an entry without its checksum. The caller appends the body, of e->body.n bytes. */
+void kap_entry_put_head(struct kap_buf *out, const struct kap_entry *e);
+size_t kap_entry_finish(char *at);             /* sets the checksum of the entry there; returns its bytes */
+struct kap_entry kap_entry_at(const char *at); /* without any check */
+bool kap_entry_next(struct kap_segment_reader *from, struct kap_entry *ret); /* as kap_segment_next() */
 
 static inline bool kap_entry_has_points(const struct kap_entry *e)
 {
@@ -35,10 +63,10 @@ struct kap_log_summary { /* zeroed at first */
 
 void kap_log_summary_add(struct kap_log_summary *s, uint64_t at, const struct kap_entry *e);
 void kap_log_summary_put(const struct kap_log_summary *s, struct kap_buf *out); /* as the end of a segment */
-/* From the end of the segment. False: it has no intact summary. */
-bool kap_log_summary_read(struct kap_segment *from, struct kap_log_summary *ret);
+/* From the end of the segment. False: it has no intact summary. The next entry is the first one afterwards. */
+bool kap_log_summary_read(struct kap_segment_reader *from, struct kap_log_summary *ret);
 /* From the entries of the segment. Returns where they end, without a summary. */
-uint64_t kap_log_summary_scan(struct kap_segment *from, struct kap_log_summary *ret);
+uint64_t kap_log_summary_scan(struct kap_segment_reader *from, struct kap_log_summary *ret);
 void kap_log_summary_done(struct kap_log_summary *s);
 
 #endif

@@ -15,10 +15,8 @@
 #define GATHER_NS KAP_MS      /* between two writes */
 #define RETRY_NS KAP_S        /* after a write that has failed */
 #define WARNING_NS KAP_MINUTE
-#define SEGMENT_BYTES (32u << 20)
 #define WAITING_BYTES (32u << 20) /* for the disk */
 enum {
-    SEGMENTS = 32, /* that share the limits of size and age, at least */
     ENTRY_POINTS = 2048,
     KEPT_BUFFER_BYTES = 1 << 20,
     FIRST_TERM = 1, /* a log that is not replicated has no other */
@@ -28,19 +26,16 @@ enum reason { ABOVE_RATE, DISK_IS_SLOW, DISK_FAILS };
 
 struct kap_input_log {
     const struct kap_clock *clock;
-    uint64_t segment_bytes;
     int64_t age_ns;
     pthread_t thread;
     bool has_thread;
 
-    kap_mutex files_lock; /* of the next two */
+    kap_mutex files_lock; /* of the next, without what waits in it */
     struct kap_log_files files;
-    struct kap_buf writing;
 
-    kap_mutex lock; /* of all that follows */
+    kap_mutex lock; /* of the entries that wait, which have no checksums yet, and of all that follows */
     pthread_cond_t added, closed;
     bool sleeps, closing;
-    struct kap_buf waiting;           /* entries without checksums */
     struct kap_logged_writer *writer; /* of the present segment; NULL: the next entry begins one */
     uint64_t index, bytes;            /* of the latest entry; of the segment */
     int64_t began_ns;                 /* the segment */
@@ -60,16 +55,16 @@ static void put_entry(struct kap_input_log *log, enum kap_log_kind kind, int64_t
                       struct kap_str second)
 {
     const struct kap_entry e = { ++log->index, FIRST_TERM, time_ns, (uint8_t)kind, { .n = first.n + second.n } };
-    kap_entry_put_head(&log->waiting, &e);
-    kap_buf_add(&log->waiting, first);
-    kap_buf_add(&log->waiting, second);
+    kap_entry_put_head(&log->files.log.waiting, &e);
+    kap_buf_add(&log->files.log.waiting, first);
+    kap_buf_add(&log->files.log.waiting, second);
     log->bytes += KAP_ENTRY_HEAD_BYTES + e.body.n;
     log->stats.last_ns = KAP_MAX(log->stats.last_ns, time_ns);
 }
 
 static bool is_segment_over(const struct kap_input_log *log, int64_t time_ns)
 {
-    return log->bytes >= log->segment_bytes || (log->age_ns && time_ns - log->began_ns > log->age_ns / SEGMENTS);
+    return kap_seglog_is_full(&log->files.log, log->bytes, (uint64_t)KAP_MAX(time_ns - log->began_ns, 0));
 }
 
 static void continue_segment(struct kap_input_log *log, int64_t time_ns)
@@ -129,7 +124,7 @@ bool kap_input_log_wants(struct kap_input_log *log)
 
 static void unlock_and_wake(struct kap_input_log *log)
 {
-    const bool wakes = log->sleeps && log->waiting.n > 0;
+    const bool wakes = log->sleeps && log->files.log.waiting.n > 0;
     log->sleeps = log->sleeps && !wakes;
     kap_unlock(&log->lock);
     if (wakes)
@@ -140,7 +135,7 @@ void kap_input_log_add(struct kap_input_log *log, int64_t time_ns, const struct 
 {
     const int64_t now_ns = kap_clock_mono(log->clock);
     kap_lock(&log->lock);
-    if (log->waiting.n >= WAITING_BYTES)
+    if (log->files.log.waiting.n >= WAITING_BYTES)
         refuse_until(log, now_ns + RETRY_NS, DISK_IS_SLOW);
     if (now_ns >= atomic_load(&log->refuses_until_ns))
         put_points(log, time_ns, points, is_read);
@@ -190,7 +185,7 @@ static void fail(struct kap_input_log *log, uint64_t points, const struct kap_er
 {
     const int64_t now_ns = kap_clock_mono(log->clock);
     count_left_out(log, points + log->waiting_points, now_ns);
-    kap_buf_reset(&log->waiting);
+    kap_buf_reset(&log->files.log.waiting);
     kap_logged_writer_free(KAP_STEAL(log->writer));
     log->waiting_points = 0;
     log->index = log->files.last_index;
@@ -201,12 +196,12 @@ static void fail(struct kap_input_log *log, uint64_t points, const struct kap_er
 /* Under the lock of the files. */
 static void apply_limits(struct kap_input_log *log)
 {
-    const struct kap_log_files *f = &log->files;
-    kap_log_files_limit(&log->files, log->age_ns ? kap_clock_wall(log->clock) - log->age_ns : INT64_MIN);
+    struct kap_seglog *all = &log->files.log;
+    kap_seglog_trim(all, all->opts.most_bytes, log->age_ns ? kap_clock_wall(log->clock) - log->age_ns : INT64_MIN);
     kap_lock(&log->lock);
-    log->stats.bytes = kap_log_files_bytes(f);
-    log->stats.segments = f->n;
-    log->stats.first_ns = f->n ? f->v[0].first_ns : 0;
+    log->stats.bytes = kap_seglog_bytes(all);
+    log->stats.segments = all->n;
+    log->stats.first_ns = all->n && !kap_segment_is_empty(all->v) ? all->v[0].oldest_ns : 0;
     kap_unlock(&log->lock);
 }
 
@@ -216,21 +211,18 @@ static void write_waiting(struct kap_input_log *log, bool is_idle)
     struct kap_error err;
     kap_lock(&log->files_lock);
     kap_lock(&log->lock);
-    const struct kap_buf entries = log->waiting;
     const uint64_t points = log->waiting_points;
     const bool seals = is_idle && log->writer && is_segment_over(log, kap_clock_wall(log->clock));
-    log->waiting = log->writing;
-    log->writing = entries;
+    kap_seglog_take(&log->files.log);
     log->waiting_points = 0;
     if (seals)
         kap_logged_writer_free(KAP_STEAL(log->writer));
     kap_unlock(&log->lock);
-    const enum kap_status st = kap_log_files_append(&log->files, &log->writing, &err);
+    const enum kap_status st = kap_log_files_write(&log->files, &err);
     if (seals)
-        kap_log_files_seal(&log->files);
-    if (is_idle || log->writing.cap > KEPT_BUFFER_BYTES)
-        kap_buf_done(&log->writing);
-    kap_buf_reset(&log->writing);
+        kap_seglog_end(&log->files.log);
+    if (is_idle || log->files.log.writing.cap > KEPT_BUFFER_BYTES)
+        kap_buf_done(&log->files.log.writing);
     kap_lock(&log->lock);
     if (st == KAP_OK)
         log->stats.points += points;
@@ -251,13 +243,13 @@ void kap_input_log_flush(struct kap_input_log *log)
 static void *write_entries(void *arg)
 {
     struct kap_input_log *log = arg;
-    const int64_t idle_ns = log->age_ns ? KAP_MIN(KAP_MAX(log->age_ns / SEGMENTS, KAP_S), KAP_MINUTE) : KAP_MINUTE;
+    const int64_t idle_ns = log->age_ns ? KAP_MIN(KAP_MAX(log->files.log.opts.span_ns, KAP_S), KAP_MINUTE) : KAP_MINUTE;
     kap_lock(&log->lock);
     while (!log->closing) {
-        log->sleeps = log->waiting.n == 0;
+        log->sleeps = log->files.log.waiting.n == 0;
         if (log->sleeps)
             (void)kap_cond_wait_for(&log->added, &log->lock, idle_ns);
-        const bool is_idle = log->waiting.n == 0;
+        const bool is_idle = log->files.log.waiting.n == 0;
         log->sleeps = false;
         kap_unlock(&log->lock);
         write_waiting(log, is_idle);
@@ -304,7 +296,7 @@ static void add_old_points(void *ctx, int64_t time_ns, const struct kap_line_bat
     struct kap_input_log *log = ctx;
     kap_lock(&log->lock);
     put_points(log, KAP_MAX(time_ns, log->stats.last_ns), points, true);
-    const bool is_full = log->waiting.n >= KEPT_BUFFER_BYTES;
+    const bool is_full = log->files.log.waiting.n >= KEPT_BUFFER_BYTES;
     kap_unlock(&log->lock);
     if (is_full)
         kap_input_log_flush(log);
@@ -313,17 +305,17 @@ static void add_old_points(void *ctx, int64_t time_ns, const struct kap_line_bat
 /* A start that was interrupted has converted the records up to the latest entry. */
 static void convert_old_journal(struct kap_input_log *log)
 {
-    if (!kap_old_journal_read(log->files.folder, log->files.last_ns, add_old_points, log))
+    if (!kap_old_journal_read(log->files.log.folder, log->files.last_ns, add_old_points, log))
         return;
     kap_input_log_flush(log);
     if (log->stats.left_out == 0)
-        kap_old_journal_remove(log->files.folder);
+        kap_old_journal_remove(log->files.log.folder);
 }
 
 static enum kap_status start(struct kap_input_log *log, const struct kap_input_log_options *opts, struct kap_error *err)
 {
     KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
-    KAP_TRY(kap_log_files_open(opts->folder, opts->most_bytes, &log->files, err));
+    KAP_TRY(kap_log_files_open(opts->folder, opts->most_bytes, opts->age_ns, &log->files, err));
     log->index = log->files.last_index;
     log->stats.last_ns = log->files.last_ns;
     log->stats.tick_ns = log->files.tick_ns;
@@ -339,7 +331,6 @@ enum kap_status kap_input_log_open(const struct kap_input_log_options *opts, str
     struct kap_input_log *log = KAP_NEW(struct kap_input_log);
     log->clock = opts->clock;
     log->age_ns = opts->age_ns;
-    log->segment_bytes = KAP_MIN(opts->most_bytes / SEGMENTS, (uint64_t)SEGMENT_BYTES);
     kap_mutex_init(&log->files_lock, "log/log:files");
     kap_mutex_init(&log->lock, "log/log");
     pthread_cond_init(&log->added, NULL);
@@ -366,8 +357,6 @@ void kap_input_log_close(struct kap_input_log *log)
     kap_input_log_flush(log);
     kap_log_files_close(&log->files);
     kap_logged_writer_free(log->writer);
-    kap_buf_done(&log->waiting);
-    kap_buf_done(&log->writing);
     pthread_cond_destroy(&log->closed);
     pthread_cond_destroy(&log->added);
     kap_mutex_destroy(&log->lock);
@@ -377,5 +366,5 @@ void kap_input_log_close(struct kap_input_log *log)
 
 const char *kap_input_log_folder(const struct kap_input_log *log)
 {
-    return log->files.folder;
+    return log->files.log.folder;
 }

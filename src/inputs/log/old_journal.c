@@ -1,11 +1,11 @@
 #include "inputs/log/old_journal.h"
 
 #include "base/mem.h"
-#include "base/numbered_files.h"
 #include "base/data/binary.h"
 #include "base/data/packed.h"
 #include "inputs/log/own_series.h"
 #include "storage/journal.h"
+#include "storage/journal_file.h"
 
 struct reading {
     struct kap_own_series series;
@@ -15,14 +15,12 @@ struct reading {
     void *ctx;
 };
 
-static const struct kap_numbering names = { ".journal" };
-
 static size_t count_files(const char *folder, bool removes)
 {
     size_t n;
-    KAP_AUTO_FREE uint64_t *numbers = kap_numbered_list(folder, &names, 1, &n);
+    KAP_AUTO_FREE uint64_t *numbers = kap_segment_list(&kap_journal_format, folder, &n);
     for (size_t i = 0; removes && i < n; i++)
-        (void)kap_numbered_remove(folder, names, numbers[i]);
+        kap_segment_remove(&kap_journal_format, folder, numbers[i]);
     return n;
 }
 

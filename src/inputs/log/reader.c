@@ -6,8 +6,7 @@
 #include "inputs/log/entries.h"
 
 struct segment {
-    unsigned number;
-    uint64_t bytes;
+    uint64_t number, bytes;
     struct kap_log_summary summary;
 };
 
@@ -22,12 +21,12 @@ struct kap_log_reader {
 struct kap_log_reader *kap_log_reader_open(const char *folder)
 {
     size_t n;
-    KAP_AUTO_FREE uint64_t *numbers = kap_numbered_list(folder, kap_segment_names, KAP_COUNT(kap_segment_names), &n);
+    KAP_AUTO_FREE uint64_t *numbers = kap_segment_list(&kap_log_format, folder, &n);
     struct kap_log_reader *r = KAP_NEW(struct kap_log_reader);
     *r = (struct kap_log_reader){ .folder = kap_strdup(folder), .v = KAP_ARRAY(struct segment, n + 1) };
     for (size_t i = 0; i < n; i++) {
-        struct kap_segment file;
-        if (!kap_segment_open(folder, numbers[i], &file))
+        struct kap_segment_reader file;
+        if (!kap_segment_open(&kap_log_format, folder, numbers[i], &file))
             continue;
         struct segment *s = &r->v[r->n++];
         *s = (struct segment){ .number = numbers[i], .bytes = file.bytes };
@@ -100,22 +99,26 @@ static size_t first_segment(const struct kap_log_reader *r, const struct kap_log
 
 /* --- reading --- */
 
-static void read_names(const struct kap_log_query *q, const struct segment *s, struct kap_segment *file,
-                       struct kap_logged_names *ret)
+/* Opens a segment and reads its names. False: it is gone, or has no wanted points. */
+static bool begin_segment(const struct kap_log_reader *r, const struct kap_log_query *q, const struct segment *s,
+                          struct kap_segment_reader *file, struct kap_logged_names *ret)
 {
+    if (!has_wanted(q, NULL, s) || !kap_segment_open(&kap_log_format, r->folder, s->number, file))
+        return false;
     struct kap_entry e;
     for (size_t i = 0; i < s->summary.nnames; i++) {
         kap_segment_seek(file, s->summary.names[i]);
-        if (!kap_segment_next(file, &e) || e.kind != KAP_ENTRY_NAMES || !kap_logged_read_names(ret, e.body))
+        if (!kap_entry_next(file, &e) || e.kind != KAP_ENTRY_NAMES || !kap_logged_read_names(ret, e.body))
             break;
     }
     for (size_t i = 0; i < ret->nfamilies; i++)
         ret->families[i].source = q->source_of(q->ctx, &ret->families[i]);
     kap_progress_made();
+    return has_wanted(q, ret, s);
 }
 
 /* Entries that were added after the reader was opened may need names that its summary does not list. */
-static bool read_points(const struct kap_log_query *q, const struct segment *s, struct kap_segment *file,
+static bool read_points(const struct kap_log_query *q, const struct segment *s, struct kap_segment_reader *file,
                         struct kap_logged_names *names,
                         bool (*fn)(void *ctx, int64_t arrived_ns, struct kap_line_batch *points))
 {
@@ -123,7 +126,7 @@ static bool read_points(const struct kap_log_query *q, const struct segment *s, 
     struct kap_entry e;
     bool goes_on = true;
     kap_segment_seek(file, KAP_SEGMENT_FORM_BYTES);
-    while (goes_on && file->at < s->bytes && kap_segment_next(file, &e))
+    while (goes_on && file->at < s->bytes && kap_entry_next(file, &e))
         if (is_entry_wanted(q, names, &e) && kap_logged_read_points(names, e.body, &batch))
             goes_on = batch.n == 0 || fn(q->ctx, e.time_ns, &batch);
     kap_line_batch_done(&batch);
@@ -136,11 +139,9 @@ void kap_log_reader_points(const struct kap_log_reader *r, const struct kap_log_
     bool goes_on = true;
     for (const struct segment *s = r->v + first_segment(r, q); goes_on && s < r->v + r->n; s++) {
         struct kap_logged_names names = { .cache = q->cache };
-        struct kap_segment file;
-        if (!has_wanted(q, NULL, s) || !kap_segment_open(r->folder, s->number, &file))
-            continue;
-        read_names(q, s, &file, &names);
-        goes_on = !has_wanted(q, &names, s) || read_points(q, s, &file, &names, fn);
+        struct kap_segment_reader file = { 0 };
+        if (begin_segment(r, q, s, &file, &names))
+            goes_on = read_points(q, s, &file, &names, fn);
         kap_logged_names_done(&names);
         kap_segment_close(&file);
     }
@@ -154,12 +155,9 @@ void kap_log_reader_names(const struct kap_log_reader *r, const struct kap_log_q
     for (size_t i = r->n, first = first_segment(r, q); goes_on && i-- > first;) {
         const struct segment *s = &r->v[i];
         struct kap_logged_names names = { .cache = q->cache };
-        struct kap_segment file;
-        if (!has_wanted(q, NULL, s) || !kap_segment_open(r->folder, s->number, &file))
-            continue;
-        read_names(q, s, &file, &names);
-        goes_on = !has_wanted(q, &names, s) ||
-                  fn(q->ctx, &names, s->summary.spans, KAP_MIN(s->summary.nspans, names.nfamilies));
+        struct kap_segment_reader file = { 0 };
+        if (begin_segment(r, q, s, &file, &names))
+            goes_on = fn(q->ctx, &names, s->summary.spans, KAP_MIN(s->summary.nspans, names.nfamilies));
         kap_logged_names_done(&names);
         kap_segment_close(&file);
     }

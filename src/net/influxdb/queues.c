@@ -193,7 +193,7 @@ struct kap_influxdb_export {
     char **dirs;
     size_t n, cap, at;
     struct kap_spool *spool; /* of the folder before `at`; NULL: none is open */
-    struct kap_spool_place place;
+    struct kap_seglog_place place;
     struct kap_buf text, lines;
     size_t given; /* of the lines */
 };

@@ -2,50 +2,28 @@
 
 #include "base/files.h"
 #include "base/mem.h"
-#include "base/numbered_files.h"
 #include "base/data/binary.h"
 
-#include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define MAGIC "kapqueue"
-enum { VERSION = 1, HEAD = 20, SUMMARY = 32, POSITION = 36, SEEK_BYTES = 1 << 16, KEEP_BYTES = 1 << 20 };
-
-static const struct kap_numbering files = { ".seg", .is_hex = true };
-
-struct segment {
-    uint64_t number, bytes;
-    int64_t points, came_ns;
-};
+enum { VERSION = 1, HEAD = 20, SUMMARY = 32, POSITION = 36, KEEP_BYTES = 1 << 20 };
 
 struct kap_spool {
-    char *dir, *cluster, *db, *rp;
-    size_t segment_bytes;
-    struct segment *segments; /* the oldest first */
-    size_t n, cap;
-    int out, in, position; /* descriptors; -1: closed */
-    uint64_t in_number, next_number, turn;
-    struct kap_spool_place head;
-    uint64_t damaged;
-    bool is_new;         /* the last segment's name is not durable yet */
-    struct kap_buf text; /* of a record that is written */
+    struct kap_seglog log; /* Its items are points; -1: they are not counted yet. */
+    struct kap_seglog_walk walk;
+    char *cluster, *db, *rp;
+    int position; /* a descriptor; -1: closed */
+    uint64_t turn;
+    struct kap_seglog_place head;
 };
-
-int kap_spool_place_cmp(struct kap_spool_place a, struct kap_spool_place b)
-{
-    if (a.segment != b.segment)
-        return a.segment < b.segment ? -1 : 1;
-    return a.offset < b.offset ? -1 : a.offset > b.offset;
-}
 
 /* --- segments --- */
 
-static bool read_at(int fd, uint64_t offset, size_t n, struct kap_buf *to)
+static int64_t came_ns(const struct kap_segment *g)
 {
-    return kap_read_at(fd, offset, n, to) && to->n == n;
+    return kap_segment_is_empty(g) ? 0 : g->oldest_ns;
 }
 
 static void put_text(struct kap_buf *b, const char *text)
@@ -56,14 +34,15 @@ static void put_text(struct kap_buf *b, const char *text)
     kap_buf_addn(b, text, n);
 }
 
-static void write_head(const struct kap_spool *s, struct kap_buf *out)
+static void write_head(void *spool, struct kap_buf *out)
 {
+    const struct kap_spool *s = spool;
     KAP_AUTO_BUF struct kap_buf rest = { 0 };
-    const struct segment none = { 0 }, *before = s->n ? &s->segments[s->n - 1] : &none;
+    const struct kap_segment none = { 0 }, *before = s->log.n ? &s->log.v[s->log.n - 1] : &none;
     kap_add_le64(&rest, before->number);
     kap_add_le64(&rest, before->bytes);
-    kap_add_le64(&rest, (uint64_t)before->points);
-    kap_add_le64(&rest, (uint64_t)before->came_ns);
+    kap_add_le64(&rest, (uint64_t)before->items);
+    kap_add_le64(&rest, (uint64_t)came_ns(before));
     put_text(&rest, s->cluster);
     put_text(&rest, s->db);
     put_text(&rest, s->rp);
@@ -74,168 +53,102 @@ static void write_head(const struct kap_spool *s, struct kap_buf *out)
     kap_buf_add(out, kap_buf_str(&rest));
 }
 
-static enum kap_status begin_segment(struct kap_spool *s, struct kap_error *err)
-{
-    KAP_AUTO_BUF struct kap_buf head = { 0 };
-    kap_close(&s->out);
-    if (mkdir(s->dir, 0700) != 0 && errno != EEXIST)
-        return kap_fail(err, KAP_EIO, "%s: %s", s->dir, strerror(errno));
-    kap_make_private(s->dir);
-    write_head(s, &head);
-    KAP_TRY(kap_numbered_create(s->dir, files, s->next_number, kap_buf_str(&head), &s->out, err));
-    s->is_new = true;
-    KAP_GROW(s->segments, s->cap, s->n + 1);
-    s->segments[s->n++] = (struct segment){ .number = s->next_number++, .bytes = head.n };
-    return KAP_OK;
-}
-
-enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r, struct kap_spool_place *ret_at,
+enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r, struct kap_seglog_place *ret_at,
                                  struct kap_error *err)
 {
-    if (s->out < 0 || s->segments[s->n - 1].bytes >= s->segment_bytes)
-        KAP_TRY(begin_segment(s, err));
-    struct segment *to = &s->segments[s->n - 1];
-    kap_buf_reset(&s->text);
-    kap_spool_record_write(&s->text, r);
-    KAP_TRY(kap_numbered_append(s->dir, &s->out, to->bytes, kap_buf_str(&s->text), err));
-    *ret_at = (struct kap_spool_place){ to->number, to->bytes, to->points };
-    if (to->points == 0)
-        to->came_ns = r->came_ns;
-    to->bytes += s->text.n;
-    to->points += r->points;
+    kap_buf_reset(&s->log.writing); /* The caller keeps a record that the disk has not taken. */
+    kap_spool_record_write(&s->log.writing, r);
+    const size_t bytes = s->log.writing.n;
+    KAP_TRY(kap_seglog_write(&s->log, err));
+    const struct kap_seglog_place tail = kap_spool_tail(s);
+    *ret_at = (struct kap_seglog_place){ tail.segment, tail.offset - bytes, tail.items - r->points };
     return KAP_OK;
 }
 
 void kap_spool_sync(struct kap_spool *s)
 {
-    if (s->out < 0)
-        return;
-    (void)fdatasync(s->out);
-    if (s->is_new)
-        (void)kap_folder_sync(s->dir, NULL);
-    s->is_new = false;
+    kap_seglog_sync(&s->log);
 }
 
 /* --- reading --- */
 
-static const struct segment *find(const struct kap_spool *s, uint64_t number)
+/* The head of the segment that is being read; empty: it is damaged. */
+static struct kap_str read_head(struct kap_segment_reader *in)
 {
-    for (size_t i = 0; i < s->n; i++)
-        if (s->segments[i].number >= number)
-            return &s->segments[i];
-    return NULL;
+    struct kap_str head = kap_segment_bytes(in, 0, HEAD);
+    const size_t rest = head.n == HEAD && kap_str_has_prefix(head, KAP_STR(MAGIC)) ? kap_le32_at(head.p + 12) : 0;
+    if (rest < SUMMARY + 6 || rest > SUMMARY + 3 * (2 + UINT16_MAX))
+        return KAP_STR("");
+    head = kap_segment_bytes(in, 0, HEAD + rest);
+    const bool is_whole = head.n == HEAD + rest &&
+                          kap_spool_sum(kap_strn(head.p + HEAD, rest)) == kap_le32_at(head.p + 16);
+    return is_whole ? head : KAP_STR("");
 }
 
-static bool open_segment(struct kap_spool *s, uint64_t number)
+static size_t head_bytes(struct kap_segment_reader *in)
 {
-    KAP_AUTO_FREE char *path = kap_numbered_path(s->dir, files, number);
-    if (s->in >= 0 && s->in_number == number)
-        return true;
-    kap_close(&s->in);
-    s->in = open(path, O_RDONLY | O_CLOEXEC);
-    s->in_number = number;
-    return s->in >= 0;
+    return read_head(in).n;
 }
 
-/* The bytes of the segment's head; 0: it is none. `text` holds it. */
-static size_t read_head(int fd, struct kap_buf *text)
+static bool is_intact(struct kap_str record)
 {
-    if (!read_at(fd, 0, HEAD, text) || memcmp(text->p, MAGIC, 8) != 0)
-        return 0;
-    const size_t rest = kap_le32_at(text->p + 12);
-    return rest >= SUMMARY + 6 && rest <= SUMMARY + 3 * (2 + UINT16_MAX) && read_at(fd, 0, HEAD + rest, text) &&
-                   kap_spool_sum(kap_strn(text->p + HEAD, rest)) == kap_le32_at(text->p + 16)
-               ? HEAD + rest
-               : 0;
+    return kap_spool_record_read(record, &(struct kap_spool_record){ 0 });
 }
 
-/* Reads the record at an offset; where none is, finds the next one. False: there is none before `end`. */
-static bool read_record(struct kap_spool *s, uint64_t *offset, uint64_t end, struct kap_buf *text,
-                        struct kap_spool_record *ret)
-{
-    while (*offset + KAP_SPOOL_RECORD_HEAD <= end) {
-        size_t bytes = 0;
-        if (read_at(s->in, *offset, KAP_SPOOL_RECORD_HEAD, text))
-            bytes = kap_spool_record_bytes(kap_buf_str(text));
-        if (bytes && *offset + bytes <= end && read_at(s->in, *offset, bytes, text) &&
-            kap_spool_record_read(kap_buf_str(text), ret)) {
-            *offset += bytes;
-            return true;
-        }
-        (void)read_at(s->in, *offset, (size_t)KAP_MIN(end - *offset, (uint64_t)SEEK_BYTES), text);
-        if (text->n == 0)
-            break;
-        const size_t found = kap_spool_record_seek(kap_buf_str(text));
-        const size_t skipped = found == text->n && text->n > 4 && *offset + text->n < end ? text->n - 3 : found;
-        *offset += skipped;
-        s->damaged += skipped;
-    }
-    return false;
-}
+static const struct kap_segment_format format = {
+    .suffix = ".seg",
+    .is_hex = true,
+    .first_line = "",
+    .head_bytes = head_bytes,
+    .record_head_bytes = KAP_SPOOL_RECORD_FIXED,
+    .describe = kap_spool_record_describe,
+    .is_intact = is_intact,
+};
 
-bool kap_spool_read(struct kap_spool *s, struct kap_spool_place *at, struct kap_spool_place end, struct kap_buf *text,
+bool kap_spool_read(struct kap_spool *s, struct kap_seglog_place *at, struct kap_seglog_place end, struct kap_buf *text,
                     struct kap_spool_record *ret)
 {
-    while (kap_spool_place_cmp(*at, end) < 0) {
-        const struct segment *from = find(s, at->segment);
-        if (!from)
-            return false;
-        if (from->number > at->segment)
-            *at = (struct kap_spool_place){ .segment = from->number };
-        if (kap_spool_place_cmp(*at, end) >= 0)
-            return false;
-        if (open_segment(s, from->number)) {
-            if (at->offset == 0)
-                at->offset = KAP_MAX(read_head(s->in, text), (size_t)1);
-            const uint64_t until = at->segment == end.segment ? end.offset : from->bytes;
-            if (read_record(s, &at->offset, until, text, ret)) {
-                at->points += ret->points;
-                return true;
-            }
-        } else {
-            s->damaged += from->bytes;
-        }
-        if (at->segment == end.segment) {
-            *at = end; /* what comes next is appended there */
-            return false;
-        }
-        *at = (struct kap_spool_place){ .segment = at->segment + 1 };
+    struct kap_segment_record r;
+    for (size_t i = 0; i < s->log.n; i++) {
+        if (!kap_seglog_next(&s->log, &s->log.v[i], at, end, &s->walk, &r))
+            continue;
+        kap_buf_reset(text);
+        kap_buf_add(text, r.bytes);
+        return kap_spool_record_read(kap_buf_str(text), ret);
     }
     return false;
 }
 
 /* --- the position --- */
 
-struct kap_spool_place kap_spool_head(const struct kap_spool *s)
+struct kap_seglog_place kap_spool_head(const struct kap_spool *s)
 {
     return s->head;
 }
 
-struct kap_spool_place kap_spool_tail(const struct kap_spool *s)
+struct kap_seglog_place kap_spool_tail(const struct kap_spool *s)
 {
-    const struct segment *last = s->n ? &s->segments[s->n - 1] : NULL;
-    return last ? (struct kap_spool_place){ last->number, last->bytes, last->points }
-                : (struct kap_spool_place){ .segment = s->next_number };
+    return kap_seglog_tail(&s->log);
 }
 
-struct kap_spool_place kap_spool_second(const struct kap_spool *s)
+struct kap_seglog_place kap_spool_second(const struct kap_spool *s)
 {
-    if (s->n < 2)
+    if (s->log.n < 2)
         return kap_spool_tail(s);
-    return (struct kap_spool_place){ .segment = s->segments[1].number };
+    return (struct kap_seglog_place){ .segment = s->log.v[1].number };
 }
 
 static void save_position(struct kap_spool *s)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     if (s->position < 0) {
-        KAP_AUTO_FREE char *path = kap_asprintf("%s/position", s->dir);
+        KAP_AUTO_FREE char *path = kap_asprintf("%s/position", s->log.folder);
         s->position = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     }
     kap_add_le64(&b, ++s->turn);
     kap_add_le64(&b, s->head.segment);
     kap_add_le64(&b, s->head.offset);
-    kap_add_le64(&b, (uint64_t)s->head.points);
+    kap_add_le64(&b, (uint64_t)s->head.items);
     kap_add_le32(&b, kap_spool_sum(kap_buf_str(&b)));
     if (s->position >= 0 && pwrite(s->position, b.p, b.n, (off_t)(s->turn % 2 * POSITION)) != (ssize_t)b.n)
         kap_close(&s->position); /* points may be sent a second time */
@@ -244,39 +157,36 @@ static void save_position(struct kap_spool *s)
 static void load_position(struct kap_spool *s)
 {
     KAP_AUTO_BUF struct kap_buf b = { 0 };
-    KAP_AUTO_FREE char *path = kap_asprintf("%s/position", s->dir);
+    KAP_AUTO_FREE char *path = kap_asprintf("%s/position", s->log.folder);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     for (int i = 0; fd >= 0 && i < 2; i++) {
-        if (!read_at(fd, (uint64_t)i * POSITION, POSITION, &b) ||
+        if (!kap_read_at(fd, (uint64_t)i * POSITION, POSITION, &b) || b.n < POSITION ||
             kap_spool_sum(kap_strn(b.p, POSITION - 4)) != kap_le32_at(b.p + POSITION - 4) ||
             kap_le64_at(b.p) <= s->turn)
             continue;
         s->turn = kap_le64_at(b.p);
-        s->head = (struct kap_spool_place){ kap_le64_at(b.p + 8), kap_le64_at(b.p + 16),
-                                            (int64_t)kap_le64_at(b.p + 24) };
+        s->head = (struct kap_seglog_place){ kap_le64_at(b.p + 8), kap_le64_at(b.p + 16),
+                                             (int64_t)kap_le64_at(b.p + 24) };
     }
     kap_close(&fd);
 }
 
 static void delete_first(struct kap_spool *s)
 {
-    (void)kap_numbered_remove(s->dir, files, s->segments[0].number);
-    if (s->in >= 0 && s->in_number == s->segments[0].number)
-        kap_close(&s->in);
-    if (--s->n == 0)
-        kap_close(&s->out);
-    memmove(s->segments, s->segments + 1, s->n * sizeof *s->segments);
+    if (s->walk.in.number == s->log.v[0].number) /* An open file would keep its room on the disk. */
+        kap_segment_close(&s->walk.in);
+    kap_seglog_drop(&s->log, 0);
 }
 
-void kap_spool_done(struct kap_spool *s, struct kap_spool_place until)
+void kap_spool_done(struct kap_spool *s, struct kap_seglog_place until)
 {
-    if (kap_spool_place_cmp(until, s->head) <= 0)
+    if (kap_seglog_place_cmp(until, s->head) <= 0)
         return;
     s->head = until;
-    while (s->n && s->segments[0].number < until.segment)
+    while (s->log.n && s->log.v[0].number < until.segment)
         delete_first(s);
-    const struct kap_spool_place tail = kap_spool_tail(s);
-    if (s->n == 1 && s->segments[0].bytes > KEEP_BYTES && kap_spool_place_cmp(until, tail) >= 0) {
+    const struct kap_seglog_place tail = kap_spool_tail(s);
+    if (s->log.n == 1 && s->log.v[0].bytes > KEEP_BYTES && kap_seglog_place_cmp(until, tail) >= 0) {
         delete_first(s);
         s->head = kap_spool_tail(s);
     }
@@ -288,10 +198,13 @@ void kap_spool_done(struct kap_spool *s, struct kap_spool_place until)
 static struct kap_spool *new_spool(const char *dir, size_t segment_bytes)
 {
     struct kap_spool *s = KAP_NEW(struct kap_spool);
-    s->dir = kap_strdup(dir);
-    s->segment_bytes = segment_bytes;
-    s->out = s->in = s->position = -1;
-    s->next_number = 1;
+    const struct kap_seglog_options opts = { .format = &format,
+                                             .most_bytes = UINT64_MAX, /* The queue decides which points it gives up. */
+                                             .segment_bytes = segment_bytes,
+                                             .heads = write_head,
+                                             .ctx = s };
+    kap_seglog_init(&s->log, dir, &opts);
+    s->position = -1;
     return s;
 }
 
@@ -307,7 +220,7 @@ struct kap_spool *kap_spool_new(const char *dir, const struct kap_spool_names *n
     struct kap_spool *s = new_spool(dir, segment_bytes);
     set_names(s, names);
     load_position(s); /* numbers continue from the end of a queue that was empty */
-    s->next_number = s->head.segment + 1;
+    s->log.last_number = s->head.segment;
     s->head = kap_spool_tail(s);
     return s;
 }
@@ -316,12 +229,9 @@ void kap_spool_close(struct kap_spool *s)
 {
     if (!s)
         return;
-    kap_close(&s->out);
-    kap_close(&s->in);
+    kap_seglog_done(&s->log);
+    kap_segment_close(&s->walk.in);
     kap_close(&s->position);
-    kap_buf_done(&s->text);
-    kap_free(s->segments);
-    kap_free(s->dir);
     kap_free(s->cluster);
     kap_free(s->db);
     kap_free(s->rp);
@@ -339,34 +249,23 @@ static char *take_text(const char **at, const char *end)
     return text;
 }
 
-static void list_segments(struct kap_spool *s)
-{
-    size_t n;
-    KAP_AUTO_FREE uint64_t *numbers = kap_numbered_list(s->dir, &files, 1, &n);
-    KAP_GROW(s->segments, s->cap, n);
-    for (size_t i = 0; i < n; i++) {
-        struct stat st;
-        KAP_AUTO_FREE char *path = kap_numbered_path(s->dir, files, numbers[i]);
-        if (stat(path, &st) != 0)
-            continue;
-        s->segments[s->n++] = (struct segment){ .number = numbers[i], .bytes = (uint64_t)st.st_size, .points = -1 };
-        s->next_number = numbers[i] + 1;
-    }
-}
-
 /* What the head of segment i says of the queue, and of the segment before. */
-static enum kap_status take_head(struct kap_spool *s, size_t i, struct kap_buf *text, struct kap_error *err)
+static enum kap_status take_head(struct kap_spool *s, size_t i, struct kap_error *err)
 {
-    const size_t bytes = open_segment(s, s->segments[i].number) ? read_head(s->in, text) : 0;
-    if (bytes == 0 && !(text->n >= HEAD && memcmp(text->p, MAGIC, 8) == 0 && kap_le32_at(text->p + 8) > VERSION))
+    s->log.v[i].items = -1;
+    if (!kap_seglog_read(&s->log, &s->log.v[i], 0, &s->walk.in))
+        return KAP_OK;
+    struct kap_str head = kap_segment_bytes(&s->walk.in, 0, HEAD);
+    if (head.n == HEAD && kap_str_has_prefix(head, KAP_STR(MAGIC)) && kap_le32_at(head.p + 8) > VERSION)
+        return kap_fail(err, KAP_EINVAL, "%s is of a later version of Kapacitor, and is left alone", s->log.folder);
+    head = read_head(&s->walk.in);
+    if (head.n == 0)
         return KAP_OK; /* damaged: its records may be good */
-    if (kap_le32_at(text->p + 8) > VERSION)
-        return kap_fail(err, KAP_EINVAL, "%s is of a later version of Kapacitor, and is left alone", s->dir);
-    const char *at = text->p + HEAD + SUMMARY, *end = text->p + bytes;
-    if (i && s->segments[i - 1].number == kap_le64_at(text->p + HEAD) &&
-        s->segments[i - 1].bytes == kap_le64_at(text->p + HEAD + 8)) {
-        s->segments[i - 1].points = (int64_t)kap_le64_at(text->p + HEAD + 16);
-        s->segments[i - 1].came_ns = (int64_t)kap_le64_at(text->p + HEAD + 24);
+    const char *at = head.p + HEAD + SUMMARY, *end = head.p + head.n;
+    struct kap_segment *before = i ? &s->log.v[i - 1] : NULL;
+    if (before && before->number == kap_le64_at(head.p + HEAD) && before->bytes == kap_le64_at(head.p + HEAD + 8)) {
+        before->items = (int64_t)kap_le64_at(head.p + HEAD + 16);
+        before->oldest_ns = before->newest_ns = (int64_t)kap_le64_at(head.p + HEAD + 24);
     }
     if (!s->cluster) {
         s->cluster = take_text(&at, end);
@@ -378,52 +277,34 @@ static enum kap_status take_head(struct kap_spool *s, size_t i, struct kap_buf *
 
 /* For the last segment, which no later one describes. A record that was cut short by a crash is removed from its
  * end. */
-static void count_points(struct kap_spool *s, struct segment *g, struct kap_buf *text)
+static void count_points(struct kap_spool *s, struct kap_segment *g)
 {
-    struct kap_spool_place at = { .segment = g->number };
-    const struct kap_spool_place end = { .segment = g->number, .offset = g->bytes };
-    struct kap_spool_record r;
-    const uint64_t damaged = s->damaged;
-    uint64_t whole = 0;
-    g->points = 0;
-    while (kap_spool_read(s, &at, end, text, &r)) {
-        g->came_ns = g->came_ns ? g->came_ns : r.came_ns;
-        g->points = at.points;
-        whole = at.offset;
-    }
-    s->damaged = damaged; /* is counted when it is read */
-    if (whole && whole < g->bytes) {
-        KAP_AUTO_FREE char *path = kap_numbered_path(s->dir, files, g->number);
-        if (truncate(path, (off_t)whole) == 0)
-            g->bytes = whole;
-    }
+    g->items = 0;
+    if (!kap_seglog_read(&s->log, g, 0, &s->walk.in))
+        return;
+    kap_seglog_scan(&s->log, g, &s->walk.in);
+    if (!kap_segment_is_empty(g) && s->walk.in.at < g->bytes && !s->walk.in.has_failed)
+        (void)kap_seglog_cut(&s->log, g, s->walk.in.at);
 }
 
-/* A segment that ended with its head, or before: the disk was full, or the server was killed. Nothing is lost with it. */
-static void drop_empty(struct kap_spool *s, struct kap_buf *text)
+/* A segment that ended within its head: the disk was full, or the server was killed. Nothing is lost with it. */
+static void drop_empty(struct kap_spool *s)
 {
-    size_t n = 0;
-    for (size_t i = 0; i < s->n; i++) {
-        const struct segment g = s->segments[i];
-        const bool is_cut = g.bytes < HEAD + SUMMARY + 6 && open_segment(s, g.number) && read_head(s->in, text) == 0;
-        if (!is_cut || !kap_numbered_remove(s->dir, files, g.number))
-            s->segments[n++] = g;
-    }
-    s->n = n;
-    kap_close(&s->in);
+    for (size_t i = s->log.n; i-- > 0;)
+        if (s->log.v[i].bytes < HEAD + SUMMARY + 6)
+            kap_seglog_drop(&s->log, i);
 }
 
 static enum kap_status open_dir(const char *dir, size_t segment_bytes, const struct kap_spool_names *names, bool looks,
                                 struct kap_spool **ret, struct kap_error *err)
 {
-    KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_spool *s = new_spool(dir, segment_bytes);
-    list_segments(s);
+    (void)kap_seglog_list(&s->log, NULL);
     if (!looks)
-        drop_empty(s, &text);
-    enum kap_status st = s->n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "%s: there is nothing", dir);
-    for (size_t i = 0; st == KAP_OK && i < s->n; i++)
-        st = take_head(s, i, &text, err);
+        drop_empty(s);
+    enum kap_status st = s->log.n ? KAP_OK : kap_fail(err, KAP_ENOTFOUND, "%s: there is nothing", dir);
+    for (size_t i = 0; st == KAP_OK && i < s->log.n; i++)
+        st = take_head(s, i, err);
     if (st == KAP_OK && !s->cluster && names)
         set_names(s, names);
     if (st == KAP_OK && !s->cluster)
@@ -432,17 +313,17 @@ static enum kap_status open_dir(const char *dir, size_t segment_bytes, const str
         kap_spool_close(s);
         return st;
     }
-    for (size_t i = 0; i < s->n && !looks; i++)
-        if (s->segments[i].points < 0)
-            count_points(s, &s->segments[i], &text);
+    for (size_t i = 0; i < s->log.n && !looks; i++)
+        if (s->log.v[i].items < 0)
+            count_points(s, &s->log.v[i]);
     load_position(s);
-    while (s->n && s->segments[0].number < s->head.segment && !looks)
+    while (s->log.n && s->log.v[0].number < s->head.segment && !looks)
         delete_first(s); /* the end came between the position and this */
-    s->next_number = KAP_MAX(s->next_number, s->head.segment + 1);
-    if (s->n == 0)
+    s->log.last_number = KAP_MAX(s->log.last_number, s->head.segment);
+    if (s->log.n == 0)
         s->head = kap_spool_tail(s);
-    else if (s->head.segment < s->segments[0].number)
-        s->head = (struct kap_spool_place){ .segment = s->segments[0].number };
+    else if (s->head.segment < s->log.v[0].number)
+        s->head = (struct kap_seglog_place){ .segment = s->log.v[0].number };
     *ret = s;
     return KAP_OK;
 }
@@ -465,12 +346,10 @@ struct kap_spool_names kap_spool_names(const struct kap_spool *s)
 
 void kap_spool_figures(const struct kap_spool *s, struct kap_spool_figures *ret)
 {
-    *ret = (struct kap_spool_figures){ .damaged = s->damaged };
-    for (size_t i = 0; i < s->n; i++) {
-        ret->points += s->segments[i].points;
-        ret->bytes += s->segments[i].bytes;
-    }
-    if (s->n && s->segments[0].number == s->head.segment)
-        ret->points -= s->head.points;
-    ret->came_ns = ret->points > 0 ? s->segments[0].came_ns : 0;
+    *ret = (struct kap_spool_figures){ .bytes = kap_seglog_bytes(&s->log), .damaged = s->walk.damaged };
+    for (size_t i = 0; i < s->log.n; i++)
+        ret->points += s->log.v[i].items;
+    if (s->log.n && s->log.v[0].number == s->head.segment)
+        ret->points -= s->head.items;
+    ret->came_ns = ret->points > 0 ? came_ns(&s->log.v[0]) : 0;
 }

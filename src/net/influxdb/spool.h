@@ -1,9 +1,9 @@
-/* Requests on disk, in their order: a folder with segments that are appended to and deleted when they are no longer
+/* Requests on disk, in their order: a segmented log (storage/seglog.h) whose segments are deleted when they are no longer
  * needed, and the position of the first record that is needed.
  *
  *   NUMBER.seg   16 hex digits; a header, then records (net/influxdb/spool_record.h). Header, numbers little-endian:
  *                  0 "kapqueue"  8 u32 format version, 1  12 u32 bytes that follow at 20  16 u32 CRC-32 of these
- *                 20 of the previous segment: u64 number, u64 bytes, u64 points, i64 time of its first record
+ *                 20 of the previous segment: u64 number, u64 bytes, u64 points, i64 time of its oldest record
  *                 52 u16 and text, three times: InfluxDB's name, database, retention policy
  *   position     two copies of: u64 turn, u64 segment, u64 offset, u64 points of the segment before it, u32 CRC-32
  *
@@ -14,18 +14,13 @@
 #define KAP_NET_INFLUXDB_SPOOL_H
 
 #include "net/influxdb/spool_record.h"
+#include "storage/seglog.h"
 
 struct kap_spool;
 
 struct kap_spool_names {
     struct kap_str cluster, db, rp;
 };
-
-struct kap_spool_place {
-    uint64_t segment, offset;
-    int64_t points; /* of the segment, before it */
-};
-int kap_spool_place_cmp(struct kap_spool_place a, struct kap_spool_place b);
 
 /* A new one; the folder is made when something comes. */
 struct kap_spool *kap_spool_new(const char *dir, const struct kap_spool_names *names, size_t segment_bytes);
@@ -38,22 +33,22 @@ enum kap_status kap_spool_look(const char *dir, struct kap_spool **ret, struct k
 void kap_spool_close(struct kap_spool *s); /* NULL is fine */
 struct kap_spool_names kap_spool_names(const struct kap_spool *s);
 
-enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r, struct kap_spool_place *ret_at,
+enum kap_status kap_spool_append(struct kap_spool *s, const struct kap_spool_record *r, struct kap_seglog_place *ret_at,
                                  struct kap_error *err);
 void kap_spool_sync(struct kap_spool *s); /* survives a power cut; without it, the end of the process */
 
-struct kap_spool_place kap_spool_head(const struct kap_spool *s); /* the first that is needed */
-struct kap_spool_place kap_spool_tail(const struct kap_spool *s); /* behind the last one */
+struct kap_seglog_place kap_spool_head(const struct kap_spool *s); /* the first that is needed */
+struct kap_seglog_place kap_spool_tail(const struct kap_spool *s); /* behind the last one */
 /* The record at a place, which moves behind it; false: there is none up to `end`. `text` holds it. */
-bool kap_spool_read(struct kap_spool *s, struct kap_spool_place *at, struct kap_spool_place end, struct kap_buf *text,
+bool kap_spool_read(struct kap_spool *s, struct kap_seglog_place *at, struct kap_seglog_place end, struct kap_buf *text,
                     struct kap_spool_record *ret);
 /* Nothing before `until` is needed any more; kept durable as what is appended is. */
-void kap_spool_done(struct kap_spool *s, struct kap_spool_place until);
+void kap_spool_done(struct kap_spool *s, struct kap_seglog_place until);
 /* Where the segment after the first one begins; the tail when there is none. */
-struct kap_spool_place kap_spool_second(const struct kap_spool *s);
+struct kap_seglog_place kap_spool_second(const struct kap_spool *s);
 
 struct kap_spool_figures {
-    int64_t points, came_ns; /* waiting; when the first segment's first record came, 0: nothing waits */
+    int64_t points, came_ns; /* waiting; when the first segment's oldest record came, 0: nothing waits */
     uint64_t bytes;          /* on disk */
     uint64_t damaged;        /* bytes that were passed over */
 };

@@ -6,7 +6,6 @@
 #include <isa-l.h>
 
 #define MAGIC "kqr1"
-enum { FIXED = 48 };
 
 uint32_t kap_spool_sum(struct kap_str s)
 {
@@ -49,7 +48,9 @@ size_t kap_spool_record_bytes(struct kap_str text)
     if (text.n < KAP_SPOOL_RECORD_HEAD || memcmp(text.p, MAGIC, 4) != 0)
         return 0;
     const uint32_t rest = kap_le32_at(text.p + 4);
-    return rest >= FIXED - KAP_SPOOL_RECORD_HEAD && rest <= KAP_SPOOL_RECORD_MAX ? KAP_SPOOL_RECORD_HEAD + rest : 0;
+    return rest >= KAP_SPOOL_RECORD_FIXED - KAP_SPOOL_RECORD_HEAD && rest <= KAP_SPOOL_RECORD_MAX
+               ? KAP_SPOOL_RECORD_HEAD + rest
+               : 0;
 }
 
 bool kap_spool_record_read(struct kap_str text, struct kap_spool_record *ret)
@@ -60,7 +61,7 @@ bool kap_spool_record_read(struct kap_str text, struct kap_spool_record *ret)
             kap_spool_sum(kap_strn(text.p + KAP_SPOOL_RECORD_HEAD, bytes - KAP_SPOOL_RECORD_HEAD)))
         return false;
     const unsigned char *sizes = (const unsigned char *)text.p + 45;
-    struct kap_reader rest = { .in = kap_strn(text.p + FIXED, bytes - FIXED) };
+    struct kap_reader rest = { .in = kap_strn(text.p + KAP_SPOOL_RECORD_FIXED, bytes - KAP_SPOOL_RECORD_FIXED) };
     *ret = (struct kap_spool_record){ .points = kap_le32_at(text.p + 12),
                                       .raw_bytes = kap_le32_at(text.p + 16),
                                       .first_ns = (int64_t)kap_le64_at(text.p + 20),
@@ -74,8 +75,11 @@ bool kap_spool_record_read(struct kap_str text, struct kap_spool_record *ret)
     return !rest.bad;
 }
 
-size_t kap_spool_record_seek(struct kap_str text)
+struct kap_segment_record kap_spool_record_describe(const char *head)
 {
-    const char *at = text.n > 4 ? memmem(text.p + 1, text.n - 1, MAGIC, 4) : NULL;
-    return at ? (size_t)(at - text.p) : text.n;
+    return (struct kap_segment_record){ .bytes = { head, (size_t)KAP_SPOOL_RECORD_HEAD + kap_le32_at(head + 4) },
+                                        .time_ns = (int64_t)kap_le64_at(head + 36),
+                                        .items = kap_le32_at(head + 12),
+                                        .is_garbage = kap_spool_record_bytes(kap_strn(head, KAP_SPOOL_RECORD_FIXED)) ==
+                                                      0 };
 }

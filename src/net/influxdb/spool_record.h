@@ -14,9 +14,9 @@
 #ifndef KAP_NET_INFLUXDB_SPOOL_RECORD_H
 #define KAP_NET_INFLUXDB_SPOOL_RECORD_H
 
-#include "base/buf.h"
+#include "storage/segment.h"
 
-enum { KAP_SPOOL_RECORD_HEAD = 12, KAP_SPOOL_RECORD_MAX = 256 << 20 };
+enum { KAP_SPOOL_RECORD_HEAD = 12, KAP_SPOOL_RECORD_FIXED = 48, KAP_SPOOL_RECORD_MAX = 256 << 20 };
 
 struct kap_spool_record {
     uint32_t points, raw_bytes;
@@ -30,8 +30,7 @@ void kap_spool_record_write(struct kap_buf *out, const struct kap_spool_record *
 size_t kap_spool_record_bytes(struct kap_str text);
 /* Reads it; false: it is not whole, or damaged. */
 bool kap_spool_record_read(struct kap_str text, struct kap_spool_record *ret);
-/* Where the next one may begin, after the first byte; the end: nowhere. */
-size_t kap_spool_record_seek(struct kap_str text);
+struct kap_segment_record kap_spool_record_describe(const char *fixed); /* from its first 48 bytes */
 
 uint32_t kap_spool_sum(struct kap_str s); /* the checksum of this format */
 

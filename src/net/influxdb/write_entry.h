@@ -32,7 +32,7 @@ struct kap_write_entry {
     size_t bytes, stored;            /* of the lines: all, and those that are there */
     struct kap_write_range unstored; /* of the others */
     bool has_place;
-    struct kap_spool_place place; /* of the first of them */
+    struct kap_seglog_place place; /* of the first of them */
 };
 void kap_write_entry_set_lines(struct kap_write_entry *e, struct kap_str lines); /* of a new entry with its since_ns */
 void kap_write_entry_free(struct kap_write_entry *e);

@@ -35,9 +35,9 @@ struct kap_write_queue {
     /* On disk. */
     char *dir;
     size_t segment_bytes;
-    struct kap_spool *spool, *aside;  /* aside: what was refused; NULL: nothing yet */
-    struct kap_spool_place next, end; /* what is there alone */
-    int64_t backlog, synced_ns;       /* its points; when they were last made to survive a power cut */
+    struct kap_spool *spool, *aside;   /* aside: what was refused; NULL: nothing yet */
+    struct kap_seglog_place next, end; /* what is there alone */
+    int64_t backlog, synced_ns;        /* its points; when they were last made to survive a power cut */
     bool disk_fails;
     struct kap_owed *owed; /* senders that get its result, in its order */
     size_t nowed, owed_at, cap_owed;
@@ -46,7 +46,7 @@ struct kap_write_queue {
 
 static inline bool kap_queue_has_backlog(const struct kap_write_queue *q)
 {
-    return q->spool && kap_spool_place_cmp(q->next, q->end) < 0;
+    return q->spool && kap_seglog_place_cmp(q->next, q->end) < 0;
 }
 void kap_queue_log_loss(const struct kap_write_queue *q, const struct kap_write_range *lost, struct kap_str why);
 

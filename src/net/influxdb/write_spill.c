@@ -73,7 +73,7 @@ void kap_queue_pay(struct kap_write_queue *q, int64_t points, int64_t refused)
 
 static bool append(struct kap_write_queue *q, struct kap_str lines, const struct kap_write_entry *of,
                    const struct kap_write_range *range, struct kap_spool *to, struct kap_str note,
-                   struct kap_spool_place *ret_at)
+                   struct kap_seglog_place *ret_at)
 {
     struct kap_error err;
     kap_buf_reset(&q->text);
@@ -102,7 +102,7 @@ static bool append(struct kap_write_queue *q, struct kap_str lines, const struct
 /* What is not there yet. */
 static bool store(struct kap_write_queue *q, struct kap_write_entry *e)
 {
-    struct kap_spool_place at;
+    struct kap_seglog_place at;
     if (e->loaded || e->stored == e->lines.n)
         return true;
     if (!append(q, kap_strn(e->lines.p + e->stored, e->lines.n - e->stored), e, &e->unstored, q->spool, KAP_STR(""),
@@ -167,8 +167,8 @@ static bool spill(struct kap_write_queue *q)
     while (q->waiting.first) {
         if (!store_first(q, &n))
             return false;
-        const struct kap_spool_place at = q->waiting.first->place;
-        if (!kap_queue_has_backlog(q) || kap_spool_place_cmp(at, q->next) < 0)
+        const struct kap_seglog_place at = q->waiting.first->place;
+        if (!kap_queue_has_backlog(q) || kap_seglog_place_cmp(at, q->next) < 0)
             q->next = at;
         q->end = kap_spool_tail(q->spool);
         for (; n; n--) {
@@ -236,8 +236,8 @@ void kap_queue_load(struct kap_write_queue *q)
     struct kap_spool_record r;
     if (q->waiting.first && q->waiting.first->loaded)
         return;
-    for (struct kap_spool_place at = q->next; l.points < KAP_JOIN_POINTS && l.bytes < KAP_JOIN_BYTES &&
-                                              kap_spool_read(q->spool, &q->next, q->end, &q->text, &r);
+    for (struct kap_seglog_place at = q->next; l.points < KAP_JOIN_POINTS && l.bytes < KAP_JOIN_BYTES &&
+                                               kap_spool_read(q->spool, &q->next, q->end, &q->text, &r);
          at = q->next) {
         struct kap_write_entry *e = KAP_NEW(struct kap_write_entry);
         *e = (struct kap_write_entry){ .db = q->db,
@@ -261,10 +261,10 @@ void kap_queue_load(struct kap_write_queue *q)
     kap_write_entries_prepend(&l, &q->waiting);
 }
 
-static void find_first(const struct kap_write_entries *l, struct kap_spool_place *first)
+static void find_first(const struct kap_write_entries *l, struct kap_seglog_place *first)
 {
     for (const struct kap_write_entry *e = l->first; e; e = e->next)
-        if (e->has_place && kap_spool_place_cmp(e->place, *first) < 0)
+        if (e->has_place && kap_seglog_place_cmp(e->place, *first) < 0)
             *first = e->place;
 }
 
@@ -272,8 +272,8 @@ void kap_queue_settle(struct kap_write_queue *q)
 {
     if (!q->spool)
         return;
-    struct kap_spool_place first = kap_spool_tail(q->spool);
-    if (kap_spool_place_cmp(kap_spool_head(q->spool), first) == 0)
+    struct kap_seglog_place first = kap_spool_tail(q->spool);
+    if (kap_seglog_place_cmp(kap_spool_head(q->spool), first) == 0)
         return; /* nothing is there */
     if (kap_queue_has_backlog(q))
         first = q->next;
@@ -319,11 +319,11 @@ void kap_queue_free_spill(struct kap_write_queue *q)
 /* --- giving up --- */
 
 /* Up to a place, and only what came before a time. */
-static int64_t lose(struct kap_write_queue *q, struct kap_spool_place end, int64_t before_ns, const char *reason)
+static int64_t lose(struct kap_write_queue *q, struct kap_seglog_place end, int64_t before_ns, const char *reason)
 {
     struct kap_write_range lost = { 0 };
     struct kap_spool_record r;
-    for (struct kap_spool_place at = q->next; kap_spool_read(q->spool, &at, end, &q->text, &r); q->next = at) {
+    for (struct kap_seglog_place at = q->next; kap_spool_read(q->spool, &at, end, &q->text, &r); q->next = at) {
         if (r.came_ns >= before_ns)
             break;
         kap_write_range_add(&lost, &(struct kap_write_range){ r.points, r.first_ns, r.last_ns });
@@ -358,7 +358,7 @@ static void unload(struct kap_write_queue *q)
         if (!kap_queue_has_backlog(q)) {
             q->next = e->place;
             q->end = kap_spool_tail(q->spool);
-        } else if (kap_spool_place_cmp(e->place, q->next) < 0) {
+        } else if (kap_seglog_place_cmp(e->place, q->next) < 0) {
             q->next = e->place;
         }
         q->backlog += e->range.points;
@@ -373,13 +373,13 @@ bool kap_write_queue_drop_segment(struct kap_write_queue *q, const char *reason)
     unload(q);
     if (!kap_queue_has_backlog(q))
         return false;
-    struct kap_spool_place until = { .segment = q->next.segment + 1 };
-    if (kap_spool_place_cmp(q->end, until) < 0)
+    struct kap_seglog_place until = { .segment = q->next.segment + 1 };
+    if (kap_seglog_place_cmp(q->end, until) < 0)
         until = q->end;
     for (struct kap_write_entry *e = q->unit.first; e; e = e->next) /* what is under way does not hold the file */
-        e->has_place = e->has_place && kap_spool_place_cmp(e->place, until) >= 0;
+        e->has_place = e->has_place && kap_seglog_place_cmp(e->place, until) >= 0;
     (void)lose(q, until, INT64_MAX, reason);
-    if (kap_spool_place_cmp(q->next, until) < 0)
+    if (kap_seglog_place_cmp(q->next, until) < 0)
         q->next = until;
     kap_queue_settle(q);
     return true;
@@ -401,7 +401,7 @@ bool kap_queue_put_aside(struct kap_write_queue *q, struct kap_str lines, const 
                          const struct kap_write_range *range, struct kap_str why)
 {
     const struct kap_spool_names names = { kap_str(q->cluster), kap_sym_str(q->db), kap_sym_str(q->rp) };
-    struct kap_spool_place at;
+    struct kap_seglog_place at;
     struct kap_spool_figures f;
     if (!q->spool)
         return false;
@@ -433,13 +433,13 @@ int64_t kap_write_queue_forget(struct kap_write_queue *q)
 int64_t kap_write_queue_retry(struct kap_write_queue *q)
 {
     struct kap_spool_record r;
-    struct kap_spool_place placed;
+    struct kap_seglog_place placed;
     int64_t points = 0;
     kap_write_queue_hurry(q);
     if (!q->aside || !spill(q))
         return 0;
-    const struct kap_spool_place end = kap_spool_tail(q->aside);
-    for (struct kap_spool_place at = kap_spool_head(q->aside); kap_spool_read(q->aside, &at, end, &q->text, &r);
+    const struct kap_seglog_place end = kap_spool_tail(q->aside);
+    for (struct kap_seglog_place at = kap_spool_head(q->aside); kap_spool_read(q->aside, &at, end, &q->text, &r);
          kap_spool_done(q->aside, at)) {
         r.note = KAP_STR("");
         if (kap_spool_append(q->spool, &r, &placed, NULL) != KAP_OK)

@@ -220,16 +220,16 @@ TEST(entries_are_numbered_across_segments_and_starts)
     uint64_t index = 0;
     for (unsigned number = 1; number <= 2; number++) {
         struct writer w;
-        struct kap_segment s;
+        struct kap_segment_reader s;
         struct kap_entry e;
         open_log(&w, 1 << 30, 0);
         add(&w, "m v=1 1");
         kap_input_log_note_stop(w.log);
         close_log(&w);
-        assert_true(kap_segment_open(test_dir, number, &s) && s.is_sealed);
+        assert_true(kap_segment_open(&kap_log_format, test_dir, number, &s) && s.is_sealed);
         static const uint8_t kinds[] = { KAP_ENTRY_BEGIN, KAP_ENTRY_NAMES, KAP_ENTRY_POINTS, KAP_ENTRY_STOP };
         for (size_t i = 0; i < sizeof kinds; i++)
-            assert_true(kap_segment_next(&s, &e) && e.kind == kinds[i] && e.index == ++index && e.term == 1);
+            assert_true(kap_entry_next(&s, &e) && e.kind == kinds[i] && e.index == ++index && e.term == 1);
         kap_segment_close(&s);
     }
     struct kap_log_reader *r = kap_log_reader_open(test_dir);
@@ -254,8 +254,8 @@ TEST(is_read_by_measurement_and_time)
 static char *two_writes(bool is_sealed, off_t *ret_first, off_t *ret_second)
 {
     struct writer w;
-    KAP_AUTO_FREE char *sealed = kap_numbered_path(test_dir, kap_segment_names[true], 1);
-    char *path = kap_numbered_path(test_dir, kap_segment_names[is_sealed], 1);
+    KAP_AUTO_FREE char *sealed = kap_segment_path(&kap_log_format, test_dir, 1, true);
+    char *path = kap_segment_path(&kap_log_format, test_dir, 1, is_sealed);
     assert_int_equal(remove_tree(test_dir), 0);
     open_log(&w, 1 << 30, 0);
     add(&w, "m v=1 1");

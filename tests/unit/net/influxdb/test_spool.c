@@ -33,11 +33,11 @@ static int tear_down(void **state)
 }
 
 /* Point i is its number. */
-static struct kap_spool_place append(struct kap_spool *s, int64_t i)
+static struct kap_seglog_place append(struct kap_spool *s, int64_t i)
 {
     char text[64];
     struct kap_error err;
-    struct kap_spool_place at;
+    struct kap_seglog_place at;
     snprintf(text, sizeof text, "record %lld of many", (long long)i);
     const struct kap_spool_record r = { .points = 1,
                                         .raw_bytes = 7,
@@ -67,7 +67,7 @@ static void holds(struct kap_spool *s, const char *want)
     KAP_AUTO_BUF struct kap_buf got = { 0 };
     KAP_AUTO_BUF struct kap_buf text = { 0 };
     struct kap_spool_record r;
-    for (struct kap_spool_place at = kap_spool_head(s); kap_spool_read(s, &at, kap_spool_tail(s), &text, &r);)
+    for (struct kap_seglog_place at = kap_spool_head(s); kap_spool_read(s, &at, kap_spool_tail(s), &text, &r);)
         kap_buf_addf(&got, "%lld ", (long long)r.first_ns);
     assert_string_equal(got.n ? got.p : "", want);
 }
@@ -81,7 +81,7 @@ TEST(records_come_back_as_they_were)
     append(s, 0);
     append(s, 1);
     s = reopen(s, 1 << 20);
-    struct kap_spool_place at = kap_spool_head(s);
+    struct kap_seglog_place at = kap_spool_head(s);
     assert_true(kap_spool_read(s, &at, kap_spool_tail(s), &text, &r));
     assert_true(kap_spool_read(s, &at, kap_spool_tail(s), &text, &r));
     assert_int_equal(r.points, 1);
@@ -107,7 +107,7 @@ TEST(what_is_done_stays_done)
     kap_spool_figures(s, &f);
     assert_int_equal(f.points, 10);
     assert_int_equal(f.came_ns, 1000);
-    const struct kap_spool_place seven = append(s, 10);
+    const struct kap_seglog_place seven = append(s, 10);
     kap_spool_done(s, seven);
     holds(s, "10 ");
     s = reopen(s, 200);
@@ -251,7 +251,7 @@ TEST(any_order_of_work_gives_what_a_list_gives)
     kap_random_seed(&random, 7);
     for (int round = 0; round < 20; round++) {
         const size_t segment_bytes = 100 + kap_random_below(&random, 2000);
-        struct kap_spool_place places[200];
+        struct kap_seglog_place places[200];
         int64_t first = 0, n = 0;
         struct kap_spool *s = kap_spool_new(folder, &names, segment_bytes);
         for (int step = 0; step < 150; step++) {

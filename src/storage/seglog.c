@@ -1,0 +1,358 @@
+#include "storage/seglog.h"
+
+#include "base/files.h"
+#include "base/mem.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+/* A log that leaves room leaves a twentieth of the disk, and at most so much. */
+#define RESERVE_BYTES (256u << 20)
+enum { RESERVE_SHARE = 20, LOOK_BYTES = 256 << 10 };
+
+/* --- segments --- */
+
+static struct kap_segment empty_segment(uint64_t number, uint64_t bytes)
+{
+    return (struct kap_segment){ .number = number, .bytes = bytes, .oldest_ns = INT64_MAX, .newest_ns = INT64_MIN };
+}
+
+static void add_segment(struct kap_seglog *log, uint64_t number, uint64_t bytes)
+{
+    KAP_GROW(log->v, log->cap, log->n + 1);
+    log->v[log->n++] = empty_segment(number, bytes);
+    log->last_number = number;
+}
+
+/* `end`: the offset behind the record. */
+static void count_record(const struct kap_seglog *log, struct kap_segment *s, const struct kap_segment_record *r,
+                         uint64_t end)
+{
+    s->items += r->items;
+    s->oldest_ns = KAP_MIN(s->oldest_ns, r->time_ns);
+    s->newest_ns = KAP_MAX(s->newest_ns, r->time_ns);
+    if (s->nmarks < KAP_SEGMENT_MARKS && end >= (s->nmarks + 1) * (log->opts.segment_bytes / KAP_SEGMENT_MARKS))
+        s->marks[s->nmarks++] = (struct kap_segment_mark){ end, s->newest_ns };
+}
+
+uint64_t kap_segment_find(const struct kap_segment *s, int64_t from_ns)
+{
+    uint64_t offset = 0;
+    for (size_t i = 0; i < s->nmarks && s->marks[i].newest_ns < from_ns; i++)
+        offset = s->marks[i].offset;
+    return offset;
+}
+
+uint64_t kap_seglog_bytes(const struct kap_seglog *log)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < log->n; i++)
+        bytes += log->v[i].bytes;
+    return bytes;
+}
+
+/* On a full disk the file keeps the name of an open one, and the next start tries again. The sync comes first, so that a
+ * power cut leaves no sealed file with holes. */
+static void seal(const struct kap_seglog *log, struct kap_segment *s, int fd)
+{
+    if (!log->opts.format->sealed_suffix)
+        return;
+    KAP_AUTO_BUF struct kap_buf end = { 0 };
+    KAP_AUTO_FREE char *open = kap_segment_path(log->opts.format, log->folder, s->number, false);
+    KAP_AUTO_FREE char *sealed = kap_segment_path(log->opts.format, log->folder, s->number, true);
+    if (log->opts.seals)
+        log->opts.seals(log->opts.ctx, &end);
+    if (kap_write_at(fd, s->bytes, kap_buf_str(&end)) && fdatasync(fd) == 0) {
+        s->bytes += end.n;
+        (void)rename(open, sealed);
+    }
+}
+
+/* --- deleting --- */
+
+void kap_seglog_forget(struct kap_seglog *log, size_t i)
+{
+    memmove(log->v + i, log->v + i + 1, (--log->n - i) * sizeof *log->v);
+    if (i == log->n) /* Readers may have a position behind the one that is the last now, so it is not continued. */
+        kap_close(&log->fd);
+}
+
+void kap_seglog_drop(struct kap_seglog *log, size_t i)
+{
+    kap_segment_remove(log->opts.format, log->folder, log->v[i].number);
+    kap_seglog_forget(log, i);
+}
+
+void kap_seglog_trim(struct kap_seglog *log, uint64_t most_bytes, int64_t before_ns)
+{
+    for (size_t closed = log->n - (log->fd >= 0); closed > 0; closed--) {
+        size_t oldest = 0;
+        for (size_t i = 1; i < closed && !log->opts.format->is_ordered; i++)
+            oldest = log->v[i].newest_ns < log->v[oldest].newest_ns ? i : oldest;
+        if (log->v[oldest].newest_ns >= before_ns && kap_seglog_bytes(log) <= most_bytes)
+            return;
+        kap_seglog_drop(log, oldest);
+    }
+}
+
+/* The oldest segments go for the newest records. They stay if that would not be enough. */
+static enum kap_status make_room(struct kap_seglog *log, struct kap_error *err)
+{
+    struct statvfs fs;
+    if (log->opts.leaves_room && statvfs(log->folder, &fs) == 0) {
+        const uint64_t reserve = KAP_MIN((uint64_t)fs.f_blocks * fs.f_frsize / RESERVE_SHARE, (uint64_t)RESERVE_BYTES);
+        const uint64_t left = (uint64_t)fs.f_bavail * fs.f_frsize, missing = left < reserve ? reserve - left : 0;
+        const uint64_t bytes = kap_seglog_bytes(log);
+        if (missing > bytes - (log->fd >= 0 ? log->v[log->n - 1].bytes : 0))
+            return kap_fail(err, KAP_EIO, "the disk of %s is nearly full", log->folder);
+        kap_seglog_trim(log, bytes - missing, INT64_MIN);
+    }
+    log->unlooked_bytes = 0;
+    return KAP_OK;
+}
+
+/* --- writing --- */
+
+void kap_seglog_end(struct kap_seglog *log)
+{
+    if (log->fd < 0)
+        return;
+    if (log->opts.format->sealed_suffix && kap_segment_is_empty(&log->v[log->n - 1])) {
+        kap_seglog_drop(log, log->n - 1);
+        log->last_number--;
+        return;
+    }
+    seal(log, &log->v[log->n - 1], log->fd);
+    kap_close(&log->fd);
+}
+
+static enum kap_status begin_segment(struct kap_seglog *log, struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf head = { 0 };
+    kap_seglog_end(log);
+    KAP_TRY(kap_seglog_make_folder(log, err));
+    KAP_TRY(make_room(log, err));
+    kap_buf_adds(&head, log->opts.format->first_line);
+    if (log->opts.heads)
+        log->opts.heads(log->opts.ctx, &head);
+    KAP_AUTO_FREE char *path = kap_segment_path(log->opts.format, log->folder, log->last_number + 1, false);
+    log->fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (log->fd < 0 || !kap_write_at(log->fd, 0, kap_buf_str(&head))) {
+        (void)kap_fail(err, KAP_EIO, "%s: %s", path, strerror(errno));
+        if (log->fd >= 0)
+            (void)unlink(path);
+        kap_close(&log->fd);
+        return KAP_EIO;
+    }
+    add_segment(log, log->last_number + 1, head.n);
+    log->has_new_name = true;
+    return KAP_OK;
+}
+
+bool kap_seglog_is_full(const struct kap_seglog *log, uint64_t bytes, uint64_t span_ns)
+{
+    return bytes >= log->opts.segment_bytes || (log->opts.span_ns && span_ns > (uint64_t)log->opts.span_ns);
+}
+
+static bool belongs_to(const struct kap_seglog *log, const struct kap_segment *s, struct kap_segment_record r)
+{
+    if (log->opts.format->is_ordered)
+        return !r.begins;
+    const uint64_t span_ns = (uint64_t)KAP_MAX(s->newest_ns, r.time_ns) - (uint64_t)KAP_MIN(s->oldest_ns, r.time_ns);
+    return kap_segment_is_empty(s) || !kap_seglog_is_full(log, s->bytes, span_ns);
+}
+
+/* Wholly or not at all. A file whose torn end cannot be cut off must not be continued. */
+static enum kap_status append(struct kap_seglog *log, uint64_t offset, struct kap_str records, struct kap_error *err)
+{
+    if (log->unlooked_bytes + records.n > LOOK_BYTES)
+        KAP_TRY(make_room(log, err));
+    if (!kap_write_at(log->fd, offset, records)) {
+        (void)kap_fail(err, KAP_EIO, "%s: %s", log->folder, strerror(errno));
+        if (ftruncate(log->fd, (off_t)offset) != 0)
+            kap_close(&log->fd);
+        return KAP_EIO;
+    }
+    log->unlooked_bytes += records.n;
+    for (size_t at = 0, n; log->opts.wrote && at < records.n; at += n) {
+        n = log->opts.format->describe(records.p + at).bytes.n;
+        log->opts.wrote(log->opts.ctx, offset + at, kap_strn(records.p + at, n));
+    }
+    return KAP_OK;
+}
+
+/* Writes the first records, as many as belong to one segment, and removes them from `records`. */
+static enum kap_status write_some(struct kap_seglog *log, struct kap_str *records, struct kap_error *err)
+{
+    if (log->fd < 0 || !belongs_to(log, &log->v[log->n - 1], log->opts.format->describe(records->p)))
+        KAP_TRY(begin_segment(log, err));
+    struct kap_segment after = log->v[log->n - 1];
+    size_t n = 0;
+    while (n < records->n) {
+        const struct kap_segment_record r = log->opts.format->describe(records->p + n);
+        if (n && !belongs_to(log, &after, r))
+            break;
+        n += r.bytes.n;
+        after.bytes += r.bytes.n;
+        count_record(log, &after, &r, after.bytes);
+    }
+    KAP_TRY(append(log, after.bytes - n, kap_strn(records->p, n), err));
+    log->v[log->n - 1] = after;
+    *records = kap_strn(records->p + n, records->n - n);
+    kap_seglog_trim(log, log->opts.most_bytes, INT64_MIN);
+    return KAP_OK;
+}
+
+enum kap_status kap_seglog_write(struct kap_seglog *log, struct kap_error *err)
+{
+    enum kap_status st = KAP_OK;
+    struct kap_str left = kap_buf_str(&log->writing);
+    while (left.n && st == KAP_OK)
+        st = write_some(log, &left, err);
+    if (left.n)
+        memmove(log->writing.p, left.p, left.n);
+    log->writing.n = left.n;
+    return st;
+}
+
+void kap_seglog_take(struct kap_seglog *log)
+{
+    const struct kap_buf spare = log->writing;
+    if (spare.n)
+        return;
+    log->writing = log->waiting;
+    log->waiting = spare;
+}
+
+void kap_seglog_sync(struct kap_seglog *log)
+{
+    if (log->fd < 0)
+        return;
+    (void)fdatasync(log->fd);
+    if (log->has_new_name)
+        (void)kap_folder_sync(log->folder, NULL);
+    log->has_new_name = false;
+}
+
+/* --- reading --- */
+
+int kap_seglog_place_cmp(struct kap_seglog_place a, struct kap_seglog_place b)
+{
+    if (a.segment != b.segment)
+        return a.segment < b.segment ? -1 : 1;
+    return a.offset < b.offset ? -1 : a.offset > b.offset;
+}
+
+struct kap_seglog_place kap_seglog_tail(const struct kap_seglog *log)
+{
+    const struct kap_segment *last = log->n ? &log->v[log->n - 1] : NULL;
+    return last ? (struct kap_seglog_place){ last->number, last->bytes, last->items }
+                : (struct kap_seglog_place){ .segment = log->last_number + 1 };
+}
+
+bool kap_seglog_read(const struct kap_seglog *log, const struct kap_segment *s, uint64_t offset,
+                     struct kap_segment_reader *r)
+{
+    if (!r->format || r->number != s->number || offset == 0) {
+        kap_segment_close(r);
+        if (!kap_segment_open(log->opts.format, log->folder, s->number, r))
+            return false;
+    }
+    r->bytes = s->bytes;
+    if (offset)
+        kap_segment_seek(r, offset);
+    return true;
+}
+
+bool kap_seglog_next(const struct kap_seglog *log, const struct kap_segment *s, struct kap_seglog_place *at,
+                     struct kap_seglog_place end, struct kap_seglog_walk *w, struct kap_segment_record *ret)
+{
+    if (at->segment < s->number && kap_seglog_place_cmp(*at, end) < 0)
+        *at = (struct kap_seglog_place){ .segment = s->number };
+    if (at->segment != s->number || kap_seglog_place_cmp(*at, end) >= 0)
+        return false;
+    const uint64_t until = s->number == end.segment ? end.offset : s->bytes;
+    if (kap_seglog_read(log, s, at->offset, &w->in)) {
+        at->offset = KAP_MAX(at->offset, w->in.at);
+        w->in.bytes = until;
+        if (kap_segment_next(&w->in, ret)) {
+            w->damaged += w->in.at - ret->bytes.n - at->offset;
+            *at = (struct kap_seglog_place){ s->number, w->in.at, at->items + ret->items };
+            return true;
+        }
+    }
+    w->damaged += until - KAP_MIN(at->offset, until);
+    *at = s->number == end.segment ? end : (struct kap_seglog_place){ .segment = s->number + 1 };
+    return false;
+}
+
+/* --- life --- */
+
+void kap_seglog_init(struct kap_seglog *log, const char *folder, const struct kap_seglog_options *opts)
+{
+    *log = (struct kap_seglog){ .opts = *opts, .folder = kap_strdup(folder), .fd = -1 };
+}
+
+enum kap_status kap_seglog_make_folder(const struct kap_seglog *log, struct kap_error *err)
+{
+    KAP_TRY(kap_make_folder(log->folder, 0700, err));
+    kap_make_private(log->folder);
+    return KAP_OK;
+}
+
+enum kap_status kap_seglog_list(struct kap_seglog *log, struct kap_error *err)
+{
+    size_t n;
+    KAP_AUTO_FREE uint64_t *numbers = kap_segment_list(log->opts.format, log->folder, &n);
+    if (!numbers)
+        return kap_fail(err, KAP_EIO, "%s: %s", log->folder, strerror(errno));
+    for (size_t i = 0; i < n; i++) {
+        struct stat st;
+        bool is_sealed;
+        int fd = kap_segment_open_file(log->opts.format, log->folder, numbers[i], O_PATH, &is_sealed);
+        if (fd >= 0 && fstat(fd, &st) == 0)
+            add_segment(log, numbers[i], (uint64_t)st.st_size);
+        log->last_number = numbers[i];
+        kap_close(&fd);
+    }
+    return KAP_OK;
+}
+
+void kap_seglog_scan(const struct kap_seglog *log, struct kap_segment *s, struct kap_segment_reader *r)
+{
+    *s = empty_segment(s->number, s->bytes);
+    for (struct kap_segment_record record; kap_segment_next(r, &record);)
+        count_record(log, s, &record, r->at);
+}
+
+bool kap_seglog_cut(const struct kap_seglog *log, struct kap_segment *s, uint64_t bytes)
+{
+    bool is_sealed;
+    int fd = kap_segment_open_file(log->opts.format, log->folder, s->number, O_WRONLY, &is_sealed);
+    const bool is_cut = fd >= 0 && ftruncate(fd, (off_t)bytes) == 0;
+    if (is_cut) {
+        s->bytes = bytes;
+        seal(log, s, fd);
+    }
+    kap_close(&fd);
+    return is_cut;
+}
+
+void kap_seglog_continue(struct kap_seglog *log)
+{
+    bool is_sealed;
+    if (log->n)
+        log->fd = kap_segment_open_file(log->opts.format, log->folder, log->v[log->n - 1].number, O_WRONLY, &is_sealed);
+}
+
+void kap_seglog_done(struct kap_seglog *log)
+{
+    kap_seglog_end(log);
+    kap_buf_done(&log->waiting);
+    kap_buf_done(&log->writing);
+    kap_free(log->v);
+    kap_free(log->folder);
+}
