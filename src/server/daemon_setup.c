@@ -35,9 +35,7 @@ static int64_t run(void *ctx)
     const struct kap_config_load *load = kap_config_section(d->config, "load");
     KAP_AUTO_FREE char *memory = kap_asprintf("%s/load.json", d->data_dir);
     const struct kap_load_options options = {
-        .tasks = d->tasks,
-        .handlers = d->handlers,
-        .oncall = d->oncall,
+        .definitions = d->definitions,
         .dir = load->dir.p,
         .memory = memory,
         /* Members restart and are replaced as a matter of course, which must not undo what an operator has done. */

@@ -163,13 +163,15 @@ enum kap_status kap_tasks_register(struct kap_tasks *t, struct kap_error *err)
                                                      .parse = parse,
                                                      .apply = apply_task,
                                                      .remove = remove_task,
-                                                     .changed = on_change };
+                                                     .changed = on_change,
+                                                     .folders = kap_task_folders };
     static const struct kap_definition_type template = { .service = "task_store",
                                                          .unusable = "cannot use a definition",
                                                          .parse = parse,
                                                          .apply = apply_template,
                                                          .remove = remove_template,
-                                                         .changed = on_change };
+                                                         .changed = on_change,
+                                                         .folders = kap_template_folders };
     KAP_TRY(kap_definitions_register(t->opt.definitions, KAP_DEFINITION_TASK, &task, t, err));
     return kap_definitions_register(t->opt.definitions, KAP_DEFINITION_TEMPLATE, &template, t, err);
 }

@@ -1,127 +1,7 @@
 #include "tasks/files.h"
 
-#include "base/duration.h"
-#include "base/json.h"
-#include "base/mem.h"
-#include "base/text.h"
-#include "base/yaml.h"
-#include "alerts/handlers/handlers.h"
-#include "lang/pipeline/bind.h"
-#include "tasks/dbrp.h"
 #include "lang/tick/tick.h"
-
-#include <string.h>
-
-#define FIRST_LINES 100
-
-static const char *const members[] = { "vars", "options", "id",    "template-id", "db",
-                                       "rp",   "dbrps",   "topic", "kind",        "match" };
-enum { NOT_TEXTS = 2 };
-
-/* Their values are texts, whatever they look like. */
-static bool is_name(const char *key)
-{
-    for (size_t i = NOT_TEXTS; i < KAP_COUNT(members); i++)
-        if (strcasecmp(key, members[i]) == 0)
-            return true;
-    return false;
-}
-
-enum kap_status kap_no_object(struct kap_str text, struct kap_error *err)
-{
-    enum { SHOWN = 30 };
-    KAP_AUTO_BUF struct kap_buf why = { 0 };
-    const struct kap_str s = kap_str_trim(text);
-    size_t n = 0;
-    uint32_t rune;
-    for (size_t width; n < s.n && n < SHOWN && s.p[n] != '\n'; n += width)
-        width = KAP_MAX(kap_utf8_decode(s.p + n, s.n - n, &rune), 1);
-    for (size_t line = 1; why.n == 0 && line <= FIRST_LINES; line++)
-        kap_text_explain_line(text, line, &why);
-    return kap_fail(err, KAP_EINVAL, "must hold an object, with lines like \"id: cpu\", but begins with \"%.*s\"%s",
-                    (int)n, s.p, kap_buf_str(&why).p);
-}
-
-/* --- documents of a file --- */
-
-static bool is_border(struct kap_str line)
-{
-    return (kap_str_has_prefix(line, KAP_STR("---")) || kap_str_has_prefix(line, KAP_STR("..."))) &&
-           (line.n == 3 || strchr(" \t\r", line.p[3]));
-}
-
-/* "---" that opens one, remarks and directives say nothing yet. */
-static bool says_nothing(struct kap_str line)
-{
-    struct kap_str s = line;
-    if (is_border(line))
-        s = kap_strn(line.p + 3, line.n - 3);
-    s = kap_str_trim(s);
-    return s.n == 0 || s.p[0] == '#' || line.p[0] == '%';
-}
-
-struct document {
-    size_t from, to; /* in the text */
-    bool says_something;
-};
-
-/* The next one from there on. False: there is none. */
-static bool next_document(struct kap_str text, size_t from, struct document *ret)
-{
-    *ret = (struct document){ from, text.n, false };
-    for (size_t at = from; at < text.n;) {
-        const char *end = memchr(text.p + at, '\n', text.n - at);
-        const struct kap_str line = kap_strn(text.p + at, end ? (size_t)(end - text.p) - at : text.n - at);
-        if (is_border(line) && ret->says_something) {
-            ret->to = at;
-            break;
-        }
-        if (is_border(line)) /* what came before it said nothing */
-            ret->from = at;
-        ret->says_something = ret->says_something || !says_nothing(line);
-        at += line.n + 1;
-    }
-    return ret->says_something;
-}
-
-/* With an empty line for each that stands before it in the file, so that messages name the file's. */
-static struct kap_str document_text(struct kap_str text, const struct document *d, struct kap_buf *out)
-{
-    if (d->from == 0 && d->to == text.n)
-        return text;
-    kap_buf_reset(out);
-    for (size_t i = 0; i < d->from; i++)
-        if (text.p[i] == '\n')
-            kap_buf_addc(out, '\n');
-    kap_buf_add(out, kap_strn(text.p + d->from, d->to - d->from));
-    return kap_buf_str(out);
-}
-
-static size_t line_at(struct kap_str text, size_t at)
-{
-    size_t line = 1;
-    for (size_t i = 0; i < at; i++)
-        line += text.p[i] == '\n';
-    return line;
-}
-
-/* --- objects --- */
-
-static enum kap_status read_object(struct kap_str text, json_t **ret, struct kap_error *err)
-{
-    json_t *tree = NULL;
-    KAP_TRY(kap_yaml_read(text, is_name, &tree, err));
-    if (!json_is_object(tree)) {
-        json_decref(tree);
-        return kap_no_object(text, err);
-    }
-    kap_json_name_members(tree, members, KAP_COUNT(members));
-    const json_t *dbrps = json_object_get(tree, "dbrps");
-    for (size_t i = 0; i < json_array_size(dbrps); i++)
-        kap_json_name_members(json_array_get(dbrps, i), members, KAP_COUNT(members));
-    *ret = tree;
-    return KAP_OK;
-}
+#include "tasks/dbrp.h"
 
 static enum kap_status read_dbrps(json_t *tree, struct kap_error *err)
 {
@@ -152,11 +32,7 @@ enum kap_status kap_vars_check(const json_t *vars, struct kap_error *err)
 enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap_error *err)
 {
     json_t *tree = NULL;
-    struct document first, second;
-    if (next_document(text, 0, &first) && next_document(text, first.to, &second))
-        return kap_fail(err, KAP_EINVAL, "line %zu: another document begins, but a file holds one task",
-                        line_at(text, second.from));
-    KAP_TRY(read_object(text, &tree, err));
+    KAP_TRY(kap_single_file_read(text, "task", &tree, err));
     enum kap_status st = read_dbrps(tree, err);
     if (st == KAP_OK)
         st = kap_vars_check(json_object_get(tree, "vars"), err);
@@ -164,62 +40,5 @@ enum kap_status kap_task_file_read(struct kap_str text, json_t **ret, struct kap
         *ret = tree;
     else
         json_decref(tree);
-    return st;
-}
-
-static const struct kap_handler_type *type_of(const char *kind)
-{
-    for (const struct kap_handler_type *const *t = kap_handler_types; *t; t++)
-        if (kind && strcmp((*t)->kind, kind) == 0)
-            return *t;
-    return NULL;
-}
-
-static bool is_duration(const struct kap_handler_type *type, const char *key)
-{
-    for (const struct kap_prop *p = type->props; p && p->kind != KAP_PROP_END; p++)
-        if (p->kind == KAP_PROP_DURATION && p->option && kap_bind_key_is(kap_str(key), p->option))
-            return true;
-    return false;
-}
-
-/* People write "30s", definitions have nanoseconds. What is no duration is left for the definition's reader to refuse. */
-static void read_durations(json_t *tree)
-{
-    const struct kap_handler_type *type = type_of(json_string_value(json_object_get(tree, "kind")));
-    json_t *options = json_object_get(tree, "options"), *value;
-    const char *key;
-    void *next;
-    if (!type)
-        return;
-    json_object_foreach_safe(options, next, key, value)
-    {
-        int64_t ns;
-        const struct kap_str text = kap_str(json_is_string(value) ? json_string_value(value) : "");
-        if (is_duration(type, key) &&
-            (kap_duration_parse_influx(text, &ns, NULL) == KAP_OK || kap_duration_parse_go(text, &ns, NULL) == KAP_OK))
-            json_object_set_new(options, key, json_integer(ns));
-    }
-}
-
-enum kap_status kap_handler_file_read(struct kap_str text, json_t **ret, struct kap_error *err)
-{
-    KAP_AUTO_BUF struct kap_buf one = { 0 };
-    struct document d;
-    enum kap_status st = KAP_OK;
-    json_t *list = json_array(), *tree;
-    if (!next_document(text, 0, &d))
-        st = read_object(text, &tree, err); /* which says what is wrong */
-    for (bool more = d.says_something; more && st == KAP_OK; more = next_document(text, d.to, &d)) {
-        st = read_object(document_text(text, &d, &one), &tree, err);
-        if (st == KAP_OK) {
-            read_durations(tree);
-            json_array_append_new(list, tree);
-        }
-    }
-    if (st == KAP_OK)
-        *ret = list;
-    else
-        json_decref(list);
     return st;
 }

@@ -3,6 +3,7 @@
 #define KAP_TASKS_INTERNAL_H
 
 #include "base/map.h"
+#include "config/definitions/files.h"
 #include "stream/engine/engine.h"
 #include "tasks/failing.h"
 #include "tasks/task.h"
@@ -222,6 +223,9 @@ bool kap_tasks_note_quarantine(struct kap_tasks *t, struct kap_str id);
 /* Stops the task if it was quarantined while it ran, and starts it if its quarantine has ended. */
 void kap_tasks_follow_quarantine(struct kap_tasks *t, struct kap_definition *def);
 void kap_tasks_restart_due(struct kap_tasks *t); /* one of them; under the change lock */
+
+/* folders.c */
+extern const struct kap_definition_folder kap_task_folders[], kap_template_folders[];
 
 /* apply.c */
 void kap_tasks_apply_placement(struct kap_tasks *t);                            /* under the change lock */

@@ -1,13 +1,7 @@
-/* The load directory: definitions that are kept as files.
+/* The load directory: definitions that are kept as files. Each kind in the registry says which folders it has, and what
+ * their files mean (config/definitions/files.h).
  *
- *     DIR/templates/NAME.tick                  the template NAME
- *     DIR/tasks/NAME.tick                      the task NAME; the script names its databases
- *     DIR/tasks/NAME.json|.yaml|.yml           template-id, dbrps and vars of the task NAME
- *     DIR/people/NAME.json|.yaml|.yml          a person who may be on call
- *     DIR/schedules/NAME.json|.yaml|.yml       a schedule of people who are on call
- *     DIR/handlers/ANY.json|.yaml|.yml         a topic handler with its topic and ID
- *
- * They are taken in this order, and by name within a folder. A task that is loaded is enabled. What was
+ * Files are taken by name within a folder. A task that is loaded is enabled. What was
  * loaded earlier by this member and has no file any more is deleted; what was never loaded is left alone. Two
  * things are better than in the reference: a file that says what is defined already changes nothing, so that
  * a running task keeps its state; and a bad file costs a log line and nothing else: the others are loaded,
@@ -17,16 +11,12 @@
 #ifndef KAP_TASKS_LOAD_H
 #define KAP_TASKS_LOAD_H
 
-#include "alerts/oncall/oncall.h"
-#include "config/definitions/handlers.h"
-#include "tasks/task.h"
+#include "config/definitions/definitions.h"
 
 #define KAP_LOAD_FILE_BYTES (4 * 1024 * 1024)
 
 struct kap_load_options {
-    struct kap_tasks *tasks;
-    struct kap_topic_handlers *handlers;
-    struct kap_oncall *oncall;
+    struct kap_definitions *definitions;
     const char *dir;
     const char *memory;  /* file that holds what was loaded, for deletions; written anew each time */
     bool keeps_disabled; /* a disabled task that equals its file is not enabled */

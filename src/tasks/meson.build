@@ -6,6 +6,7 @@ sources += files(
     'dbrp.c',
     'files.c',
     'fill.c',
+    'folders.c',
     'load.c',
     'parked.c',
     'record.c',

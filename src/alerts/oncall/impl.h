@@ -9,6 +9,7 @@
 #include "alerts/oncall/roster.h"
 #include "alerts/oncall/schedule.h"
 #include "alerts/oncall/source.h"
+#include "config/definitions/files.h"
 
 struct contact {
     struct kap_str id; /* "ann/ntfy" */
@@ -84,5 +85,8 @@ void oncall_calendars_stop(struct kap_oncall *o);
 enum kap_status oncall_calendar_between(struct kap_oncall *o, struct kap_str schedule, int64_t from_ns, int64_t to_ns,
                                         struct kap_calendar **ret, struct kap_error *err);
 void oncall_calendars_wake(struct kap_oncall *o); /* a schedule was defined or deleted; with the lock held */
+
+/* folders.c */
+extern const struct kap_definition_folder oncall_folders[];
 
 #endif

@@ -5,6 +5,7 @@ sources += files(
     'directory.c',
     'event.c',
     'feed.c',
+    'folders.c',
     'ical.c',
     'migrate.c',
     'oncall.c',

@@ -380,6 +380,7 @@ static const struct kap_definition_type definition_type = {
     .apply = apply,
     .discard = discard,
     .remove = remove_stored,
+    .folders = oncall_folders,
 };
 
 static enum kap_status store(struct kap_oncall *o, enum kap_oncall_kind kind, struct kap_str id, const json_t *json,

@@ -137,6 +137,14 @@ void kap_definitions_unregister(struct kap_definitions *d, enum kap_definition_k
     atomic_store(&d->kinds[kind].type, NULL);
 }
 
+const struct kap_definition_folder *kap_definitions_folders(struct kap_definitions *d, enum kap_definition_kind kind,
+                                                            void **ret_ctx)
+{
+    const struct kap_definition_type *type = atomic_load(&d->kinds[kind].type);
+    *ret_ctx = type ? d->kinds[kind].ctx : NULL;
+    return type ? type->folders : NULL;
+}
+
 void kap_definitions_changed(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id,
                              const struct kap_str *json, enum kap_definition_change change)
 {

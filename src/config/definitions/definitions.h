@@ -25,6 +25,7 @@ enum kap_definition_kind {
 };
 
 struct kap_definitions;
+struct kap_definition_folder; /* config/definitions/files.h */
 
 struct kap_definition_type {
     const char *service, *unusable; /* the log's service and message for a definition that cannot be used */
@@ -40,12 +41,17 @@ struct kap_definition_type {
      * applies a change, and calls kap_definitions_apply() on another thread; and for one whose definitions take effect
      * only as a whole, and which has no `parse`. `remote`: another member made the change. */
     void (*changed)(void *ctx, enum kap_definition_kind kind, struct kap_str id, bool remote);
+    /* Its folders in the load directory, and then one without a name. NULL: it has none. */
+    const struct kap_definition_folder *folders;
 };
 
 /* Applies the stored definitions of the kind, and from then on its changes. A kind has one type, which is borrowed. */
 enum kap_status kap_definitions_register(struct kap_definitions *d, enum kap_definition_kind kind,
                                          const struct kap_definition_type *type, void *ctx, struct kap_error *err);
 void kap_definitions_unregister(struct kap_definitions *d, enum kap_definition_kind kind);
+/* The folders of a kind, and the `ctx` of their functions. NULL: it has none, or is not registered. */
+const struct kap_definition_folder *kap_definitions_folders(struct kap_definitions *d, enum kap_definition_kind kind,
+                                                            void **ret_ctx);
 /* Applies or removes the definition, according to what is stored now. */
 void kap_definitions_apply(struct kap_definitions *d, enum kap_definition_kind kind, struct kap_str id);
 

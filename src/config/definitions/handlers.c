@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/lock.h"
+#include "config/definitions/files.h"
 
 struct kap_topic_handlers {
     struct kap_definitions *definitions;
@@ -69,6 +70,89 @@ static void remove_handler(void *ctx, struct kap_str key)
         kap_topics_delete_handler(h->topics, topic, id);
 }
 
+/* --- files of the load directory, each with any number of handlers --- */
+
+/* Rules that the file does not set are the defaults of a new handler, which the server has added. */
+static bool same_rules(const struct kap_handler_rules *had, const struct kap_handler_rules *wanted)
+{
+    KAP_AUTO_BUF struct kap_buf a = { 0 }, b = { 0 };
+    struct kap_handler_rules all = *wanted;
+    struct kap_json j;
+    if (all.end == KAP_END_UNSET)
+        all.end = had->end;
+    kap_json_init(&j, &a, false);
+    kap_json_object(&j);
+    kap_handler_rules_json(had, &j);
+    kap_json_init(&j, &b, false);
+    kap_json_object(&j);
+    kap_handler_rules_json(&all, &j);
+    return kap_str_eq(kap_buf_str(&a), kap_buf_str(&b));
+}
+
+static bool same_handler(const struct kap_handler_spec *a, const struct kap_handler_spec *b)
+{
+    return strcmp(a->kind, b->kind) == 0 && strcmp(a->match, b->match) == 0 && a->concurrency == b->concurrency &&
+           a->rate_limit == b->rate_limit && same_rules(&a->rules, &b->rules) &&
+           (json_equal(a->options, b->options) ||
+            (json_object_size(a->options) == 0 && json_object_size(b->options) == 0));
+}
+
+static enum kap_status take_spec(struct kap_topic_handlers *h, const struct kap_handler_spec *spec, bool *changed,
+                                 struct kap_error *err)
+{
+    struct kap_handler_spec old;
+    KAP_TRY(kap_handler_spec_check(spec, err));
+    const enum kap_status there = kap_topic_handlers_get(h, kap_str(spec->topic), kap_str(spec->id), &old, err);
+    if (there != KAP_OK && there != KAP_ENOTFOUND)
+        return there;
+    if (there == KAP_OK) {
+        const bool is_same = same_handler(&old, spec);
+        kap_handler_spec_done(&old);
+        if (is_same)
+            return KAP_OK;
+    }
+    *changed = true;
+    return kap_topic_handlers_put(h, spec, there == KAP_OK ? spec->id : NULL, err);
+}
+
+static enum kap_status take_one(struct kap_topic_handlers *h, const json_t *tree, json_t *ids, bool *changed,
+                                struct kap_error *err)
+{
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    struct kap_handler_spec spec;
+    KAP_TRY(kap_handler_spec_read(tree, NULL, &spec, err));
+    const enum kap_status st = take_spec(h, &spec, changed, err);
+    key_of(&key, kap_str(spec.topic), kap_str(spec.id));
+    json_object_set_new(ids, key.p, json_true());
+    kap_handler_spec_done(&spec);
+    return st;
+}
+
+static enum kap_status take_file(void *ctx, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+{
+    json_t *list = NULL;
+    KAP_TRY(kap_handler_file_read(f->text, &list, err));
+    enum kap_status st = KAP_OK;
+    for (size_t i = 0; i < json_array_size(list) && st == KAP_OK; i++)
+        st = take_one(ctx, json_array_get(list, i), f->ids, changed, err);
+    json_decref(list);
+    return st;
+}
+
+static enum kap_status drop_loaded(void *ctx, struct kap_str key, struct kap_error *err)
+{
+    struct kap_str topic, id;
+    return split(key, &topic, &id) ? kap_topic_handlers_drop(ctx, topic, id, err) : KAP_OK;
+}
+
+/* They are loaded after the schedules that they name, and deleted after the tasks whose alerts they get. */
+static const struct kap_definition_folder folders[] = {
+    { "handlers", .load_rank = 5, .drop_rank = 5, .text_has_ids = true, .take_tree = take_file, .drop = drop_loaded },
+    { 0 },
+};
+
+/* --- the kind, and its changes --- */
+
 static const struct kap_definition_type type = {
     .service = "alert",
     .unusable = "cannot use a handler's definition",
@@ -76,6 +160,7 @@ static const struct kap_definition_type type = {
     .apply = apply,
     .discard = discard,
     .remove = remove_handler,
+    .folders = folders,
 };
 
 enum kap_status kap_topic_handlers_new(struct kap_definitions *definitions, struct kap_topics *topics,

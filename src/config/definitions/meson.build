@@ -1,6 +1,7 @@
 sources += files(
     'answers.c',
     'definitions.c',
+    'files.c',
     'handlers.c',
     'memory.c',
     'overrides.c',

@@ -2,11 +2,13 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/definitions/handlers.h"
 #include "stream/engine/engine.h"
 #include "alerts/handlers/handlers.h"
 #include "stream/nodes/nodes.h"
 #include "tasks/files.h"
 #include "tasks/load.h"
+#include "tasks/task.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -98,9 +100,7 @@ static void no_file(const struct server *s, const char *name)
 
 static enum kap_status try_load(const struct server *s, struct kap_load_counts *ret, struct kap_error *err)
 {
-    const struct kap_load_options options = {
-        .tasks = s->tasks, .handlers = s->handlers, .dir = s->dir, .memory = s->memory
-    };
+    const struct kap_load_options options = { .definitions = s->definitions, .dir = s->dir, .memory = s->memory };
     return kap_load(&options, ret, err);
 }
 

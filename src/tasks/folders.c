@@ -1,0 +1,145 @@
+/* Tasks and templates in the load directory:
+ *
+ *     DIR/templates/NAME.tick                  the template NAME
+ *     DIR/tasks/NAME.tick                      the task NAME; the script names its databases
+ *     DIR/tasks/NAME.json|.yaml|.yml           template-id, dbrps and vars of the task NAME
+ */
+#include "tasks/internal.h"
+
+#include "base/mem.h"
+#include "tasks/files.h"
+
+static struct kap_str text_of(const json_t *tree, struct kap_buf *out)
+{
+    KAP_AUTO_FREE char *text = json_dumps(tree, JSON_COMPACT);
+    kap_buf_adds(out, text ? text : "null");
+    return kap_buf_str(out);
+}
+
+static bool same_vars(const struct kap_tick_vars *a, const struct kap_tick_vars *b)
+{
+    KAP_AUTO_BUF struct kap_buf ta = { 0 };
+    KAP_AUTO_BUF struct kap_buf tb = { 0 };
+    struct kap_json j;
+    kap_json_init(&j, &ta, false);
+    kap_tick_vars_json(&j, a, false);
+    kap_json_init(&j, &tb, false);
+    kap_tick_vars_json(&j, b, false);
+    return kap_str_eq(kap_buf_str(&ta), kap_buf_str(&tb));
+}
+
+static bool same_dbrps(const struct kap_definition *def, const struct kap_task_request *rq)
+{
+    bool same = def->ndbrps == rq->ndbrps;
+    for (size_t i = 0; same && i < rq->ndbrps; i++)
+        same = kap_str_eq(def->dbrps[i].db, rq->dbrps[i].db) && kap_str_eq(def->dbrps[i].rp, rq->dbrps[i].rp);
+    return same;
+}
+
+/* Is the definition equal to the file already? */
+static bool is_defined(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition_file *f,
+                       const struct kap_definition *def, const struct kap_task_request *rq)
+{
+    if ((rq->script.n > 0 && !kap_str_eq(rq->script, def->script)) ||
+        (rq->template_id.n > 0 && !kap_str_eq(rq->template_id, def->template_id)) ||
+        (rq->ndbrps > 0 && !same_dbrps(def, rq)) || (rq->has_vars && (rq->misfit || !same_vars(&rq->vars, &def->vars))))
+        return false;
+    if (kind == KAP_DEFINITION_TEMPLATE)
+        return true;
+    KAP_AUTO_FREE char *failed = kap_tasks_error(t, def->id);
+    return def->enabled ? failed == NULL : f->keeps_disabled;
+}
+
+static enum kap_status define(struct kap_tasks *t, enum kap_definition_kind kind, const struct kap_definition_file *f,
+                              json_t *tree, bool *changed, struct kap_error *err)
+{
+    const struct kap_str id = f->name;
+    KAP_AUTO_FREE char *program = kap_asprintf("file %s", f->path);
+    const struct kap_task_author author = { .host_right = KAP_HOST_EXEC, .program = kap_str(program) };
+    KAP_AUTO_BUF struct kap_buf body = { 0 };
+    KAP_AUTO_BUF struct kap_buf ignored = { 0 };
+    struct kap_task_request rq;
+    const bool is_task = kind == KAP_DEFINITION_TASK;
+    struct kap_definition *old = kap_tasks_get(t, kind, id);
+    if (old == NULL) {
+        *changed = true;
+        json_object_set_new(tree, "id", json_stringn(id.p, id.n));
+        if (is_task)
+            json_object_set_new(tree, "status", json_string("enabled"));
+        const struct kap_str text = text_of(tree, &body);
+        return is_task ? kap_task_create_by(t, &author, text, &ignored, err)
+                       : kap_template_create(t, text, true, &ignored, err);
+    }
+    json_object_del(tree, "status");
+    if (is_task) { /* it takes up its new definition, what did not change in it keeps its state */
+        json_object_set_new(tree, "status", json_string("enabled"));
+        json_object_set_new(tree, "reload", json_true());
+    }
+    const struct kap_str text = text_of(tree, &body);
+    enum kap_status st = kap_task_request_parse(text, &rq, err);
+    if (st == KAP_OK) {
+        *changed = !is_defined(t, kind, f, old, &rq);
+        if (*changed)
+            st = is_task ? kap_task_update_by(t, &author, id, text, &ignored, err)
+                         : kap_template_update_by(t, &author, id, text, &ignored, err);
+        kap_task_request_done(&rq);
+    }
+    kap_definition_unref(old);
+    return st;
+}
+
+static enum kap_status take_script(struct kap_tasks *t, enum kap_definition_kind kind,
+                                   const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+{
+    json_t *script = json_stringn(f->text.p, f->text.n);
+    if (script == NULL)
+        return kap_fail(err, KAP_EINVAL, "is not valid UTF-8");
+    json_t *tree = json_object();
+    json_object_set_new(tree, "script", script);
+    const enum kap_status st = define(t, kind, f, tree, changed, err);
+    json_decref(tree);
+    return st;
+}
+
+static enum kap_status take_template(void *tasks, const struct kap_definition_file *f, bool *changed,
+                                     struct kap_error *err)
+{
+    return take_script(tasks, KAP_DEFINITION_TEMPLATE, f, changed, err);
+}
+
+static enum kap_status take_task(void *tasks, const struct kap_definition_file *f, bool *changed, struct kap_error *err)
+{
+    return take_script(tasks, KAP_DEFINITION_TASK, f, changed, err);
+}
+
+static enum kap_status take_task_file(void *tasks, const struct kap_definition_file *f, bool *changed,
+                                      struct kap_error *err)
+{
+    json_t *tree = NULL;
+    KAP_TRY(kap_task_file_read(f->text, &tree, err));
+    json_object_del(tree, "id"); /* the file's name is */
+    const enum kap_status st = define(tasks, KAP_DEFINITION_TASK, f, tree, changed, err);
+    json_decref(tree);
+    return st;
+}
+
+static enum kap_status drop_template(void *tasks, struct kap_str id, struct kap_error *err)
+{
+    return kap_template_delete(tasks, id, err);
+}
+
+static enum kap_status drop_task(void *tasks, struct kap_str id, struct kap_error *err)
+{
+    return kap_task_delete(tasks, id, err);
+}
+
+/* A task needs its template, so it is loaded after it and deleted before it. */
+const struct kap_definition_folder kap_template_folders[] = {
+    { "templates", .load_rank = 1, .drop_rank = 4, .take_script = take_template, .drop = drop_template },
+    { 0 },
+};
+const struct kap_definition_folder kap_task_folders[] = {
+    { "tasks", .load_rank = 2, .drop_rank = 3, .take_script = take_task, .take_tree = take_task_file,
+      .drop = drop_task },
+    { 0 },
+};
