@@ -1,5 +1,7 @@
 /* apply, export: a directory of definitions and a server, brought to say the same. */
 #include "apply.h"
+#include "alerts/oncall/read.h"
+#include "alerts/oncall/schedule.h"
 #include "base/files.h"
 #include "base/mem.h"
 #include "commands.h"
@@ -137,9 +139,9 @@ static void apply_one(struct kap_client *c, const struct definition *d, const st
         report(r, had ? APPLY_CHANGED : APPLY_ADDED, d, why.n ? why.p : "");
 }
 
-/* Reports or removes a definition of the server, if the directory lacks it. */
+/* Reports or removes a definition of the server, if the directory lacks it. `problems`: lines on what its removal breaks. */
 static void apply_missing(struct kap_client *c, const struct definitions *wanted, const struct definition *d,
-                          bool prune, struct apply_run *r)
+                          bool prune, const char *problems, struct apply_run *r)
 {
     struct kap_error err;
     if (definitions_find(wanted, d->kind, d->id))
@@ -149,7 +151,55 @@ static void apply_missing(struct kap_client *c, const struct definitions *wanted
     else if (!given.plan && drop(c, d, &err) != KAP_OK)
         report_failure(r, d, err.msg);
     else
-        report(r, APPLY_REMOVED, d, "");
+        report(r, APPLY_REMOVED, d, problems);
+}
+
+static bool is_among(struct kap_people people, const char *person)
+{
+    for (size_t i = 0; i < people.n; i++)
+        if (kap_str_is(people.v[i], person))
+            return true;
+    return false;
+}
+
+/* Do its rotations or steps name the person? A schedule without a body is read from its file. */
+static bool names_person(const struct definition *schedule, const char *person)
+{
+    KAP_AUTO_BUF struct kap_buf text = { 0 };
+    struct kap_schedule *s = NULL;
+    struct kap_error ignored; /* A broken file has been reported. */
+    json_t *body = json_copy(schedule->body);
+    if (!body && kap_program_read(schedule->path, &text, &ignored) == KAP_OK)
+        (void)kap_on_call_read_file(kap_buf_str(&text), kap_str(schedule->id), &body, &ignored);
+    json_object_set_new(body, "id", json_string(schedule->id));
+    bool names = false;
+    if (body && kap_schedule_read(body, &s, &ignored) == KAP_OK) {
+        for (size_t i = 0; i < s->nrotations; i++)
+            names |= is_among(s->rotations[i].people, person);
+        for (size_t i = 0; i < s->nsteps; i++)
+            names |= is_among(s->steps[i].people, person);
+        kap_schedule_free(s);
+    }
+    json_decref(body);
+    return names;
+}
+
+/* The API deletes a person whom schedules name, and nobody is notified in that person's turn. */
+static void warn_of_schedules(struct kap_client *c, const struct definitions *wanted, const char *person,
+                              struct kap_buf *out)
+{
+    struct definitions had = { 0 };
+    struct kap_error err;
+    /* A plan has not changed the server's schedules into those of the directory. */
+    const struct definitions *staying = given.plan && wanted->has_folder[DEFINITION_SCHEDULE] ? wanted : &had;
+    if (staying == &had && definitions_add_on_call(c, DEFINITION_SCHEDULE, true, &had, &err) != KAP_OK) {
+        kap_buf_addf(out, "      problem: schedules may still name this person: %s\n", err.msg);
+        definitions_done(&had);
+    }
+    for (size_t i = 0; i < staying->n; i++)
+        if (staying->v[i].kind == DEFINITION_SCHEDULE && names_person(&staying->v[i], person))
+            kap_buf_addf(out, "      problem: schedule %s still names this person\n", staying->v[i].id);
+    definitions_done(&had);
 }
 
 /* A directory without the folder says nothing about the kind, because many teams keep only their tasks in files. */
@@ -160,8 +210,12 @@ static void apply_missing_on_call(struct kap_client *c, const struct definitions
     struct kap_error err;
     if (wanted->has_folder[kind] && definitions_add_on_call(c, kind, false, &had, &err) != KAP_OK)
         apply_failed(r, definition_names[kind].one, "*", NULL, err.msg);
-    for (size_t i = 0; i < had.n; i++)
-        apply_missing(c, wanted, &had.v[i], prune, r);
+    for (size_t i = 0; i < had.n; i++) {
+        KAP_AUTO_BUF struct kap_buf problems = { 0 };
+        if (prune && kind == DEFINITION_PERSON && !definitions_find(wanted, kind, had.v[i].id))
+            warn_of_schedules(c, wanted, had.v[i].id, &problems);
+        apply_missing(c, wanted, &had.v[i], prune, problems.n ? problems.p : "", r);
+    }
     definitions_done(&had);
 }
 
@@ -245,7 +299,7 @@ static int apply(struct kap_client *c, const struct kap_command *self, char **ar
         fprintf(stderr, "nothing is removed: the broken file of a handler may define any of them\n");
     /* Tasks are removed before their templates, and schedules before the people that they name. */
     for (size_t i = had.n; i-- > 0;)
-        apply_missing(c, &wanted, &had.v[i], given.prune && safe, &r);
+        apply_missing(c, &wanted, &had.v[i], given.prune && safe, "", &r);
     apply_missing_on_call(c, &wanted, DEFINITION_SCHEDULE, given.prune && safe, &r);
     apply_missing_on_call(c, &wanted, DEFINITION_PERSON, given.prune && safe, &r);
     definitions_done(&wanted);

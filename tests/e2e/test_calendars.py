@@ -6,6 +6,7 @@ usage: test_calendars.py DEBUG_BUILD [RELEASE_BUILD]
 import concurrent.futures
 import datetime
 import http.server
+import json
 import pathlib
 import signal
 import sys
@@ -136,6 +137,19 @@ class Calendars(unittest.TestCase):
         self.assertIn('- person ben', self.a.client('kapacitor', 'apply', '-prune', str(folder))[1])
         left = self.a.get('/oncall')
         self.assertEqual([x['id'] for x in left['people'] + left['schedules']], ['ann', 'eva', '007'])
+
+    def test_pruning_a_person_warns_of_the_schedules_that_stay(self):
+        folder = self.cluster.folder / 'export'
+        self.a.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann', 'ben'], 'from': '2020-01-06', 'change': '09:00'}]})
+        self.a.post('/oncall/schedules', {'id': 'old', 'rotations': [{'people': 'ben'}]})
+        self.a.post('/oncall/schedules', {'id': 'web', 'rotations': [{'people': 'ann'}], 'steps': [{'notify': 'on-call'}, {'notify': ['ben'], 'after': '5m'}]})
+        self.a.client('kapacitor', 'export', str(folder))
+        for name in 'people/ben.yaml', 'people/eva.yaml', 'schedules/old.yaml':
+            (folder / name).unlink()
+        for flags in ['-plan', '-prune'], ['-prune']:
+            changes = json.loads(self.a.client('kapacitor', 'apply', '-json', *flags, str(folder))[1])['changes']
+            self.assertEqual({c['id']: sorted(c['difference'].splitlines()) for c in changes if c['change'] == 'removed'},
+                             {'old': [], 'eva': [], 'ben': [f'      problem: schedule {s} still names this person' for s in ('db', 'web')]})
 
     def test_people_and_schedules_follow_the_load_directory(self):
         folder = self.cluster.folder / 'load'
