@@ -5,6 +5,7 @@ usage: test_apply.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import filecmp
 import http.server
+import json
 import os
 import pathlib
 import random
@@ -198,6 +199,34 @@ class Directories(unittest.TestCase):
                                self.folder / 'old'], capture_output=True, text=True)
         self.assertEqual((done.returncode, done.stderr), (0, ''))
         self.assertIn("template-id: 'limits'", (self.folder / 'old/tasks/mem.yaml').read_text())
+
+
+class Kinds(unittest.TestCase):
+    """The client cannot ask the server's registry for its kinds, so it has a list of its own."""
+    EXAMPLES = {'templates': ('limits.tick', TEMPLATE), 'tasks': ('cpu.tick', CPU), 'handlers': ('log.yaml', FILES['handlers/log.yaml']),
+                'people': ('ann.yaml', 'contacts: [{kind: log, options: {path: /dev/null}}]\n'),
+                'schedules': ('db.yaml', 'rotations: [{people: ann}]\n')}
+
+    def test_each_folder_of_the_load_directory_is_exported_and_pruned(self):
+        with Cluster(BUILD, ('single',)) as cluster:
+            server, = cluster.members
+            load, memory = cluster.folder / 'load', server.folder / 'data/load.json'
+            for folder, (name, text) in self.EXAMPLES.items():
+                (load / folder).mkdir(parents=True)
+                (load / folder / name).write_text(text)
+            server.config.write_text(server.config.read_text().replace('[load]\n  enabled = false', f'[load]\n  enabled = true\n  dir = "{load}"'))
+            cluster.start()
+            wait_for('the directory is loaded', memory.exists)
+            registered = sorted(json.loads(memory.read_text()))  # It has each folder of the registry, also an empty one.
+
+            exported = cluster.folder / 'exported'
+            server.client('kapacitor', 'export', str(exported))
+            files = list(exported.glob('*/*'))
+            self.assertEqual(sorted(path.parent.name for path in files), registered)
+            for path in files:
+                path.unlink()
+            self.assertIn(f', {len(registered)} removed', server.client('kapacitor', 'apply', '-prune', str(exported))[1])
+            self.assertRegex(server.client('kapacitor', 'export', str(exported))[1], '^0 definitions')
 
 
 class Texts(unittest.TestCase):
