@@ -1,5 +1,5 @@
-/* Hash table of things that hold their own keys: 8 bytes for each and a little room, 11 on average. Things of small.h take
- * the least. Where the keys are texts that belong to nobody else, map.h is easier.
+/* Hash table of things that hold their own keys: 8 bytes for each and a little room, 11 on average, and up to 32 in a small
+ * table in which things come and go. Things of small.h take the least. Where the keys are texts that belong to nobody else, map.h is easier.
  *
  *     for (size_t at = 0; (x = kap_table_match(t, hash, &at));)
  *         if (is_wanted(x))

@@ -186,7 +186,7 @@ TEST(a_table_finds_what_is_in_it)
     for (size_t i = 0; (thing = kap_table_next(&t, &i)); seen++)
         assert_true(there[*thing]);
     assert_true(seen == n);
-    assert_in_range(t.nplaces, n, 2 * THINGS);
+    assert_in_range(t.nplaces, n, 4 * THINGS);
     for (size_t i = 0; (thing = kap_table_next(&t, &i));)
         kap_table_remove(&t, (uint64_t)*thing % HASHES, thing);
     kap_table_fit(&t);
