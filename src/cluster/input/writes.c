@@ -157,14 +157,18 @@ static struct order_write *take_points(struct kap_line_batch *rest, size_t *poin
     return w;
 }
 
-/* After a failure `done` is not called. */
-static enum kap_status queue_points(struct kap_order *o, const struct kap_line_batch *b,
-                                    const struct kap_delivery_write *how, kap_forwarded_fn done, void *ctx,
-                                    struct kap_error *err)
+struct refusal { /* KAP_OK: there is none */
+    enum kap_status status;
+    const char *why; /* The client's response is made later, so this is a constant. */
+};
+
+/* After a refusal `done` is not called. */
+static struct refusal queue_points(struct kap_order *o, const struct kap_line_batch *b,
+                                   const struct kap_delivery_write *how, kap_forwarded_fn done, void *ctx)
 {
     struct order_client *c = KAP_NEW(struct order_client);
     struct order_write *first = NULL, **end = &first;
-    bool is_too_large = false;
+    struct refusal refusal = { KAP_OK, "" };
     size_t points = b->n;
     *c = (struct order_client){ .done = done, .ctx = ctx };
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
@@ -173,23 +177,23 @@ static enum kap_status queue_points(struct kap_order *o, const struct kap_line_b
         w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
         w->client = c;
         c->left++;
-        is_too_large |= w->bytes.n > POINT_BYTES;
+        if (w->bytes.n > POINT_BYTES)
+            refusal = (struct refusal){ KAP_ELIMIT, "in a cluster a point may have 24 MiB at most" };
     }
     kap_lock(&o->lock);
-    const bool is_refused = is_too_large || o->is_ended;
+    if (refusal.status == KAP_OK && o->is_ended)
+        refusal = (struct refusal){ KAP_ESTATE, "this member is stopping: try another one" };
     for (struct order_write *next; first; first = next) {
         next = first->next;
-        if (is_refused)
+        if (refusal.status != KAP_OK)
             write_free(first);
         else
             add_write(o, first);
     }
     kap_unlock(&o->lock);
-    if (!is_refused)
-        return KAP_OK;
-    kap_free(c);
-    return is_too_large ? kap_fail(err, KAP_ELIMIT, "in a cluster a point may have 24 MiB at most")
-                        : kap_fail(err, KAP_ESTATE, "this member is stopping: try another one");
+    if (refusal.status != KAP_OK)
+        kap_free(c);
+    return refusal;
 }
 
 static void ignore_answer(void *ctx, enum kap_status status, const char *why)
@@ -216,22 +220,19 @@ void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwa
                                             .is_balanced = is_balanced,
                                             .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
     const bool is_early = must_be_taken && is_answered_early(o, b);
-    struct kap_error err;
-    const enum kap_status status = is_balanced && o->refuses
-                                       ? kap_fail(&err, KAP_ESTATE, REMOVED)
-                                       : queue_points(o, b, &how, is_early ? ignore_answer : done, done_ctx, &err);
-    if (status != KAP_OK || is_early)
-        done(done_ctx, status, status == KAP_OK ? "" : err.msg);
+    const struct refusal refusal = is_balanced && o->refuses
+                                       ? (struct refusal){ KAP_ESTATE, REMOVED }
+                                       : queue_points(o, b, &how, is_early ? ignore_answer : done, done_ctx);
+    if (refusal.status != KAP_OK || is_early)
+        done(done_ctx, refusal.status, refusal.why);
     kap_input_free(in);
 }
 
 void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done)
 {
-    struct kap_error err;
-    const enum kap_status status = queue_points(o, b, &(struct kap_delivery_write){ .is_brought = true }, done, o,
-                                                &err);
-    if (status != KAP_OK)
-        done(o, status, err.msg);
+    const struct refusal refusal = queue_points(o, b, &(struct kap_delivery_write){ .is_brought = true }, done, o);
+    if (refusal.status != KAP_OK)
+        done(o, refusal.status, refusal.why);
 }
 
 static void release_writes(void *order)
