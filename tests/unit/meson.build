@@ -97,6 +97,9 @@ unit_tests = {
         'format',
         'http',
     ],
+    'cluster/alerts': [
+        'backlog',
+    ],
     'cluster/history': [
         'history',
         'past',

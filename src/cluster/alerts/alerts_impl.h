@@ -8,6 +8,7 @@
 
 #include "alerts/notify/failing.h"
 #include "cluster/alerts/alerts.h"
+#include "cluster/alerts/backlog.h"
 #include "cluster/alerts/dead_letters.h"
 #include "protocol/delivery/delivery.h"
 #include "storage/alert_db.h"
@@ -100,11 +101,8 @@ struct kap_alerts {
     uint64_t commanded, executed; /* numbers of this member's commands */
     bool blocks_tasks;            /* the inbox takes no events of tasks */
     struct backpressure {
-        bool outbox_is_full, is_at_risk, has_backlog;
-        int64_t period_ends_ns;
-        uint64_t submitted; /* events until the period began */
-        uint64_t allowed;   /* events in this period */
-        size_t backlog;     /* at its beginning */
+        bool outbox_is_full, is_at_risk;
+        struct kap_backlog backlog;
     } backpressure;
 };
 

@@ -9,5 +9,6 @@ sources += files(
     'alerts_recall.c',
     'alerts_table.c',
     'alerts_upgrade.c',
+    'backlog.c',
     'dead_letters.c',
 )
