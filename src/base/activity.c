@@ -14,7 +14,7 @@ _Thread_local struct kap_activity kap_activity;
 static const char *const kind_names[] = {
     [KAP_WORK_REQUEST] = "request", [KAP_WORK_TASK] = "task",         [KAP_WORK_STATE] = "state",
     [KAP_WORK_HANDLER] = "handler", [KAP_WORK_DELIVERY] = "delivery", [KAP_WORK_DEFINITION] = "definition",
-    [KAP_WORK_FILE] = "file",
+    [KAP_WORK_ENTRY] = "entry",     [KAP_WORK_FILE] = "file",
 };
 
 /* The rest of a name is for a hash and a version. */

@@ -15,6 +15,7 @@ enum kap_work_kind {
     KAP_WORK_HANDLER,    /* topic, handler */
     KAP_WORK_DELIVERY,   /* topic, handler, event ID; version: the time of the event */
     KAP_WORK_DEFINITION, /* kind, ID; version: a hash of the content */
+    KAP_WORK_ENTRY,      /* database; version: a hash of this entry of the cluster's input */
     KAP_WORK_FILE,       /* a name in the data directory */
 };
 

@@ -9,7 +9,7 @@ struct kap_input; /* stream/engine/engine.h */
 struct kap_write;
 
 /* What the client gets: KAP_OK when the write is committed and the tasks of this member have it, KAP_ELIMIT if a point is too
- * large, else a reason to try again. `why` is a constant. Called on any thread. */
+ * large, KAP_EINVAL if the write is quarantined, else a reason to try again. `why` is a constant. Called on any thread. */
 typedef void (*kap_forwarded_fn)(void *ctx, enum kap_status status, const char *why);
 
 struct kap_forwarding_service {

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 void *curl_slist_append(void *list, const char *header);
@@ -72,4 +73,18 @@ int sqlite3_open_v2(const char *path, void *db, int flags, const char *vfs)
     if (access(beside, F_OK) == 0)
         planted_crash();
     return NEXT(sqlite3_open_v2)(path, db, flags, vfs);
+}
+
+/* A write to a database with this name, when it has come from the cluster's log. */
+int memcmp(const void *a, const void *b, size_t n)
+{
+    static const char marker[] = "planted-entry", thread[] = "cluster input";
+    static __typeof__(&memcmp) next;
+    char name[16] = "";
+    if (!next)
+        next = NEXT(memcmp);
+    if (n >= sizeof marker && next(a, marker, sizeof marker) == 0 && prctl(PR_GET_NAME, name) == 0 &&
+        strcmp(name, thread) == 0)
+        planted_crash();
+    return next(a, b, n);
 }

@@ -187,6 +187,28 @@ class InANode(Faults):
         self.assertEqual(self.members[2].get('/crashes')['quarantined'], [])
 
 
+class InAnEntry(Faults):
+    names = THREE[:2]
+
+    def send(self, value=1):
+        return self.first.request('POST', '/kapacitor/v1/write?db=planted-entry&rp=autogen', f'm v={value} 1', timeout=10)
+
+    def test_the_write_is_quarantined(self):
+        self.supervise()
+        self.until('the write is refused', lambda: self.send()[0] == 400)
+        entry = self.quarantined('entry/planted-entry@')
+        self.other_alerts_arrive()
+        status, text = self.until('the member answers', self.send)
+        self.assertEqual((status, 'quarantined' in str(text)), (400, True))
+        self.assertLessEqual(len(self.ended), 3)
+        self.reported(f'{entry} is quarantined')
+
+        self.armed.unlink()
+        self.until('another write is accepted', lambda: self.send(2)[0] == 204)
+        self.first.client('kapacitor-ctl', 'crash', 'retry', entry)
+        self.until('it is accepted again', lambda: self.send()[0] == 204)
+
+
 class InTheLoop(Faults):
     names = THREE
 

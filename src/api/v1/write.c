@@ -75,7 +75,11 @@ static void answer_client(void *ctx, struct kap_request *rq)
     if (p->status == KAP_OK)
         accepted(p);
     else
-        p->answers.refused(p->api, rq, &p->write, p->status == KAP_ELIMIT ? 413 : 503, p->why);
+        p->answers.refused(p->api, rq, &p->write,
+                           p->status == KAP_ELIMIT   ? 413
+                           : p->status == KAP_EINVAL ? 400
+                                                     : 503,
+                           p->why);
     kap_request_resume(rq);
 }
 

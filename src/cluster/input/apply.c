@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 #include "base/thread.h"
 
 enum {
@@ -156,10 +157,22 @@ static void remove_known(struct kap_order *o, struct kap_line_batch *b, int64_t 
     o->repeated += b->n < n;
 }
 
+static bool is_set_aside(const struct kap_work *entry)
+{
+    struct kap_error err;
+    if (kap_quarantine_check(entry, &err) == KAP_OK)
+        return false;
+    kap_log_often(KAP_LOG_ERROR, "cluster", "points of the cluster were left out",
+                  kap_kv_n("database", entry->parts[0]), kap_kv_s("err", err.msg));
+    return true;
+}
+
 void order_apply(struct kap_order *o, struct kap_str bytes, const struct kap_entry_time *at)
 {
     const int64_t run_ns = order_read_change(bytes);
-    struct kap_input *in = run_ns ? NULL : parse(o, bytes);
+    const struct kap_work entry = order_work_on(bytes);
+    KAP_WORK_ON(work, entry.kind, { entry.parts[0] }, entry.version);
+    struct kap_input *in = run_ns || is_set_aside(&work) ? NULL : parse(o, bytes);
     if (in)
         await_room(o, in);
     kap_lock(&o->known_lock);

@@ -4,6 +4,7 @@
 #include "base/data/binary.h"
 #include "base/data/packed.h"
 #include "base/mem.h"
+#include "base/quarantine.h"
 #include "base/random.h"
 
 #define PATIENCE_NS (8 * KAP_S) /* longer than it takes to replace a leader that hangs */
@@ -46,6 +47,13 @@ bool order_read_write(struct kap_str bytes, struct kap_write *ret)
     ret->now_ns = kap_get_i64(&in, "time");
     ret->body = in.in;
     return !in.bad;
+}
+
+struct kap_work order_work_on(struct kap_str bytes)
+{
+    struct kap_write w;
+    return (
+        struct kap_work){ KAP_WORK_ENTRY, { order_read_write(bytes, &w) ? w.db : KAP_STR("") }, kap_str_hash(bytes) };
 }
 
 /* ---- on the way to the loop ---- */
@@ -174,9 +182,12 @@ static struct refusal queue_points(struct kap_order *o, const struct kap_line_ba
     for (struct kap_line_batch rest = *b; rest.n > 0; end = &(*end)->next) {
         struct order_write *w = *end = take_points(&rest, &points);
         w->w = *how;
-        w->w.digest = kap_str_hash(kap_buf_str(&w->bytes));
+        const struct kap_work work = order_work_on(kap_buf_str(&w->bytes));
+        w->w.digest = work.version;
         w->client = c;
         c->left++;
+        if (kap_is_quarantined(&work)) /* A client that repeated it would never get to its later points. */
+            refusal = (struct refusal){ KAP_EINVAL, "this write is " KAP_QUARANTINED ": see kapacitor-ctl crash list" };
         if (w->bytes.n > POINT_BYTES)
             refusal = (struct refusal){ KAP_ELIMIT, "in a cluster a point may have 24 MiB at most" };
     }
