@@ -577,12 +577,9 @@ struct kap_record_set kap_history_changes(struct kap_history *h)
 
 struct kap_record_set kap_history_deliveries(struct kap_history *h)
 {
-    return (struct kap_record_set){ .own = h->copies ? h->journal : NULL,
-                                    .copies = h->copies,
-                                    .names_member = true,
-                                    .ctx = h,
-                                    .settle = settle,
-                                    .share = share_deliveries };
+    return (struct kap_record_set){
+        .own = h->copies ? h->journal : NULL, .copies = h->copies, .ctx = h, .settle = settle, .share = share_deliveries
+    };
 }
 
 /* --- life --- */

@@ -88,7 +88,7 @@ static bool read_journal(const struct kap_record_set *s, bool own, struct record
                          struct kap_journal_position *position, kap_journal_fn fn, void *ctx)
 {
     struct reading r = { s, own, fn, ctx };
-    if (own ? !s->own : s->copies == s->own)
+    if (!own && s->copies == s->own)
         return true;
     const bool is_end = kap_journal_read_after(own ? s->own : s->copies, position, range.from_ns, range.to_ns,
                                                read_shared, &r);
@@ -238,11 +238,8 @@ void record_page_store(const struct kap_record_set *s, struct kap_str page, stru
     KAP_AUTO_BUF struct kap_buf fresh = { 0 };
     struct kap_str record;
     int64_t time_ns;
-    if (!known) {
-        struct kap_record_set searched = *s;
-        searched.own = s->names_member ? NULL : s->own;
-        record_digest(&searched, times_of(page), NULL, known = &nearby);
-    }
+    if (!known)
+        record_digest(s, times_of(page), NULL, known = &nearby);
     const int64_t horizon_ns = kap_journal_horizon(s->copies);
     for (struct kap_reader r = { .in = page }; next_record(&r, &time_ns, &record);) {
         if (time_ns < horizon_ns || !filter(s, record, add_key, known, &fresh))

@@ -24,7 +24,6 @@ struct kap_record_set {
     struct kap_journal *copies; /* where those of the others are stored; may be `own` */
     /* Each member records the same events itself, so it needs copies only for times at which it was away. */
     bool recorded_by_all;
-    bool names_member; /* a shared record names its member, so what another member sends is never one of `own` */
     void *ctx;
     /* The functions may be NULL. This one adds to `own` what is still in memory. */
     void (*settle)(void *ctx);
