@@ -156,6 +156,9 @@ def outage(one, two, member):
     else:
         wait_for('the points are on disk', lambda: all(stored(member, cluster, measurement) >= points for cluster, measurement, points in (
             ('one', 'kept', 5000), ('one', 'slow', 10), ('two', 'slow', 10))))
+    time.sleep(2)  # The points that arrived within 2 s of the last one are written again after a crash.
+    feed(member, 'unread', 0, 1)
+    member.get('/input/schema?db=in')  # waits for the log
     member.kill(signal.SIGKILL)
     member.start()
     feed(member, 'kept', 5000, 1000)
