@@ -89,6 +89,10 @@ static void load_file(struct load *l, const char *dir, const struct folder *fold
                                            .ids = json_object_get(l->seen, folder->is->name) };
     if (st == KAP_OK)
         st = take(folder->ctx, &f, &changed, &err);
+    if (st == KAP_EEXIST) { /* Another member has loaded the same file at this moment. */
+        changed = false;
+        st = take(folder->ctx, &f, &changed, &err);
+    }
     /* A mistake in a file deletes nothing. If the file may have had any ID, all definitions of the folder stay. */
     if (!folder->is->text_has_ids)
         remember(l, folder, f.name);

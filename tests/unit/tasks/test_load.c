@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/definitions/files.h"
 #include "config/definitions/handlers.h"
 #include "stream/engine/engine.h"
 #include "alerts/handlers/handlers.h"
@@ -296,6 +297,31 @@ TEST(a_file_may_hold_several_handlers)
     json_decref(tree);
 }
 
+/* The definition appears between the look for it and its creation. */
+static enum kap_status take_too_late(void *ctx, const struct kap_definition_file *f, bool *changed,
+                                     struct kap_error *err)
+{
+    bool *exists = ctx;
+    if (*exists)
+        return KAP_OK;
+    *changed = *exists = true;
+    return kap_fail(err, KAP_EEXIST, "it already exists");
+}
+
+TEST(another_member_may_load_the_same_file_at_once)
+{
+    static const struct kap_definition_folder folders[] = { { .name = "raced", .take_script = take_too_late }, { 0 } };
+    static const struct kap_definition_type type = { .service = "test", .folders = folders };
+    struct server *s = *cmocka_state;
+    struct kap_error err;
+    bool exists = false;
+    OK(kap_definitions_register(s->definitions, KAP_DEFINITION_DATABASE, &type, &exists, &err), &err);
+    folder(s, "raced");
+    file(s, "raced/a.tick", TASK);
+    load(s, "0 1 0 0");
+    kap_definitions_unregister(s->definitions, KAP_DEFINITION_DATABASE);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -306,6 +332,7 @@ int main(void)
         T(forgets_what_it_deleted),
         T(a_bad_file_stops_nothing_and_deletes_nothing),
         T(a_disabled_task_is_enabled_again),
+        T(another_member_may_load_the_same_file_at_once),
         T(a_missing_directory_deletes_nothing),
         T(a_damaged_memory_does_not_stop_the_loading),
         T(durations_may_be_texts),
