@@ -279,7 +279,9 @@ static bool waits_for_holds(const struct kap_occurrence *o)
     return o->nescalations || o->state->sent != o->state->level;
 }
 
-static void wake_rows(struct kap_topics *ts, struct causes c)
+/* An inhibited alert often ends with the same data as its inhibitor. That end has to arrive before the alert counts as owed, and
+ * as an event with a category it waits on its way. */
+static void wake_rows(struct kap_topics *ts, struct causes c, int64_t wall_ns)
 {
     struct kap_alert_table *table = &ts->table;
     struct kap_occurrence *o;
@@ -287,10 +289,12 @@ static void wake_rows(struct kap_topics *ts, struct causes c)
     if (!c.all && !c.holds && !c.inhibition && !c.schedules && !table->topics_changed)
         return;
     for (size_t i = 0; (o = kap_table_next(&table->by_alert, &i));) {
-        const bool is_held = (c.holds || (c.inhibition && o->has_category)) && waits_for_holds(o);
+        const bool is_held = c.holds && waits_for_holds(o);
         const bool has_people = c.schedules && (o->nescalations || o->is_pinned);
         if (is_held || (!o->is_ended && (c.all || has_people || o->topic->has_changed)))
             kap_row_wake(ts, o, 0);
+        else if (c.inhibition && o->has_category && waits_for_holds(o))
+            kap_row_wake(ts, o, wall_ns + 2 * KAP_INHIBITOR_NS);
     }
     for (size_t i = 0; table->topics_changed && kap_map_next(ts->topics, &i, NULL, &t);)
         ((struct kap_topic *)t)->has_changed = false;
@@ -326,7 +330,7 @@ static void note_causes(struct kap_topics *ts, int64_t wall_ns)
     table->inhibition_changed = false;
     table->reviewed_revision = revision;
     c.holds = ts->opts.silences && kap_silences_changes(ts->opts.silences, wall_ns, wake_alert, ts);
-    wake_rows(ts, c);
+    wake_rows(ts, c, wall_ns);
 }
 
 void kap_topics_follows(struct kap_topics *ts)

@@ -7,6 +7,8 @@
 #include "alerts/state/event.h"
 #include "lang/pipeline/descriptor.h"
 
+#define KAP_INHIBITOR_NS (250 * KAP_MS) /* how long an event with a category waits for the alerts that inhibit it */
+
 /* The parts of a script that decide which alerts a node raises. Thresholds, messages, handlers and the number of the node
  * do not count. Zero: they are not known. */
 struct kap_rule_hashes {

@@ -6,10 +6,9 @@
 #include "base/expect.h"
 #include "base/mem.h"
 
-#define ON_THE_WAY_MAX 128          /* most events queued for the loop, which processes them within milliseconds */
-#define BUNDLE 128                  /* events that a worker passes on at a time */
-#define INHIBITOR_NS (250 * KAP_MS) /* how long an event with a category waits for the alerts that inhibit it */
-#define COMMAND_NS (5 * KAP_S)      /* how long a request waits for the leader */
+#define ON_THE_WAY_MAX 128     /* most events queued for the loop, which processes them within milliseconds */
+#define BUNDLE 128             /* events that a worker passes on at a time */
+#define COMMAND_NS (5 * KAP_S) /* how long a request waits for the leader */
 
 /* With the lock held. */
 static void post_inbox(struct kap_alerts *a)
@@ -147,7 +146,7 @@ static void submit(struct kap_alerts *a, struct kap_event *ev)
     const bool inhibits = (d->events.n || ev->category.n) && ev->rule && kap_rule_read(ev->rule).inhibits.n;
     if (ev->category.n && !inhibits && !ev->published && !ev->replayed && !a->drained) {
         KAP_GROW(d->due_ns, d->cap, d->first + d->events.n + 1);
-        d->due_ns[d->first + d->events.n] = kap_clock_mono(a->opts.clock) + INHIBITOR_NS;
+        d->due_ns[d->first + d->events.n] = kap_clock_mono(a->opts.clock) + KAP_INHIBITOR_NS;
         events_add(&d->events, ev);
         return;
     }

@@ -463,8 +463,21 @@ WORLD_TEST(an_inhibited_alert_is_sent_when_its_last_inhibitor_ends)
     change_leader(w);
     SENT(w, "");
     raise_inhibitor(w, "power", "a", KAP_LEVEL_OK);
+    advance(w, 2 * KAP_INHIBITOR_NS);
     SENT(w, "chat:CRITICAL");
     assert_false(listed(follower(w), row_of("t", "a")).is_inhibited);
+}
+
+WORLD_TEST(an_alert_that_ends_with_its_inhibitor_is_not_sent)
+{
+    add_handler(w, "chat", "");
+    raise_inhibitor(w, "ping", "a", KAP_LEVEL_CRITICAL);
+    raise_in_category(w, "cpu", "a", KAP_LEVEL_CRITICAL);
+    raise_inhibitor(w, "ping", "a", KAP_LEVEL_OK);
+    advance(w, KAP_INHIBITOR_NS);
+    raise_in_category(w, "cpu", "a", KAP_LEVEL_OK);
+    advance(w, KAP_S);
+    SENT(w, "");
 }
 
 WORLD_TEST(a_disabled_task_inhibits_nothing)
@@ -516,6 +529,7 @@ int main(void)
         IN_WORLD(repetitions_go_on_after_a_hold),
         IN_WORLD(an_inhibitor_holds_its_category_and_tags),
         IN_WORLD(an_inhibited_alert_is_sent_when_its_last_inhibitor_ends),
+        IN_WORLD(an_alert_that_ends_with_its_inhibitor_is_not_sent),
         IN_WORLD(a_disabled_task_inhibits_nothing),
     };
     return RUN_TESTS(tests);
