@@ -194,6 +194,8 @@ class InAnEntry(Faults):
         return self.first.request('POST', '/kapacitor/v1/write?db=planted-entry&rp=autogen', f'm v={value} 1', timeout=10)
 
     def test_the_write_is_quarantined(self):
+        self.first.post('/tasks', task('bad') | {'dbrps': [{'db': 'planted-entry', 'rp': 'autogen'}]})  # so the name is compared
+        self.until('all run the task', lambda: all('bad' in m.running() for m in self.members))
         self.supervise()
         self.until('the write is refused', lambda: self.send()[0] == 400)
         entry = self.quarantined('entry/planted-entry@')

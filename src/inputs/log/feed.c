@@ -101,6 +101,7 @@ static bool pass_points(void *span, int64_t arrived_ns, struct kap_line_batch *p
 void kap_input_log_read_span(struct kap_input_log *log, struct kap_engine *engine, int64_t after_ns, int64_t until_ns,
                              bool (*fn)(void *ctx, int64_t position_ns, struct kap_line_batch *points), void *ctx)
 {
+    KAP_WORK_ON(work, KAP_WORK_FILE, { KAP_STR("input") });
     kap_input_log_flush(log);
     struct span s = { kap_recovery_new(engine), fn, ctx };
     struct kap_log_reader *reader = kap_log_reader_open(kap_input_log_folder(log));
