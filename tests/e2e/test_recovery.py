@@ -147,14 +147,14 @@ class Recovery(unittest.TestCase):
         self.points(11, 11, [a])
         taken = a.stats('kapacitor_handover')['taken']
         a.kill(signal.SIGSTOP)
-        time.sleep(3)
+        time.sleep(5)  # After 4 s the other member continues alone.
         a.kill(signal.SIGCONT)
         wait_for('it takes the state', lambda: a.stats('kapacitor_handover')['taken'] > taken)
         self.points(11, 12)
         self.expect_count(12)
         self.points(13, 13, [a])
         a.kill(signal.SIGSTOP)
-        time.sleep(3)
+        time.sleep(5)
         a.kill(signal.SIGCONT)
         wait_for('it takes the state again', lambda: a.stats('kapacitor_handover')['taken'] > taken + 1)
         self.points(13, 13, [b])
@@ -285,6 +285,28 @@ class Recovery(unittest.TestCase):
         wait_for('the task is back', lambda: 't' not in substitute.running() and 't' in owner.running(), 30)
         substitute.write('m v=1 3', 'd', 'r', 's')
         self.expect_count(3, [owner])
+
+    @soak_only
+    def test_a_leader_that_was_suspended_raises_nothing_from_its_old_state(self):
+        sink = self.sink()
+        self.make(ALERT % sink.url, names=('serverA', 'serverB', 'serverC'))
+        self.write(['m,host=a v=1 1'])
+        self.levels(sink, 1)
+        wait_delivered(self.members)
+        first = self.members[0].get('/cluster/topics?topic=any')['topics'][0]['owners'][0]['id']
+        leader, = (m for m in self.members if f'server_id={first}' in m.log.read_text())
+        others = [m for m in self.members if m is not leader]
+        leader.kill(signal.SIGSTOP)
+        others[0].client('kapacitor', 'alerts', 'end', 'main:t:alert2/a', check=False)  # It goes to both leaders.
+        self.levels(sink, 2)
+        wait_for('the others have given it up', lambda: all('link down' in m.log.read_text() for m in others), 30)
+        with contextlib.suppress(TimeoutError):
+            leader.request('POST', '/kapacitor/v1/write?db=d&rp=r&precision=s', 'm,host=a v=0 3', timeout=0.2)
+        leader.kill(signal.SIGCONT)
+        wait_for('it takes writes', lambda: leader.write('m,host=marker v=1 4', 'd', 'r', 's') is None, 30)
+        wait_for('the marker arrives', lambda: any(d.event['id'] == 'marker' for d in sink.all()), 30)
+        wait_delivered(self.members)
+        self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'OK'), ('marker', 'CRITICAL')])
 
     def test_input_beyond_the_rate_limit_is_counted(self):
         a, _ = self.make(COUNT, build=RELEASE)  # with sanitizers a cluster is slower than the limit

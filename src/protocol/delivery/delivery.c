@@ -1,5 +1,7 @@
 #include "protocol/delivery/impl.h"
 
+#define LISTEN_NS KAP_S /* in which a member that was suspended hears of another view */
+
 #define HEARD_AGAIN_NS (3 * KAP_S) /* in which members are heard after a network is back */
 
 void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
@@ -25,6 +27,10 @@ const char *handler_name(struct kap_delivery *d, struct kap_str name)
 void delivery_enter(struct kap_delivery *d)
 {
     d->now = kap_clock_mono(d->config.clock);
+    /* After a suspension the others may have continued without this member. The writes and commands that have waited in its
+     * sockets would then raise events from an old state. */
+    if (d->view.n > 1 && d->ticked_at && d->now - d->ticked_at > KAP_TAKEOVER_NS - KAP_S)
+        d->listens_until = d->now + LISTEN_NS;
 }
 
 static void commit(struct kap_delivery *d)
@@ -159,7 +165,7 @@ void kap_delivery_state_changed(struct kap_delivery *d, struct kap_str topic, st
 bool kap_delivery_decides(const struct kap_delivery *d)
 {
     return d->view.role == LEADS && !(d->view.leaving && d->view.n > 1) && !join_is_receiving(d) &&
-           !view_awaits_rival(d);
+           !view_awaits_rival(d) && d->now >= d->listens_until;
 }
 
 bool kap_delivery_has_pending(const struct kap_delivery *d, struct kap_str topic, struct kap_str id)

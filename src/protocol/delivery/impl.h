@@ -440,8 +440,9 @@ struct kap_delivery {
     /* `replica` identifies this member's replicas of tasks. It is replaced when the member was left out of a view */
     uint64_t process, replica;
     int64_t now, ticked_at, started_at;
-    bool defined; /* the definitions of handlers are known */
-    bool unseen;  /* there were inputs since the last tick */
+    int64_t listens_until; /* after a suspension: see delivery_enter() */
+    bool defined;          /* the definitions of handlers are known */
+    bool unseen;           /* there were inputs since the last tick */
     struct peer peers[KAP_MEMBERS_MAX];
     size_t npeers, nlisted;
     struct kap_map *handlers, *routes;

@@ -183,7 +183,7 @@ static bool may_append(const struct kap_delivery *d)
     const bool has_network = d->input.data_at && d->now - d->input.data_at >= REACHED_NS;
     const bool hands_over = d->view.leaving && d->view.n > 1;
     return (!d->input.unsure_at || has_network) && !hands_over && !d->view.better_at &&
-           d->now >= d->input.gathers_until && !is_any_full(d);
+           d->now >= KAP_MAX(d->input.gathers_until, d->listens_until) && !is_any_full(d);
 }
 
 /* ---- the leader ---- */
