@@ -146,6 +146,11 @@ static void took_state(void *ctx, const char *member)
     kap_alerts_took_state(((struct kap_daemon *)ctx)->alerts, member);
 }
 
+static void gave_state(void *ctx, struct kap_str member)
+{
+    kap_standby_service_gave_state(((struct kap_daemon *)ctx)->services.standby, member);
+}
+
 static void before_removal(void *ctx, struct kap_str member)
 {
     struct kap_daemon *d = ctx;
@@ -267,6 +272,7 @@ void kap_daemon_handover_links(struct kap_daemon *d, struct kap_handover_options
     ret->drain_ctx = d;
     ret->renewed = renewed;
     ret->took_state = took_state;
+    ret->gave_state = gave_state;
     ret->renewed_ctx = d;
 }
 

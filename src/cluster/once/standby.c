@@ -5,10 +5,13 @@
 #include "base/thread.h"
 #include "net/influxdb/standby.h"
 
+#include <stdio.h>
+
 #define MARGIN_NS (5000 * KAP_MS) /* for the other member's request, and its report */
 #define REPORT_NS (200 * KAP_MS)
+#define GIVEN_NS KAP_S /* in which a node hands over the points that it had when its state was given */
 #define CALL_NS (1000 * KAP_MS)
-enum { HELD_BYTES = 64 << 20, REPORTED_BYTES = 512 << 10, LATE_MS = 600000 }; /* TOLD_BYTES: in one message */
+enum { HELD_BYTES = 64 << 20, REPORTED_BYTES = 512 << 10, LATE_MS = 600000 }; /* REPORTED_BYTES: in one message */
 
 struct kap_standby_service {
     struct kap_standby_service_options opts;
@@ -19,6 +22,8 @@ struct kap_standby_service {
     pthread_cond_t news;
     struct kap_buf written; /* hashes that the others are to know */
     int64_t late_ns;        /* the longest that one of these waited for InfluxDB */
+    kap_uuid given_to;      /* see kap_standby_service_gave_state() */
+    int64_t given_until_ns;
     bool stopping, members_changed, holds;
 };
 
@@ -31,12 +36,18 @@ static void write_now(void *ctx, const struct kap_influxdb_write *w)
                       kap_kv_i("points", w->points));
 }
 
-static bool leads(void *ctx, struct kap_str task)
+struct round {
+    const struct kap_standby_service *s;
+    kap_uuid given_to; /* "": no member has just taken a state */
+};
+
+/* Whether no other member is going to write the points of the task. */
+static bool is_left_to_us(void *ctx, struct kap_str task)
 {
-    const struct kap_standby_service *s = ctx;
-    const struct kap_placement p = kap_cluster_placement(s->opts.cluster);
+    const struct round *r = ctx;
+    const struct kap_placement p = kap_cluster_placement(r->s->opts.cluster);
     const char *first = kap_placement_first(&p, task);
-    return !first || kap_cluster_is_self(s->opts.cluster, kap_str(first));
+    return !first || kap_cluster_is_self(r->s->opts.cluster, kap_str(first)) || strcmp(first, r->given_to) == 0;
 }
 
 /* --- what this member has written --- */
@@ -90,7 +101,10 @@ static void *run(void *arg)
     kap_lock(&s->lock);
     while (!s->stopping) {
         const struct kap_buf written = s->written;
-        const bool changed = s->members_changed;
+        struct round round = { s };
+        if (kap_clock_mono(s->opts.clock) < s->given_until_ns)
+            memcpy(round.given_to, s->given_to, sizeof round.given_to);
+        const bool changed = s->members_changed || round.given_to[0];
         const int64_t late_ns = s->late_ns;
         s->late_ns = 0;
         s->written = hashes;
@@ -99,7 +113,8 @@ static void *run(void *arg)
         kap_unlock(&s->lock);
         report(s, kap_buf_str(&hashes), late_ns);
         kap_buf_reset(&hashes);
-        const int64_t next_ns = kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), changed ? leads : NULL, s);
+        const int64_t next_ns = kap_standby_tick(s->held, kap_clock_mono(s->opts.clock), changed ? is_left_to_us : NULL,
+                                                 &round);
         kap_lock(&s->lock);
         s->holds |= next_ns != INT64_MAX; /* something may have come since */
         while (!s->stopping && !s->holds && !s->written.n && !s->members_changed)
@@ -183,6 +198,15 @@ void kap_standby_service_members_changed(struct kap_standby_service *s)
 {
     kap_lock(&s->lock);
     s->members_changed = true;
+    pthread_cond_signal(&s->news);
+    kap_unlock(&s->lock);
+}
+
+void kap_standby_service_gave_state(struct kap_standby_service *s, struct kap_str member)
+{
+    kap_lock(&s->lock);
+    snprintf(s->given_to, sizeof s->given_to, "%.*s", KAP_STR_ARG(member));
+    s->given_until_ns = kap_clock_mono(s->opts.clock) + GIVEN_NS;
     pthread_cond_signal(&s->news);
     kap_unlock(&s->lock);
 }

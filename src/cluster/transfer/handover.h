@@ -51,7 +51,8 @@ struct kap_handover_options {
     void (*renewed)(void *ctx);
     /* One has a state of this member now, and starts next. Waits. */
     void (*took_state)(void *ctx, const char *member);
-    void *renewed_ctx; /* of these two */
+    void (*gave_state)(void *ctx, struct kap_str member);
+    void *renewed_ctx; /* of these three */
 };
 
 /* Registers what it answers with the peers. */
