@@ -3,7 +3,15 @@
  * asks the other member, which answers when all its proposals of that moment are accepted or old. */
 #include "protocol/delivery/impl.h"
 
-#define MISSING_NS (10 * KAP_S) /* after this time alerts continue without the answer */
+#define MISSING_NS (10 * KAP_S)  /* after this time alerts continue without the answer */
+#define MUTUAL_NS (500 * KAP_MS) /* the same if both have taken a state from each other */
+
+/* Each has taken another task from the other one. The events that it holds back then keep it from answering. */
+static bool is_deadlocked(const struct kap_delivery *d, const struct peer *p)
+{
+    return p->transfer.asked && view_has(d, p->contact.process) && d->proposals.first &&
+           d->proposals.first->number <= p->transfer.upto && d->now - p->transfer.taken_at >= MUTUAL_NS;
+}
 
 /* Also while it is in another view: events that were accepted there still have to be delivered here. */
 static bool is_missing(const struct kap_delivery *d, const struct peer *p)
@@ -11,7 +19,7 @@ static bool is_missing(const struct kap_delivery *d, const struct peer *p)
     const int64_t sign_at = KAP_MAX(p->contact.heard_at, p->transfer.taken_at);
     const bool lives = p->listed && kap_liveness_of(&p->failure, sign_at, d->now) < KAP_SILENT;
     return p->transfer.confirmed < p->transfer.taken && (lives || view_has(d, p->contact.process)) &&
-           d->now - p->transfer.taken_at < MISSING_NS;
+           d->now - p->transfer.taken_at < MISSING_NS && !is_deadlocked(d, p);
 }
 
 bool transfer_is_ahead(const struct kap_delivery *d)
