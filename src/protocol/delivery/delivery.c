@@ -1,6 +1,6 @@
 #include "protocol/delivery/impl.h"
 
-#define LISTEN_NS KAP_S /* in which a member that was suspended hears of another view */
+#define LISTEN_NS KAP_S /* in which a member that is back hears of another view */
 
 #define HEARD_AGAIN_NS (3 * KAP_S) /* in which members are heard after a network is back */
 
@@ -249,6 +249,10 @@ void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *
         still[p - d->peers] = true;
         d->nlisted++;
         kap_failure_report_update(&p->failure, &members[i], d->now);
+        /* New definitions, such as the end of a silence, may arrive before the first word of the other view. */
+        if (members[i].linked && !p->linked && view_misses(d, p) && view_is_cut_off(d) && p->contact.process)
+            d->listens_until = d->now + LISTEN_NS;
+        p->linked = members[i].linked;
     }
     for (size_t i = 0; i < d->npeers; i++)
         d->peers[i].listed = still[i];

@@ -158,7 +158,7 @@ struct peer_input {
 struct peer { /* another member */
     /* as the membership reports it */
     char id[KAP_DELIVERY_ID];
-    bool listed;
+    bool listed, linked;
     int64_t listed_at;
     struct kap_failure_report failure;
 
@@ -440,7 +440,7 @@ struct kap_delivery {
     /* `replica` identifies this member's replicas of tasks. It is replaced when the member was left out of a view */
     uint64_t process, replica;
     int64_t now, ticked_at, started_at;
-    int64_t listens_until; /* after a suspension: see delivery_enter() */
+    int64_t listens_until; /* after a suspension or a cut: it appends no input, and its driver does not act on states */
     bool defined;          /* the definitions of handlers are known */
     bool unseen;           /* there were inputs since the last tick */
     struct peer peers[KAP_MEMBERS_MAX];
