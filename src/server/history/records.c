@@ -30,7 +30,7 @@ enum message { PAGE = 1, DIGEST, FETCH };
 
 struct exchange {                     /* of one kind with one member */
     struct kap_journal_position sent; /* it has the own records before this */
-    bool is_served;                   /* it was sent pages in this round, together with an earlier member */
+    bool is_served;                   /* it has got the last page in this round, together with an earlier member */
     int64_t compare_from_ns;          /* the records from this time on are to be compared; NOTHING: none */
     int64_t compare_at_ns;            /* monotonic */
 };
@@ -184,7 +184,7 @@ static bool send_new(struct kap_records *r, struct member *m, enum kap_record_ki
             if (!takes_page(r, other, kind, from) || (message.n > head && !call(r, other, &message, &answer)))
                 continue;
             other->kinds[kind].sent = to;
-            other->kinds[kind].is_served = true;
+            other->kinds[kind].is_served = is_last;
         }
         if (is_last)
             return false;
