@@ -6,8 +6,8 @@
 
 enum {
     FEWEST = 8,
-    KEPT = 4096,       /* places that an empty table keeps, at most */
-    ROOMY_MAX = 16384, /* things of a table that may get more room than it needs */
+    KEPT = 4096,        /* places that an empty table keeps, at most */
+    SPARSE_MAX = 16384, /* A table with more entries always stays dense, to save memory. */
 };
 #define REMOVED UINT32_MAX           /* stands where a thing was, so that those behind it are found */
 #define IS_OTHER (UINT32_C(1) << 31) /* the rest is a place in `others` */
@@ -70,17 +70,17 @@ static void insert(struct kap_table *t, struct kap_table_place added)
     t->used++;
 }
 
-/* Things come and go in it. What they leave behind lengthens each search, until the table is rebuilt. */
+/* Each removal leaves a tombstone, which lengthens searches until the table is rebuilt. */
 static bool has_turnover(const struct kap_table *t)
 {
-    return t->n <= ROOMY_MAX && t->used - t->n > t->n / 4;
+    return t->n <= SPARSE_MAX && t->used - t->n > t->n / 4;
 }
 
-/* Without what was removed. Three fifths are taken then, or a quarter if it is to be roomy. */
-static void rebuild(struct kap_table *t, bool is_roomy)
+/* Drops the tombstones. The load factor is then 3/5, or 1/4 for a sparse table. */
+static void rebuild(struct kap_table *t, bool is_sparse)
 {
     const struct kap_table old = *t;
-    t->nplaces = KAP_MAX(is_roomy ? 4 * t->n : t->n + t->n / 3 * 2 + 2, (uint32_t)FEWEST);
+    t->nplaces = KAP_MAX(is_sparse ? 4 * t->n : t->n + t->n / 3 * 2 + 2, (uint32_t)FEWEST);
     t->places = KAP_ARRAY(struct kap_table_place, t->nplaces);
     t->used = 0;
     t->rebuilt++;
@@ -102,9 +102,9 @@ void kap_table_fit(struct kap_table *t)
 
 void kap_table_add(struct kap_table *t, uint64_t hash, void *thing)
 {
-    const bool is_roomy = has_turnover(t);
-    if (8 * ((uint64_t)t->used + 1) > (is_roomy ? 4 : 7) * (uint64_t)t->nplaces)
-        rebuild(t, is_roomy);
+    const bool is_sparse = has_turnover(t);
+    if (8 * ((uint64_t)t->used + 1) > (is_sparse ? 4 : 7) * (uint64_t)t->nplaces)
+        rebuild(t, is_sparse);
     insert(t, (struct kap_table_place){ (uint32_t)hash, number_of(t, thing) });
     t->n++;
 }

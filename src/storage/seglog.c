@@ -9,7 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-/* A log that leaves room leaves a twentieth of the disk, and at most so much. */
+/* A log with `leaves_room` keeps a twentieth of the disk free, or this much if that is less. */
 #define RESERVE_BYTES (256u << 20)
 enum { RESERVE_SHARE = 20, LOOK_BYTES = 256 << 10 };
 

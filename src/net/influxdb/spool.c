@@ -173,7 +173,7 @@ static void load_position(struct kap_spool *s)
 
 static void delete_first(struct kap_spool *s)
 {
-    if (s->walk.in.number == s->log.v[0].number) /* An open file would keep its room on the disk. */
+    if (s->walk.in.number == s->log.v[0].number) /* A deleted file takes disk space while it is open. */
         kap_segment_close(&s->walk.in);
     kap_seglog_drop(&s->log, 0);
 }

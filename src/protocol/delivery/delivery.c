@@ -249,7 +249,7 @@ void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *
         still[p - d->peers] = true;
         d->nlisted++;
         kap_failure_report_update(&p->failure, &members[i], d->now);
-        /* New definitions, such as the end of a silence, may arrive before the first word of the other view. */
+        /* New definitions, such as the end of a silence, may arrive before the first message of the other view. */
         if (members[i].linked && !p->linked && view_misses(d, p) && view_is_cut_off(d) && p->contact.process)
             d->listens_until = d->now + LISTEN_NS;
         p->linked = members[i].linked;

@@ -196,12 +196,12 @@ struct kap_recovered_series {
     int64_t *latest_ns;     /* by the ID of the series */
 };
 
-static struct kap_str series_key(const struct kap_point *p, uint64_t *room)
+static struct kap_str series_key(const struct kap_point *p, uint64_t *ret_key)
 {
     struct kap_point timeless = *p;
     timeless.time_ns = 0;
-    *room = kap_point_key(&timeless);
-    return kap_strn((const char *)room, sizeof *room);
+    *ret_key = kap_point_key(&timeless);
+    return kap_strn((const char *)ret_key, sizeof *ret_key);
 }
 
 static void list_series(struct kap_recovered_series *s, const struct record *record, size_t i)
