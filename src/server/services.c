@@ -39,6 +39,10 @@ static void alert_end_group(void *ctx, const struct kap_alert_of *who, int64_t l
 {
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf command = { 0 };
+    if (last_ns == INT64_MIN)
+        last_ns = kap_topics_awaiting_group(kap_alerts_topics(s->alerts), who);
+    if (last_ns == INT64_MIN)
+        return;
     kap_command_end_group(who, last_ns, &command);
     kap_alerts_command(s->alerts, kap_buf_str(&command));
 }

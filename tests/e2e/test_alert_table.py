@@ -152,6 +152,17 @@ class Ends(Table):
         wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'])
         self.assertEqual(self.sinks['pager'].all()[1].event['message'], 'a: its group was deleted')
 
+    def test_a_deleted_group_ends_its_alert_after_a_change_below_the_barrier(self):
+        """The alert node loses its state, and gets no point of the group afterwards."""
+        self.begin(('serverA',))
+        self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')
+        self.rule('|barrier().idle(3s).delete(TRUE)')
+        self.write('a', 99)
+        wait_for('the problem', lambda: self.levels('pager'))
+        changed = RULE % "|barrier().idle(3s).delete(TRUE)|default().field('w', 1)"
+        self.assertEqual(self.members[0].request('PATCH', '/kapacitor/v1/tasks/t', {'script': changed, 'reload': True})[0], 200)
+        wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'])
+
     def test_the_end_follows_a_dead_letter_that_was_replayed(self):
         """Host a recovers after the replay, and host b before it."""
         self.begin(('serverA',))

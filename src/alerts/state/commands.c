@@ -231,7 +231,7 @@ static void end_group(struct kap_topics *ts, struct kap_reader *r, struct kap_ef
         const struct kap_source *s = kap_source_find(rows.v[i], who.rule, e.key);
         const struct kap_str topic = kap_sym_str(rows.v[i]->topic->name);
         e.rule = s ? s->rule : NULL;
-        if (s && (kap_str_eq(topic, who.anonymous) || kap_str_eq(topic, who.named)))
+        if (s && (kap_str_eq(topic, who.anonymous) || kap_str_eq(topic, who.named) || kap_source_awaits(s, who.rule)))
             kap_sources_end(ts, rows.v[i], effects, reason_of, &e);
     }
     kap_free((void *)rows.v);

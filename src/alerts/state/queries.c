@@ -83,6 +83,21 @@ bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, s
     return found.state;
 }
 
+int64_t kap_topics_awaiting_group(struct kap_topics *ts, const struct kap_alert_of *who)
+{
+    const uint64_t key = kap_source_key(who->task, who->group);
+    const struct kap_occurrence *o;
+    int64_t last_ns = INT64_MIN;
+    kap_lock(&ts->lock);
+    for (size_t at = 0; (o = kap_table_match(&ts->table.by_source, key, &at));) {
+        const struct kap_source *s = o->is_published ? NULL : kap_source_find(o, who->rule, key);
+        if (s && kap_source_awaits(s, who->rule))
+            last_ns = KAP_MAX(last_ns, s->time_ns);
+    }
+    kap_unlock(&ts->lock);
+    return last_ns;
+}
+
 const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts)
 {
     return &ts->table.ends;

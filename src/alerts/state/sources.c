@@ -33,6 +33,14 @@ struct kap_source *kap_source_find(const struct kap_occurrence *o, const struct 
     return other;
 }
 
+bool kap_source_awaits(const struct kap_source *s, const struct kap_sym *rule)
+{
+    const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(rule);
+    int64_t was_ns, is_ns;
+    return was.hashes.naming == is.hashes.naming && kap_str_to_i64(was.run, &was_ns) &&
+           kap_str_to_i64(is.run, &is_ns) && was_ns < is_ns;
+}
+
 void kap_source_index(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s)
 {
     if (s->expires_ns || !s->key)
@@ -81,14 +89,19 @@ void kap_sources_prepare(struct kap_topics *ts, struct kap_occurrence *o, const 
     }
 }
 
+void kap_source_forget_event(struct kap_source *s)
+{
+    kap_free(KAP_STEAL(s->event));
+    s->nevent = 0;
+}
+
 static void set_source(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s,
                        const struct kap_event *ev, uint64_t key)
 {
     const bool is_same = s->rule == ev->rule && s->key == key;
     if (!is_same && s->rule)
         kap_source_unindex(ts, o, s);
-    kap_free(KAP_STEAL(s->event));
-    s->nevent = 0;
+    kap_source_forget_event(s);
     s->rule = ev->rule;
     s->key = key;
     s->level = ev->level;

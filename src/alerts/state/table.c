@@ -87,6 +87,7 @@ struct applied {
     struct kap_state *state;
     enum kap_level before, sent; /* of the state before the event */
     bool was_open, has_changed;  /* the level of the row */
+    bool has_new_rule;           /* the previous event was of another node or run */
 };
 
 static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, struct kap_state *old,
@@ -106,6 +107,7 @@ static struct applied set_state(struct kap_topics *ts, struct kap_topic *t, stru
     if (!o && ev->level == KAP_LEVEL_OK)
         return a;
     o = kap_row_occurrence(ts, t, a.state, ev->rule);
+    a.has_new_rule = o->rule != ev->rule;
     kap_sources_note(ts, o, ev, wall_ns);
     a.has_changed = o->level != level;
     return a;
@@ -261,7 +263,7 @@ void kap_topics_apply(struct kap_topics *ts, struct kap_event *ev, int64_t now_n
         (void)kap_owed_acknowledgement(ts, e.o, 0, note_acknowledged, e.o);
     if (e.o)
         kap_owed_after_event(&e);
-    if (e.o && e.needs_review)
+    if (e.o && (e.needs_review || (a.was_open && a.has_new_rule)))
         kap_row_wake(ts, e.o, 0);
     ts->table.ends += ev->is_forced;
     if (ret->note) {

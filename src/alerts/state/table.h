@@ -147,6 +147,9 @@ bool kap_topics_convert_expiry(struct kap_topics *ts, struct kap_row_name row, i
  * no strings. *ret_continues: the leader needs kap_command_continue(). */
 bool kap_topics_restore(struct kap_topics *ts, const struct kap_alert_of *who, struct kap_event_state *ret,
                         bool *ret_continues);
+/* The time of the latest event of the group's alerts that are open since an earlier run, and that the node has not
+ * continued yet. INT64_MIN: there are none. */
+int64_t kap_topics_awaiting_group(struct kap_topics *ts, const struct kap_alert_of *who);
 /* Counts the alerts that the table has ended, and not their nodes. A node then compares its levels with the table. */
 const _Atomic uint32_t *kap_topics_ends(const struct kap_topics *ts);
 bool kap_topics_is_inhibited(struct kap_topics *ts, const struct kap_event *ev);

@@ -72,6 +72,9 @@ const struct kap_sym *kap_row_other_topic(const struct kap_occurrence *o); /* of
 /* sources.c */
 uint64_t kap_source_key(struct kap_str task, struct kap_str group);
 struct kap_source *kap_source_find(const struct kap_occurrence *o, const struct kap_sym *rule, uint64_t key);
+/* Whether an earlier run of the same alert has raised it, and the node with this rule has not continued it yet. */
+bool kap_source_awaits(const struct kap_source *s, const struct kap_sym *rule);
+void kap_source_forget_event(struct kap_source *s);
 void kap_source_index(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s);
 void kap_source_unindex(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s);
 void kap_source_drop(struct kap_topics *ts, struct kap_occurrence *o, struct kap_source *s);

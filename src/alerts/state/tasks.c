@@ -205,6 +205,15 @@ static bool has_rule(const struct kap_task_rules *t, const struct kap_alert_rule
     return false;
 }
 
+/* A task that is renamed is deleted, and a newer one reports the same event ID. */
+static bool is_succeeded(const struct kap_topics *ts, const struct kap_occurrence *o, const struct kap_source *s)
+{
+    const struct kap_alert_rule was = kap_rule_read(s->rule), is = kap_rule_read(o->rule);
+    const struct kap_task_rules *t = s->expires_ns || s->is_latest ? NULL : kap_task_rules_of(ts, was.task);
+    return t && t->is_stopped && t->facts.status == KAP_TASK_IS_DELETED && !kap_str_eq(was.task, is.task) &&
+           run_of(&is) > run_of(&was);
+}
+
 struct orphans {
     struct kap_review *v;
     char reason[256];
@@ -219,7 +228,7 @@ static const char *reason_to_end(void *ctx, const struct kap_source *s)
     int64_t at_ns = s->expires_ns && s->level != KAP_LEVEL_OK ? s->expires_ns : INT64_MAX;
     *all->reason = '\0';
     if (t && t->facts.status == KAP_TASK_IS_DELETED) {
-        at_ns = t->since_ns + ORPHAN_NS + (v->o->is_published ? FOLLOWS_NS : 0);
+        at_ns = is_succeeded(v->ts, v->o, s) ? 0 : t->since_ns + ORPHAN_NS + (v->o->is_published ? FOLLOWS_NS : 0);
         snprintf(all->reason, sizeof all->reason, "the task %.*s was removed", KAP_STR_ARG(rule.task));
     } else if (t && t->has_nodes && !v->o->is_published && rule.hashes.naming && run_of(&rule) < t->facts.run_ns &&
                !has_rule(t, &rule)) {
@@ -233,5 +242,9 @@ static const char *reason_to_end(void *ctx, const struct kap_source *s)
 
 void kap_tasks_review(struct kap_review *v)
 {
+    /* A source without its event ends without a recovery, which would be wrong while its successor has the problem. */
+    for (size_t i = 0; i < v->o->nsources; i++)
+        if (is_succeeded(v->ts, v->o, &v->o->sources[i]))
+            kap_source_forget_event(&v->o->sources[i]);
     kap_sources_end(v->ts, v->o, v->effects, reason_to_end, &(struct orphans){ .v = v });
 }

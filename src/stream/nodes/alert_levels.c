@@ -349,9 +349,9 @@ bool alert_delete_group(struct kap_node *n, void *state, void *gs, struct kap_gr
         note_open(&last_ns, gs);
         alert_ids_each(s, gs, kg, note_open, &last_ns);
     }
-    if (last_ns != INT64_MIN && !s->compiled)
-        alert_make_ready(n, s);
-    if (last_ns != INT64_MIN && sv->alert_end_group) {
+    if (sv->alert_end_group) {
+        if (!s->compiled)
+            alert_make_ready(n, s);
         const struct kap_alert_of who = alert_of(n, s, kg, KAP_STR(""));
         sv->alert_end_group(sv->ctx, &who, last_ns);
     }

@@ -60,7 +60,8 @@ struct kap_services {
     bool (*alert_restore)(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret);
     /* An event for a topic; a reference is taken. */
     void (*alert_collect)(void *ctx, struct kap_event *ev);
-    /* These three may be NULL. See kap_topics_is_inhibited(), kap_command_end_group() and kap_topics_ends(). */
+    /* These three may be NULL. See kap_topics_is_inhibited(), kap_command_end_group() and kap_topics_ends().
+     * `last_ns` INT64_MIN: the node knows no open alert of the group, but an earlier run may have left one. */
     bool (*alert_is_inhibited)(void *ctx, const struct kap_event *ev);
     void (*alert_end_group)(void *ctx, const struct kap_alert_of *who, int64_t last_ns);
     const _Atomic uint32_t *alert_ends;

@@ -51,6 +51,7 @@ struct world {
     struct kap_buf message; /* of the last one */
 
     struct kap_task_facts task; /* of all tasks, if there is a graph */
+    const char *deleted;        /* but for this one; may be NULL */
     struct kap_graph *graph;
     struct kap_row_name elder; /* all other alerts join its incident */
     bool has_storm;            /* members that start from now on take all alerts for one storm */
@@ -331,7 +332,7 @@ static inline bool has_pending(void *ctx, struct kap_row_name row)
 static inline bool task_facts(void *ctx, struct kap_str id, struct kap_task_facts *ret)
 {
     const struct world *w = ctx;
-    *ret = w->task;
+    *ret = w->deleted && kap_str_is(id, w->deleted) ? (struct kap_task_facts){ KAP_TASK_IS_DELETED } : w->task;
     return w->graph;
 }
 

@@ -54,6 +54,7 @@ static void raise_of(struct world *w, const struct kap_alert_of *who, enum kap_l
         struct kap_event *ev = event_now(w, "", who->id.p, level);
         ev->topic = topics[i];
         ev->node = kap_rule_read(who->rule).node;
+        ev->task = who->task;
         ev->run = who->run;
         ev->group = who->group;
         ev->rule = who->rule;
@@ -107,6 +108,36 @@ WORLD_TEST(a_task_that_is_defined_again_in_time_keeps_its_alerts)
     advance(w, 10 * KAP_MINUTE);
     assert_int_equal(begin_group(w, &who), KAP_LEVEL_CRITICAL);
     SENT(w, "");
+}
+
+/* The task t becomes the task u. */
+static struct kap_alert_of rename_task(struct world *w)
+{
+    struct kap_alert_of who = run_task(w, SCRIPT, false);
+    struct kap_alert_rule rule = kap_rule_read(who.rule);
+    who.task = rule.task = KAP_STR("u");
+    who.rule = kap_rule_intern(&rule);
+    w->deleted = "t";
+    advance(w, 10 * KAP_S);
+    return who;
+}
+
+WORLD_TEST(a_renamed_task_continues_its_alert_and_ends_it)
+{
+    add_handler(w, "log", "");
+    const struct kap_alert_of before = run_task(w, SCRIPT, false);
+    add_handler(w, "pager", "");
+    raise_of(w, &before, KAP_LEVEL_CRITICAL);
+    const struct kap_alert_of who = rename_task(w);
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    SENT(w, "log:CRITICAL pager:CRITICAL log:CRITICAL pager:CRITICAL");
+    advance(w, KAP_MINUTE);
+    raise_of(w, &who, KAP_LEVEL_OK);
+    SENT(w, "log:OK pager:OK");
+    assert_int_equal(listed(leader(w), row_of("t", "x")).level, KAP_LEVEL_OK);
+    raise_of(w, &who, KAP_LEVEL_CRITICAL);
+    advance(w, 10 * KAP_MINUTE);
+    SENT(w, "log:CRITICAL pager:CRITICAL");
 }
 
 WORLD_TEST(alerts_of_a_disabled_task_stay_open_without_repetitions_and_steps)
@@ -197,6 +228,20 @@ WORLD_TEST(a_deleted_group_ends_its_alert_unless_it_has_come_back)
     raise_of(w, &who, KAP_LEVEL_CRITICAL);
     end_group(w, &who, last_ns);
     SENT(w, "pager:CRITICAL");
+}
+
+WORLD_TEST(a_deleted_group_ends_the_alert_that_an_earlier_run_has_left)
+{
+    define(w, "main:t:alert2", "h", "pager", "pager", "");
+    const struct kap_alert_of before = run_task(w, "stream|from()|alert().id('x')", true);
+    raise_of(w, &before, KAP_LEVEL_CRITICAL);
+    assert_int_equal(kap_topics_awaiting_group(follower(w), &before), INT64_MIN);
+    const struct kap_alert_of other = run_task(w, "stream|from()|alert().id('y')", true);
+    assert_int_equal(kap_topics_awaiting_group(follower(w), &other), INT64_MIN);
+    const struct kap_alert_of who = run_task(w, "stream|from()|default()|alert().id('x')", true);
+    end_group(w, &who, kap_topics_awaiting_group(follower(w), &who));
+    SENT(w, "pager:CRITICAL pager:OK");
+    MESSAGE(w, "x: its group was deleted");
 }
 
 WORLD_TEST(a_deleted_group_leaves_an_id_open_that_it_shares)
@@ -343,6 +388,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         IN_WORLD(alerts_of_a_deleted_task_end_after_five_minutes),
         IN_WORLD(a_task_that_is_defined_again_in_time_keeps_its_alerts),
+        IN_WORLD(a_renamed_task_continues_its_alert_and_ends_it),
         IN_WORLD(alerts_of_a_disabled_task_stay_open_without_repetitions_and_steps),
         IN_WORLD(a_new_threshold_ends_nothing),
         IN_WORLD(an_alert_that_no_node_selects_ends_after_five_minutes),
@@ -351,6 +397,7 @@ int main(void)
         IN_WORLD(an_alert_moves_with_the_number_of_its_node),
         IN_WORLD(a_deleted_group_ends_its_alert_unless_it_has_come_back),
         IN_WORLD(a_pager_gets_the_level_that_is_left_although_its_match_has_skipped_it),
+        IN_WORLD(a_deleted_group_ends_the_alert_that_an_earlier_run_has_left),
         IN_WORLD(a_deleted_group_leaves_an_id_open_that_it_shares),
         IN_WORLD(a_user_ends_one_occurrence_in_all_of_its_topics),
         IN_WORLD(the_present_level_follows_a_late_notification_of_a_former_leader),
