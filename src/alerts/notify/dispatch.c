@@ -82,18 +82,30 @@ static void ready_moved(void *item, size_t index)
     ((struct queue *)item)->ready_place = index + 1;
 }
 
-static struct lane *lane_of(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
+static void add_lane_key(struct kap_buf *key, struct kap_str topic, struct kap_str handler)
+{
+    kap_buf_add(key, topic);
+    kap_buf_addc(key, '\0');
+    kap_buf_add(key, handler);
+}
+
+static struct lane *find_lane(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
 {
     struct lane *latest = d->latest;
     if (latest && kap_str_is(handler, latest->handler) && kap_str_is(topic, latest->topic))
         return latest;
     KAP_AUTO_BUF struct kap_buf key = { 0 };
-    kap_buf_add(&key, topic);
-    kap_buf_addc(&key, '\0');
-    kap_buf_add(&key, handler);
-    struct lane *l = kap_map_get(d->lanes, kap_buf_str(&key));
+    add_lane_key(&key, topic, handler);
+    return d->latest = kap_map_get(d->lanes, kap_buf_str(&key));
+}
+
+static struct lane *lane_of(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler)
+{
+    struct lane *l = find_lane(d, topic, handler);
     if (l)
-        return d->latest = l;
+        return l;
+    KAP_AUTO_BUF struct kap_buf key = { 0 };
+    add_lane_key(&key, topic, handler);
     l = d->latest = KAP_NEW(struct lane);
     l->topic = kap_strndup(topic.p, topic.n);
     l->handler = kap_strndup(handler.p, handler.n);
@@ -695,6 +707,8 @@ bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, str
         }
         unready(q);
         struct kap_event *taken = dispatch_queue_remove(q, at);
+        if (q->failure)
+            d->has_cancelled_failures = true;
         if (!q->first && !q->failure)
             drop_queue(d, q, taken->id);
         else if (!q->wake.place)
@@ -704,6 +718,18 @@ bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, str
     }
     kap_unlock(&d->lock);
     return found;
+}
+
+void kap_dispatch_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id)
+{
+    if (!atomic_load_explicit(&d->has_cancelled_failures, memory_order_relaxed))
+        return;
+    kap_lock(&d->lock);
+    const struct lane *l = find_lane(d, topic, handler);
+    struct queue *q = l ? kap_map_get(l->queues, id) : NULL;
+    if (q && !q->first && !q->running)
+        drop_queue(d, q, id);
+    kap_unlock(&d->lock);
 }
 
 void kap_dispatch_lease(struct kap_dispatch *d, int64_t until_ns, const struct kap_caution *caution)

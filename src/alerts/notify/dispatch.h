@@ -108,6 +108,8 @@ void kap_dispatch_announce(struct kap_dispatch *d, const struct kap_dispatch_pla
 /* Cancels the delivery of exactly this event, unless it was already sent to the endpoint. False: there is nothing to
  * cancel. A cancelled delivery is not reported. For events that another member has delivered meanwhile. */
 bool kap_dispatch_cancel(struct kap_dispatch *d, const struct kap_event *ev, struct kap_str handler);
+/* A delivery has ended, on whichever member. The failure of a cancelled attempt at it is no longer listed. */
+void kap_dispatch_ended(struct kap_dispatch *d, struct kap_str topic, struct kap_str handler, struct kap_str id);
 
 enum kap_delivery_state {
     KAP_DELIVERY_WAITING,  /* no attempt was made yet */

@@ -130,8 +130,9 @@ struct kap_dispatch {
     kap_mutex lock;            /* all below */
     pthread_cond_t work, gone; /* for the pool: a job is waiting; for free(): a thread has ended */
     bool stopping;
-    atomic_bool ends;         /* the same as `stopping`, for handlers */
-    _Atomic int64_t lease_ns; /* no event is sent after this time */
+    atomic_bool ends;                   /* the same as `stopping`, for handlers */
+    atomic_bool has_cancelled_failures; /* else kap_dispatch_ended() has nothing to do, and takes no lock */
+    _Atomic int64_t lease_ns;           /* no event is sent after this time */
     struct kap_caution caution;
     bool cuts; /* attempts with cancelled deliveries have to be ended */
     struct kap_random random;

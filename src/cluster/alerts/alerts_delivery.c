@@ -200,6 +200,9 @@ static void ended(void *ctx, const struct kap_delivery_event *e, struct kap_str 
                                                     [KAP_DELIVERY_GAVE_UP] = KAP_RESULT_REFUSED,
                                                     [KAP_DELIVERY_DROPPED] = KAP_RESULT_NONE };
     const enum kap_level level = (enum kap_level)(e->level & 3);
+    const struct kap_alerts *a = ctx;
+    if (a->dispatch)
+        kap_dispatch_ended(a->dispatch, e->topic, handler, e->id);
     alerts_note_result(ctx, &(struct kap_notification_result){ { e->topic, e->id },
                                                                handler,
                                                                kap_notification_tag(e->time_ns, level, e->nth),

@@ -433,6 +433,11 @@ static void pending_deliveries_are_listed(void **state)
     kap_buf_reset(&out);
     assert_int_equal(kap_dispatch_each(r.d, 2, add_delivery, &out), 3);
     assert_memory_equal(out.p, all, out.n);
+    kap_dispatch_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("bad"));
+    kap_dispatch_ended(r.d, KAP_STR("t"), KAP_STR("h"), KAP_STR("slow"));
+    kap_buf_reset(&out);
+    assert_int_equal(kap_dispatch_each(r.d, 10, add_delivery, &out), 2);
+    assert_string_equal(out.p, "slow running 0\nslow waiting 0\n");
     kap_event_unref(bad);
     rig_close(&r);
     sink_close(s);
