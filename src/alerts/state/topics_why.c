@@ -81,7 +81,8 @@ void kap_topics_each_receiver(struct kap_topics *ts, struct kap_str topic, struc
     kap_lock(&ts->lock);
     const struct kap_topic *t = kap_topics_find(ts, topic);
     const struct kap_state *st = t ? kap_state_find(t, event_id) : NULL;
-    if (st && kap_event_decode(kap_state_event(ts, t, st), &ev, NULL) == KAP_OK)
+    if (st && kap_event_decode(st->occurrence ? kap_row_shown_bytes(ts, st->occurrence) : kap_state_event(ts, t, st),
+                               &ev, NULL) == KAP_OK)
         each_receiver(&(struct view){ t, ev, kap_clock_wall(ts->opts.clock), ts, st->occurrence }, fn, ctx);
     kap_event_unref(ev);
     kap_unlock(&ts->lock);

@@ -60,7 +60,7 @@ static void add_reason(const struct kap_topic_receiver *r, struct kap_str silenc
     };
     if (r->reason == KAP_UNSENT_MATCH)
         kap_buf_addf(ret, "its match is %s", r->match);
-    else if (r->reason == KAP_UNSENT_NO_REASON && silences.n)
+    else if ((r->reason == KAP_UNSENT_NO_REASON || r->reason == KAP_UNSENT_TURN) && silences.n)
         kap_buf_add(ret, silences);
     else
         kap_buf_adds(ret, reasons[r->reason]);
