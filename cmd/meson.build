@@ -33,6 +33,8 @@ programs = {
 }
 # `version` names the commit, also of an archive without a repository.
 commit = vcs_tag(command: [files('../scripts/commit')], input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
+# The data of sanitizers have 800,000 addresses. A program at a fixed address need not relocate them at each start.
+fixed_address = get_option('b_sanitize').contains('address') ? ['-no-pie'] : []
 foreach program, names : programs
     program_sources = program in ['kapacitord', 'kapacitor'] ? [commit] : []
     foreach name : names
@@ -41,7 +43,7 @@ foreach program, names : programs
     # a build folder from when each program had a folder of its own
     run_command('rmdir', meson.current_build_dir() / program, check: false)
     if program_sources.length() > 0
-        built = executable(program, program_sources, dependencies: kap_for_programs, install: true)
+        built = executable(program, program_sources, dependencies: kap_for_programs, link_args: fixed_address, install: true)
         user_programs += built
         if program == 'kapacitor'
             kapacitor_client = built
