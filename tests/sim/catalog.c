@@ -843,6 +843,24 @@ static void a_definition_reaches_a_hundred_members_in_time(void **state)
     world_free(w);
 }
 
+static void a_definition_passes_a_cut_between_two_members_at_once(void **state)
+{
+    struct world *w = world_new(sim_seed(), 3, (struct kap_catalog_faults){ 0 }, false);
+    for (int i = 0; i < w->n; i++)
+        w->listed |= sim_one(i);
+    sim_cut(w->sim, 0, 2);
+    sim_cut(w->sim, 2, 0);
+    w->cut[0][2] = w->cut[2][0] = true;
+    look_around(w, true);
+    for (int i = 0; i < 10; i++) {
+        sim_run(w->sim, 3 * KAP_S + below(w, 1000) * KAP_MS);
+        change(w, 0, i % IDS, false);
+        assert_true(sim_run_until(w->sim, 500 * KAP_MS, shown_by_all, w));
+    }
+    assert_string_equal(w->violation, "");
+    world_free(w);
+}
+
 /* What is changed by a clock that is an hour ahead is known to all, and no later change loses against it. */
 static void a_clock_far_ahead_does_no_harm(void **state)
 {
@@ -889,6 +907,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(earlier_failures),
         cmocka_unit_test(a_member_away_for_a_week),
         cmocka_unit_test(a_definition_reaches_a_hundred_members_in_time),
+        cmocka_unit_test(a_definition_passes_a_cut_between_two_members_at_once),
         cmocka_unit_test(a_clock_far_ahead_does_no_harm),
         cmocka_unit_test(each_rule_is_needed),
     };

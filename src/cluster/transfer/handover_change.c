@@ -3,6 +3,8 @@
  * is not ready then changes later, and alerts of the points in between can be sent twice. */
 #include "cluster/transfer/handover_impl.h"
 
+#include "base/mem.h"
+
 #define ENDS_NS (1 * KAP_S)        /* for other members to get ready, and for a replica to stop */
 #define ANSWER_NS (400 * KAP_MS)   /* A member that is not reached must not keep this one from its entry. */
 #define ENTRY_NS (2 * KAP_S)       /* for the entry */
@@ -34,6 +36,17 @@ static void set_change(struct kap_handover *h, int64_t run_ns)
     kap_unlock(&h->lock);
 }
 
+/* Such a member gets the entries through a third one. It cannot be asked whether it is ready. */
+static bool has_unreached_member(struct kap_handover *h)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    const size_t n = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (!peers[i].linked && h->opts.feed.in_step(h->opts.feed.ctx, kap_str(peers[i].id)))
+            return true;
+    return false;
+}
+
 void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int64_t run_ns, int64_t next_run_ns)
 {
     const int64_t until_ns = handover_now(h) + ENDS_NS;
@@ -41,7 +54,8 @@ void kap_handover_await_change(struct kap_handover *h, struct kap_str task, int6
     if (!kap_handover_is_in_step(h))
         return;
     set_change(h, next_run_ns);
-    while (handover_who_runs(h, task, run_ns, ANSWER_NS, member) && handover_now(h) < until_ns)
+    while ((has_unreached_member(h) || handover_who_runs(h, task, run_ns, ANSWER_NS, member)) &&
+           handover_now(h) < until_ns)
         if (await_entry(h, 10 * KAP_MS))
             return;
     h->opts.feed.propose_change(h->opts.feed.ctx, next_run_ns);

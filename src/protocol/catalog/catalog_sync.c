@@ -156,6 +156,8 @@ struct batch {
     Kap__Rpc__CatalogEntry *items;
     Kap__Rpc__CatalogEntry **refs;
     size_t n, cap, refs_cap, bytes;
+    ProtobufCBinaryData *also_to;
+    size_t nalso_to;
 };
 
 static void batch_send(struct batch *b)
@@ -169,6 +171,8 @@ static void batch_send(struct batch *b)
     if (b->what == BATCH_ENTRIES) {
         m.n_entries = b->n;
         m.entries = b->refs;
+        m.n_also_to = b->nalso_to;
+        m.also_to = b->also_to;
     } else {
         m.n_wanted = b->n;
         m.wanted = b->refs;
@@ -195,11 +199,16 @@ static void batch_done(struct batch *b)
 
 void catalog_push(struct kap_catalog *c, const struct entry *e)
 {
+    KAP_AUTO_FREE ProtobufCBinaryData *unreached = KAP_ARRAY(ProtobufCBinaryData, c->npeers + 1);
+    size_t n = 0;
+    for (size_t i = 0; i < c->npeers; i++)
+        if (c->peers[i]->listed && !c->peers[i]->linked)
+            unreached[n++] = kap_pb(kap_str(c->peers[i]->id));
     for (size_t i = 0; i < c->npeers; i++) {
         struct peer *p = c->peers[i];
         if (!p->listed || !p->linked)
             continue;
-        struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES };
+        struct batch b = { .c = c, .to = p, .what = BATCH_ENTRIES, .also_to = unreached, .nalso_to = n };
         batch_add(&b, &e->e);
         batch_done(&b);
         peer_compare_at(p, catalog_now(c) + RETRY_NS);
@@ -335,6 +344,18 @@ static void got_wanted(struct kap_catalog *c, const struct peer *p, const Kap__R
     batch_done(&b);
 }
 
+/* The next comparison would bring the change too, but replicas of a changed task wait only a second for each other. */
+static void pass_on(struct kap_catalog *c, const Kap__Rpc__CatalogMessage *m, const struct kap_catalog_entry *e)
+{
+    const struct entry *mine = m->n_also_to ? catalog_find(c, e->kind, e->id) : NULL;
+    for (size_t i = 0; mine && mine->e.stamp == e->stamp && i < m->n_also_to; i++) {
+        struct batch b = { .c = c, .to = peer_find(c, kap_pb_str(m->also_to[i])), .what = BATCH_ENTRIES };
+        if (b.to && b.to->listed && b.to->linked)
+            batch_add(&b, e);
+        batch_done(&b);
+    }
+}
+
 static void got_digest(struct kap_catalog *c, struct peer *p, const Kap__Rpc__CatalogMessage *m)
 {
     if (m->digest == c->root && catalog_is_durable(c)) {
@@ -377,6 +398,7 @@ void kap_catalog_message(struct kap_catalog *c, struct kap_str member, struct ka
         const struct kap_catalog_entry e = read_entry(m->entries[i]);
         p->digest_due = true;
         catalog_apply(c, member, &e, m->watermark);
+        pass_on(c, m, &e);
     }
     if (m->n_buckets)
         got_buckets(c, p, m);
