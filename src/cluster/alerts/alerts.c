@@ -370,6 +370,7 @@ void kap_alerts_stay(struct kap_alerts *a)
 
 void kap_alerts_renewed(struct kap_alerts *a)
 {
+    alerts_read_all(a);
     kap_delivery_renewed(a->delivery);
     kap_alerts_touch(a);
 }

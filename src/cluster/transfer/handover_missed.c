@@ -117,9 +117,12 @@ static void seek_all(struct kap_handover *h)
         handover_seeker_free(r.v[i]);
     }
     kap_free(r.v);
-    if (n > 0)
-        kap_log(KAP_LOG_WARN, "cluster", "points were missed: tasks take their state from another member",
-                kap_kv_i("tasks", (int64_t)n));
+    if (n == 0)
+        return;
+    /* The replicas have raised events until they stopped, and may raise the same ones with their next state. */
+    h->opts.renewed(h->opts.renewed_ctx);
+    kap_log(KAP_LOG_WARN, "cluster", "points were missed: tasks take their state from another member",
+            kap_kv_i("tasks", (int64_t)n));
 }
 
 void handover_see_to_missed(struct kap_handover *h)
