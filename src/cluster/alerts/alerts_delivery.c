@@ -82,6 +82,12 @@ static void *latest(void *ctx, struct kap_str topic, struct kap_str id)
     return ev;
 }
 
+static bool is_open(void *ctx, struct kap_str topic, struct kap_str id)
+{
+    const struct kap_alerts *a = ctx;
+    return kap_topics_level(a->topics, (struct kap_row_name){ topic, id }) != KAP_LEVEL_OK;
+}
+
 static bool state_get(void *ctx, struct kap_str topic, struct kap_str id, struct kap_buf *ret)
 {
     const struct kap_alerts *a = ctx;
@@ -410,6 +416,7 @@ void alerts_delivery_new(struct kap_alerts *a)
                                         .decode = decode_to_deliver,
                                         .accept = accept_event,
                                         .latest = latest,
+                                        .is_open = is_open,
                                         .accepted_again = accepted_again,
                                         .keeps = keeps,
                                         .succeeds = succeeds,

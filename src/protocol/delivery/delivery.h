@@ -131,6 +131,7 @@ struct kap_delivery_io {
     void *(*decode)(void *ctx, const struct kap_delivery_event *ev);
     /* the form of the ID's latest event, or NULL */
     void *(*latest)(void *ctx, struct kap_str topic, struct kap_str id);
+    bool (*is_open)(void *ctx, struct kap_str topic, struct kap_str id); /* whether the ID has a problem; may be NULL */
     /* On followers: the leader has accepted the latest event of an ID for these handlers, once more or after it was held
      * back. May be NULL. */
     void (*accepted_again)(void *ctx, const struct kap_delivery_event *ev, const char *const *handlers, size_t n);

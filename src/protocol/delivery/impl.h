@@ -515,6 +515,9 @@ const char *handler_name(struct kap_delivery *d, struct kap_str name);
 /* sources.c */
 void sources_init(struct kap_delivery *d);
 void sources_done(struct kap_delivery *d);
+/* Whether the first event of a replica that is not accepted yet is old. */
+bool source_knows(const struct kap_delivery *d, const struct source *s, const struct kap_delivery_event *ev,
+                  const struct report *report);
 struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key);
 void sources_note_end(struct kap_delivery *d, const struct kap_delivery_event *ev, const struct report *report,
                       uint64_t index);

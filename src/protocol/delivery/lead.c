@@ -634,7 +634,7 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
     struct source *s = source_of(d, ev.source);
     const uint64_t replica = from->contact.status.replica;
     report.corrects = lead_corrects(d, s, &report);
-    const bool is_old = primary_of(d, s) != replica && record_is_old(&s->record, &report);
+    const bool is_old = primary_of(d, s) != replica && source_knows(d, s, &ev, &report);
     const bool goes_on = after && after == s->record.latest; /* data times went backwards */
     if (is_old && goes_on && view_has_replica(d, primary_of(d, s)))
         return; /* it waits there until the primary has reported it, or is gone */

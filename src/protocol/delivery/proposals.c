@@ -105,7 +105,7 @@ static bool is_old(const struct kap_delivery *d, const struct source *s, const s
     if (!has_rule(d, KAP_DELIVERY_POSITION) || goes_on(s, p))
         return false;
     const bool knows_all = p == s->first && (!transfer_is_ahead(d) || d->view.leaving);
-    return knows_all ? record_is_old(&s->record, &p->report) : record_has(&s->record, &p->report);
+    return knows_all ? source_knows(d, s, &p->ev, &p->report) : record_has(&s->record, &p->report);
 }
 
 /* A follower offers events that may be new: the leader decides. */

@@ -38,6 +38,15 @@ void sources_note_end(struct kap_delivery *d, const struct kap_delivery_event *e
     }
 }
 
+/* The level of a record is outdated if another run of the task has ended the problem, on the other side of a partition. */
+bool source_knows(const struct kap_delivery *d, const struct source *s, const struct kap_delivery_event *ev,
+                  const struct report *report)
+{
+    return record_has(&s->record, report) ||
+           (record_is_old(&s->record, report) &&
+            (report->level == 0 || !d->io.is_open || d->io.is_open(d->io.ctx, ev->topic, ev->id)));
+}
+
 struct source *source_of(struct kap_delivery *d, struct kap_delivery_key key)
 {
     struct source *s = source_find(d, key);
