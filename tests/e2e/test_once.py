@@ -13,6 +13,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Sink, wait_for  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 POST = "stream|from().measurement('m')|httpPost('%s').codeField('code')|window().period(1h).every(1ms)|httpOut('out')"
@@ -117,6 +118,23 @@ class Once(unittest.TestCase):
                 self.members[n // 50].kill()
         wait_for('all are posted', lambda: set(self.posted(sink)) == set(range(1, 151)), 20)
         self.assertLessEqual(len(sink.all()), 152, 'only what was on its way comes again')
+
+    def test_a_request_that_a_member_has_begun_is_sent_when_another_one_takes_over(self):
+        """Each task has its own order of members. So some of them get a new writer before their flush interval is over."""
+        lines, tasks = set(), 12
+        influx = Endpoint(lambda request: lines.update(request.body.decode().splitlines()) or 204)
+        self.addCleanup(influx.close)
+        cluster = Cluster(BUILD, config=f'[[influxdb]]\n  enabled = true\n  name = "out"\n  urls = ["{influx.url}"]\n'
+                                        '  disable-subscriptions = true\n  compression = "none"\n')
+        self.addCleanup(cluster.__exit__, None, None, None)
+        first = cluster.start().members[0]
+        for n in range(tasks):
+            first.post('/tasks', {'id': f't{n}', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
+                                  f"stream|from()|influxDBOut().cluster('out').measurement('m{n}').flushInterval(3s)"})
+        first.write('m v=1 1\n', 'd', 'r', 's')
+        time.sleep(0.5)  # The nodes pass their points to the queue after 0.3 s.
+        cluster.join()
+        wait_for('all points are written', lambda: lines >= {f'm{n} v=1 1000000000' for n in range(tasks)})
 
     def test_one_replica_asks_and_all_get_the_rows(self):
         influx = CountingInfluxDB()

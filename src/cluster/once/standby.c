@@ -5,6 +5,7 @@
 #include "base/thread.h"
 #include "net/influxdb/standby.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 
 #define MARGIN_NS (5000 * KAP_MS) /* for the other member's request, and its report */
@@ -18,7 +19,8 @@ struct kap_standby_service {
     struct kap_standby *held;
     pthread_t thread;
     bool running;
-    kap_mutex lock; /* all below */
+    atomic_bool has_begun; /* this member has written the first part of a request at some time */
+    kap_mutex lock;        /* all below */
     pthread_cond_t news;
     struct kap_buf written; /* hashes that the others are to know */
     int64_t late_ns;        /* the longest that one of these waited for InfluxDB */
@@ -177,12 +179,26 @@ static bool is_for_another(const struct kap_standby_service *s, struct kap_str t
     return *ret_shared && first && !kap_cluster_is_self(s->opts.cluster, kap_str(first));
 }
 
+/* The node may have begun its request while this member was the one that writes. The queue keeps those lines until its end. */
+static void end_request(struct kap_standby_service *s, const struct kap_influxdb_write *w)
+{
+    struct kap_influxdb_write end = *w;
+    end.lines = KAP_STR("");
+    end.points = 0;
+    write_now(s, &end);
+}
+
 enum kap_status kap_standby_service_write(struct kap_standby_service *s, struct kap_str task, bool single,
                                           int64_t flush_ns, struct kap_influxdb_write *w, struct kap_error *err)
 {
     KAP_AUTO_BUF struct kap_buf name = { 0 };
-    if (!is_for_another(s, task, single, &w->shared) || !kap_influxdb_name(s->opts.influxdb, w->cluster, &name))
+    if (!is_for_another(s, task, single, &w->shared) || !kap_influxdb_name(s->opts.influxdb, w->cluster, &name)) {
+        if (w->more)
+            s->has_begun = true;
         return kap_influxdb_write(s->opts.influxdb, w, err);
+    }
+    if (!w->more && s->has_begun)
+        end_request(s, w);
     w->cluster = kap_buf_str(&name);
     if (w->lines.n)
         kap_standby_hold(s->held, task, w, kap_clock_mono(s->opts.clock) + flush_ns + MARGIN_NS);
