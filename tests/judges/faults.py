@@ -81,6 +81,8 @@ class Stage:
         self.rank: dict[str, Member] = {}  # by RANKS
         self.splits: list[tuple[float, float]] = []  # when members were parted
         self.outages: list[tuple[float, float]] = []  # when none was well
+        self.ended_apart: set[str] = set()  # members that are down, and have ended while members were parted
+        self.returns: list[float] = []  # when such a member was started
         self.split_at = self.out_at = 0.0
         self.late = 0.0  # the longest time for which this process waited for a processor
         threading.Thread(target=self.feel_load, daemon=True).start()
@@ -88,6 +90,11 @@ class Stage:
     def step(self, what: str, *args: object) -> None:
         self.check_alive()
         struck, args = time.monotonic(), [self.rank.get(arg, arg) for arg in args]
+        if what in ('stop', 'kill') and self.split_at:
+            self.ended_apart.add(args[0].name)
+        if what == 'start' and args[0].name in self.ended_apart:
+            self.ended_apart.remove(args[0].name)
+            self.returns.append(struck)
         if hasattr(self, what):
             getattr(self, what)(*args)
         else:

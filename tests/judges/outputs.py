@@ -3,7 +3,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from members import Member
+from members import NO_RESPONSE, Member
 
 BUFFER = 10_000  # points that are kept at most
 BATCH = 1000  # points in a write, at most
@@ -20,6 +20,7 @@ class Output(threading.Thread):
         self.choose, self.began, self.every, self.offered = choose, began, every, offered
         self.buffer: list[tuple[object, bytes]] = []
         self.closed = False
+        self.stalls: list[tuple[float, float]] = []  # when it waited in vain for a member that was not well
         self.now = threading.Event()  # write before the time
         self.start()
 
@@ -41,4 +42,8 @@ class Output(threading.Thread):
         if member.well:
             for key, _ in batch:
                 self.offered.setdefault(key, time.monotonic())
-        return member.call('POST', '/write?db=telegraf&rp=autogen', b'\n'.join(line for _, line in batch), timeout=TIMEOUT)[0] == 204
+        began, was_well = time.monotonic(), member.well
+        status = member.call('POST', '/write?db=telegraf&rp=autogen', b'\n'.join(line for _, line in batch), timeout=TIMEOUT)[0]
+        if status == NO_RESPONSE and not was_well:
+            self.stalls.append((began, time.monotonic()))
+        return status == 204

@@ -57,6 +57,7 @@ class Both(Stage):
         self.url = f'http://{self.hub}'
         self.journal: list[tuple[float, str, str, str]] = []
         self.acted: list[float] = []
+        self.stalls: list[tuple[float, float]] = []     # when the one client of the cluster sent its points to no member that was well
 
     def receive(self, request: Request) -> Response:
         """The endpoint of all handlers, of httpPost and of influxDBOut."""
@@ -123,6 +124,8 @@ class Both(Stage):
                    'telegraf': [lambda member=member: member for member in (self.single, *self.everyone)]}
         every = 0.1 if self.case.feed == 'balancer' else self.case.interval
         outputs = [Output(choose, self.began, every, {}) for choose in choices[self.case.feed]]
+        if self.case.feed == 'balancer':
+            self.stalls = outputs[1].stalls
         for tick, lines in enumerate(workload.points(self.case.data, self.epoch, self.case.interval)):
             self.wait_until(tick * self.case.interval + 0.1)
             call(self.hub, 'POST', '/write?db=telegraf', '\n'.join(lines), 8086)
@@ -189,6 +192,7 @@ class Both(Stage):
         return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
                 'strikes': {member.name: since(member.strikes) for member in self.everyone}, 'acted': since(self.acted),
                 'splits': [since(split) for split in self.splits], 'outages': [since(outage) for outage in self.outages],
+                'returns': since(self.returns), 'stalls': [since(stall) for stall in self.stalls],
                 'ranks': {rank: member.name for rank, member in self.rank.items()}, 'late': self.late}
 
 
