@@ -182,7 +182,7 @@ static enum kap_status open_engine(struct kap_daemon *d, struct kap_error *err)
     KAP_TRY(open_order(d, err));
     struct kap_batches_options batches = { .engine = d->engine,
                                            .influxdb = d->influxdb,
-                                           .clock = &kap_clock_system,
+                                           .clock = kap_engine_clock(d->engine),
                                            .zone = &kap_zone_local,
                                            .once = d->services.once };
     kap_daemon_input_log_ticks(d->input_log, &batches);
