@@ -15,6 +15,8 @@ typedef void (*kap_forwarded_fn)(void *ctx, enum kap_status status, const char *
 struct kap_forwarding_service {
     void *ctx;
     bool (*has_members)(void *ctx); /* false: points go straight to the engine */
+    /* Why the clients of that database are to use another member, as a constant; NULL: they are not. */
+    const char *(*refusal)(void *ctx, struct kap_str database);
     /* Takes input that was parsed with kap_write.is_ordered. `must_be_taken`: its client does not repeat writes. */
     void (*send)(void *ctx, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx);
     /* For line protocol with times in nanoseconds, whose sender gets no answer. KAP_ELIMIT: too many lines wait, and

@@ -91,6 +91,16 @@ class Forwarding(unittest.TestCase):
     def stat(self, member, name):
         return member.stats('kapacitor_forwarding')[name]
 
+    def test_a_member_that_was_removed_refuses_the_clients_of_a_balancer(self):
+        a, old = self.make(names=('serverA', 'serverB'))
+        self.define('count', COUNT, 2)
+        a.client('kapacitor-ctl', 'member', 'remove', old.member_id)
+        wait_for('it has disabled its task', lambda: old.get('/tasks/count')['status'] == 'disabled')
+        wait_for('it is alone', lambda: 'member is not listed any more' in old.log.read_text())
+        statuses = {old.request('POST', '/kapacitor/v1/write?db=d&rp=r', f'm v={n}')[0] for n in range(200)}
+        self.assertEqual(statuses, {503})
+        old.write('m v=1', 'other', 'r')
+
     @soak_only
     def test_a_subscription_does_not_wait_for_other_members(self):
         """A member that misses the other one holds a write for 3 s."""

@@ -264,6 +264,14 @@ void kap_api_write(const struct kap_api *api, struct kap_request *rq, const stru
         answers->refused(api, rq, &w, 503, outside.p);
         return;
     }
+    /* A member that was removed has no other members any more, and none of its tasks would get the points. */
+    const char *refusal = api->forwarding && !w.is_ordered && !is_subscription(rq)
+                              ? api->forwarding->refusal(api->forwarding->ctx, w.db)
+                              : NULL;
+    if (refusal) {
+        answers->refused(api, rq, &w, 503, refusal);
+        return;
+    }
     if (is_traced(api) && !w.remote_write)
         kap_log(KAP_LOG_DEBUG, "http", "write body received", kap_kv_n("db", w.db), kap_kv_n("rp", w.rp),
                 kap_kv_n("body", w.body));

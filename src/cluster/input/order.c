@@ -260,7 +260,7 @@ static bool has_members(void *order)
 struct kap_forwarding_service kap_order_service(struct kap_order *o)
 {
     return (struct kap_forwarding_service){
-        o, has_members, order_send, order_send_lines, order_list_databases, order_set_database
+        o, has_members, order_refusal, order_send, order_send_lines, order_list_databases, order_set_database
     };
 }
 

@@ -120,6 +120,7 @@ bool order_is_linked(struct kap_order *o, const char *member);
 void order_put_points(struct kap_buf *out, const struct kap_line_batch *b); /* of one database and policy */
 bool order_read_write(struct kap_str bytes, struct kap_write *ret);
 struct kap_work order_work_on(struct kap_str bytes); /* of an entry */
+const char *order_refusal(void *order, struct kap_str database);
 void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx);
 enum kap_status order_send_lines(void *order, const struct kap_write *w, bool may_wait, struct kap_error *err);
 void order_send_again(struct kap_order *o, const struct kap_line_batch *b, kap_forwarded_fn done); /* with `o` as ctx */

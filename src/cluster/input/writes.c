@@ -221,6 +221,12 @@ static bool is_answered_early(struct kap_order *o, const struct kap_line_batch *
     return is_early;
 }
 
+const char *order_refusal(void *order, struct kap_str database)
+{
+    struct kap_order *o = order;
+    return o->refuses && order_is_forwarded(o, database) ? REMOVED : NULL;
+}
+
 void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwarded_fn done, void *done_ctx)
 {
     struct kap_order *o = order;
