@@ -116,6 +116,31 @@ static struct problem *find(const struct kap_incidents *x, const struct alert *a
     return p && p->shown.begun_ns == begun_ns ? p : NULL;
 }
 
+static uint64_t row_hash(const struct kap_sym *topic, struct kap_str id, int64_t begun_ns)
+{
+    return hash_of(topic, id) ^ kap_str_hash(kap_strn((const char *)&begun_ns, sizeof begun_ns));
+}
+
+static struct problem *find_in_topic(const struct kap_incidents *x, const struct kap_sym *topic, struct kap_str id,
+                                     int64_t begun_ns)
+{
+    const uint64_t hash = row_hash(topic, id, begun_ns);
+    struct problem *p;
+    for (size_t at = 0; (p = kap_table_match(&x->by_row, hash, &at));)
+        if (p->shown.topic == topic && p->shown.begun_ns == begun_ns && kap_str_eq(p->shown.id, id))
+            return p;
+    return NULL;
+}
+
+/* The problem began under another task or node, in a topic that the alert has or had. */
+static struct problem *find_in_topics(const struct kap_incidents *x, const struct kap_listed_alert *a)
+{
+    struct problem *p = a->former_topic ? find_in_topic(x, a->former_topic, a->id, a->open_ns) : NULL;
+    for (size_t i = 0; i < a->ntopics && !p; i++)
+        p = find_in_topic(x, a->topics[i], a->id, a->open_ns);
+    return p;
+}
+
 /* Equal on all members. */
 static uint64_t number_of(const struct alert *a, int64_t begun_ns)
 {
@@ -165,6 +190,7 @@ static void make_room(struct kap_incidents *x)
             continue;
         }
         unlink_problem(x, p);
+        kap_table_remove(&x->by_row, row_hash(p->shown.topic, p->shown.id, p->shown.begun_ns), p);
         free_problem(x, p);
         x->nended--;
     }
@@ -194,25 +220,15 @@ static void reopen(struct kap_incidents *x, struct problem *p)
     x->nended--;
 }
 
-static struct problem *add(struct kap_incidents *x, const struct alert *a, int64_t begun_ns,
-                           const struct kap_sym *host_tag, struct kap_str host)
+/* Makes it a problem of that alert. */
+static void link_problem(struct kap_incidents *x, struct problem *p, const struct alert *a)
 {
     const uint64_t hash = hash_of(a->task, a->id);
-    const size_t host_at = kap_str_eq(host, a->id) ? 0 : a->id.n + 1;
-    struct problem *p = kap_small_calloc(sizeof *p + host_at + host.n + 1), *later = NULL,
-                   *before = latest_of(x, a, hash);
-    memcpy(p->text, a->id.p, a->id.n);
-    memcpy(p->text + host_at, host.p, host.n);
+    const int64_t begun_ns = p->shown.begun_ns;
+    struct problem *later = NULL, *before = latest_of(x, a, hash);
     p->number = number_of(a, begun_ns);
-    p->shown = (struct kap_problem){ .topic = a->topic,
-                                     .task = a->task,
-                                     .node = a->node,
-                                     .id = kap_strn(p->text, a->id.n),
-                                     .host_tag = host_tag,
-                                     .host = kap_strn(p->text + host_at, host.n),
-                                     .by = KAP_STR(""),
-                                     .note = KAP_STR(""),
-                                     .begun_ns = begun_ns };
+    p->shown.task = a->task;
+    p->shown.node = a->node;
     for (; before && before->shown.begun_ns > begun_ns; before = before->earlier)
         later = before;
     p->earlier = before;
@@ -230,9 +246,42 @@ static struct problem *add(struct kap_incidents *x, const struct alert *a, int64
         before->later = p;
         end(x, before, begun_ns, true);
     }
+}
+
+static struct problem *add(struct kap_incidents *x, const struct alert *a, int64_t begun_ns,
+                           const struct kap_sym *host_tag, struct kap_str host)
+{
+    const size_t host_at = kap_str_eq(host, a->id) ? 0 : a->id.n + 1;
+    struct problem *p = kap_small_calloc(sizeof *p + host_at + host.n + 1);
+    memcpy(p->text, a->id.p, a->id.n);
+    memcpy(p->text + host_at, host.p, host.n);
+    p->shown = (struct kap_problem){ .topic = a->topic,
+                                     .id = kap_strn(p->text, a->id.n),
+                                     .host_tag = host_tag,
+                                     .host = kap_strn(p->text + host_at, host.n),
+                                     .by = KAP_STR(""),
+                                     .note = KAP_STR(""),
+                                     .begun_ns = begun_ns };
+    link_problem(x, p, a);
+    kap_table_add(&x->by_row, row_hash(a->topic, a->id, begun_ns), p);
     KAP_GROW(x->v, x->cap, x->n + 1);
     x->v[x->n++] = p;
     x->nunplaced++;
+    return p;
+}
+
+/* An alert may get another task or node while it is open, as by an edit of its script. Its problem keeps those with which it
+ * began, so that all members give it the same number. NULL: the problem is not known. */
+static struct problem *find_continued(struct kap_incidents *x, const struct alert *a, int64_t begun_ns, bool is_opening)
+{
+    struct problem *p = find(x, a, begun_ns);
+    if (!p && (p = find_in_topic(x, a->topic, a->id, begun_ns)) && is_opening && !p->has_opening) {
+        incidents_forget_from(x, 0);
+        incidents_drop_traits(x, p);
+        unlink_problem(x, p);
+        link_problem(x, p, a);
+        x->sorted = x->grouped = 0;
+    }
     return p;
 }
 
@@ -288,12 +337,15 @@ static bool note(struct kap_incidents *x, const struct kap_listed_alert *a, bool
     const struct alert alert = alert_of(a);
     struct kap_str host;
     kap_lock(&x->lock);
-    struct problem *p = find(x, &alert, a->open_ns);
+    const bool is_opening = !is_present && a->previous == KAP_LEVEL_OK && a->level != KAP_LEVEL_OK;
+    struct problem *p = find_continued(x, &alert, a->open_ns, is_opening);
+    p = p ? p : find_in_topics(x, a);
     const bool is_new = !p;
     if (is_new) {
         const struct kap_sym *tag = find_host(a, &host);
         p = add(x, &alert, a->open_ns, tag, host);
     }
+    p->has_opening |= is_opening;
     p->shown.level = KAP_MAX(p->shown.level, KAP_MAX(a->level, a->worst));
     x->is_counted = false;
     if (a->level == KAP_LEVEL_OK) {
@@ -457,7 +509,7 @@ static bool unpack(struct kap_incidents *x, struct kap_str packed)
     a.topic = kap_sym(topic);
     a.task = kap_sym(task);
     a.node = kap_sym(node);
-    struct problem *known = find(x, &a, p.begun_ns);
+    struct problem *known = find_continued(x, &a, p.begun_ns, false);
     known = known ? known : add(x, &a, p.begun_ns, kap_sym(tag), p.host);
     known->shown.level = KAP_MAX(known->shown.level, (enum kap_level)(flags & LEVEL_MASK));
     x->is_counted = false;
@@ -539,25 +591,11 @@ void kap_incidents_unlock(struct kap_incidents *x)
     kap_unlock(&x->lock);
 }
 
-/* The problem began under another task or node, which shares the event ID in that topic. */
-static const struct problem *find_in_topic(const struct kap_incidents *x, const struct kap_listed_alert *a)
-{
-    const struct problem *p;
-    for (size_t at = 0; (p = kap_table_match(&x->by_id, kap_str_hash(a->id), &at));) {
-        for (int steps = 0; p && p->shown.begun_ns > a->open_ns; steps++)
-            p = steps < LOOK_BACK ? p->earlier : NULL;
-        for (size_t i = 0; p && p->shown.begun_ns == a->open_ns && i < a->ntopics; i++)
-            if (p->shown.topic == a->topics[i] && kap_str_eq(p->shown.id, a->id))
-                return p;
-    }
-    return NULL;
-}
-
 const struct kap_incident *kap_incidents_of(const struct kap_incidents *x, const struct kap_listed_alert *a)
 {
     const struct alert alert = alert_of(a);
     const struct problem *p = find(x, &alert, a->open_ns);
-    p = p ? p : find_in_topic(x, a);
+    p = p ? p : find_in_topics(x, a);
     return p ? &p->incident->shown : NULL;
 }
 
@@ -609,6 +647,7 @@ void kap_incidents_free(struct kap_incidents *x)
     kap_free(x->v);
     kap_free(x->incidents);
     kap_table_done(&x->alerts);
+    kap_table_done(&x->by_row);
     kap_table_done(&x->by_id);
     kap_table_done(&x->traits);
     kap_buf_done(&x->key);

@@ -38,6 +38,7 @@ struct problem {
     struct problem *earlier, *later; /* of the same alert */
     bool is_placed;                  /* its place is known, or was looked for */
     bool is_guess;                   /* the end is: another problem of the alert began then */
+    bool has_opening;                /* its task and node are those of the event with which it began */
     uint32_t time;                   /* its number among those of its alert in the incident, from 1 */
     struct incident *incident;
     char *ack, *where;                /* memory of the strings about its end and its places */
@@ -63,6 +64,7 @@ struct kap_incidents {
     struct problem **v; /* the first `sorted` are in the order in which they began */
     size_t n, sorted, cap, nended, nunplaced;
     struct kap_table alerts; /* the latest problem of each alert */
+    struct kap_table by_row; /* all problems, by topic, event ID and beginning */
     struct kap_table by_id;  /* the same by event ID, which many tasks may share; valid while is_counted */
     struct kap_table traits;
     struct kap_buf key;

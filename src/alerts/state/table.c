@@ -135,6 +135,7 @@ bool kap_table_describe_change(struct kap_topics *ts, const struct kap_occurrenc
     ret->ev = ev->level == o->level ? kap_event_ref(ev) : kap_row_event(o, kap_row_shown_bytes(ts, o));
     kap_listed_alert_facts(&ret->alert, o);
     kap_listed_alert_describe(&ret->alert, ret->ev);
+    ret->alert.former_topic = o->former_topic;
     const struct kap_occurrence *other;
     for (size_t at = 0; ret->alert.ntopics < KAP_LISTED_TOPICS && (other = kap_row_next_of_alert(ts, o, &at));)
         if (other != o && (other->level != KAP_LEVEL_OK || other->marks.reached_ns[KAP_LEVEL_OK] >= o->marks.began_ns))

@@ -36,7 +36,7 @@ static struct kap_listed_alert alert_of(const char *rule, const char *host, int6
                                       .open_ns = (NOON_S + begun_s) * KAP_S,
                                       .time_ns = (NOON_S + begun_s) * KAP_S,
                                       .tags = tags,
-                                      .topics = { kap_sym_c("t") },
+                                      .topics = { kap_sym_c(*rule ? rule : "t") },
                                       .ntopics = 1 };
 }
 
@@ -66,7 +66,7 @@ static void place(struct kap_incidents *x, int rule, int h, int64_t begun_s)
     snprintf(rack, sizeof rack, "r%d", rack_of(h));
     struct kap_place places[] = { { KAP_STR("rack"), kap_str(rack), RACK },
                                   { KAP_STR("site"), h < AMS ? KAP_STR("ams") : KAP_STR("fra"), h < AMS ? AMS : FRA } };
-    kap_problem_pack(&(struct kap_problem){ .topic = kap_sym_c("t"),
+    kap_problem_pack(&(struct kap_problem){ .topic = kap_sym_c(rules[rule]),
                                             .task = kap_sym_c(rules[rule]),
                                             .node = kap_sym_c("alert2"),
                                             .id = kap_str(host),
@@ -239,13 +239,43 @@ static void copy_id_of(struct kap_incidents *x, const struct kap_listed_alert *a
 TEST(an_alert_keeps_its_incident_when_another_task_reports_it)
 {
     struct kap_incidents *x = kap_incidents_new();
-    const struct kap_listed_alert first = alert_of("cpu", "h", 0, NULL), second = alert_of("disk", "h", 0, NULL);
+    struct kap_listed_alert first = alert_of("cpu", "h", 0, NULL), second = first;
+    second.task = KAP_STR("disk");
     char before[KAP_INCIDENT_ID_LEN + 1], after[KAP_INCIDENT_ID_LEN + 1];
     note(x, "cpu", "h", 0, 0);
     copy_id_of(x, &first, before);
     copy_id_of(x, &second, after);
     assert_string_equal(before, after);
     kap_incidents_free(x);
+}
+
+/* A member that starts reads its history from the newest record on. */
+TEST(an_alert_that_another_task_ends_is_one_problem_in_any_order)
+{
+    const struct kap_tags *tags = kap_tags_new(NULL, 0);
+    struct kap_listed_alert changes[2] = { alert_of("cpu", "h", 0, tags), alert_of("cpu", "h", 0, tags) };
+    char ids[2][KAP_INCIDENT_ID_LEN + 1];
+    changes[1].task = KAP_STR("renamed");
+    changes[1].previous = KAP_LEVEL_CRITICAL;
+    changes[1].level = KAP_LEVEL_OK;
+    changes[1].time_ns += KAP_MINUTE;
+    for (size_t i = 0; i < 2; i++) {
+        struct kap_incidents *x = kap_incidents_new();
+        size_t n;
+        assert_true(kap_incidents_note(x, &changes[i]));
+        copy_id_of(x, &changes[i], ids[i]);
+        assert_false(kap_incidents_note(x, &changes[1 - i]));
+        copy_id_of(x, &changes[1], ids[i]);
+        kap_incidents_lock(x);
+        const struct kap_incident *incident = kap_incidents_all(x, &n)[0];
+        assert_int_equal(incident->nproblems, 1);
+        assert_int_equal(incident->ended_ns, changes[1].time_ns);
+        assert_string_equal(incident->first->task->s, "cpu");
+        kap_incidents_unlock(x);
+        kap_incidents_free(x);
+    }
+    assert_string_equal(ids[0], ids[1]);
+    kap_tags_unref(tags);
 }
 
 TEST(members_agree_on_an_aggregate_whichever_topic_they_saw_first)
@@ -516,6 +546,7 @@ int main(void)
         cmocka_unit_test(an_alert_that_comes_back_continues_its_incident),
         cmocka_unit_test(the_end_of_an_alert_that_was_removed),
         cmocka_unit_test(an_alert_keeps_its_incident_when_another_task_reports_it),
+        cmocka_unit_test(an_alert_that_another_task_ends_is_one_problem_in_any_order),
         cmocka_unit_test(members_agree_on_an_aggregate_whichever_topic_they_saw_first),
         cmocka_unit_test(damaged_problems_are_refused),
         cmocka_unit_test(the_result_is_that_of_the_model_in_any_order),
