@@ -8,7 +8,7 @@
 
 static const char *by, *to, *lasts, *note, *state, *at, *last;
 static const struct kap_flag flags[] = {
-    { KAP_FLAG_STRING, "by", &by, "With ack and end: who does it. Default: the current user." },
+    { KAP_FLAG_STRING, "by", &by, "With ack and end: who does it. ack needs it without authentication." },
     { KAP_FLAG_STRING, "to", &to, "With ack: hands the alerts over to this person, who is notified." },
     { KAP_FLAG_STRING, "for", &lasts, "With ack: the escalation begins again after this time. Default: never." },
     { KAP_FLAG_STRING, "note", &note, "With ack: a note that everybody sees." },

@@ -44,12 +44,22 @@ struct contacts {
     void *ctx;
     const char *kind;
     enum kap_unsent_reason reason;
+    const char *match;
 };
+
+static bool has_contacts(const struct kap_occurrence *o)
+{
+    for (size_t i = 0; o && i < o->nreceipts; i++)
+        if (memchr(o->receipts[i].handler->s, '/', o->receipts[i].handler->n))
+            return true;
+    return false;
+}
 
 static void show_contact(void *ctx, struct kap_str contact)
 {
     const struct contacts *c = ctx;
-    c->fn(c->ctx, &(struct kap_topic_receiver){ contact, c->kind, "", c->reason });
+    c->fn(c->ctx,
+          &(struct kap_topic_receiver){ contact, c->kind, c->reason == KAP_UNSENT_MATCH ? c->match : "", c->reason });
 }
 
 /* A handler that escalates alerts notifies by its contacts. Those that were notified have a time. */
@@ -58,8 +68,8 @@ static void show_receiver(const struct view *v, const struct kap_handler *h, con
 {
     const enum kap_unsent_reason reason = reason_of(v, h, match);
     const struct kap_schedules *e = &v->ts->schedules;
-    struct contacts c = { fn, ctx, h->type->kind, KAP_UNSENT_TURN };
-    if (h->type->escalates && e->contacts && reason == KAP_UNSENT_NO_REASON)
+    struct contacts c = { fn, ctx, h->type->kind, reason == KAP_UNSENT_NO_REASON ? KAP_UNSENT_TURN : reason, match };
+    if (h->type->escalates && e->contacts && (reason == KAP_UNSENT_NO_REASON || has_contacts(v->o)))
         e->contacts(e->ctx, *(const struct kap_str *)h->options, show_contact, &c);
     else
         fn(ctx, &(struct kap_topic_receiver){ h->id, h->type->kind, match, reason });

@@ -55,7 +55,7 @@ static void add_reason(const struct kap_topic_receiver *r, struct kap_str silenc
         [KAP_UNSENT_HOURS] = "outside the hours of the handler",
         [KAP_UNSENT_TURN] = "it is not this contact's turn",
         [KAP_UNSENT_INHIBITED] = "another alert inhibits its category",
-        [KAP_UNSENT_STOPPED] = "its task is disabled",
+        [KAP_UNSENT_STOPPED] = "its task is disabled or deleted",
         [KAP_UNSENT_REFUSED] = "the endpoint has refused it: see the dead letters",
     };
     if (r->reason == KAP_UNSENT_MATCH)
