@@ -104,3 +104,17 @@ struct kap_alert_rule kap_rule_read(const struct kap_sym *rule)
     r.hashes.selection = kap_get_le64(&in, "number");
     return r;
 }
+
+static void note_deletion(void *ctx, const struct kap_graph_node *n)
+{
+    for (const struct kap_prop *p = n->type->props; p && p->kind != KAP_PROP_END; p++)
+        if (p->kind == KAP_PROP_BOOL && strcmp(p->name, "delete") == 0)
+            *(bool *)ctx |= *(const bool *)(const void *)((const char *)n->config + p->offset);
+}
+
+bool kap_rule_deletes_groups(const struct kap_graph_node *alert)
+{
+    bool deletes = false;
+    each_above(alert, note_deletion, &deletes);
+    return deletes;
+}

@@ -32,6 +32,7 @@ struct kap_rule_hashes kap_rule_hashes_of(const struct kap_graph_node *alert);
 struct kap_str kap_rule_topic_of(const struct kap_graph_node *alert); /* in the graph; "": none */
 /* For how long the node may get no data of a group that reports regularly: twice the longest duration above it. */
 int64_t kap_rule_silence_of(const struct kap_graph_node *alert);
+bool kap_rule_deletes_groups(const struct kap_graph_node *alert); /* a barrier above it does */
 
 /* Appends to the text for kap_rule.inhibits. */
 void kap_rule_add_inhibit(struct kap_buf *inhibits, struct kap_str category, struct kap_strings tags);

@@ -160,6 +160,7 @@ void kap_effects_run(struct kap_topics *ts, struct kap_effects *all); /* without
 struct kap_task_node {
     const struct kap_sym *name;
     struct kap_rule_hashes hashes;
+    bool deletes_groups; /* see kap_rule_deletes_groups() */
 };
 struct kap_task_rules {
     struct kap_task_facts facts;

@@ -75,7 +75,8 @@ static void set_nodes(struct kap_task_rules *t, const struct kap_graph *g)
     for (size_t i = 0; i < g->n; i++) {
         if (!g->nodes[i]->type->has_handlers)
             continue;
-        t->nodes[t->nnodes++] = (struct kap_task_node){ kap_sym_c(g->nodes[i]->name), kap_rule_hashes_of(g->nodes[i]) };
+        t->nodes[t->nnodes++] = (struct kap_task_node){ kap_sym_c(g->nodes[i]->name), kap_rule_hashes_of(g->nodes[i]),
+                                                        kap_rule_deletes_groups(g->nodes[i]) };
         t->silence_ns = KAP_MAX(t->silence_ns, kap_rule_silence_of(g->nodes[i]));
     }
 }
@@ -197,12 +198,15 @@ int64_t kap_tasks_poll(struct kap_topics *ts, int64_t wall_ns)
 
 /* --- ends --- */
 
-static bool has_rule(const struct kap_task_rules *t, const struct kap_alert_rule *rule)
+/* Why the present run ends an alert of an earlier one whose group has not come back; NULL: it keeps it. A barrier that has lost
+ * its state does not delete a group that was silent by then. */
+static const char *reason_of_run(const struct kap_task_rules *t, const struct kap_alert_rule *rule)
 {
-    for (size_t i = 0; i < t->nnodes; i++)
+    const char *reason = "no longer has this alert";
+    for (size_t i = 0; i < t->nnodes && reason; i++)
         if (memcmp(&t->nodes[i].hashes, &rule->hashes, sizeof rule->hashes) == 0)
-            return true;
-    return false;
+            reason = t->nodes[i].deletes_groups ? "no longer has its group" : NULL;
+    return reason;
 }
 
 /* A task that is renamed is deleted, and a newer one reports the same event ID. */
@@ -231,9 +235,9 @@ static const char *reason_to_end(void *ctx, const struct kap_source *s)
         at_ns = is_succeeded(v->ts, v->o, s) ? 0 : t->since_ns + ORPHAN_NS + (v->o->is_published ? FOLLOWS_NS : 0);
         snprintf(all->reason, sizeof all->reason, "the task %.*s was removed", KAP_STR_ARG(rule.task));
     } else if (t && t->has_nodes && !v->o->is_published && rule.hashes.naming && run_of(&rule) < t->facts.run_ns &&
-               !has_rule(t, &rule)) {
+               reason_of_run(t, &rule)) {
         at_ns = t->since_ns + ORPHAN_NS + t->silence_ns;
-        snprintf(all->reason, sizeof all->reason, "the task %.*s no longer has this alert", KAP_STR_ARG(rule.task));
+        snprintf(all->reason, sizeof all->reason, "the task %.*s %s", KAP_STR_ARG(rule.task), reason_of_run(t, &rule));
     }
     if (at_ns > v->now_ns)
         kap_review_again(v, at_ns);

@@ -173,6 +173,19 @@ WORLD_TEST(an_alert_that_no_node_selects_ends_after_five_minutes)
     MESSAGE(w, "x: the task t no longer has this alert");
 }
 
+WORLD_TEST(a_changed_barrier_ends_the_alert_of_a_group_that_stays_silent)
+{
+    (void)open_alert(w);
+    (void)run_task(w, "stream|from().measurement('cpu')|barrier().idle(1m)" ALERT, false);
+    advance(w, 10 * KAP_MINUTE);
+    (void)run_task(w, "stream|from().measurement('cpu')|barrier().idle(1m).delete(TRUE)" ALERT, false);
+    advance(w, 7 * KAP_MINUTE - KAP_S);
+    SENT(w, "");
+    advance(w, 3 * KAP_S);
+    SENT(w, "pager:OK");
+    MESSAGE(w, "x: the task t no longer has its group");
+}
+
 WORLD_TEST(a_group_that_the_new_rule_selects_keeps_its_alert)
 {
     (void)open_alert(w);
@@ -392,6 +405,7 @@ int main(void)
         IN_WORLD(alerts_of_a_disabled_task_stay_open_without_repetitions_and_steps),
         IN_WORLD(a_new_threshold_ends_nothing),
         IN_WORLD(an_alert_that_no_node_selects_ends_after_five_minutes),
+        IN_WORLD(a_changed_barrier_ends_the_alert_of_a_group_that_stays_silent),
         IN_WORLD(a_group_that_the_new_rule_selects_keeps_its_alert),
         IN_WORLD(a_group_with_a_new_id_ends_its_alert_at_once),
         IN_WORLD(an_alert_moves_with_the_number_of_its_node),
