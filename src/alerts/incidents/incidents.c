@@ -274,6 +274,7 @@ static struct problem *add(struct kap_incidents *x, const struct alert *a, int64
  * began, so that all members give it the same number. NULL: the problem is not known. */
 static struct problem *find_continued(struct kap_incidents *x, const struct alert *a, int64_t begun_ns, bool is_opening)
 {
+    kap_table_expect(&x->by_row, row_hash(a->topic, a->id, begun_ns));
     struct problem *p = find(x, a, begun_ns);
     if (!p && (p = find_in_topic(x, a->topic, a->id, begun_ns)) && is_opening && !p->has_opening) {
         incidents_forget_from(x, 0);
@@ -339,7 +340,8 @@ static bool note(struct kap_incidents *x, const struct kap_listed_alert *a, bool
     kap_lock(&x->lock);
     const bool is_opening = !is_present && a->previous == KAP_LEVEL_OK && a->level != KAP_LEVEL_OK;
     struct problem *p = find_continued(x, &alert, a->open_ns, is_opening);
-    p = p ? p : find_in_topics(x, a);
+    if (!p && (a->former_topic || a->ntopics > 1))
+        p = find_in_topics(x, a);
     const bool is_new = !p;
     if (is_new) {
         const struct kap_sym *tag = find_host(a, &host);
