@@ -13,7 +13,7 @@ import threading
 import time
 import unittest
 
-from cluster import Cluster, Sink, soak_only, wait_for
+from cluster import Cluster, Failed, Sink, soak_only, wait_for
 
 BUILD = RELEASE = None
 THREE = ('serverA', 'serverB', 'serverC')
@@ -89,7 +89,10 @@ class Faults(unittest.TestCase):
                 return condition()
             except OSError:
                 return None
-        return wait_for(what, ask, LIMIT, every=0.25)
+        try:
+            return wait_for(what, ask, LIMIT, every=0.25)
+        except Failed as e:
+            raise Failed('\n'.join([str(e), *(f'--- {m.hostname}\n{m.tail(40)}' for m in self.members)])) from None
 
     def write(self, name, host, value=1):
         line = f'{name},host={host} v={value} {time.time_ns()}'

@@ -270,7 +270,8 @@ static bool has_newer_state(const struct kap_handover *h, const struct presence 
 
 /* Of members that seek a task that none runs one begins it, and the others take its state: replicas would
  * differ otherwise. It is the one with the newest state, else the one that comes first for the task. This does not depend on
- * which members are known to be alive, as both may have just started.
+ * which members are known to be alive, as both may have just started. All members must find the same order, or each would wait
+ * for another one. So it depends only on what both of them know.
  * After a restart it is the same member for all tasks. A member that takes a state holds its events back until the donor's are
  * accepted, so members that took states from each other would wait for each other. */
 static bool fills_first(const struct kap_handover *h, const struct seeker *s, const char *member,
@@ -278,11 +279,10 @@ static bool fills_first(const struct kap_handover *h, const struct seeker *s, co
 {
     if (there->presence != KAP_TASK_SEEKING)
         return false;
-    if (there->fills || has_newer_state(h, there))
-        return true;
-    if (atomic_load(&h->state_ns) > there->state_ns + NEWER_NS)
-        return false;
-    return kap_rendezvous_before(kap_str(s->is_restart ? "" : s->id), kap_str(member), kap_str(h->opts.self));
+    const int64_t state_ns = atomic_load(&h->state_ns);
+    if (there->fills || there->state_ns != state_ns)
+        return there->fills || there->state_ns > state_ns;
+    return kap_rendezvous_before(kap_str(state_ns ? "" : s->id), kap_str(member), kap_str(h->opts.self));
 }
 
 bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t n, size_t *nheard)
