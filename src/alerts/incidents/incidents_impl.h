@@ -65,7 +65,7 @@ struct kap_incidents {
     size_t n, sorted, cap, nended, nunplaced;
     struct kap_table alerts; /* the latest problem of each alert */
     struct kap_table by_row; /* all problems, by topic, event ID and beginning */
-    struct kap_table by_id;  /* the same by event ID, which many tasks may share; valid while is_counted */
+    struct kap_table by_id;  /* as `alerts`, by event ID, which many tasks may share; valid while is_counted */
     struct kap_table traits;
     struct kap_buf key;
     size_t grouped;  /* problems from this one on are not */

@@ -231,14 +231,13 @@ void order_send(void *order, struct kap_input *in, bool must_be_taken, kap_forwa
 {
     struct kap_order *o = order;
     const struct kap_line_batch *b = kap_input_points(in);
-    const bool is_balanced = !must_be_taken &&
-                             order_is_forwarded(o, kap_sym_str(b->points[0].series->family->source->db));
+    const struct kap_str db = kap_sym_str(b->points[0].series->family->source->db);
+    const char *why = must_be_taken ? NULL : order_refusal(o, db);
     const struct kap_delivery_write how = { .is_data = true,
-                                            .is_balanced = is_balanced,
+                                            .is_balanced = !must_be_taken && order_is_forwarded(o, db),
                                             .patience_ns = must_be_taken ? 0 : PATIENCE_NS };
     const bool is_early = must_be_taken && is_answered_early(o, b);
-    const struct refusal refusal = is_balanced && o->refuses
-                                       ? (struct refusal){ KAP_ESTATE, REMOVED }
+    const struct refusal refusal = why ? (struct refusal){ KAP_ESTATE, why }
                                        : queue_points(o, b, &how, is_early ? ignore_answer : done, done_ctx);
     if (refusal.status != KAP_OK || is_early)
         done(done_ctx, refusal.status, refusal.why);
