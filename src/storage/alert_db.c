@@ -469,6 +469,11 @@ bool kap_alert_db_failing(const struct kap_alert_db *db)
     return kap_behind_failing(db->db);
 }
 
+bool kap_alert_db_has_queued(struct kap_alert_db *db)
+{
+    return kap_behind_has_queued(db->db);
+}
+
 double kap_alert_db_fill(const struct kap_alert_db *db)
 {
     return kap_behind_fill(db->db);

@@ -58,6 +58,7 @@ enum kap_status kap_alert_db_dead_blob(struct kap_alert_db *db, uint64_t id, str
 enum kap_status kap_alert_db_flush(struct kap_alert_db *db, struct kap_error *err);
 /* Nothing can be written at present, see kap_behind_failing(). */
 bool kap_alert_db_failing(const struct kap_alert_db *db);
+bool kap_alert_db_has_queued(struct kap_alert_db *db);   /* see kap_behind_has_queued() */
 double kap_alert_db_fill(const struct kap_alert_db *db); /* see kap_behind_fill() */
 
 #endif

@@ -643,6 +643,14 @@ bool kap_behind_failing(const struct kap_behind *b)
     return b->failing || kap_db_failing(b->db);
 }
 
+bool kap_behind_has_queued(struct kap_behind *b)
+{
+    kap_lock(&b->lock);
+    const bool has = has_work(b) || b->in_work.first;
+    kap_unlock(&b->lock);
+    return has;
+}
+
 double kap_behind_fill(const struct kap_behind *b)
 {
     return (double)b->bytes / QUEUE_BYTES;

@@ -36,6 +36,7 @@ enum kap_status kap_behind_flush(struct kap_behind *b, struct kap_error *err);
 /* The same, and the database has it: for reading there. */
 enum kap_status kap_behind_settle(struct kap_behind *b, struct kap_error *err);
 struct kap_db *kap_behind_db(struct kap_behind *b);
+bool kap_behind_has_queued(struct kap_behind *b);    /* a kill would lose an operation */
 bool kap_behind_failing(const struct kap_behind *b); /* nothing can be written at present; cheap */
 /* How much of its room is taken, from 0 on; at 1 kap_behind_run() waits. Cheap. */
 double kap_behind_fill(const struct kap_behind *b);

@@ -246,6 +246,7 @@ void kap_alerts_stats(struct kap_alerts *a, struct kap_stat_writer *w)
         { KAP_STAT_GAUGE, "link_bytes", s.core.link_bytes },
         { KAP_STAT_GAUGE, "view", s.core.view },
         { KAP_STAT_GAUGE, "outbox_failing", kap_alert_db_failing(a->db) },
+        { KAP_STAT_GAUGE, "outbox_behind", s.core.will_store || kap_alert_db_has_queued(a->db) },
         { KAP_STAT_COUNTER, "silenced", s.silenced },
         { KAP_STAT_GAUGE, "dead_letters", s.dead_letters },
     };

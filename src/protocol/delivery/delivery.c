@@ -378,6 +378,7 @@ struct kap_delivery_stats kap_delivery_stats(const struct kap_delivery *d)
     s.backlog = d->view.n < 2 ? 0 : s.pending + (d->view.role == LEADS ? 0 : s.proposals);
     s.busy = d->pending.under_way + (d->view.leaving && (!d->view.left || link_is_busy(d)));
     s.leads = d->view.role == LEADS;
+    s.will_store = store_deadline(d) != INT64_MAX;
     s.view = d->view.number;
     return s;
 }

@@ -301,7 +301,8 @@ struct kap_delivery_stats {
     size_t link_bytes; /* not acknowledged by other members */
     size_t busy;       /* deliveries in progress; while leaving: 0 when it has left */
     bool leads;
-    uint64_t view; /* number of the view */
+    bool will_store; /* events, states or the position wait for store() */
+    uint64_t view;   /* number of the view */
     /* events: of this member, from others, accepted, old, offered to the leader */
     uint64_t submitted, received, counted, old, offered;
     /* deliveries that succeeded; failed attempts; deliveries given up; delivered by a joining member */
