@@ -308,6 +308,35 @@ def wait_delivered(members):
         wait_for(f'{member.hostname} has no pending delivery', lambda m=member: m.stats('kapacitor_alerts')['pending'] == 0)
 
 
+def wait_stored(members):
+    """Events, states and the ends of deliveries reach the disk in the background. A kill after this call loses none of them."""
+    for member in members:
+        wait_for(f'{member.hostname} has stored its alerts', lambda m=member: m.stats('kapacitor_alerts')['outbox_behind'] == 0)
+
+
+def wait_one_view(members, seconds=30):
+    """One member leads and the others have joined it, so they have exchanged what they did apart."""
+    def is_one():
+        stats = [member.stats('kapacitor_alerts') for member in members]
+        return len({s['view'] for s in stats}) == 1 and sum(s['leads'] for s in stats) == 1
+    wait_for('the members have one view', is_one, seconds)
+
+
+def wait_settled(members):
+    """Completes the proof that nothing else is sent, after a marker event has arrived whose point was written to each member.
+    Events with other IDs may arrive later than the marker, and so may a copy that a slower replica raises."""
+    for member in members:
+        wait_for(f'{member.hostname} has processed its input', lambda m=member: m.stats('engine')['queued_bytes'] == 0)
+        wait_for(f'{member.hostname} holds no event', lambda m=member: m.stats('kapacitor_alerts')['held'] == 0)
+    wait_delivered(members)
+
+
+def wait_probes(members, count):
+    """Each member has probed others that often, which is how gossip would find a failure."""
+    for member, before in [(m, m.stats('kapacitor_cluster')['probes']) for m in members]:
+        wait_for(f'{member.hostname} probes', lambda m=member, n=before + count: m.stats('kapacitor_cluster')['probes'] >= n, 30)
+
+
 def kill_together(members):
     """As a power failure does. A member that outlived another would take over, and repeat the deliveries in progress."""
     for member in members:

@@ -3,6 +3,7 @@
 
 usage: test_alert_table.py DEBUG_BUILD [RELEASE_BUILD]
 """
+import itertools
 import pathlib
 import sys
 import time
@@ -157,11 +158,19 @@ class Ends(Table):
         self.begin(('serverA',))
         self.handler('t', 'pager', 'post', {'url': self.url('pager')}, deliver='incident')
         self.rule('|barrier().idle(3s).delete(TRUE)')
-        self.write('a', 99)
-        wait_for('the problem', lambda: self.levels('pager'))
-        changed = RULE % "|barrier().idle(3s).delete(TRUE)|default().field('w', 1)"
-        self.assertEqual(self.members[0].request('PATCH', '/kapacitor/v1/tasks/t', {'script': changed, 'reload': True})[0], 200)
-        wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'])
+        member, rounds = self.members[0], itertools.count(1)
+
+        def changes_while_open():
+            """On a slow machine the barrier may end the alert before the change, which is another case."""
+            n = next(rounds)
+            self.write('a', 99)
+            wait_for('the problem', lambda: len(self.levels('pager')) >= 2 * n - 1)
+            changed = RULE % ('|barrier().idle(3s).delete(TRUE)' + "|default().field('w', 1)" * n)
+            self.assertEqual(member.request('PATCH', '/kapacitor/v1/tasks/t', {'script': changed, 'reload': True})[0], 200)
+            is_open = member.get('/alerts/events/t/a')['state'] != 'ended'
+            wait_for('the end', lambda: self.levels('pager') == ['CRITICAL', 'OK'] * n)
+            return is_open
+        wait_for('a change before the barrier', changes_while_open, 60)
 
     def test_the_end_follows_a_dead_letter_that_was_replayed(self):
         """Host a recovers after the replay, and host b before it."""

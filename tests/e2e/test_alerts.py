@@ -14,7 +14,7 @@ import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Cluster, Sink, free_ports, soak_only, wait_delivered, wait_for  # noqa: E402
+from cluster import SOAK, Cluster, Sink, free_ports, soak_only, wait_delivered, wait_for, wait_settled, wait_stored  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
@@ -82,7 +82,7 @@ class Silences(Alerts):
         wait_for('the other host is told of', lambda: ('db1', 'CRITICAL') in seen(sink))
         state = wait_for('the silenced host has a state', lambda: self.member.get('/alerts/topics/cpu/events/web1')['state'])
         self.assertEqual(state['level'], 'CRITICAL')
-        time.sleep(0.5)
+        wait_settled(self.cluster.members)
         self.assertNotIn('web1', {host for host, _ in seen(sink)})
         shown = self.cluster.members[1].client('kapacitor', 'silence', 'list')[1]
         self.assertIn(name, shown)
@@ -280,9 +280,8 @@ class Global(Alerts):
     def test_a_global_handler_is_every_alerts_and_tells_of_changes_only(self):
         self.task('plain', "stream|from().measurement('m')|alert().crit(lambda: \"v\" > 10).id('plain')")
         wait_for('the task runs', lambda: self.member.get('/tasks/plain')['executing'])
-        self.write('m', 'a', 20, 21, 22, 1, 2, 20)
-        wait_for('three changes', lambda: len(self.slack.deliveries) == 3)
-        time.sleep(0.3)
+        self.write('m', 'a', 20, 21, 22, 1, 2, 20)  # The last point is the marker.
+        wait_for('three changes', lambda: len(self.slack.deliveries) >= 3)
         texts = [d.event['attachments'][0]['text'] for d in self.slack.deliveries]
         self.assertEqual(texts, ['plain is CRITICAL', 'plain is OK', 'plain is CRITICAL'])
 
@@ -404,11 +403,12 @@ class DownTarget(Alerts):
         def pending():
             return self.member.stats('kapacitor_alerts')['pending']
         wait_for('all are pending', lambda: pending() == self.hosts * self.changes)
-        time.sleep(0.5)
+        wait_stored([self.member])
         self.member.kill()
         self.member.start()
         self.assertEqual(pending(), self.hosts * self.changes)
-        time.sleep(3)
+        wait_for('the handler is down again', lambda: any(s['name'] == 'handlers' and s['values']['circuit_open']
+                                                          for s in self.member.get('/debug/vars')['kapacitor'].values()))
         down.status = 200
         began = time.monotonic()
         wait_for('all are delivered', lambda: len(down.deliveries) >= self.hosts * self.changes, 60)
@@ -438,6 +438,14 @@ class Deadman(Alerts):
                 pass  # it is down
             self.stopped.wait(0.4)
 
+    def wait_intervals(self, count):
+        """The alert node has judged each group that often, and its events have arrived."""
+        def judged():
+            return next(s['collected'] for name, s in self.member.get('/tasks/dm')['stats']['node-stats'].items() if name.startswith('alert'))
+        before = judged()
+        wait_for('the intervals end', lambda: judged() >= before + count * self.groups, 30)
+        wait_settled([self.member])
+
     @soak_only
     def test_a_restart_is_no_death_and_hides_none(self):
         sink = self.sink()
@@ -448,21 +456,21 @@ class Deadman(Alerts):
         feeder = threading.Thread(target=self.feed, daemon=True)
         feeder.start()
         self.addCleanup(self.stopped.set)
-        time.sleep(3 * self.interval)
+        self.wait_intervals(2)
         self.assertEqual(seen(sink), [])
         self.member.stop()
         self.dead = True
-        time.sleep(3 * self.interval)
+        time.sleep(3 * self.interval)  # The server is down for this time.
         self.member.start()
         up = time.monotonic()
         wait_for('the dead are told of', lambda: len(sink.deliveries) >= 10, 2 * self.interval + 1)
         print(f'ten dead groups told of {time.monotonic() - up:.1f} s after the start', flush=True)
-        time.sleep(2 * self.interval)
+        self.wait_intervals(2)
         self.assertEqual(sorted(seen(sink)), sorted((f'h{h}', 'CRITICAL') for h in range(10)))
         self.member.kill(signal.SIGSTOP)
         time.sleep(3 * self.interval)
         self.member.kill(signal.SIGCONT)
-        time.sleep(2 * self.interval)
+        self.wait_intervals(2)
         self.assertEqual(len(sink.deliveries), 10)
 
 
@@ -528,9 +536,11 @@ class Replays(Alerts):
             'id': name, 'task': 'task-day', 'recording': 'yesterday', **more})
         replay('old', **{'recording-time': True})
         wait_for('the replay ends', lambda: self.member.request('GET', '/kapacitor/v1/replays/old')[0] == 200)
-        time.sleep(0.3)
+        self.write('day', 'marker', 20)
+        wait_for('the marker', lambda: ('marker', 'CRITICAL') in seen(sink))
+        wait_settled([self.member])
         levels = {e['id']: e['state']['level'] for e in self.member.get('/alerts/topics/day/events')['events']}
-        self.assertEqual(levels, {'a': 'OK', 'b': 'CRITICAL'})
+        self.assertEqual(levels, {'a': 'OK', 'b': 'CRITICAL', 'marker': 'CRITICAL'})
         self.assertEqual([x for x in seen(sink)[5:] if x[0] == 'a'], [])
         before = len(sink.deliveries)
         replay('new')  # with times of now: handlers can be tried
@@ -573,8 +583,8 @@ class TasksThatGo(Alerts):
         self.define(f".post('{sink.url}')")
         self.write_all('a', 1)
         self.write_all('b', 20)
-        wait_for('it begins anew', lambda: len(sink.deliveries) == 5)
-        time.sleep(0.3)
+        wait_for('it begins anew', lambda: len(sink.deliveries) >= 5)
+        wait_settled(self.cluster.members)
         self.assertEqual(seen(sink)[4:], [('b', 'CRITICAL')])
 
     def test_what_is_on_its_way_arrives(self):
@@ -670,9 +680,12 @@ class SameTimesAgain(Alerts):
             write(n)
             wait_for('all changes are sent', lambda k=n: len(sink.deliveries) >= (k + 1) * changes)
         write(rounds - 1)
-        time.sleep(0.5)
-        self.assertEqual(len(sink.deliveries), rounds * changes)
-        self.assertEqual(len({d.key for d in sink.deliveries}), rounds * changes)
+        for member in self.cluster.members:
+            member.write('try,host=x v=99 1700000000000000000')
+        wait_for('the marker', lambda: sink.all()[-1].event['time'].startswith('2023'))
+        wait_settled(self.cluster.members)
+        self.assertEqual(len(sink.deliveries), rounds * changes + 1)
+        self.assertEqual(len({d.key for d in sink.deliveries}), rounds * changes + 1)
 
 
 class WrongClock(Alerts):

@@ -4,6 +4,7 @@
 usage: test_any_member.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import http.client
+import itertools
 import json
 import pathlib
 import sys
@@ -81,10 +82,13 @@ class AnyMember(unittest.TestCase):
             self.assertIn(f'task={self.tasks[0]}', line)
             self.assertIn('prefix=seen', line)
             connection.close()
-        # nothing is left of those who hung up
-        self.write(4)
-        time.sleep(2.5)
-        self.write(5)
+        points = itertools.count(200)
+
+        def are_closed():
+            """A member notices a closed connection when it sends a line. One connection is that of this request."""
+            self.write(next(points))
+            return all(member.stats('httpd')['connections'] == 1 for member in self.members)
+        wait_for('nothing is left of those who hung up', are_closed)
 
     def test_recordings_and_replays(self):
         a, b, c = self.members

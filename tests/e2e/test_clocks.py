@@ -73,7 +73,7 @@ class InfluxDB:
     """Takes points, when it is not away, and counts queries."""
 
     def __init__(self):
-        self.away, self.lines, self.queries = False, set(), 0
+        self.away, self.lines, self.queries, self.asked_at = False, set(), 0, 0.0
         owner = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -82,6 +82,8 @@ class InfluxDB:
             def do_POST(self):
                 body = self.rfile.read(int(self.headers.get('Content-Length') or 0))
                 is_write = self.path.startswith('/write')
+                if is_write:
+                    owner.asked_at = time.monotonic()
                 status = 503 if owner.away else 204 if is_write else 200
                 if is_write and status == 204:
                     text = gzip.decompress(body) if self.headers.get('Content-Encoding') == 'gzip' else body
@@ -179,10 +181,15 @@ class Jumps(unittest.TestCase):
         wait_for('it is on disk', lambda: any(q['disk-bytes'] for q in self.member.get('/influxdb/queues')['queues']))
         self.set_clock('+10d')
         self.member.write('m v=2')
-        time.sleep(2)  # the age of what waits is looked at every second
+
+        def has_checked_ages():
+            """The thread that sends checks the age of what waits every second."""
+            due = time.monotonic() + 1
+            wait_for('a later attempt', lambda: db.asked_at > due, 30)
+        has_checked_ages()
         self.member.stop()
         self.member.start()
-        time.sleep(2)
+        has_checked_ages()
         db.away = False
         wait_for('both points arrive', lambda: len(db.lines) == 2, 30)
         self.set_clock('-10d')

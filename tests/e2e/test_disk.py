@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_delivered, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_delivered, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FULL, WELL = 'nothing can be written to data_dir', 'data_dir can be written again'
@@ -123,7 +123,7 @@ class FullDisk(unittest.TestCase):
             self.sink.status = 503
             stored = self.write(self.member, how.__name__)
             wait_for('they are stored', lambda: self.member.stats('kapacitor_alerts')['pending'] == 10)
-            time.sleep(1)  # an event is stored 0.2 s after it came
+            wait_stored([self.member])
             wait_for('they are on the disk', lambda s=stored: all(
                 any(host.encode() in file.read_bytes() for file in self.disk.folder.glob('alert.db*')) for host in s))
             self.disk.fill()
@@ -156,7 +156,7 @@ class FullDisk(unittest.TestCase):
                  for path, body in definitions.items()]
         self.disk.empty()
         wait_for('there is room again', lambda: self.member.stats('kapacitor_disk')['failing'] == 0)
-        time.sleep(2)  # the catalog repeats a failed store after a second
+        wait_for('the catalog has no store to repeat', lambda: self.member.stats('kapacitor_cluster')['definitions_unstored'] == 0)
         self.member.post('/tasks', {'id': 'later', **definitions['/tasks']})
         self.assertEqual([self.member.request('GET', path)[0] for path in paths], [404] * 3)
         self.member.stop()
@@ -240,11 +240,12 @@ class FullDisk(unittest.TestCase):
             hosts |= self.write(member, 'without')
         wait_for('the others deliver', lambda: set(self.told()) == hosts, 30)
         self.member.start()
-        self.cluster.wait_alive()
+        wait_one_view(self.cluster.members)
+        wait_for('it runs the task', lambda: 't' in self.member.running(), 30)
         for member in self.cluster.members:
             hosts |= self.write(member, 'again')
         wait_for('all alerts arrive', lambda: set(self.told()) == hosts, 30)
-        time.sleep(2)
+        wait_settled(self.cluster.members)
         self.assertEqual(self.told(), sorted(hosts))
 
 

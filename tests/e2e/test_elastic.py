@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, duplicates, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, soak_only, wait_for, wait_settled  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 and sys.argv[2] else sys.argv[1]).resolve()
 ROUNDS = int(os.environ.get('ELASTIC_ROUNDS', '1'))
@@ -88,7 +88,7 @@ class Elastic(unittest.TestCase):
             wait_for('all events arrive', lambda: {e.event['id'] for e in sink.all()} >= wanted, 30)
         except Failed:
             self.fail(f'lost: {sorted(wanted - {e.event["id"] for e in sink.all()})} of {flow.sent}')
-        time.sleep(1)
+        wait_settled([a, b, c, d])
         twice = duplicates(sink.all())
         rate = flow.sent * (POINTS + 1) / took * 60
         for event in sink.all():

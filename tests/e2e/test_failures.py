@@ -17,7 +17,8 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Cluster, Failed, Sink, duplicates, kill_together, soak_only, wait_delivered, wait_for  # noqa: E402
+from cluster import (SOAK, Cluster, Failed, Sink, duplicates, kill_together, soak_only, wait_delivered, wait_for, wait_one_view,  # noqa: E402
+                     wait_probes, wait_settled, wait_stored)
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 KILLS = int(os.environ.get('KILLS', '5'))
@@ -77,12 +78,26 @@ class Failures(unittest.TestCase):
         except Failed:
             self.fail(f'lost: {sorted(wanted - set(self.ids()))[:20]}')
 
+    def settle(self):
+        """Sends a marker. Afterwards no earlier event can arrive."""
+        wait_one_view(self.cluster.members)
+        for member in self.cluster.members:
+            self.wait_defined(member)
+        self.send()
+        wait_for('the marker', lambda: f'e{self.sent:05}' in self.ids(), 30)
+        wait_settled(self.cluster.members)
+
+    def settle_summaries(self, summaries, seconds=15):
+        """The summary that has the marker follows all earlier ones."""
+        self.settle()
+        wait_for('the summary of the marker', lambda: f'e{self.sent:05}' in str(summaries.all()[-1].event['data']), seconds)
+
     def test_without_failures_each_event_arrives_once(self):
         for _ in range(200):
             self.send()
         self.wait_all()
-        time.sleep(1)
-        self.assertEqual(len(self.ids()), 200)
+        self.settle()
+        self.assertEqual(len(self.ids()), self.sent)
 
     def test_the_next_leader_delivers_soon_after_a_kill(self):
         self.send()
@@ -173,7 +188,7 @@ class Failures(unittest.TestCase):
             self.cluster.wait_alive()
             self.wait_defined(victim)
         self.wait_all(60)
-        time.sleep(2)
+        self.settle()
         twice = duplicates(self.sink.all())
         print(f'{self.sent} events, {KILLS} kills, 0 lost, {len(twice)} twice')
         for event, deliveries in self.unmatched(kills):
@@ -194,7 +209,7 @@ class Failures(unittest.TestCase):
             self.cluster.wait_alive()
             self.wait_defined(member)
         self.wait_all()
-        time.sleep(1)
+        self.settle()
         self.assertEqual(duplicates(self.sink.all()), {})
 
     @soak_only
@@ -224,7 +239,7 @@ class Failures(unittest.TestCase):
             wait_for(f'{member.hostname} answers', member.answers)
             member.write('\n'.join(kept[member]), 'd', 'r', 's')
         wait_for('the rest', lambda: len(self.sink.all()) >= self.sent, 30)
-        time.sleep(1)
+        self.settle()
         times = [d.event['time'] for d in self.sink.all()]
         self.assertEqual(times, [f'1970-01-01T00:00:{n:02}Z' for n in range(1, self.sent + 1)])
 
@@ -258,10 +273,10 @@ class Failures(unittest.TestCase):
             wait_for('all run the task', lambda: all('task' in m.running() for m in members), 30)
         change(members)
         wait_for('the last summary', lambda: sum(int(d.event['message']) for d in summaries.all()) >= len(lines))
-        time.sleep(2.5)
-        self.assertEqual([(d.event['previousLevel'], d.event['level']) for d in self.sink.all()],
+        self.settle_summaries(summaries)
+        self.assertEqual([(d.event['previousLevel'], d.event['level']) for d in self.sink.all() if d.event['id'] == 'x'],
                          [('OK', 'CRITICAL') if n % 2 else ('CRITICAL', 'OK') for n in range(1, len(lines) + 1)])
-        self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), len(lines))
+        self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), len(lines) + 1)
 
     @soak_only
     def test_aggregate_keeps_its_events_while_all_are_restarted_in_turn(self):
@@ -282,7 +297,7 @@ class Failures(unittest.TestCase):
             wait_for('it has joined', lambda m=member, before=joins: m.log.read_text().count(FOLLOWS) > before, 30)
             wait_for('it runs the task', lambda m=member: 'task' in m.running(), 30)
         wait_for('the summary', lambda: sum(int(d.event['message']) for d in summaries.all()) >= self.sent, 3 * interval)
-        time.sleep(1)
+        self.settle_summaries(summaries, 3 * interval)
         self.assertEqual(sum(int(d.event['message']) for d in summaries.all()), self.sent)
         self.assertGreater(summaries.all()[0].at, began + interval - 1)
 
@@ -326,9 +341,9 @@ class Failures(unittest.TestCase):
         deliverer.process.send_signal(signal.SIGSTOP)
         time.sleep(3)
         deliverer.process.send_signal(signal.SIGCONT)
-        self.send()
-        self.wait_all()
+        self.settle()
         self.cluster.wait_alive()
+        wait_probes(self.cluster.members, 2)
         for member in self.cluster.members:
             self.assertNotIn('failed', member.log.read_text().replace('failed=0', ''))
         self.assertEqual(duplicates(self.sink.all()), {})
@@ -361,7 +376,7 @@ class Failures(unittest.TestCase):
             self.send()
         for member in self.cluster.members:
             wait_for('the events are pending', lambda m=member: m.stats('kapacitor_alerts')['pending'] == 20)
-        time.sleep(0.5)  # they are stored in the background
+        wait_stored(self.cluster.members)
         kill_together(self.cluster.members)
         self.sink.status = 200
         for member in self.cluster.members:

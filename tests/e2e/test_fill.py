@@ -17,7 +17,8 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Cluster, Failed, Member, Sink, free_ports, kill_together, wait_delivered, wait_for  # noqa: E402
+from cluster import (SOAK, Cluster, Failed, Member, Sink, free_ports, kill_together, wait_delivered,  # noqa: E402
+                     wait_for, wait_settled, wait_stored)
 from influxdb import InfluxDB, InfluxDBMock  # noqa: E402
 
 NOT_FILLED = 'tasks begin without the past'
@@ -234,16 +235,17 @@ def meanwhile(t):
     wait_for('two alerts', lambda: events() == before)
     wait_delivered([t.member])
     wait_checkpoint(t.member, 'meanwhile', fed)
-    time.sleep(0.7)     # the end of a delivery is stored in the background
+    wait_stored([t.member])
     t.member.kill()
     t.feed(points(300, 20, **high), member=False)
     t.start()
     t.feed(points(20, 10, **high))
     wanted = sorted(before + [('began', 'CRITICAL'), ('ended', 'OK')])
     wait_for('what is wrong now is sent', lambda: len(events()) >= len(wanted), 10)
-    t.feed(points(10, -10, **high))
-    time.sleep(1)
-    expect('alerts that began, lasted, ended', events(), wanted)
+    t.feed([*points(10, -10, **high), f'meanwhile,host=marker v=100 {now}'])
+    wait_for('the marker', lambda: ('marker', 'CRITICAL') in events())
+    wait_settled([t.member])
+    expect('alerts that began, lasted, ended', events(), [*wanted, ('marker', 'CRITICAL')])
     sink.close()
 
 
@@ -253,17 +255,19 @@ def closed(t):
     lines = [f'closed,host=a v=100 {now - 300 + k}' for k in range(290)]
     t.influx.write(lines)
     define(t.member, 'closed', f"""var data = stream|from().measurement('closed')
-data|httpPost('{sink.url}')|influxDBOut().database('written').create()
+data|httpPost('{sink.url}')|influxDBOut().database('written').create().flushInterval(50ms)
 data|kapacitorLoopback().database('looped').retentionPolicy('autogen')
 data|log()
 data|window().period(5m)|count('v').as('n')|alert().crit(lambda: "n" > 10).post('{sink.url}').log('{t.folder}/closed.log')""")
     wait_for('it runs', lambda: executing(t.member, 'closed'))
-    time.sleep(0.5)
-    expect('nothing was sent', (sink.all(), (t.folder / 'closed.log').exists(), log_lines(t.member, 'v=100')), ([], False, []))
-    expect('nothing was written', t.influx.query('SHOW SERIES', 'written'), [])
-    t.feed([f'closed,host=a v=100 {now}'])
+    t.feed([f'closed,host=a v=100 {now}'])  # The marker takes each way out, behind whatever the past would have sent.
     found = wait_for('the first live point alerts', lambda: [d.event for d in sink.all() if 'level' in d.event], 10)
     expect('with all points before it', found[0]['data']['series'][0]['values'][0][1], 290)
+    written = wait_for('it is written', lambda: t.influx.query(f'SELECT v FROM closed WHERE time >= {now}s', 'written'))
+    wait_settled([t.member])
+    expect('nothing else was sent', (len(sink.all()), len((t.folder / 'closed.log').read_text().splitlines())), (2, 1))
+    expect('nothing else was written', t.influx.query('SELECT v FROM closed', 'written'), written)
+    expect('nothing else was logged', len(wait_for('it is logged', lambda: log_lines(t.member, 'v=100'))), 1)
     t.member.request('DELETE', '/kapacitor/v1/tasks/closed')
     sink.close()
 

@@ -20,7 +20,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for, wait_settled  # noqa: E402
 from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -158,8 +158,11 @@ class Forwarding(unittest.TestCase):
                 member.write(line, 'd', 'r', 's')
         for member in members:
             wait_for(f'{member.hostname} counts each once', lambda m=member: self.sum_at(m) == 61)
-        time.sleep(1)
-        self.assertEqual(len(sink.all()), len(alerts), 'known points raise no alerts')
+        for member in members:
+            member.write('m,id=a v=2 60', 'd', 'r', 's')
+        wait_for('the marker', lambda: sink.all()[-1].event['time'] == '1970-01-01T00:01:00Z')
+        wait_settled(members)
+        self.assertEqual(len(sink.all()), len(alerts) + 1, 'known points raise no alerts')
 
     @soak_only
     def test_influxdb_gets_each_point_once_and_all_when_the_sender_dies(self):
@@ -252,7 +255,7 @@ class Forwarding(unittest.TestCase):
                 for member in members:
                     wait_for(f'{member.hostname} has seen all', lambda m=member: self.sum_at(m) == sum(range(first + 200)))
         before, began = Target.asked, time.time()
-        time.sleep(2)
+        wait_for('eight scrapes', lambda: Target.asked >= before + 8)
         asked = (Target.asked - before) / (time.time() - began)
         self.assertLess(asked, 6, 'one member asks, four times a second')
         for member in members:
@@ -262,9 +265,11 @@ class Forwarding(unittest.TestCase):
     def test_good_lines_of_a_bad_write_reach_all_once(self):
         a, b, c = self.make()
         self.define('sum', COUNT, 3)
-        with self.assertRaises(Failed):
-            a.write('nonsense\n', 'd', 'r', 's')
-        self.assertEqual(self.stat(a, 'sent'), 0)
+        sent = self.stat(a, 'sent')
+        for _ in range(20):
+            with self.assertRaises(Failed):
+                a.write('nonsense\n', 'd', 'r', 's')
+        self.assertLess(self.stat(a, 'sent'), sent + 20)  # The server's own statistics count too.
         with self.assertRaisesRegex(Failed, "(?s)400 .*partial write: unable to parse 'nonsense'"):
             a.write('m v=1i 1\nnonsense\nm v=2u 2\nm v=NaN 3\nm v=4i 4\n', 'd', 'r', 's')
         b.write('m v=0i 5\n', 'd', 'r', 's')
@@ -304,7 +309,7 @@ class Forwarding(unittest.TestCase):
         for _ in range(50):
             send(random.choice((a, b, c)))
         wait_for('all arrive', lambda: len({d.event['id'] for d in sink.all()}) == sent, 20)
-        time.sleep(0.5)
+        wait_settled(self.members)
         self.assertLessEqual(len(duplicates(sink.all())), 1)  # what was in flight at the kill
 
     def finish(self, at, total):

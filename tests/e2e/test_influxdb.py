@@ -354,10 +354,11 @@ def cut_short(member):
 
 def hanging(influx, member):
     """Queries that are not answered hold up no others."""
-    over = threading.Event()
+    over, asked = threading.Event(), threading.Event()
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
+            asked.set()
             over.wait(60)
             self.close_connection = True
 
@@ -375,7 +376,7 @@ def hanging(influx, member):
     |log()
 '''
     define(member, 'hanging', query * 30)
-    time.sleep(0.3)
+    wait_for('a query hangs', asked.is_set)
     influx.write([f'm v=3 {int(time.time()) - 2}'])
     define(member, 'answered', query.replace("        .cluster('hanging')\n", '').replace('log()', "httpOut('last')"))
     wait_for('a query that is answered', lambda: call(member, 'GET', '/tasks/answered/last')[1]['series'])

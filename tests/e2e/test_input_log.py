@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_for, wait_stored  # noqa: E402
 from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -145,7 +145,7 @@ class InputLog(unittest.TestCase):
             wait_for('all is delivered', lambda: count() and self.server.stats('kapacitor_alerts')['pending'] == 0)
         feed('m', [*values[:150], ('middle', 1, begin + 30), ('middle', 1, begin + 31)])
         settle(lambda: all(events(name) and any(e[0] == 'middle' for e in events(name)) for name in tasks))
-        time.sleep(0.5)  # states are stored every 50 ms
+        wait_stored([self.server])
         self.crash()
         wait_for('all tasks run', lambda: len(self.server.running()) == 4)
         feed('m', values[150:])

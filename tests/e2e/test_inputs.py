@@ -5,6 +5,7 @@ real collectd that signs and encrypts, and scrapers with each way to find their 
 usage: test_inputs.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import http.client
+import collections
 import http.server
 import json
 import os
@@ -16,7 +17,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -95,11 +95,11 @@ class Inputs(unittest.TestCase):
 
     def test_scrapers(self):
         class Metrics(http.server.BaseHTTPRequestHandler):
-            asked = 0
+            asked = collections.Counter()
             body = b'# TYPE load gauge\nload{cpu="0"} 1.5\nload{cpu="1"} NaN\n'
 
             def do_GET(self):
-                Metrics.asked += 1
+                Metrics.asked[self.headers['Host']] += 1
                 good = self.path == '/m?of=cpu' and self.headers['Authorization'] == 'Bearer t'
                 self.send_response(200 if good else 403)
                 self.end_headers()
@@ -158,14 +158,17 @@ class Inputs(unittest.TestCase):
         wait_for('a page that is no metrics is not', lambda: up() == 0)
         Metrics.body = good
         wait_for('a good answer is up again', lambda: up() == 1)
-        self.member.post('/config/static-discovery/mine', {'set': {'targets': []}})
-        self.member.post('/config/file-discovery/mine', {'set': {'enabled': False}})
 
-        def is_over():
-            before = Metrics.asked
-            time.sleep(0.5)
-            return Metrics.asked == before
-        wait_for('nobody is asked any more', is_over)
+        def only(*targets):
+            """No other target is asked while the first one is asked three times."""
+            before = Metrics.asked.copy()
+            wait_for('three scrapes', lambda: Metrics.asked[targets[0]] >= before[targets[0]] + 3)
+            return set(Metrics.asked.copy() - before) == set(targets)
+        self.member.post('/config/static-discovery/mine', {'set': {'targets': []}})
+        wait_for('a removed target is not asked', lambda: only(b, c))
+        self.member.post('/config/static-discovery/mine', {'set': {'targets': [a]}})
+        self.member.post('/config/file-discovery/mine', {'set': {'enabled': False}})
+        wait_for('nor are those of a disabled discovery', lambda: only(a))
 
     def serve(self, answers, certificate=None):
         """An HTTP server that answers each path with JSON, or with a metric; its port."""

@@ -82,8 +82,10 @@ class Membership(unittest.TestCase):
         self.cluster.wait_alive()
         for member in self.cluster.members:
             wait_for('only the later task', lambda m=member: self.executing(m) == {'later': True})
-        time.sleep(1)
-        self.assertEqual(self.executing(self.a), {'later': True})
+        self.b.post('/tasks', dict(TASK, id='marker'))
+        for member in self.cluster.members:
+            wait_for('the marker', lambda m=member: self.executing(m).get('marker'))
+            self.assertEqual(self.executing(member), {'later': True, 'marker': True})
 
     def test_the_last_member_keeps_the_cluster_id(self):
         cluster_id = self.a.cluster()['cluster-id']
@@ -199,8 +201,8 @@ class Adding(unittest.TestCase):
             member.write_config()
         for member in self.cluster.members:
             member.start()
-        time.sleep(1)       # neither knows the address of the other one
-        self.assertIn('it does not answer', self.a.client('kapacitor-ctl', 'status', check=False)[1])
+        # Neither knows the address of the other one.
+        wait_for('status names the cause', lambda: 'it does not answer' in self.a.client('kapacitor-ctl', 'status', check=False)[1])
         self.a.client('kapacitor-ctl', 'member', 'add', self.b.rpc_address)
         self.cluster.wait_alive()
         wait_for('all is well', lambda: self.a.client('kapacitor-ctl', 'status', check=False)[0] == 0, 20)

@@ -5,6 +5,7 @@ Debian machine, a host's own name is 127.0.1.1 there.
 
 usage: test_namespaces.py DEBUG_BUILD [RELEASE_BUILD]      (needs root)
 """
+import json
 import os
 import pathlib
 import re
@@ -12,7 +13,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
@@ -57,6 +57,10 @@ class Host:
     def ctl(self, *args):
         return subprocess.run(self.command(BUILD / 'cmd/kapacitor-ctl', *args), capture_output=True, text=True)
 
+    def probes(self):
+        stats = json.loads(subprocess.run(self.command(BUILD / 'cmd/kapacitor', 'vars'), capture_output=True, check=True).stdout)
+        return next(s['values']['probes'] for s in stats['kapacitor'].values() if s['name'] == 'kapacitor_cluster')
+
     def stop(self):
         if self.process:
             self.process.kill()
@@ -98,8 +102,9 @@ class Hosts(unittest.TestCase):
     def find_each_other(self):
         for host in self.hosts:
             wait_for(f'{host.name} lists two', lambda h=host: self.list(h).count(' alive') == 2)
-        time.sleep(3)                               # a few probes
-        for host in self.hosts:                     # reach the others, and not a process with that address here
+        for host, before in [(h, h.probes()) for h in self.hosts]:
+            wait_for(f'{host.name} probes', lambda h=host, n=before: h.probes() >= n + 3)
+        for host in self.hosts:                     # The probes reach the others, and not a process with that address here.
             self.assertNotIn('is suspected', (host.folder / 'log').read_text())
 
 

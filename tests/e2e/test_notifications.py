@@ -12,7 +12,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Sink, soak_only, wait_delivered, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, soak_only, wait_delivered, wait_for, wait_settled  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 
@@ -184,7 +184,6 @@ class Case:
                 wait_for('the refusal', lambda: self.sink.refused and not self.waiting())
             elif self.sink.status != 200:  # the attempt has failed before the next step
                 wait_for('an attempt', lambda: all(d['attempts'] > 0 for d in self.waiting()))
-                time.sleep(0.2)
 
     def finish(self):
         """Returns when each replica has reported all of its events, and each delivery was attempted."""
@@ -302,7 +301,7 @@ class OpenAlerts(unittest.TestCase):
         report(1)
         member.write(f'ping,host=new ok=0i {START + 2}000000000\n')
         wait_for('a new alert', lambda: second.all() and len(first.all()) > 1000, 30)
-        time.sleep(1)
+        wait_settled([member])
         self.assertEqual((len(first.all()), len(second.all())), (1001, 1))
 
 

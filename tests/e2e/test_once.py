@@ -103,8 +103,8 @@ class Once(unittest.TestCase):
         # known points are not posted again
         self.members[1].write('m v=10 10', 'd', 'r', 's')
         self.write(11)
-        wait_for('the next one is posted', lambda: self.posted(sink)[-1] == 11)
-        time.sleep(0.5)
+        for member in self.members:
+            wait_for('the next one has gone through', lambda m=member: self.out(m) != outs[0] and self.posted(sink)[-1] == 11)
         self.assertEqual(len(sink.all()), 11)
 
     def test_a_member_that_dies_loses_no_request(self):
@@ -130,11 +130,13 @@ class Once(unittest.TestCase):
         first = cluster.start().members[0]
         for n in range(tasks):
             first.post('/tasks', {'id': f't{n}', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
-                                  f"stream|from()|influxDBOut().cluster('out').measurement('m{n}').flushInterval(3s)"})
+                                  f"stream|from()|influxDBOut().cluster('out').measurement('m{n}').flushInterval(10s)"})
         first.write('m v=1 1\n', 'd', 'r', 's')
-        time.sleep(0.5)  # The nodes pass their points to the queue after 0.3 s.
+        wait_for('the requests have begun', lambda: sum(q['points'] for q in first.get('/influxdb/queues')['queues']) == tasks)
         cluster.join()
-        wait_for('all points are written', lambda: lines >= {f'm{n} v=1 1000000000' for n in range(tasks)})
+        wait_for('all run the tasks', lambda: all(len(m.running()) == tasks for m in cluster.members))
+        self.assertEqual(lines, set())
+        wait_for('all points are written', lambda: lines >= {f'm{n} v=1 1000000000' for n in range(tasks)}, 30)
 
     def test_one_replica_asks_and_all_get_the_rows(self):
         influx = CountingInfluxDB()

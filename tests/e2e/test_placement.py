@@ -205,9 +205,10 @@ class Placement(unittest.TestCase):
         cluster.join()
         self.define(a, self.steady)
         self.wait_settled((a, b, c))
+        kept = sum(m.stats('kapacitor_handover')['checkpoints_kept'] for m in (a, c))
         for member in (a, c, self.steady, b):  # points that a member gets after b's checkpoint count as newer than it
             member.write(lines(0, 47), precision='s')
-        time.sleep(1.5)  # several checkpoints
+        wait_for('the others have its checkpoints', lambda: sum(m.stats('kapacitor_handover')['checkpoints_kept'] for m in (a, c)) > kept)
         b.kill(signal.SIGKILL)
         self.wait_settled((a, c))
         for member in (a, c, self.steady):

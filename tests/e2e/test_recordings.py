@@ -70,8 +70,8 @@ class Test:
         def look():
             series = self.influx.query(f'SELECT host, sum FROM {measurement}', 'out')
             return series and sorted(series[0]['values'])
-        found = wait_for(what, look)
-        time.sleep(0.1)
+        wait_for(what, look)
+        wait_for('the queues are empty', lambda: not any(q['points'] for q in self.member.get('/influxdb/queues')['queues']))
         found = look()
         self.influx.query(f'DROP SERIES FROM {measurement}', 'out')
         return found

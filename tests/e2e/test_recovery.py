@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wait_for  # noqa: E402
+from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wait_for, wait_stored  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
@@ -195,7 +195,7 @@ class Recovery(unittest.TestCase):
         self.write(['m,host=a v=1 1', 'm,host=a v=0 2', 'm,host=a v=1 3'])
         self.levels(sink, 3)
         wait_delivered(self.members)
-        time.sleep(0.5)  # states are stored every 50 ms
+        wait_stored(self.members)
         self.kill_all()
         self.start_all()
         self.write(['m,host=a v=0 4'])
@@ -207,7 +207,7 @@ class Recovery(unittest.TestCase):
         self.write(['m,host=a v=1 10', 'm,host=a v=1 11', 'm,host=a v=0 5', 'm,host=b v=0 10', 'm,host=b v=1 5'])
         self.levels(sink, 3)
         wait_for('all is stored', lambda: not any(m.stats('kapacitor_alerts')['pending'] for m in self.members))
-        time.sleep(0.5)  # states are stored every 50 ms
+        wait_stored(self.members)
         self.kill_all()
         self.start_all()
         self.write(['m,host=a v=1 12', 'm,host=b v=0 12'])
@@ -237,7 +237,7 @@ class Recovery(unittest.TestCase):
         self.write(['m,host=a v=1 1', 'm,host=a v=0 2', 'm,host=a v=1 3'])
         for member in self.members:
             wait_for('the events are pending', lambda m=member: m.stats('kapacitor_alerts')['pending'] == 3)
-        time.sleep(0.5)
+        wait_stored(self.members)
         self.kill_all()
         for member in self.members:
             member.start().stop()  # moves the write-ahead log into the database

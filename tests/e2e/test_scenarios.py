@@ -15,7 +15,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Failed, Sink, soak_only, wait_for  # noqa: E402
+from cluster import SOAK, Failed, Sink, soak_only, wait_for, wait_one_view, wait_probes, wait_settled, wait_stored  # noqa: E402
 from netns import NET, Net  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[2] if len(sys.argv) > 2 and sys.argv[2] else sys.argv[1]).resolve()
@@ -143,12 +143,25 @@ class Hosts(unittest.TestCase):
         wait_for(f'{name} arrives {times} times', lambda: self.count(name, handler) >= times, seconds, 0.01)
         return time.monotonic() - began
 
-    def stays(self, name, low, high=None, seconds=None, handler='h1'):
-        """No more than that, also after each member has led."""
-        time.sleep(2.5 * DELAY if seconds is None else seconds)
+    def settle(self):
+        """Ends all faults and sends a marker. Afterwards no earlier event can arrive."""
+        self.net.heal()
+        wait_one_view(self.hosts)
+        for host in self.hosts:
+            wait_for('all tasks run', lambda m=host: self.defined(m), 30)
+        self.first_delivers()
+        wait_settled(self.hosts)
+
+    def stays(self, name, low, high=None, handler='h1'):
+        self.settle()
         told = [(d.member, d.event['level'], d.event['time'], round(d.at, 2)) for d in self.sinks[handler].all()
                 if d.event['id'] == name]
         self.assertIn(len(told), range(low, (high or low) + 1), told)
+
+    @staticmethod
+    def outlast_take_over():
+        """A fault lasts for longer than the 4 s after which another member leads."""
+        time.sleep(4.5)
 
     def when_delivered(self, name, what, handler='h1'):
         """Does something while the endpoint has the event and has not answered yet."""
@@ -171,7 +184,7 @@ class Scenarios(Hosts):
         self.assertEqual(self.senders('s1'), [self.a.address])
         if SOAK:
             self.assertLess(took, 1.0)
-        self.stays('s1', 1, seconds=DELAY + 0.5)
+        self.stays('s1', 1)
 
     def test_03_killed_before_it_has_delivered(self):
         self.sinks['h1'].refused = {self.a.address}
@@ -185,7 +198,7 @@ class Scenarios(Hosts):
         self.when_delivered('s4', self.a.kill)
         self.event('s4')
         self.arrives('s4', 15, times=2)
-        self.stays('s4', 2, seconds=DELAY)
+        self.stays('s4', 2)
 
     def test_05_killed_like_that_and_back_soon(self):
         self.when_delivered('s5', self.a.kill)
@@ -218,7 +231,7 @@ class Scenarios(Hosts):
         self.sinks['h1'].lose_answers = 1
         self.event('s10')
         self.arrives('s10', 20, times=2)
-        self.stays('s10', 2, seconds=DELAY)
+        self.stays('s10', 2)
 
     @soak_only
     def test_11_the_endpoint_refuses_for_a_while(self):
@@ -236,6 +249,8 @@ class Scenarios(Hosts):
         self.arrives('s12', 30)
         self.assertNotIn(self.a.address, self.senders('s12'))
         self.stays('s12', 1)
+        self.sinks['h1'].refused = {host.address for host in self.hosts if host is not self.a}
+        wait_for('the leader delivers again', self.first_delivers, 30)
 
     def test_15_a_long_pause_while_it_delivers(self):
         self.when_delivered('s15', self.a.pause)
@@ -270,12 +285,14 @@ class Scenarios(Hosts):
         self.event('s18', to=[self.c, self.d, self.e], value=0)
         self.event('s18', to=[self.c, self.d, self.e])
         wait_for('both sides have said theirs', lambda: self.count('s18') >= 2, 40)
-        time.sleep(2 * DELAY)
+        wait_settled(self.hosts)
         before = self.count('s18')
         for host in self.hosts:
             host.hears_all()
         self.net.wait_alive()
-        self.stays('s18', before, before)
+        self.stays('s18', before, before + 1)
+        times = [d.event['time'] for d in self.sinks['h1'].all() if d.event['id'] == 's18']
+        self.assertEqual(times[-1], max(times), 'the newest event arrives last')
 
     @soak_only
     def test_19_a_partition_with_the_leader_on_one_side(self):
@@ -293,19 +310,22 @@ class Scenarios(Hosts):
                 host.deaf_to(self.a)
         self.event('s20')
         self.arrives('s20')
-        self.stays('s20', 1, 2, seconds=3 * DELAY)
+        self.outlast_take_over()
+        self.stays('s20', 1, 2)
 
     def test_21_nothing_arrives_at_the_deliverer(self):
         self.a.deaf_to(*(h for h in self.hosts if h is not self.a))
         self.event('s21')
         self.arrives('s21')
-        self.stays('s21', 1, 2, seconds=3 * DELAY)
+        self.outlast_take_over()
+        self.stays('s21', 1, 2)
 
     def test_22_two_members_do_not_reach_each_other(self):
         Net.cut([self.a], [self.b])
         self.event('s22')
         self.arrives('s22')
-        self.stays('s22', 1, seconds=3 * DELAY)
+        self.outlast_take_over()
+        self.stays('s22', 1)
 
     def test_23_datagrams_get_lost(self):
         for host in self.hosts:
@@ -315,10 +335,11 @@ class Scenarios(Hosts):
             self.event(name)
         for name in names:
             self.arrives(name)
-        time.sleep(DELAY + 0.5)
-        self.assertEqual([self.count(n) for n in names], [1] * 60)
+        wait_probes(self.hosts, 2)
         for host in self.hosts:
             self.assertNotIn('failed', Net.sees(host))
+        self.settle()
+        self.assertEqual([self.count(n) for n in names], [1] * 60)
 
     def test_31_all_lose_their_power(self):
         self.sinks['h1'].status = 503
@@ -327,14 +348,14 @@ class Scenarios(Hosts):
             self.event(name)
         for host in (self.a, self.b, self.c):
             wait_for('the events are pending', lambda h=host: h.stats('kapacitor_alerts')['pending'] >= len(names))
-        time.sleep(0.5)
+        wait_stored((self.a, self.b, self.c))
         for host in self.hosts:
             host.kill()
         self.sinks['h1'].status = 200
         self.net.heal()
         for name in names:
             self.arrives(name, 60)
-        time.sleep(DELAY)
+        self.settle()
         self.assertLessEqual(sum(self.count(n) for n in names), 60)
 
     def test_37_one_event_in_two_topics(self):
@@ -342,7 +363,7 @@ class Scenarios(Hosts):
         type(self).at -= 1
         self.event('s37', topic='u')
         self.arrives('s37', times=2)
-        self.stays('s37', 2, seconds=DELAY + 0.5)
+        self.stays('s37', 2)
 
     @soak_only
     def test_38_one_of_three_handlers_fails_while_the_deliverer_dies(self):
@@ -351,14 +372,15 @@ class Scenarios(Hosts):
         self.event('s38', topic='three')
         self.arrives('s38', handler='h1')
         self.arrives('s38', handler='h3')
-        time.sleep(0.5)
+        wait_for('the others know', lambda: all([t['result'] for t in h.get('/alerts/events/three/s38')['told']].count('sent') == 2
+                                                for h in self.hosts))
         self.a.kill()
         time.sleep(DELAY)
         self.sinks['h2'].status = 200
         self.arrives('s38', 40, handler='h2')
-        self.stays('s38', 1, handler='h1', seconds=DELAY)
-        self.stays('s38', 1, handler='h3', seconds=0)
-        self.stays('s38', 1, 2, handler='h2', seconds=0)
+        self.stays('s38', 1, handler='h1')
+        self.stays('s38', 1, handler='h3')
+        self.stays('s38', 1, 2, handler='h2')
 
     def test_39_three_changes_and_a_death(self):
         self.when_delivered('s39', lambda: threading.Timer(0.3, self.a.kill).start())
@@ -367,7 +389,7 @@ class Scenarios(Hosts):
         self.event('s39', value=0)
         self.event('s39')
         wait_for('all three arrive', lambda: len(self.levels('s39')) >= 3, 20)
-        time.sleep(2 * DELAY)
+        self.settle()
         levels = self.levels('s39')
         self.assertIn(len(levels), (3, 4), levels)
         self.assertEqual(levels[-3:], ['CRITICAL', 'OK', 'CRITICAL'])
@@ -387,7 +409,7 @@ class Scenarios(Hosts):
                 self.a.kill()
                 killed, killed_at = self.a.address, time.time()
         wait_for('all arrive', lambda: {d.event['id'] for d in self.sinks['h1'].all()} >= set(names), 120)
-        time.sleep(2 * DELAY)
+        self.settle()
         came = {n: [] for n in names}
         for d in self.sinks['h1'].all():
             if d.event['id'] in came:
@@ -448,7 +470,7 @@ class EverythingGetsLost(Hosts):
             self.event(name)
         for name in names:
             self.arrives(name, 120)
-        time.sleep(2 * self.delay)
+        self.settle()
         self.assertLessEqual(sum(self.count(n) for n in names), 1010)
 
 

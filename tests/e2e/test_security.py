@@ -18,7 +18,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, soak_only, wait_for  # noqa: E402
+from cluster import Cluster, soak_only, wait_for, wait_probes  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 FINGERPRINT = r'(?:[0-9a-f]{4}-){7}[0-9a-f]{4}'
@@ -84,7 +84,8 @@ class Keys(Members):
                                                 if 'refused' in x and stolen in x and b_id in x])
         a.post('/tasks', {'id': 'secret', 'type': 'stream', 'dbrps': [{'db': 'd', 'rp': 'r'}],
                           'script': "stream|from().measurement('m')"})
-        time.sleep(2)
+        refused = a.stats('kapacitor_cluster')['rpc_refused']
+        wait_for('the thief is refused again', lambda: a.stats('kapacitor_cluster')['rpc_refused'] > refused, 30)
         self.assertEqual(b.request('GET', '/kapacitor/v1/tasks/secret')[0], 404)
         status = a.get('/cluster/status')
         self.assertEqual(status['health'], 'degraded')
@@ -123,7 +124,8 @@ class GossipKey(Members):
         self.assertTrue(all(c.member_id in x for x in failed), failed)
         for _ in range(3):
             self.ctl(a, 'gossip-key', 'rotate')
-        time.sleep(3)
+        wait_for('all have the last key', lambda: keys(a) == keys(b) == keys(c))
+        wait_probes((a, b, c), 3)
         for m in (a, b, c):
             self.assertEqual(list(m.statuses().values()), ['alive'] * 3)
         self.assertEqual(failed, [x for m in (a, b) for x in m.log.read_text().splitlines() if 'member has failed' in x])

@@ -91,6 +91,12 @@ class Node:
     def status(self, name):
         return self.members().get(name, ('unknown',))[0]
 
+    def wait_probes(self, count):
+        def probes():
+            return int(re.search(r'probes=(\d+)', self.ask('stats')[0])[1])
+        before = probes()
+        wait_for(f'{self.name} probes {count} times', lambda: probes() >= before + count)
+
     def kill(self):
         self.process.kill()
         self.process.wait()
@@ -261,7 +267,7 @@ class Interop(unittest.TestCase):
                 break
         self.assertRegex(listed, re.escape(KEY2) + r' +\[6/6\]')
         self.assertNotIn(KEY + ' ', listed)
-        time.sleep(2)
+        peers[0].wait_probes(5)  # It has then probed each of the others.
         self.assertTrue(self.all_alive(peers), 'a rotation lost nobody')
 
     def test_uncompressed_agents_and_short_pause(self):
@@ -273,7 +279,8 @@ class Interop(unittest.TestCase):
         # A suspicion becomes a failure after 4 s. A pause of a fixed length near that would be too long when this thread is late.
         wait_for('it is suspected', lambda: 'Suspect node-2' in agent.output() or any(e.startswith('event suspect node-2') for e in first.events))
         os.kill(third.process.pid, signal.SIGCONT)
-        time.sleep(5)
+        wait_for('it has refuted that', lambda: any(e.startswith('event refuted') for e in third.events))
+        first.wait_probes(5)  # The suspicion would have run out by then.
         self.assertEqual(agent.status('node-2'), 'alive')
         self.assertNotIn('EventMemberFailed', agent.output())
         self.assertFalse([e for e in first.events + third.events if e.startswith('event failed')])

@@ -231,7 +231,10 @@ static void a_full_disk_is_reported_and_got_over(void **state)
     assert_int_equal(done_ok, 1);
     assert_int_equal(done_failed, 1);
     assert_true(kap_db_stats(db).failing);
-    usleep(600000); /* it is tried again meanwhile, and still fails */
+    insert(db, 2, "refused with the next attempt");
+    for (int i = 0; i < 10000 && done_failed < 2; i++)
+        usleep(1000);
+    assert_int_equal(done_failed, 2);
     assert_true(kap_db_failing(db));
 
     limit_files(RLIM_INFINITY);

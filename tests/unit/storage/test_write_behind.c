@@ -227,13 +227,18 @@ static void test_a_full_disk_is_reported_and_got_over(void **state)
     assert_int_equal(kap_behind_flush(b, &err), KAP_EIO);
     assert_int_equal(done_ok, 1);
     assert_int_equal(done_failed, 1);
-    usleep(600000); /* it is tried again meanwhile, and still fails */
+    put(b, 2, "refused with the next attempt", "");
+    for (int i = 0; i < 10000 && done_failed < 2; i++)
+        usleep(1000);
+    assert_int_equal(done_failed, 2);
     assert_true(kap_behind_failing(b));
+    assert_true(kap_behind_has_queued(b));
     limit_files(RLIM_INFINITY);
     assert_true(turns(b, false));
     put(b, 3, "after", "");
     settle(b);
     assert_rows(b, "3=after;");
+    assert_false(kap_behind_has_queued(b));
 
     limit_files(64);
     put(b, 4, "refused", "");

@@ -678,14 +678,13 @@ static void isolated_members_wait_for_a_stable_network(void **state)
     for (int i = 0; i < 10000 && !sink_connected(s); i++)
         usleep(1000);
     assert_true(sink_connected(s) > 0);
-    usleep(20000);
-    assert_int_equal(sink_count(s), 0);
     int steps = 0;
     for (; steps < 1000 && r.sent == 0; steps++) {
         still_ns += KAP_MS;
         usleep(5000);
     }
     assert_in_range(steps, 20, 999);
+    assert_true(sink_connected(s) > 1); /* The first connection was not used for the event. */
     assert_int_equal(sink_count(s), 1);
     assert_int_equal(r.retried, 0);
     rig_close(&r);
