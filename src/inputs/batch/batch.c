@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/thread.h"
 #include "inputs/batch/source.h"
+#include "stream/engine/ordered.h"
 #include "stream/runtime/run.h"
 
 #include <time.h>
@@ -230,12 +231,19 @@ static void plan_again(struct kap_batches *b, struct asker *a, int64_t tick_ns)
     kap_heap_push(&b->schedule, a);
 }
 
+/* The clock of a cluster also goes back a little with a slow message, and by seconds when this member joins a view. Queries
+ * must be neither repeated nor left out then. */
+static bool is_set_back(const struct kap_batches *b, int64_t by_ns)
+{
+    return by_ns >= (kap_engine_is_ordered(b->opt.engine) ? AHEAD_NS : SET_BACK_NS);
+}
+
 /* Whose query was due at a time that the clock has been set back from would wait for it for long. */
 static void follow_clock(struct kap_batches *b, int64_t now_ns)
 {
     const int64_t ahead_ns = now_ns - kap_clock_mono(b->opt.clock), back_ns = b->wall_ahead_ns - ahead_ns;
     b->wall_ahead_ns = ahead_ns;
-    if (back_ns < SET_BACK_NS)
+    if (!is_set_back(b, back_ns))
         return;
     for (struct asker *a = b->all; a; a = a->next) {
         a->anchor_ns = KAP_MIN(a->anchor_ns, now_ns);
@@ -289,10 +297,11 @@ static void run_due(struct kap_batches *b, int64_t now_ns)
     a->busy = false;
     b->queries++;
     b->failures += st != KAP_OK;
+    now_ns = kap_clock_wall(b->opt.clock);
     if (st == KAP_ETIMEOUT)
         plan_again(b, a, tick_ns);
     else
-        plan(b, a, KAP_MIN(tick_ns, kap_clock_wall(b->opt.clock))); /* which may have been set back */
+        plan(b, a, is_set_back(b, tick_ns - now_ns) ? now_ns : tick_ns);
     pthread_cond_signal(&b->changed);
     pthread_cond_broadcast(&b->ended);
 }
@@ -447,6 +456,12 @@ static int64_t first_time(const struct kap_batches *b, struct kap_batch_past pas
     return past.is_restart && b->opt.done_ns ? KAP_MIN(KAP_MAX(b->opt.done_ns, anchor_ns), now_ns) : now_ns;
 }
 
+/* A replica that takes the state before the first answer must make the same queries. */
+static void note_first_time(struct kap_shard *s, void *after_ns)
+{
+    s->queried_ns = *(const int64_t *)after_ns;
+}
+
 enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, struct kap_graph *graph,
                                   const struct kap_dbrp *dbrps, size_t ndbrps, int64_t anchor_ns,
                                   struct kap_batch_past past, struct kap_error *err)
@@ -461,7 +476,8 @@ enum kap_status kap_batches_start(struct kap_batches *b, struct kap_str id, stru
     const int64_t now_ns = kap_clock_wall(b->opt.clock);
     if (b->opt.done && !b->opt.done_ns) /* the process may end before its first query */
         b->opt.done(b->opt.done_ctx, now_ns);
-    const int64_t after_ns = first_time(b, past, anchor_ns, now_ns);
+    int64_t after_ns = first_time(b, past, anchor_ns, now_ns);
+    (void)kap_engine_with_task(b->opt.engine, id, note_first_time, &after_ns, NULL);
     kap_lock(&b->lock);
     while (list) {
         struct asker *a = list;

@@ -322,10 +322,6 @@ size_t kap_index_candidates(struct kap_index *ix, const struct kap_series *s, st
 /* Nodes on this thread get this time from their clock; 0: the present. Returns the value before. */
 int64_t kap_pin_time(int64_t time_ns);
 int64_t kap_engine_now(const struct kap_engine *e);
-static inline bool kap_engine_is_ordered(const struct kap_engine *e)
-{
-    return e->is_ordered;
-}
 
 /* recovery.c */
 int64_t kap_recovery_position(const struct kap_recovery *r); /* the time of its last entry */

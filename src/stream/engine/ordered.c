@@ -74,6 +74,11 @@ void kap_engine_end_order(struct kap_engine *e)
         send_tick(&e->workers[i], &(struct kap_entry_time){ 0 });
 }
 
+bool kap_engine_is_ordered(const struct kap_engine *e)
+{
+    return e->is_ordered;
+}
+
 bool kap_input_is_ordered(const struct kap_input *in)
 {
     return in->is_ordered;

@@ -22,6 +22,7 @@ const struct kap_clock *kap_engine_clock(struct kap_engine *e);
 /* `tick` is called on workers, and must not wait. It may still be called shortly after kap_engine_end_order(). */
 void kap_engine_begin_order(struct kap_engine *e, void (*tick)(void *ctx), void *ctx);
 void kap_engine_end_order(struct kap_engine *e);
+bool kap_engine_is_ordered(const struct kap_engine *e); /* also on workers */
 
 /* For input that was parsed with kap_write.is_ordered. The caller may remove points from the batch. */
 bool kap_input_is_ordered(const struct kap_input *in);

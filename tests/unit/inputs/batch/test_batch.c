@@ -1,8 +1,12 @@
 /* Live batch tasks on a clock that the test moves, against an InfluxDB that says what the test wants. */
 #include "inputs/batch/batch.h"
+#include "base/duration.h"
 #include "base/gotime.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
+#include "stream/engine/held_input.h"
+#include "stream/engine/ordered.h"
 #include "stream/runtime/rig.h"
 #include "stream/nodes/nodes.h"
 #include "stream/nodes/query.h"
@@ -18,7 +22,14 @@ static int64_t test_time(void *ctx)
 {
     return atomic_load(&now_ns);
 }
-static const struct kap_clock test_clock = { test_time, test_time, NULL };
+
+static _Atomic int64_t set_back_ns; /* the wall clock alone */
+
+static int64_t test_mono(void *ctx)
+{
+    return atomic_load(&now_ns) + atomic_load(&set_back_ns);
+}
+static const struct kap_clock test_clock = { test_time, test_mono, NULL };
 
 static struct {
     struct server server;
@@ -34,6 +45,15 @@ static int64_t at(const char *time)
     struct kap_error err;
     OK(kap_time_parse_rfc3339(kap_str(time), &ns, &err), &err);
     return ns;
+}
+
+static _Atomic bool has_begun; /* a query */
+
+static enum kap_once_end run_here(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
+{
+    has_begun = true;
+    (void)work->run(work->ctx, NULL);
+    return KAP_ONCE_RAN;
 }
 
 static void open_all(const char *script, const struct server_answer *answers, size_t n)
@@ -55,7 +75,8 @@ static void open_all(const char *script, const struct server_answer *answers, si
     kap_tick_script_free(s);
     const struct kap_task_options o = { .id = KAP_STR("t"), .graph = t.graph, .dbrps = &dbrp, .ndbrps = 1 };
     OK(kap_engine_start(t.engine, &o, &err), &err);
-    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, &kap_zone_utc };
+    const struct kap_batches_options bo = { t.engine, t.db, &test_clock, &kap_zone_utc, { .run = run_here } };
+    has_begun = false;
     t.batches = kap_batches_new(&bo);
     OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, atomic_load(&now_ns), (struct kap_batch_past){ 0 },
                          &err),
@@ -141,6 +162,51 @@ TEST(late_ticks_are_asked_for_one_after_the_other)
     asked(1, "00:00:20");
     asked(2, "00:00:30");
     asked(3, "00:00:40");
+    close_all();
+}
+
+static void no_tick(void *ctx)
+{
+}
+
+TEST(the_clock_of_a_cluster_goes_back_and_each_tick_is_asked_for_once)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    kap_engine_begin_order(t.engine, no_tick, NULL);
+    pthread_mutex_lock(&t.server.lock); /* The server does not respond meanwhile. */
+    atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+    while (!has_begun)
+        kap_sleep(KAP_MS);
+    atomic_store(&now_ns, at("2020-01-01T00:00:07Z"));
+    atomic_store(&set_back_ns, 3 * KAP_S);
+    pthread_mutex_unlock(&t.server.lock);
+    (void)wait_for(1);
+    atomic_store(&now_ns, at("2020-01-01T00:00:31Z"));
+    atomic_store(&set_back_ns, 6 * KAP_S);
+    (void)wait_for(3);
+    asked(0, "00:00:10");
+    asked(1, "00:00:20");
+    asked(2, "00:00:30");
+    close_all();
+}
+
+TEST(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin)
+{
+    const struct server_answer ok = { .status = 503 };
+    const struct kap_dbrp dbrp = { KAP_STR("d"), KAP_STR("r") };
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct kap_error err;
+    int64_t queried_ns;
+    atomic_store(&now_ns, at("2020-01-01T00:00:08Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    kap_batches_stop(t.batches, KAP_STR("t"));
+    OK(kap_batches_start(t.batches, KAP_STR("t"), t.graph, &dbrp, 1, 0,
+                         (struct kap_batch_past){ .queried_ns = at("2020-01-01T00:00:01Z") }, &err),
+       &err);
+    OK(kap_engine_take(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err), &err);
+    assert_int_equal(queried_ns, at("2020-01-01T00:00:01Z"));
     close_all();
 }
 
@@ -276,6 +342,8 @@ int main(void)
     kap_log_set_level(KAP_LOG_OFF);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(late_ticks_are_asked_for_one_after_the_other),
+        cmocka_unit_test(the_clock_of_a_cluster_goes_back_and_each_tick_is_asked_for_once),
+        cmocka_unit_test(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin),
         cmocka_unit_test(ticks_that_are_too_late_are_left_out_and_it_is_said),
         cmocka_unit_test(an_answer_says_how_far_time_has_come),
         cmocka_unit_test(a_duration_among_the_dimensions_is_the_length_of_the_buckets),
