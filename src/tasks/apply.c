@@ -32,6 +32,8 @@ static void align(struct kap_tasks *t, struct kap_definition *def)
     }
     if (r.leaving)
         kap_tasks_set_presence(t, def->id, false, false);
+    if (wanted && def->reloading && kap_tasks_change_sought(t, def))
+        return;
     if (wanted && changes_in_step(t, def, &r)) {
         (void)kap_tasks_reload(t, def, true, NULL);
         return;

@@ -175,7 +175,7 @@ bool kap_fill_begin(struct kap_fills *all, struct kap_definition *def, struct ka
     int64_t reach_ns;
     if (!all || def->type != KAP_TASK_STREAM || from->has_state || from->is_last)
         return false;
-    if (from->has_moved && kap_recovery_continues(from->held.recovery, kap_tasks_position(all->tasks, def)))
+    if (from->has_moved && kap_recovery_continues(from->held.recovery, kap_tasks_position(all->tasks, def, from)))
         return false;
     const struct kap_task_filling *opt = &all->tasks->opt.fill;
     const bool reads_influxdb = kap_influxdb_check(opt->influxdb, KAP_STR(""), NULL) == KAP_OK;
@@ -339,7 +339,7 @@ static void *reader_main(void *arg)
 
 /* --- the thread that begins tasks; under the lock, which is released while it calls --- */
 
-/* It was neither stopped nor started anew meanwhile. */
+/* It was not stopped, changed or started anew meanwhile. */
 static bool is_wanted(const struct kap_fill *f)
 {
     const struct kap_running r = kap_tasks_running(f->all->tasks, f->def->id);
@@ -369,25 +369,40 @@ static void release_fill(void *f)
     kap_fill_drop(f);
 }
 
-static void begin(struct kap_fills *all, struct kap_fill *f)
+/* Without the lock, as is the next one. */
+static bool begin_from(struct kap_fill *f, struct kap_task_begin from)
 {
-    struct kap_task_begin from = f->from;
-    from.is_last = true;
     from.release = release_fill;
     from.release_ctx = f;
-    if (f->is_filled) {
-        from.has_state = true;
-        from.state = kap_buf_str(&f->past.filled);
-        from.held.read = f->past.read;
-        from.filled_from_ns = f->past.from_ns;
-    }
-    note_result(all, f);
     atomic_fetch_add(&f->refs, 1);
-    kap_unlock(&all->lock);
-    if (from.has_state && f->past.missed.n)
-        from.held.recovery = f->missed = kap_recovery_of_missed(all->tasks->opt.engine, f->past.missed.points,
+    return kap_tasks_begin(f->all->tasks, f->def->id, f->def->run_ns, &from);
+}
+
+static bool begin_filled(struct kap_fill *f)
+{
+    struct kap_task_begin from = f->from;
+    from.has_state = from.is_last = true;
+    from.run_ns = f->def->run_ns;
+    from.state = kap_buf_str(&f->past.filled);
+    from.held.read = f->past.read;
+    from.filled_from_ns = f->past.from_ns;
+    if (f->past.missed.n)
+        from.held.recovery = f->missed = kap_recovery_of_missed(f->all->tasks->opt.engine, f->past.missed.points,
                                                                 f->past.missed.n);
-    kap_tasks_begin(all->tasks, f->def->id, f->def->run_ns, &from);
+    return begin_from(f, from);
+}
+
+/* A task that was changed meanwhile is filled again, and keeps its held input. */
+static void begin(struct kap_fills *all, struct kap_fill *f)
+{
+    const bool is_filled = f->is_filled;
+    struct kap_task_begin unfilled = f->from;
+    note_result(all, f);
+    kap_unlock(&all->lock);
+    if (!is_filled || !begin_filled(f)) {
+        unfilled.is_last = is_wanted(f);
+        (void)begin_from(f, unfilled);
+    }
     kap_lock(&all->lock);
     if (f->step == IS_READ)
         atomic_store(&all->cancel, true);

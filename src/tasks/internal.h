@@ -35,6 +35,7 @@ struct kap_running {      /* what was started here */
     uint64_t graph;       /* fingerprint of what runs, which may be older than the definition */
     uint64_t generation;  /* counts the starts */
     uint64_t saved_moves; /* kap_engine_task_moves() of the state that was written last */
+    int64_t sought_ns;    /* see struct kap_task_here */
     bool seeking;         /* nothing runs yet: the state is asked for */
     bool leaving;         /* not placed here any more */
 };
@@ -160,6 +161,8 @@ struct kap_running kap_tasks_running(struct kap_tasks *t, struct kap_str id); /*
 void kap_tasks_set_running(struct kap_tasks *t, struct kap_str id, int64_t run_ns, uint64_t graph);
 void kap_tasks_set_next_run(struct kap_tasks *t, struct kap_str id, int64_t run_ns);
 int64_t kap_tasks_next_run(struct kap_tasks *t, struct kap_str id);
+/* A task that is changed while it seeks goes on seeking, so its new run gets the input that has waited. False: it does not seek. */
+bool kap_tasks_change_sought(struct kap_tasks *t, const struct kap_definition *def);
 void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking, bool leaving);
 
 /* run.c; under the change lock. Starting is a no-op where the task is not placed. */
@@ -242,9 +245,9 @@ void kap_tasks_keep(struct kap_tasks *t, struct kap_str id, uint64_t graph, stru
 /* The state to start with; nothing is appended when there is none that fits, which is logged. *changed: it is of an
  * earlier form of the task. */
 void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, struct kap_buf *state, bool *changed);
-int64_t kap_tasks_position(const struct kap_tasks *t,
-                           const struct kap_definition *def); /* see stream/engine/recovery.h */
-void kap_tasks_save_soon(struct kap_tasks *t);                /* the tasks that were not saved since their start */
+int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
+                           const struct kap_task_begin *from); /* see stream/engine/recovery.h */
+void kap_tasks_save_soon(struct kap_tasks *t);                 /* the tasks that were not saved since their start */
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id);
 uint64_t kap_definition_fingerprint(const struct kap_definition *def, const struct kap_graph *graph);
 

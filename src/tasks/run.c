@@ -76,6 +76,8 @@ static void reload_unref(void *ctx)
 enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def, bool awaits_replicas,
                                  struct kap_error *err)
 {
+    if (kap_tasks_change_sought(t, def))
+        return KAP_OK;
     const int64_t old_run_ns = kap_tasks_running(t, def->id).run_ns;
     const bool holds = t->opt.engine && t->started && def->type == KAP_TASK_STREAM && kap_tasks_is_placed(t, def->id);
     struct kap_hold *hold = holds ? kap_engine_hold_after(t->opt.engine, def->id, def->dbrps, def->ndbrps,
@@ -164,23 +166,28 @@ struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id)
     if (next_run_ns)
         return (struct kap_task_here){ .presence = KAP_TASK_ABSENT, .run_ns = next_run_ns, .starts = true };
     const struct kap_running r = kap_tasks_running(t, id);
-    struct kap_task_here here = { .presence = presence_of(t, id, &r), .run_ns = r.run_ns, .graph = r.graph };
+    struct kap_task_here here = {
+        .presence = presence_of(t, id, &r), .run_ns = r.run_ns, .sought_ns = r.sought_ns, .graph = r.graph
+    };
     here.fills = here.presence == KAP_TASK_SEEKING && kap_fills_has(t->fills, id);
     here.starts = here.presence == KAP_TASK_ABSENT && r.run_ns != 0 && !has_failed(t, id);
     return here;
 }
 
-void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, const struct kap_task_begin *from)
+bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, const struct kap_task_begin *from)
 {
     kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
     const struct kap_running r = kap_tasks_running(t, id);
-    if (t->started && def && def->enabled && r.seeking && r.run_ns == run_ns && def->run_ns == run_ns)
+    const bool begins = t->started && def && def->enabled && r.seeking && r.sought_ns == sought_ns &&
+                        def->run_ns == r.run_ns && (!from->has_state || from->run_ns == r.run_ns);
+    if (begins)
         (void)begin(t, def, from, NULL);
     else if (from->release)
         from->release(from->release_ctx);
     kap_definition_unref(def);
     kap_unlock(&t->change);
+    return begins;
 }
 
 void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool is_standby)

@@ -132,9 +132,9 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     if (!s->from.has_state)
         kap_tasks_recall(t, def->id, fingerprint, &state, &changed);
     if (s->from.held.recovery)
-        s->from.held.position_ns = kap_tasks_position(t, def);
+        s->from.held.position_ns = kap_tasks_position(t, def, &s->from);
     if (s->from.has_moved && def->type == KAP_TASK_BATCH)
-        s->from.queried_ns = KAP_MAX(kap_tasks_position(t, def),
+        s->from.queried_ns = KAP_MAX(kap_tasks_position(t, def, &s->from),
                                      state.n ? 0 : kap_clock_wall(t->opt.clock) - UNSAVED_NS);
     char run[24];
     snprintf(run, sizeof run, "%lld", (long long)def->run_ns);

@@ -169,10 +169,22 @@ void kap_tasks_set_presence(struct kap_tasks *t, struct kap_str id, bool seeking
     kap_lock(&t->lock);
     struct kap_task_entry *e = kap_map_get(t->tasks, id);
     if (e) {
+        e->running.sought_ns = seeking ? e->running.run_ns : 0;
         e->running.seeking = seeking;
         e->running.leaving = leaving;
     }
     kap_unlock(&t->lock);
+}
+
+bool kap_tasks_change_sought(struct kap_tasks *t, const struct kap_definition *def)
+{
+    kap_lock(&t->lock);
+    struct kap_task_entry *e = kap_map_get(t->tasks, def->id);
+    const bool seeks = e && e->running.seeking;
+    if (seeks)
+        e->running.run_ns = def->run_ns;
+    kap_unlock(&t->lock);
+    return seeks;
 }
 
 bool kap_task_exists(struct kap_tasks *t, struct kap_str id)

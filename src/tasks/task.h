@@ -107,15 +107,18 @@ enum kap_task_presence {
 struct kap_task_here {
     enum kap_task_presence presence;
     int64_t run_ns;
-    uint64_t graph; /* fingerprint of what its state means something to */
-    bool fills;     /* seeking: its state is being read from InfluxDB */
-    bool starts;    /* absent: it has its state, and is present in a moment */
+    int64_t sought_ns; /* seeking: the run with which it began to seek. A change of the task gives it a later one */
+    uint64_t graph;    /* fingerprint of what its state means something to */
+    bool fills;        /* seeking: its state is being read from InfluxDB */
+    bool starts;       /* absent: it has its state, and is present in a moment */
 };
 struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id);
 
 struct kap_task_begin {
     struct kap_str state; /* of another member; "" with has_state: it was empty */
     bool has_state;       /* false: this member's latest checkpoint, if there is one */
+    int64_t run_ns;       /* with has_state: the run that the state is of */
+    int64_t since_ns;     /* the position of a task without a checkpoint; 0: the beginning of its run */
     struct kap_held held; /* and what came since, but for what the state has seen */
     int64_t held_ns;    /* the position in the input log after which it is held; 0: since a moment ago, or not at all */
     int64_t queried_ns; /* of a batch task: see struct kap_batch_past; 0: not known */
@@ -130,8 +133,8 @@ struct kap_task_begin {
 };
 /* Whether tasks without a state get it from the past. One member does so, and the others take the state from there. */
 bool kap_tasks_fill(const struct kap_tasks *t);
-/* Starts a task that seeks, unless it has been stopped or started anew meanwhile. */
-void kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t run_ns, const struct kap_task_begin *from);
+/* Starts a task that seeks. False: it has been stopped or started anew meanwhile, or the state is of an earlier run. */
+bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, const struct kap_task_begin *from);
 /* Ends a task that leaves. The standby keeps a checkpoint: it has refused the first copy from the new member. */
 void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool is_standby);
 /* Input was missed: a running task is stopped, its state kept, and starts again; see kap_tasks_options.seeks. */

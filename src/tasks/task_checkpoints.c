@@ -51,10 +51,13 @@ void kap_tasks_recall(struct kap_tasks *t, struct kap_str id, uint64_t graph, st
 }
 
 /* A task without a checkpoint has had no state since it was enabled, or was not saved yet. */
-int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def)
+int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definition *def,
+                           const struct kap_task_begin *from)
 {
     int64_t position_ns;
-    return keeps(t) && kap_checkpoint_position(t->opt.checkpoints, def->id, &position_ns) ? position_ns : def->run_ns;
+    if (keeps(t) && kap_checkpoint_position(t->opt.checkpoints, def->id, &position_ns))
+        return position_ns;
+    return from->since_ns ? from->since_ns : def->run_ns;
 }
 
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)

@@ -93,6 +93,19 @@ class Recovery(unittest.TestCase):
         self.points(690, 701)  # a client sends its last write again
         self.expect_count(701)
 
+    def test_a_task_that_is_changed_before_it_runs_again_gets_all_points(self):
+        """The first member waits for the other one before it starts its tasks."""
+        a, b = self.make(COUNT)
+        self.points(1, 10)
+        self.kill_all()
+        a.start()
+        self.assertEqual(a.request('PATCH', '/kapacitor/v1/tasks/t', {'script': COUNT + '|log()', 'reload': True})[0], 200)
+        self.assertEqual(a.running(), set())
+        b.start()
+        self.await_task()
+        self.points(11, 11)
+        self.expect_count(11)
+
     def test_all_are_killed_after_a_checkpoint_and_again(self):
         self.make(COUNT, '[task]\n  snapshot-interval = "3s"\n')
         self.points(1, 10)

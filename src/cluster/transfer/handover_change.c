@@ -15,14 +15,14 @@ bool kap_handover_is_in_step(struct kap_handover *h)
     return handover_somebody_stays(h) && h->opts.feed.in_step(h->opts.feed.ctx, KAP_STR(""));
 }
 
-/* True: the entry has come. */
+/* True: the entry has come, or cannot come because this member has missed input and waits for its tasks to stop. */
 static bool await_entry(struct kap_handover *h, int64_t for_ns)
 {
     const int64_t until_ns = handover_now(h) + for_ns;
     kap_lock(&h->lock);
-    while (!h->is_change_due && !h->stopping && handover_now(h) < until_ns)
+    while (!h->is_change_due && !h->has_missed && !h->stopping && handover_now(h) < until_ns)
         handover_wait(h, until_ns - handover_now(h));
-    const bool is_due = h->is_change_due;
+    const bool is_due = h->is_change_due || h->has_missed;
     kap_unlock(&h->lock);
     return is_due;
 }

@@ -42,7 +42,11 @@ static struct presence presence_for(struct kap_handover *h, const Kap__Rpc__Task
     const struct kap_task_here here = kap_tasks_here(h->tasks, kap_pb_str(ask->id));
     const bool same = (ask->run_ns == 0 || here.run_ns == ask->run_ns) &&
                       (ask->graph == 0 || here.graph == ask->graph || here.presence == KAP_TASK_SEEKING || here.starts);
-    return same ? (struct presence){ here.presence, here.fills, here.starts } : (struct presence){ 0 };
+    if (same)
+        return (struct presence){ here.presence, here.fills, here.starts };
+    /* One of both members has not got a change of the task yet. The caller must not begin with an older state meanwhile. */
+    return (struct presence){ .starts = here.presence == KAP_TASK_PRESENT && ask->run_ns &&
+                                        here.run_ns != ask->run_ns };
 }
 
 static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerCall *call, struct kap_arena *arena,

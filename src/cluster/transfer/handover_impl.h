@@ -20,7 +20,8 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     struct seeker *next;
     _Atomic int refs; /* + 1: a start that takes long uses its state and what is held for it */
     char *id;
-    int64_t run_ns, since_ns;
+    int64_t run_ns, sought_ns; /* see struct kap_task_here */
+    int64_t since_ns;
     int64_t held_ns; /* the position in the input log after which its input is held */
     bool started;    /* off the list when this is set */
     struct kap_task_copy copy;
@@ -33,6 +34,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     bool has_recovery;             /* the input log was read for one of these two */
     uint32_t since;                /* the mark at which it began to seek */
     kap_uuid donor;                /* "": none yet */
+    bool has_next_donor;           /* a member that is in step is starting it */
     bool yields;                /* another member is starting it, or seeks it too and has a newer state on its disk */
     bool awaits_fill;           /* another member reads its past, or does so first */
     int64_t awaited_ns;         /* when that was so for the last time; 0: never */

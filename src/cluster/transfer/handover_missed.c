@@ -83,6 +83,7 @@ void kap_handover_stop_replicas(struct kap_handover *h)
 }
 
 struct running {
+    struct kap_tasks *tasks;
     struct seeker **v;
     size_t n, cap;
 };
@@ -90,7 +91,7 @@ struct running {
 static void note_running(void *ctx, const struct kap_task_input *in)
 {
     struct running *r = ctx;
-    if (in->presence != KAP_TASK_PRESENT)
+    if (in->presence != KAP_TASK_PRESENT && !kap_tasks_here(r->tasks, in->id).starts)
         return;
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n] = KAP_NEW(struct seeker);
@@ -99,16 +100,16 @@ static void note_running(void *ctx, const struct kap_task_input *in)
     }; /* The others may have changed it meanwhile. */
 }
 
-/* The tasks that other members run too. */
+/* The tasks that other members run too. Either side may be in the middle of a change of the task. */
 static void seek_all(struct kap_handover *h)
 {
-    struct running r = { 0 };
+    struct running r = { .tasks = h->tasks };
     size_t nheard = 0, n = 0;
     kap_tasks_each_enabled(h->tasks, note_running, &r);
     if (r.n > 0)
         (void)handover_find_donors(h, r.v, r.n, &nheard);
     for (size_t i = 0; i < r.n; i++) {
-        if (r.v[i]->donor[0]) {
+        if (r.v[i]->donor[0] || r.v[i]->has_next_donor) {
             if (n == 0)
                 h->opts.renewed(h->opts.renewed_ctx);
             kap_tasks_seek_again(h->tasks, kap_str(r.v[i]->id));

@@ -110,7 +110,9 @@ bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_n
     if (kap_peers_list(h->opts.peers, peers, 1) == 0)
         return false;
     struct seeker *s = KAP_NEW(struct seeker);
-    *s = (struct seeker){ .id = kap_strndup(id.p, id.n), .run_ns = run_ns, .since_ns = handover_now(h) };
+    *s = (struct seeker){
+        .id = kap_strndup(id.p, id.n), .run_ns = run_ns, .sought_ns = run_ns, .since_ns = handover_now(h)
+    };
     s->is_new_run = kap_clock_wall(h->opts.clock) - run_ns < NEW_RUN_NS;
     kap_lock(&h->lock);
     const bool goes = !h->stopping;
@@ -126,25 +128,38 @@ bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_n
     return goes;
 }
 
-/* Is it still what the task room waits for? */
-static bool is_wanted(struct kap_handover *h, const struct seeker *s)
+/* The run of the task, which is a later one after a change. 0: it does not seek any more. */
+static int64_t wanted_run(struct kap_handover *h, const struct seeker *s)
 {
     const struct kap_task_here here = kap_tasks_here(h->tasks, kap_str(s->id));
-    return here.presence == KAP_TASK_SEEKING && here.run_ns == s->run_ns;
+    return here.presence == KAP_TASK_SEEKING && here.sought_ns == s->sought_ns ? here.run_ns : 0;
+}
+
+/* A task that was changed keeps its mark, unless it reads other databases now. */
+static void hold_input(struct kap_handover *h, struct seeker *s)
+{
+    const bool streams = s->copy.graph->type == KAP_TASK_STREAM;
+    struct kap_holding *former = s->held;
+    s->held = kap_holding_use(&h->held, s->copy.dbrps, streams ? s->copy.ndbrps : 0);
+    if (s->held != former)
+        s->since = kap_holding_mark(s->held);
+    kap_holding_release(former);
 }
 
 /* Its input is held back from now on. False: it does not seek any more. */
 static bool prepare(struct kap_handover *h, struct seeker *s)
 {
     struct kap_error err;
+    const int64_t run_ns = wanted_run(h, s);
+    if (!run_ns || (s->has_copy && s->run_ns == run_ns))
+        return run_ns != 0;
     if (s->has_copy)
-        return is_wanted(h, s);
-    if (kap_task_copy(h->tasks, kap_str(s->id), &s->copy, &err) != KAP_OK)
-        return is_wanted(h, s); /* its script does not evaluate: the start will report that */
-    s->has_copy = true;
-    const bool streams = s->copy.graph->type == KAP_TASK_STREAM;
-    s->held = kap_holding_use(&h->held, s->copy.dbrps, streams ? s->copy.ndbrps : 0);
-    s->since = kap_holding_mark(s->held);
+        kap_task_copy_done(&s->copy);
+    s->run_ns = run_ns;
+    /* If its script does not evaluate, the start will report that. */
+    s->has_copy = kap_task_copy(h->tasks, kap_str(s->id), &s->copy, &err) == KAP_OK;
+    if (s->has_copy)
+        hold_input(h, s);
     return true;
 }
 
@@ -159,9 +174,10 @@ static void begin(struct kap_handover *h, struct seeker *s, const struct kap_tas
     struct kap_task_begin owned = *from;
     owned.release = release_seeker;
     owned.release_ctx = s;
+    owned.run_ns = s->run_ns;
+    owned.since_ns = s->sought_ns;
     s->refs++;
-    kap_tasks_begin(h->tasks, kap_str(s->id), s->run_ns, &owned);
-    s->started = true;
+    s->started = kap_tasks_begin(h->tasks, kap_str(s->id), s->sought_ns, &owned);
 }
 
 static struct kap_held held_after(const struct seeker *s, uint32_t mark)
@@ -255,6 +271,11 @@ static void begin_from_donor(struct kap_handover *h, struct seeker *s)
     }
     h->opts.took_state(h->opts.renewed_ctx, s->donor);
     begin(h, s, &from);
+    if (!s->started) { /* The task was changed meanwhile, or is not wanted any more. */
+        kap_buf_done(&s->state);
+        kap_point_set_unref(KAP_STEAL(s->read));
+        return;
+    }
     kap_log(KAP_LOG_INFO, "cluster", "task continues here with its state", kap_kv_s("task", s->id),
             kap_kv_s("from", s->donor), kap_kv_i("bytes", (int64_t)s->state.n));
     kap_lock(&h->lock);
@@ -295,7 +316,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
     *nheard = 0;
     for (size_t i = 0; i < n; i++) {
         tasks[i]->donor[0] = '\0';
-        tasks[i]->yields = tasks[i]->awaits_fill = false;
+        tasks[i]->yields = tasks[i]->awaits_fill = tasks[i]->has_next_donor = false;
     }
     for (size_t p = 0; p < npeers; p++) {
         if (!peers[p].lives)
@@ -309,6 +330,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             tasks[i]->yields = tasks[i]->yields || presences[i].starts || presences[i].presence >= KAP_TASK_PRESENT ||
                                has_newer_state(h, &presences[i]);
             tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
+            tasks[i]->has_next_donor |= presences[i].starts && presences[i].in_step;
             if (presences[i].presence < KAP_TASK_PRESENT || !presences[i].in_step)
                 continue;
             const int worth = 1 + (presences[i].presence == KAP_TASK_PRESENT);
@@ -387,7 +409,7 @@ void handover_seek(struct kap_handover *h)
     const int64_t until_ns = handover_now(h) + TAKING_NS;
     for (size_t i = 0; i < n && was_in_step && feed->in_step(feed->ctx, KAP_STR("")); i++) {
         if (v[i]->donor[0] && v[i]->held) {
-            if (handover_now(h) < until_ns && is_wanted(h, v[i]))
+            if (handover_now(h) < until_ns && wanted_run(h, v[i]) == v[i]->run_ns)
                 begin_from_donor(h, v[i]);
         } else if (is_alone(h, v[i], all_heard, nheard)) {
             begin_alone(h, v[i]);

@@ -423,7 +423,7 @@ TEST(a_task_waits_for_its_state_and_stays_until_others_have_it)
     const struct kap_task_here here = kap_tasks_here(s->tasks, KAP_STR("a"));
     assert_int_equal(here.presence, KAP_TASK_SEEKING);
     check_task(s, "a", "executing", "false");
-    const struct kap_task_begin empty = { .has_state = true };
+    const struct kap_task_begin empty = { .has_state = true, .run_ns = here.run_ns };
     kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns + 1, &empty); /* of an earlier start */
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_SEEKING);
     kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns, &empty);
@@ -454,6 +454,26 @@ TEST(a_task_waits_for_its_state_and_stays_until_others_have_it)
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_ABSENT);
     kap_tasks_begin(s->tasks, KAP_STR("a"), here.run_ns, &empty);
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_ABSENT);
+}
+
+TEST(a_task_that_is_changed_while_it_seeks_goes_on_seeking)
+{
+    struct server *s = *cmocka_state;
+    create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
+    s->seeks = true;
+    kap_tasks_seek_again(s->tasks, KAP_STR("a"));
+    const int64_t first_ns = kap_tasks_here(s->tasks, KAP_STR("a")).run_ns;
+    now_ns += 1;
+    update(s, "a", "{\"reload\": true}");
+    const struct kap_task_here here = kap_tasks_here(s->tasks, KAP_STR("a"));
+    assert_int_equal(here.presence, KAP_TASK_SEEKING);
+    assert_int_equal(here.sought_ns, first_ns);
+    assert_true(here.run_ns > first_ns);
+    struct kap_task_begin from = { .has_state = true, .run_ns = first_ns };
+    assert_false(kap_tasks_begin(s->tasks, KAP_STR("a"), first_ns, &from));
+    from.run_ns = here.run_ns;
+    assert_true(kap_tasks_begin(s->tasks, KAP_STR("a"), first_ns, &from));
+    assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
 }
 
 TEST(a_task_that_missed_input_seeks_again)
@@ -632,6 +652,7 @@ int main(void)
         CASE(changes_of_other_members_take_effect),
         CASE(a_task_waits_for_its_state_and_stays_until_others_have_it),
         CASE(a_task_that_missed_input_seeks_again),
+        CASE(a_task_that_is_changed_while_it_seeks_goes_on_seeking),
         CASE(a_removed_member_keeps_its_tasks_disabled),
         CASE(what_cannot_work_is_reported),
         CASE(a_hard_pattern_does_not_hang_its_worker),
