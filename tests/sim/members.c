@@ -24,7 +24,7 @@ struct delivery {
     struct kap_delivery_key key;
     int point, handler, number;
     enum { WAITING, CONNECTING, LEFT } state;
-    int64_t since;
+    int64_t since, born_ns;
 };
 
 struct stored_event {
@@ -214,9 +214,10 @@ static void connect_to(struct later *l)
         return;
     }
     const struct kap_delivery_lease lease = kap_delivery_lease(n->core);
-    const struct kap_caution caution = { lease.careful_ns, lease.since_ns };
-    const int64_t wait = m->options.leaves_at_once ? 0
-                                                   : kap_reach_wait(&n->reach[del->handler], &caution, m->sim->now_ns);
+    const struct kap_caution caution = { lease.careful_ns, lease.since_ns, lease.fresh_ns };
+    const int64_t wait = m->options.leaves_at_once
+                             ? 0
+                             : kap_reach_wait(&n->reach[del->handler], &caution, del->born_ns, m->sim->now_ns);
     if (wait > 0 || (is_over(n) && !m->options.leaves_at_once)) {
         del->state = WAITING;
         then(del, n, KAP_MAX(wait, AGAIN_NS), attempt);
@@ -264,7 +265,8 @@ static void deliver(void *ctx, const struct kap_delivery_event *ev, struct kap_s
                               .key = ev->key,
                               .point = point_of(ev),
                               .handler = handler.p[1] - '0',
-                              .number = ++n->m->deliveries };
+                              .number = ++n->m->deliveries,
+                              .born_ns = ev->since_ns };
     n->queue = del;
     then(del, n, 200 * KAP_US, attempt);
 }

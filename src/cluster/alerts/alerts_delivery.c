@@ -259,7 +259,7 @@ static bool withdraw(void *ctx, const struct kap_delivery_event *e, struct kap_s
 void alerts_lease(struct kap_alerts *a)
 {
     const struct kap_delivery_lease lease = kap_delivery_lease(a->delivery);
-    const struct kap_caution caution = { lease.careful_ns, lease.since_ns };
+    const struct kap_caution caution = { lease.careful_ns, lease.since_ns, lease.fresh_ns };
     kap_dispatch_lease(a->dispatch, lease.until_ns, &caution);
 }
 

@@ -3,6 +3,7 @@
 #define LISTEN_NS KAP_S /* in which a member that is back hears of another view */
 
 #define HEARD_AGAIN_NS (3 * KAP_S) /* in which members are heard after a network is back */
+#define FRESH_NS KAP_S             /* An older event may have waited for a network. */
 
 void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
                      const char *text)
@@ -356,7 +357,10 @@ struct kap_delivery_lease kap_delivery_lease(const struct kap_delivery *d)
 {
     const int64_t careful_ns = view_is_cut_off(d) ? HEARD_AGAIN_NS : 0;
     const int64_t until_ns = has_rule(d, KAP_DELIVERY_LEASE) ? lease_end(d) : INT64_MAX;
-    return (struct kap_delivery_lease){ until_ns, careful_ns, careful_ns ? d->view.changed_at : 0 };
+    /* The input has waited for the same reason already, and both waits would add up. */
+    const bool has_waited = careful_ns && input_has_network(d) && d->now - d->view.changed_at >= careful_ns;
+    return (struct kap_delivery_lease){ until_ns, careful_ns, careful_ns ? d->view.changed_at : 0,
+                                        has_waited ? FRESH_NS : 0 };
 }
 
 size_t kap_delivery_view(const struct kap_delivery *d, struct kap_str *ret, size_t max)

@@ -288,6 +288,7 @@ struct kap_delivery_lease {
      * this long.. */
     int64_t careful_ns;
     int64_t since_ns; /* ..after this time, when the others were missed */
+    int64_t fresh_ns; /* That does not apply to an event that is younger than this */
 };
 struct kap_delivery_lease kap_delivery_lease(const struct kap_delivery *d);
 

@@ -745,6 +745,7 @@ void input_init(struct kap_delivery *d);
 void input_done(struct kap_delivery *d);
 void input_tick(struct kap_delivery *d);
 int64_t input_deadline(const struct kap_delivery *d);
+bool input_has_network(const struct kap_delivery *d); /* Members are missed, but clients have reached this one since. */
 void input_step(struct kap_delivery *d, enum kap_delivery_step step);
 void input_begin_leading(struct kap_delivery *d);
 void input_admit(struct kap_delivery *d,

@@ -178,11 +178,15 @@ static bool is_any_full(const struct kap_delivery *d)
     return latest_at && (!some_work || d->now - latest_at < KAP_TAKEOVER_NS);
 }
 
+bool input_has_network(const struct kap_delivery *d)
+{
+    return d->input.data_at && d->now - d->input.data_at >= REACHED_NS;
+}
+
 static bool may_append(const struct kap_delivery *d)
 {
-    const bool has_network = d->input.data_at && d->now - d->input.data_at >= REACHED_NS;
     const bool hands_over = d->view.leaving && d->view.n > 1;
-    return (!d->input.unsure_at || has_network) && !hands_over && !d->view.better_at &&
+    return (!d->input.unsure_at || input_has_network(d)) && !hands_over && !d->view.better_at &&
            d->now >= KAP_MAX(d->input.gathers_until, d->listens_until) && !is_any_full(d);
 }
 

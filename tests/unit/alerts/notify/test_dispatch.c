@@ -691,6 +691,19 @@ static void isolated_members_wait_for_a_stable_network(void **state)
     sink_close(s);
 }
 
+static void a_fresh_event_does_not_wait_where_the_network_is_known_to_work(void **state)
+{
+    struct rig r;
+    rig_open_still(&r, false);
+    kap_dispatch_lease(r.d, INT64_MAX, &(struct kap_caution){ 3 * KAP_S, still_ns, KAP_S });
+    struct http_sink *s = sink_open(0);
+    define(&r, "h", "http", s->port, 0);
+    send_one(&r, "h", "a", 0);
+    assert_true(wait_for(&r.sent, 1)); /* The clock stands still. */
+    rig_close(&r);
+    sink_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -711,6 +724,7 @@ int main(void)
         cmocka_unit_test(attempts_can_be_cancelled_before_sending),
         cmocka_unit_test(no_event_is_sent_without_a_lease),
         cmocka_unit_test(isolated_members_wait_for_a_stable_network),
+        cmocka_unit_test(a_fresh_event_does_not_wait_where_the_network_is_known_to_work),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
