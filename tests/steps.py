@@ -119,6 +119,7 @@ def soak(b: Builds, seed: int) -> list[Step]:
                'kubernetes': f'{PYTHON} tests/soak/kubernetes.py'}
     alone = {'escalations': f'bench/escalations {b.release}',
              'million': f'{PYTHON} tests/soak/million.py {b.release}',
+             'overload': f'{PYTHON} tests/soak/overload.py {b.release}',
              'large-state': f'{PYTHON} tests/soak/large_state.py {b.release}'}
     judged = {'rig.scenarios': 'all', 'rig': f'{seed}..{seed + 19}', 'twin': f'{seed}..{seed + 19}', 'night.oncall': f'{seed}..{seed + 9}',
               'night.restarts': f'{seed}..{seed + 9} --without oncall', 'night.single': f'{seed}..{seed + 9} --members 1'}
