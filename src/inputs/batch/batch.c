@@ -67,12 +67,15 @@ struct delivery {
     int64_t tick_ns;
     struct kap_block *block;
     int64_t queried_ns; /* of the task, after this answer */
+    bool has_begun;     /* the task has had a part of it */
 };
 
 static void deliver(struct kap_shard *s, void *ctx)
 {
-    const struct delivery *d = ctx;
+    struct delivery *d = ctx;
     struct kap_node *node = kap_shard_node(s, kap_batch_source_node(d->asker->source)->name);
+    s->answers += !d->has_begun;
+    d->has_begun = true;
     kap_node_count(node, KAP_QUERY_BATCHES, 1);
     kap_node_count(node, KAP_QUERY_POINTS, (int64_t)d->block->n);
     kap_shard_block(s, node, d->block);
@@ -93,8 +96,14 @@ static enum kap_status take_block(void *ctx, struct kap_block *block, struct kap
     return st;
 }
 
+/* The task may have failed and started again since the first part. */
+static void end_answer(struct kap_shard *s, const struct delivery *d)
+{
+    s->answers -= d->has_begun && s->answers > 0;
+}
+
 struct failure {
-    const struct asker *asker;
+    const struct delivery *of;
     const char *why;
 };
 
@@ -102,8 +111,9 @@ struct failure {
 static void report_failure(struct kap_shard *s, void *ctx)
 {
     const struct failure *f = ctx;
-    kap_node_error(kap_shard_node(s, kap_batch_source_node(f->asker->source)->name), NULL, "error executing query: %s",
-                   f->why);
+    end_answer(s, f->of);
+    kap_node_error(kap_shard_node(s, kap_batch_source_node(f->of->asker->source)->name), NULL,
+                   "error executing query: %s", f->why);
 }
 
 struct gap {
@@ -142,6 +152,7 @@ static void report_progress(struct kap_shard *s, void *ctx)
     kap_shard_answered(s, node, kap_batch_source_time(a->source, d->tick_ns));
     kap_shard_progress(s, node, &p);
     s->queried_ns = KAP_MAX(s->queried_ns, d->queried_ns);
+    end_answer(s, d);
 }
 
 struct query {
@@ -205,7 +216,7 @@ static enum kap_status ask(struct asker *a, int64_t tick_ns)
     }
     if (!atomic_load(&a->stopped))
         (void)kap_engine_with_task(a->owner->opt.engine, kap_str(a->task), report_failure,
-                                   &(struct failure){ a, err.msg }, NULL);
+                                   &(struct failure){ &d, err.msg }, NULL);
     return st;
 }
 

@@ -128,6 +128,7 @@ struct kap_save_sink {
     bool (*part)(void *ctx, struct kap_str bytes); /* on the calling thread; false: no more is wanted */
     void *ctx;
     int64_t *ret_position_ns;      /* of the snapshot, see stream/engine/recovery.h; may be NULL */
+    bool *ret_is_answered;         /* no query of the task was in the middle of its answer; may be NULL */
     struct kap_entry_time *ret_at; /* see kap_engine_take(); may be NULL */
 };
 /* KAP_ENOTFOUND: the task does not execute, or was stopped meanwhile. KAP_EIO: part() said no. */

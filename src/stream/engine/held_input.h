@@ -30,7 +30,8 @@ bool kap_hold_is_of_reload(const struct kap_hold *h);
 void kap_hold_free(struct kap_hold *h); /* NULL is fine */
 
 /* As kap_engine_task_save(). *ret_at: the latest entry that the task's worker has had, and the time of the state.
- * *ret_position_ns: that of a checkpoint. Both may be NULL. */
+ * *ret_position_ns: that of a checkpoint. Both may be NULL. KAP_ESTATE: the state has no position, as the task has had only a
+ * part of the response to a query. */
 enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct kap_buf *out,
                                 struct kap_entry_time *ret_at, int64_t *ret_position_ns, struct kap_error *err);
 /* Appends the keys of the points that the task's state has from filling and that may still arrive (stream/runtime/point_set.h).

@@ -746,6 +746,8 @@ static void save_part(struct kap_shard *s, void *ctx)
         const struct kap_task *t = kap_worker_task(kap_worker_self(), s->task, 0);
         if (t && sv->sink->ret_position_ns)
             *sv->sink->ret_position_ns = position_of(t);
+        if (t && t->shard && sv->sink->ret_is_answered)
+            *sv->sink->ret_is_answered = t->shard->answers == 0;
         if (t && sv->sink->ret_at)
             *sv->sink->ret_at = (struct kap_entry_time){ t->worker->at.position_ns, sv->time_ns };
     } else if (sv->shard != s || !s->saving || sv->number != s->saves) { /* it was started anew meanwhile */
@@ -831,10 +833,15 @@ enum kap_status kap_engine_take(struct kap_engine *e, struct kap_str id, struct 
                                 struct kap_entry_time *ret_at, int64_t *ret_position_ns, struct kap_error *err)
 {
     const size_t n = out->n;
-    const enum kap_status st = kap_engine_task_save_to(
-        e, id,
-        &(struct kap_save_sink){ .part = append, .ctx = out, .ret_position_ns = ret_position_ns, .ret_at = ret_at },
-        err);
+    bool is_answered = true;
+    const struct kap_save_sink sink = { .part = append,
+                                        .ctx = out,
+                                        .ret_position_ns = ret_position_ns,
+                                        .ret_is_answered = &is_answered,
+                                        .ret_at = ret_at };
+    enum kap_status st = kap_engine_task_save_to(e, id, &sink, err);
+    if (st == KAP_OK && ret_position_ns && !is_answered)
+        st = kap_fail(err, KAP_ESTATE, "task %.*s is reading the response to a query", KAP_STR_ARG(id));
     if (st != KAP_OK)
         out->n = n;
     return st;

@@ -105,6 +105,7 @@ struct kap_shard {
     enum kap_recovery_phase recovery;
     bool overlaps;          /* see kap_held.overlaps; of the first */
     int64_t queried_ns;     /* of a batch task: it has had the answers of all ticks up to this time; 0: not known */
+    unsigned answers;       /* of a batch task: those that it has had only a part of so far */
     bool has_replicas;      /* see kap_node_has_replicas(); of the first */
     bool continues_replica; /* see kap_node_continues_replica(); of the first */
     bool silent;            /* errors are counted, and not logged */

@@ -47,12 +47,17 @@ static int64_t at(const char *time)
     return ns;
 }
 
-static _Atomic bool has_begun; /* a query */
+static _Atomic bool has_begun;               /* a query */
+static _Atomic enum kap_status taken_midway; /* the state, after the rows of the latest query and before its end */
 
 static enum kap_once_end run_here(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
 {
     has_begun = true;
     (void)work->run(work->ctx, NULL);
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct kap_error err;
+    int64_t queried_ns;
+    taken_midway = kap_engine_take(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err);
     return KAP_ONCE_RAN;
 }
 
@@ -210,6 +215,22 @@ TEST(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin)
     close_all();
 }
 
+TEST(no_state_is_taken_in_the_middle_of_an_answer)
+{
+    const struct server_answer ok = { .status = 200, .body = ROW };
+    KAP_AUTO_BUF struct kap_buf state = { 0 };
+    struct kap_error err;
+    int64_t queried_ns;
+    atomic_store(&now_ns, at("2020-01-01T00:00:03Z"));
+    open_all("batch|query('SELECT v FROM d.r.m').period(10s).every(10s).align()", &ok, 1);
+    atomic_store(&now_ns, at("2020-01-01T00:00:10Z"));
+    (void)wait_for(1);
+    assert_int_equal(taken_midway, KAP_ESTATE);
+    OK(kap_engine_take(t.engine, KAP_STR("t"), &state, NULL, &queried_ns, &err), &err);
+    assert_int_equal(queried_ns, at("2020-01-01T00:00:20Z") - 1);
+    close_all();
+}
+
 TEST(ticks_that_are_too_late_are_left_out_and_it_is_said)
 {
     const struct server_answer ok = { .status = 200, .body = ROW };
@@ -344,6 +365,7 @@ int main(void)
         cmocka_unit_test(late_ticks_are_asked_for_one_after_the_other),
         cmocka_unit_test(the_clock_of_a_cluster_goes_back_and_each_tick_is_asked_for_once),
         cmocka_unit_test(a_state_that_is_taken_before_the_first_answer_says_where_queries_begin),
+        cmocka_unit_test(no_state_is_taken_in_the_middle_of_an_answer),
         cmocka_unit_test(ticks_that_are_too_late_are_left_out_and_it_is_said),
         cmocka_unit_test(an_answer_says_how_far_time_has_come),
         cmocka_unit_test(a_duration_among_the_dimensions_is_the_length_of_the_buckets),
