@@ -4,6 +4,7 @@
 usage: test_once.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import http.server
+import itertools
 import json
 import pathlib
 import sys
@@ -12,7 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for  # noqa: E402
+from cluster import Cluster, Sink, wait_for, wait_one_view, wait_probes  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -118,6 +119,36 @@ class Once(unittest.TestCase):
                 self.members[n // 50].kill()
         wait_for('all are posted', lambda: set(self.posted(sink)) == set(range(1, 151)), 20)
         self.assertLessEqual(len(sink.all()), 152, 'only what was on its way comes again')
+
+    def test_a_request_in_progress_is_not_repeated_when_the_leader_is_killed(self):
+        """The task runs on the two followers only, so one of them has the claim."""
+        cluster = Cluster(BUILD)
+        self.addCleanup(cluster.__exit__, None, None, None)
+        for member in cluster.members:
+            member.set_task_redundancy(2)
+        wait_one_view(cluster.start().join().members)
+        leader = next(m for m in cluster.members if m.stats('kapacitor_alerts')['leads'])
+        self.members = [m for m in cluster.members if m is not leader]
+        requests, responds = [], threading.Event()
+        endpoint = Endpoint(lambda request: requests.append(request.body) or (responds.wait(60) and 204))
+        self.addCleanup(endpoint.close)
+        self.addCleanup(responds.set)
+        for n in itertools.count():
+            leader.post('/tasks', {'id': f't{n}', 'dbrps': [{'db': 'd', 'rp': 'r'}], 'status': 'enabled', 'script':
+                                   f"stream|from()|httpPost('{endpoint.url}').timeout(60s)|httpOut('out')"})
+            if f't{n}' not in leader.running():
+                break
+            leader.request('DELETE', f'/kapacitor/v1/tasks/t{n}')
+        wait_for('the followers run it', lambda: all(m.running() == {f't{n}'} for m in self.members))
+        self.write(1)
+        wait_for('the request', lambda: requests)
+        leader.kill()
+        wait_one_view(self.members)
+        wait_probes(self.members, 2)  # The waiting replica asks four times between two probes.
+        responds.set()
+        for member in self.members:
+            wait_for('both have gone on', lambda m=member: m.get(f'/tasks/t{n}/out')['series'])
+        self.assertEqual(len(requests), 1)
 
     def test_a_request_that_a_member_has_begun_is_sent_when_another_one_takes_over(self):
         """Each task has its own order of members. So some of them get a new writer before their flush interval is over."""

@@ -171,18 +171,23 @@ struct report { /* on the loop */
     Kap__Rpc__Claim claim;
 };
 
+static void send_to_all(const struct kap_once_service *s, Kap__Rpc__Claim *claim)
+{
+    struct kap_peer peers[KAP_MEMBERS_MAX];
+    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
+    call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
+    call.claim = claim;
+    const size_t n = kap_peers_list(s->opts.peers, peers, KAP_COUNT(peers));
+    for (size_t i = 0; i < n; i++)
+        if (peers[i].lives && peers[i].linked)
+            kap_peers_send(s->opts.peers, peers[i].id, &call, KAP_ONCE_CALL_NS);
+}
+
 /* All members keep the result, since each may become the coordinator, or take over the task and repeat its last points. */
 static void report_members(void *arg)
 {
     struct report *r = arg;
-    struct kap_peer peers[KAP_MEMBERS_MAX];
-    Kap__Rpc__PeerCall call = KAP__RPC__PEER_CALL__INIT;
-    call.kind = KAP__RPC__PEER_CALL__KIND__CLAIM;
-    call.claim = &r->claim;
-    const size_t n = kap_peers_list(r->s->opts.peers, peers, KAP_COUNT(peers));
-    for (size_t i = 0; i < n; i++)
-        if (peers[i].lives && peers[i].linked)
-            kap_peers_send(r->s->opts.peers, peers[i].id, &call, KAP_ONCE_CALL_NS);
+    send_to_all(r->s, &r->claim);
     kap_free(r);
 }
 
@@ -311,14 +316,29 @@ struct kap_once kap_once_service_api(struct kap_once_service *s)
 
 /* --- calls of other members, on the loop --- */
 
+static enum kap_claim grant(struct kap_once_service *s, const Kap__Rpc__Claim *c, const char *to,
+                            struct kap_claim_result *result)
+{
+    const int64_t most_ns = (int64_t)KAP_MIN(c->most_ms, (uint64_t)(KAP_CLAIMS_NS / KAP_MS)) * KAP_MS;
+    return kap_claims_ask(s->claims, c->key, to, most_ns, now(s), result);
+}
+
+/* The next coordinator must not grant the work again while it is in progress. */
+static void announce_grant(const struct kap_once_service *s, const Kap__Rpc__Claim *c, const char *to)
+{
+    Kap__Rpc__Claim granted = *c;
+    granted.what = KAP__RPC__CLAIM__WHAT__GRANTED;
+    granted.owner = (ProtobufCBinaryData){ KAP_UUID_LEN, (uint8_t *)(uintptr_t)to };
+    send_to_all(s, &granted);
+}
+
 static void serve_ask(struct kap_once_service *s, const Kap__Rpc__Claim *c, const char *from, Kap__Rpc__Claim *ret,
                       struct kap_claim_result *result)
 {
-    const int64_t most_ns = (int64_t)KAP_MIN(c->most_ms, (uint64_t)(KAP_CLAIMS_NS / KAP_MS)) * KAP_MS;
     if (c->what == KAP__RPC__CLAIM__WHAT__FIND)
         ret->answer = kap_claims_find(s->claims, c->key, result) ? KAP_CLAIM_DONE : KAP_CLAIM_TAKEN;
     else
-        ret->answer = kap_claims_ask(s->claims, c->key, from, most_ns, now(s), result);
+        ret->answer = grant(s, c, from, result);
     if (ret->answer != KAP_CLAIM_DONE)
         return;
     ret->code = result->code;
@@ -341,6 +361,12 @@ static void serve(struct kap_once_service *s, const Kap__Rpc__Claim *c, const ch
     case KAP__RPC__CLAIM__WHAT__READ: serve_read(s, c, ret); return;
     case KAP__RPC__CLAIM__WHAT__FIND:
     case KAP__RPC__CLAIM__WHAT__ASK: serve_ask(s, c, from, ret, result); return;
+    case KAP__RPC__CLAIM__WHAT__GRANTED: {
+        struct kap_claim_result granted;
+        read_result(c, &granted);
+        (void)grant(s, c, granted.owner, result);
+        return;
+    }
     case KAP__RPC__CLAIM__WHAT__DONE:
         *result = (struct kap_claim_result){ .code = c->code, .size = c->size };
         memcpy(result->owner, from, sizeof result->owner);
@@ -349,6 +375,13 @@ static void serve(struct kap_once_service *s, const Kap__Rpc__Claim *c, const ch
     default: kap_claims_release(s->claims, c->key, from); break;
     }
     pthread_cond_broadcast(&s->news);
+}
+
+static bool is_in_view(const struct kap_once_service *s)
+{
+    kap_uuid coordinator;
+    bool leads;
+    return s->opts.coordinator(s->opts.ctx, coordinator, &leads);
 }
 
 static void on_claim(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, uint64_t number)
@@ -360,12 +393,17 @@ static void on_claim(void *ctx, struct kap_str from, Kap__Rpc__PeerCall *call, u
     kap_uuid member = "";
     memcpy(member, from.p, KAP_MIN(from.n, (size_t)KAP_UUID_LEN));
     answer.claim = &claim;
+    const bool asks = call->claim && call->claim->what == KAP__RPC__CLAIM__WHAT__ASK;
+    if (asks && !is_in_view(s)) /* This member has handed over the lead, and the caller does not know that yet. */
+        call->claim->what = KAP__RPC__CLAIM__WHAT__FIND;
     kap_lock(&s->lock);
     kap_once_results_expire(s->results, now(s));
     if (call->claim)
         serve(s, call->claim, member, &claim, &result);
     kap_peers_reply_with(s->opts.peers, number, &answer);
     kap_unlock(&s->lock);
+    if (asks && claim.answer == KAP_CLAIM_GRANTED)
+        announce_grant(s, call->claim, member);
     kap__rpc__peer_call__free_unpacked(call, NULL);
 }
 

@@ -1,6 +1,6 @@
 /* Claims: the replicas of a task do some work once for all of them (base/once.h). A replica claims the work before
  * it does it. One member, the coordinator, grants each claim to the first replica that asks, and to the next one
- * when that replica is gone or takes too long. Every member keeps the results that it receives, so another one can
+ * when that replica is gone or takes too long. Every member keeps the grants and results that it receives, so another one can
  * continue as coordinator.
  *
  * The key of a claim is a hash of the work. Claims are kept for at least KAP_CLAIMS_NS, unless there are more than
