@@ -13,6 +13,14 @@ static bool gives(struct kap_tasks *t, const struct kap_definition *def, const s
            (r->leaving || (kap_engine_executing(t->opt.engine, def->id) && t->opt.gives(t->opt.placed_ctx, def->id)));
 }
 
+/* The task may have run here while the members on which it is placed were down. This member then has its newest state. It seeks
+ * until that is known, and begins the task if it is so. The others take the state from there. */
+static bool offers_state(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
+{
+    return def->enabled && t->opt.seeks && (t->restarts || (r->seeking && r->run_ns == def->run_ns)) &&
+           kap_tasks_saved_position(t, def->id);
+}
+
 /* All replicas then change at the same entry. A template may have thousands of tasks, whose replicas take a state instead. */
 static bool changes_in_step(struct kap_tasks *t, const struct kap_definition *def, const struct kap_running *r)
 {
@@ -25,7 +33,7 @@ static void align(struct kap_tasks *t, struct kap_definition *def)
 {
     const struct kap_running r = kap_tasks_running(t, def->id);
     const int64_t running = r.run_ns;
-    const bool wanted = def->enabled && kap_tasks_is_placed(t, def->id);
+    const bool wanted = (def->enabled && kap_tasks_is_placed(t, def->id)) || offers_state(t, def, &r);
     if (running != 0 && !wanted && gives(t, def, &r)) {
         kap_tasks_set_presence(t, def->id, false, true);
         return;

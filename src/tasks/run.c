@@ -108,13 +108,14 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
 
 void kap_tasks_seek(struct kap_tasks *t, struct kap_definition *def)
 {
-    if (t->opt.seeks && t->opt.engine && t->started && kap_tasks_is_placed(t, def->id)) {
+    if (t->opt.seeks && t->opt.engine && t->started && (kap_tasks_is_placed(t, def->id) || t->restarts)) {
         kap_tasks_unpark(t, def);
         kap_tasks_set_error(t, def->id, NULL);
         kap_tasks_set_running(t, def->id, def->run_ns, 0);
         kap_tasks_set_presence(t, def->id, true, false); /* before another thread checks whether it looks for a state */
         if (t->opt.seeks(t->opt.placed_ctx, def->id, def->run_ns))
             return;
+        kap_tasks_set_running(t, def->id, 0, 0);
     }
     (void)kap_tasks_run(t, def, NULL);
 }
@@ -190,11 +191,12 @@ bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, 
     return begins;
 }
 
-void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool is_standby)
+void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool keeps_checkpoint)
 {
     kap_lock(&t->change);
-    const bool leaves = kap_tasks_running(t, id).leaving;
-    if (leaves && is_standby)
+    const struct kap_running r = kap_tasks_running(t, id);
+    const bool leaves = r.leaving || (r.seeking && !kap_tasks_is_placed(t, id));
+    if (leaves && keeps_checkpoint)
         kap_tasks_pause(t, id);
     else if (leaves)
         kap_tasks_halt(t, id, false);

@@ -157,6 +157,8 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     }
     KAP_TRY(kap_engine_start(t->opt.engine, &opt, &s->err));
     kap_tasks_set_running(t, def->id, def->run_ns, fingerprint);
+    if (!kap_tasks_is_placed(t, def->id))
+        kap_tasks_set_presence(t, def->id, false, true);
     s->generation = kap_tasks_running(t, def->id).generation;
     if (opt.replica_ns || opt.held.recovery || opt.filled_from_ns || changed)
         kap_tasks_save_soon(t); /* the input log does not lead from its checkpoint to this state */

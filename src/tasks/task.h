@@ -113,6 +113,8 @@ struct kap_task_here {
     bool starts;       /* absent: it has its state, and is present in a moment */
 };
 struct kap_task_here kap_tasks_here(struct kap_tasks *t, struct kap_str id);
+/* The position of this member's checkpoint of the task. 0: it has none, or only one from before the task's latest start. */
+int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id);
 
 struct kap_task_begin {
     struct kap_str state; /* of another member; "" with has_state: it was empty */
@@ -135,8 +137,9 @@ struct kap_task_begin {
 bool kap_tasks_fill(const struct kap_tasks *t);
 /* Starts a task that seeks. False: it has been stopped or started anew meanwhile, or the state is of an earlier run. */
 bool kap_tasks_begin(struct kap_tasks *t, struct kap_str id, int64_t sought_ns, const struct kap_task_begin *from);
-/* Ends a task that leaves. The standby keeps a checkpoint: it has refused the first copy from the new member. */
-void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool is_standby);
+/* Ends a task that leaves, or that seeks although it is not placed here. The standby is to keep a checkpoint: it has refused
+ * the first copy from the new member. */
+void kap_tasks_let_go(struct kap_tasks *t, struct kap_str id, bool keeps_checkpoint);
 /* Input was missed: a running task is stopped, its state kept, and starts again; see kap_tasks_options.seeks. */
 void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id);
 /* Tasks have got points with earlier positions than their checkpoints, which lack them. Any thread. */

@@ -60,6 +60,13 @@ int64_t kap_tasks_position(const struct kap_tasks *t, const struct kap_definitio
     return from->since_ns ? from->since_ns : def->run_ns;
 }
 
+int64_t kap_tasks_saved_position(struct kap_tasks *t, struct kap_str id)
+{
+    int64_t position_ns;
+    const bool is_saved = keeps(t) && kap_checkpoint_position(t->opt.checkpoints, id, &position_ns);
+    return is_saved && position_ns > kap_tasks_enabled_run(t, id) ? position_ns : 0;
+}
+
 void kap_tasks_forget(struct kap_tasks *t, struct kap_str id)
 {
     if (keeps(t))

@@ -93,9 +93,9 @@ class Flow:
 class Placement(unittest.TestCase):
     maxDiff = None
 
-    def make(self, names, redundancy=1, interval='1h'):
+    def make(self, names, redundancy=1, interval='1h', more=''):
         """A cluster of some of the members, others that are not in it yet, and a daemon apart that never stops."""
-        config = CONFIG.format(interval=interval)
+        config = CONFIG.format(interval=interval) + more
         cluster = Cluster(BUILD, names, config)
         for member in cluster.members:
             member.set_task_redundancy(redundancy)
@@ -214,6 +214,23 @@ class Placement(unittest.TestCase):
         for member in (a, c, self.steady):
             member.write(lines(47, 140), precision='s')
         self.check_equal((a, c))
+
+    def test_after_a_stop_of_all_a_task_continues_from_the_member_that_ran_it_last(self):
+        """Without an input log, the member that stopped first cannot get the points that it has missed."""
+        cluster = self.make(('serverA', 'serverB'), more='[input]\n  size = "0"\n')
+        a, b = cluster.members
+        cluster.join()
+        self.define(a, self.steady)
+        before = self.wait_settled((a, b))
+        for first, last, stopping in (0, 31, b), (31, 47, a):
+            for member in (a, self.steady):
+                member.write(lines(first, last), precision='s')
+            self.assertEqual(stopping.stop(), 0)
+        cluster.start()
+        wait_for('the tasks are back', lambda: self.settled((a, b)) == before, 30)
+        for member in (b, self.steady):
+            member.write(lines(47, 65), precision='s')
+        self.check_equal((a, b))
 
     def come_back(self, late):
         cluster = self.make(('serverA', 'serverB'), redundancy=0)

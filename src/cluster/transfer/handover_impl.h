@@ -35,6 +35,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     uint32_t since;                /* the mark at which it began to seek */
     kap_uuid donor;                /* "": none yet */
     bool has_next_donor;           /* a member that is in step is starting it */
+    bool is_needless;              /* it is not placed here, and another member has a state that is as good */
     bool yields;                /* another member is starting it, or seeks it too and has a newer state on its disk */
     bool awaits_fill;           /* another member reads its past, or does so first */
     int64_t awaited_ns;         /* when that was so for the last time; 0: never */
@@ -96,6 +97,7 @@ static inline int64_t handover_now(const struct kap_handover *h)
 struct presence {
     enum kap_task_presence presence;
     bool fills, starts; /* see struct kap_task_here */
+    int64_t saved_ns;   /* seeking: see kap_tasks_saved_position() */
     int64_t state_ns;   /* see struct kap_handover */
     bool in_step;       /* both members have all input of one view */
 };

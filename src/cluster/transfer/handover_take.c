@@ -24,8 +24,12 @@ static void read_presences(const Kap__Rpc__PeerAnswer *answer, struct seeker *co
     for (size_t i = 0; i < n; i++) {
         const Kap__Rpc__TaskTell *tell = i < answer->n_tasks ? answer->tasks[i] : NULL;
         if (tell && kap_str_is(kap_pb_str(tell->id), tasks[i]->id) && tell->presence <= KAP_TASK_LEAVING)
-            presences[i] = (struct presence){ (enum kap_task_presence)tell->presence, tell->fills, tell->starts,
-                                              answer->state_ns, answer->in_step };
+            presences[i] = (struct presence){ (enum kap_task_presence)tell->presence,
+                                              tell->fills,
+                                              tell->starts,
+                                              tell->saved_ns,
+                                              answer->state_ns,
+                                              answer->in_step };
     }
 }
 
@@ -306,17 +310,44 @@ static bool fills_first(const struct kap_handover *h, const struct seeker *s, co
     return kap_rendezvous_before(kap_str(state_ns ? "" : s->id), kap_str(member), kap_str(h->opts.self));
 }
 
+struct contender { /* a member that seeks a task */
+    bool is_placed;
+    int64_t saved_ns;
+};
+
+/* A member begins a task that is not placed on it only if its checkpoint is newer than those of the others. */
+static bool gives_way(struct contender one, struct contender other)
+{
+    return !one.is_placed && (other.saved_ns > one.saved_ns || (other.saved_ns == one.saved_ns && other.is_placed));
+}
+
+static void compare_checkpoints(struct kap_handover *h, const struct kap_placement *p, struct seeker *s,
+                                const char *member, struct presence *there)
+{
+    const struct kap_str id = kap_str(s->id);
+    struct contender own = { .is_placed = kap_placement_runs(p, id, kap_str(h->opts.self)) };
+    const struct contender other = { kap_placement_runs(p, id, kap_str(member)), there->saved_ns };
+    s->is_needless |= !own.is_placed && (there->starts || there->fills || there->presence >= KAP_TASK_PRESENT);
+    if (there->presence != KAP_TASK_SEEKING || there->fills || (own.is_placed && other.is_placed))
+        return;
+    own.saved_ns = kap_tasks_saved_position(h->tasks, id);
+    s->is_needless |= gives_way(own, other);
+    if (gives_way(other, own))
+        there->presence = KAP_TASK_ABSENT;
+}
+
 bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t n, size_t *nheard)
 {
     struct kap_peer peers[KAP_MEMBERS_MAX];
     const size_t npeers = kap_peers_list(h->opts.peers, peers, KAP_COUNT(peers));
     struct presence *presences = KAP_ARRAY(struct presence, n);
+    const struct kap_placement placement = kap_cluster_placement(h->opts.cluster);
     int *best = KAP_ARRAY(int, n);
     bool all_heard = true;
     *nheard = 0;
     for (size_t i = 0; i < n; i++) {
         tasks[i]->donor[0] = '\0';
-        tasks[i]->yields = tasks[i]->awaits_fill = tasks[i]->has_next_donor = false;
+        tasks[i]->yields = tasks[i]->awaits_fill = tasks[i]->has_next_donor = tasks[i]->is_needless = false;
     }
     for (size_t p = 0; p < npeers; p++) {
         if (!peers[p].lives)
@@ -327,6 +358,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
         }
         ++*nheard;
         for (size_t i = 0; i < n; i++) {
+            compare_checkpoints(h, &placement, tasks[i], peers[p].id, &presences[i]);
             tasks[i]->yields = tasks[i]->yields || presences[i].starts || presences[i].presence >= KAP_TASK_PRESENT ||
                                has_newer_state(h, &presences[i]);
             tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
@@ -399,6 +431,16 @@ static bool is_alone(struct kap_handover *h, const struct seeker *s, bool all_he
     return all_heard || waits_ns > (h->outlived ? KAP_START_ABSENT_NS : KAP_START_NS);
 }
 
+/* False: this member is stopping, or is being removed, or the others do not accept it. */
+static bool takes_tasks(const struct kap_handover *h)
+{
+    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    for (size_t i = 0; i < p.n; i++)
+        if (strcmp(p.members[i], h->opts.self) == 0)
+            return true;
+    return false;
+}
+
 void handover_seek(struct kap_handover *h)
 {
     const struct kap_handover_feed *feed = &h->opts.feed;
@@ -408,7 +450,9 @@ void handover_seek(struct kap_handover *h)
     const bool all_heard = n > 0 && was_in_step && handover_find_donors(h, v, n, &nheard);
     const int64_t until_ns = handover_now(h) + TAKING_NS;
     for (size_t i = 0; i < n && was_in_step && feed->in_step(feed->ctx, KAP_STR("")); i++) {
-        if (v[i]->donor[0] && v[i]->held) {
+        if (v[i]->is_needless || !takes_tasks(h)) {
+            kap_tasks_let_go(h->tasks, kap_str(v[i]->id), true);
+        } else if (v[i]->donor[0] && v[i]->held) {
             if (handover_now(h) < until_ns && wanted_run(h, v[i]) == v[i]->run_ns)
                 begin_from_donor(h, v[i]);
         } else if (is_alone(h, v[i], all_heard, nheard)) {

@@ -574,21 +574,23 @@ void kap_engine_set_log(struct kap_engine *e, const struct kap_engine_log *log, 
     kap_unlock(&e->order_lock);
 }
 
-/* Under the order lock. */
+/* Under the order lock. An entry of a cluster advances the position also if the log lacks it, as members compare the positions
+ * of their checkpoints. */
 static void write_to_log(struct kap_input *in, bool is_read)
 {
     struct kap_engine *e = in->engine;
     const int64_t time_ns = in->at.position_ns ? in->at.position_ns : kap_clock_wall(e->clock);
     in->logged_ns = e->logged_ns = KAP_MAX(e->logged_ns + 1, time_ns);
-    e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read);
+    if (in->is_logged)
+        e->log.add(e->log.ctx, in->logged_ns, &in->batch, is_read);
 }
 
 static void send(struct kap_input *in, uint64_t workers)
 {
     struct kap_engine *e = in->engine;
-    const bool is_logged = in->is_logged;
+    const bool has_position = in->is_logged || in->at.position_ns;
     in->logged_ns = 0;
-    if (is_logged) {
+    if (has_position) {
         kap_lock(&e->order_lock);
         write_to_log(in, true);
     }
@@ -604,7 +606,7 @@ static void send(struct kap_input *in, uint64_t workers)
         if (workers == 0)
             break;
     }
-    if (is_logged)
+    if (has_position)
         kap_unlock(&e->order_lock);
 }
 
