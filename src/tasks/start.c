@@ -157,7 +157,7 @@ static enum kap_status start_in_engine(struct start *s, struct kap_graph *graph)
     }
     KAP_TRY(kap_engine_start(t->opt.engine, &opt, &s->err));
     kap_tasks_set_running(t, def->id, def->run_ns, fingerprint);
-    if (!kap_tasks_is_placed(t, def->id))
+    if (!kap_tasks_is_placed(t, def->id) && t->opt.gives && t->opt.gives(t->opt.placed_ctx, def->id))
         kap_tasks_set_presence(t, def->id, false, true);
     s->generation = kap_tasks_running(t, def->id).generation;
     if (opt.replica_ns || opt.held.recovery || opt.filled_from_ns || changed)
