@@ -20,6 +20,7 @@ import zlib
 from cluster import free_ports, self_signed, wait_for
 
 INFLUXD = '/usr/bin/influxd'
+WRITE_LINES = 5000  # The time limit of a request must not depend on how much a test writes. InfluxDB's manual recommends this size.
 
 
 class InfluxDB:
@@ -85,8 +86,10 @@ bind-address = "127.0.0.1:{self.rpc}"
         return result.get('series', [])
 
     def write(self, lines, db='d', precision='s', rp=''):
-        urllib.request.urlopen(f'{self.url}/write?{self.parameters(db=db, rp=rp, precision=precision)}',
-                               data='\n'.join(lines).encode(), timeout=10, context=self.context)
+        lines = list(lines)
+        for first in range(0, len(lines), WRITE_LINES):
+            urllib.request.urlopen(f'{self.url}/write?{self.parameters(db=db, rp=rp, precision=precision)}',
+                                   data='\n'.join(lines[first:first + WRITE_LINES]).encode(), timeout=10, context=self.context)
 
     def subscriptions(self):
         """{(database, policy, name): (mode, destinations)}"""
