@@ -32,7 +32,7 @@ struct kap_definition {
 
 struct kap_running {      /* what was started here */
     int64_t run_ns;       /* of the definition; 0: nothing runs */
-    uint64_t graph;       /* fingerprint of what runs, which may be older than the definition */
+    uint64_t graph;       /* fingerprint of what runs, which may be older than the definition; 0: nothing runs yet */
     uint64_t generation;  /* counts the starts */
     uint64_t saved_moves; /* kap_engine_task_moves() of the state that was written last */
     int64_t sought_ns;    /* see struct kap_task_here */

@@ -150,7 +150,9 @@ static enum kap_task_presence presence_of(struct kap_tasks *t, struct kap_str id
 {
     if (r->run_ns != 0 && r->seeking)
         return KAP_TASK_SEEKING;
-    if (r->run_ns == 0 || !t->opt.engine || !kap_engine_executing(t->opt.engine, id))
+    /* The engine executes a task a moment before its fingerprint is set. Until then it still counts as starting, as other
+     * members compare the fingerprint. */
+    if (r->graph == 0 || !t->opt.engine || !kap_engine_executing(t->opt.engine, id))
         return KAP_TASK_ABSENT;
     return r->leaving ? KAP_TASK_LEAVING : KAP_TASK_PRESENT;
 }

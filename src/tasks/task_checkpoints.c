@@ -163,7 +163,7 @@ static void save(struct kap_tasks *t, struct kap_str id)
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
     const struct kap_running r = kap_tasks_running(t, id);
-    const uint64_t moves = r.run_ns == 0 || r.seeking ? 0 : kap_engine_task_moves(t->opt.engine, id);
+    const uint64_t moves = r.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
     if (moves == 0 || moves == r.saved_moves)
         return;
     int64_t position_ns = 0;

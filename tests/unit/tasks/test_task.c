@@ -8,6 +8,7 @@
 #include "tasks/task.h"
 
 #include <jansson.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -476,6 +477,43 @@ TEST(a_task_that_is_changed_while_it_seeks_goes_on_seeking)
     assert_int_equal(kap_tasks_here(s->tasks, KAP_STR("a")).presence, KAP_TASK_PRESENT);
 }
 
+struct observer {
+    struct kap_tasks *tasks;
+    _Atomic bool stops;
+    size_t wrong;
+};
+
+static void *observe_presence(void *observer)
+{
+    struct observer *o = observer;
+    while (!o->stops) {
+        const struct kap_task_here here = kap_tasks_here(o->tasks, KAP_STR("a"));
+        o->wrong += here.presence == KAP_TASK_PRESENT && here.graph == 0;
+    }
+    return NULL;
+}
+
+/* Another member would take a task without a fingerprint for a different one, and begin with its own older state. */
+TEST(a_task_is_present_only_with_its_fingerprint)
+{
+    struct server *s = *cmocka_state;
+    struct observer observer = { .tasks = s->tasks };
+    pthread_t thread;
+    create(s, "{\"id\": \"a\", " SCRIPT ", \"status\": \"enabled\"}");
+    s->seeks = true;
+    assert_int_equal(pthread_create(&thread, NULL, observe_presence, &observer), 0);
+    size_t begun = 0;
+    for (int i = 0; i < 200; i++) {
+        kap_tasks_seek_again(s->tasks, KAP_STR("a"));
+        begun += kap_tasks_begin(s->tasks, KAP_STR("a"), kap_tasks_here(s->tasks, KAP_STR("a")).run_ns,
+                                 &(struct kap_task_begin){ 0 });
+    }
+    observer.stops = true;
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(begun, 200);
+    assert_int_equal(observer.wrong, 0);
+}
+
 TEST(a_task_that_missed_input_seeks_again)
 {
     struct server *s = *cmocka_state;
@@ -651,6 +689,7 @@ int main(void)
         CASE(definitions_survive_a_restart),
         CASE(changes_of_other_members_take_effect),
         CASE(a_task_waits_for_its_state_and_stays_until_others_have_it),
+        CASE(a_task_is_present_only_with_its_fingerprint),
         CASE(a_task_that_missed_input_seeks_again),
         CASE(a_task_that_is_changed_while_it_seeks_goes_on_seeking),
         CASE(a_removed_member_keeps_its_tasks_disabled),
