@@ -80,10 +80,28 @@ static bool is_intact(const uint8_t *frame, const uint8_t *sum_before, bool is_b
     return get32(frame) != 0 && get32(frame) < PAGES_MAX && sum_is(sum, frame + 16);
 }
 
-/* A log is written from its beginning again with another salt, so frames with an earlier salt may follow the last one. */
+/* A log is written from its beginning again with another salt, so frames with an earlier salt may follow the last one. SQLite
+ * counts these restarts in the header, and adds one to the first half of the salt each time. */
+static bool is_left_over(const uint8_t *frame, const uint8_t *header)
+{
+    const uint32_t age = get32(header + 16) - get32(frame + 8);
+    return age > 0 && age <= get32(header + 12);
+}
+
+/* Of a frame that does not continue the log. A crash may leave frames of a transaction that was not committed. In a large one
+ * SQLite writes zeros for salt and checksum at first, also in the last frame. */
+static bool shows_damage(const uint8_t *frame, const uint8_t *header)
+{
+    static const uint8_t zeros[16];
+    if (get32(frame) == 0)
+        return true;
+    if (is_left_over(frame, header) || memcmp(frame + 8, zeros, 16) == 0)
+        return false;
+    return get32(frame + 4) != 0 || memcmp(frame + 8, zeros, 8) == 0;
+}
+
 static void read_frames(struct log *l, size_t size)
 {
-    static const uint8_t zeros[FRAME_HEADER];
     uint8_t header[LOG_HEADER], frame[FRAME], salt[8], sum_before[8];
     uint32_t sum[2] = { 0, 0 };
     read_at(l->fd, 0, header, sizeof header);
@@ -105,7 +123,7 @@ static void read_frames(struct log *l, size_t size)
         const bool is_current = memcmp(salt, frame + 8, sizeof salt) == 0;
         if (!intact || !is_current) {
             has_gap = true;
-            l->is_damaged |= (is_current && commits) || memcmp(frame, zeros, sizeof zeros) == 0;
+            l->is_damaged |= shows_damage(frame, header);
             continue;
         }
         KAP_GROW(l->frames, l->cap, l->n + 1);

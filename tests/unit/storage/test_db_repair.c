@@ -6,6 +6,7 @@
 #include "base/random.h"
 #include "base/text.h"
 #include "dir.h"
+#include "storage/salvage.h"
 
 #include <sqlite3.h>
 
@@ -175,6 +176,40 @@ static void test_frames_behind_a_damaged_one_are_kept(void **state)
     files_done(&f);
 }
 
+/* No later commit shows that this frame belongs to the log. */
+static void test_damage_to_the_header_of_the_last_frame_is_reported(void **state)
+{
+    struct files f = make_files(true);
+    struct kap_random random = seeded();
+    KAP_AUTO_BUF struct kap_buf b = { 0 };
+    KAP_AUTO_FREE char *path = test_path("catalog.db");
+    const size_t last = f.log.n - FRAME;
+    bool repaired;
+    for (size_t at = last - 12; at < last + 24; at += 4) {
+        (void)rows_after(kap_buf_str(&f.db), damaged(&f.log, at, 16, &random, &b), &repaired);
+        assert_true(repaired);
+        write_file("catalog.db-wal", damaged(&f.log, at, 16, NULL, &b));
+        assert_int_equal(kap_salvage_log_is_damaged(path),
+                         at != last + 8); /* as in a commit that a crash has interrupted */
+    }
+    files_done(&f);
+}
+
+static void test_frames_of_an_earlier_log_are_no_damage(void **state)
+{
+    KAP_AUTO_FREE char *path = test_path("other.db");
+    sqlite3 *db;
+    assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(db, "PRAGMA journal_mode=WAL; CREATE TABLE t (x)", NULL, NULL, NULL), SQLITE_OK);
+    for (int commits = 8; commits > 0; commits /= 2) {
+        for (int i = 0; i < commits; i++)
+            assert_int_equal(sqlite3_exec(db, "INSERT INTO t VALUES (1)", NULL, NULL, NULL), SQLITE_OK);
+        assert_false(kap_salvage_log_is_damaged(path));
+        assert_int_equal(sqlite3_exec(db, "PRAGMA wal_checkpoint(RESTART)", NULL, NULL, NULL), SQLITE_OK);
+    }
+    sqlite3_close(db);
+}
+
 static void test_a_catalog_without_checksums_gets_them(void **state)
 {
     struct files f = make_files(false);
@@ -202,6 +237,8 @@ int main(void)
         TEST(test_intact_files_are_left_alone),
         TEST(test_damage_costs_only_the_rows_that_it_hits),
         TEST(test_frames_behind_a_damaged_one_are_kept),
+        TEST(test_damage_to_the_header_of_the_last_frame_is_reported),
+        TEST(test_frames_of_an_earlier_log_are_no_damage),
         TEST(test_a_catalog_without_checksums_gets_them),
     };
     kap_log_set_level(KAP_LOG_OFF);
