@@ -49,7 +49,7 @@ static int check_rows(sqlite3 *db, const struct kap_db_schema *schema)
     return code;
 }
 
-static int check(sqlite3 *db, const struct kap_db_schema *schema)
+static int check(sqlite3 *db, const struct kap_db_schema *schema, bool has_version)
 {
     int64_t version = 0;
     /* Closing must not write the log to the file: the file is kept as it was found. */
@@ -60,7 +60,7 @@ static int check(sqlite3 *db, const struct kap_db_schema *schema)
         code = sqlite3_exec(db, "PRAGMA locking_mode=EXCLUSIVE", NULL, NULL, NULL);
     if (code == SQLITE_OK)
         code = ask_number(db, "PRAGMA user_version", &version);
-    if (code == SQLITE_OK && (version < 0 || version > VERSIONS_MAX))
+    if (code == SQLITE_OK && (version < 0 || version > VERSIONS_MAX || (version > 0 && !has_version)))
         code = SQLITE_CORRUPT;
     if (code != SQLITE_OK || (size_t)version > schema->nmigrations)
         return code;
@@ -70,12 +70,12 @@ static int check(sqlite3 *db, const struct kap_db_schema *schema)
     return code == SQLITE_OK && (size_t)version == schema->nmigrations ? check_rows(db, schema) : code;
 }
 
-static bool is_damaged(const char *path, const struct kap_db_schema *schema)
+static bool is_damaged(const char *path, const struct kap_db_schema *schema, bool has_version)
 {
     sqlite3 *db = NULL;
     int code = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
     if (code == SQLITE_OK)
-        code = check(db, schema);
+        code = check(db, schema, has_version);
     sqlite3_close(db);
     return code == SQLITE_CORRUPT || code == SQLITE_NOTADB || code == SQLITE_ERROR;
 }
@@ -197,10 +197,10 @@ enum kap_status kap_db_repair(const char *path, const struct kap_db_schema *sche
     if (stat(path, &st) != 0)
         return KAP_OK;
     const bool has_bad_log = kap_salvage_log_is_damaged(path);
-    /* SQLite would take an empty file for a new database, and delete its log. */
-    if (!has_bad_log && st.st_size > 0 && !is_damaged(path, schema))
-        return KAP_OK;
     const uint32_t version = kap_salvage_version(path);
+    /* SQLite would take an empty file for a new database, and delete its log. */
+    if (!has_bad_log && st.st_size > 0 && !is_damaged(path, schema, version != 0))
+        return KAP_OK;
     if (has_bad_log && version > schema->nmigrations && version <= VERSIONS_MAX)
         return KAP_OK;
     KAP_AUTO_FREE char *fresh = kap_asprintf("%s.new", path), *log = kap_asprintf("%s-wal", path);

@@ -16,6 +16,7 @@ enum {
     LOG_MAGIC = 0x377f0682, /* plus 1 if the checksums take words as big-endian */
     FIRST_FREE_AT = 32,
     USER_VERSION_AT = 60,
+    RESERVED_AT = 72,
     INTERIOR_INDEX = 2,
     LEAF_INDEX = 10,
     LEAF_TABLE = 13,
@@ -309,13 +310,16 @@ static bool read_cell(const struct image *im, struct bytes cell, struct kap_buf 
     return read_record(kap_buf_str(payload), ret);
 }
 
+/* The header has no checksum. But damage that begins in the last byte of the version, and so leaves a likely number, reaches the
+ * reserved bytes behind it. */
 uint32_t kap_salvage_version(const char *path)
 {
+    static const uint8_t reserved[20];
     uint8_t page[PAGE];
     struct image im = open_image(path);
-    const uint32_t version = read_header(&im, page) ? get32(page + USER_VERSION_AT) : 0;
+    const bool has_header = read_header(&im, page) && memcmp(page + RESERVED_AT, reserved, sizeof reserved) == 0;
     close_image(&im);
-    return version;
+    return has_header ? get32(page + USER_VERSION_AT) : 0;
 }
 
 void kap_salvage_read(const char *path, void (*fn)(void *ctx, const struct kap_salvaged *record), void *ctx)

@@ -152,6 +152,8 @@ static void test_damage_costs_only_the_rows_that_it_hits(void **state)
         assert_in_range(rows_after(damaged(&f.db, page, PAGE, NULL, &b), KAP_STR(""), &repaired), ROWS - ROWS_OF_A_PAGE,
                         ROWS);
     }
+    for (size_t at = 0; at < 100; at++) /* the header of the file, with its version */
+        assert_int_equal(rows_after(damaged(&f.db, at, 16, &random, &b), KAP_STR(""), &repaired), ROWS);
     assert_int_equal(rows_after(damaged(&f.db, 0, PAGE, NULL, &b), KAP_STR(""), &repaired), ROWS);
     assert_in_range(rows_after(kap_strn(f.db.p, f.db.n / 2), KAP_STR(""), &repaired), ROWS / 8, ROWS - 1);
     assert_int_equal(rows_after(KAP_STR(""), KAP_STR(""), &repaired), 0);
