@@ -840,7 +840,7 @@ paths:
       tags: [tasks]
       summary: Delete a template. Its tasks continue, but cannot be enabled again.
       responses:
-        '204': {description: The task is deleted.}
+        '204': {description: The template is deleted.}
         '500': {$ref: '#/components/responses/Failed'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -960,7 +960,7 @@ paths:
       tags: [replays]
       summary: Delete a recording.
       responses:
-        '204': {description: The task is deleted.}
+        '204': {description: The recording is deleted.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '500': {$ref: '#/components/responses/Failed'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -1107,7 +1107,7 @@ paths:
       tags: [replays]
       summary: Delete a replay.
       responses:
-        '204': {description: The task is deleted.}
+        '204': {description: The replay is deleted.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '500': {$ref: '#/components/responses/Failed'}
         '401': {$ref: '#/components/responses/Unauthorized'}
@@ -1157,7 +1157,8 @@ paths:
       tags: [alerts]
       summary: Delete a topic with its events and their states.
       responses:
-        '204': {description: The task is deleted.}
+        '204': {description: The topic is deleted.}
+        '202': {description: The leader has not deleted the topic within 5 s. The member keeps the request in memory until one does.}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
   /kapacitor/v1/alerts/topics/{topic}/events:
@@ -1318,7 +1319,7 @@ paths:
       tags: [alerts]
       summary: Delete a handler.
       responses:
-        '204': {description: The task is deleted.}
+        '204': {description: The handler is deleted.}
         '500': {$ref: '#/components/responses/Failed'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -1831,7 +1832,7 @@ paths:
       tags: [alerts]
       summary: End a silence.
       responses:
-        '204': {description: The task is deleted.}
+        '204': {description: The silence has ended.}
         '404': {$ref: '#/components/responses/NotFound'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -2538,7 +2539,7 @@ paths:
       tags: [server]
       summary: Delete a user. Admins only.
       responses:
-        '204': {description: The task is deleted.}
+        '204': {description: The user is deleted.}
         '400': {$ref: '#/components/responses/BadRequest'}
         '500': {$ref: '#/components/responses/Failed'}
         '401': {$ref: '#/components/responses/Unauthorized'}

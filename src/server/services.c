@@ -81,7 +81,9 @@ static void alert_close(void *ctx, struct kap_str topic, const struct kap_graph_
 static void alert_forget(void *ctx, struct kap_str topic)
 {
     const struct kap_daemon_services *s = ctx;
-    kap_topics_delete(kap_alerts_topics(s->alerts), topic);
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_delete_topic(topic, &command);
+    kap_alerts_command(s->alerts, kap_buf_str(&command));
 }
 
 static void publish(void *ctx, struct kap_str task, struct kap_str endpoint, struct kap_str json, bool ok)

@@ -5,12 +5,13 @@ usage: test_alert_table.py DEBUG_BUILD [RELEASE_BUILD]
 """
 import itertools
 import pathlib
+import signal
 import sys
 import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_delivered, wait_for, wait_one_view  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RULE = """dbrp "machine"."autogen"
@@ -74,6 +75,29 @@ class Commands(Table):
         wait_for('the second step', lambda: self.levels('ben'))
         self.assertEqual(member.post('/alerts/end', incident), {'alerts': 3})
         wait_for('all have ended', lambda: member.get('/alerts/events?state=ended')['total'] == 3)
+
+    def test_a_topic_is_deleted_on_all_members_although_the_leader_dies(self):
+        self.begin(('serverA', 'serverB', 'serverC'))
+        self.rule()
+        wait_one_view(self.members)
+        leader, *followers = sorted(self.members, key=lambda m: -m.stats('kapacitor_alerts')['leads'])
+        topic = '/kapacitor/v1/alerts/topics/t'
+
+        def open_alert(host):
+            self.write(host, 99)
+            for member in self.members:
+                wait_for('the alert', lambda m=member: m.request('GET', f'{topic}/events/{host}')[0] == 200)
+
+        open_alert('a')
+        self.assertEqual(followers[0].request('DELETE', topic)[0], 204)
+        self.assertEqual([m.request('GET', topic)[0] for m in (leader, followers[0])], [404, 404])
+
+        open_alert('b')
+        leader.kill(signal.SIGSTOP)
+        self.addCleanup(leader.kill)
+        self.assertIn(followers[0].request('DELETE', topic)[0], (202, 204))  # the election takes about as long as a request waits
+        for member in followers:
+            wait_for('the deletion', lambda m=member: m.request('GET', topic)[0] == 404)
 
     def test_escalate_hand_over_and_end_on_three_members(self):
         self.begin(('serverA', 'serverB', 'serverC'))

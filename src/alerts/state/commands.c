@@ -8,7 +8,7 @@
 
 #define BEHIND_NS (15 * KAP_S) /* how much later a second sender may notice the end of an alert */
 
-enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED, ARRIVED_LATE };
+enum command { CONTINUE = 1, END_GROUP, END, ESCALATE, POST, REPLAYED, ARRIVED_LATE, DELETE_TOPIC, FORGET_TASK };
 
 static void add_group(enum command kind, const struct kap_alert_of *who, struct kap_buf *out)
 {
@@ -269,6 +269,43 @@ static void end_alert(struct kap_topics *ts, struct kap_reader *r, struct kap_ef
     kap_free((void *)rows[1].v);
 }
 
+/* --- deletions --- */
+
+void kap_command_delete_topic(struct kap_str topic, struct kap_buf *out)
+{
+    kap_add_u64(out, DELETE_TOPIC);
+    kap_add_str(out, topic);
+}
+
+static void delete_topic(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_str topic = kap_get_bytes(r, "topic");
+    if (r->bad || topic.n == 0)
+        return;
+    kap_unlock(&ts->lock);
+    kap_topics_delete_and_report(ts, topic);
+    kap_lock(&ts->lock);
+}
+
+void kap_command_forget_task(struct kap_str task, int64_t last_run_ns, struct kap_buf *out)
+{
+    kap_add_u64(out, FORGET_TASK);
+    kap_add_str(out, task);
+    add_time(out, last_run_ns);
+}
+
+static void forget_task(struct kap_topics *ts, struct kap_reader *r, struct kap_effects *effects)
+{
+    const struct kap_str task = kap_get_bytes(r, "task");
+    const int64_t last_run_ns = (int64_t)kap_get_le64(r, "number");
+    if (r->bad)
+        return;
+    kap_unlock(&ts->lock);
+    if (!kap_topics_owes_ends(ts, task))
+        kap_topics_forget_task(ts, task, last_run_ns);
+    kap_lock(&ts->lock);
+}
+
 /* --- the next step --- */
 
 void kap_command_escalate(struct kap_str id, const struct kap_listed_escalation *from, struct kap_buf *out)
@@ -469,9 +506,15 @@ static void post(struct kap_topics *ts, struct kap_reader *r, struct kap_effects
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command)
 {
     static void (*const functions[])(struct kap_topics * ts, struct kap_reader * r, struct kap_effects * effects) = {
-        [CONTINUE] = continue_group,   [END_GROUP] = end_group, [END] = end_alert,
-        [ESCALATE] = escalate,         [POST] = post,           [REPLAYED] = replayed,
+        [CONTINUE] = continue_group,
+        [END_GROUP] = end_group,
+        [END] = end_alert,
+        [ESCALATE] = escalate,
+        [POST] = post,
+        [REPLAYED] = replayed,
         [ARRIVED_LATE] = arrived_late,
+        [DELETE_TOPIC] = delete_topic,
+        [FORGET_TASK] = forget_task,
     };
     struct kap_effects effects = { 0 };
     struct kap_reader r = { .in = command };

@@ -114,6 +114,9 @@ void kap_command_post(const struct kap_event *ev, int64_t starts_ns, int64_t end
 void kap_command_replayed(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
 /* An endpoint has accepted a notification that this member had begun to send when it still led. */
 void kap_command_arrived_late(const struct kap_event *ev, struct kap_str handler, struct kap_buf *out);
+void kap_command_delete_topic(struct kap_str topic, struct kap_buf *out);
+/* This member has called kap_topics_forget_task(). The leader may have got events of the task since it did the same. */
+void kap_command_forget_task(struct kap_str task, int64_t last_run_ns, struct kap_buf *out);
 void kap_topics_execute(struct kap_topics *ts, struct kap_str command);
 
 /* ---- rows in binary form ---- */

@@ -378,7 +378,12 @@ void kap_topics_delete(struct kap_topics *ts, struct kap_str topic)
         free_topic(ts, t);
     }
     kap_unlock(&ts->lock);
-    if (ts->opts.persist && ts->opts.store.delete_topic)
+}
+
+void kap_topics_delete_and_report(struct kap_topics *ts, struct kap_str topic)
+{
+    kap_topics_delete(ts, topic);
+    if (ts->opts.store.delete_topic)
         ts->opts.store.delete_topic(ts->opts.store.ctx, topic);
 }
 
@@ -414,6 +419,6 @@ void kap_topics_forget_task(struct kap_topics *ts, struct kap_str task, int64_t 
     }
     kap_unlock(&ts->lock);
     for (i = 0; i < n; i++)
-        kap_topics_delete(ts, names[i]);
+        kap_topics_delete_and_report(ts, names[i]);
     kap_free(names);
 }

@@ -100,7 +100,8 @@ enum kap_status kap_topics_recall(struct kap_topics *ts, struct kap_str topic, c
                                   int64_t run_ns, struct kap_error *err);
 /* Whether the topic has defined handlers or events. */
 bool kap_topics_knows(struct kap_topics *ts, struct kap_str topic);
-/* Deletes the topic with its states, but not the definitions of its handlers. Unknown topics are ignored. */
+/* Deletes the topic with its states, but not the definitions of its handlers. Unknown topics are ignored. The store is not
+ * told: this applies a deletion of the leader, which users request with kap_command_delete_topic(). */
 void kap_topics_delete(struct kap_topics *ts, struct kap_str topic);
 /* Deletes the topics of the alert nodes of a deleted task, whose last run began at `last_run_ns`. Topics that a new
  * task with the same ID has used already are kept. */

@@ -169,6 +169,8 @@ struct kap_topic *kap_topics_make(struct kap_topics *ts, struct kap_str name);  
 struct kap_topic *kap_topics_for_event(struct kap_topics *ts, struct kap_str name); /* also lists it in the API */
 /* Retires the inline handlers of a topic, as deliveries to them may be pending. */
 void kap_topics_retire_inlines(struct kap_topics *ts, struct kap_topic *t);
+/* Deletes the topic, and tells the store. The caller does not hold the lock. */
+void kap_topics_delete_and_report(struct kap_topics *ts, struct kap_str topic);
 /* Without the lock. */
 void kap_topics_run_internal(struct kap_topics *ts, struct kap_handler *h, struct kap_event *ev, int64_t now_ns);
 enum kap_level kap_topic_level(const struct kap_topic *t);

@@ -293,6 +293,14 @@ static void patch_handler(void *ctx, struct kap_request *rq)
     kap_handler_spec_done(&old);
 }
 
+static void delete_topic(const struct kap_api *api, struct kap_str topic, struct kap_request *rq)
+{
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_delete_topic(topic, &command);
+    api->commands.send(api->commands.ctx, kap_buf_str(&command));
+    kap_reply(rq, api->commands.await(api->commands.ctx) ? 204 : 202);
+}
+
 static void delete_any(void *ctx, struct kap_request *rq)
 {
     const struct kap_api *api = ctx;
@@ -303,12 +311,11 @@ static void delete_any(void *ctx, struct kap_request *rq)
         return;
     }
     if (t.what != ONE_HANDLER)
-        kap_topics_delete(api->topics, t.topic);
-    else if (kap_topic_handlers_drop(api->handlers, t.topic, t.id, &err) != KAP_OK) {
+        delete_topic(api, t.topic, rq);
+    else if (kap_topic_handlers_drop(api->handlers, t.topic, t.id, &err) != KAP_OK)
         kap_reply_error(rq, 500, "failed to delete handler: %s", err.msg);
-        return;
-    }
-    kap_reply(rq, 204);
+    else
+        kap_reply(rq, 204);
 }
 
 const struct kap_route kap_routes_topics[] = {

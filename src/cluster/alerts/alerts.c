@@ -32,29 +32,9 @@ void kap_alerts_pack_state(const struct kap_event *last, struct kap_buf *ret)
     kap_buf_add(ret, kap_buf_str(&event));
 }
 
-/* A topic that another member has deleted is deleted here without a message to the others. */
-static _Thread_local bool dropping_for_peer;
-
 void alerts_topic_drop(void *ctx, struct kap_str topic)
 {
-    struct kap_alerts *a = ctx;
-    dropping_for_peer = true;
-    kap_topics_delete(a->topics, topic);
-    dropping_for_peer = false;
-}
-
-struct topic_call {
-    struct kap_alerts *a;
-    char *topic;
-};
-
-static void drop_on_loop(void *arg)
-{
-    struct topic_call *call = arg;
-    kap_delivery_drop_topic(call->a->delivery, kap_str(call->topic));
-    kap_alerts_touch(call->a);
-    kap_free(call->topic);
-    kap_free(call);
+    kap_topics_delete(((const struct kap_alerts *)ctx)->topics, topic);
 }
 
 static void on_forgotten(void *ctx, struct kap_str topic, struct kap_str id)
@@ -89,11 +69,8 @@ static bool all_delivered(void *ctx)
 static void on_topic_deleted(void *ctx, struct kap_str topic)
 {
     struct kap_alerts *a = ctx;
-    if (dropping_for_peer)
-        return;
-    struct topic_call *call = KAP_NEW(struct topic_call);
-    *call = (struct topic_call){ a, kap_strndup(topic.p, topic.n) };
-    kap_loop_post(a->opts.loop, drop_on_loop, call);
+    kap_delivery_drop_topic(a->delivery, topic);
+    kap_alerts_touch(a);
 }
 
 /* --- the dispatcher --- */
@@ -135,9 +112,14 @@ static void forget_on_loop(void *arg)
 {
     const struct forget_call *c = arg;
     alerts_read_all(c->a); /* processes its last events */
-    if (!kap_topics_owes_ends(c->a->topics,
-                              c->task)) /* otherwise the topics are deleted later: see alerts/state/tasks.c */
-        kap_topics_forget_task(c->a->topics, c->task, c->last_run_ns);
+    if (kap_topics_owes_ends(c->a->topics, c->task))
+        return; /* the topics are deleted later: see alerts/state/tasks.c */
+    kap_topics_forget_task(c->a->topics, c->task, c->last_run_ns);
+    if (kap_delivery_stats(c->a->delivery).leads)
+        return;
+    KAP_AUTO_BUF struct kap_buf command = { 0 };
+    kap_command_forget_task(c->task, c->last_run_ns, &command);
+    kap_alerts_command(c->a, kap_buf_str(&command));
 }
 
 void kap_alerts_forget_task(struct kap_alerts *a, struct kap_str task, int64_t last_run_ns)

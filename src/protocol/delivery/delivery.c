@@ -63,7 +63,6 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
     case PART_DELIVERED: lead_on_delivered(d, from, &r); break;
     case PART_TRY: route_on_try(d, from, &r); break;
     case PART_FAILED: route_on_failed(d, from, &r); break;
-    case PART_DROP: lead_on_drop(d, bytes); break;
     case PART_COMMAND: commands_on_command(d, from, &r); break;
     case PART_EXECUTED: commands_on_executed(d, &r); break;
     case PART_WRITE: input_on_write(d, from, &r); break;
@@ -198,7 +197,9 @@ void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct ka
 void kap_delivery_drop_topic(struct kap_delivery *d, struct kap_str topic)
 {
     delivery_enter(d);
-    lead_drop_topic(d, topic);
+    if (d->view.role == LEADS)
+        log_append(d, LOG_TOPIC, topic);
+    topic_forget(d, topic, d->log.last, true);
 }
 
 /* ---- members ---- */

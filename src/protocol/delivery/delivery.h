@@ -260,6 +260,7 @@ void kap_delivery_members(struct kap_delivery *d, const struct kap_member_life *
 void kap_delivery_set_redundancy(struct kap_delivery *d, size_t redundancy);
 /* The driver has deleted the state of this ID. */
 void kap_delivery_forget(struct kap_delivery *d, struct kap_str topic, struct kap_str id);
+/* The driver has deleted the topic. Only a deletion on the leader reaches the other members. */
 void kap_delivery_drop_topic(struct kap_delivery *d, struct kap_str topic);
 
 /* This member leaves: it starts no deliveries and hands over the lead. It has left when kap_delivery_stats().busy

@@ -489,7 +489,6 @@ enum part {
     PART_WELCOME,   /* the leader begins to send what it has */
     PART_TOPIC,     /* the topic was deleted */
     PART_DELIVERED, /* a delivery has ended, from a member that does not lead */
-    PART_DROP,      /* a topic was deleted here, to the leader */
     PART_TRY,       /* the leader asks this member to deliver an event */
     PART_FAILED,    /* the answer when the delivery failed */
     /* a task state was taken from this member: asks for a confirmation when all events in it are accepted */
@@ -670,7 +669,6 @@ bool lead_is_due(const struct kap_delivery *d); /* some chains are to be looked 
 int64_t lead_deadline(const struct kap_delivery *d);
 void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r);
 void lead_on_delivered(struct kap_delivery *d, const struct peer *from, struct reader *r);
-void lead_on_drop(struct kap_delivery *d, struct kap_str topic);
 bool lead_outcome(struct kap_delivery *d, struct kap_delivery_key key, const char *handler,
                   enum kap_delivery_verdict verdict);
 /* False: the event cannot be decoded. It stays for a later version that can. */
@@ -685,7 +683,6 @@ void lead_log_state(struct kap_delivery *d, struct chain *c, int64_t time_ns); /
 void lead_settled(struct kap_delivery *d, struct pending *e, const char *const *but, size_t n);
 void lead_report_late(struct kap_delivery *d); /* to a new leader: deliveries that ended here */
 void lead_keep_late(struct kap_delivery *d);   /* for lead_report_late(), before pending events are dropped */
-void lead_drop_topic(struct kap_delivery *d, struct kap_str topic);
 
 /* commands.c */
 void commands_tick(struct kap_delivery *d);

@@ -651,26 +651,6 @@ void lead_on_offer(struct kap_delivery *d, struct peer *from, struct reader *r)
     proposals_settle(d, s);
 }
 
-/* ---- topics ---- */
-
-void lead_on_drop(struct kap_delivery *d, struct kap_str topic)
-{
-    if (d->view.role != LEADS)
-        return;
-    log_append(d, LOG_TOPIC, topic);
-    topic_forget(d, topic, d->log.last, false);
-}
-
-void lead_drop_topic(struct kap_delivery *d, struct kap_str topic)
-{
-    struct peer *leader = view_leader(d);
-    if (leader)
-        link_part(leader, PART_DROP, topic);
-    if (d->view.role == LEADS)
-        log_append(d, LOG_TOPIC, topic);
-    topic_forget(d, topic, d->log.last, true);
-}
-
 void lead_done(struct kap_delivery *d)
 {
     kap_free(d->lead.due.v);

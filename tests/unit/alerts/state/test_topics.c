@@ -480,6 +480,35 @@ static void handlers_of_deleted_tasks_are_removed_after_delivery(void **state)
     kap_graph_unref(g);
 }
 
+static void note_deletion(void *ctx, struct kap_str topic)
+{
+    kap_buf_addf(ctx, "%.*s ", KAP_STR_ARG(topic));
+}
+
+/* The store is told also without `persist`, as it passes the deletion on to the other members. */
+static void commands_delete_topics(void **state)
+{
+    KAP_AUTO_BUF struct kap_buf deleted = { 0 };
+    struct kap_topics *ts = kap_topics_new(&(struct kap_topics_options){
+        .types = types, .clock = &test_clock, .store = { .ctx = &deleted, .delete_topic = note_deletion } });
+    struct kap_buf commands[3] = { { 0 } };
+    struct kap_event_state st;
+    apply(ts, "main:task:alert2", "x", KAP_LEVEL_OK, NULL); /* of run 7 */
+    apply(ts, "shared", "x", KAP_LEVEL_CRITICAL, NULL);
+    kap_command_forget_task(KAP_STR("task"), 6, &commands[0]);
+    kap_command_delete_topic(KAP_STR("shared"), &commands[1]);
+    kap_command_forget_task(KAP_STR("task"), 7, &commands[2]);
+    for (size_t i = 0; i < KAP_COUNT(commands); i++) {
+        kap_topics_execute(ts, kap_buf_str(&commands[i]));
+        kap_buf_done(&commands[i]);
+        assert_int_equal(kap_topics_state(ts, KAP_STR("shared"), KAP_STR("x"), &st, NULL), i < 1);
+        assert_int_equal(kap_topics_state(ts, KAP_STR("main:task:alert2"), KAP_STR("x"), &st, NULL), i < 2);
+    }
+    kap_topics_delete(ts, KAP_STR("deleted by the leader"));
+    assert_string_equal(deleted.p, "shared main:task:alert2 ");
+    kap_topics_free(ts);
+}
+
 static void states_of_deleted_tasks_are_removed(void **state)
 {
     struct kap_topics *ts = open_topics(true);
@@ -805,6 +834,7 @@ int main(void)
         cmocka_unit_test(handlers_outlive_their_task),
         cmocka_unit_test(handlers_of_deleted_tasks_are_removed_after_delivery),
         cmocka_unit_test(handlers_of_a_task_that_runs_elsewhere),
+        cmocka_unit_test(commands_delete_topics),
         cmocka_unit_test(states_of_deleted_tasks_are_removed),
         cmocka_unit_test(handlers_of_the_configuration),
         cmocka_unit_test(restored_states),
