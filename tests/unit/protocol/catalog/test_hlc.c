@@ -41,6 +41,9 @@ TEST(what_follows_an_observed_stamp_is_larger)
     const uint64_t theirs = kap_hlc_now(&there, noon_ns + 30 * KAP_S);
     assert_true(kap_hlc_observe(&here, theirs, noon_ns));
     assert_true(kap_hlc_now(&here, noon_ns) > theirs);
+    const uint64_t later = kap_hlc_now(&there, noon_ns + 40 * KAP_S);
+    assert_true(kap_hlc_observe(&here, later, noon_ns));
+    assert_true(kap_hlc_now(&here, noon_ns) > later);
 }
 
 TEST(an_older_stamp_teaches_nothing)
