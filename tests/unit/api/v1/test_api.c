@@ -103,6 +103,22 @@ static void unpublish(void *ctx, struct kap_str task, struct kap_str endpoint)
     kap_outputs_unpublish(ctx, task, endpoint);
 }
 
+static void execute(void *topics, struct kap_str command)
+{
+    kap_topics_execute(topics, command);
+}
+
+static bool are_executed(void *topics)
+{
+    return true;
+}
+
+/* A server without a cluster executes each command at once. */
+static struct kap_command_service commands_for(struct kap_topics *topics)
+{
+    return (struct kap_command_service){ topics, execute, are_executed };
+}
+
 static int start(void **cmocka_state)
 {
     struct kap_error err;
@@ -127,6 +143,7 @@ static int start(void **cmocka_state)
        &err);
     kap_tasks_start(api.tasks);
     api.topics = kap_topics_new(&(struct kap_topics_options){ .types = types, .persist = true, .env = no_env });
+    api.commands = commands_for(api.topics);
     OK(kap_topic_handlers_new(definitions, api.topics, &api.handlers, &err), &err);
     server = kap_httpd_new(&(struct kap_httpd_options){ .bind_address = KAP_STR("127.0.0.1:0") });
     kap_api_routes(server, &api);
@@ -260,11 +277,6 @@ static int64_t test_time(void *ctx)
 
 static struct kap_topics *posted; /* executes the commands */
 
-static void execute(void *ctx, struct kap_str command)
-{
-    kap_topics_execute(posted, command);
-}
-
 static void note_alert(void *ctx, struct kap_event *ev)
 {
     struct kap_decision d = { 0 };
@@ -292,7 +304,7 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     api.clock = &clock;
     posted = kap_topics_new(
         &(struct kap_topics_options){ .clock = &clock, .driver = { .ctx = &alerts, .raise = note_alert } });
-    api.commands = (struct kap_command_service){ .send = execute };
+    api.commands = commands_for(posted);
     struct kap_task_alerts *a = kap_task_alerts_idle(&api);
     check_json("POST", BASE "/tasks",
                "{\"id\": \"e\", \"status\": \"enabled\", \"dbrps\": [{\"db\": \"d\", \"rp\": \"r\"}],"
@@ -305,7 +317,7 @@ TEST(a_task_at_which_all_points_fail_is_an_alert)
     kap_task_alerts_free(a);
     CALLS(port, "DELETE", BASE "/tasks/e", NULL, NULL, 204, "");
     api.clock = &kap_clock_system;
-    api.commands = (struct kap_command_service){ 0 };
+    api.commands = commands_for(api.topics);
     kap_topics_free(posted);
 }
 
