@@ -28,8 +28,8 @@ static bool is_lower_bound(const struct kap_tracking_config *c, const struct kap
            v->f * (double)c->unit_ns * (1 + 1e-9) < (double)time_ns - (double)seen_ns;
 }
 
-/* Raises the lower bounds in `fields`. False: there is none. */
-static bool raise_bounds(const struct kap_node *n, const struct kap_point *p, int64_t seen_ns,
+/* Raises the lower bounds in `fields` to `high`. False: there is none. */
+static bool raise_bounds(const struct kap_node *n, const struct kap_point *p, int64_t seen_ns, int64_t high,
                          struct kap_field_buf *fields)
 {
     bool any = false;
@@ -44,7 +44,7 @@ static bool raise_bounds(const struct kap_node *n, const struct kap_point *p, in
             continue;
         if (!any)
             kap_field_buf_copy(fields, p->fields, p->nfields);
-        kap_field_buf_set(fields, key, c->counts_points ? kap_value_i(VERY_LONG) : kap_value_f((double)VERY_LONG));
+        kap_field_buf_set(fields, key, c->counts_points ? kap_value_i(high) : kap_value_f((double)high));
         any = true;
     }
     return any;
@@ -63,10 +63,17 @@ bool alert_is_in_doubt(struct kap_node *n, struct state *s, const struct group *
                        enum kap_level level)
 {
     const enum kap_level current = alert_current_level(g);
-    if (level >= current || has_states(s->compiled) || !raise_bounds(n, p, g->alerted->seen_ns, &s->fields))
+    if (level >= current || has_states(s->compiled))
         return false;
-    const struct kap_point longest = kap_point_with(p, &s->fields);
-    return alert_level_of(n, s, &longest, current, &level) && level >= current;
+    /* A periodic condition such as "state_count" % 2 == 0 may hold for one high value by chance, but not for the next one too. */
+    for (int64_t high = VERY_LONG; high <= VERY_LONG + 1; high++) {
+        if (!raise_bounds(n, p, g->alerted->seen_ns, high, &s->fields))
+            return false;
+        const struct kap_point longest = kap_point_with(p, &s->fields);
+        if (!alert_level_of(n, s, &longest, current, &level) || level < current)
+            return false;
+    }
+    return true;
 }
 
 /* --- windows ---

@@ -581,6 +581,28 @@ static void no_recovery_before_it_is_known(void **state)
                      "1 1 0", "OK CRITICAL 8 7\n");
 }
 
+/* The count is certain, but a very high one would have the same level if it were even. */
+static void a_periodic_condition_on_a_count_continues_from_a_snapshot(void **state)
+{
+    static const char script[] = "stream|from()|stateCount(lambda: TRUE)|alert().id('x').stateChangesOnly().topic('t')"
+                                 ".crit(lambda: \"state_count\" % 2 == 0)";
+    KAP_AUTO_BUF struct kap_buf snapshot = { 0 };
+    struct kap_error err;
+    struct world w;
+    world_open(&w);
+    struct kap_rig *rig = task(&w, script);
+    feed(rig, "m", 1, "1 1");
+    expect(&w, "CRITICAL OK 2 0\n");
+    kap_shard_save(kap_rig_shard(rig), &snapshot);
+    kap_rig_free(rig);
+    rig = task(&w, script);
+    assert_int_equal(kap_shard_load(kap_rig_shard(rig), kap_buf_str(&snapshot), false, &err), KAP_OK);
+    feed(rig, "m", 3, "1 1");
+    expect(&w, "OK CRITICAL 3 1\nCRITICAL OK 4 0\n");
+    kap_rig_free(rig);
+    world_close(&w);
+}
+
 #define MEAN \
     "stream|from()|window().period(%s)|mean('v')|alert().crit(lambda: \"mean\" > 0.3).stateChangesOnly().topic('t')"
 
@@ -902,6 +924,7 @@ int main(void)
         cmocka_unit_test(restored_state),
         cmocka_unit_test(duration_after_an_old_snapshot),
         cmocka_unit_test(no_recovery_before_it_is_known),
+        cmocka_unit_test(a_periodic_condition_on_a_count_continues_from_a_snapshot),
         cmocka_unit_test(a_changed_window_changes_no_level_until_it_is_full),
         cmocka_unit_test(a_changed_count_changes_no_level_until_the_window_is_full),
         cmocka_unit_test(a_new_window_only_keeps_older_alerts_open),
