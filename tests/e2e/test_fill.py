@@ -70,10 +70,15 @@ def wait_filled(member, *tasks):
     wait_for(f'{tasks} run', lambda: all(executing(member, task) for task in tasks))
 
 
-def wait_checkpoint(member, task, since_ns):
-    """One that has the write which began at this time."""
+def checkpoint(member, task):
+    """Its header; empty if there is none."""
     file = member.folder / f'data/checkpoints/{task}.checkpoint'
-    wait_for('a checkpoint', lambda: file.exists() and json.loads(file.read_bytes().partition(b'\n')[0])['position'] >= since_ns)
+    return json.loads(file.read_bytes().partition(b'\n')[0]) if file.exists() else {}
+
+
+def wait_checkpoint(member, task, since_ns):
+    """One that has the write which began at this time. Only for a single server: a cluster's clock may be behind the machine's."""
+    wait_for('a checkpoint', lambda: checkpoint(member, task).get('position', 0) >= since_ns)
 
 
 def log_lines(member, text):
@@ -416,10 +421,10 @@ def replicas(t):
         t.influx.write(lines[:30])
         define(members[0], 'pair', COUNT % 'pair')
         both_run(1)
-        fed = time.time_ns()
+        sizes = [wait_for('a checkpoint', lambda m=member: checkpoint(m, 'pair'))['bytes'] for member in members]
         write(lines[30])
-        for member in members:
-            wait_checkpoint(member, 'pair', fed)
+        for member, size in zip(members, sizes):
+            wait_for('a checkpoint with the point', lambda m=member, before=size: checkpoint(m, 'pair')['bytes'] > before)
         kill_together(members)
         t.influx.write(lines[31:])
         for member in members:
