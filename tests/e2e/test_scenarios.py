@@ -81,7 +81,7 @@ class Hosts(unittest.TestCase):
                 len(host.get('/alerts/topics/three/handlers')['handlers']) == 3)
 
     def setUp(self):
-        self.began = time.monotonic()
+        self.began, self.struck = time.monotonic(), None
         for sink in self.sinks.values():
             sink.status, sink.delay, sink.on_delivery, sink.lose_answers = 200, 0.0, None, 0
             sink.refused = set()
@@ -145,6 +145,8 @@ class Hosts(unittest.TestCase):
 
     def settle(self):
         """Ends all faults and sends a marker. Afterwards no earlier event can arrive."""
+        if self.struck:  # Others notice a kill before the process has ended, and it would not be started again.
+            wait_for('the fault is complete', self.struck.is_set)
         self.net.heal()
         wait_one_view(self.hosts)
         for host in self.hosts:
@@ -166,11 +168,13 @@ class Hosts(unittest.TestCase):
     def when_delivered(self, name, what, handler='h1'):
         """Does something while the endpoint has the event and has not answered yet."""
         once = threading.Event()
+        struck = self.struck = threading.Event()
 
         def on_delivery(delivery):
             if delivery.event['id'] == name and not once.is_set():
                 once.set()
                 what()
+                struck.set()
         self.sinks[handler].on_delivery = on_delivery
 
 
