@@ -45,10 +45,9 @@ class OnCall(unittest.TestCase):
         self.a.post('/oncall/people', {'id': name, 'contacts': [{'kind': 'post', 'options': {'url': url}, **more}]})
 
     def schedule(self, steps):
-        shift = datetime.datetime.now(datetime.UTC) - datetime.timedelta(hours=9)  # it began on Monday at 9
-        monday = (shift - datetime.timedelta(days=shift.weekday())).date()
+        began = datetime.datetime.now(datetime.UTC) - datetime.timedelta(days=3)  # so ann's shift does not end during a test
         self.a.post('/oncall/schedules', {'id': 'db', 'steps': steps, 'rotations': [
-            {'people': ['ann', 'ben'], 'change': 'mon 09:00', 'from': monday.isoformat()}]})
+            {'people': ['ann', 'ben'], 'change': f'{began:%a} 09:00'.lower(), 'from': began.date().isoformat()}]})
 
     def write(self, host, value):
         line = f'm,host={host} v={value} {time.time_ns()}\n'
