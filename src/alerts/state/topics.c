@@ -89,7 +89,8 @@ struct kap_topic *kap_topics_make(struct kap_topics *ts, struct kap_str name)
 struct kap_topic *kap_topics_for_event(struct kap_topics *ts, struct kap_str name)
 {
     struct kap_topic *t = kap_topics_make(ts, name);
-    t->shown = t->shown || !kap_topic_is_anonymous(name);
+    const bool task_runs_here = t->ninlines > 0 && !t->closed; /* its topic may have been deleted meanwhile */
+    t->shown = t->shown || task_runs_here || !kap_topic_is_anonymous(name);
     return t;
 }
 

@@ -372,6 +372,10 @@ static void anonymous_topics_come_back(void **state)
         enum kap_level previous;
         apply(ts, name.p, "x", KAP_LEVEL_OK, &previous);
         assert_int_equal(previous, persist ? KAP_LEVEL_CRITICAL : KAP_LEVEL_OK);
+        kap_topics_delete(ts, name);
+        assert_false(kap_topics_knows(ts, name));
+        assert_string_equal(apply(ts, name.p, "y", KAP_LEVEL_CRITICAL, NULL), "out0 out1");
+        assert_true(kap_topics_knows(ts, name));
         o.url = KAP_STR("bad");
         assert_int_equal(kap_topics_open(ts, name, &node, &e), KAP_EINVAL);
         kap_topics_free(ts);
