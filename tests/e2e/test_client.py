@@ -78,9 +78,9 @@ class WithServer(unittest.TestCase):
         self.assertEqual((got.returncode, got.stderr), (0, ''), args)
         return got.stdout
 
-    def end_recording(self, db='d', rp='r'):
+    def end_recording(self):
         """A point later than its end; without one it waits for late data."""
-        self.server.write(f'm v=1 {time.time_ns() + 3600 * 10**9}', db=db, rp=rp)
+        self.server.write(f'm v=1 {time.time_ns() + 3600 * 10**9}', db='d', rp='r')
 
     def silent(self, *args):
         self.assertEqual(self.ok(*args), '', args)
@@ -513,7 +513,8 @@ class Description(WithServer):
         self.call('POST', b + '/alerts/silences', b + '/alerts/silences', {'topic': 'x', 'duration': '1h', 'tags': {'a': 'b'}})
         self.call('POST', b + '/recordings/stream', b + '/recordings/stream',
                   {'id': 'rec', 'task': 'cpu', 'stop': time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + 1))}, 201)
-        self.end_recording('telegraf', 'autogen')
+        # Without a later point of its task it waits for late data, for a minute if its end has passed already.
+        self.server.write(f'cpu,host=a idle=95 {time.time_ns() + 60 * 10**9}', db='telegraf')
         wait_for('it is recorded', lambda: self.server.request('GET', b + '/recordings/rec')[0] == 200)
         self.call('POST', b + '/replays', b + '/replays', {'id': 'rep', 'task': 'cpu', 'recording': 'rec'}, 201)
         wait_for('it is replayed', lambda: self.server.request('GET', b + '/replays/rep')[0] == 200)
