@@ -22,6 +22,9 @@ struct kap_once_work {
     /* Does it. False: it failed, and another replica is to try. `ret` NULL: there is no other replica. */
     bool (*run)(void *ctx, struct kap_once_result *ret);
     void *ctx;
+    /* Equal work of the same caller is done each time. Another caller, such as the node after a restart of its task, gets the
+     * earlier results. 0: equal work is always the same work. */
+    uint64_t caller;
 };
 
 enum kap_once_end {

@@ -16,7 +16,6 @@
 #define KAP_KEEP_ALIVE_NS (2 * KAP_S)            /* its connection is probed */
 #define KAP_SLOW_LEASE_NS (3500 * KAP_MS)        /* the lease while all members answer slowly */
 #define KAP_TAKEOVER_NS (4 * KAP_S)              /* it is removed from the view; the next member leads */
-#define KAP_ONCE_CALL_NS (4500 * KAP_MS)         /* another replica does the work that it had claimed */
 #define KAP_LINK_DOWN_NS (3 * KAP_KEEP_ALIVE_NS) /* its connection is closed */
 #define KAP_MOVE_NS (15 * KAP_S)                 /* its tasks run on other members by then */
 #define KAP_CUT_OFF_NS (60 * KAP_S)              /* its silence no longer means that this member may be cut off */

@@ -1,4 +1,3 @@
 subdir('catalog')
 subdir('delivery')
-subdir('claims')
 subdir('members')

@@ -140,9 +140,7 @@ static enum kap_status open_order(struct kap_daemon *d, struct kap_error *err)
                                                                        .loop = d->loop,
                                                                        .cluster = d->cluster,
                                                                        .peers = d->peers,
-                                                                       .clock = &kap_clock_system,
-                                                                       .coordinator = kap_order_coordinator,
-                                                                       .ctx = d->order });
+                                                                       .alerts = d->alerts });
     d->services.once = kap_once_service_api(d->once);
     return KAP_OK;
 }

@@ -153,8 +153,8 @@ static void name_request(struct kap_str name, const struct kap_http_request *req
     kap_buf_addn(out, &body, sizeof body);
 }
 
-static void http_once(void *ctx, struct kap_str task, struct kap_str name, const struct kap_http_request *req,
-                      struct kap_http_reply *ret, struct kap_arena *arena)
+static void http_once(void *ctx, struct kap_str task, struct kap_str name, uint64_t caller,
+                      const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena)
 {
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
@@ -167,7 +167,8 @@ static void http_once(void *ctx, struct kap_str task, struct kap_str name, const
                                                    REQUEST_MARGIN_NS,
                                         .cancel = &kap_stop_overdue,
                                         .run = make_request,
-                                        .ctx = &r };
+                                        .ctx = &r,
+                                        .caller = caller };
     ask_outside(s);
     if (s->once.run(s->once.ctx, &work, &result) == KAP_ONCE_KNOWN)
         *ret = (struct kap_http_reply){ .status = (int)result.code,

@@ -191,10 +191,8 @@ unit_tests = {
     ],
     'protocol/delivery': [
         'record',
+        'responses',
         'wire',
-    ],
-    'protocol/claims': [
-        'claims',
     ],
     'protocol/members': [
         'consent',

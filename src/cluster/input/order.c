@@ -59,22 +59,6 @@ bool order_is_in_step(const struct kap_order *o)
     return o->merged == o->epoch;
 }
 
-bool kap_order_coordinator(void *order, kap_uuid ret, bool *ret_leads)
-{
-    struct kap_order *o = order;
-    kap_uuid view[KAP_MEMBERS_MAX];
-    const size_t n = order_copy_view(o, view);
-    for (size_t i = 0; i < n; i++) {
-        const bool is_self = strcmp(view[i], o->opts.self) == 0;
-        if (!is_self && !order_is_linked(o, view[i]))
-            continue;
-        memcpy(ret, view[i], sizeof(kap_uuid));
-        *ret_leads = i == 0;
-        return !is_self || kap_clock_mono(o->opts.clock) < o->lease_ns;
-    }
-    return false;
-}
-
 static void note_view(struct kap_order *o)
 {
     struct kap_str ids[KAP_MEMBERS_MAX];
@@ -242,7 +226,6 @@ static void on_ticked(void *order)
     if (!o->has_members)
         return;
     const uint64_t views = kap_delivery_stats(o->delivery).views;
-    o->lease_ns = kap_delivery_lease(o->delivery).until_ns;
     if (views != o->views)
         note_view(o);
     o->views = views;

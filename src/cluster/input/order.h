@@ -42,8 +42,6 @@ struct kap_forwarding_service kap_order_service(struct kap_order *o);
 struct kap_handover_feed kap_order_feed(struct kap_order *o);
 /* Appends why this member is not ready, or with `for_data` why it takes no writes. False: it does not wait. */
 bool kap_order_waits(struct kap_order *o, bool for_data, struct kap_buf *why);
-/* The first member of the view that this one reaches. False: there is none, or it is this one and may have been replaced. */
-bool kap_order_coordinator(void *order, kap_uuid ret, bool *ret_leads);
 void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w);
 
 #endif

@@ -80,13 +80,6 @@ void kap_peers_reply(struct kap_peers *p, uint64_t number, enum kap_status statu
     kap_rpc_net_reply(p->cluster->rpc, number, status, KAP_STR(""), err);
 }
 
-void kap_peers_reply_with(struct kap_peers *p, uint64_t number, const Kap__Rpc__PeerAnswer *answer)
-{
-    KAP_AUTO_BUF struct kap_buf bytes = { 0 };
-    kap_rpc_pack(&bytes, &answer->base);
-    kap_rpc_net_reply(p->cluster->rpc, number, KAP_OK, kap_buf_str(&bytes), NULL);
-}
-
 void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number, struct kap_str bytes)
 {
     struct kap_error err;
@@ -162,15 +155,6 @@ void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rp
         p->spare = bytes;
     else
         kap_buf_done(&bytes);
-}
-
-static void ignore(void *ctx, enum kap_status status, const Kap__Rpc__PeerAnswer *answer)
-{
-}
-
-void kap_peers_send(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns)
-{
-    kap_peers_call_later(p, member, call, timeout_ns, ignore, NULL);
 }
 
 struct kap_asking { /* shared by the thread that waits and the loop, until it is done */

@@ -35,7 +35,6 @@ void kap_peers_serve_on_loop(struct kap_peers *p, int kind, kap_peer_later_fn fn
 /* The loop's thread. */
 void kap_peers_request(struct kap_peers *p, struct kap_str from, uint64_t number, struct kap_str bytes);
 void kap_peers_reply(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err);
-void kap_peers_reply_with(struct kap_peers *p, uint64_t number, const Kap__Rpc__PeerAnswer *answer);
 /* The first one from any thread. */
 void kap_peers_reply_soon(struct kap_peers *p, uint64_t number, enum kap_status status, const struct kap_error *err);
 /* A call from the loop, without waiting: fn() has the answer, on the loop; NULL unless the status is KAP_OK. */
@@ -45,9 +44,6 @@ void kap_peers_call_later(struct kap_peers *p, const char *member, const Kap__Rp
 
 /* The protocol version in use with a member; 0: not known. The loop's thread. */
 unsigned kap_peers_protocol(const struct kap_peers *p, const char *member);
-
-/* A call from the loop whose answer is not waited for. */
-void kap_peers_send(struct kap_peers *p, const char *member, const Kap__Rpc__PeerCall *call, int64_t timeout_ns);
 
 /* Waits until there is a connection to each member that gossip sees, where one may be expected, for example right
  * after a partition. For answers on behalf of all members. Bounded; returns at once in most cases. Any thread but

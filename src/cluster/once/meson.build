@@ -1,5 +1,4 @@
 sources += files(
     'once.c',
-    'once_results.c',
     'standby.c',
 )

@@ -1,10 +1,11 @@
-/* The replicas of a task do some work once for all of them: requests of httpPost nodes, queries of batch tasks. Which
- * replica does it: protocol/claims/claims.h. The coordinator is the leader of the view.
+/* The replicas of a task do some work once for all of them: requests of httpPost nodes, queries of batch tasks. This
+ * service connects the threads that have such work to the replicated log (protocol/delivery/calls.h).
  * Ownership: owned by the daemon; all options are borrowed. */
 #ifndef KAP_CLUSTER_ONCE_ONCE_H
 #define KAP_CLUSTER_ONCE_ONCE_H
 
 #include "base/once.h"
+#include "cluster/alerts/alerts.h"
 #include "cluster/membership/peers.h"
 
 struct kap_once_service;
@@ -14,12 +15,9 @@ struct kap_once_service_options {
     struct kap_loop *loop;
     struct kap_cluster *cluster;
     struct kap_peers *peers;
-    const struct kap_clock *clock;
-    bool (*coordinator)(void *ctx, kap_uuid ret, bool *ret_leads); /* false: there is none at present */
-    void *ctx;
+    struct kap_alerts *alerts; /* has the replicated log */
 };
 
-/* Before the cluster starts. */
 struct kap_once_service *kap_once_service_new(const struct kap_once_service_options *opts);
 void kap_once_service_free(struct kap_once_service *s); /* after the loop has drained; NULL is fine */
 struct kap_once kap_once_service_api(struct kap_once_service *s);

@@ -69,6 +69,12 @@ void delivery_part(struct kap_delivery *d, struct peer *from, enum part part, st
     case PART_WRITE_KNOWN: input_on_known(d, from, &r); break;
     case PART_STATE_TAKEN: transfer_on_taken(d, from, &r); break;
     case PART_STATE_CONFIRMED: transfer_on_confirmed(d, from, &r); break;
+    case PART_CALL:
+    case PART_RESPONSE:
+    case PART_CALL_MADE:
+    case PART_CALL_FAILED:
+    case PART_READ:
+    case PART_DATA: calls_on_part(d, from, part, &r); break;
     default: join_on_item(d, from, part, &r);
     }
     if (r.bad)
@@ -315,6 +321,7 @@ void kap_delivery_tick(struct kap_delivery *d)
     view_tick(d);
     input_tick(d);
     commands_tick(d);
+    calls_tick(d);
     proposals_tick(d);
     commit(d);
     log_tick(d);
@@ -331,8 +338,9 @@ void kap_delivery_tick(struct kap_delivery *d)
 
 int64_t kap_delivery_deadline(const struct kap_delivery *d)
 {
-    const int64_t times[] = { link_deadline(d), view_deadline(d), proposals_deadline(d), store_deadline(d),
-                              sync_deadline(d), lead_deadline(d), transfer_deadline(d),  input_deadline(d) };
+    const int64_t times[] = { link_deadline(d),     view_deadline(d),  proposals_deadline(d),
+                              store_deadline(d),    sync_deadline(d),  lead_deadline(d),
+                              transfer_deadline(d), input_deadline(d), calls_deadline(d) };
     int64_t at = d->unseen ? d->now : d->config.forget_ns > 0 ? d->sources.forget_at : INT64_MAX;
     for (size_t i = 0; i < KAP_COUNT(times); i++)
         at = KAP_MIN(at, times[i]);
@@ -439,6 +447,7 @@ void kap_delivery_free(struct kap_delivery *d)
     lead_done(d);
     sources_done(d);
     commands_done(d);
+    calls_done(d);
     input_done(d);
     kap_free((void *)d->named.v);
     kap_buf_done(&d->named.note);

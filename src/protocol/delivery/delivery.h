@@ -5,7 +5,8 @@
  * leads. It alone accepts events, writes them into a log that all members apply, and has them delivered. An event
  * that a replica of a task raises on another member is a proposal. It is dropped when the log has it; if the log
  * does not get it in time, it is offered to the leader. A delivery starts when the members have the log up to its
- * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings its own events along when it joins the others again. The log also has the input of the tasks: see input.h.
+ * event, so a new leader knows what was delivered. There is no quorum: a member that is alone continues, and brings its own events along when it joins the others again.
+ * The log also has the input of the tasks (input.h), and their calls to external systems (calls.h).
  *
  * Inputs: kap_delivery_submit (from a task of this member), _command, _message, _outcome, _members, _tick. Outputs are calls
  * of struct kap_delivery_io while an input is handled; they must not call inputs. Messages are sent by _tick, which

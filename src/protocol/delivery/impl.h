@@ -11,6 +11,8 @@
  *   sync       sends a joining member the changes that it lacks
  *   transfer   events that are part of a transferred task state and are not accepted yet
  *   input      the writes of all members, as entries of the log
+ *   calls      calls of replicas to external systems, and their responses, as entries of the log
+ *   responses  the table of recent calls
  *   link       numbered messages between two processes
  *   relay      messages by way of a third member
  *   sources    the records of all series
@@ -30,6 +32,7 @@
 #include "base/timeouts.h"
 #include "protocol/delivery/input.h"
 #include "protocol/delivery/record.h"
+#include "protocol/delivery/responses.h"
 #include "protocol/delivery/wire.h"
 #include <stdio.h>
 
@@ -425,6 +428,18 @@ struct commands {
     uint64_t view;                 /* in which the own ones were sent */
 };
 
+struct ended_call { /* of this member; the log lacks its end */
+    uint64_t key;
+    uint64_t view; /* in which it was sent to the leader; 0: in none */
+};
+
+struct calls {
+    struct kap_delivery_call *first; /* one for each thread that waits or calls */
+    struct ended_call *ended;
+    size_t nended, ended_cap;
+    bool has_news;
+};
+
 struct sources {
     struct kap_table by_key;
     int64_t forget_at;  /* when sources without events are looked for next */
@@ -457,6 +472,8 @@ struct kap_delivery {
     struct pending_events pending;
     struct sources sources;
     struct commands commands;
+    struct calls calls;
+    struct responses responses;
 
     /* for all files */
     struct kap_delivery_stats stats;
@@ -499,9 +516,25 @@ enum part {
     PART_WRITE,           /* to the leader */
     PART_WRITE_KNOWN,     /* the answer if the log has an equal one */
     PART_EXECUTED,        /* the answer, which follows the log entries that the command has caused */
+    PART_CALL,            /* asks the leader to assign an external call to the sender */
+    PART_RESPONSE,        /* the answer if the log has its response */
+    PART_CALL_MADE,       /* the response, to the leader */
+    PART_CALL_FAILED,     /* to the leader */
+    PART_READ,            /* asks the member that has made a call for a part of its data */
+    PART_DATA,            /* the answer */
 };
 
-enum log_kind { LOG_EVENT = 1, LOG_DELIVERED, LOG_VIEW, LOG_TOPIC, LOG_STATE, LOG_RECORD, LOG_INPUT };
+enum log_kind {
+    LOG_EVENT = 1,
+    LOG_DELIVERED,
+    LOG_VIEW,
+    LOG_TOPIC,
+    LOG_STATE,
+    LOG_RECORD,
+    LOG_INPUT,
+    LOG_CALL,
+    LOG_RESPONSE
+};
 
 /* delivery.c */
 void delivery_notice(struct kap_delivery *d, enum kap_delivery_notice_kind kind, struct kap_str member,
@@ -689,6 +722,14 @@ void commands_tick(struct kap_delivery *d);
 void commands_on_command(struct kap_delivery *d, const struct peer *from, struct reader *r);
 void commands_on_executed(struct kap_delivery *d, struct reader *r);
 void commands_done(struct kap_delivery *d);
+
+/* calls.c */
+void calls_on_owner(struct kap_delivery *d, struct reader *in);
+void calls_on_response(struct kap_delivery *d, struct reader *in);
+void calls_on_part(struct kap_delivery *d, struct peer *from, enum part part, struct reader *in);
+void calls_tick(struct kap_delivery *d);
+int64_t calls_deadline(const struct kap_delivery *d);
+void calls_done(struct kap_delivery *d);
 
 /* route.c */
 /* asks the member that reaches the endpoint; false: this member does */

@@ -374,6 +374,8 @@ static void log_take(struct kap_delivery *d, struct kap_str bytes)
     case LOG_STATE: take_state(d, &r, index); break;
     case LOG_INPUT: input_on_entry(d, &r); break;
     case LOG_RECORD: take_record(d, &r, index); break;
+    case LOG_CALL: calls_on_owner(d, &r); break;
+    case LOG_RESPONSE: calls_on_response(d, &r); break;
     default: r.bad = true;
     }
     if (r.bad)

@@ -1,4 +1,5 @@
 sources += files(
+    'calls.c',
     'commands.c',
     'delivery.c',
     'input.c',
@@ -11,6 +12,7 @@ sources += files(
     'proposals.c',
     'record.c',
     'relay.c',
+    'responses.c',
     'route.c',
     'sources.c',
     'sync.c',

@@ -25,6 +25,7 @@ struct state {
     const struct kap_sym *code;     /* NULL: the status is not kept */
     struct kap_field_buf fields;
     struct kap_arena *arena, *lasting; /* of one request; of the headers */
+    uint64_t caller;                   /* differs for each start of the node */
 };
 
 struct group {
@@ -92,7 +93,9 @@ static enum kap_status prepare(struct kap_node *n, struct state *s, struct kap_e
 
 static enum kap_status open_post(struct kap_node *n, void *state, struct kap_error *err)
 {
+    static _Atomic uint64_t starts;
     struct state *s = state;
+    s->caller = ++starts;
     s->cfg = kap_node_config(n);
     s->code = s->cfg->code_field.n ? kap_sym(s->cfg->code_field) : NULL;
     s->arena = kap_arena_new();
@@ -149,7 +152,7 @@ static void request(struct kap_node *n, struct state *s, const struct kap_http_r
         return;
     }
     kap_buf_addf(&name, "%s %.*s %lld", kap_node_name(n), KAP_STR_ARG(kap_node_task_run(n)), (long long)time_ns);
-    services->http_once(services->ctx, kap_node_task(n), kap_buf_str(&name), req, ret, s->arena);
+    services->http_once(services->ctx, kap_node_task(n), kap_buf_str(&name), s->caller, req, ret, s->arena);
 }
 
 /* Posts a row; the HTTP status, 0 when there was no answer. */

@@ -88,9 +88,9 @@ struct kap_services {
     /* One HTTP request from a worker; waits for the answer up to the timeout (10 s when 0). */
     void (*http)(void *ctx, const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
     /* The same for a request with an effect: the replicas of a task send it once, and all get its status. `name`
-     * distinguishes it from other requests of the task with the same content. NULL: as http(). */
-    void (*http_once)(void *ctx, struct kap_str task, struct kap_str name, const struct kap_http_request *req,
-                      struct kap_http_reply *ret, struct kap_arena *arena);
+     * distinguishes it from other requests of the task with the same content. `caller`: see base/once.h. NULL: as http(). */
+    void (*http_once)(void *ctx, struct kap_str task, struct kap_str name, uint64_t caller,
+                      const struct kap_http_request *req, struct kap_http_reply *ret, struct kap_arena *arena);
     /* A named [[httppost]] endpoint: false when there is none. Strings are borrowed until shutdown. */
     const struct kap_httppost_endpoint *(*httppost_endpoint)(void *ctx, struct kap_str name);
 

@@ -1,3 +1,0 @@
-sources += files(
-    'claims.c',
-)

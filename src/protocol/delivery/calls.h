@@ -1,0 +1,32 @@
+/* Calls to external systems, such as queries and requests of `httpPost`, as entries of the delivery log (delivery.h).
+ *
+ * All replicas of a task reach the same call. The leader assigns it to the first member that asks, and to the next one if that
+ * member fails, leaves the view or takes too long. The response is an entry too, so all replicas continue with the same one, and
+ * a new leader repeats no call. These entries do not queue behind the input, whose reader may be waiting for them.
+ * Threads and time: as in delivery.h. */
+#ifndef KAP_PROTOCOL_DELIVERY_CALLS_H
+#define KAP_PROTOCOL_DELIVERY_CALLS_H
+
+#include "base/once.h"
+#include "protocol/delivery/delivery.h"
+
+#define KAP_RESPONSES_BYTES ((size_t)64 << 20) /* of the data of all responses that a member keeps */
+
+struct kap_delivery_call { /* belongs to the driver, which keeps it until kap_delivery_end_call() */
+    uint64_t key;          /* equal on all replicas */
+    uint64_t caller;       /* see struct kap_once_work */
+    int64_t most_ns;
+    /* Is called once. With `is_known` the call has its response; otherwise this member has to make it. */
+    void (*answer)(struct kap_delivery_call *call, bool is_known);
+    struct kap_once_result response; /* the driver frees its data */
+
+    struct kap_delivery_call *next; /* This and the rest belong to the protocol. */
+    int64_t asked_at, read_at;      /* the latest request for the call, and for a part of its data; 0: there was none */
+    bool is_assigned, is_answered;
+};
+
+void kap_delivery_begin_call(struct kap_delivery *d, struct kap_delivery_call *call);
+/* May come before the answer. `was_made`: this member has made the call with success, and the log takes call->response. */
+void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *call, bool was_made);
+
+#endif
