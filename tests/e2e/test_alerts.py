@@ -14,7 +14,7 @@ import unittest
 import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import SOAK, Cluster, Sink, free_ports, soak_only, wait_delivered, wait_for, wait_settled, wait_stored  # noqa: E402
+from cluster import SOAK, Cluster, Sink, free_ports, soak_only, wait_delivered, wait_for, wait_one_view, wait_settled, wait_stored  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
@@ -545,6 +545,27 @@ class Replays(Alerts):
         before = len(sink.deliveries)
         replay('new')  # with times of now: handlers can be tried
         wait_for('its events arrive', lambda: len(sink.deliveries) >= before + 3)
+
+
+class ReplayOnAFollower(Alerts):
+    names = ('serverA', 'serverB')
+
+    def test_it_notifies_the_handlers_in_the_script_and_leaves_the_live_topic_alone(self):
+        """The replay has the ID "main", with which the topics of live tasks begin."""
+        sink, members = self.sink(), self.cluster.members
+        wait_one_view(members)
+        follower = next(m for m in members if not m.stats('kapacitor_alerts')['leads'])
+        self.task('t', f'''stream|from().measurement('m')|alert().id('a').crit(lambda: "v" > 10).post('{sink.url}')''')
+        wait_for('the task runs', lambda: all('t' in m.running() for m in members))
+        follower.post('/recordings/stream', {'id': 'r', 'task': 't', 'stop': time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(time.time() + 60))})
+        follower.write(f'm v=20 {time.time_ns()}')
+        follower.write(f'm v=1 {time.time_ns() + 61 * 10**9}')  # a point after the stop ends the recording
+        wait_for('the recording ends', lambda: follower.request('GET', '/kapacitor/v1/recordings/r')[0] == 200)
+        wait_for('the live events', lambda: seen(sink) == [('a', 'CRITICAL'), ('a', 'OK')])
+        follower.post('/replays', {'id': 'main', 'task': 't', 'recording': 'r'})
+        wait_for('the replayed event', lambda: seen(sink)[2:] == [('a', 'CRITICAL')])
+        for member in members:
+            self.assertEqual(member.get('/alerts/topics/main:t:alert2')['level'], 'OK')
 
 
 class TasksThatGo(Alerts):

@@ -213,7 +213,7 @@ static struct kap_topic *topic_with_handlers(struct kap_topics *ts, const struct
     const struct kap_table_driver *d = &ts->opts.driver;
     kap_lock(&ts->lock);
     struct kap_topic *t = kap_topics_for_event(ts, ev->topic);
-    if (!d->recall || !kap_topic_lacks_script(t, ev->run))
+    if (!d->recall || !kap_topic_lacks_script_for(t, ev))
         return t;
     kap_unlock(&ts->lock);
     d->recall(d->ctx, ev->topic);

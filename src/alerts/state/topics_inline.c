@@ -161,12 +161,26 @@ bool kap_topic_lacks_script(const struct kap_topic *t, struct kap_str run)
            kap_str_to_i64(run, &run_ns) && run_ns > t->recalled_ns;
 }
 
+/* The topic is "REPLAY:TASK:NODE", and the run of the event is REPLAY. */
+static bool is_for_script_of_replay(const struct kap_event *ev)
+{
+    KAP_AUTO_BUF struct kap_buf prefix = { 0 };
+    kap_buf_addf(&prefix, "%.*s:%.*s:", KAP_STR_ARG(ev->run), KAP_STR_ARG(ev->task));
+    return kap_str_has_prefix(ev->topic, kap_buf_str(&prefix));
+}
+
+bool kap_topic_lacks_script_for(const struct kap_topic *t, const struct kap_event *ev)
+{
+    return ev->replayed ? t->ninlines == 0 && t->recalled_ns == 0 && is_for_script_of_replay(ev)
+                        : kap_topic_lacks_script(t, ev->run);
+}
+
 bool kap_topics_lacks_script(struct kap_topics *ts, const struct kap_event *ev)
 {
-    if (!kap_topic_is_anonymous(ev->topic))
+    if (!kap_topic_is_anonymous(ev->topic) && !ev->replayed)
         return false;
     kap_lock(&ts->lock);
-    const bool lacks = kap_topic_lacks_script(kap_topics_make(ts, ev->topic), ev->run);
+    const bool lacks = kap_topic_lacks_script_for(kap_topics_make(ts, ev->topic), ev);
     kap_unlock(&ts->lock);
     return lacks;
 }

@@ -160,6 +160,7 @@ void kap_topics_foresee(const struct kap_topics *ts, struct kap_str topic, const
 
 /* topics_inline.c: whether the handlers that a script has in that run are missing. `t` is an anonymous topic, or any. */
 bool kap_topic_lacks_script(const struct kap_topic *t, struct kap_str run);
+bool kap_topic_lacks_script_for(const struct kap_topic *t, const struct kap_event *ev); /* also of a replay */
 
 /* topics.c */
 /* The values of a state. Strings only if there is an arena for copies and the state has the whole event. */

@@ -1,4 +1,4 @@
-/* Handlers in the script of a task that does not run here. The task runs on other members, whose events this one may
+/* Handlers in the script of a task that does not run here. The task or its replay runs on other members, whose events this one may
  * have to deliver, or it was disabled while events were pending. */
 #include "cluster/alerts/alerts_impl.h"
 
@@ -16,10 +16,11 @@ void alerts_note_pending(struct kap_alerts *a, struct kap_str packed)
     kap_map_put(a->pending_topics, topic, a);
 }
 
-/* topic: "main:TASK:NODE" */
+/* topic: "main:TASK:NODE" or "REPLAY:TASK:NODE" */
 enum kap_status alerts_recall_topic(struct kap_alerts *a, struct kap_str topic, struct kap_error *err)
 {
-    const char *task = topic.p + 5, *end = topic.p + topic.n, *colon = memchr(task, ':', (size_t)(end - task));
+    const char *task = (const char *)memchr(topic.p, ':', topic.n) + 1, *end = topic.p + topic.n;
+    const char *colon = memchr(task, ':', (size_t)(end - task));
     const struct kap_str node = kap_strn(colon + 1, (size_t)(end - colon - 1));
     struct kap_task_copy copy;
     KAP_TRY(kap_task_copy(a->tasks, kap_strn(task, (size_t)(colon - task)), &copy, err));

@@ -36,6 +36,12 @@ struct run {
 
 /* --- services: what must not meet the live task's --- */
 
+/* "main" is the scope of the live tasks, and a replay deletes the topics of its scope. */
+static struct kap_str scope_of(const struct run *r)
+{
+    return kap_str_is(r->job->replay.id, "main") ? KAP_STR("main-replay") : r->job->replay.id;
+}
+
 static bool alert_restore(void *ctx, const struct kap_alert_of *who, struct kap_event_state *ret)
 {
     const struct run *r = ctx;
@@ -166,7 +172,7 @@ static void set_services(struct run *r)
         .console_url = real->console_url,
         .server_id = real->server_id,
         .cluster_id = real->cluster_id,
-        .scope = r->job->replay.id,
+        .scope = scope_of(r),
         .hurries = !r->real_clock,
         .publish_on_request = true,
         .alert_restore = alert_restore,
@@ -246,7 +252,7 @@ static enum kap_status begin(struct run *r, int64_t data_ns, struct kap_error *e
     r->shift_ns = r->zero_ns - data_ns;
     const struct kap_rig_options options = {
         .task = r->job->replay.task,
-        .run = r->job->replay.id,
+        .run = scope_of(r),
         .services = &r->services,
         .now_ns = r->real_clock || !r->recording_time ? r->zero_ns : data_ns,
     };
