@@ -20,7 +20,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for, wait_settled  # noqa: E402
+from cluster import Cluster, Failed, Member, Sink, duplicates, free_ports, soak_only, wait_for, wait_one_view, wait_settled  # noqa: E402
 from influxdb import InfluxDBMock  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -385,15 +385,16 @@ class Forwarding(unittest.TestCase):
         a.client('kapacitor-ctl', 'member', 'remove', old.member_id)
         old.stop()
         rest = [m for m in members if m is not old]
-        for member in rest * 4:  # for 20 s
-            self.assertNotIn('lacks', member.client('kapacitor-ctl', 'status', check=False)[1])
-            time.sleep(1)
+        wait_one_view(rest)
+        enough = len(answered) + 10 * len(rest)
+        wait_for('each member has taken more writes', lambda: len(answered) > enough, 30)
         done.set()
         feeder.join()
         a.write(f'm v=1 {len(answered) + 1}', 'd', 'r', 's')
         for member in rest:
             wait_for(f'{member.hostname} has all points',
                      lambda m=member: m.get('/tasks/count/out')['series'][0]['values'][0][1] == len(answered) + 1)
+            wait_for(f'{member.hostname} reports no problem', lambda m=member: m.client('kapacitor-ctl', 'status', check=False)[0] == 0)
 
     @soak_only
     def test_what_each_member_is_sent_comes_late_and_in_no_order(self):

@@ -444,10 +444,13 @@ class StartOnTheSmallerSide(Hosts):
         wait_for('the larger side accepts writes', lambda: self.accepts(larger[0]))
         received = other.stats('kapacitor_forwarding')['received']
         starter.start()
-        until = time.monotonic() + 12  # longer than each wait of a start
-        while time.monotonic() < until:
+
+        def has_given_up_on_the_others():  # This is the last wait of a start. Until its end they are problems, not warnings.
             self.assertFalse(self.accepts(starter))
-            time.sleep(0.1)
+            return starter.client('kapacitor-ctl', 'status', check=False)[1].count('Warning: member ') == len(larger)
+        wait_for('the new process counts the others as failed', has_given_up_on_the_others, 60)
+        wait_one_view([other, starter])
+        self.assertFalse(self.accepts(starter))
         self.assertEqual(other.stats('kapacitor_forwarding')['received'], received)
         self.net.heal()
         for host in self.hosts:
