@@ -209,7 +209,7 @@ void kap_tasks_seek_again(struct kap_tasks *t, struct kap_str id)
 {
     kap_lock(&t->change);
     struct kap_definition *def = kap_tasks_get(t, KAP_DEFINITION_TASK, id);
-    if (t->started && def && def->enabled && kap_tasks_here(t, id).presence == KAP_TASK_PRESENT) {
+    if (t->started && def && def->enabled && kap_tasks_here(t, id).presence >= KAP_TASK_PRESENT) {
         kap_tasks_pause(t, id);
         kap_tasks_seek(t, def);
     }

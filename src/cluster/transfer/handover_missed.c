@@ -91,7 +91,7 @@ struct running {
 static void note_running(void *ctx, const struct kap_task_input *in)
 {
     struct running *r = ctx;
-    if (in->presence != KAP_TASK_PRESENT && !kap_tasks_here(r->tasks, in->id).starts)
+    if (in->presence < KAP_TASK_PRESENT && !kap_tasks_here(r->tasks, in->id).starts)
         return;
     KAP_GROW(r->v, r->cap, r->n + 1);
     r->v[r->n] = KAP_NEW(struct seeker);
@@ -100,7 +100,8 @@ static void note_running(void *ctx, const struct kap_task_input *in)
     }; /* The others may have changed it meanwhile. */
 }
 
-/* The tasks that other members run too. Either side may be in the middle of a change of the task. */
+/* The tasks that other members run too, also those that are no longer placed here: their outputs would be wrong after the gap.
+ * Either side may be in the middle of a change of the task. */
 static void seek_all(struct kap_handover *h)
 {
     struct running r = { .tasks = h->tasks };
