@@ -193,10 +193,10 @@ static bool placed(void *ctx, struct kap_str id)
     return kap_cluster_places(d->cluster, id);
 }
 
-static bool seeks(void *ctx, struct kap_str id, int64_t run_ns)
+static bool seeks(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns)
 {
     const struct kap_daemon *d = ctx;
-    return kap_handover_seeks(d->handover, id, run_ns);
+    return kap_handover_seeks(d->handover, id, run_ns, since_ns);
 }
 
 static bool gives(void *ctx, struct kap_str id)

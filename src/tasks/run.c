@@ -106,6 +106,14 @@ enum kap_status kap_tasks_reload(struct kap_tasks *t, struct kap_definition *def
     return st;
 }
 
+/* A reload keeps the state, so a member without a checkpoint needs the points before it too. The replicas of batch tasks and of a
+ * template's tasks seek at each reload, and have a checkpoint then. */
+static int64_t state_since(const struct kap_definition *def)
+{
+    const bool continues = def->reloading && def->type == KAP_TASK_STREAM && def->template_id.n == 0;
+    return continues && def->last_enabled_ns ? def->last_enabled_ns : def->run_ns;
+}
+
 void kap_tasks_seek(struct kap_tasks *t, struct kap_definition *def)
 {
     if (t->opt.seeks && t->opt.engine && t->started && (kap_tasks_is_placed(t, def->id) || t->restarts)) {
@@ -113,7 +121,7 @@ void kap_tasks_seek(struct kap_tasks *t, struct kap_definition *def)
         kap_tasks_set_error(t, def->id, NULL);
         kap_tasks_set_running(t, def->id, def->run_ns, 0);
         kap_tasks_set_presence(t, def->id, true, false); /* before another thread checks whether it looks for a state */
-        if (t->opt.seeks(t->opt.placed_ctx, def->id, def->run_ns))
+        if (t->opt.seeks(t->opt.placed_ctx, def->id, def->run_ns, state_since(def)))
             return;
         kap_tasks_set_running(t, def->id, 0, 0);
     }

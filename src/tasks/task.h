@@ -49,8 +49,8 @@ struct kap_tasks_options {
     /* Does this member run a copy? NULL: always. */
     bool (*placed)(void *ctx, struct kap_str id);
     /* A task is to start here that was not enabled here just now. True: its state may be elsewhere and is asked for;
-     * kap_tasks_begin() starts it. Must not call back. NULL: never. */
-    bool (*seeks)(void *ctx, struct kap_str id, int64_t run_ns);
+     * kap_tasks_begin() starts it. `since_ns`: when its state began. Must not call back. NULL: never. */
+    bool (*seeks)(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns);
     /* A running task is not placed here any more. True: others take its state from here first, and kap_tasks_let_go()
      * ends it. Must not call back. NULL: never. */
     bool (*gives)(void *ctx, struct kap_str id);

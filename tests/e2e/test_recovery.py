@@ -14,7 +14,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wait_for, wait_stored  # noqa: E402
+from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wait_for, wait_one_view, wait_stored  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
@@ -274,6 +274,17 @@ class Recovery(unittest.TestCase):
         owner.kill()
         self.write(['m,host=a v=1 3', 'm,host=a v=1 4'], [other])
         self.assertEqual(self.levels(sink, 3), [('a', 'CRITICAL'), ('a', 'OK'), ('a', 'CRITICAL')])
+
+    def test_a_task_that_is_changed_while_its_member_is_down_keeps_its_state(self):
+        owner, other = self.make_with_one_replica(COUNT)
+        wait_one_view(self.members)
+        self.points(1, 5, [other])
+        self.expect_count(5, [owner])
+        owner.kill()
+        self.assertEqual(other.request('PATCH', '/kapacitor/v1/tasks/t', json.dumps({'script': '// changed\n' + COUNT, 'reload': True}))[0], 200)
+        self.await_task([other])
+        self.points(6, 6, [other])
+        self.expect_count(6, [other])
 
     def test_a_member_that_hands_a_task_back_can_continue_it(self):
         owner, other = self.make_with_one_replica(COUNT, NO_LOG)  # so only a checkpoint has the points

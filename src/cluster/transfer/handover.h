@@ -69,7 +69,7 @@ void kap_handover_keep(struct kap_handover *h);
 void kap_handover_free(struct kap_handover *h); /* NULL is fine */
 
 /* For kap_tasks_options. */
-bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_ns);
+bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_ns, int64_t since_ns);
 bool kap_handover_gives(struct kap_handover *h, struct kap_str id);
 void kap_handover_saved(struct kap_handover *h, struct kap_str id, int64_t run_ns, uint64_t graph, struct kap_str state,
                         int64_t position_ns);

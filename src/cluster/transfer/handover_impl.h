@@ -22,8 +22,9 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     char *id;
     int64_t run_ns, sought_ns; /* see struct kap_task_here */
     int64_t since_ns;
-    int64_t held_ns; /* the position in the input log after which its input is held */
-    bool started;    /* off the list when this is set */
+    int64_t state_since_ns; /* see kap_tasks_options.seeks */
+    int64_t held_ns;        /* the position in the input log after which its input is held */
+    bool started;           /* off the list when this is set */
     struct kap_task_copy copy;
     bool has_copy;
     bool is_new_run;               /* it was enabled a moment ago, and has run nowhere */

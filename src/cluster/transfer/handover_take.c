@@ -108,7 +108,7 @@ void handover_seeker_free(struct seeker *s)
     kap_free(s);
 }
 
-bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_ns)
+bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_ns, int64_t since_ns)
 {
     struct kap_peer peers[1];
     if (kap_peers_list(h->opts.peers, peers, 1) == 0)
@@ -117,7 +117,8 @@ bool kap_handover_seeks(struct kap_handover *h, struct kap_str id, int64_t run_n
     *s = (struct seeker){
         .id = kap_strndup(id.p, id.n), .run_ns = run_ns, .sought_ns = run_ns, .since_ns = handover_now(h)
     };
-    s->is_new_run = kap_clock_wall(h->opts.clock) - run_ns < NEW_RUN_NS;
+    s->state_since_ns = since_ns;
+    s->is_new_run = kap_clock_wall(h->opts.clock) - since_ns < NEW_RUN_NS;
     kap_lock(&h->lock);
     const bool goes = !h->stopping;
     if (goes) {
@@ -179,7 +180,7 @@ static void begin(struct kap_handover *h, struct seeker *s, const struct kap_tas
     owned.release = release_seeker;
     owned.release_ctx = s;
     owned.run_ns = s->run_ns;
-    owned.since_ns = s->sought_ns;
+    owned.since_ns = s->state_since_ns;
     s->refs++;
     s->started = kap_tasks_begin(h->tasks, kap_str(s->id), s->sought_ns, &owned);
 }

@@ -35,7 +35,7 @@ static bool is_placed(void *ctx, struct kap_str id)
     return ((struct server *)ctx)->placed;
 }
 
-static bool seeks(void *ctx, struct kap_str id, int64_t run_ns)
+static bool seeks(void *ctx, struct kap_str id, int64_t run_ns, int64_t since_ns)
 {
     return ((struct server *)ctx)->seeks;
 }
