@@ -298,6 +298,26 @@ static void the_smaller_side(void **state)
     }
 }
 
+/* A leader commits its last write when it has removed the others from its view. They lack that write, and its next one. */
+static void a_write_that_was_committed_alone_keeps_its_place(void **state)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct members *m = members_new(seed, &(struct members_options){ .members = 3, .feed = MEMBERS_TELEGRAF });
+        members_run(m, 8 * KAP_S);
+        const int leader = members_leader(m);
+        for (int i = 0; i < 3; i++)
+            members_deafen(m, i, i != leader);
+        members_partition(m, 1U << leader);
+        members_feed(m, SOURCES, KAP_S, KAP_HOUR);
+        members_run(m, 5 * KAP_S);
+        members_partition(m, 0);
+        members_run(m, 5 * KAP_S);
+        for (int i = 0; i < 3; i++)
+            members_deafen(m, i, false);
+        judge(m, "committed alone", 0);
+    }
+}
+
 /* A follower that is cut off holds a write until more data arrive. Its only client sends none before it has a response. */
 static void a_held_write_does_not_block_its_client(void **state)
 {
@@ -550,6 +570,7 @@ int main(int argc, char **argv)
         TEST(two_apart),
         TEST(one_of_two_is_cut_off),
         TEST(the_smaller_side),
+        TEST(a_write_that_was_committed_alone_keeps_its_place),
         TEST(a_held_write_does_not_block_its_client),
         TEST(a_suspended_member_holds_its_backlog),
         TEST(the_side_with_the_data_continues),

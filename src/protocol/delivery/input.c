@@ -437,8 +437,11 @@ void kap_delivery_refuse_writes(struct kap_delivery *d)
 
 static void answer_committed(struct kap_delivery *d)
 {
-    while (d->input.first && d->input.first->index && d->input.first->index <= d->input.committed)
+    while (d->input.first && d->input.first->index && d->input.first->index <= d->input.committed) {
+        /* Its entry may be from before this member missed the others, and they may lack it all the same. */
+        d->input.was_apart |= d->input.unsure_at && d->input.first->bytes.n;
         answer(d, NULL, true);
+    }
 }
 
 /* ---- messages and views ---- */
