@@ -552,7 +552,7 @@ class ReplayOnAFollower(Alerts):
 
     def test_it_notifies_the_handlers_in_the_script_and_leaves_the_live_topic_alone(self):
         """The replay has the ID "main", with which the topics of live tasks begin."""
-        sink, members = self.sink(), self.cluster.members
+        sink, members = self.sink(), self.cluster.join().members
         wait_one_view(members)
         follower = next(m for m in members if not m.stats('kapacitor_alerts')['leads'])
         self.task('t', f'''stream|from().measurement('m')|alert().id('a').crit(lambda: "v" > 10).post('{sink.url}')''')
