@@ -10,11 +10,13 @@ import shutil
 import signal
 import sqlite3
 import sys
+import threading
 import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 from cluster import Cluster, Sink, kill_together, soak_only, wait_delivered, wait_for, wait_one_view, wait_stored  # noqa: E402
+from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RELEASE = pathlib.Path(sys.argv[2]).resolve() if len(sys.argv) > 2 else BUILD
@@ -197,6 +199,30 @@ class Recovery(unittest.TestCase):
         self.points(6, 6)
         self.expect_count(6)
         self.assertEqual(len(sink.all()), 6)
+
+    def test_a_member_that_restarts_at_once_makes_the_requests_that_it_had_left(self):
+        """The second request is in progress at the kill, so it is repeated."""
+        posted, was_killed = [], threading.Event()
+
+        def receive(request):
+            posted.append(json.loads(request.body)['series'][0]['values'][0][1])
+            if len(posted) == 2:
+                was_killed.wait(60)
+            return 204
+        endpoint = Endpoint(receive)
+        self.addCleanup(endpoint.close)
+        self.addCleanup(was_killed.set)
+        owner, other = self.make_with_one_replica(f"stream|from().measurement('m')|httpPost('{endpoint.url}').timeout(60s)")
+        wait_one_view(self.members)
+        other.write('m v=1 1\nm v=2 2\nm v=3 3', 'd', 'r', 's')
+        wait_for('two requests', lambda: len(posted) == 2)
+        owner.write('marker v=1', 'unread', 'r')  # The other member has the first response when this is committed.
+        owner.get('/input/schema?db=d')  # waits for the log
+        owner.kill()
+        was_killed.set()
+        owner.start()
+        wait_for('the last request', lambda: 3 in posted, 30)
+        self.assertEqual(posted, [1, 2, 2, 3])
 
     def levels(self, sink, n):
         wait_for(f'{n} alerts', lambda: len(sink.all()) >= n, 20)

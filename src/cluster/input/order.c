@@ -183,6 +183,9 @@ bool kap_order_waits(struct kap_order *o, bool for_data, struct kap_buf *why)
 
 static void on_entry(void *order, const struct kap_delivery_entry *e)
 {
+    struct kap_order *o = order;
+    if (!o->first_ns)
+        o->first_ns = e->position_ns;
     struct order_item *item = order_item_new(ITEM_ENTRY, e->bytes);
     item->at = (struct kap_entry_time){ e->position_ns, e->clock_ns, e->ahead_ns };
     order_queue(order, item);
@@ -258,6 +261,11 @@ static int64_t position(void *order)
     return ((const struct kap_order *)order)->applied_ns;
 }
 
+static int64_t first_position(void *order)
+{
+    return ((const struct kap_order *)order)->first_ns;
+}
+
 static void set_refuses(void *order, bool refuses)
 {
     ((struct kap_order *)order)->refuses = refuses;
@@ -265,7 +273,9 @@ static void set_refuses(void *order, bool refuses)
 
 struct kap_handover_feed kap_order_feed(struct kap_order *o)
 {
-    return (struct kap_handover_feed){ o, is_in_step, position, order_give_input, order_propose_change, set_refuses };
+    return (struct kap_handover_feed){
+        o, is_in_step, position, first_position, order_give_input, order_propose_change, set_refuses
+    };
 }
 
 void kap_order_stats(struct kap_order *o, struct kap_stat_writer *w)

@@ -78,6 +78,7 @@ struct kap_order {
     _Atomic unsigned epoch;     /* counts how often this member has entered or left a view */
     _Atomic unsigned merged;    /* the epoch in which it has all input of its view */
     _Atomic int64_t applied_ns; /* the position of the latest entry that the engine was given */
+    _Atomic int64_t first_ns;   /* see kap_handover_feed.first_position */
     _Atomic uint64_t sent, received, repeated, refused, joins, gaps;
 
     /* The loop's own. */

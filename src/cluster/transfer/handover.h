@@ -25,7 +25,8 @@ struct kap_handover_feed {
     void *ctx;
     /* This member has all input of its view, and the view contains that member, unless its ID is empty. */
     bool (*in_step)(void *ctx, struct kap_str with);
-    int64_t (*position)(void *ctx); /* of the latest entry that the engine was given */
+    int64_t (*position)(void *ctx);       /* of the latest entry that the engine was given */
+    int64_t (*first_position)(void *ctx); /* of the first entry that this process has got from a leader; 0: none */
     /* Appends the answer to kap_handover_take_input() of another member. */
     enum kap_status (*give)(void *ctx, struct kap_str to, int64_t apart_ns, struct kap_buf *out, struct kap_error *err);
     void (*propose_change)(void *ctx, int64_t run_ns); /* an entry for kap_handover_change_is_due() */

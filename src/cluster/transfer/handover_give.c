@@ -55,6 +55,7 @@ static enum kap_status who(void *ctx, struct kap_str from, const Kap__Rpc__PeerC
     struct kap_handover *h = ctx;
     answer->state_ns = atomic_load(&h->state_ns);
     answer->in_step = h->opts.feed.in_step(h->opts.feed.ctx, from);
+    answer->running_since_ns = h->opts.feed.first_position(h->opts.feed.ctx);
     answer->tasks = KAP_ARENA_ARRAY(arena, Kap__Rpc__TaskTell *, call->n_tasks + 1);
     for (size_t i = 0; i < call->n_tasks; i++) {
         const Kap__Rpc__TaskAsk *ask = call->tasks[i];

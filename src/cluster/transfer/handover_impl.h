@@ -29,6 +29,7 @@ struct seeker { /* the thread's own once it is off the list of new ones */
     bool has_copy;
     bool is_new_run;               /* it was enabled a moment ago, and has run nowhere */
     bool is_restart;               /* it seeks since this process has started */
+    int64_t calls_known_ns;        /* see struct kap_held */
     struct kap_holding *held;      /* NULL: the task cannot start anyway */
     struct kap_recovery *recovery; /* NULL: it did not run here before, or there is no input log */
     struct kap_recovery *moved;    /* see recover_moved(); NULL: there is none */
@@ -97,10 +98,11 @@ static inline int64_t handover_now(const struct kap_handover *h)
 
 struct presence {
     enum kap_task_presence presence;
-    bool fills, starts; /* see struct kap_task_here */
-    int64_t saved_ns;   /* seeking: see kap_tasks_saved_position() */
-    int64_t state_ns;   /* see struct kap_handover */
-    bool in_step;       /* both members have all input of one view */
+    bool fills, starts;       /* see struct kap_task_here */
+    int64_t saved_ns;         /* seeking: see kap_tasks_saved_position() */
+    int64_t state_ns;         /* see struct kap_handover */
+    bool in_step;             /* both members have all input of one view */
+    int64_t running_since_ns; /* see kap_handover_feed.first_position */
 };
 
 /* What a member has of some tasks: presences[i] for ids[i]. False: it did not answer. */

@@ -29,7 +29,8 @@ static void read_presences(const Kap__Rpc__PeerAnswer *answer, struct seeker *co
                                               tell->starts,
                                               tell->saved_ns,
                                               answer->state_ns,
-                                              answer->in_step };
+                                              answer->in_step,
+                                              answer->running_since_ns };
     }
 }
 
@@ -189,6 +190,7 @@ static struct kap_held held_after(const struct seeker *s, uint32_t mark)
 {
     return (struct kap_held){ .hold = s->held ? kap_holding_points(s->held) : NULL,
                               .since = mark,
+                              .calls_known_ns = s->calls_known_ns,
                               .recovery = s->recovery };
 }
 
@@ -311,6 +313,14 @@ static bool fills_first(const struct kap_handover *h, const struct seeker *s, co
     return kap_rendezvous_before(kap_str(state_ns ? "" : s->id), kap_str(member), kap_str(h->opts.self));
 }
 
+/* Members keep responses in memory, so the one that has run longest has the oldest ones. */
+static void note_known_calls(struct seeker *s, const struct presence *there)
+{
+    if (there->in_step && there->running_since_ns &&
+        (!s->calls_known_ns || there->running_since_ns < s->calls_known_ns))
+        s->calls_known_ns = there->running_since_ns;
+}
+
 struct contender { /* a member that seeks a task */
     bool is_placed;
     int64_t saved_ns;
@@ -363,6 +373,7 @@ bool handover_find_donors(struct kap_handover *h, struct seeker **tasks, size_t 
             tasks[i]->yields = tasks[i]->yields || presences[i].starts || presences[i].presence >= KAP_TASK_PRESENT ||
                                has_newer_state(h, &presences[i]);
             tasks[i]->awaits_fill = tasks[i]->awaits_fill || fills_first(h, tasks[i], peers[p].id, &presences[i]);
+            note_known_calls(tasks[i], &presences[i]);
             tasks[i]->has_next_donor |= presences[i].starts && presences[i].in_step;
             if (presences[i].presence < KAP_TASK_PRESENT || !presences[i].in_step)
                 continue;

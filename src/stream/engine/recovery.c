@@ -78,9 +78,9 @@ void kap_recovery_add(struct kap_recovery *r, int64_t time_ns, struct kap_line_b
     r->bytes += record_bytes(&record);
 }
 
-static bool is_recent(const struct kap_recovery *r, size_t k)
+static bool is_within(const struct kap_recovery *r, size_t k, int64_t span_ns)
 {
-    return r->v[r->n - 1].time_ns - r->v[k].time_ns < (r->has_moved ? KAP_MOVE_NS : RECENT_NS);
+    return r->v[r->n - 1].time_ns - r->v[k].time_ns < span_ns;
 }
 
 static uint64_t place_of(size_t record, size_t point)
@@ -95,7 +95,7 @@ static void find_steps_back(struct kap_recovery *r)
     const size_t nseries = (size_t)r->last_series_id + 1;
     KAP_AUTO_FREE const struct kap_line_point **latest = KAP_ARRAY(const struct kap_line_point *, nseries);
     for (size_t k = 0; k < r->n; k++) {
-        for (size_t i = 0; is_recent(r, k) && i < r->v[k].batch.n; i++) {
+        for (size_t i = 0; is_within(r, k, KAP_MOVE_NS) && i < r->v[k].batch.n; i++) {
             const struct kap_line_point *p = &r->v[k].batch.points[i];
             const struct kap_line_point *before = latest[p->series_id];
             latest[p->series_id] = p;
@@ -108,12 +108,14 @@ static void find_steps_back(struct kap_recovery *r)
     }
 }
 
-static enum kap_recovery_phase phase_of(const struct kap_recovery *r, size_t k, size_t i)
+static enum kap_recovery_phase phase_of(const struct kap_held *held, size_t k, size_t i)
 {
+    const struct kap_recovery *r = held->recovery;
     const bool is_overtaken = r->stepped_back && place_of(k, i) < r->stepped_back[r->v[k].batch.points[i].series_id];
-    if (!is_recent(r, k) || is_overtaken)
+    const bool has_run_on = r->has_moved || (held->calls_known_ns && r->v[k].time_ns >= held->calls_known_ns);
+    if (!is_within(r, k, has_run_on ? KAP_MOVE_NS : RECENT_NS) || is_overtaken)
         return KAP_RECOVERY_OLD;
-    return r->has_moved ? KAP_RECOVERY_MOVED : KAP_RECOVERY_RECENT;
+    return has_run_on ? KAP_RECOVERY_MOVED : KAP_RECOVERY_RECENT;
 }
 
 size_t kap_recovery_finish(struct kap_recovery *r)
@@ -303,7 +305,7 @@ static void feed_checkpoint(struct kap_worker *w, struct kap_task *t, const stru
         kap_progress_made();
         for (size_t i = 0; i < record->batch.n; i++)
             if (reads_series(t, &record->batch.points[i], by_id) && !(held->read && was_read(held->read, record, i)) &&
-                !feed_point(w, t, record, i, phase_of(r, k, i)))
+                !feed_point(w, t, record, i, phase_of(held, k, i)))
                 return;
     }
 }

@@ -107,7 +107,7 @@ enum kap_recovery_phase {
     KAP_RECOVERY_NONE,
     KAP_RECOVERY_OLD, /* nodes do what enum kap_on_past says; those with `recovers` run without output */
     KAP_RECOVERY_RECENT, /* the outputs of these points may be lost: nodes with `recovers` or `is_idempotent` make up for them */
-    KAP_RECOVERY_MOVED, /* the same, after the task has moved here: nodes with `may_repeat` run too */
+    KAP_RECOVERY_MOVED, /* the same, in a cluster that has run on: nodes with `may_repeat` run too */
 };
 
 enum kap_wanted {
