@@ -12,7 +12,7 @@ from pathlib import Path
 from random import Random
 
 from endpoint import Endpoint, Request, Response
-from faults import RANKS, Stage
+from faults import RANKS, RECOVERY, Stage
 from members import API, FULL, Broken, Cluster, Member, call, wait_until
 from network import HUB, sh
 from outputs import Output
@@ -20,8 +20,8 @@ from real_influxdb import start_influxdb
 from verdict import Verdict
 
 from . import workload
-from .cases import KINDS, TRAITS, Case, random_case
-from .judge import SINGLE, judge
+from .cases import KINDS, LAST, TRAITS, Case, random_case
+from .judge import PAUSE, SINGLE, judge
 from .wire import slow_down
 
 ACTIONS = (*KINDS, *TRAITS)
@@ -57,6 +57,8 @@ class Both(Stage):
         self.url = f'http://{self.hub}'
         self.journal: list[tuple[float, str, str, str]] = []
         self.acted: list[float] = []
+        self.away_since: dict[object, float] = {}
+        self.absences: list[tuple[float, float]] = []
         self.stalls: list[tuple[float, float]] = []     # when the one client of the cluster sent its points to no member that was well
 
     def receive(self, request: Request) -> Response:
@@ -139,12 +141,29 @@ class Both(Stage):
         for tick, method, path, body in workload.actions(self.url, self.case.interval):
             self.wait_until((tick + 0.6) * self.case.interval)
             while not (member := random.choice(self.everyone)).well \
-                    or not 0 < (answer := member.call(method, API + path, body))[0] < 500:
+                    or self.tries_again((answer := member.call(method, API + path, body))[0]):
                 time.sleep(0.1)
             if answer[0] != (expected := self.single.call(method, API + path, body))[0]:
                 self.verdict.find('other status', f'{method} {path}: {member.name} answers {answer}, the single server {expected[0]}')
             self.acted.append(time.monotonic())
             print(f'{self.acted[-1] - self.began:.1f} {method} {path} at {member.name}: {answer[0]}', file=sys.stderr)
+
+    def tries_again(self, status: int) -> bool:
+        """What was defined on the other side of a partition is unknown until the faults are over."""
+        may_be_unknown = bool(self.splits or self.split_at) and time.monotonic() - self.began < LAST + PAUSE
+        return not 0 < status < 500 or (status == 404 and may_be_unknown)
+
+    def step(self, what: str, *args: object) -> None:
+        began = time.monotonic()
+        if what in RECOVERY:
+            self.away_since[args[0]] = began
+        elif what in RECOVERY.values():
+            self.absences.append((self.away_since.pop(args[0]), began))
+        super().step(what, *args)
+
+    def times_apart(self) -> list[tuple[float, float]]:
+        """A member that returns into a partition does not learn what the others have sent during its absence."""
+        return [(min([begin] + [left for left, back in self.absences if begin - 1 < back < end]), end) for begin, end in self.splits]
 
     def unfed(self, member: Member) -> None:
         """A step: the member gets no data from outside, but reaches everybody. `fed` ends it."""
@@ -191,7 +210,7 @@ class Both(Stage):
                 self.verdict.find('status has a problem', f'{member.name}: {status.stdout.partition("Problem: ")[2].strip()}')
         return {'case': vars(self.case), 'epoch': self.epoch, 'journal': journal, 'lists': lists,
                 'strikes': {member.name: since(member.strikes) for member in self.everyone}, 'acted': since(self.acted),
-                'splits': [since(split) for split in self.splits], 'outages': [since(outage) for outage in self.outages],
+                'splits': [since(split) for split in self.times_apart()], 'outages': [since(outage) for outage in self.outages],
                 'returns': since(self.returns), 'stalls': [since(stall) for stall in self.stalls],
                 'ranks': {rank: member.name for rank, member in self.rank.items()}, 'late': self.late}
 

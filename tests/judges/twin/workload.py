@@ -6,6 +6,7 @@ from random import Random
 from typing import Iterator
 
 TICKS, STEADY = 84, 66      # data come for so many ticks; from STEADY on no value changes
+CHANGE = 35                 # after this tick the task `redefined` is changed
 HOSTS = [f'h{n}' for n in range(5)]
 # Slow series: (measurement, host): the ticks between which it is 1. They change far from what people do, see ACTIONS.
 EPISODES = {('down', 'h0'): (6, 58), ('disk', 'h0'): (22, 42),      # inhibited from beginning to end
@@ -100,5 +101,5 @@ def actions(url: str, interval: int) -> list[tuple[int, str, str, dict | None]]:
     changed = script('redefined', url, interval).replace("'first'", "'second'")
     return [(15, 'POST', '/alerts/take', {'alerts': [{'topic': 'raid', 'id': 'h0'}], 'by': 'ann'}),
             (17, 'POST', '/alerts/silences', SILENCE),
-            (35, 'PATCH', '/tasks/redefined', {'script': changed, 'reload': True}),
+            (CHANGE, 'PATCH', '/tasks/redefined', {'script': changed, 'reload': True}),
             (54, 'DELETE', '/alerts/silences/work', None)]
