@@ -445,10 +445,10 @@ class StartOnTheSmallerSide(Hosts):
         received = other.stats('kapacitor_forwarding')['received']
         starter.start()
 
-        def has_given_up_on_the_others():  # This is the last wait of a start. Until its end they are problems, not warnings.
+        def has_given_up_on_the_others():  # This is the last wait of a start.
             self.assertFalse(self.accepts(starter))
-            return starter.client('kapacitor-ctl', 'status', check=False)[1].count('Warning: member ') == len(larger)
-        wait_for('the new process counts the others as failed', has_given_up_on_the_others, 60)
+            return len(starter.get('/cluster/tasks')['tasks'][0]['members']) == 2
+        wait_for('the new process places no task on the others', has_given_up_on_the_others, 30)
         wait_one_view([other, starter])
         self.assertFalse(self.accepts(starter))
         self.assertEqual(other.stats('kapacitor_forwarding')['received'], received)
