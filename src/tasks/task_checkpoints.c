@@ -157,14 +157,14 @@ static enum kap_status write_state(struct kap_tasks *t, struct kap_str id, uint6
 
 /* The state is copied on the task's worker, part by part, and written here. A task that was stopped meanwhile, or
  * started anew, must not find it. */
-static void save(struct kap_tasks *t, struct kap_str id)
+static void save(struct kap_tasks *t, struct kap_str id, bool also_unchanged)
 {
     KAP_AUTO_BUF struct kap_buf state = { 0 };
     KAP_AUTO_FREE char *temporary = NULL;
     struct kap_error err;
     const struct kap_running r = kap_tasks_running(t, id);
     const uint64_t moves = r.graph == 0 ? 0 : kap_engine_task_moves(t->opt.engine, id);
-    if (moves == 0 || moves == r.saved_moves)
+    if (moves == 0 || (moves == r.saved_moves && !also_unchanged))
         return;
     int64_t position_ns = 0;
     enum kap_status st = write_state(t, id, r.graph, &temporary, t->opt.saved ? &state : NULL, &position_ns, &err);
@@ -249,13 +249,13 @@ void kap_tasks_save_again(struct kap_tasks *t)
 }
 
 /* `only_new`: tasks that were not saved since their start. */
-static void save_all(struct kap_tasks *t, bool only_new)
+static void save_all(struct kap_tasks *t, bool only_new, bool also_unchanged)
 {
     size_t n;
     struct kap_definition **v = kap_tasks_match(t, KAP_DEFINITION_TASK, KAP_STR(""), &n);
     for (size_t i = 0; i < n; i++) {
         if (v[i]->enabled && !t->ending && !(only_new && kap_tasks_running(t, v[i]->id).saved_moves))
-            save(t, v[i]->id);
+            save(t, v[i]->id, also_unchanged);
         kap_definition_unref(v[i]);
     }
     kap_free(v);
@@ -266,7 +266,7 @@ static int64_t save_due(void *ctx)
     struct kap_tasks *t = ctx;
     const bool is_early = kap_clock_mono(&kap_clock_system) < t->save_at_ns;
     const bool saves_again = atomic_exchange(&t->saves_again, false);
-    save_all(t, is_early && !saves_again);
+    save_all(t, is_early && !saves_again, saves_again);
     kap_tasks_expire_parked(t);
     if (!is_early)
         t->save_at_ns = kap_clock_mono(&kap_clock_system) + t->opt.checkpoint_interval_ns;

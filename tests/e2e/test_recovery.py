@@ -307,10 +307,23 @@ class Recovery(unittest.TestCase):
         self.points(1, 5, [other])
         self.expect_count(5, [owner])
         owner.kill()
+        (other.folder / 'data/checkpoints/t.checkpoint').unlink(missing_ok=True)  # so only the log has the points
         self.assertEqual(other.request('PATCH', '/kapacitor/v1/tasks/t', json.dumps({'script': '// changed\n' + COUNT, 'reload': True}))[0], 200)
         self.await_task([other])
         self.points(6, 6, [other])
         self.expect_count(6, [other])
+
+    def test_a_standby_that_returns_gets_a_checkpoint(self):
+        owner, other = self.make_with_one_replica(COUNT, NO_LOG + '[task]\nsnapshot-interval = "1h"\n')
+        other.kill()
+        wait_for('it takes writes', lambda: owner.write('m v=1 1\nm v=1 2', 'd', 'r', 's') is None)
+        self.expect_count(2, [owner])
+        other.start()
+        wait_for('a checkpoint arrives', lambda: other.stats('kapacitor_handover')['checkpoints_kept'], 30)
+        owner.kill()
+        self.await_task([other])
+        other.write('m v=1 3', 'd', 'r', 's')
+        self.expect_count(3, [other])
 
     def test_a_member_that_hands_a_task_back_can_continue_it(self):
         owner, other = self.make_with_one_replica(COUNT, NO_LOG)  # so only a checkpoint has the points

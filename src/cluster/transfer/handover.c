@@ -8,6 +8,7 @@
 
 #define ROUND_NS (250 * KAP_MS)
 #define LAG_NS (1 * KAP_S)          /* by which members of a view differ in the entries that they have passed on */
+#define SETTLED_NS (2 * KAP_S)      /* after a change of the members they agree on the placement */
 #define LEAVE_AGAIN_NS (30 * KAP_S) /* a member whose removal failed takes tasks again */
 
 /* --- tasks that leave --- */
@@ -396,6 +397,19 @@ static bool leaves(struct kap_handover *h)
     return leaving;
 }
 
+/* After a change of the members, a task's standby may be another one, or may have missed its checkpoints and points. */
+static void renew_copies(struct kap_handover *h)
+{
+    const struct kap_placement p = kap_cluster_placement(h->opts.cluster);
+    kap_lock(&h->lock);
+    const bool is_due = h->changed_ns && handover_now(h) - h->changed_ns >= SETTLED_NS;
+    if (is_due)
+        h->changed_ns = 0;
+    kap_unlock(&h->lock);
+    if (is_due && kap_placement_copies(&p) < p.n)
+        kap_tasks_save_again(h->tasks);
+}
+
 static void *drive(void *arg)
 {
     struct kap_handover *h = arg;
@@ -408,6 +422,7 @@ static void *drive(void *arg)
         see_to_clients(h, alone);
         if (!leaves(h) && !alone)
             (void)release(h, true, false);
+        renew_copies(h);
         handover_give_expire(h, false);
         size_t seeking = 0;
         for (const struct seeker *s = h->seekers; s; s = s->next)
@@ -424,6 +439,7 @@ static void *drive(void *arg)
 void kap_handover_members_changed(struct kap_handover *h)
 {
     kap_lock(&h->lock);
+    h->changed_ns = handover_now(h);
     h->wake = true;
     pthread_cond_broadcast(&h->woken);
     kap_unlock(&h->lock);

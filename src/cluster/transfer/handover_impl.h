@@ -82,6 +82,7 @@ struct kap_handover {
     struct seeker *arrived;
     bool wake, stopping, leaving;
     int64_t leaving_until_ns;
+    int64_t changed_ns;       /* when the members changed; 0: checkpoints were sent since */
     int64_t refuses_until_ns; /* clients, as it is being removed; 0: it does not */
     int64_t changes_to_ns;    /* the next run of the task that waits for its change; 0: none does */
     bool is_change_due;       /* then: its entry has come, and the input waits */
