@@ -14,7 +14,7 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'e2e'))
-from cluster import Cluster, wait_for  # noqa: E402
+from cluster import Cluster, wait_for, wait_settled  # noqa: E402
 
 EVENTS = int(os.environ.get('EVENTS', '1000000'))
 BATCH = 500
@@ -74,7 +74,10 @@ def main():
             wait_for('the endpoint keeps up', lambda f=first: counter.total() > f - 20000, 60, 0.01)
         wait_for('all arrive', lambda: counter.total() == EVENTS, 300)
         took = time.monotonic() - began
-        time.sleep(15)  # each member would have had time to repeat it
+        for member in cluster.members:
+            member.write(f'm,id=marker v=1 {1700000000 + EVENTS}', 'd', 'r', 's')
+        wait_for('the marker arrives', lambda: counter.total() > EVENTS, 60)
+        wait_settled(cluster.members)
         twice = sum(n > 1 for n in counter.counts.values())
         print(f'{EVENTS} events in {took:.0f} s, {twice} twice')
         if twice:

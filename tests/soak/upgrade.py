@@ -16,7 +16,7 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / 'tests/e2e'))
-from cluster import Cluster, Failed, Sink, duplicates, wait_for  # noqa: E402
+from cluster import Cluster, Failed, Sink, duplicates, wait_for, wait_settled  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 PROTOCOL_1 = 'a56c9abb'  # a commit of Kapacitor 0.1.0
@@ -87,7 +87,7 @@ class Upgrade(unittest.TestCase):
     def wait_all(self):
         wanted = {f'e{i:05}' for i in range(1, self.sent + 1)}
         wait_for('all events arrive', lambda: wanted <= {d.event['id'] for d in self.sink.all()}, 60)
-        time.sleep(2)
+        wait_settled(self.cluster.members)  # The last event is the marker.
         self.assertEqual(duplicates(self.sink.all()), {})
 
     def status(self, member):
@@ -109,6 +109,8 @@ class Upgrade(unittest.TestCase):
         first.post('/oncall/schedules', {'id': 'db', 'rotations': [{'people': ['ann']}], 'steps': [
             {'notify': 'on-call'}, {'notify': ['ben'], 'after': '1s'}, {'notify': ['eva'], 'after': '1h'}]})
         first.post('/alerts/topics/paged/handlers', {'id': 'page', 'kind': 'oncall', 'options': {'schedule': 'db'}})
+        for member in self.cluster.members:  # In 0.2.0 a member without the handler does not record who was notified.
+            wait_for('it has the handler', lambda m=member: m.get('/alerts/topics/paged/handlers')['handlers'], 30)
         alert = {'labels': {'alertname': 'Full', 'topic': 'paged'}, 'endsAt': '2100-01-01T00:00:00Z'}
         self.assertEqual(first.request('POST', '/api/v2/alerts', [alert])[0], 200)
         wait_for('two steps', lambda: people['ben'].all(), 30)
