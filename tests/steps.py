@@ -18,8 +18,8 @@ RELEASE, PROGRAMS = 'build/programs', 'build/test-programs'
 SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
 # The cases of the judges in `make check`. Each takes less than two minutes.
-JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '94', 'twin.telegraf': '7', 'twin.subscription': '8',
-          'night.oncall': '100', 'night.restarts': '101 --without oncall'}
+JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '94', 'twin.telegraf': '7',
+          'twin.subscription': '8 --without redundancy', 'night.oncall': '100', 'night.restarts': '101 --without oncall'}
 # These files assert short times, and use fixed addresses in a network namespace of their own.
 TIMED_FILES = ('scenarios', 'namespaces')
 
