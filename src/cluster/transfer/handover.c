@@ -147,18 +147,24 @@ static void count_placed_elsewhere(void *ctx, const struct kap_task_input *in)
     c->n += in->presence == KAP_TASK_PRESENT && !kap_cluster_places(c->h->opts.cluster, in->id);
 }
 
+/* A member may have started a moment ago, or its connection may be opened anew after a partition. */
+static bool meets_successor(struct kap_handover *h)
+{
+    kap_peers_meet(h->opts.peers);
+    return handover_somebody_stays(h);
+}
+
 void kap_handover_leave(struct kap_handover *h, int64_t timeout_ns)
 {
     const int64_t until = handover_now(h) + timeout_ns;
-    kap_peers_meet(h->opts.peers); /* A member may have started a moment ago. */
-    if (!h->tasks || !handover_somebody_stays(h))
+    if (!meets_successor(h) || !h->tasks)
         return;
     kap_lock(&h->lock);
     h->leaving = true;
     h->leaving_until_ns = until + LEAVE_AGAIN_NS;
     kap_unlock(&h->lock);
     report_leaving(h, true);
-    while (handover_now(h) < until && handover_somebody_stays(h)) {
+    while (handover_now(h) < until && (handover_somebody_stays(h) || meets_successor(h))) {
         struct task_count pending = { .h = h };
         kap_tasks_each_enabled(h->tasks, count_placed_elsewhere, &pending);
         if (pending.n == 0 && release(h, false, true) == 0)
