@@ -128,6 +128,20 @@ class Recovery(unittest.TestCase):
         self.points(11, 11)
         self.expect_count(11)
 
+    @soak_only
+    def test_the_last_member_loops_its_last_points_back_before_it_stops(self):
+        a, b = self.make(COUNT)
+        b.stop()
+        sink = self.sink()
+        sink.delay = 0.5  # The stop begins meanwhile.
+        a.post('/tasks', {'id': 'loop', 'dbrps': [{'db': 'raw', 'rp': 'r'}], 'status': 'enabled',
+                          'script': f"stream|from()|httpPost('{sink.url}')|kapacitorLoopback().database('d').retentionPolicy('r')"})
+        a.write('m v=1 1', 'raw', 'r', 's')
+        a.stop()
+        self.start_all()
+        self.points(2, 2)
+        self.expect_count(2)
+
     def test_a_state_that_was_taken_survives_a_crash(self):
         a, b = self.make(COUNT)
         self.points(1, 10)

@@ -319,14 +319,20 @@ enum kap_status kap_order_start(struct kap_order *o, struct kap_handover *handov
     return o->runs ? KAP_OK : kap_fail(err, KAP_EIO, "cannot start the thread of the cluster's input");
 }
 
+/* Under the lock. The points that wait for a task may cause further writes, by `kapacitorLoopback`. */
+static bool expects_writes(const struct kap_order *o)
+{
+    return o->write_bytes > 0 || (o->has_members && !kap_engine_is_idle(o->opts.engine));
+}
+
 void kap_order_stop(struct kap_order *o)
 {
     if (!o || !o->runs)
         return;
     const int64_t until_ns = kap_clock_mono(o->opts.clock) + LAST_WRITES_NS;
     kap_lock(&o->lock);
-    while (o->write_bytes > 0 && kap_clock_mono(o->opts.clock) < until_ns)
-        (void)kap_cond_wait_for(&o->has_room, &o->lock, LAST_WRITES_NS / 10);
+    while (expects_writes(o) && kap_clock_mono(o->opts.clock) < until_ns)
+        (void)kap_cond_wait_for(&o->has_room, &o->lock, LAST_WRITES_NS / 100);
     o->is_stopping = true;
     kap_unlock(&o->lock);
     pthread_cond_signal(&o->has_items);

@@ -102,6 +102,14 @@ void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct k
         send_tick(&e->workers[i], at);
 }
 
+bool kap_engine_is_idle(const struct kap_engine *e)
+{
+    for (unsigned i = 0; i < e->nworkers; i++)
+        if (atomic_load(&e->workers[i].queued_bytes))
+            return false;
+    return true;
+}
+
 /* In a cluster only entries advance the position, as it has the same meaning on all members. */
 int64_t kap_engine_position(struct kap_engine *e)
 {

@@ -31,6 +31,8 @@ struct kap_line_batch *kap_input_points(struct kap_input *in);
 /* Takes the input, whether or not there is room: see kap_engine_has_room(). NULL: the entry is a tick. */
 void kap_engine_apply(struct kap_engine *e, struct kap_input *in, const struct kap_entry_time *at);
 
+bool kap_engine_is_idle(const struct kap_engine *e); /* the workers have processed all input; takes no lock */
+
 /* Input so far has times up to this one in the input log, and later input has later times. */
 int64_t kap_engine_position(struct kap_engine *e);
 
