@@ -393,6 +393,21 @@ static void one_broken_connection(void **state)
     }
 }
 
+/* Neither end of the broken connection knows the process at the other end. */
+static void a_restarted_member_joins_through_a_third_one(void **state)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct members *m = balanced(seed, 3);
+        const int leader = members_leader(m), other = (leader + 1) % 3;
+        members_break(m, leader, other, true);
+        members_run(m, 3 * KAP_S);
+        away(m, seed % 2 ? STOP : KILL, other, 2 * KAP_S);
+        members_run(m, 3 * KAP_S);
+        assert_true(is_whole(m, 3));
+        judge(m, "a restart beside a broken connection", 8 * KAP_S);
+    }
+}
+
 /* In different parts of the world. */
 static void far_apart(void **state)
 {
@@ -575,6 +590,7 @@ int main(int argc, char **argv)
         TEST(a_suspended_member_holds_its_backlog),
         TEST(the_side_with_the_data_continues),
         TEST(one_broken_connection),
+        TEST(a_restarted_member_joins_through_a_third_one),
         TEST(far_apart),
         TEST(each_member_answers_at_once),
         TEST(kept_and_sent_again),

@@ -228,7 +228,7 @@ static struct peer *list_peer(struct kap_delivery *d, struct kap_str id)
 {
     struct peer *p = peer_named(d, id);
     if (!p && (p = free_place(d))) {
-        *p = (struct peer){ .link.stream = 0 };
+        *p = (struct peer){ .id_hash = kap_str_hash(id) };
         snprintf(p->id, sizeof p->id, "%.*s", KAP_STR_ARG(id));
         link_reset(&p->link);
     }

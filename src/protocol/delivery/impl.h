@@ -161,6 +161,7 @@ struct peer_input {
 struct peer { /* another member */
     /* as the membership reports it */
     char id[KAP_DELIVERY_ID];
+    uint64_t id_hash;
     bool listed, linked;
     int64_t listed_at;
     struct kap_failure_report failure;

@@ -67,6 +67,7 @@ void relay_receive(struct kap_delivery *d, struct kap_str bytes)
         d->io.send(d->io.ctx, to, bytes);
 }
 
+/* It names members and not their processes: after a restart, two members that do not reach each other do not know these. */
 void relay_put_hears(const struct kap_delivery *d, struct kap_buf *b)
 {
     size_t n = 0;
@@ -75,15 +76,16 @@ void relay_put_hears(const struct kap_delivery *d, struct kap_buf *b)
     put_number(b, n);
     for (size_t i = 0; i < d->npeers; i++)
         if (reaches(d, &d->peers[i]))
-            put_word(b, d->peers[i].contact.process);
+            put_word(b, d->peers[i].id_hash);
 }
 
 void relay_get_hears(struct kap_delivery *d, struct peer *p, struct reader *r)
 {
     p->relay.hears = 0;
     for (uint64_t n = get_number(r); n > 0 && !r->bad; n--) {
-        const struct peer *heard = peer_of_process(d, get_word(r));
-        if (heard)
-            p->relay.hears |= (unsigned __int128)1 << place_of(d, heard);
+        const uint64_t id_hash = get_word(r);
+        for (size_t i = 0; i < d->npeers; i++)
+            if (d->peers[i].id_hash == id_hash)
+                p->relay.hears |= (unsigned __int128)1 << i;
     }
 }
