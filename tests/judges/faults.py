@@ -83,6 +83,8 @@ class Stage:
         self.outages: list[tuple[float, float]] = []  # when none was well
         self.ended_apart: set[str] = set()  # members that are down, and have ended while members were parted
         self.returns: list[float] = []  # when such a member was started
+        self.away_since: dict[str, float] = {}
+        self.absences: list[tuple[float, float]] = []  # when a member was down or frozen
         self.split_at = self.out_at = 0.0
         self.late = 0.0  # the longest time for which this process waited for a processor
         threading.Thread(target=self.feel_load, daemon=True).start()
@@ -95,11 +97,19 @@ class Stage:
         if what == 'start' and args[0].name in self.ended_apart:
             self.ended_apart.remove(args[0].name)
             self.returns.append(struck)
+        if what in ('stop', 'kill', 'freeze'):
+            self.away_since[args[0].name] = struck
+        if what in ('start', 'thaw'):
+            self.absences.append((self.away_since.pop(args[0].name, struck), struck))
         if hasattr(self, what):
             getattr(self, what)(*args)
         else:
             getattr(args[0], what)()
         self.look(struck)
+
+    def times_apart(self) -> list[tuple[float, float]]:
+        """A member that returns into a partition does not learn what the others have sent during its absence."""
+        return [(min([begin] + [left for left, back in self.absences if begin - 1 < back < end]), end) for begin, end in self.splits]
 
     def check_alive(self) -> None:
         for member in self.cluster.everyone:

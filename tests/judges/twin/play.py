@@ -12,7 +12,7 @@ from pathlib import Path
 from random import Random
 
 from endpoint import Endpoint, Request, Response
-from faults import RANKS, RECOVERY, Stage
+from faults import RANKS, Stage
 from members import API, FULL, Broken, Cluster, Member, call, wait_until
 from network import HUB, sh
 from outputs import Output
@@ -57,8 +57,6 @@ class Both(Stage):
         self.url = f'http://{self.hub}'
         self.journal: list[tuple[float, str, str, str]] = []
         self.acted: list[float] = []
-        self.away_since: dict[object, float] = {}
-        self.absences: list[tuple[float, float]] = []
         self.stalls: list[tuple[float, float]] = []     # when the one client of the cluster sent its points to no member that was well
 
     def receive(self, request: Request) -> Response:
@@ -152,18 +150,6 @@ class Both(Stage):
         """What was defined on the other side of a partition is unknown until the faults are over."""
         may_be_unknown = bool(self.splits or self.split_at) and time.monotonic() - self.began < LAST + PAUSE
         return not 0 < status < 500 or (status == 404 and may_be_unknown)
-
-    def step(self, what: str, *args: object) -> None:
-        began = time.monotonic()
-        if what in RECOVERY:
-            self.away_since[args[0]] = began
-        elif what in RECOVERY.values():
-            self.absences.append((self.away_since.pop(args[0]), began))
-        super().step(what, *args)
-
-    def times_apart(self) -> list[tuple[float, float]]:
-        """A member that returns into a partition does not learn what the others have sent during its absence."""
-        return [(min([begin] + [left for left, back in self.absences if begin - 1 < back < end]), end) for begin, end in self.splits]
 
     def unfed(self, member: Member) -> None:
         """A step: the member gets no data from outside, but reaches everybody. `fed` ends it."""
