@@ -121,7 +121,7 @@ class Once(unittest.TestCase):
         self.assertLessEqual(len(sink.all()), 152, 'only what was on its way comes again')
 
     def test_a_request_in_progress_is_not_repeated_when_the_leader_is_killed(self):
-        """The task runs on the two followers only, so one of them has the claim."""
+        """The task runs on the two followers only, so one of them makes the request."""
         cluster = Cluster(BUILD)
         self.addCleanup(cluster.__exit__, None, None, None)
         for member in cluster.members:
@@ -144,7 +144,7 @@ class Once(unittest.TestCase):
         wait_for('the request', lambda: requests)
         leader.kill()
         wait_one_view(self.members)
-        wait_probes(self.members, 2)  # The waiting replica asks four times between two probes.
+        wait_probes(self.members, 2)  # The waiting replica asks the new leader in this time.
         responds.set()
         for member in self.members:
             wait_for('both have gone on', lambda m=member: m.get(f'/tasks/t{n}/out')['series'])
