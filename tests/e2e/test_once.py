@@ -13,7 +13,7 @@ import time
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
-from cluster import Cluster, Sink, wait_for, wait_one_view, wait_probes  # noqa: E402
+from cluster import Cluster, Sink, soak_only, wait_for, wait_one_view, wait_probes  # noqa: E402
 from endpoint import Endpoint  # noqa: E402
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
@@ -107,6 +107,19 @@ class Once(unittest.TestCase):
         for member in self.members:
             wait_for('the next one has gone through', lambda m=member: self.out(m) != outs[0] and self.posted(sink)[-1] == 11)
         self.assertEqual(len(sink.all()), 11)
+
+    @soak_only
+    def test_requests_that_a_stop_cancels_raise_no_alert(self):
+        """The requests take 30 s, and a stop cancels them after 20 s. The last point is the marker."""
+        self.make()
+        sink, alerts = self.sink(), self.sink()
+        sink.delay = 0.5
+        self.define(f"""stream|from()|httpPost('{sink.url}').codeField('code')
+            |alert().message('{{{{ index .Fields "v" }}}}').crit(lambda: "code" == 0 OR "v" == 60).post('{alerts.url}')""")
+        self.members[0].write('\n'.join(f'm v={n} {n}' for n in range(1, 61)), 'd', 'r', 's')
+        self.members[0].process.terminate()
+        wait_for('the marker', lambda: any(d.event['message'] == '60' for d in alerts.all()), 90)
+        self.assertEqual([d.event['message'] for d in alerts.all()], ['60'])
 
     def test_a_member_that_dies_loses_no_request(self):
         self.make()

@@ -3,6 +3,7 @@
 #include "alerts/notify/httppost.h"
 #include "base/from_data.h"
 #include "base/mem.h"
+#include "base/stopping.h"
 #include "base/text.h"
 #include "stream/nodes/nodes.h"
 #include "stream/runtime/services.h"
@@ -193,6 +194,12 @@ static int post(struct kap_node *n, struct state *s, struct kap_row *row, const 
     return reply.status;
 }
 
+/* A stop has cancelled the request. The other replicas get its real status, so code 0 would raise a false alert. */
+static bool is_left_to_replicas(const struct kap_node *n, const struct state *s, int code)
+{
+    return s->code && code == 0 && kap_stop_is_overdue() && kap_node_has_replicas(n);
+}
+
 static struct kap_point with_code(struct state *s, const struct kap_point *p, int code)
 {
     kap_field_buf_copy(&s->fields, p->fields, p->nfields);
@@ -206,6 +213,8 @@ static void point(struct kap_node *n, void *state, void *gs, const struct kap_po
     struct kap_row *row = kap_row_from_point(p);
     const int code = post(n, s, row, p->group, p->time_ns);
     kap_row_free(row);
+    if (is_left_to_replicas(n, s, code))
+        return;
     if (!s->code) {
         kap_emit_point(n, p);
         return;
@@ -238,6 +247,10 @@ static void end(struct kap_node *n, void *state, void *gs, const struct kap_batc
     struct kap_row *row = kap_row_from_batch(&g->batch);
     const int code = post(n, s, row, b->group, g->batch.begin.time_ns);
     kap_row_free(row);
+    if (is_left_to_replicas(n, s, code)) {
+        kap_batch_clear(kap_node_groups(n), &g->batch);
+        return;
+    }
     kap_emit_begin(n, &g->batch.begin);
     for (size_t i = 0; i < g->batch.n; i++) {
         const struct kap_point q = s->code ? with_code(s, g->batch.points[i], code) : *g->batch.points[i];
