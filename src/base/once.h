@@ -29,7 +29,7 @@ struct kap_once_work {
 
 enum kap_once_end {
     KAP_ONCE_RAN,   /* run() was called, successful or not */
-    KAP_ONCE_KNOWN, /* another replica did it; the result is in *ret */
+    KAP_ONCE_KNOWN, /* another replica did it, or did it first; the result is in *ret */
     KAP_ONCE_CANCELLED,
 };
 

@@ -93,6 +93,10 @@ static void step_replica(struct world *w, struct node *n, struct replica *r)
         restart(w, r, n->life);
     if (r->step == IS_ASSIGNED)
         call_out(w, r);
+    if (r->step == CALLS_OUT && !w->bytes && elapsed_ns(w) - KAP_S >= r->ends_at) {
+        r->step = WAITS;
+        kap_delivery_confirm_call(n->core, &r->call);
+    }
     if (r->step == KNOWS || (r->step == CALLS_OUT && elapsed_ns(w) >= r->ends_at))
         end_call(w, n, r);
     if (r->step == IDLE && r->at < calls_due(w) && !n->leaves) {
@@ -127,7 +131,7 @@ static struct world *world_new(uint64_t seed, int members, size_t bytes)
     return w;
 }
 
-/* Runs for a while, and frees the world. Replicas may differ only in calls that were repeated. */
+/* Runs for a while, and frees the world. Replicas may differ only in repeated calls with data. */
 static void judge(struct world *w, int most_repeated, int64_t longest_ns)
 {
     members_run(w->m, 15 * KAP_S);
@@ -140,7 +144,7 @@ static void judge(struct world *w, int most_repeated, int64_t longest_ns)
         for (int i = 0; i < w->m->n; i++) {
             const int64_t code = w->replicas[i].fails ? 0 : w->replicas[i].codes[k];
             first = first ? first : code;
-            differ += code && code != first && w->made[k] == 1;
+            differ += code && code != first && (w->made[k] == 1 || !w->bytes);
         }
     }
     for (int i = 0; i < w->m->n; i++) {
@@ -197,6 +201,22 @@ static void a_new_leader_repeats_no_call_of_a_follower(void **state)
         members_run(w->m, KAP_S + (int64_t)seed * STEP_NS);
         members_kill(w->m, members_leader(w->m));
         judge(w, 0, KAP_S);
+    }
+}
+
+static void a_suspended_member_continues_with_the_response_of_its_substitute(void **state)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct world *w = world_new(seed, 3, 0);
+        int caller = 0;
+        w->replicas[members_leader(w->m)].is_absent = seed % 2;
+        for (; w->replicas[caller].step != CALLS_OUT; caller = (caller + 1) % 3)
+            members_run(w->m, KAP_MS);
+        members_freeze(w->m, caller, true);
+        members_run(w->m, 5 * KAP_S);
+        members_freeze(w->m, caller, false);
+        assert_int_equal(w->made[w->replicas[caller].at], 2);
+        judge(w, 1, 5 * KAP_S);
     }
 }
 
@@ -259,6 +279,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(another_replica_calls_when_the_first_fails),
         cmocka_unit_test(another_replica_calls_when_the_first_takes_too_long),
         cmocka_unit_test(a_new_leader_repeats_no_call_of_a_follower),
+        cmocka_unit_test(a_suspended_member_continues_with_the_response_of_its_substitute),
         cmocka_unit_test(a_broken_connection_repeats_no_call),
         cmocka_unit_test(a_replica_calls_itself_when_the_owner_of_large_data_is_gone),
         cmocka_unit_test(random_runs),

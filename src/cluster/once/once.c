@@ -1,8 +1,8 @@
 #include "cluster/once/once.h"
 
-#include "base/duration.h"
 #include "base/lock.h"
 #include "base/mem.h"
+#include "base/timeouts.h"
 #include "protocol/delivery/calls.h"
 
 #define CANCEL_NS (100 * KAP_MS) /* between two looks at kap_once_work.cancel */
@@ -39,11 +39,19 @@ static void begin_call(void *call)
     kap_alerts_touch(c->s->opts.alerts);
 }
 
+static void confirm_call(void *call)
+{
+    struct call *c = call;
+    kap_delivery_confirm_call(kap_alerts_delivery(c->s->opts.alerts), &c->base);
+    kap_alerts_touch(c->s->opts.alerts);
+}
+
 static void end_call(void *call)
 {
     struct call *c = call;
     kap_delivery_end_call(kap_alerts_delivery(c->s->opts.alerts), &c->base, c->was_made);
-    kap_alerts_touch(c->s->opts.alerts);
+    if (c->end != KAP_ONCE_KNOWN)
+        kap_alerts_touch(c->s->opts.alerts);
     kap_buf_done(&c->base.response.data);
     pthread_cond_destroy(&c->answered);
     kap_free(c);
@@ -75,6 +83,21 @@ static enum kap_once_end await_answer(struct call *c, const _Atomic bool *cancel
     return end;
 }
 
+/* Another member may have repeated a call that took long, as when this one was suspended. Its result counts then. */
+static enum kap_once_end make_call(struct call *c, const struct kap_once_work *work, int64_t asked_ns)
+{
+    struct kap_once_result *result = &c->base.response;
+    *result = (struct kap_once_result){ .data.max = KAP_RESPONSES_BYTES };
+    c->was_made = work->run(work->ctx, result);
+    if (!c->was_made || result->data.n || result->data.failed ||
+        kap_clock_mono(&kap_clock_system) - asked_ns < KAP_SILENCE_NS)
+        return KAP_ONCE_RAN;
+    const int64_t own_code = result->code;
+    c->end = KAP_ONCE_CANCELLED;
+    kap_loop_post(c->s->opts.loop, confirm_call, c);
+    return await_answer(c, work->cancel) == KAP_ONCE_KNOWN && result->code != own_code ? KAP_ONCE_KNOWN : KAP_ONCE_RAN;
+}
+
 static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, struct kap_once_result *ret)
 {
     struct kap_once_service *s = ctx;
@@ -84,12 +107,12 @@ static enum kap_once_end run_once(void *ctx, const struct kap_once_work *work, s
         return KAP_ONCE_RAN;
     }
     struct call *c = call_new(s, work);
+    const int64_t asked_ns = kap_clock_mono(&kap_clock_system);
     kap_loop_post(s->opts.loop, begin_call, c);
-    const enum kap_once_end end = await_answer(c, work->cancel);
-    if (end == KAP_ONCE_RAN) {
-        c->base.response = (struct kap_once_result){ .data.max = KAP_RESPONSES_BYTES };
-        c->was_made = work->run(work->ctx, &c->base.response);
-    } else if (end == KAP_ONCE_KNOWN) {
+    enum kap_once_end end = await_answer(c, work->cancel);
+    if (end == KAP_ONCE_RAN)
+        end = make_call(c, work, asked_ns);
+    if (end == KAP_ONCE_KNOWN) {
         *ret = c->base.response;
         c->base.response.data = (struct kap_buf){ 0 };
     }

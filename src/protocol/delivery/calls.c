@@ -102,10 +102,15 @@ static void log_response(struct kap_delivery *d, const struct response *r)
     log_append(d, LOG_RESPONSE, put_response(&b, r));
 }
 
-/* A leader without a lease may have been replaced by one that assigns the call too. */
+/* Without a lease it may have been replaced by a leader that has assigned the call too. */
+static bool is_sure_to_lead(const struct kap_delivery *d)
+{
+    return d->view.role == LEADS && d->now >= d->listens_until && d->now < kap_delivery_lease(d).until_ns;
+}
+
 static void assign(struct kap_delivery *d, struct response *r, uint64_t to, int64_t most_ns)
 {
-    if (!is_in_progress_elsewhere(d, r, to) && kap_delivery_decides(d) && d->now < kap_delivery_lease(d).until_ns)
+    if (!is_in_progress_elsewhere(d, r, to) && kap_delivery_decides(d) && is_sure_to_lead(d))
         log_owner(d, r, to, most_ns);
 }
 
@@ -216,9 +221,21 @@ static void ask_leader(struct kap_delivery *d, struct kap_delivery_call *c, cons
     c->asked_at = d->now;
 }
 
+static void confirm(const struct kap_delivery *d, struct kap_delivery_call *c, const struct response *r)
+{
+    if (r->step == LOGGED)
+        c->response.code = r->code;
+    if (r->step != RECEIVED_HERE || d->nlisted == 0)
+        answer(c, true);
+}
+
 static void advance(struct kap_delivery *d, struct kap_delivery_call *c)
 {
     struct response *r = response_of(d, c->key);
+    if (c->is_made) {
+        confirm(d, c, r);
+        return;
+    }
     if (r->step != AWAITED) {
         read_response(d, c, r);
         return;
@@ -260,7 +277,7 @@ static bool report(struct kap_delivery *d, struct ended_call *e)
     struct peer *leader = view_leader(d);
     if (!r || r->step == LOGGED)
         return true;
-    if (d->view.role == LEADS) {
+    if (is_sure_to_lead(d)) {
         if (r->step == RECEIVED_HERE)
             on_made(d, &(struct reader){ .in = put_response(&b, r) });
         else
@@ -274,13 +291,8 @@ static bool report(struct kap_delivery *d, struct ended_call *e)
     return e->view && r->owner != d->process;
 }
 
-void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *call, bool was_made)
+static void note_end(struct kap_delivery *d, struct kap_delivery_call *call, bool was_made)
 {
-    struct kap_delivery_call **at = &d->calls.first;
-    delivery_input(d);
-    while (*at != call)
-        at = &(*at)->next;
-    *at = call->next;
     struct response *r = response_of(d, call->key);
     if (r->step != AWAITED)
         return;
@@ -296,6 +308,24 @@ void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *cal
         return;
     KAP_GROW(d->calls.ended, d->calls.ended_cap, d->calls.nended + 1);
     d->calls.ended[d->calls.nended++] = e;
+}
+
+void kap_delivery_confirm_call(struct kap_delivery *d, struct kap_delivery_call *call)
+{
+    delivery_input(d);
+    note_end(d, call, true);
+    call->is_made = true;
+    call->is_answered = false;
+}
+
+void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *call, bool was_made)
+{
+    struct kap_delivery_call **at = &d->calls.first;
+    delivery_input(d);
+    while (*at != call)
+        at = &(*at)->next;
+    *at = call->next;
+    note_end(d, call, was_made);
 }
 
 /* ---- messages and time ---- */

@@ -16,16 +16,19 @@ struct kap_delivery_call { /* belongs to the driver, which keeps it until kap_de
     uint64_t key;          /* equal on all replicas */
     uint64_t caller;       /* see struct kap_once_work */
     int64_t most_ns;
-    /* Is called once. With `is_known` the call has its response; otherwise this member has to make it. */
+    /* With `is_known` the call has its response; otherwise this member has to make it. */
     void (*answer)(struct kap_delivery_call *call, bool is_known);
     struct kap_once_result response; /* the driver frees its data */
 
     struct kap_delivery_call *next; /* This and the rest belong to the protocol. */
     int64_t asked_at, read_at;      /* the latest request for the call, and for a part of its data; 0: there was none */
-    bool is_assigned, is_answered;
+    bool is_assigned, is_answered, is_made;
 };
 
 void kap_delivery_begin_call(struct kap_delivery *d, struct kap_delivery_call *call);
+/* For a call that this member has made, and whose response has no data. It is answered once more, with the code that the log has.
+ * That is another one if the call was assigned to another member meanwhile. */
+void kap_delivery_confirm_call(struct kap_delivery *d, struct kap_delivery_call *call);
 /* May come before the answer. `was_made`: this member has made the call with success, and the log takes call->response. */
 void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *call, bool was_made);
 
