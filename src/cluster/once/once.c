@@ -36,7 +36,8 @@ static void begin_call(void *call)
 {
     struct call *c = call;
     kap_delivery_begin_call(kap_alerts_delivery(c->s->opts.alerts), &c->base);
-    kap_alerts_touch(c->s->opts.alerts);
+    if (!c->base.is_answered) /* The leader's assignment to itself can share a message with the response. */
+        kap_alerts_touch(c->s->opts.alerts);
 }
 
 static void confirm_call(void *call)

@@ -1,7 +1,9 @@
 #include "protocol/delivery/impl.h"
 
 #define ASK_AGAIN_NS (100 * KAP_MS) /* The leader keeps no requests that it cannot grant. */
-#define OUTLASTS_NS KAP_S           /* The same for a call that another member seems to make. */
+#define OUTLASTS_NS KAP_S           /* A member waits this much longer while another one makes the call. */
+/* A follower whose previous call was made elsewhere asks this much later. So the calls of a burst stay with one member. */
+#define YIELD_NS (5 * KAP_MS)
 /* Larger data would delay the alerts behind them, and would go to members that do not run the task. Replicas read them from the
  * owner, one part at a time. */
 enum { ENTRY_DATA_BYTES = 64 << 10, PART_DATA_BYTES = 256 << 10 };
@@ -210,15 +212,13 @@ static void read_response(struct kap_delivery *d, struct kap_delivery_call *c, c
 static void ask_leader(struct kap_delivery *d, struct kap_delivery_call *c, const struct response *r)
 {
     struct peer *leader = view_leader(d);
-    const bool is_taken = is_in_progress_elsewhere(d, r, d->process);
-    const int64_t since = c->asked_at || !is_taken ? c->asked_at : r->added_at;
-    if (!leader || (since && d->now - since < (is_taken ? OUTLASTS_NS : ASK_AGAIN_NS)))
+    if (!leader || d->now < c->asks_at + (is_in_progress_elsewhere(d, r, d->process) ? OUTLASTS_NS : 0))
         return;
     KAP_AUTO_BUF struct kap_buf b = { 0 };
     put_word(&b, c->key);
     put_number(&b, (uint64_t)c->most_ns);
     link_part(leader, PART_CALL, kap_buf_str(&b));
-    c->asked_at = d->now;
+    c->asks_at = d->now + ASK_AGAIN_NS;
 }
 
 static void confirm(const struct kap_delivery *d, struct kap_delivery_call *c, const struct response *r)
@@ -264,6 +264,7 @@ void kap_delivery_begin_call(struct kap_delivery *d, struct kap_delivery_call *c
     delivery_input(d);
     call->key = numbered_key(d, call);
     call->most_ns = KAP_MIN(call->most_ns, RESPONSE_NS);
+    call->asks_at = d->now + (d->calls.made_latest ? 0 : YIELD_NS);
     call->next = d->calls.first;
     d->calls.first = call;
     advance(d, call);
@@ -325,6 +326,7 @@ void kap_delivery_end_call(struct kap_delivery *d, struct kap_delivery_call *cal
     while (*at != call)
         at = &(*at)->next;
     *at = call->next;
+    d->calls.made_latest = was_made;
     note_end(d, call, was_made);
 }
 
@@ -364,7 +366,11 @@ int64_t calls_deadline(const struct kap_delivery *d)
 {
     if (d->calls.has_news)
         return d->now;
-    return d->calls.first ? d->ticked_at + ASK_AGAIN_NS : INT64_MAX;
+    int64_t at = INT64_MAX;
+    for (const struct kap_delivery_call *c = d->calls.first; c; c = c->next)
+        if (!c->is_answered)
+            at = KAP_MIN(at, c->asks_at > d->ticked_at ? c->asks_at : d->ticked_at + ASK_AGAIN_NS);
+    return at;
 }
 
 void calls_done(struct kap_delivery *d)

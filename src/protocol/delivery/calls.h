@@ -21,7 +21,8 @@ struct kap_delivery_call { /* belongs to the driver, which keeps it until kap_de
     struct kap_once_result response; /* the driver frees its data */
 
     struct kap_delivery_call *next; /* This and the rest belong to the protocol. */
-    int64_t asked_at, read_at;      /* the latest request for the call, and for a part of its data; 0: there was none */
+    int64_t asks_at;                /* when it asks the leader next */
+    int64_t read_at;                /* when it has asked for a part of the data; 0: it has not */
     bool is_assigned, is_answered, is_made;
 };
 

@@ -438,7 +438,7 @@ struct calls {
     struct kap_delivery_call *first; /* one for each thread that waits or calls */
     struct ended_call *ended;
     size_t nended, ended_cap;
-    bool has_news;
+    bool has_news, made_latest;
 };
 
 struct sources {
