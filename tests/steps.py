@@ -79,7 +79,7 @@ def unit_tests(b: Builds) -> str:
 def quick(b: Builds, seed: int) -> list[Step]:
     return [Step('unit', Load.WAITS, unit_tests(b), slots=3),  # with the seeds of the fuzz targets
             Step('golden', Load.WAITS, f'scripts/run-golden {b.debug} --timed no', slots=3),
-            Step('golden.timed', Load.TIMED, f'scripts/run-golden {b.debug} --timed yes'),
+            Step('golden.timed', Load.ALONE, f'scripts/run-golden {b.debug} --timed yes'),
             Step('compare', Load.COMPUTES, f'{PYTHON} tests/compare/test_differences.py'),
             Step('sim/sanitizers', Load.COMPUTES, f'KAP_SEED=1000 KAP_SEEDS=5 {b.debug}/tests/sim/sim_delivery random_runs')]
 
