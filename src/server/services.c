@@ -158,7 +158,7 @@ static void http_once(void *ctx, struct kap_str task, struct kap_str name, uint6
 {
     const struct kap_daemon_services *s = ctx;
     KAP_AUTO_BUF struct kap_buf whole = { 0 };
-    struct kap_once_result result;
+    struct kap_once_result result = { 0 };
     struct request r = { req, ret, arena };
     name_request(name, req, &whole);
     const struct kap_once_work work = { .task = task,
@@ -174,6 +174,7 @@ static void http_once(void *ctx, struct kap_str task, struct kap_str name, uint6
         *ret = (struct kap_http_reply){ .status = (int)result.code,
                                         .body = KAP_STR("the log of another member has the response"),
                                         .error = "another member got no response" };
+    kap_buf_done(&result.data);
     kap_engine_pause(false);
 }
 

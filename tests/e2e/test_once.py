@@ -107,6 +107,8 @@ class Once(unittest.TestCase):
         for member in self.members:
             wait_for('the next one has gone through', lambda m=member: self.out(m) != outs[0] and self.posted(sink)[-1] == 11)
         self.assertEqual(len(sink.all()), 11)
+        follower = next(m for m in self.members if not m.stats('kapacitor_alerts')['leads'])
+        self.assertEqual(follower.stop(), 0, 'the sanitizer finds no leaked response')
 
     @soak_only
     def test_requests_that_a_stop_cancels_raise_no_alert(self):
