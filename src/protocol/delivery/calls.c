@@ -132,7 +132,7 @@ static void on_request(struct kap_delivery *d, struct peer *from, struct reader 
     struct response *r = response_of(d, key);
     if (r->step == AWAITED)
         assign(d, r, from->contact.process, most_ns);
-    else /* The member may have joined after that entry. */
+    else if (r->step == LOGGED) /* The member may have joined after that entry. */
         link_part(from, PART_RESPONSE, put_response(&b, r));
 }
 
