@@ -402,8 +402,8 @@ def restarted(influx, member):
     member.write('\n'.join(f'kept v={i} {START + i}' for i in range(1000)), 'd', 'autogen', 's')
     wait_for('a write fails', lambda: 'will be repeated' in member.log.read_text())
     influx.start()
-    found = wait_for('what was written meanwhile', lambda: [
-        s for s in influx.query('SELECT count(v), sum(v) FROM kept') if s['values'][0][1] == 1000], 40)
+    wait_for('what was written meanwhile', lambda: [s for s in influx.query('SELECT count(v) FROM kept') if s['values'][0][1] == 1000], 40)
+    found = influx.query('SELECT count(v), sum(v) FROM kept')  # During a write its two columns may not agree.
     expect('a restart of InfluxDB loses nothing', found[0]['values'][0][1:], [1000, sum(range(1000))])
     call(member, 'DELETE', '/tasks/kept')
 
