@@ -17,7 +17,8 @@ PYTHON = sys.executable
 RELEASE, PROGRAMS = 'build/programs', 'build/test-programs'
 SIMULATORS = {'delivery': 30, 'membership': 4, 'catalog': 125, 'input': 30, 'calls': 30}  # random runs in `make check`
 JUDGE = f'{PYTHON} tests/judges/run'
-# The cases of the judges in `make check`. Each takes less than two minutes.
+# The cases of the judges in `make check`. Each takes less than two minutes. Seed 7 of twin has task-redundancy = 2,
+# so seed 8 runs with the default.
 JUDGED = {'rig.balancer': '1', 'rig.subscription': '4', 'rig.telegraf': '94', 'twin.telegraf': '7',
           'twin.subscription': '8 --without redundancy', 'night.oncall': '100', 'night.restarts': '101 --without oncall'}
 # These files assert short times, and use fixed addresses in a network namespace of their own.
